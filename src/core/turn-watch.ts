@@ -2,7 +2,8 @@
  * TurnWatch finds the work that blocks the JavaScript thread. Work calls `enter` with its name when it starts and when
  * it resumes after a wait. A timer beats while any work is named. If two of these events are more than LONG_MS apart,
  * one turn of the event loop took that long, and the work named at the first event is its cause. If the thread had the
- * processor for less than half of the time, the cause is the machine instead. Times are in milliseconds.
+ * processor for less than half of the time and less than LONG_MS, the cause is the machine instead.
+ * Times are in milliseconds.
  */
 
 export const LONG_MS = 50;
@@ -57,7 +58,7 @@ export class TurnWatch {
     this.lastMs = now;
     if (!(ms > LONG_MS)) return;
     const ranMs = this.means.cpuMs() - this.lastCpuMs;
-    this.told(ranMs < ms / 2 ? MACHINE : this.working, ms);
+    this.told(ranMs < Math.min(ms / 2, LONG_MS) ? MACHINE : this.working, ms);
   }
 
   private beatLater(): void {
