@@ -13,6 +13,7 @@ import type { Change, CommitTerms, Drive, KeyState } from "../../src/storage/dri
 import { encodeObjectVersion } from "../../src/storage/xl-meta/xl-meta-version.ts";
 import { realClock } from "../../src/sys/clock.ts";
 import { SocketConnection } from "../../src/sys/socket-connection.ts";
+import { StreamSocket } from "../../src/sys/stream-socket.ts";
 
 const ROUNDS = 5;
 const STAMP = 1_797_900_000_123_456_789n;
@@ -86,8 +87,8 @@ async function loopback(): Promise<readonly [SocketConnection, SocketConnection]
   const dialled = dial((server.address() as AddressInfo).port, "127.0.0.1");
   const [[accepted]] = await Promise.all([once(server, "connection"), once(dialled, "connect")]);
   server.close();
-  const nothing = new Uint8Array(0);
-  return [new SocketConnection(dialled, nothing), new SocketConnection(accepted as Socket, nothing)];
+  const over = (stream: Socket): SocketConnection => new SocketConnection(new StreamSocket(stream), []);
+  return [over(dialled), over(accepted as Socket)];
 }
 
 async function connect(): Promise<Drive> {

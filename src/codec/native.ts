@@ -55,6 +55,8 @@ const SYMBOLS = {
   sherd_only_cached: { args: [u32], returns: VOID },
   sherd_cached_missed: { args: [P], returns: i32 },
   sherd_notify: { args: [P, P], returns: i32 },
+  sherd_duplicate: { args: [i32], returns: i32 },
+  sherd_set_backlog: { args: [i32, i32], returns: i32 },
 } as const;
 
 type Int = number | bigint;
@@ -107,6 +109,8 @@ export interface CodecSymbols {
   sherd_only_cached(isOn: number): void;
   sherd_cached_missed(out: number): number;
   sherd_notify(path: number, state: number): number;
+  sherd_duplicate(descriptor: number): number;
+  sherd_set_backlog(descriptor: number, connections: number): number;
 }
 
 const PAGE_BYTES = 4096;
@@ -186,6 +190,16 @@ export class Codec {
   notify(socket: string, state: string): number {
     const text = new TextEncoder();
     return this.symbols.sherd_notify(this.ptr(text.encode(`${socket}\0`)), this.ptr(text.encode(`${state}\0`)));
+  }
+
+  /** Returns a second descriptor of the same socket, or -errno. */
+  duplicate(descriptor: number): number {
+    return this.symbols.sherd_duplicate(descriptor);
+  }
+
+  /** Sets how many connections may wait at a listening socket. */
+  setBacklog(descriptor: number, connections: number): void {
+    this.symbols.sherd_set_backlog(descriptor, connections);
   }
 
   /** The one Glance of this thread. */

@@ -4,7 +4,7 @@
  */
 import { OperatingError } from "../core/errors.ts";
 import { type LdapDirectory, LdapError } from "../sys/ldap-directory.ts";
-import type { ClientCertificate } from "../sys/tls-listener.ts";
+import type { ClientCertificate } from "../sys/socket.ts";
 import type { JsonObject, StoredIdentity } from "./documents.ts";
 import type { IamStore } from "./iam-store.ts";
 import { normalDn } from "./ldap.ts";

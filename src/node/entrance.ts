@@ -15,7 +15,7 @@ type Listening = Pick<HttpServerOptions, "handlerAt" | "clientAuthorities" | "up
 
 export interface EntranceMeans extends Outside {
   readonly certificates: CertificateFolder | null;
-  readonly listen: (by: Listening) => Promise<RunningServer>;
+  readonly listen: (by: Listening) => RunningServer;
   /** Emits when drives of other nodes may answer again. */
   readonly returns: Emitter;
 }
@@ -24,7 +24,7 @@ export interface Entrance {
   /** Null = all drives are folders of this machine. */
   readonly neighbours: Neighbours | null;
   /** Serves clients from now on. `knowsCertificates`: those of clients are of use. */
-  open(handlerAt: (port: number) => HttpHandler, knowsCertificates: boolean): Promise<RunningServer>;
+  open(handlerAt: (port: number) => HttpHandler, knowsCertificates: boolean): RunningServer;
 }
 
 export async function entranceOf(
@@ -45,13 +45,13 @@ export async function entranceOf(
         means.listen({ handlerAt, clientAuthorities: knowsCertificates ? authorities : undefined }),
     };
   const { listener: upgrade } = neighbours.cluster;
-  const http = await means.listen({ upgrade, clientAuthorities: authorities, handlerAt: () => door.handle });
+  const http = means.listen({ upgrade, clientAuthorities: authorities, handlerAt: () => door.handle });
   await neighbours.find();
   return {
     neighbours,
     open: (handlerAt) => {
       door.open(handlerAt(http.port));
-      return Promise.resolve(http);
+      return http;
     },
   };
 }

@@ -91,7 +91,7 @@ export async function startServer(
     ...outside,
     certificates,
     returns,
-    listen: (by) => listen(options, { ...by, tls: certificates, work, slowClients, clock, log }),
+    listen: (by) => listen(options, { ...by, tls: certificates, calls: codec, work, slowClients, clock, log }),
   });
   const store = await openStore(options, endpoints, outside, codec, neighbours);
   returns.listen(() => store.returns.emit());
@@ -118,7 +118,7 @@ export async function startServer(
   const front = { options, store, neighbours, objects, identities, metrics, outside, scheme, asked: asked.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
   const handlerAt = (port: number): HttpHandler => care.load.counted(frontOf(front, port));
-  const http = await open(handlerAt, identities.providers.certificates);
+  const http = open(handlerAt, identities.providers.certificates);
   const watch = certificates === null ? null : watchCertificates(certificates, http, outside);
   care.start();
 
@@ -146,13 +146,17 @@ async function driveTaken({ owners }: OpenedStore, log: Log): Promise<"drive tak
 
 function listen(
   options: ServerOptions,
-  by: Pick<HttpServerOptions, "tls" | "clientAuthorities" | "handlerAt" | "work" | "slowClients" | "upgrade"> &
+  by: Pick<
+    HttpServerOptions,
+    "tls" | "calls" | "clientAuthorities" | "handlerAt" | "work" | "slowClients" | "upgrade"
+  > &
     Pick<Outside, "clock" | "log">,
-): Promise<RunningServer> {
+): RunningServer {
   return startHttpServer({
     host: options.address.host,
     port: options.address.port,
     tls: by.tls,
+    calls: by.calls,
     clientAuthorities: by.clientAuthorities,
     headerBytesMax: HEADER_BYTES_MAX,
     bodyIdleMs: options.bodyIdleMs,

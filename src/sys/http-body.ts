@@ -2,20 +2,19 @@
  * The body of an HTTP request. Reads with back pressure, sends `100 Continue` when the body is first read, and drains
  * bodies that are not wanted. Sizes are in bytes, times in milliseconds.
  */
-import type { IncomingMessage, ServerResponse } from "node:http";
 import type { ByteSource } from "../core/byte-stream.ts";
 import type { DeadlineWatch } from "../core/deadline-watch.ts";
 import type { TurnWatch } from "../core/turn-watch.ts";
 import { HttpError } from "./http-error.ts";
+import { ChunkedFraming, FRAME_BYTES_AT_ONCE, type Framing, LengthFraming } from "./http-framing.ts";
+import type { RequestHead } from "./http-head.ts";
+import { COST, type Inbox } from "./http-intake.ts";
+import { freeReceived } from "./socket.ts";
 import type { TurnQueue } from "./turn-queue.ts";
 
-/** Chunks of a body up to this size are left to the garbage collector, which costs less than freeing them. */
 const SMALL_BODY_BYTES = 16 * 1024;
-/**
- * Limits for draining an unwanted body: its bytes, where a small piece counts as `pieceBytesMin`, and its time in
- * deadlines of `unwantedIdle`.
- */
-const UNWANTED = { bytesMax: 256 * 1024 * 1024, pieceBytesMin: 1024, pausesMax: 6 };
+/** Limits for draining an unwanted body: its cost for the intake, and its time in deadlines of `unwantedIdle`. */
+const UNWANTED = { costMax: 256 * 1024 * 1024, pausesMax: 6 };
 
 export interface BodyRules {
   /** Deadline for the next bytes of a body that is being read. */
@@ -26,198 +25,169 @@ export interface BodyRules {
   readonly work?: TurnWatch | undefined;
 }
 
-/** A client can send its body byte by byte, each a chunk of its own. After so many pieces others have their turn. */
-const PIECES_AT_ONCE = 64;
+/** What a body needs of its connection. */
+export interface BodyCarrier {
+  readonly inbox: Inbox;
+  sendContinue(): void;
+}
 
-/** Holds at most what the socket delivered at once. */
-export class NodeBody implements ByteSource {
-  /** Bytes received so far, before any decoding. */
+export class RequestBody implements ByteSource {
+  /** Bytes received so far, without the framing of chunks. */
   receivedBytes = 0;
-  /** Pieces that the reader was given. */
-  private pieces = 0;
   /** Name of the operation that reads the body, for the TurnWatch. */
   operation = "request";
-  private started = false;
-  private ended = false;
-  /** Whether the client disconnected before the end of the body. */
-  isGone = false;
-  private error: Error | null = null;
-  private readonly chunks: Uint8Array[] = [];
-  /** The chunk that the reader has. Its bytes are valid until the next read. */
-  private lent: Uint8Array | null = null;
-  private wake: (() => void) | null = null;
-  /** Value of Content-Length, or NaN if there is none. */
-  private readonly lengthBytes: number;
+  private readonly framing: Framing;
   private readonly isSmall: boolean;
-  /** Called when no more of an unwanted body is read. Null while the body is wanted. */
-  private dropped: (() => void) | null = null;
-  /** How much more of an unwanted body is drained. */
-  private unwantedBytesLeft = UNWANTED.bytesMax;
+  private waitsToBeAsked: boolean;
+  /** Why no more can be read. */
+  private error: HttpError | null = null;
+  /** The reader's last piece. Its bytes are valid until the next read. */
+  private lent: Uint8Array | null = null;
+  /** Cost of the last piece, which is paid before the next one is read. */
+  private owed = 0;
+  /** Is called when bytes or an error have come. */
+  private wake: (() => void) | null = null;
+  private isUnwanted = false;
 
   constructor(
-    private readonly message: IncomingMessage,
-    private readonly reply: ServerResponse,
-    private readonly headers: ReadonlyMap<string, string>,
+    private readonly head: RequestHead,
+    private readonly carrier: BodyCarrier,
     private readonly rules: BodyRules,
   ) {
-    this.lengthBytes = headers.has("transfer-encoding") ? Number.NaN : Number(headers.get("content-length"));
-    this.isSmall = this.lengthBytes <= SMALL_BODY_BYTES;
-    // Listen from the start: these events are not repeated for a client that disconnects before the body is read.
-    for (const event of ["aborted", "error", "close"]) message.on(event, this.broke);
+    const { bodyBytes } = head;
+    this.framing = bodyBytes === null ? new ChunkedFraming() : new LengthFraming(bodyBytes);
+    this.isSmall = bodyBytes !== null && bodyBytes <= SMALL_BODY_BYTES;
+    this.waitsToBeAsked = head.expectsContinue;
   }
 
-  /** Starts to receive a small body before it is read, unless the client waits for `100 Continue`. */
-  receive(): void {
-    if (this.isSmall && !this.started && !this.headers.has("expect")) this.start();
+  /** Bytes that were not read yet. Infinity for a body in chunks. */
+  get restBytes(): number {
+    return (this.head.bodyBytes ?? Number.POSITIVE_INFINITY) - this.receivedBytes;
   }
 
-  next(): Promise<Uint8Array | null> {
-    this.rules.work?.enter(this.operation); // the work that follows belongs to the operation
-    if (!this.started) {
-      if (this.waitsToBeAsked) this.reply.writeContinue();
-      this.start();
-    }
-    if (this.lent !== null && !this.isSmall) giveBack(this.lent);
-    this.lent = null;
-    return this.isAnswerable ? this.answer() : this.more().then(() => this.answer());
-  }
-
-  /** Whether more bytes are expected. */
-  get isUnderWay(): boolean {
-    return !this.ended && !this.isGone;
+  get isComplete(): boolean {
+    return this.framing.isComplete;
   }
 
   /**
-   * Whether the connection must be closed after the response: too much of the body is left, or the client waits for
-   * `100 Continue` and may or may not send it.
+   * Whether the connection must be closed after the response: the body is broken, too much of it is left, or the client
+   * waits for `100 Continue` and may or may not send it.
    */
   get endsConnection(): boolean {
-    const isLittle = this.lengthBytes - this.receivedBytes <= SMALL_BODY_BYTES;
-    return this.isUnderWay && (!isLittle || (!this.started && this.waitsToBeAsked));
+    return !this.isComplete && (this.restBytes > SMALL_BODY_BYTES || this.waitsToBeAsked || this.error !== null);
+  }
+
+  /** Throws HttpError: ClientGone, BodyTimeout or MalformedBody. */
+  async next(): Promise<Uint8Array | null> {
+    if (this.waitsToBeAsked) this.carrier.sendContinue();
+    this.waitsToBeAsked = false;
+    if (this.lent !== null) freeReceived(this.lent);
+    this.lent = null;
+    for (;;) {
+      this.rules.work?.enter(this.operation); // the work that follows belongs to the operation
+      if (this.isUnwanted) throw new HttpError("ClientGone", "the body was refused");
+      if (this.isComplete) return null;
+      if (this.error !== null) throw this.error;
+      const waiting = this.pay("body") ?? this.more();
+      if (waiting !== null) await waiting;
+      else this.lent = this.take();
+      if (this.lent !== null) return this.lent;
+    }
   }
 
   /**
-   * Reads and discards the rest of the body, within limits. Closing the connection while the client sends would reset
-   * it, and the client would not see the response. `over` is called at the end; `isUnderWay` then tells whether the
-   * body was cut short.
+   * Reads and discards the rest of the body, within limits (ADR 0030). Closing the connection while the client sends
+   * would reset it, and the client would not see the response. `isComplete` then tells whether all of it came.
    */
-  drop(over: () => void): void {
+  async drain(): Promise<void> {
+    this.isUnwanted = true;
+    this.waitsToBeAsked = false;
+    this.notify();
     const { unwantedIdle } = this.rules;
     let [seen, pauses] = [this.receivedBytes, 0];
     const watched = unwantedIdle.begin(() => {
-      pauses++;
-      if (this.receivedBytes === seen || pauses === UNWANTED.pausesMax) {
-        this.dropped?.();
-        return;
-      }
+      if (this.receivedBytes === seen || ++pauses === UNWANTED.pausesMax) this.timeOut(unwantedIdle);
       seen = this.receivedBytes;
       watched.ticks = 0;
       unwantedIdle.watch(watched);
     });
-    this.dropped = () => {
-      unwantedIdle.end(watched);
-      this.dropped = ignored;
-      over();
-    };
-    this.error ??= new HttpError("ClientGone", "the body was refused");
-    for (const chunk of this.chunks.splice(0)) giveBack(chunk);
-    if (!this.started) this.start();
-    this.message.resume();
+    for (let cost = 0; !this.isComplete && this.error === null && cost < UNWANTED.costMax; ) {
+      const waiting = this.pay("unwanted body") ?? this.more();
+      if (waiting !== null) {
+        await waiting;
+        continue;
+      }
+      const piece = this.take();
+      if (piece !== null) freeReceived(piece);
+      cost += this.owed;
+    }
+    unwantedIdle.end(watched);
   }
 
-  private get waitsToBeAsked(): boolean {
-    return this.headers.get("expect")?.toLowerCase() === "100-continue";
+  /** Tells a waiting reader that the inbox has bytes. Returns whether there was one that takes them at once. */
+  notify(): boolean {
+    const { wake } = this;
+    this.wake = null;
+    if (wake === null) return false;
+    if (this.isSmall) return this.rules.arrivals.goOn(wake);
+    wake();
+    return true;
   }
 
-  private get isAnswerable(): boolean {
-    return this.chunks.length > 0 || this.error !== null || this.ended;
+  clientLeft(): void {
+    if (!this.isComplete) this.fail(new HttpError("ClientGone", "the client went away in the middle of its body"));
   }
 
-  private answer(): Promise<Uint8Array | null> {
-    const chunk = this.chunks.shift() ?? null;
-    if (chunk === null && this.error !== null) return Promise.reject(this.error);
-    this.lent = chunk;
-    return ++this.pieces % PIECES_AT_ONCE === 0 ? nextTurn(chunk) : Promise.resolve(chunk);
+  private timeOut({ deadlineMs }: DeadlineWatch): void {
+    this.fail(new HttpError("BodyTimeout", `the request body stopped for ${deadlineMs} ms`));
   }
 
-  /** Resolves when there are bytes, an error, or the end. */
-  private more(): Promise<void> {
+  private fail(error: HttpError): void {
+    this.error ??= error;
+    this.notify();
+  }
+
+  /** Pays for the last piece. Returns null if the next one may be read in this turn. */
+  private pay(kind: "body" | "unwanted body"): Promise<void> | null {
+    if (this.owed === 0) return null;
+    const { inbox } = this.carrier;
+    const turn = inbox.spend(this.owed, kind);
+    this.owed = 0;
+    if (turn !== null) inbox.pause();
+    return turn;
+  }
+
+  /** Returns null if the inbox has bytes, or a promise for bytes or an error. */
+  private more(): Promise<void> | null {
+    const { inbox } = this.carrier;
+    if (inbox.first !== undefined) return null;
     const { promise, resolve } = Promise.withResolvers<void>();
-    const { bodyIdle: idle } = this.rules;
-    const waiting = idle.begin(() => {
-      this.error = new HttpError("BodyTimeout", `the request body stopped for ${idle.deadlineMs} ms`);
-      this.notify();
-    });
+    const { bodyIdle } = this.rules;
+    const waiting = bodyIdle.begin(() => this.timeOut(bodyIdle));
     this.wake = () => {
-      idle.end(waiting);
-      this.rules.work?.enter(this.operation);
+      bodyIdle.end(waiting);
       resolve();
     };
-    this.message.resume();
+    inbox.resume();
     return promise;
   }
 
-  private start(): void {
-    this.started = true;
-    this.message.on("data", (chunk: Uint8Array) => {
-      this.receivedBytes += chunk.byteLength;
-      if (this.receivedBytes === this.lengthBytes) this.ended = true;
-      // A plain Uint8Array: `slice` of a Buffer returns a view, but callers need a copy.
-      const bytes = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength);
-      if (this.dropped !== null) {
-        this.forget(bytes, this.dropped);
-        return;
-      }
-      this.chunks.push(bytes);
-      if (!this.ended) this.message.pause();
-      this.notify();
-    });
-    this.message.on("end", () => {
-      this.ended = true;
-      this.dropped?.();
-      this.notify();
-    });
+  /** Takes bytes from the inbox. Returns null if they hold no data. */
+  private take(): Uint8Array | null {
+    const { framing } = this;
+    const { inbox } = this.carrier;
+    const data = framing.decode(inbox.first as Uint8Array);
+    if (data === null) {
+      this.fail(new HttpError("MalformedBody", "the chunks of the request body are malformed"));
+      return null;
+    }
+    inbox.skip(framing.usedBytes);
+    this.receivedBytes += data.length;
+    inbox.regulate(this.restBytes);
+    const frameBytes = framing.usedBytes - data.length;
+    this.owed = Math.max(COST.piece, data.length) + frameBytes * COST.parsedByte;
+    if (frameBytes >= FRAME_BYTES_AT_ONCE && frameBytes > data.length / 16 && !inbox.countSurplus())
+      this.fail(new HttpError("BodyTimeout", "the server has no room for more chunks of a few bytes"));
+    return data.length === 0 ? null : data;
   }
-
-  private forget(bytes: Uint8Array, over: () => void): void {
-    this.unwantedBytesLeft -= Math.max(bytes.byteLength, UNWANTED.pieceBytesMin);
-    giveBack(bytes);
-    if (this.ended || this.unwantedBytesLeft < 0) over();
-    if (this.ended || ++this.pieces % PIECES_AT_ONCE !== 0) return;
-    this.message.pause();
-    setImmediate(() => this.message.resume());
-  }
-
-  private readonly broke = (): void => {
-    if (this.ended) return;
-    this.isGone = true;
-    this.error ??= new HttpError("ClientGone", "the client went away in the middle of its body");
-    this.dropped?.();
-    this.notify();
-  };
-
-  private notify(): void {
-    const wake = this.wake;
-    this.wake = null;
-    if (wake === null) return;
-    if (this.isSmall) this.rules.arrivals.goOn(wake);
-    else wake();
-  }
-}
-
-/**
- * Frees the memory of a chunk at once. Otherwise all received bytes go to new pages until the next garbage collection.
- * For large uploads that costs a quarter of the JavaScript thread's time.
- */
-function giveBack(chunk: Uint8Array): void {
-  const { buffer } = chunk;
-  if (buffer instanceof ArrayBuffer && buffer.byteLength === chunk.byteLength && !buffer.detached) buffer.transfer(0);
-}
-
-function nextTurn<T>(value: T): Promise<T> {
-  return new Promise((resolve) => setImmediate(resolve, value));
-}
-
-function ignored(): void {
-  /* deliberately nothing: `over` was already called */
 }

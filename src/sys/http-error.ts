@@ -1,4 +1,6 @@
 /** HttpError: an exchange ended because of its client, or an address could not be listened on or reached. */
 import { OperatingError } from "../core/errors.ts";
 
-export class HttpError extends OperatingError<"ClientGone" | "BodyTimeout" | "CannotListen" | "Unreachable"> {}
+export class HttpError extends OperatingError<
+  "ClientGone" | "BodyTimeout" | "MalformedBody" | "CannotListen" | "Unreachable"
+> {}

@@ -3,19 +3,19 @@
  * SLOW.pieceBytes besides the kernel's buffers, and gives way to requests that wait for memory. Sizes are in bytes,
  * times in milliseconds.
  */
-import type { IncomingMessage, ServerResponse } from "node:http";
-import type { ByteSink, ByteSource } from "../core/byte-stream.ts";
+import { STATUS_CODES } from "node:http";
+import type { ByteSink } from "../core/byte-stream.ts";
 import type { Client } from "../core/client-queue.ts";
 import type { SlowClients } from "../core/slow-clients.ts";
-import type { TurnWatch } from "../core/turn-watch.ts";
-import type { AnswerTurns } from "./answer-turns.ts";
 import type { HeaderList, HttpResponder } from "./http.ts";
-import { NodeBody } from "./http-body.ts";
 import { HttpError } from "./http-error.ts";
+import type { RequestHead } from "./http-head.ts";
+import type { Socket } from "./socket.ts";
 import type { TurnBudget } from "./turn-budget.ts";
+import type { TurnQueue } from "./turn-queue.ts";
 
 /** A client may take this many times `bodyIdleMs` to read a block. A reader of a few KB/s is slow, not gone. */
-const STALLED = 5;
+export const STALLED = 5;
 const SLOW = {
   /** Size of the pieces that are written while memory is scarce. */
   pieceBytes: 128 * 1024,
@@ -29,7 +29,11 @@ const SLOW = {
   /** A response that has sent this much in one go gives way to others. */
   turnBytes: 16 * 1024 * 1024,
 };
+/** A part of a body up to this size is copied behind the head: a write of its own costs more. */
+const JOINED_BYTES_MAX = 32 * 1024;
 const SENT = Promise.resolve();
+const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
+const NOT_IN_HEADER_VALUE = /[^\t -~\u0080-\u00ff]/;
 
 /** Thrown by the sink of `HttpResponder.stream`. The writer must then release all memory that it holds. */
 export class GaveWay extends Error {}
@@ -37,25 +41,68 @@ export class GaveWay extends Error {}
 export interface AnswerRules {
   readonly bodyIdleMs: number;
   readonly elapsedMs: () => number;
-  readonly turns: AnswerTurns;
+  readonly answers: TurnQueue;
   readonly sending: TurnBudget;
   readonly slowClients: SlowClients;
   readonly cutOff: (client: Client, why: string) => void;
-  readonly work?: TurnWatch | undefined;
+  readonly standardHeaders: StandardHeaders;
 }
 
-export class NodeResponder implements HttpResponder, ByteSink {
+/** What a response needs of its connection. */
+export interface AnswerCarrier {
+  readonly socket: Socket;
+  /** Whether the connection is closed after this response. */
+  isLast: boolean;
+  readonly isClosed: boolean;
+  /** Is called once, when all that was written has left or the connection is closed. */
+  onDrain: (() => void) | null;
+  /** Says that the whole response was written. */
+  finish(): void;
+  close(): void;
+}
+
+/** What a response needs to know of its request. */
+export interface Asked {
+  readonly head: RequestHead;
+  readonly client: Client;
+  /** Whether what is left of the request's body keeps the connection from serving another request. */
+  readonly endsConnection: boolean;
+}
+
+export function statusLine(status: number): string {
+  return `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? "Unknown"}\r\n`;
+}
+
+/** The lines with which the head of every response ends. */
+export class StandardHeaders {
+  private second = 0;
+  private date = "";
+  private readonly keepAlive: string;
+
+  /** `idleMs`: how long a connection without a request stays open. */
+  constructor(idleMs: number) {
+    this.keepAlive = `Connection: keep-alive\r\nKeep-Alive: timeout=${Math.floor(idleMs / 1000)}\r\n\r\n`;
+  }
+
+  text(isLast: boolean): string {
+    const second = Math.floor(Date.now() / 1000);
+    if (second !== this.second) this.date = `Date: ${new Date(second * 1000).toUTCString()}\r\n`;
+    this.second = second;
+    return this.date + (isLast ? "Connection: close\r\n\r\n" : this.keepAlive);
+  }
+}
+
+export class Responder implements HttpResponder, ByteSink {
   headSent = false;
   bytesSent = 0;
   firstByteMs = Number.NaN;
-  /** Name of the operation that is answered, for the TurnWatch. */
-  operation = "request";
-  /** Whether the connection is closed after this response. */
-  isLast = false;
-  private gone = false;
-  /** Value of `clientLeft` when the server broke the connection, or null if it did not. */
+  /** The head, until it leaves with the first bytes of the body. */
+  private unsentHead = "";
+  /** Length of the body that follows the head, or null if the head names none. */
+  private bodyBytes: number | null = null;
+  private isChunked = false;
+  /** The last value of `clientLeft`, once the response is complete or was broken by the server. */
   private leftBefore: boolean | null = null;
-  private readonly requestBody: NodeBody | null;
   /** Value of `bytesSent` when `stream` last called its sender. Null for a body that is not streamed. */
   private turnStart: number | null = null;
   /** Resolves when the client has read everything that was written. */
@@ -64,50 +111,41 @@ export class NodeResponder implements HttpResponder, ByteSink {
   private copy: Uint8Array | null = null;
 
   constructor(
-    private readonly message: IncomingMessage,
-    private readonly reply: ServerResponse,
-    private readonly request: { readonly body: ByteSource; readonly client: Client },
+    private readonly carrier: AnswerCarrier,
+    private readonly request: Asked,
     private readonly rules: AnswerRules,
-  ) {
-    this.requestBody = request.body instanceof NodeBody ? request.body : null;
-    reply.on("error", ignored);
+  ) {}
+
+  /** Whether the response is complete or was broken by the server. */
+  get isOver(): boolean {
+    return this.leftBefore !== null;
   }
 
   send(status: number, headers: HeaderList, body: Uint8Array | string): Promise<void> {
-    const length = typeof body === "string" ? Buffer.byteLength(body) : body.length;
-    this.head(status, headers, length);
-    const isEmpty = this.message.method === "HEAD" || status === 304 || status === 204 || length === 0;
-    if (this.clientLeft)
-      this.gone = true; // after `end`, the reply would look as if it had been sent
-    else {
-      this.firstByteMs = this.rules.elapsedMs();
-      if (!isEmpty) this.bytesSent += length;
-    }
-    if (this.requestBody?.isUnderWay !== true) return this.rules.turns.end(this.reply, isEmpty ? undefined : body);
-    if (isEmpty) this.reply.flushHeaders();
-    else this.reply.write(body);
-    this.endBehind(this.requestBody);
-    return SENT;
+    const bytes = typeof body === "string" ? Buffer.from(body) : body;
+    this.start(status, headers, bytes.length);
+    return this.endWith(this.bodyBytes === 0 ? null : bytes);
   }
 
-  /** Ends the response while the client still sends its body. Ending it first could close the connection. */
-  private endBehind(body: NodeBody): void {
-    body.drop(() => {
-      if (body.isUnderWay && !this.isLast) this.destroy();
-      else this.reply.end();
-    });
-  }
-
+  /** Throws if a header has characters that would end its line. Nothing has been sent then. */
   start(status: number, headers: HeaderList, length: number | null): ByteSink {
-    this.head(status, headers, length);
-    if (this.message.method !== "HEAD") this.noteErrors();
+    const { carrier, request } = this;
+    if (this.headSent) throw new Error("a request was answered twice");
+    let text = statusLine(status);
+    for (const [name, value] of headers) {
+      if (!HEADER_NAME.test(name) || NOT_IN_HEADER_VALUE.test(value))
+        throw new Error(`the header ${JSON.stringify(name)} cannot be sent`);
+      text += `${name}: ${value}\r\n`;
+    }
+    const hasContent = status !== 204 && status !== 304;
+    this.bodyBytes = hasContent && request.head.method !== "HEAD" ? length : 0;
+    this.isChunked = this.bodyBytes === null && !request.head.isHttp10;
+    if (hasContent && length !== null) text += `Content-Length: ${length}\r\n`;
+    if (this.isChunked) text += "Transfer-Encoding: chunked\r\n";
+    if (request.endsConnection) carrier.isLast = true;
+    this.unsentHead = text + this.rules.standardHeaders.text(carrier.isLast);
+    this.headSent = true;
     return this;
-  }
-
-  private noteErrors(): void {
-    this.reply.on("error", () => {
-      this.gone = true;
-    });
   }
 
   async stream(send: (sink: ByteSink, from: number) => Promise<void>): Promise<void> {
@@ -126,12 +164,26 @@ export class NodeResponder implements HttpResponder, ByteSink {
   }
 
   end(): Promise<void> {
-    if (this.bytesSent === 0) this.firstByteMs = this.rules.elapsedMs();
-    if (this.requestBody?.isUnderWay === true) {
-      if (this.bytesSent === 0) this.reply.flushHeaders();
-      this.endBehind(this.requestBody);
-    } else if (this.bytesSent === 0) return this.rules.turns.end(this.reply);
-    else this.reply.end();
+    if (this.bodyBytes !== null && this.bytesSent !== this.bodyBytes) this.destroy();
+    return this.endWith(null);
+  }
+
+  /** Completes the response. A response of one piece leaves together with the others of its turn (ADR 0025). */
+  private endWith(body: Uint8Array | null): Promise<void> {
+    if (this.isOver) return SENT;
+    const { carrier } = this;
+    this.leftBefore = carrier.isClosed;
+    if (carrier.isClosed) return SENT;
+    const isWhole = this.bytesSent === 0;
+    if (isWhole) this.firstByteMs = this.rules.elapsedMs();
+    this.bytesSent += body?.length ?? 0;
+    const rest = joined(this.unsentHead, body, this.isChunked ? "0\r\n\r\n" : "");
+    const send = (): void => {
+      if (rest.length > 0) carrier.socket.write(rest);
+      carrier.finish();
+    };
+    if (isWhole) this.rules.answers.add(send);
+    else send();
     return SENT;
   }
 
@@ -140,25 +192,14 @@ export class NodeResponder implements HttpResponder, ByteSink {
   }
 
   get clientLeft(): boolean {
-    if (this.leftBefore !== null) return this.leftBefore;
-    return this.gone || this.requestBody?.isGone === true || (this.reply.destroyed && !this.reply.writableFinished);
+    return this.leftBefore ?? this.carrier.isClosed;
   }
 
-  /** Breaks the connection. `clientLeft` keeps the value that it had before. */
+  /** Breaks the connection, unless the response is complete. `clientLeft` keeps the value that it had before. */
   destroy(): void {
-    this.leftBefore = this.clientLeft;
-    this.reply.destroy();
-    this.message.socket?.destroy();
-  }
-
-  /** Appends the headers one by one, in order. `writeHead` with a list is slower: it removes each name first. */
-  private head(status: number, headers: HeaderList, length: number | null): void {
-    this.headSent = true;
-    if (this.requestBody?.endsConnection === true) this.isLast = true;
-    if (this.isLast) this.reply.appendHeader("Connection", "close");
-    for (const [name, value] of headers) this.reply.appendHeader(name, value);
-    if (length !== null && status !== 204 && status !== 304) this.reply.appendHeader("Content-Length", String(length));
-    this.reply.writeHead(status);
+    if (this.isOver) return;
+    this.leftBefore = this.carrier.isClosed;
+    this.carrier.close();
   }
 
   /** Writes a part of the body after `start`. */
@@ -176,7 +217,6 @@ export class NodeResponder implements HttpResponder, ByteSink {
       if (turn !== null) await turn;
       const piece = this.copied(bytes.subarray(at, at + SLOW.pieceBytes));
       if (!this.give(piece)) await this.taken(true);
-      else this.copy = null; // the connection may still hold the buffer
     }
   }
 
@@ -192,10 +232,23 @@ export class NodeResponder implements HttpResponder, ByteSink {
 
   /** Writes to the connection. Returns false if its buffer is full. */
   private give(bytes: Uint8Array): boolean {
-    if (this.gone || this.reply.destroyed) throw new HttpError("ClientGone", "the client went away");
+    const { carrier, unsentHead } = this;
+    const { socket } = carrier;
+    if (carrier.isClosed || this.isOver) throw new HttpError("ClientGone", "the client went away");
+    if (bytes.length === 0) return true;
     if (this.bytesSent === 0) this.firstByteMs = this.rules.elapsedMs();
     this.bytesSent += bytes.length;
-    return this.reply.write(bytes);
+    if (this.bodyBytes !== null && this.bytesSent > this.bodyBytes)
+      throw new Error("a body is longer than its head says");
+    this.unsentHead = "";
+    if (this.isChunked) socket.write(joined(`${unsentHead}${bytes.length.toString(16)}\r\n`, bytes, "\r\n"));
+    else if (unsentHead === "") socket.write(bytes);
+    else if (bytes.length <= JOINED_BYTES_MAX) socket.write(joined(unsentHead, bytes, ""));
+    else {
+      socket.write(joined(unsentHead, null, ""));
+      socket.write(bytes);
+    }
+    return socket.unsentBytes === 0;
   }
 
   /**
@@ -204,14 +257,14 @@ export class NodeResponder implements HttpResponder, ByteSink {
    */
   private taken(canGiveWay: boolean): Promise<void> {
     const { slowClients, bodyIdleMs } = this.rules;
+    const { carrier } = this;
     const stallMs = bodyIdleMs * STALLED;
     return new Promise<void>((resolve, reject) => {
       let waiting = { resolve, reject };
       const settle = (error: Error | null): void => {
         clearTimeout(timer);
         slowClients.end(giveWay);
-        this.reply.off("drain", drained);
-        this.reply.off("close", closed);
+        carrier.onDrain = null;
         if (error === null) waiting.resolve();
         else waiting.reject(error);
       };
@@ -223,13 +276,10 @@ export class NodeResponder implements HttpResponder, ByteSink {
         reject(new GaveWay());
       };
       const cut = (why: string): void => {
-        this.gone = true;
-        this.destroy();
         settle(new HttpError("ClientGone", why));
+        carrier.close();
       };
       const stalled = (): void => cut(`the client read nothing for ${stallMs} ms`);
-      const drained = (): void => settle(null);
-      const closed = (): void => settle(new HttpError("ClientGone", "the client went away"));
       const look = (waitedMs: number, lendings: number): void => {
         if (waitedMs >= stallMs) stalled();
         else if (waitedMs > 0 && slowClients.isStuck(this.client, lendings)) {
@@ -248,10 +298,18 @@ export class NodeResponder implements HttpResponder, ByteSink {
           slowClients.begin(giveWay, this.client);
         }, SLOW.patienceMs);
       else look(0, 0);
-      this.reply.on("drain", drained);
-      this.reply.on("close", closed);
+      carrier.onDrain = () => settle(carrier.isClosed ? new HttpError("ClientGone", "the client went away") : null);
     });
   }
+}
+
+/** Copies bytes between two texts that have one character for each byte. */
+function joined(before: string, bytes: Uint8Array | null, after: string): Uint8Array {
+  const all = Buffer.allocUnsafe(before.length + (bytes?.length ?? 0) + after.length);
+  all.write(before, 0, "latin1");
+  if (bytes !== null) all.set(bytes, before.length);
+  if (after !== "") all.write(after, all.length - after.length, "latin1");
+  return all;
 }
 
 function ignored(): void {

@@ -2,12 +2,12 @@
  * Connections that begin as a request on the server's port and go on as something else. Other upgrades stay requests:
  * clients offer HTTP/2 with theirs.
  */
-import type { IncomingMessage, Server } from "node:http";
-import { connect, isIP, type Socket } from "node:net";
+import { connect, isIP } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { bad, good, type Outcome } from "../core/fan-out.ts";
 import { HttpError } from "./http-error.ts";
 import { SocketConnection } from "./socket-connection.ts";
+import { StreamSocket } from "./stream-socket.ts";
 
 const ANSWER_BYTES_MAX = 4_096;
 
@@ -16,26 +16,6 @@ export interface Upgrade {
   readonly protocol: string;
   /** `exempt`: the connection counts no more among those of clients. */
   accept(connection: SocketConnection, exempt: () => void): void;
-}
-
-export function isUpgradeTo(protocol: string | undefined, { headers }: IncomingMessage): boolean {
-  return protocol !== undefined && headers.upgrade === protocol;
-}
-
-/** Returns what ends all of them: a server that stops leaves them open. */
-export function acceptUpgrades(server: Server, upgrade: Upgrade, exempt: (socket: Socket) => void): () => void {
-  const open = new Set<Socket>();
-  server.on("upgrade", (_message, stream, head: Uint8Array) => {
-    const socket = stream as Socket;
-    open.add(socket);
-    socket.once("close", () => open.delete(socket));
-    const connection = new SocketConnection(socket, head);
-    socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${upgrade.protocol}\r\n\r\n`);
-    upgrade.accept(connection, () => exempt(socket));
-  });
-  return () => {
-    for (const socket of open) socket.destroy();
-  };
 }
 
 export interface UpgradeTarget {
@@ -69,7 +49,7 @@ export function dialUpgrade(
     socket.off("data", received);
     socket.pause();
     if (end < 0 || !answer.toString("latin1", 0, end).startsWith("HTTP/1.1 101 ")) fail("it does not speak to nodes");
-    else resolve(good(new SocketConnection(socket, answer.subarray(end + 4))));
+    else resolve(good(new SocketConnection(new StreamSocket(socket), [answer.subarray(end + 4)])));
   };
   socket.on("data", received);
   socket.on("error", (error) => fail(error.message));

@@ -1,38 +1,33 @@
 /**
- * The HTTP server, built on node:http as Bun implements it (ADR 0001). It keeps the raw URL and the order of headers
- * for signatures, sends exact Content-Lengths, applies back pressure in both directions, and sends `100 Continue` only
- * when a body is first read. A response that cannot be completed breaks its connection. Sizes are in bytes, times in
- * milliseconds.
+ * The HTTP/1.1 server (ADR 0047). It keeps the raw URL for signatures, sends exact Content-Lengths, applies back
+ * pressure in both directions, and sends `100 Continue` only when a body is first read. A response that cannot be
+ * completed breaks its connection. Sizes are in bytes, times in milliseconds.
  */
 
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import { type AddressInfo, isIP, type Socket } from "node:net";
 import type { ByteSink, ByteSource } from "../core/byte-stream.ts";
 import type { Cancellation } from "../core/cancellation.ts";
 import type { Client } from "../core/client-queue.ts";
 import { DeadlineWatch } from "../core/deadline-watch.ts";
 import type { IpRange } from "../core/ip-range.ts";
-import { messageOf } from "../core/message-of.ts";
 import { networkOf } from "../core/network-of.ts";
 import { SlowClients } from "../core/slow-clients.ts";
 import type { TurnWatch } from "../core/turn-watch.ts";
-import { AnswerTurns } from "./answer-turns.ts";
 import { ConnectionShares } from "./connection-shares.ts";
 import { clientAddress, clientSpokeTls } from "./forwarded.ts";
-import { type BodyRules, NodeBody } from "./http-body.ts";
+import type { RequestBody } from "./http-body.ts";
+import { type ConnectionOwner, type ConnectionRules, HttpConnection } from "./http-connection.ts";
 import { HttpError } from "./http-error.ts";
-import { type AnswerRules, NodeResponder } from "./http-response.ts";
-import { acceptUpgrades, isUpgradeTo, type Upgrade } from "./http-upgrade.ts";
-import { Pipelines } from "./pipelines.ts";
-import { absoluteTarget, hostOf } from "./request-target.ts";
-import type { CertificateFolder } from "./tls.ts";
-import { type ClientCertificate, clientCertificateOf, pauseSocketWithBody, tlsListener } from "./tls-listener.ts";
+import type { RequestHead } from "./http-head.ts";
+import { Intake } from "./http-intake.ts";
+import { type AnswerRules, type Asked, Responder, STALLED, StandardHeaders } from "./http-response.ts";
+import type { Upgrade } from "./http-upgrade.ts";
+import { Listener, type ListenerOptions } from "./listener.ts";
+import type { ClientCertificate, Socket } from "./socket.ts";
 import { TurnBudget } from "./turn-budget.ts";
 import { TurnQueue } from "./turn-queue.ts";
 
 /** Bytes of large responses that are written in one turn of the event loop. */
 const SENT_BYTES_MAX = 16 * 1024 * 1024;
-const HEADER_CHECK_MS_MAX = 5_000;
 /** A client whose body was refused may pause for so long before its connection is closed. */
 const UNWANTED_IDLE_MS = 5_000;
 /**
@@ -40,6 +35,8 @@ const UNWANTED_IDLE_MS = 5_000;
  * `atOnceMax` are served in a row.
  */
 const ARRIVALS = { turns: 4, atOnceMax: 32 };
+/** The responses of a turn leave together at its end, because each single one would wake its client (ADR 0025). */
+const ANSWERS = { turns: 1, atOnceMax: Number.POSITIVE_INFINITY };
 
 export interface HttpRequest {
   readonly method: string;
@@ -102,16 +99,7 @@ export interface HttpExchange {
   named(operation: string): void;
 }
 
-export interface HttpServerOptions {
-  /** Address to listen on. "" means all interfaces, IPv4 and IPv6. */
-  readonly host: string;
-  readonly port: number;
-  readonly tls: CertificateFolder | null;
-  /**
-   * Authorities (PEM) for client certificates; null means the system's. Undefined: clients are not asked for a
-   * certificate.
-   */
-  readonly clientAuthorities?: readonly string[] | null | undefined;
+export interface HttpServerOptions extends ListenerOptions {
   /** Limit for the size of all headers together. */
   readonly headerBytesMax: number;
   /**
@@ -123,8 +111,8 @@ export interface HttpServerOptions {
   readonly headerMs: number;
   /** A connection without a request is closed after so long. */
   readonly idleMs: number;
-  /** Limit for open connections. See ConnectionShares for what happens beyond it. */
-  readonly connectionsMax: number;
+  /** Limit for the surplus that all connections together hold (http-intake.ts). Default: 32 MiB. */
+  readonly surplusBytesMax?: number;
   /** Proxies whose headers name the client. Default: none. */
   readonly trustedProxies?: readonly IpRange[];
   readonly elapsedMs?: () => number;
@@ -142,7 +130,7 @@ export interface HttpServerOptions {
 }
 export type HttpHandler = (exchange: HttpExchange) => Promise<void>;
 
-interface ServingOptions extends HttpServerOptions, BodyRules, AnswerRules {
+interface ServingOptions extends HttpServerOptions, ConnectionRules, AnswerRules {
   readonly trustedProxies: readonly IpRange[];
   readonly elapsedMs: () => number;
   readonly slowClients: SlowClients;
@@ -150,7 +138,6 @@ interface ServingOptions extends HttpServerOptions, BodyRules, AnswerRules {
 }
 export interface RunningServer {
   readonly port: number;
-  readonly inFlight: number;
   /** Makes new handshakes use the folder's current main certificate. */
   certificatesRenewed(): void;
   /**
@@ -160,266 +147,168 @@ export interface RunningServer {
   stop(timeoutMs: number): Promise<boolean>;
 }
 
-export async function startHttpServer(options: HttpServerOptions): Promise<RunningServer> {
-  const running = new Set<NodeExchange>();
-  const idleWatch = (ms: number): DeadlineWatch =>
-    new DeadlineWatch((after, run) => setTimeout(run, after).unref(), ms);
-  const arrivals = new TurnQueue(ARRIVALS);
-  const serving: ServingOptions = {
+/** Throws HttpError CannotListen. */
+export function startHttpServer(options: HttpServerOptions): RunningServer {
+  const server = new HttpServer(servingOptions(options));
+  const listener = Listener.open(options, (socket) => server.accept(socket));
+  server.handle = options.handlerAt(listener.port);
+  return {
+    port: listener.port,
+    certificatesRenewed: () => listener.certificatesRenewed(),
+    stop(timeoutMs) {
+      listener.close();
+      return server.stop(timeoutMs);
+    },
+  };
+}
+
+function servingOptions(options: HttpServerOptions): ServingOptions {
+  const watch = (ms: number): DeadlineWatch => new DeadlineWatch((after, run) => setTimeout(run, after).unref(), ms);
+  return {
     ...options,
     trustedProxies: options.trustedProxies ?? [],
     elapsedMs: options.elapsedMs ?? (() => Number.NaN),
     slowClients: options.slowClients ?? new SlowClients([]),
     cutOff: options.cutOff ?? ignored,
-    bodyIdle: idleWatch(options.bodyIdleMs),
-    unwantedIdle: idleWatch(Math.min(options.bodyIdleMs, UNWANTED_IDLE_MS)),
-    arrivals,
-    turns: answerTurns(options),
+    idle: watch(options.idleMs),
+    headTime: watch(options.headerMs),
+    bodyIdle: watch(options.bodyIdleMs),
+    unwantedIdle: watch(Math.min(options.bodyIdleMs, UNWANTED_IDLE_MS)),
+    stalled: watch(options.bodyIdleMs * STALLED),
+    intake: new Intake(options.surplusBytesMax),
+    arrivals: new TurnQueue(ARRIVALS),
+    answers: new TurnQueue(ANSWERS),
     sending: new TurnBudget(SENT_BYTES_MAX),
+    standardHeaders: new StandardHeaders(options.idleMs),
   };
-  let stopping = false;
-  const pipelines = new Pipelines();
-  const onRequest = (message: IncomingMessage, reply: ServerResponse): void => {
-    const { socket } = message;
-    if (!pipelines.begin(socket)) return;
-    const exchange = new NodeExchange(message, reply, serving);
-    if (stopping || connections.isRefused(message.socket)) {
-      refuse(exchange, options);
-      return;
+}
+
+class HttpServer implements ConnectionOwner {
+  handle: HttpHandler = unavailable;
+  private readonly connections = new Set<HttpConnection>();
+  private readonly shares: ConnectionShares;
+  private runningHandlers = 0;
+  /** Requests whose response has not left yet. */
+  private unanswered = 0;
+  /** Is called when no request is under way any more. Null until the server stops. */
+  private whenIdle: (() => void) | null = null;
+
+  constructor(private readonly options: ServingOptions) {
+    const cutOff = (address: string, why: string): void => options.cutOff({ user: "", address }, why);
+    this.shares = new ConnectionShares(options.connectionsMax, cutOff);
+  }
+
+  accept(socket: Socket): void {
+    const connection = new HttpConnection(socket, this, this.options);
+    this.connections.add(connection);
+    this.shares.add(connection);
+  }
+
+  requested(connection: HttpConnection, head: RequestHead, body: RequestBody | null): void {
+    const isRefused = this.whenIdle !== null || this.shares.isRefused(connection);
+    if (isRefused) connection.isLast = true;
+    const exchange = new Exchange(connection, head, body, this.options);
+    this.unanswered++;
+    this.runningHandlers++;
+    this.options.arrivals.add(() => {
+      this.serve(exchange, isRefused ? unavailable : this.handle).catch(this.options.failed);
+    });
+  }
+
+  private async serve(exchange: Exchange, handle: HttpHandler): Promise<void> {
+    this.options.work?.enter("request");
+    try {
+      await handle(exchange);
+    } finally {
+      exchange.response.destroy();
+      this.runningHandlers--;
+      this.tellIfIdle();
     }
-    if (options.tls !== null && exchange.request.body !== EMPTY) pauseSocketWithBody(message);
-    running.add(exchange);
-    arrivals.add(() => {
-      exchange.served = serve(exchange, reply, handle, options, () => {
-        running.delete(exchange);
-        pipelines.end(socket);
-      });
-    });
-    exchange.request.receive();
-  };
-  const server = nodeServer(options, onRequest);
-  const connections = new ConnectionShares(server, {
-    connectionsMax: options.connectionsMax,
-    busy: () => new Set(Array.from(running, ({ socket }) => socket)),
-    cutOff: (address, why) => serving.cutOff({ user: "", address }, why),
-  });
-  const endUpgraded =
-    options.upgrade && acceptUpgrades(server, options.upgrade, (socket) => connections.exempt(socket));
-  const tls = options.tls === null ? null : tlsListener(server, options.tls, options.clientAuthorities);
-  const listen = tls === null ? listenPlain(server) : (at: number, host: string) => tls.listen(at, host);
-  const port = await listenThere(options, listen);
-  const handle = options.handlerAt(port);
-  return {
-    port,
-    get inFlight() {
-      return running.size;
-    },
-    certificatesRenewed: () => tls?.useMain(),
-    async stop(timeoutMs) {
-      stopping = true;
-      if (tls === null) server.close();
-      else tls.close();
-      arrivals.finish();
-      const finished = await allWithin(running, timeoutMs);
-      if (tls === null) server.closeAllConnections();
-      else tls.destroySockets();
-      endUpgraded?.();
-      return finished;
-    },
-  };
-}
+  }
 
-function answerTurns({ failed }: HttpServerOptions): AnswerTurns {
-  return new AnswerTurns((answer, error) => {
-    answer.destroy();
-    failed(error);
-  });
-}
+  answered(): void {
+    this.unanswered--;
+    this.tellIfIdle();
+  }
 
-function nodeServer(
-  options: HttpServerOptions,
-  onRequest: (message: IncomingMessage, reply: ServerResponse) => void,
-): Server {
-  const server = createServer(
-    {
-      maxHeaderSize: options.headerBytesMax,
-      optimizeEmptyRequests: true, // such requests have no body to read
-      requestTimeout: 0,
-      headersTimeout: options.headerMs,
-      keepAliveTimeout: options.idleMs,
-      connectionsCheckingInterval: Math.min(options.headerMs, HEADER_CHECK_MS_MAX),
-      shouldUpgradeCallback: (message) => isUpgradeTo(options.upgrade?.protocol, message),
-    },
-    onRequest,
-  );
-  server.on("checkContinue", (message, reply) => {
-    // Nothing is to be sent, but botocore needs the interim response: without it, it takes the final response for that
-    // of its next request, too, and hangs.
-    if (message.headers["content-length"] === "0") reply.writeContinue();
-    onRequest(message, reply);
-  });
-  // CONNECT is for proxies.
-  server.on("connect", (_message, socket) => {
-    socket.end("HTTP/1.1 405 Method Not Allowed\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
-  });
-  server.setTimeout(0); // bodyIdleMs is the limit; a body may have to wait for the drives for longer
-  return server;
-}
+  exempted(connection: HttpConnection): void {
+    this.shares.remove(connection);
+  }
 
-const listenPlain =
-  (server: Server) =>
-  (port: number, host: string): Promise<number> =>
-    new Promise((resolve, reject) => {
-      server.once("error", reject);
-      server.listen(port, host, () => resolve((server.address() as AddressInfo).port));
-    });
+  closed(connection: HttpConnection): void {
+    this.connections.delete(connection);
+    this.shares.remove(connection);
+  }
 
-async function listenThere(
-  { host, port }: HttpServerOptions,
-  listen: (port: number, host: string) => Promise<number>,
-): Promise<number> {
-  try {
-    if (host !== "") return await listen(port, host);
-    return await listen(port, "::").catch((error: unknown) => {
-      if (["EADDRINUSE", "EACCES"].includes(codeOf(error))) throw error;
-      return listen(port, "0.0.0.0"); // the machine has no IPv6
-    });
-  } catch (error) {
-    throw cannotListen(host, port, error);
+  async stop(timeoutMs: number): Promise<boolean> {
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    const timer = setTimeout(resolve, timeoutMs, false);
+    this.whenIdle = () => resolve(true);
+    this.tellIfIdle();
+    const isFinished = await promise;
+    clearTimeout(timer);
+    for (const connection of this.connections) connection.close();
+    return isFinished;
+  }
+
+  private tellIfIdle(): void {
+    if (this.runningHandlers === 0 && this.unanswered === 0) this.whenIdle?.();
   }
 }
 
-const codeOf = (error: unknown): string => (error as { readonly code?: string }).code ?? "";
-
-const LISTEN_ERRORS: Readonly<Record<string, string>> = {
-  EADDRINUSE: "another program listens there (EADDRINUSE): end it, or choose another port",
-  EACCES: "ports below 1024 are for root, or need CAP_NET_BIND_SERVICE (EACCES)",
-  EADDRNOTAVAIL: "this machine has no such address (EADDRNOTAVAIL)",
-};
-
-function cannotListen(host: string, port: number, error: unknown): HttpError {
-  const isName = host !== "" && isIP(host) === 0;
-  const other = isName ? "the name cannot be resolved" : messageOf(error);
-  const words = LISTEN_ERRORS[codeOf(error)] ?? other;
-  return new HttpError("CannotListen", `--address ${host}:${port} cannot be listened on: ${words}`, { host, port });
+/** The handler of a server that stops or has too many connections. */
+function unavailable({ response }: HttpExchange): Promise<void> {
+  return response.send(503, [["Retry-After", "1"]], "");
 }
 
-/** Whether all exchanges ended within `timeoutMs`. */
-async function allWithin(exchanges: ReadonlySet<NodeExchange>, timeoutMs: number): Promise<boolean> {
-  const { promise: late, resolve } = Promise.withResolvers<boolean>();
-  const timer = setTimeout(() => resolve(false), timeoutMs);
-  const all = Promise.all(Array.from(exchanges, ({ served }) => served));
-  const finished = await Promise.race([all.then(() => true), late]);
-  clearTimeout(timer);
-  return finished;
-}
+const EMPTY: ByteSource = { next: () => Promise.resolve(null) };
 
-/** Answers a request with 503, because the server stops or has too many connections. */
-function refuse({ response }: NodeExchange, { failed }: HttpServerOptions): void {
-  response.isLast = true;
-  response.send(503, [["Retry-After", "1"]], "").catch(failed);
-}
-
-/**
- * Handles a request. Resolves, after `over` was called, when the response has been sent or the connection is closed,
- * which can be after the handler returned.
- */
-async function serve(
-  exchange: NodeExchange,
-  reply: ServerResponse,
-  handle: HttpHandler,
-  options: HttpServerOptions,
-  over: () => void,
-): Promise<void> {
-  options.work?.enter("request");
-  try {
-    await handle(exchange);
-  } catch (error) {
-    exchange.response.destroy();
-    options.failed(error);
-  }
-  if (!reply.writableFinished && !reply.destroyed) await ended(reply);
-  over();
-}
-
-function ended(reply: ServerResponse): Promise<void> {
-  return new Promise<void>((resolve) => {
-    reply.on("finish", resolve);
-    reply.on("close", resolve);
-  });
-}
-
-class NodeExchange implements HttpExchange {
-  readonly request: NodeRequest;
-  readonly response: NodeResponder;
-  /** Resolves when the response is over. Null until the request is handled. */
-  served: Promise<void> | null = null;
-
-  constructor(
-    message: IncomingMessage,
-    reply: ServerResponse,
-    private readonly options: ServingOptions,
-  ) {
-    this.request = new NodeRequest(message, reply, options);
-    this.response = new NodeResponder(message, reply, this.request, options);
-  }
-
-  signedBy(user: string): void {
-    this.request.user = user;
-  }
-
-  get socket(): Socket {
-    return this.request.socket;
-  }
-
-  get receivedBytes(): number {
-    const { body } = this.request;
-    return body instanceof NodeBody ? body.receivedBytes : 0;
-  }
-
-  named(operation: string): void {
-    const { work } = this.options;
-    if (work !== undefined) work.working = operation;
-    this.response.operation = operation;
-    const { body } = this.request;
-    if (body instanceof NodeBody) body.operation = operation;
-  }
-}
-
-class NodeRequest implements HttpRequest, Cancellation {
+/** One object is the exchange, its request and its signal, because it is made for each request. */
+class Exchange implements HttpExchange, HttpRequest, Cancellation, Asked {
+  readonly request: HttpRequest = this;
+  readonly signal: Cancellation = this;
+  readonly response: Responder;
   readonly method: string;
   readonly rawPath: string;
   readonly rawQuery: string;
   readonly headers: ReadonlyMap<string, string>;
   readonly body: ByteSource;
   /** Who signed the request. "" until that is known, and for unsigned requests. */
-  user = "";
+  private user = "";
   private knownClient: Client | null = null;
 
   constructor(
-    private readonly message: IncomingMessage,
-    private readonly reply: ServerResponse,
+    private readonly connection: HttpConnection,
+    readonly head: RequestHead,
+    private readonly content: RequestBody | null,
     private readonly options: ServingOptions,
   ) {
-    const headers = headersOf(message.rawHeaders);
-    let url = message.url ?? "/";
-    if (!url.startsWith("/")) url = pathOf(url, headers);
-    const question = url.indexOf("?");
-    this.method = message.method ?? "GET";
-    this.rawPath = question < 0 ? url : url.slice(0, question);
-    this.rawQuery = question < 0 ? "" : url.slice(question + 1);
-    this.headers = headers;
-    const hasBody = this.headers.has("transfer-encoding") || (this.headers.get("content-length") ?? "0") !== "0";
-    this.body = hasBody ? new NodeBody(message, reply, this.headers, options) : EMPTY;
+    const { target } = head;
+    const question = target.indexOf("?");
+    this.method = head.method;
+    this.rawPath = question < 0 ? target : target.slice(0, question);
+    this.rawQuery = question < 0 ? "" : target.slice(question + 1);
+    this.headers = head.headers;
+    this.body = content ?? EMPTY;
+    this.response = new Responder(connection, this, options);
   }
 
-  /** Starts to receive a small body, so that it is there when the request is handled. */
-  receive(): void {
-    if (this.body instanceof NodeBody) this.body.receive();
+  signedBy(user: string): void {
+    this.user = user;
   }
 
-  get socket(): Socket {
-    return this.message.socket;
+  named(operation: string): void {
+    const { work } = this.options;
+    if (work !== undefined) work.working = operation;
+    if (this.content !== null) this.content.operation = operation;
+  }
+
+  get receivedBytes(): number {
+    return this.content?.receivedBytes ?? 0;
+  }
+
+  get endsConnection(): boolean {
+    return this.content?.endsConnection === true;
   }
 
   get remoteAddress(): string {
@@ -434,16 +323,13 @@ class NodeRequest implements HttpRequest, Cancellation {
   }
 
   private get peer(): string {
-    const address = this.message.socket.remoteAddress ?? "";
+    const address = this.connection.socket.remoteAddress;
     return address.startsWith("::ffff:") ? address.slice(7) : address; // an IPv4 client on a socket for both versions
   }
 
   get clientCertificate(): ClientCertificate | null {
-    return this.options.clientAuthorities === undefined ? null : clientCertificateOf(this.message.socket);
-  }
-
-  get signal(): Cancellation {
-    return this;
+    if (this.options.clientAuthorities === undefined) return null;
+    return this.connection.socket.tls?.clientCertificate() ?? null;
   }
 
   get client(): Client {
@@ -459,41 +345,8 @@ class NodeRequest implements HttpRequest, Cancellation {
    * more than all other objects of a request.
    */
   throwIfAborted(): void {
-    if (this.reply.destroyed && !this.reply.writableFinished) throw new HttpError("ClientGone", "the client went away");
+    if (this.response.clientLeft) throw new HttpError("ClientGone", "the client went away");
   }
-}
-
-const EMPTY: ByteSource = { next: () => Promise.resolve(null) };
-
-/**
- * Returns path and query of a target that does not begin with "/". If it is an absolute URL, its host replaces the Host
- * header.
- */
-function pathOf(target: string, headers: Map<string, string>): string {
-  const absolute = absoluteTarget(target);
-  if (absolute === null) return target;
-  const host = hostOf(absolute.authority, headers.get("host"));
-  if (host !== undefined) headers.set("host", host);
-  return absolute.path;
-}
-
-/** Lower-case name → value. `raw` holds names and values alternately. */
-function headersOf(raw: readonly string[]): Map<string, string> {
-  const headers = new Map<string, string>();
-  for (let i = 0; i + 1 < raw.length; i += 2) headers.set((raw[i] as string).toLowerCase(), raw[i + 1] as string);
-  return headers.size * 2 === raw.length ? headers : joinHeaders(raw);
-}
-
-/** Builds the map for headers with repeated names. */
-function joinHeaders(raw: readonly string[]): Map<string, string> {
-  const headers = new Map<string, string>();
-  for (let i = 0; i + 1 < raw.length; i += 2) {
-    const name = (raw[i] as string).toLowerCase();
-    const value = raw[i + 1] as string;
-    const known = headers.get(name);
-    headers.set(name, known === undefined ? value : `${known},${value}`);
-  }
-  return headers;
 }
 
 function ignored(): void {

@@ -1,53 +1,59 @@
-/** SocketConnection: a Connection over a socket of node:net or node:tls that speaks HTTP no more. */
-import type { Socket } from "node:net";
-import type { TLSSocket } from "node:tls";
+/** SocketConnection: a Connection between nodes, over a Socket that no longer speaks HTTP. */
 import type { Connection, ConnectionEnd } from "./connection.ts";
+import { freeReceived, type Socket } from "./socket.ts";
 
-/** Memory of such a size is no page of its own. */
-const SMALL_BYTES = 16 * 1024;
 const BINDING_BYTES = 32;
 const BINDING_LABEL = "EXPORTER-sherd-peer";
 
 export class SocketConnection implements Connection {
-  /** `first`: what came already. */
+  private end: ConnectionEnd | null = null;
+  private isClosed = false;
+
+  /** `early` holds the bytes that were received behind the last HTTP header. `ended` is called at the close. */
   constructor(
     private readonly socket: Socket,
-    private readonly first: Uint8Array,
+    private readonly early: Uint8Array[],
+    ended?: () => void,
   ) {
-    socket.setNoDelay(true);
-    socket.setTimeout(0);
-    socket.on("error", () => socket.destroy());
+    socket.pause();
+    socket.events = {
+      received: (bytes) => {
+        if (this.end === null) early.push(bytes);
+        else {
+          this.end.received(bytes);
+          freeReceived(bytes);
+        }
+      },
+      drained: () => this.end?.drained(),
+      closed: () => {
+        this.isClosed = true;
+        ended?.();
+        this.end?.closed();
+      },
+    };
   }
 
-  /** Known to both ends of a TLS connection and to nobody else; without TLS nothing. */
+  /** A secret of the two ends of a TLS connection. Empty without TLS. */
   get binding(): Uint8Array {
-    const tls = this.socket as Partial<TLSSocket>;
-    return tls.exportKeyingMaterial?.(BINDING_BYTES, BINDING_LABEL, Buffer.alloc(0)) ?? new Uint8Array(0);
+    return this.socket.tls?.keyingMaterial(BINDING_BYTES, BINDING_LABEL) ?? new Uint8Array(0);
   }
 
   start(end: ConnectionEnd): void {
-    const { socket, first } = this;
-    socket.on("drain", () => end.drained());
-    if (socket.destroyed) {
-      queueMicrotask(() => end.closed());
-      return;
-    }
-    socket.on("close", () => end.closed());
-    socket.on("end", () => socket.destroy()); // nobody has half a conversation
     queueMicrotask(() => {
-      if (first.length > 0 && !socket.destroyed) end.received(first);
-      socket.on("data", (bytes: Uint8Array) => {
-        end.received(bytes);
-        freeAtOnce(bytes);
-      });
-      socket.resume();
+      if (this.isClosed) {
+        end.closed();
+        return;
+      }
+      this.end = end;
+      this.socket.resume();
+      for (const bytes of this.early.splice(0)) if (bytes.length > 0) end.received(bytes);
     });
   }
   get unsentBytes(): number {
-    return this.socket.writableLength;
+    return this.socket.unsentBytes;
   }
   get isFull(): boolean {
-    return this.socket.writableNeedDrain;
+    return this.socket.unsentBytes > 0;
   }
   write(bytes: Uint8Array): void {
     this.socket.write(bytes);
@@ -59,13 +65,6 @@ export class SocketConnection implements Connection {
     this.socket.resume();
   }
   close(): void {
-    this.socket.destroy();
+    this.socket.close();
   }
-}
-
-/** Left to the garbage collector, what was received would be in fresh pages each time. */
-function freeAtOnce(bytes: Uint8Array): void {
-  if (bytes.length <= SMALL_BYTES) return;
-  const { buffer } = bytes;
-  if (buffer instanceof ArrayBuffer && buffer.byteLength === bytes.length) buffer.transfer(0);
 }

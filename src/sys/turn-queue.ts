@@ -12,8 +12,6 @@ export interface TurnRules {
    * first ones started goes on.
    */
   readonly atOnceMax: number;
-  /** Called after the work of a turn. */
-  readonly over?: Work;
 }
 
 export class TurnQueue {
@@ -41,18 +39,13 @@ export class TurnQueue {
     return isNow;
   }
 
-  /** Runs all waiting work now. */
-  finish(): void {
-    for (const work of this.waiting.splice(0)) work();
-  }
-
   private wait(turns: number): void {
     this.turnsLeft = turns;
     setImmediate(this.turnOver);
   }
 
   private readonly turnOver = (): void => {
-    const { atOnceMax, over } = this.rules;
+    const { atOnceMax } = this.rules;
     this.turnsLeft--;
     if (this.turnsLeft > 0 && this.waiting.length < atOnceMax) {
       setImmediate(this.turnOver);
@@ -65,6 +58,5 @@ export class TurnQueue {
     this.waiting = now.splice(atOnceMax);
     if (this.waiting.length > 0) this.wait(1);
     for (const work of now) work();
-    over?.();
   };
 }

@@ -4,7 +4,6 @@
  * by its length. Each answer says in headers how many were taken so far, how many the longest turn took since the
  * answer before, and where one went beyond the bound.
  */
-import { ServerResponse } from "node:http";
 import { plugin } from "bun";
 import { countSteps } from "./counted-code.ts";
 
@@ -87,15 +86,6 @@ weigh(RegExp.prototype, ["exec"], (self: RegExp, found: RegExpExecArray | null, 
   found === null && (self.sticky || self.source.startsWith("^")) ? 0 : 8 * (found?.[0] ?? text).length,
 );
 
-const { writeHead } = ServerResponse.prototype;
-ServerResponse.prototype.writeHead = function (this: ServerResponse, ...given: Parameters<typeof writeHead>) {
-  this.appendHeader("x-steps", String(Math.max(count.most, count.turn)));
-  this.appendHeader("x-steps-all", String(count.all));
-  if (count.at !== "") this.appendHeader("x-steps-at", count.at);
-  Object.assign(count, { turn: 1, most: 0, at: "" }); // what comes behind it counts for the next one
-  return writeHead.apply(this, given);
-} as typeof writeHead;
-
 const transpiler = new Bun.Transpiler({ loader: "ts" });
 plugin({
   name: "steps",
@@ -106,3 +96,13 @@ plugin({
     }));
   },
 });
+
+const { Responder } = await import("../../src/sys/http-response.ts");
+const { start } = Responder.prototype;
+Responder.prototype.start = function (status, headers, length) {
+  const told = [...headers];
+  told.push(["x-steps", String(Math.max(count.most, count.turn))], ["x-steps-all", String(count.all)]);
+  if (count.at !== "") told.push(["x-steps-at", count.at]);
+  Object.assign(count, { turn: 1, most: 0, at: "" }); // what comes behind it counts for the next one
+  return start.call(this, status, told, length);
+};

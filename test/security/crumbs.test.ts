@@ -41,9 +41,11 @@ function answersTo(text: string, enough = Number.POSITIVE_INFINITY): Promise<num
 
 const REQUEST = "GET /bucket/k HTTP/1.1\r\nHost: a\r\n\r\n";
 
-test("requests that wait for no answer are served up to a number, and then their connection is closed", async () => {
-  expect(await answersTo(REQUEST.repeat(16), 16)).toHaveLength(16);
-  expect((await answersTo(REQUEST.repeat(50_000))).length).toBeLessThan(100);
+test("requests that wait for no answer leave turns to others", async () => {
+  await longestTurn();
+  const steps = await answersTo(REQUEST.repeat(50_000), 500);
+  expect(steps.length).toBeGreaterThanOrEqual(500);
+  expect(Math.max(...steps)).toBeLessThan(STEPS_MAX);
 });
 
 /** Of the longest turn since the answer before. */

@@ -4,6 +4,7 @@ import { BulkRoom } from "../../../src/cluster/bulk-room.ts";
 import { Cluster, type ClusterHost, type ClusterOptions } from "../../../src/cluster/cluster.ts";
 import type { PeerNode } from "../../../src/cluster/peer-node.ts";
 import { clusterKey } from "../../../src/cluster/proof.ts";
+import { loadCodec } from "../../../src/codec/native.ts";
 import { PEER_TOPIC } from "../../../src/core/peers.ts";
 import type { Log } from "../../../src/observe/log.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
@@ -24,10 +25,11 @@ interface Node {
 /** A port that nobody answers as a node yet. */
 async function listening(): Promise<Node> {
   const node: Node = {
-    server: await startHttpServer({
+    server: startHttpServer({
       host: "127.0.0.1",
       port: 0,
       tls: null,
+      calls: loadCodec(),
       headerBytesMax: 64 * 1024,
       bodyIdleMs: 60_000,
       headerMs: 60_000,

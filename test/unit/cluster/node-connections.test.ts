@@ -9,6 +9,7 @@ import { BulkRoom } from "../../../src/cluster/bulk-room.ts";
 import { dialNode, NodeListener, type PeerOptions } from "../../../src/cluster/node-connections.ts";
 import { type ClusterKeys, clusterKey, proved } from "../../../src/cluster/proof.ts";
 import { RemoteNode } from "../../../src/cluster/remote-node.ts";
+import { loadCodec } from "../../../src/codec/native.ts";
 import { good } from "../../../src/core/fan-out.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { type Clock, realClock } from "../../../src/sys/clock.ts";
@@ -58,10 +59,11 @@ interface Served {
 async function served(isTls: boolean, options: PeerOptions): Promise<Served> {
   const listener = new NodeListener({ drives: [drive] }, options);
   const tls = isTls ? ((await CertificateFolder.open(folder))?.folder ?? null) : null;
-  const server = await startHttpServer({
+  const server = startHttpServer({
     host: "127.0.0.1",
     port: 0,
     tls,
+    calls: loadCodec(),
     headerBytesMax: 64 * 1024,
     bodyIdleMs: 60_000,
     headerMs: 60_000,

@@ -3,21 +3,10 @@
 import { expect, test } from "bun:test";
 import { connect } from "node:net";
 import type { Cancellation } from "../../../src/core/cancellation.ts";
-import { startHttpServer } from "../../../src/sys/http.ts";
 import { HttpError } from "../../../src/sys/http-error.ts";
+import { bareServer } from "./bare-server.ts";
 
 const HEAD = "HTTP/1.1\r\nHost: h\r\n";
-
-const LOOPBACK = {
-  host: "127.0.0.1",
-  port: 0,
-  tls: null,
-  headerBytesMax: 64 * 1024,
-  bodyIdleMs: 60_000,
-  headerMs: 60_000,
-  idleMs: 60_000,
-  connectionsMax: 10,
-};
 
 /** Returns the error that the signal throws, once it does. */
 async function over(signal: Cancellation): Promise<unknown> {
@@ -41,20 +30,13 @@ test.each([
 ] as const)("a request %s, asked %s, is over when the client goes away", async (_, when, head) => {
   const listening = Promise.withResolvers<void>();
   const gone = Promise.withResolvers<unknown>();
-  const failures: unknown[] = [];
-  const server = await startHttpServer({
-    ...LOOPBACK,
-    failed: (error) => failures.push(error),
-    handlerAt:
-      () =>
-      async ({ request, response }) => {
-        if (when === "later") await new Promise((resolve) => setImmediate(resolve));
-        const { signal } = request;
-        signal.throwIfAborted();
-        listening.resolve();
-        gone.resolve(await over(signal));
-        await response.send(200, [], "");
-      },
+  const server = bareServer(async ({ request, response }) => {
+    if (when === "later") await new Promise((resolve) => setImmediate(resolve));
+    const { signal } = request;
+    signal.throwIfAborted();
+    listening.resolve();
+    gone.resolve(await over(signal));
+    await response.send(200, [], "");
   });
   const socket = connect(server.port, "127.0.0.1", () => socket.write(head));
   await listening.promise;
@@ -63,23 +45,17 @@ test.each([
   expect(reason).toBeInstanceOf(HttpError);
   expect((reason as HttpError).code).toBe("ClientGone");
   expect(await server.stop(10_000)).toBe(true);
-  expect(failures).toEqual([]);
+  expect(server.failures).toEqual([]);
 });
 
 test("reading the body of a client that already left fails at once", async () => {
   const here = Promise.withResolvers<void>();
   const told = Promise.withResolvers<unknown>();
-  const server = await startHttpServer({
-    ...LOOPBACK,
-    failed: told.resolve,
-    handlerAt:
-      () =>
-      async ({ request, response }) => {
-        here.resolve();
-        await over(request.signal);
-        told.resolve(await request.body.next().catch((error: unknown) => error));
-        await response.send(200, [], "");
-      },
+  const server = bareServer(async ({ request, response }) => {
+    here.resolve();
+    await over(request.signal);
+    told.resolve(await request.body.next().catch((error: unknown) => error));
+    await response.send(200, [], "");
   });
   const socket = connect(server.port, "127.0.0.1", () => socket.write(`PUT / ${HEAD}Content-Length: 500000\r\n\r\n`));
   await here.promise;

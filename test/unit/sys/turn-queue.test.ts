@@ -65,14 +65,3 @@ test("a batch waits some turns for more tasks up to its bound, and the rest runs
   await turn();
   expect(done).toEqual(["f", "g", "h"]);
 });
-
-test("a stop does not wait for the end of the turn", async () => {
-  const { queue, done, add } = noting();
-  add("a", "b");
-  await turn();
-  add("c", "d");
-  queue.finish();
-  expect(done).toEqual(["a", "b", "c", "d"]);
-  await turn();
-  expect(done).toHaveLength(4);
-});

@@ -1,0 +1,16 @@
+/* sockets.c — the calls on sockets that Bun does not offer. None of them waits. */
+#define _GNU_SOURCE
+#include "codec.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/socket.h>
+
+int32_t sherd_duplicate(int32_t descriptor) {
+    const int copy = fcntl(descriptor, F_DUPFD_CLOEXEC, 3);
+    return copy < 0 ? -errno : copy;
+}
+
+int32_t sherd_set_backlog(int32_t descriptor, int32_t connections) {
+    return listen(descriptor, connections) == 0 ? 0 : -errno;
+}

@@ -1,0 +1,259 @@
+/**
+ * HttpConnection serves the requests of one socket, one at a time (ADR 0047). The next request is not parsed before the
+ * response to the last one has left, so a client that sends without reading only fills its own buffers.
+ */
+import type { DeadlineWatch, Watched } from "../core/deadline-watch.ts";
+import { type BodyCarrier, type BodyRules, RequestBody } from "./http-body.ts";
+import { HeadParser, type RequestHead } from "./http-head.ts";
+import { COST, Inbox, type InputKind, type Intake } from "./http-intake.ts";
+import { type AnswerCarrier, statusLine } from "./http-response.ts";
+import type { Upgrade } from "./http-upgrade.ts";
+import { freeReceived, type Socket, type SocketEvents } from "./socket.ts";
+import { SocketConnection } from "./socket-connection.ts";
+
+/** Bytes of a head that are parsed in one step. */
+const HEAD_STEP_BYTES = 4096;
+const USUAL_HEAD_BYTES = 16 * 1024;
+/** Bytes that are discarded behind the last response before the socket is closed. */
+const LINGER_BYTES_MAX = 256 * 1024;
+const CONTINUE = Buffer.from(`${statusLine(100)}\r\n`);
+
+export interface ConnectionRules extends BodyRules {
+  readonly intake: Intake;
+  readonly headerBytesMax: number;
+  /** Deadline for the first byte of a request. */
+  readonly idle: DeadlineWatch;
+  /** Deadline from the first byte of a request to the end of its headers. */
+  readonly headTime: DeadlineWatch;
+  /** Deadline for the client to read the end of a response. */
+  readonly stalled: DeadlineWatch;
+  readonly upgrade?: Upgrade | undefined;
+  readonly failed: (error: unknown) => void;
+}
+
+export interface ConnectionOwner {
+  /** A request has come. The connection waits for its `finish`. */
+  requested(connection: HttpConnection, head: RequestHead, body: RequestBody | null): void;
+  /** The response has left, or the connection was closed before. */
+  answered(): void;
+  /** The connection has proved to be that of another node. */
+  exempted(connection: HttpConnection): void;
+  closed(connection: HttpConnection): void;
+}
+
+export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier {
+  readonly inbox: Inbox;
+  isLast = false;
+  isClosed = false;
+  onDrain: (() => void) | null = null;
+  private state: "reading" | "queued" | "serving" | "lingering" | "over" = "reading";
+  private kind: InputKind = "first request";
+  private parser: HeadParser | null = null;
+  private body: RequestBody | null = null;
+  private lingeredBytes = 0;
+  private deadline: DeadlineWatch | null = null;
+  private readonly watched: Watched = { ticks: 0, late: () => this.late() };
+
+  constructor(
+    readonly socket: Socket,
+    private readonly owner: ConnectionOwner,
+    private readonly rules: ConnectionRules,
+  ) {
+    this.inbox = new Inbox(socket, rules.intake);
+    socket.events = this;
+    this.setDeadline(rules.idle);
+  }
+
+  get network(): string {
+    return this.inbox.network;
+  }
+
+  /** Whether a request is under way. */
+  get isBusy(): boolean {
+    return this.state === "serving";
+  }
+
+  received(bytes: Uint8Array): void {
+    if (this.state === "lingering" || this.state === "over") {
+      this.lingeredBytes += bytes.length;
+      freeReceived(bytes);
+      if (this.lingeredBytes > LINGER_BYTES_MAX) this.close();
+      return;
+    }
+    this.inbox.add(bytes);
+    if (this.state === "reading") this.readHead();
+    else if (this.body?.notify() === true) return;
+    this.holdRest();
+  }
+
+  drained(): void {
+    const { onDrain } = this;
+    this.onDrain = null;
+    onDrain?.();
+  }
+
+  closed(): void {
+    if (this.isClosed) return;
+    this.isClosed = true;
+    if (this.state === "serving") this.owner.answered();
+    this.endHttp();
+    this.body?.clientLeft();
+    this.drained();
+    this.owner.closed(this);
+  }
+
+  close(): void {
+    this.socket.close();
+    this.closed();
+  }
+
+  sendContinue(): void {
+    this.socket.write(CONTINUE);
+  }
+
+  finish(): void {
+    const { body } = this;
+    if (this.isClosed) return;
+    if (body === null || body.isComplete) this.flush();
+    else body.drain().then(() => this.flush(), this.rules.failed);
+  }
+
+  /** Waits until the response has left, and goes on to the next request. */
+  private flush(): void {
+    if (this.isClosed) return;
+    if (this.socket.unsentBytes > 0) {
+      this.setDeadline(this.rules.stalled);
+      this.onDrain = () => this.flush();
+      return;
+    }
+    this.owner.answered();
+    const goesOn = !this.isLast && this.body?.isComplete !== false && this.inbox.countSurplus();
+    this.body = null;
+    if (!goesOn) {
+      this.linger();
+      return;
+    }
+    this.state = "reading";
+    this.kind = this.inbox.first === undefined ? "next request" : "pipelined request";
+    this.setDeadline(this.rules.idle);
+    this.readHead();
+  }
+
+  /** Bounds the bytes that nobody reads now. */
+  private holdRest(): void {
+    const { inbox } = this;
+    if (inbox.first === undefined) return;
+    if (this.state !== "serving" || this.body?.isComplete === false || inbox.countSurplus()) {
+      inbox.regulate(this.body?.restBytes ?? 0);
+      return;
+    }
+    // A client that pipelines sends the requests again that a closed connection left unanswered (RFC 9112 §9.3.2).
+    this.isLast = true;
+    inbox.clear();
+    inbox.pause();
+  }
+
+  /** Parses what has come of a head, as far as this turn allows. */
+  private readHead(): void {
+    const { inbox } = this;
+    while (this.state === "reading") {
+      if (inbox.first === undefined) {
+        inbox.resume();
+        return;
+      }
+      // Any step may be the last one, after which a handler goes through the whole head.
+      const headBytes = this.parser?.headBytes ?? 0;
+      if (headBytes > USUAL_HEAD_BYTES && !inbox.countSurplus()) {
+        this.refuse(503);
+        return;
+      }
+      const turn = inbox.spend(COST.request + headBytes * COST.parsedByte, headBytes > 0 ? "long head" : this.kind);
+      if (turn === null) this.parse();
+      else {
+        this.state = "queued";
+        turn.then(() => this.takeTurn(), this.rules.failed);
+      }
+    }
+  }
+
+  private takeTurn(): void {
+    if (this.state !== "queued") return;
+    this.state = "reading";
+    this.parse();
+    this.readHead();
+    this.holdRest();
+  }
+
+  private parse(): void {
+    const { inbox, rules } = this;
+    const bytes = inbox.first as Uint8Array;
+    this.parser ??= new HeadParser(rules.headerBytesMax);
+    const head = this.parser.push(bytes.length > HEAD_STEP_BYTES ? bytes.subarray(0, HEAD_STEP_BYTES) : bytes);
+    if (typeof head === "number") {
+      this.refuse(head);
+      return;
+    }
+    inbox.skip(this.parser.usedBytes);
+    if (head === null) {
+      if (this.deadline !== rules.headTime) this.setDeadline(rules.headTime);
+    } else if (head.upgrade !== undefined && head.upgrade === rules.upgrade?.protocol) this.upgrade(rules.upgrade);
+    else this.serve(head);
+  }
+
+  private serve(head: RequestHead): void {
+    this.state = "serving";
+    this.setDeadline(null);
+    if (!head.keepsAlive) this.isLast = true;
+    if (head.bodyBytes !== 0) this.body = new RequestBody(head, this, this.rules);
+    // No body is to be sent, but botocore needs the interim response. Without it, botocore takes the final response for
+    // that of its next request, too, and hangs.
+    else if (head.expectsContinue && head.headers.has("content-length")) this.sendContinue();
+    if (this.inbox.first === undefined) this.inbox.resume(); // a paused socket misses that its client left
+    this.owner.requested(this, head, this.body);
+  }
+
+  private upgrade(upgrade: Upgrade): void {
+    const connection = new SocketConnection(this.socket, this.endHttp(), () => this.closed());
+    connection.write(Buffer.from(`${statusLine(101)}Connection: Upgrade\r\nUpgrade: ${upgrade.protocol}\r\n\r\n`));
+    upgrade.accept(connection, () => this.owner.exempted(this));
+  }
+
+  private refuse(status: number): void {
+    this.socket.write(Buffer.from(`${statusLine(status)}Connection: close\r\nContent-Length: 0\r\n\r\n`));
+    this.linger();
+  }
+
+  /**
+   * Ends the connection in two steps (RFC 9112 §9.6). A socket that is closed with unread bytes is reset, and its
+   * client may lose the last response.
+   */
+  private linger(): void {
+    this.endHttp();
+    this.state = "lingering";
+    this.setDeadline(this.rules.unwantedIdle);
+    this.inbox.resume();
+    if (this.socket.unsentBytes === 0) this.socket.shutdown();
+  }
+
+  /** Reads no more requests. Returns the bytes that were received and not read. */
+  private endHttp(): Uint8Array[] {
+    this.state = "over";
+    this.setDeadline(null);
+    this.parser?.close();
+    this.parser = null;
+    this.inbox.isGone = true;
+    return this.inbox.clear();
+  }
+
+  private setDeadline(deadline: DeadlineWatch | null): void {
+    this.deadline?.end(this.watched);
+    this.deadline = deadline;
+    this.watched.ticks = 0;
+    deadline?.watch(this.watched);
+  }
+
+  private late(): void {
+    if (this.deadline === this.rules.headTime) this.refuse(408);
+    else this.close();
+  }
+}

@@ -1,0 +1,142 @@
+/**
+ * HeadParser reads the request line and the headers of one request after the other, and decides where the body ends
+ * (RFC 9112 §6). The syntax is checked by llhttp in its strict mode. A request whose end a proxy could see elsewhere is
+ * refused.
+ */
+import { HTTPParser, methods } from "node:_http_common";
+import { absoluteTarget, hostOf } from "./request-target.ts";
+
+const HEADERS_MAX = 500;
+/** What a callback returns to make llhttp stop behind the headers. */
+const STOP = 2;
+
+export interface RequestHead {
+  readonly method: string;
+  /** Path and query as they were sent. */
+  readonly target: string;
+  /** Lower-case name → value, with one character for each byte. The values of repeated headers are joined with ",". */
+  readonly headers: ReadonlyMap<string, string>;
+  /** Length of the body in bytes, or null if it comes in chunks. */
+  readonly bodyBytes: number | null;
+  readonly isHttp10: boolean;
+  /** Whether another request may follow on the connection. */
+  readonly keepsAlive: boolean;
+  /** Whether the client waits for `100 Continue` before it sends the body. */
+  readonly expectsContinue: boolean;
+  /** The protocol that the client wants to change to. */
+  readonly upgrade: string | undefined;
+}
+
+/** The status with which a request is refused before any handler sees it. */
+export type HeadRefusal = 400 | 405 | 417 | 431;
+
+type Completion = [
+  major: number,
+  minor: number,
+  headers: readonly string[] | undefined,
+  method: number,
+  target: string | undefined,
+  status: unknown,
+  reason: unknown,
+  isUpgrade: boolean,
+  keepsAlive: boolean,
+];
+
+export class HeadParser {
+  /** How many bytes the last `push` has used. The others lie behind the head. */
+  usedBytes = 0;
+  /** Bytes of an incomplete head that were read. */
+  headBytes = 0;
+  private readonly parser = new HTTPParser();
+  private headerCount = 0;
+  private headers = new Map<string, string>();
+  private target = "";
+  private outcome: RequestHead | HeadRefusal | null = null;
+
+  /** `headBytesMax` bounds the request line and all headers together. */
+  constructor(private readonly headBytesMax: number) {
+    this.parser[HTTPParser.kOnHeaders] = (raw: readonly string[], target: string): void => this.add(raw, target);
+    this.parser[HTTPParser.kOnHeadersComplete] = (...completion: Completion): number => {
+      this.outcome = this.judge(completion);
+      return STOP;
+    };
+  }
+
+  /** Reads the next bytes. Returns null while the head is incomplete. Nothing may be pushed after a refusal. */
+  push(bytes: Uint8Array): RequestHead | HeadRefusal | null {
+    const { parser, headBytesMax } = this;
+    if (this.headBytes === 0) parser.initialize(HTTPParser.REQUEST, this, headBytesMax, HTTPParser.kLenientNone);
+    const used = parser.execute(bytes);
+    if (typeof used !== "number") return used.code === "HPE_HEADER_OVERFLOW" ? 431 : 400;
+    this.usedBytes = used;
+    this.headBytes += used;
+    if (this.headBytes > headBytesMax || this.headerCount > HEADERS_MAX) return 431;
+    const { outcome } = this;
+    if (outcome === null) return null;
+    this.headBytes = 0;
+    this.headerCount = 0;
+    this.headers = new Map();
+    this.target = "";
+    this.outcome = null;
+    return outcome;
+  }
+
+  /** Frees llhttp's memory. */
+  close(): void {
+    this.parser.close();
+  }
+
+  /** `raw` holds names and values alternately. */
+  private add(raw: readonly string[], target: string): void {
+    this.target += target;
+    this.headerCount += raw.length / 2;
+    for (let i = 0; i + 1 < raw.length; i += 2) {
+      const name = (raw[i] as string).toLowerCase();
+      const value = raw[i + 1] as string;
+      const known = this.headers.get(name);
+      this.headers.set(name, known === undefined ? value : `${known},${value}`);
+    }
+  }
+
+  private judge([major, minor, raw, number, url, , , isUpgrade, keepsAlive]: Completion): RequestHead | HeadRefusal {
+    this.add(raw ?? [], url ?? "");
+    const { headers } = this;
+    const method = methods[number];
+    const isHttp10 = minor === 0;
+    if (method === undefined || major !== 1 || (!isHttp10 && !headers.has("host"))) return 400;
+    if (method === "CONNECT") return 405;
+    const target = this.target.startsWith("/") ? this.target : pathOf(this.target, headers);
+    const bodyBytes = bodyBytesOf(headers, isHttp10);
+    if (target === null || bodyBytes === "ambiguous") return 400;
+    const expectation = isHttp10 ? undefined : headers.get("expect");
+    if (expectation !== undefined && expectation.toLowerCase() !== "100-continue") return 417;
+    return {
+      method,
+      target,
+      headers,
+      bodyBytes,
+      isHttp10,
+      keepsAlive: keepsAlive && !isHttp10,
+      expectsContinue: expectation !== undefined,
+      upgrade: isUpgrade ? headers.get("upgrade") : undefined,
+    };
+  }
+}
+
+function bodyBytesOf(headers: ReadonlyMap<string, string>, isHttp10: boolean): number | null | "ambiguous" {
+  const coding = headers.get("transfer-encoding");
+  const length = headers.get("content-length");
+  if (coding !== undefined)
+    return coding.toLowerCase() === "chunked" && length === undefined && !isHttp10 ? null : "ambiguous";
+  const bytes = Number(length ?? 0);
+  return Number.isSafeInteger(bytes) ? bytes : "ambiguous";
+}
+
+/** Returns path and query of an absolute URL, whose host replaces the Host header. Null for any other target. */
+function pathOf(target: string, headers: Map<string, string>): string | null {
+  const absolute = absoluteTarget(target);
+  if (absolute === null) return null;
+  const host = hostOf(absolute.authority, headers.get("host"));
+  if (host !== undefined) headers.set("host", host);
+  return absolute.path;
+}

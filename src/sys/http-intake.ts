@@ -1,0 +1,119 @@
+/**
+ * The intake bounds what the server reads from all clients in one turn of the event loop (ADR 0047). A connection
+ * that has to wait keeps what it has received in its Inbox, and the rest stays with the kernel. Sizes are in bytes.
+ */
+import { networkOf } from "../core/network-of.ts";
+import type { Socket } from "./socket.ts";
+import { TurnBudget } from "./turn-budget.ts";
+
+/** What reading costs, in units of one byte of a large body. */
+export const COST = {
+  turn: 8 * 1024 * 1024,
+  /** A request, or a part of a long head. A turn begins 32 requests at most. */
+  request: 256 * 1024,
+  /** A piece of a body, however small. */
+  piece: 8 * 1024,
+  /** A byte of a long head, or one between the chunks of a body. */
+  parsedByte: 96,
+};
+/** A socket is paused when its inbox holds so much. */
+const INBOX = { bytesMax: 32 * 1024, restBytesMax: 512 * 1024, piecesMax: 64 };
+/**
+ * Limit for the surplus of all connections together. Surplus is received input that takes long to be read, and that no
+ * usual client sends: pipelined requests, very long heads, and chunks of a few bytes.
+ */
+const SURPLUS_BYTES_MAX = 32 * 1024 * 1024;
+
+/** Addresses take turns, and so do these kinds of input of one address. A flood of one kind delays only that kind. */
+export type InputKind = "first request" | "next request" | "pipelined request" | "long head" | "body" | "unwanted body";
+
+/** What the inboxes of a server share. */
+export class Intake {
+  readonly budget = new TurnBudget(COST.turn);
+  surplusBytes = 0;
+
+  constructor(readonly surplusBytesMax = SURPLUS_BYTES_MAX) {}
+}
+
+/** The bytes that a connection has received and nobody has read yet. */
+export class Inbox {
+  readonly network: string;
+  /** Whether nothing more is read. */
+  isGone = false;
+  private pieces: Uint8Array[] = [];
+  private bytes = 0;
+  private surplusBytes = 0;
+  private isPaused = false;
+  private kind: InputKind = "first request";
+
+  constructor(
+    private readonly socket: Socket,
+    private readonly intake: Intake,
+  ) {
+    this.network = networkOf(socket.remoteAddress);
+  }
+
+  /** The oldest piece. */
+  get first(): Uint8Array | undefined {
+    return this.pieces[0];
+  }
+
+  add(piece: Uint8Array): void {
+    this.pieces.push(piece);
+    this.bytes += piece.length;
+  }
+
+  /** Removes the first `count` bytes of the oldest piece. */
+  skip(count: number): void {
+    const first = this.pieces[0] as Uint8Array;
+    this.bytes -= count;
+    if (count === first.length) this.pieces.shift();
+    else this.pieces[0] = first.subarray(count);
+    if (this.bytes === 0) this.countSurplus();
+  }
+
+  /** Removes and returns all pieces. */
+  clear(): Uint8Array[] {
+    const { pieces } = this;
+    this.pieces = [];
+    this.bytes = 0;
+    this.countSurplus();
+    return pieces;
+  }
+
+  /** Counts what is here as surplus. Returns false if the server has no room for it. */
+  countSurplus(): boolean {
+    this.intake.surplusBytes += this.bytes - this.surplusBytes;
+    this.surplusBytes = this.bytes;
+    return this.bytes === 0 || this.intake.surplusBytes <= this.intake.surplusBytesMax;
+  }
+
+  /**
+   * Pauses the socket if the inbox is full, and else resumes it. A paused socket misses that its client has left. So
+   * the `restBytes` that a body still has are all received if they are few.
+   */
+  regulate(restBytes: number): void {
+    const bytesMax = INBOX.bytesMax + (restBytes <= INBOX.restBytesMax ? restBytes : 0);
+    if (this.bytes >= bytesMax || this.pieces.length >= INBOX.piecesMax) this.pause();
+    else this.resume();
+  }
+  pause(): void {
+    if (!this.isPaused) this.socket.pause();
+    this.isPaused = true;
+  }
+  resume(): void {
+    if (this.isPaused) this.socket.resume();
+    this.isPaused = false;
+  }
+
+  /** Returns null if this turn has room for work of that cost, or a promise for the turn that has. */
+  spend(cost: number, kind: InputKind): Promise<void> | null {
+    this.kind = kind;
+    return this.intake.budget.spend(cost, this);
+  }
+
+  /** The place of the connection in the queue of the budget. */
+  get client(): { readonly user: string; readonly address: string } {
+    return { user: this.network, address: this.kind };
+  }
+}

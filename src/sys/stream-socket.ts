@@ -1,0 +1,73 @@
+/** StreamSocket: a Socket on a stream of node:tls or node:net. */
+import type { Socket as Stream } from "node:net";
+import { TLSSocket } from "node:tls";
+import { type ClientCertificate, type Socket, type TlsSession, UNHEARD } from "./socket.ts";
+
+const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
+
+export class StreamSocket implements Socket {
+  events = UNHEARD;
+  readonly remoteAddress: string;
+  readonly tls: TlsSession | null;
+  private wasFull = false;
+
+  constructor(private readonly stream: Stream) {
+    this.remoteAddress = stream.remoteAddress ?? "";
+    this.tls = stream instanceof TLSSocket ? sessionOf(stream) : null;
+    stream.setNoDelay(true);
+    stream.setTimeout(0);
+    stream.on("error", () => stream.destroy());
+    stream.on("end", () => stream.destroy());
+    stream.on("close", () => this.events.closed());
+    // A plain Uint8Array: `slice` of a Buffer returns a view, but callers need a copy.
+    stream.on("data", (chunk: Buffer) =>
+      this.events.received(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length)),
+    );
+  }
+
+  get unsentBytes(): number {
+    return this.stream.writableLength;
+  }
+
+  write(bytes: Uint8Array): void {
+    this.stream.write(bytes, this.written);
+    if (this.unsentBytes > 0) this.wasFull = true;
+  }
+
+  private readonly written = (): void => {
+    if (!this.wasFull || this.unsentBytes > 0 || this.stream.destroyed) return;
+    this.wasFull = false;
+    this.events.drained();
+  };
+
+  pause(): void {
+    this.stream.pause();
+  }
+  resume(): void {
+    this.stream.resume();
+  }
+  shutdown(): void {
+    this.stream.end();
+  }
+  close(): void {
+    this.stream.destroy();
+  }
+}
+
+function sessionOf(stream: TLSSocket): TlsSession {
+  return {
+    clientCertificate: () => clientCertificateOf(stream),
+    keyingMaterial: (bytes, label) => stream.exportKeyingMaterial(bytes, label, Buffer.alloc(0)),
+  };
+}
+
+function clientCertificateOf(stream: TLSSocket): ClientCertificate | null {
+  const certificate = stream.getPeerX509Certificate();
+  if (certificate == null || certificate.ca) return null;
+  const subject = stream.getPeerCertificate(false).subject as { CN?: unknown } | undefined;
+  return {
+    commonName: typeof subject?.CN === "string" ? subject.CN : "",
+    expiresMs: Date.parse(certificate.validTo),
+    isTrusted: stream.authorized && (certificate.keyUsage ?? []).includes(CLIENT_AUTH),
+  };
+}

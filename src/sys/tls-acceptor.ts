@@ -1,0 +1,99 @@
+/**
+ * TlsAcceptor accepts connections and does their TLS handshake. Bun's node:tls asks for the certificate at each
+ * handshake, and can change the default certificate (ADR 0006).
+ */
+import { createServer as createPlainServer, type Socket as Stream } from "node:net";
+import { createServer, type SecureContextOptions, type Server } from "node:tls";
+import { networkOf } from "../core/network-of.ts";
+import { ConnectionShares, type SharedConnection } from "./connection-shares.ts";
+import type { Acceptor, AcceptorEvents } from "./socket.ts";
+import { StreamSocket } from "./stream-socket.ts";
+import type { CertificateFolder } from "./tls.ts";
+
+const HANDSHAKE_MS = 30_000;
+/** Handshakes under way. For one more, the address that has the most loses its oldest. */
+const HANDSHAKES_MAX = 4_096;
+
+export class TlsAcceptor implements Acceptor {
+  readonly acceptedMax = 32;
+  private readonly server: Server;
+  /** Both ends of a connection → its handshake that is under way. */
+  private readonly handshakes = new Map<string, SharedConnection>();
+  private readonly shares: ConnectionShares;
+
+  /** `clientAuthorities` is that of ListenerOptions. */
+  constructor(
+    private readonly certificates: CertificateFolder,
+    private readonly clientAuthorities: readonly string[] | null | undefined,
+    connectionsMax: number,
+    private readonly events: AcceptorEvents,
+  ) {
+    this.shares = new ConnectionShares(Math.min(connectionsMax, HANDSHAKES_MAX));
+    this.server = createServer({
+      ...this.context(),
+      ALPNProtocols: ["http/1.1"],
+      handshakeTimeout: HANDSHAKE_MS,
+      // A certificate is requested but not required: S3 clients without one sign their requests.
+      ...(clientAuthorities === undefined ? {} : { requestCert: true, rejectUnauthorized: false }),
+      SNICallback: (name, found) => found(null, certificates.pairFor(name).context),
+    });
+    this.server.on("secureConnection", (stream) => {
+      this.forget(endsOf(stream));
+      events.ready(new StreamSocket(stream));
+    });
+    this.server.on("tlsClientError", (_, stream) => stream.destroy()); // a failed handshake concerns the client only
+  }
+
+  acceptFrom(descriptor: number): () => void {
+    const plain = createPlainServer({ pauseOnConnect: true }, (stream) => {
+      this.shakeHands(stream);
+      this.events.accepted();
+    });
+    plain.listen({ fd: descriptor });
+    return () => plain.close();
+  }
+
+  /** Uses the folder's current main certificate for new handshakes without a known server name. */
+  certificatesRenewed(): void {
+    this.server.setSecureContext(this.context());
+  }
+
+  /** Ends the handshakes that are under way. */
+  close(): void {
+    for (const handshake of this.handshakes.values()) handshake.close();
+  }
+
+  private context(): SecureContextOptions {
+    const { cert, key } = this.certificates.main;
+    const { clientAuthorities } = this;
+    return { cert, key, minVersion: "TLSv1.2", ...(clientAuthorities == null ? {} : { ca: [...clientAuthorities] }) };
+  }
+
+  private shakeHands(stream: Stream): void {
+    if (!stream.remoteAddress) {
+      stream.destroy(); // the client has left already
+      return;
+    }
+    const ends = endsOf(stream);
+    const close = (): void => {
+      if (this.handshakes.get(ends) === handshake) this.forget(ends);
+      stream.destroy();
+    };
+    const handshake = { network: networkOf(stream.remoteAddress), isBusy: false, close };
+    stream.on("error", close).on("close", close);
+    this.forget(ends);
+    this.handshakes.set(ends, handshake);
+    this.shares.add(handshake);
+    if (!stream.destroyed) this.server.emit("connection", stream);
+  }
+
+  private forget(ends: string): void {
+    const handshake = this.handshakes.get(ends);
+    this.handshakes.delete(ends);
+    if (handshake !== undefined) this.shares.remove(handshake);
+  }
+}
+
+function endsOf({ remoteAddress, remotePort, localAddress }: Stream): string {
+  return `${remoteAddress} ${remotePort} ${localAddress}`;
+}
