@@ -2,6 +2,7 @@
 
 import { OperatingError } from "../core/errors.ts";
 import { messageOf } from "../core/message-of.ts";
+import { boundedText } from "./http-client.ts";
 
 export class FetchError extends OperatingError<"Unreachable" | "BadAnswer"> {}
 
@@ -27,9 +28,9 @@ async function fetchText(
   try {
     const answer = await fetch(url, { headers, signal: AbortSignal.timeout(limits.timeoutMs) });
     if (!answer.ok) throw new FetchError("BadAnswer", `${url} answers ${answer.status}`);
-    const bytes = await answer.arrayBuffer();
-    if (bytes.byteLength > limits.bytesMax) throw new FetchError("BadAnswer", `${url} answers with too much`);
-    return new TextDecoder().decode(bytes);
+    const text = await boundedText(answer, limits.bytesMax);
+    if (text === null) throw new FetchError("BadAnswer", `${url} answers with too much`);
+    return text;
   } catch (cause) {
     if (cause instanceof FetchError) throw cause;
     const why = messageOf(cause);

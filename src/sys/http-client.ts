@@ -63,7 +63,7 @@ export async function openHttpClient(files: ClientFiles, pair: ClientPair | null
 
 async function request(method: string, url: string, options: HttpRequestOptions, tls: object): Promise<HttpAnswer> {
   let answer: Response;
-  let body: ArrayBuffer;
+  let body: string | null;
   try {
     answer = await fetch(url, {
       method,
@@ -73,15 +73,25 @@ async function request(method: string, url: string, options: HttpRequestOptions,
       signal: AbortSignal.timeout(TIMEOUT_MS),
       tls,
     });
-    if (Number(answer.headers.get("content-length") ?? 0) > ANSWER_BYTES_MAX) throw tooLarge(url);
-    body = await answer.arrayBuffer();
+    body = await boundedText(answer, ANSWER_BYTES_MAX);
   } catch (cause) {
-    if (cause instanceof HttpClientError) throw cause;
     const reason = messageOf(cause);
     throw new HttpClientError("Unreachable", `${new URL(url).host} is not reached: ${reason}`, {}, { cause });
   }
-  if (body.byteLength > ANSWER_BYTES_MAX) throw tooLarge(url);
-  return { status: answer.status, body: Buffer.from(body).toString("utf8") };
+  if (body === null) throw tooLarge(url);
+  return { status: answer.status, body };
+}
+
+/** Reads a body as UTF-8. Returns null, and reads no further, as soon as it has more than `bytesMax`. */
+export async function boundedText({ body }: Response, bytesMax: number): Promise<string | null> {
+  const pieces: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const piece of body ?? []) {
+    bytes += piece.length;
+    if (bytes > bytesMax) return null;
+    pieces.push(piece);
+  }
+  return new TextDecoder().decode(Buffer.concat(pieces));
 }
 
 function tooLarge(url: string): HttpClientError {

@@ -94,7 +94,7 @@ async function findUser(client: Client, options: LdapOptions, name: string): Pro
 
 /** Returns null if there is no such user. */
 async function findDn(client: Client, options: LdapOptions, name: string): Promise<string | null> {
-  const filter = options.userFilter.replaceAll("%s", escapedValue(name));
+  const filter = filterOf(options.userFilter, name);
   const found: string[] = [];
   for (const base of options.userBases) found.push(...(await dnsOf(client, base, filter)));
   const dns = [...new Set(found)];
@@ -105,9 +105,7 @@ async function findDn(client: Client, options: LdapOptions, name: string): Promi
 async function groupsOf(client: Client, options: LdapOptions, name: string, dn: string): Promise<readonly string[]> {
   const groups: string[] = [];
   if (options.groupFilter !== "") {
-    const groupFilter = options.groupFilter
-      .replaceAll("%s", () => escapedValue(name))
-      .replaceAll("%d", () => escapedValue(dn));
+    const groupFilter = filterOf(options.groupFilter, name, dn);
     for (const base of options.groupBases) groups.push(...(await dnsOf(client, base, groupFilter)));
   }
   return [...new Set(groups)];
@@ -121,6 +119,11 @@ async function dnsOf(client: Client, base: string, filter: string): Promise<stri
     sizeLimit: ENTRIES_MAX,
   });
   return result.searchEntries.map((entry) => entry.dn);
+}
+
+/** Fills in `%s` and `%d` in one pass, so that nothing in a name or a DN is taken for a part of the filter. */
+export function filterOf(template: string, name: string, dn = "%d"): string {
+  return template.replace(/%[sd]/g, (mark) => escapedValue(mark === "%s" ? name : dn));
 }
 
 /** Escapes a value for a filter (RFC 4515). */
