@@ -171,7 +171,7 @@ function resourcesOf(
       after: (ms, run) => clock.after(ms, run),
       gaveUp: (client, message) => log.warn("slow client cut off", { ...client, message }),
     }),
-    readBlocks: new BlockPool(settings.readBytesMax),
+    readBlocks: new BlockPool(settings.readBytesMax, (bytes) => codec.diskMemory(bytes)),
     clock,
     rng,
     stamps: new Stamps(clock, rng, ground.node),

@@ -55,6 +55,17 @@ export interface OpenedStore extends AssembledStore {
   readonly owners: DriveOwners;
 }
 
+/** Loads the codec and starts its threads. */
+export function startCodec(options: ServerOptions, outside: Outside): Pick<OpenedStore, "codec" | "native"> {
+  const codec = codecOf(options);
+  const native = new NativePool(codec, {
+    threads: options.codecThreads > 0 ? options.codecThreads : outside.cores,
+    threadsMax: THREADS_MAX,
+    work: outside.work,
+  });
+  return { codec, native };
+}
+
 export function codecOf(options: Pick<ServerOptions, "codecTier">): Codec {
   return loadCodec({ tier: TIERS[options.codecTier] });
 }
@@ -67,18 +78,13 @@ export async function openStore(
   options: ServerOptions,
   endpoints: readonly string[],
   outside: Outside,
-  codec = codecOf(options),
+  { codec, native } = startCodec(options, outside),
   neighbours: Neighbours | null = null,
 ): Promise<OpenedStore> {
   const { clock, rng, log, owner, driveWaitMs } = outside;
   const layouts = layoutPools(endpoints, options.setDriveCount);
   const all = layouts.flatMap((layout) => layout.endpoints);
   const drives = neighbours === null ? all : all.filter((endpoint) => neighbours.isOwn(endpoint));
-  const native = new NativePool(codec, {
-    threads: options.codecThreads > 0 ? options.codecThreads : outside.cores,
-    threadsMax: THREADS_MAX,
-    work: outside.work,
-  });
   const owners = new DriveOwners({ disk: native, clock, rng, identity: owner });
   const say = (message: string): void => log.warn("drives in use", { message });
   await owners.takeAll(

@@ -21,6 +21,7 @@ import { makeInitialBuckets } from "../object/initial-buckets.ts";
 import type { Log } from "../observe/log.ts";
 import { LongTurns, namedWaits } from "../observe/long-turns.ts";
 import { Metrics } from "../observe/metrics.ts";
+import { threadSender } from "../sys/bulk-sender.ts";
 import { type HttpHandler, type HttpServerOptions, type RunningServer, startHttpServer } from "../sys/http.ts";
 import { threadCpuMs } from "../sys/machine.ts";
 import type { CertificateFolder } from "../sys/tls.ts";
@@ -28,7 +29,7 @@ import { Care } from "./care.ts";
 import { entranceOf } from "./entrance.ts";
 import { frontOf } from "./front.ts";
 import { metricSources } from "./metric-sources.ts";
-import { codecOf, type OpenedStore, type Outside, openStore } from "./open-store.ts";
+import { type OpenedStore, type Outside, openStore, startCodec } from "./open-store.ts";
 
 const HEADER_BYTES_MAX = 64 * 1024;
 
@@ -80,20 +81,22 @@ export async function startServer(
   // Settings are checked before a drive is touched.
   judgeIdentityEnvironment(options.identityEnvironment);
   const certificates = await certificatesOf(options, outside);
-  const codec = codecOf(options);
+  const { codec, native } = startCodec(options, outside);
   const master = await openKms(options, { codec, rng });
   const counted = master === null ? null : new CountedKms(master);
   const kms = withCache(counted, clock);
 
   const slowClients = new SlowClients([]);
+  const sendBulk = threadSender(codec, native);
   const returns = new Emitter();
   const { neighbours, open } = await entranceOf(options, endpoints, {
     ...outside,
     certificates,
     returns,
-    listen: (by) => listen(options, { ...by, tls: certificates, calls: codec, work, slowClients, clock, log }),
+    listen: (by) =>
+      listen(options, { ...by, tls: certificates, calls: codec, sendBulk, work, slowClients, clock, log }),
   });
-  const store = await openStore(options, endpoints, outside, codec, neighbours);
+  const store = await openStore(options, endpoints, outside, { codec, native }, neighbours);
   returns.listen(() => store.returns.emit());
   const objects = objectContext(options, store, kms, { ...outside, clock: namedWaits(clock, work) });
   await makeInitialBuckets(objects, options.initialBuckets, log);
@@ -148,7 +151,7 @@ function listen(
   options: ServerOptions,
   by: Pick<
     HttpServerOptions,
-    "tls" | "calls" | "clientAuthorities" | "handlerAt" | "work" | "slowClients" | "upgrade"
+    "tls" | "calls" | "sendBulk" | "clientAuthorities" | "handlerAt" | "work" | "slowClients" | "upgrade"
   > &
     Pick<Outside, "clock" | "log">,
 ): RunningServer {
@@ -157,6 +160,7 @@ function listen(
     port: options.address.port,
     tls: by.tls,
     calls: by.calls,
+    sendBulk: by.sendBulk,
     clientAuthorities: by.clientAuthorities,
     headerBytesMax: HEADER_BYTES_MAX,
     bodyIdleMs: options.bodyIdleMs,

@@ -51,6 +51,7 @@ export const Op = {
   lock: 44,
   expect: 45,
   chmod: 46,
+  send: 47,
   sound: 43,
   unrelatedChildren: 42,
 } as const;
@@ -175,6 +176,8 @@ export const step = {
     flags: r,
     a: [bytes, bytes.length, offset],
   }),
+  /** Gives a socket as many of the bytes as it takes without waiting. Their number is the result. */
+  send: (bytes: Uint8Array, r = 0): Step => ({ op: Op.send, flags: r, a: [bytes, bytes.length] }),
   fdatasync: (r = 0): Step => ({ op: Op.fdatasync, flags: r, a: [] }),
   fsync: (r = 0): Step => ({ op: Op.fsync, flags: r, a: [] }),
   fstat: (r = 0): Step => ({ op: Op.fstat, flags: r, a: [] }),

@@ -7,6 +7,7 @@ import { STATUS_CODES } from "node:http";
 import type { ByteSink } from "../core/byte-stream.ts";
 import type { Client } from "../core/client-queue.ts";
 import type { SlowClients } from "../core/slow-clients.ts";
+import type { BulkSender } from "./bulk-sender.ts";
 import type { HeaderList, HttpResponder } from "./http.ts";
 import { HttpError } from "./http-error.ts";
 import type { RequestHead } from "./http-head.ts";
@@ -31,6 +32,8 @@ const SLOW = {
 };
 /** A part of a body up to this size is copied behind the head: a write of its own costs more. */
 const JOINED_BYTES_MAX = 32 * 1024;
+/** Bytes that are written to a socket that the BulkSender found full. The socket then tells when it has room. */
+const PROBE_BYTES = 64 * 1024;
 const SENT = Promise.resolve();
 const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 const NOT_IN_HEADER_VALUE = /[^\t -~\u0080-\u00ff]/;
@@ -42,6 +45,7 @@ export interface AnswerRules {
   readonly bodyIdleMs: number;
   readonly elapsedMs: () => number;
   readonly answers: TurnQueue;
+  readonly sendBulk: BulkSender;
   readonly sending: TurnBudget;
   readonly slowClients: SlowClients;
   readonly cutOff: (client: Client, why: string) => void;
@@ -204,14 +208,31 @@ export class Responder implements HttpResponder, ByteSink {
 
   /** Writes a part of the body after `start`. */
   async write(bytes: Uint8Array): Promise<void> {
-    const { slowClients } = this.rules;
-    if (this.turnStart === null || !slowClients.isScarce) {
-      const turn = this.rules.sending.spend(bytes.length, this);
+    if (this.bytesSent + bytes.length > (this.bodyBytes ?? Number.POSITIVE_INFINITY))
+      throw new Error("a body is longer than its head says");
+    for (let rest = bytes; rest.length > 0; ) {
+      if (this.turnStart !== null && this.rules.slowClients.isScarce)
+        return await this.writeCopies(rest, this.turnStart);
+      const isPlain = this.unsentHead === "" && !this.isChunked && !this.isOver;
+      const bulk = isPlain ? this.rules.sendBulk(this.carrier.socket, rest) : null;
+      if (bulk !== null) {
+        const sent = await bulk;
+        this.bytesSent += sent;
+        if (sent === rest.length) return;
+        rest = rest.subarray(sent);
+      }
+      const piece = bulk === null ? rest : rest.subarray(0, PROBE_BYTES);
+      const turn = this.rules.sending.spend(piece.length, this);
       if (turn !== null) await turn;
-      if (!this.give(bytes)) await this.taken(false);
-      return;
+      if (!this.give(piece)) await this.taken(false);
+      rest = rest.subarray(piece.length);
     }
-    if (slowClients.isWantedFrom(this.client) && this.bytesSent - this.turnStart >= SLOW.turnBytes) throw new GaveWay();
+  }
+
+  /** Writes while memory is scarce. Throws GaveWay if the client is slow, or has had its turn. */
+  private async writeCopies(bytes: Uint8Array, turnStart: number): Promise<void> {
+    const { slowClients } = this.rules;
+    if (slowClients.isWantedFrom(this.client) && this.bytesSent - turnStart >= SLOW.turnBytes) throw new GaveWay();
     for (let at = 0; at < bytes.length; at += SLOW.pieceBytes) {
       const turn = this.rules.sending.spend(SLOW.pieceBytes, this);
       if (turn !== null) await turn;
@@ -235,11 +256,8 @@ export class Responder implements HttpResponder, ByteSink {
     const { carrier, unsentHead } = this;
     const { socket } = carrier;
     if (carrier.isClosed || this.isOver) throw new HttpError("ClientGone", "the client went away");
-    if (bytes.length === 0) return true;
     if (this.bytesSent === 0) this.firstByteMs = this.rules.elapsedMs();
     this.bytesSent += bytes.length;
-    if (this.bodyBytes !== null && this.bytesSent > this.bodyBytes)
-      throw new Error("a body is longer than its head says");
     this.unsentHead = "";
     if (this.isChunked) socket.write(joined(`${unsentHead}${bytes.length.toString(16)}\r\n`, bytes, "\r\n"));
     else if (unsentHead === "") socket.write(bytes);

@@ -12,6 +12,7 @@ import type { IpRange } from "../core/ip-range.ts";
 import { networkOf } from "../core/network-of.ts";
 import { SlowClients } from "../core/slow-clients.ts";
 import type { TurnWatch } from "../core/turn-watch.ts";
+import { type BulkSender, NO_BULK_SENDER } from "./bulk-sender.ts";
 import { ConnectionShares } from "./connection-shares.ts";
 import { clientAddress, clientSpokeTls } from "./forwarded.ts";
 import type { RequestBody } from "./http-body.ts";
@@ -120,6 +121,8 @@ export interface HttpServerOptions extends ListenerOptions {
   readonly work?: TurnWatch | undefined;
   /** Shares memory among the responses of slow clients. */
   readonly slowClients?: SlowClients | undefined;
+  /** Sends large parts of responses. Default: the JavaScript thread does. */
+  readonly sendBulk?: BulkSender | undefined;
   /** Called when a client is disconnected because others need what it holds. */
   readonly cutOff?: (client: Client, why: string) => void;
   /** Takes connections that change to another protocol. Default: none do. */
@@ -134,6 +137,7 @@ interface ServingOptions extends HttpServerOptions, ConnectionRules, AnswerRules
   readonly trustedProxies: readonly IpRange[];
   readonly elapsedMs: () => number;
   readonly slowClients: SlowClients;
+  readonly sendBulk: BulkSender;
   readonly cutOff: (client: Client, why: string) => void;
 }
 export interface RunningServer {
@@ -169,6 +173,7 @@ function servingOptions(options: HttpServerOptions): ServingOptions {
     trustedProxies: options.trustedProxies ?? [],
     elapsedMs: options.elapsedMs ?? (() => Number.NaN),
     slowClients: options.slowClients ?? new SlowClients([]),
+    sendBulk: options.sendBulk ?? NO_BULK_SENDER,
     cutOff: options.cutOff ?? ignored,
     idle: watch(options.idleMs),
     headTime: watch(options.headerMs),

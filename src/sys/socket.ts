@@ -7,6 +7,8 @@ export interface Socket {
   readonly remoteAddress: string;
   /** Null without TLS. */
   readonly tls: TlsSession | null;
+  /** The descriptor to which the same bytes could be written directly. Null with TLS, and once it is closed. */
+  readonly descriptor: number | null;
   /** Takes all of the bytes, in order. They must not change until `unsentBytes` is 0. */
   write(bytes: Uint8Array): void;
   /** Bytes that were written and that the kernel has not taken yet. `drained` follows if there are any. */

@@ -9,6 +9,7 @@ export class StreamSocket implements Socket {
   events = UNHEARD;
   readonly remoteAddress: string;
   readonly tls: TlsSession | null;
+  readonly descriptor = null;
   private wasFull = false;
 
   constructor(private readonly stream: Stream) {

@@ -14,6 +14,11 @@ class TcpSocket implements Socket {
     this.remoteAddress = socket.remoteAddress ?? "";
   }
 
+  get descriptor(): number | null {
+    const { fd = -1 } = this.socket as { readonly fd?: number };
+    return this.isClosed || fd < 0 ? null : fd;
+  }
+
   write(bytes: Uint8Array): void {
     if (this.isClosed) return;
     const rest = this.unsentBytes === 0 ? this.offer(bytes) : bytes;

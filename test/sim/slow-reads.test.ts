@@ -184,28 +184,37 @@ test("a listing begins its page again without a drive that stops answering", asy
   }
 });
 
-test("data that hang are read from other drives, and their memory is not lent until they come", async () => {
-  for (let seed = 1; seed <= 8; seed++) {
-    const { pools, set, disk, clock, damage } = await cold(seed);
-    const lift = disk.fail({ prefix: DRIVES[seed % 4] as string, effect: "hang", ops: [Op.readFrame] });
-    let sum = 0;
-    for (const key of ["large-1", "large-2", "large-1", "large-2"]) {
-      const { value, ms } = await timed(clock, getBytes(pools, key));
-      expect({ seed, key, isSame: value?.equals(LARGE) }).toEqual({ seed, key, isSame: true });
-      sum += ms;
+test.each(["this node", "another node"])(
+  "data that hang on %s are read elsewhere, and keep their memory",
+  async (node) => {
+    for (let seed = 1; seed <= 8; seed++) {
+      const { pools, set, disk, clock, damage } = await cold(seed);
+      if (node === "another node")
+        for (const drive of set.drives) Object.defineProperty(drive, "near", { value: null });
+      const lift = disk.fail({
+        prefix: DRIVES[seed % 4] as string,
+        effect: "hang",
+        ops: [Op.readFrame, Op.readFrames],
+      });
+      let sum = 0;
+      for (const key of ["large-1", "large-2", "large-1", "large-2"]) {
+        const { value, ms } = await timed(clock, getBytes(pools, key));
+        expect({ seed, key, isSame: value?.equals(LARGE) }).toEqual({ seed, key, isSame: true });
+        sum += ms;
+      }
+      const wasAsked = sum > WAIT_MS.read; // it may hold parity alone
+      expect({ seed, sum: sum <= 2 * ONCE_MS || sum }).toEqual({ seed, sum: true });
+      expect([seed, set.resources.readBlocks.strayBytes > 0]).toEqual([seed, wasAsked]);
+      lift();
+      await clock.advance(1_000);
+      expect({ seed, strayBytes: set.resources.readBlocks.strayBytes, damage }).toEqual({
+        seed,
+        strayBytes: 0,
+        damage: [],
+      }); // slow is not damaged
     }
-    const wasAsked = sum > WAIT_MS.read; // it may hold parity alone
-    expect({ seed, sum: sum <= 2 * ONCE_MS || sum }).toEqual({ seed, sum: true });
-    expect([seed, set.resources.readBlocks.strayBytes > 0]).toEqual([seed, wasAsked]);
-    lift();
-    await clock.advance(1_000);
-    expect({ seed, strayBytes: set.resources.readBlocks.strayBytes, damage }).toEqual({
-      seed,
-      strayBytes: 0,
-      damage: [],
-    }); // slow is not damaged
-  }
-});
+  },
+);
 
 test("a drive that hangs from its first data read on is not asked in vain for metadata", async () => {
   let asked = 0;
@@ -218,7 +227,7 @@ test("a drive that hangs from its first data read on is not asked in vain for me
       disk.fail({ prefix, effect: "hang" });
       await Promise.withResolvers<void>().promise;
     };
-    disk.fail({ prefix, effect, ops: [Op.readFrame] });
+    disk.fail({ prefix, effect, ops: [Op.readFrame, Op.readFrames] });
     for (const key of ["large-1", "large-2"]) {
       const { value, ms } = await timed(clock, getBytes(pools, key));
       expect({ seed, key, isSame: value?.equals(LARGE) }).toEqual({ seed, key, isSame: true });
@@ -232,7 +241,10 @@ test("a drive that hangs from its first data read on is not asked in vain for me
 test("a drive that is slow but needed is waited for, and no request fails for a lack of quorum", async () => {
   for (let seed = 1; seed <= 8; seed++) {
     const { pools, disk, clock } = await cold(seed);
-    const slow = { effect: () => clock.sleep(5 * WAIT_MS.read), ops: [Op.open, Op.readFile, Op.readFrame] };
+    const slow = {
+      effect: () => clock.sleep(5 * WAIT_MS.read),
+      ops: [Op.open, Op.readFile, Op.readFrame, Op.readFrames],
+    };
     for (const drive of DRIVES.slice(0, 3)) disk.fail({ prefix: drive, ...slow });
     for (const [key, bytes] of contents().slice(4)) {
       const { value, ms } = await timed(clock, getBytes(pools, key));

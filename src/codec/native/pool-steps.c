@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
@@ -294,6 +295,12 @@ static int expect_beginning(const struct step *s) {
     return (uint64_t)got == s->a[2] && memcmp(found, memory_of(s->a[1]), s->a[2]) == 0 ? 0 : ESTALE;
 }
 
+static int send_now(int fd, struct step *s) {
+    const ssize_t sent = send(fd, memory_of(s->a[0]), s->a[1], MSG_DONTWAIT | MSG_NOSIGNAL);
+    s->result = sent < 0 ? 0 : sent;
+    return sent >= 0 || errno == EAGAIN || errno == EINTR ? 0 : errno;
+}
+
 static void close_register(struct task *t, uint32_t r) {
     if (t->own_fd >> r & 1) close(t->fd[r]);
     t->own_fd &= ~(1u << r);
@@ -362,6 +369,7 @@ static int run_step(struct task *t, struct step *s) {
     case STEP_SEAL: seal_records(memory_of(a[0]), a[1], a[2] | a[3] << 32); return 0;
     case STEP_SOUND: s->result = (int64_t)sound_records(memory_of(a[0]), a[1]); return 0;
     case STEP_LOCK: return lock_file(t->fd[r], s);
+    case STEP_SEND: return send_now(t->fd[r], s);
     case STEP_EXPECT: return expect_beginning(s);
     case STEP_PLACE:
         return place_file(t->fd[r], path_of(a[0]),

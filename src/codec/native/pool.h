@@ -28,6 +28,8 @@ enum step_op {
     STEP_TRUNCATE = 28, /* ftruncate(reg, a0) */
     /* Exclusive flock of reg, or EAGAIN if another open file has it; result <- type of the file system (statfs(2)). */
     STEP_LOCK = 44,
+    /* Socket reg <- as much of a0[a1] as it takes without waiting; result <- these bytes. */
+    STEP_SEND = 47,
 
     /* Files and folders by path. */
     /* result <- size of path a0; if a1 is not 0, a1 <- u64 each: mode | owner << 32, mtime in ns, device, inode. */

@@ -1,7 +1,7 @@
 /**
- * BlockRun: several blocks of a part, read with one call to each drive. It serves the usual case, in which all data
- * shards are on drives of this process and as they were written. Whatever else happens, the blocks are read one by one
- * (read-shards.ts).
+ * BlockRun: blocks of a part, read with one call to each drive and laid out as the client gets them. It serves the
+ * usual case, in which all data shards are on drives of this process and as they were written. Whatever else happens,
+ * the blocks are read shard by shard (read-shards.ts).
  */
 import { HASH_BYTES } from "../../codec/bitrot.ts";
 import type { Block } from "../../core/block-pool.ts";
@@ -27,7 +27,7 @@ export class BlockRun {
     private readonly layout: ShardLayout,
     private readonly pieces: readonly Piece[],
   ) {
-    this.shardBytes = Math.ceil(layout.blockBytes / layout.k);
+    this.shardBytes = Math.ceil((pieces[0] as Piece).bytes / layout.k);
   }
 
   /** Reads the blocks into `block`, and releases it if they are not all there at once. Null: they are not. */
@@ -61,7 +61,7 @@ export class BlockRun {
     const stride = shardBytes * layout.k;
     const hashes = block.bytes.subarray(count * stride + shard * count * HASH_BYTES);
     const shards = block.bytes.subarray(shard * shardBytes, count * stride);
-    const offset = first.block * (HASH_BYTES + shardBytes);
+    const offset = first.block * (HASH_BYTES + Math.ceil(layout.blockBytes / layout.k));
     const file = { ...layout.key, dataDir, part: first.part };
     return near == null
       ? Promise.resolve({ ok: false, error: set.noDrive(position) })
@@ -70,8 +70,13 @@ export class BlockRun {
 
   async send(sink: ByteSink): Promise<void> {
     const stride = this.shardBytes * this.layout.k;
-    for (const [i, { from, to }] of this.pieces.entries())
-      await sink.write(this.block.bytes.subarray(i * stride + from, i * stride + to));
+    let start: number | null = null;
+    for (const [i, { from, to }] of this.pieces.entries()) {
+      start ??= i * stride + from;
+      if (to === stride && i + 1 < this.pieces.length) continue; // no padding lies before the next block
+      await sink.write(this.block.bytes.subarray(start, i * stride + to));
+      start = null;
+    }
   }
 
   release(): void {

@@ -151,7 +151,7 @@ class BlockReader {
     const { piece } = this;
     if (piece === undefined) return null;
     this.advance();
-    return this.noted(this.acquire(piece).then((block) => this.read(piece, block)));
+    return this.noted(this.acquire(piece).then((block) => this.readOne(piece, block)));
   }
 
   /**
@@ -167,20 +167,30 @@ class BlockReader {
     const block = readBlocks.tryAcquire(this.bytesOf(piece), this.how.client);
     if (block === null) return null;
     this.advance();
-    return this.noted(this.read(piece, block));
+    return this.noted(this.readOne(piece, block));
+  }
+
+  /** Whether all data shards are on drives of this process, and none of them has failed or hangs. */
+  private get isUsual(): boolean {
+    const { set, layout } = this;
+    if (this.needsParity || this.broken.size > 0 || this.again.length > 0) return false;
+    for (let shard = 0; shard < layout.k; shard++) {
+      const place = layout.places[shard] ?? null;
+      if (place === null || set.drives[place.position]?.near == null || set.patience.isHanging(place.position))
+        return false;
+    }
+    return true;
+  }
+
+  private async readOne(piece: Piece, block: Block): Promise<Readable> {
+    if (!this.isUsual) return await this.read(piece, block);
+    return (await BlockRun.read(this.set, this.layout, [piece], block)) ?? (await this.oneByOne([piece]));
   }
 
   /** Starts reading several blocks together. Null: they are not whole, a drive hinders that, or memory is missing. */
   private run(first: Piece): Promise<Readable> | null {
     const { set, layout, how } = this;
-    const { blockBytes, k, places } = layout;
-    const isUsual = !this.needsParity && this.broken.size === 0 && this.again.length === 0;
-    if (!isUsual || first.bytes < blockBytes || first.partBytes < (first.block + RUN_BLOCKS) * blockBytes) return null;
-    for (let shard = 0; shard < k; shard++) {
-      const place = places[shard] ?? null;
-      if (place === null || set.drives[place.position]?.near == null || set.patience.isHanging(place.position))
-        return null;
-    }
+    if (!this.isUsual || first.partBytes < (first.block + RUN_BLOCKS) * layout.blockBytes) return null;
     const block = set.resources.readBlocks.tryAcquire(runBytes(layout, RUN_BLOCKS), how.client);
     if (block === null) return null;
     const pieces = [first];
@@ -196,6 +206,7 @@ class BlockReader {
   private async oneByOne([first, ...others]: readonly Piece[]): Promise<Readable> {
     if (this.piece !== undefined) others.push(this.piece);
     this.again.push(...others);
+    this.needsParity = true;
     this.advance();
     return await this.read(first as Piece, await this.acquire(first as Piece));
   }
