@@ -9,8 +9,8 @@
 export const LONG_MS = 50;
 /** Interval of the beat. A turn may appear longer than it was by as much. */
 const BEAT_MS = 10;
-/** The timer stops after this many beats without work. */
-const QUIET_BEATS = 50;
+/** The timer stops after this many beats without work, so that an idle server sleeps. */
+const QUIET_BEATS = 2;
 /** The cause that is reported when the thread did not get the processor. */
 export const MACHINE = "machine";
 
