@@ -45,7 +45,7 @@ export function startAgain(program: Program): never {
  * The heap may grow by 75 % between two full collections. By default it grows to three times its size. With 50 %, every
  * second collection would be a full one.
  */
-const ENGINE_OPTIONS = {
+export const ENGINE_OPTIONS = {
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
   BUN_JSC_thresholdForFTLOptimizeSoon: "10000",
   BUN_JSC_heapGrowthMaxIncrease: "0.75",

@@ -7,6 +7,7 @@ import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { ENGINE_OPTIONS } from "../../src/sys/process-life.ts";
 import { exchange, type RawAnswer } from "./raw-http.ts";
 import { amzDate, type ChunkedForm, chunkedBody, type Keys, sha256, sign } from "./signer.ts";
 
@@ -59,7 +60,13 @@ export async function startServer(environment: Readonly<Record<string, string>> 
   const spawn = (address: string) =>
     Bun.spawn([process.execPath, main, "server", "--json", "--address", address, "./d{1...4}"], {
       cwd: root,
-      env: { ...process.env, SHERD_ROOT_USER: KEYS.user, SHERD_ROOT_PASSWORD: KEYS.secret, ...environment },
+      env: {
+        ...process.env,
+        ...ENGINE_OPTIONS,
+        SHERD_ROOT_USER: KEYS.user,
+        SHERD_ROOT_PASSWORD: KEYS.secret,
+        ...environment,
+      },
       stdout: "pipe",
       stdin: "ignore",
       stderr: "inherit",
