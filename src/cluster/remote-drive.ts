@@ -66,6 +66,9 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   get endpoint(): string {
     return this.place.endpoint;
   }
+  get node(): object {
+    return this.lanes;
+  }
   private get number(): number {
     return this.lanes.numberOf(this.place.id);
   }

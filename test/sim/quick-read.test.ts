@@ -41,7 +41,9 @@ async function flushed(store: Quick): Promise<void> {
   for (const drive of store.drives) await drive?.flush();
 }
 function quick({ sets }: Quick, key: string, versionId?: string, withContent = true) {
-  return quickRead(sets, { bucket: "bucket", path: key }, versionId, withContent);
+  const found = quickRead(sets, { bucket: "bucket", path: key }, versionId, withContent);
+  if (found instanceof Promise) throw new Error("a node that is alone answers at once");
+  return found;
 }
 /** Reads without the quick way. */
 async function slowly<T>(store: Quick, read: () => Promise<T>): Promise<T> {

@@ -230,7 +230,8 @@ export class Pools implements Store {
     const place = placeOf(this, bucket, key);
     const path = place instanceof Promise ? await place : place;
     const sets = this.setsOf(path);
-    const quick = quickRead(sets, path, versionId, false);
+    const tried = quickRead(sets, path, versionId, false);
+    const quick = tried instanceof Promise ? await tried : tried;
     if (quick !== null) return quick.version;
     const located = await this.locate(path);
     const found = findVersion(located, versionId);
@@ -247,7 +248,8 @@ export class Pools implements Store {
     const place = placeOf(this, bucket, key);
     const path = place instanceof Promise ? await place : place;
     const sets = this.setsOf(path);
-    const quick = quickRead(sets, path, versionId, true);
+    const tried = quickRead(sets, path, versionId, true);
+    const quick = tried instanceof Promise ? await tried : tried;
     if (quick !== null) return new PinnedVersion(quick.version, quick.data, NOTHING_TO_KEEP);
     const pin = new ReadPin(sets, path); // before reading, so that what is found stays
     try {

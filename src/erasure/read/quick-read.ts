@@ -2,12 +2,14 @@
  * quickRead: reads a key within one turn of the JavaScript thread. It works if the key has one version, the drives to
  * ask first have its xl.meta in memory, they agree, and nothing is in doubt. The result is what `readKey` would give,
  * at a third of the cost (ADR 0020). In every other case the caller reads with `readKey`.
+ *
+ * If drives of other nodes are among those to ask first, their answers are judged in the same way when they have come.
  */
 import { HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
 import type { Glance } from "../../codec/glance.ts";
 import { FormatError } from "../../core/format-error.ts";
 import { MsgpackReader } from "../../core/msgpack.ts";
-import type { ObjectPath } from "../../storage/drive/drive.ts";
+import type { Drive, DriveOutcome, KeyState, ObjectPath } from "../../storage/drive/drive.ts";
 import { readHeader, VERSION_FLAG, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { type AnyVersion, isReadable, type ObjectVersion, readVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -28,19 +30,65 @@ export interface QuickVersion {
 
 /**
  * The only version of a key in the set of the only pool. Null: the key must be read with `readKey`. `versionId`: the
- * version must have this id. `withContent`: its content must be in memory too.
+ * version must have this id. `withContent`: its content must be in memory too. The answer is a promise only if
+ * other nodes are asked.
  */
 export function quickRead(
   sets: readonly ErasureSet[],
   key: ObjectPath,
   versionId: string | undefined,
   withContent: boolean,
-): QuickVersion | null {
+): QuickVersion | null | Promise<QuickVersion | null> {
   const [set] = sets;
   if (set === undefined || sets.length > 1) return null;
   const { glance } = set.resources.codec;
   const few = fewOf(set);
-  if (few > glance.slots.length || !takeFiles(set, key, few, glance) || !glance.look(few)) return null;
+  if (few > glance.slots.length) return null;
+  if (set.resources.stamps.isShared)
+    return isPromising(set, key, withContent) ? readWithOthers(set, key, versionId, withContent) : null;
+  return takeFiles(set, key, few, glance) ? judged(glance, few, versionId, withContent) : null;
+}
+
+/** Whether a drive of this node has the key as a quick read needs it. Otherwise other nodes would be asked in vain. */
+function isPromising(set: ErasureSet, key: ObjectPath, withContent: boolean): boolean {
+  const { glance } = set.resources.codec;
+  if (!takeFile(set.drives[set.byNode[0] as number], key, glance, 0) || !glance.look(1)) return false;
+  const { from, to } = glance.data(0);
+  return !withContent || to > from;
+}
+
+/** Any `few` drives prove the metadata, so the fewest nodes are asked. The content needs those with data shards. */
+async function readWithOthers(
+  set: ErasureSet,
+  key: ObjectPath,
+  versionId: string | undefined,
+  withContent: boolean,
+): Promise<QuickVersion | null> {
+  if (!isWhole(set, key)) return null;
+  const few = fewOf(set);
+  const order = (withContent ? witnessesOf(set, key, few) : set.byNode)?.slice(0, few);
+  if (order === undefined) return null;
+  const far = order.filter((position) => set.drives[position]?.near === null);
+  const asked = far.map((position) => (set.drives[position] as Drive).read(key));
+  const answers = far.length === 0 ? [] : await set.patience.wait(far, asked);
+  const { glance } = set.resources.codec;
+  for (let slot = 0; slot < few; slot++) {
+    const position = order[slot] as number;
+    const at = far.indexOf(position);
+    if (!(at < 0 ? takeFile(set.drives[position], key, glance, slot) : takeAnswer(answers[at], glance, slot)))
+      return null;
+  }
+  return isWhole(set, key) ? judged(glance, few, versionId, withContent) : null;
+}
+
+/** Whether no drive of the set is away, hangs, is being rebuilt or has missed a write of the key. */
+function isWhole(set: ErasureSet, key: ObjectPath): boolean {
+  return set.debt?.behind(key) == null && set.byNode.every((position) => set.hindrance(position) === 0);
+}
+
+/** The version that the files in the first `few` slots prove. */
+function judged(glance: Glance, few: number, versionId: string | undefined, withContent: boolean): QuickVersion | null {
+  if (!glance.look(few)) return null;
   const found = decoded(glance);
   if (found === null || !isUsual(found, few, glance)) return null;
   const { header, body } = found;
@@ -54,11 +102,24 @@ export function quickRead(
 function takeFiles(set: ErasureSet, key: ObjectPath, few: number, glance: Glance): boolean {
   const order = witnessesOf(set, key, few);
   if (order === null) return false;
-  for (let n = 0; n < few; n++) {
-    const bytes = set.drives[order[n] as number]?.near?.copyNow(key, glance.slots[n] as Uint8Array) ?? 0;
-    if (bytes <= 0) return false;
-    glance.setSize(n, bytes);
-  }
+  for (let n = 0; n < few; n++) if (!takeFile(set.drives[order[n] as number], key, glance, n)) return false;
+  return true;
+}
+
+function takeFile(drive: Drive | null | undefined, key: ObjectPath, glance: Glance, slot: number): boolean {
+  const bytes = drive?.near?.copyNow(key, glance.slots[slot] as Uint8Array) ?? 0;
+  if (bytes > 0) glance.setSize(slot, bytes);
+  return bytes > 0;
+}
+
+/** Copies the xl.meta of another node's drive into a slot. False: the answer proves nothing, or does not fit. */
+function takeAnswer(answer: DriveOutcome<KeyState> | null | undefined, glance: Glance, slot: number): boolean {
+  if (answer?.ok !== true) return false;
+  const { meta, prev, lacksKeys } = answer.value;
+  const into = glance.slots[slot] as Uint8Array;
+  if (meta === null || prev !== null || lacksKeys === true || meta.length > into.length) return false;
+  into.set(meta);
+  glance.setSize(slot, meta.length);
   return true;
 }
 

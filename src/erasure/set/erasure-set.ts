@@ -65,11 +65,23 @@ export interface Unsettled {
   isLate(position: number): boolean;
 }
 
+/** Each node begins with the nodes behind its own place, so that all of them are asked equally often. */
+function positionsByNode(drives: readonly (Drive | null)[]): number[] {
+  const own = Math.max(
+    0,
+    drives.findIndex((drive) => drive?.node === undefined),
+  );
+  const positions = drives.map((_, i) => (own + i) % drives.length);
+  return [...Map.groupBy(positions, (position) => drives[position]?.node).values()].flat();
+}
+
 export class ErasureSet {
   /** All distributions of this set, by start; see `distributionFrom`. */
   private readonly distributions: readonly (readonly number[])[];
   /** Every position: 0 to `size` - 1. */
   readonly positions: ReadonlySet<number>;
+  /** Every position: own drives first, then node after node. The first few of them are on the fewest nodes. */
+  readonly byNode: readonly number[];
   /** Positions of drives that came empty and are being rebuilt: what such a drive lacks proves nothing. */
   readonly rebuilding = new Set<number>();
   /** Keeps the writes that drives missed; null = nobody keeps them. */
@@ -93,6 +105,7 @@ export class ErasureSet {
     readonly resources: SetResources,
   ) {
     this.positions = new Set(drives.keys());
+    this.byNode = positionsByNode(drives);
     this.lateness = new Lateness(drives.length, resources.clock);
     const isSilent = drives.some((drive) => drive?.isSilent !== undefined)
       ? (position: number): boolean => drives[position]?.isSilent === true

@@ -357,6 +357,8 @@ export interface Drive extends DriveCalls {
   readonly state: DriveState;
   /** Whether the drive's node says nothing now. Absent: the drive is one of this process. */
   readonly isSilent?: boolean;
+  /** The same object for all drives of one other node. Absent: the drive is one of this process. */
+  readonly node?: object;
   /** null = the drive is in another thread or node. */
   readonly near: NearDrive | null;
   /** The calls for maintenance. */

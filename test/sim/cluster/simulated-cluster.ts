@@ -250,6 +250,7 @@ export class SimulatedCluster {
     const to = this.nodes.find((node) => node.endpoints.includes(endpoint)) as SimulatedNode;
     const { clock } = from; // of the process that asks
     const way: Way = {
+      node: to,
       get isOpen() {
         return network.canReach(from.number, to.number);
       },

@@ -47,6 +47,7 @@ function holdsOf({ connection, whenEnded }: Caller): CallerHolds {
 
 /** The way to the node of the drive. */
 export interface Way {
+  readonly node: object;
   readonly isOpen: boolean;
   /** `serve` runs there, with the drive that the node has at this place then. */
   call<T>(serve: (drive: Drive, caller: Caller) => Promise<DriveOutcome<T>>): Promise<DriveOutcome<T> | Undelivered>;
@@ -104,6 +105,9 @@ export class TravellingDrive extends forwarding<DriveCalls>(DRIVE_CALLS) impleme
     private readonly way: Way,
   ) {
     super();
+  }
+  get node(): object {
+    return this.way.node;
   }
   get state(): DriveState {
     return this.way.isOpen ? "ok" : "faulty";
