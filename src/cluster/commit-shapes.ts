@@ -14,8 +14,7 @@ import type {
   PutChange,
   Stamp,
 } from "../storage/drive/drive.ts";
-import { headerOf } from "../storage/xl-meta/xl-meta-header.ts";
-import { decodeVersion } from "../storage/xl-meta/xl-meta-version.ts";
+import { ReceivedPuts } from "../storage/drive/put-template.ts";
 import * as names from "./name-shapes.ts";
 import { bytes, count, flag, list, mapOf, nanoseconds, nullable, optional, type Shape, shape, text } from "./shape.ts";
 
@@ -55,12 +54,12 @@ function readData(from: MsgpackReader): DataSource {
 }
 
 /** The version is read here: what cannot be read does not reach a drive. */
-function readPut(from: MsgpackReader): PutChange {
+function readPut(from: MsgpackReader, puts: ReceivedPuts): PutChange {
   const versionId = names.versionId.read(from);
   const dataDir = names.nameOrNone.read(from);
   const data = readData(from);
   const body = from.bin();
-  return { kind: "put", body, versionId, dataDir, data, header: headerOf(decodeVersion(body)) };
+  return puts.complete({ kind: "put", body, versionId, dataDir, data });
 }
 
 export const change: Shape<Change> = shape(
@@ -83,25 +82,27 @@ export const change: Shape<Change> = shape(
       systemChanges.write(to, value.metaSys);
     }
   },
-  (from) => {
-    const kind = from.uint();
-    if (kind === CHANGE.put) return readPut(from);
-    if (kind === CHANGE["delete-version"]) return { kind: "delete-version", versionId: names.versionId.read(from) };
-    if (kind === CHANGE.patch) {
-      const versionId = names.versionId.read(from);
-      const modTimeNs = from.int64();
-      return {
-        kind: "patch",
-        versionId,
-        modTimeNs,
-        metaUsr: userChanges.read(from),
-        metaSys: systemChanges.read(from),
-      };
-    }
-    if (kind !== CHANGE.replace) throw new FormatError(`a change of an unknown kind ${kind}`);
-    return { kind: "replace", meta: from.bin(), op: names.name.read(from), dataDirs: directories.read(from) };
-  },
+  (from) => readChange(from, new ReceivedPuts()),
 );
+
+export function readChange(from: MsgpackReader, puts: ReceivedPuts): Change {
+  const kind = from.uint();
+  if (kind === CHANGE.put) return readPut(from, puts);
+  if (kind === CHANGE["delete-version"]) return { kind: "delete-version", versionId: names.versionId.read(from) };
+  if (kind === CHANGE.patch) {
+    const versionId = names.versionId.read(from);
+    const modTimeNs = from.int64();
+    return {
+      kind: "patch",
+      versionId,
+      modTimeNs,
+      metaUsr: userChanges.read(from),
+      metaSys: systemChanges.read(from),
+    };
+  }
+  if (kind !== CHANGE.replace) throw new FormatError(`a change of an unknown kind ${kind}`);
+  return { kind: "replace", meta: from.bin(), op: names.name.read(from), dataDirs: directories.read(from) };
+}
 
 const NO_STAMPS: readonly Stamp[] = [];
 

@@ -10,9 +10,10 @@ import { QUESTION_BYTES_MAX } from "../core/peers.ts";
 import { CallerHolds } from "../storage/drive/caller-holds.ts";
 import { type Drive, DriveError, type DriveOutcome, type ObjectPath } from "../storage/drive/drive.ts";
 import { type AnyCalls, type CallName, DRIVE_CALLS } from "../storage/drive/drive-calls.ts";
+import { ReceivedPuts } from "../storage/drive/put-template.ts";
 import type { Connection } from "../sys/connection.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./call-shapes.ts";
-import { change, terms } from "./commit-shapes.ts";
+import { readChange, terms } from "./commit-shapes.ts";
 import { BULK_BYTES_MAX, WINDOW_BYTES } from "./data-calls.ts";
 import { errorNumber, writeError } from "./drive-error-shape.ts";
 import { FRAME, type Frame, type FrameHead } from "./frame.ts";
@@ -93,6 +94,7 @@ export class DriveService implements LinkUser, CallAnswers {
   private readonly calls = new Map<number, ServedCall>();
   private readonly holds = new CallerHolds();
   private fields = new MsgpackWriter(FIELDS_BYTES);
+  private readonly puts = new ReceivedPuts();
   private heldBytes = 0;
   private isPaused = false;
   private silentLooks = 0;
@@ -202,7 +204,7 @@ export class DriveService implements LinkUser, CallAnswers {
 
   private commit(drive: Drive, frame: Frame, call: ServedCall): void {
     const key = objectPath.read(frame.fields);
-    const changed = change.read(frame.fields);
+    const changed = readChange(frame.fields, this.puts);
     const at = terms.read(frame.fields);
     this.begin(call);
     if (drive.near?.commitNow(key, changed, at, call) !== true) call.follow(drive.commit(key, changed, at));

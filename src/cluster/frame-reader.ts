@@ -143,7 +143,8 @@ export class FrameReader {
 
   private deliver(head: FrameHead, fields: MsgpackReader, region: Uint8Array | null, isGood: boolean): void {
     if (!isGood) throw new FormatError(`frame ${head.kind}/${head.number} is not what was sent`);
-    this.receiver.took({ ...head, fields, region });
+    const { kind, id, number, drive, place } = head;
+    this.receiver.took({ kind, id, number, drive, place, fields, region });
   }
 }
 

@@ -10,6 +10,7 @@ import { CHECKSUM_BYTES, PAYLOAD_AT, payloadChecksum, writeContainer } from "../
 import { headerOf, type XlHeader } from "../xl-meta/xl-meta-header.ts";
 import { InlineSection } from "../xl-meta/xl-meta-inline.ts";
 import {
+  decodeVersion,
   encodeObjectVersionTemplate,
   type ObjectVersion,
   type ObjectVersionTemplate,
@@ -17,6 +18,7 @@ import {
 import type { DataSource, LoneVersion, PutChange } from "./drive.ts";
 
 const NOTHING = new Uint8Array(0);
+const KEPT_BODY_BYTES_MAX = 64 * 1024;
 
 export class PutTemplate {
   readonly header: XlHeader;
@@ -40,10 +42,38 @@ export class PutTemplate {
     return this.encoded.withIndex(shard);
   }
 
+  /** The shard number for which `bodyOf` gives these very bytes, or null if there is none. */
+  shardOf(body: Uint8Array): number | null {
+    const shard = body[this.encoded.indexOffset] ?? 0;
+    return shard >= 1 && shard <= 0x7f && Buffer.compare(this.bodyOf(shard), body) === 0 ? shard : null;
+  }
+
   /** The xl.meta of a key that has only this version, for so many bytes of inline data; -1 = none. */
   fileOf(inlineBytes: number): LoneFile {
     if (this.file?.inlineBytes !== inlineBytes) this.file = new LoneFile(this.header, this.encoded, inlineBytes);
     return this.file;
+  }
+}
+
+/** Lets the puts that another node sends to several drives of this one share a template. They come in a row. */
+export class ReceivedPuts {
+  private last: PutTemplate | null = null;
+
+  /** Returns the same change with its header. Throws FormatError if its body is no version. */
+  complete(put: PutChange): PutChange {
+    const known = this.fromLast(put);
+    if (known !== null) return known;
+    const version = decodeVersion(put.body);
+    const isUsual = version.type === 1 && put.body.length <= KEPT_BODY_BYTES_MAX;
+    this.last = isUsual ? new PutTemplate(version) : null;
+    return this.fromLast(put) ?? { ...put, header: headerOf(version) };
+  }
+
+  private fromLast({ body, versionId, dataDir, data }: PutChange): PutChange | null {
+    const { last } = this;
+    if (last?.version.dataDir !== dataDir || last.version.versionId !== versionId) return null;
+    const shard = last.shardOf(body);
+    return shard === null ? null : last.changeFor(shard, data);
   }
 }
 

@@ -93,7 +93,7 @@ test.each(Object.keys(EVERY_CALL) as PlainCallName[])(
     if (name === "release") await drive.hold(...EVERY_CALL.hold.args); // only what a caller holds is released
     const outcome = await (calls[name] as typeof call).call(calls, ...args);
     expect(must(outcome)).toEqual(answer as never);
-    expect(seen).toEqual([args as unknown[]]);
+    expect(seen).toMatchObject([args as unknown[]]); // a put arrives with its template
   },
 );
 

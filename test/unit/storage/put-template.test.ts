@@ -1,8 +1,8 @@
 /** A put is the same bytes whether it is copied from the template of its set or encoded for one drive. */
 import { expect, test } from "bun:test";
 import { applyChange } from "../../../src/storage/commit/commit-rules.ts";
-import type { Change, DataSource } from "../../../src/storage/drive/drive.ts";
-import { PutTemplate } from "../../../src/storage/drive/put-template.ts";
+import type { Change, DataSource, PutChange } from "../../../src/storage/drive/drive.ts";
+import { PutTemplate, ReceivedPuts } from "../../../src/storage/drive/put-template.ts";
 import { indexRow } from "../../../src/storage/index/index-row.ts";
 import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
 import { versionsIn, XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
@@ -53,7 +53,7 @@ function draw(seed: number): Drawn {
 }
 
 /** Makes the change without the template that all drives share. */
-function plain(change: Change): Change {
+function plain(change: Change): PutChange {
   if (change.kind !== "put") throw new Error("a put");
   const { kind, body, versionId, dataDir, data } = change;
   return { kind, body, versionId, dataDir, data };
@@ -107,5 +107,20 @@ test("the template gives the index the same row as the bytes", () => {
     // Another key or another stamp is another row.
     expect(indexRow({ ...key, path: "other" }, applied?.parsed ?? "absent", 7n, new SummaryCache()).key).toBe("other");
     expect(indexRow(key, applied?.parsed ?? "absent", 8n, new SummaryCache()).own).toBe("8");
+  }
+});
+
+test("puts of another node share a template if they differ in the shard's number alone, and keep their bytes", () => {
+  const puts = new ReceivedPuts();
+  for (let seed = 1; seed <= PUTS; seed++) {
+    const { template, dataOf } = draw(seed);
+    const later = new PutTemplate({ ...template.version, modTime: template.version.modTime + 1n });
+    const sent = [template.changeFor(2, dataOf()), template.changeFor(1, dataOf()), later.changeFor(1, dataOf())].map(
+      plain,
+    );
+    const received = sent.map((put) => puts.complete(put));
+    const stored = (put: Change): unknown => applyChange(null, put)?.meta;
+    expect(received.map(stored)).toEqual(sent.map(stored));
+    expect(received.map(({ header }) => header === received[0]?.header)).toEqual([true, true, false]);
   }
 });
