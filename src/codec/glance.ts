@@ -9,8 +9,8 @@ import { LentBytes } from "../core/msgpack.ts";
 import { HASH_BYTES } from "./bitrot.ts";
 import type { Codec } from "./native.ts";
 
-/** A longer xl.meta is left to the full parser. */
-const SLOT_BYTES = 64 * 1024;
+/** Room for an inline shard of 128 KiB and its metadata. A longer xl.meta is left to the full parser. */
+const SLOT_BYTES = 136 * 1024;
 const SLOTS = 16;
 const HEADER = 0;
 const BODY = 2;

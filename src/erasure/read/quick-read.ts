@@ -156,7 +156,7 @@ function contentOf({ flags }: XlHeader, body: ObjectVersion, glance: Glance): Ui
   const isInline = (flags & VERSION_FLAG.inlineData) !== 0 && glance.dataKey === versionId;
   if (!isInline || sizeBytes < 0 || sizeBytes > blockSizeBytes || body.erasureIndex !== 1) return null;
   const shardBytes = shardBytesOf(sizeBytes, k);
-  const content = new Uint8Array(new ArrayBuffer(sizeBytes));
+  const content = new Uint8Array(Buffer.allocUnsafeSlow(sizeBytes).buffer); // the loop fills all of it
   for (let shard = 0; shard * shardBytes < sizeBytes; shard++) {
     const frame = glance.data(shard);
     if (shard > 0 && glance.shardNumber(shard) !== shard + 1) return null;

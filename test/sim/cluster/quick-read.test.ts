@@ -51,7 +51,7 @@ test.each<[string, Partial<KeyState>]>([
   ["has the write in doubt", { prev: { meta: null, stamp: 0n } }],
   ["is being rebuilt", { lacksKeys: true }],
   ["lacks the key", { meta: null }],
-  ["has more than a slot holds", { meta: new Uint8Array(100_000) }],
+  ["has more than a slot holds", { meta: new Uint8Array(200_000) }],
 ])("a drive that %s proves nothing", async (_, change) => {
   const { read } = await scene(900, (state) => ({ ...state, ...change }));
   expect([await read(false), await read(true)]).toEqual([null, null]);
