@@ -14,6 +14,7 @@ import type { RequestHead } from "./http-head.ts";
 import type { Socket } from "./socket.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 import type { TurnQueue } from "./turn-queue.ts";
+import type { UnreadBodies } from "./unread-bodies.ts";
 
 /** A client may take this many times `bodyIdleMs` to read a block. A reader of a few KB/s is slow, not gone. */
 export const STALLED = 5;
@@ -46,6 +47,7 @@ export interface AnswerRules {
   readonly elapsedMs: () => number;
   readonly answers: TurnQueue;
   readonly sendBulk: BulkSender;
+  readonly unread: UnreadBodies;
   readonly sending: TurnBudget;
   readonly slowClients: SlowClients;
   readonly cutOff: (client: Client, why: string) => void;
@@ -128,7 +130,24 @@ export class Responder implements HttpResponder, ByteSink {
   send(status: number, headers: HeaderList, body: Uint8Array | string): Promise<void> {
     const bytes = typeof body === "string" ? Buffer.from(body) : body;
     this.start(status, headers, bytes.length);
-    return this.endWith(this.bodyBytes === 0 ? null : bytes);
+    if (this.bodyBytes === 0 || this.carrier.isClosed) return this.endWith(null);
+    return bytes.length <= JOINED_BYTES_MAX ? this.endWith(bytes) : this.sendLarge(bytes);
+  }
+
+  /** Sends a whole body from where it lies. */
+  private async sendLarge(bytes: Uint8Array): Promise<void> {
+    if (!this.give(bytes)) {
+      const { client, rules } = this;
+      const drop = (): void => {
+        rules.cutOff(client, "it does not read its answers, and others need their memory");
+        this.carrier.close();
+      };
+      const unread = { client, bytes: bytes.buffer.byteLength, drop };
+      rules.unread.add(unread);
+      await this.taken(false).then(ignored, ignored); // `clientLeft` tells a failure
+      rules.unread.remove(unread);
+    }
+    await this.end();
   }
 
   /** Throws if a header has characters that would end its line. Nothing has been sent then. */

@@ -26,6 +26,7 @@ import { Listener, type ListenerOptions } from "./listener.ts";
 import type { ClientCertificate, Socket } from "./socket.ts";
 import { TurnBudget } from "./turn-budget.ts";
 import { TurnQueue } from "./turn-queue.ts";
+import { UnreadBodies } from "./unread-bodies.ts";
 
 /** Bytes of large responses that are written in one turn of the event loop. */
 const SENT_BYTES_MAX = 16 * 1024 * 1024;
@@ -114,6 +115,8 @@ export interface HttpServerOptions extends ListenerOptions {
   readonly idleMs: number;
   /** Limit for the surplus that all connections together hold (http-intake.ts). Default: 32 MiB. */
   readonly surplusBytesMax?: number;
+  /** Limit for whole responses that their clients have not read. Default: 256 MiB. */
+  readonly unreadBytesMax?: number;
   /** Proxies whose headers name the client. Default: none. */
   readonly trustedProxies?: readonly IpRange[];
   readonly elapsedMs?: () => number;
@@ -184,6 +187,7 @@ function servingOptions(options: HttpServerOptions): ServingOptions {
     arrivals: new TurnQueue(ARRIVALS),
     answers: new TurnQueue(ANSWERS),
     sending: new TurnBudget(SENT_BYTES_MAX),
+    unread: new UnreadBodies(options.unreadBytesMax),
     standardHeaders: new StandardHeaders(options.idleMs),
   };
 }

@@ -74,6 +74,26 @@ test("a client that reads no responses gets no more than its buffers hold", asyn
   expect(served.all).toBeLessThan(20);
 });
 
+test("of responses that nobody reads, the client with the most loses its oldest", async () => {
+  const large = new Uint8Array(32 * 1024 * 1024);
+  const [begun, dropped] = [new Tally(), [] as string[]];
+  await using server = bareServer(
+    async (exchange) => {
+      const { rawPath, rawQuery } = exchange.request;
+      exchange.signedBy(rawPath);
+      begun.add();
+      await exchange.response.send(200, [], large);
+      dropped.push(rawPath + rawQuery);
+    },
+    { unreadBytesMax: 3 * large.length },
+  );
+  for (const [i, socket] of (await connections(5, server.port)).entries()) {
+    socket.pause().write(`GET /${i === 0 ? "modest" : "greedy"}?${i} HTTP/1.1\r\nHost: a\r\n\r\n`);
+    await begun.reaches(i + 1);
+  }
+  expect(dropped).toEqual(["/greedy1", "/greedy2"]);
+});
+
 test("pipelined requests beyond the server's room are dropped, and their connections end after the response", async () => {
   const [begun, released] = [new Tally(), Promise.withResolvers<void>()];
   await using server = bareServer(
