@@ -1,5 +1,8 @@
 /** AdminContext holds what the operations of the admin API work with. `node/server.ts` builds it once. */
+
 import type { BucketCatalog } from "../bucket/catalog.ts";
+import type { NodeLocks } from "../core/locks.ts";
+import type { Peers } from "../core/peers.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import type { IamStore } from "../iam/iam-store.ts";
 import type { PasswordEnvelope } from "../iam/password-envelope.ts";
@@ -23,6 +26,8 @@ export interface AdminContext {
   readonly server: ServerFacts;
   /** Absent: the store has no other nodes. */
   readonly nodes?: NodesSeen;
+  readonly peers: Peers;
+  readonly nodeLocks: NodeLocks;
   /** Sends requests to other deployments. */
   readonly httpCall: HttpCall;
   readonly providers: StsProviders;

@@ -36,6 +36,7 @@ import { AdminError } from "./errors.ts";
 import { exportIam, importIam, importIamV2 } from "./iam-export.ts";
 import { deleteIdpConfig, getIdpConfig, listIdpConfigs, setIdpConfig } from "./idp-config.ts";
 import { createKmsKey, kmsKeyStatus, kmsStatus, kmsVersion, listKmsKeys } from "./kms-operations.ts";
+import { topLocks } from "./lock-operations.ts";
 import {
   addCannedPolicy,
   changePolicies,
@@ -93,6 +94,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "datausageinfo", "DataUsageInfo", dataUsageInfo),
   op("GET", "accountinfo", own, accountInfo),
   op("POST", "service", own, service),
+  op("GET", "top/locks", "TopLocksInfo", topLocks),
 
   op("GET", "get-config-kv", "ConfigUpdate", getConfig),
   op("PUT", "set-config-kv", "ConfigUpdate", setConfig),
@@ -162,7 +164,6 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   missing("POST", "rebalance/start", "Rebalance"),
   missing("GET", "rebalance/status", "Rebalance"),
   missing("POST", "rebalance/stop", "Rebalance"),
-  missing("GET", "top/locks", "TopLocksInfo"),
   missing("POST", "force-unlock", "ForceUnlock"),
   missing("GET", "metrics", "ServerInfo"),
   missing("GET", "trace", "ServerTrace"),

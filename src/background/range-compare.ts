@@ -79,6 +79,7 @@ class Comparison {
   /** Compares a bucket by ranges. Returns false if a drive has no complete index. */
   private async byRanges(bucket: string): Promise<boolean> {
     for (let after = ""; ; ) {
+      this.options.signal.throwIfAborted();
       await this.options.pace(RANGE_LOOKS);
       const first = await this.ask({ bucket, after, last: null, limit: RANGE_KEYS }, false);
       if (first === null) return false;

@@ -34,8 +34,8 @@ const BATCH_KEYS = 256;
 
 export interface ScannerOptions {
   readonly sets: readonly { readonly set: ErasureSet; readonly book: DebtBook | null }[];
-  /** Whether this node cares for the set now. */
-  readonly cares: (set: ErasureSet) => boolean;
+  /** A signal that aborts when this node stops caring for the set. Null: it does not care for it now. */
+  readonly cares: (set: ErasureSet) => AbortSignal | null;
   readonly locks: Locks;
   readonly listBuckets: () => Promise<readonly { readonly name: string }[]>;
   readonly clock: Clock;
@@ -101,6 +101,10 @@ export class Scanner {
     this.isForced = true;
     this.worker.wake();
   }
+  /** Goes on with the rounds that are due. */
+  resume(): void {
+    this.worker.wake();
+  }
   stop(): Promise<void> {
     return this.worker.stop();
   }
@@ -109,22 +113,21 @@ export class Scanner {
   async round(signal: AbortSignal): Promise<void> {
     const { isForced } = this;
     this.isForced = false;
-    for (const round of this.rounds) {
-      const { poolIndex, setIndex } = round.set;
-      if (!this.options.cares(round.set)) {
-        round.leave();
-        continue;
-      }
-      const begun = await round.load();
-      const isFresh = begun.endedMs !== null && this.options.clock.nowMs() - begun.endedMs < this.options.restMs;
-      if (isFresh && !isForced) continue;
-      this.told = 0;
-      await this.compare(round.set, signal);
-      const { round: number, keys, found, startedMs, endedMs } = await round.run(signal);
-      this.add("rounds", 1);
-      const seconds = Math.round(((endedMs ?? startedMs) - startedMs) / 1000);
-      this.options.log.info("scan round done", { pool: poolIndex, set: setIndex, round: number, keys, found, seconds });
-    }
+    for (const round of this.rounds)
+      await round.whileCaring(this.options.cares(round.set), signal, (end) => this.scan(round, isForced, end));
+  }
+
+  private async scan(round: SetRound, isForced: boolean, signal: AbortSignal): Promise<void> {
+    const { poolIndex, setIndex } = round.set;
+    const begun = await round.load();
+    const isFresh = begun.endedMs !== null && this.options.clock.nowMs() - begun.endedMs < this.options.restMs;
+    if (isFresh && !isForced) return;
+    this.told = 0;
+    await this.compare(round.set, signal);
+    const { round: number, keys, found, startedMs, endedMs } = await round.run(signal);
+    this.add("rounds", 1);
+    const seconds = Math.round(((endedMs ?? startedMs) - startedMs) / 1000);
+    this.options.log.info("scan round done", { pool: poolIndex, set: setIndex, round: number, keys, found, seconds });
   }
 
   private async compare(set: ErasureSet, signal: AbortSignal): Promise<void> {

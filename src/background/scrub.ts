@@ -28,8 +28,8 @@ export interface ScrubOptions {
   readonly listBuckets: () => Promise<readonly { readonly name: string }[]>;
   readonly clock: Clock;
   readonly log: Log;
-  /** Whether this node cares for the set now. */
-  readonly cares: (set: ErasureSet) => boolean;
+  /** A signal that aborts when this node stops caring for the set. Null: it does not care for it now. */
+  readonly cares: (set: ErasureSet) => AbortSignal | null;
   /** Period of a full round, in days. */
   readonly days: number;
   /** Speed of one set. Null derives it from the period. */
@@ -69,29 +69,32 @@ export class Scrub {
   start(): void {
     this.worker.start();
   }
+  /** Goes on with the rounds that are due. */
+  resume(): void {
+    this.worker.wake();
+  }
   stop(): Promise<void> {
     return this.worker.stop();
   }
 
   /** Makes a round over each set whose last round is older than the period, or was not finished. */
   async round(signal: AbortSignal): Promise<void> {
-    for (const round of this.rounds) {
-      if (!this.options.cares(round.set)) {
-        round.leave();
-        continue;
-      }
-      const begun = await round.load();
-      const isDue = this.options.clock.nowMs() - begun.startedMs >= this.options.days * DAY_MS;
-      if (begun.endedMs !== null && !isDue) continue;
-      this.bytesPerSecond = this.options.bytesPerSecond ?? scrubRate(await usedBytes(round.set), this.options.days);
-      this.told = 0;
-      const { round: number, keys, bytes, found, startedMs, endedMs } = await round.run(signal);
-      this.finished++;
-      const { poolIndex, setIndex } = round.set;
-      const hours = Math.round(((endedMs ?? startedMs) - startedMs) / 36_000) / 100;
-      const told = { pool: poolIndex, set: setIndex, round: number, keys, bytes, damaged: found, hours };
-      this.options.log.info("scrub round done", told);
-    }
+    for (const round of this.rounds)
+      await round.whileCaring(this.options.cares(round.set), signal, (end) => this.scrub(round, end));
+  }
+
+  private async scrub(round: SetRound, signal: AbortSignal): Promise<void> {
+    const begun = await round.load();
+    const isDue = this.options.clock.nowMs() - begun.startedMs >= this.options.days * DAY_MS;
+    if (begun.endedMs !== null && !isDue) return;
+    this.bytesPerSecond = this.options.bytesPerSecond ?? scrubRate(await usedBytes(round.set), this.options.days);
+    this.told = 0;
+    const { round: number, keys, bytes, found, startedMs, endedMs } = await round.run(signal);
+    this.finished++;
+    const { poolIndex, setIndex } = round.set;
+    const hours = Math.round(((endedMs ?? startedMs) - startedMs) / 36_000) / 100;
+    const told = { pool: poolIndex, set: setIndex, round: number, keys, bytes, damaged: found, hours };
+    this.options.log.info("scrub round done", told);
   }
 
   private async visit(set: ErasureSet, { key, isObject }: Visit): Promise<SeenNow> {

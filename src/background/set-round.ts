@@ -35,6 +35,7 @@ export interface SetRoundOptions {
 
 export class SetRound {
   private state: RoundPosition | null = null;
+  private care: AbortSignal | null = null;
   private savedMs = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly options: SetRoundOptions) {}
@@ -52,9 +53,23 @@ export class SetRound {
     return this.state;
   }
 
-  /** Another node goes on with the rounds. When they come back to this one, the position is read again. */
-  leave(): void {
-    this.state = null;
+  /**
+   * Runs `work` if this node cares for the set. The signal of `work` aborts with `care` and with `stop`. Another node
+   * may go on with the rounds when `care` has aborted, so the position is read again afterwards.
+   */
+  async whileCaring(
+    care: AbortSignal | null,
+    stop: AbortSignal,
+    work: (end: AbortSignal) => Promise<void>,
+  ): Promise<void> {
+    if (this.care?.aborted === true) this.state = null;
+    this.care = care;
+    if (care === null) return;
+    try {
+      await work(AbortSignal.any([care, stop]));
+    } catch (error) {
+      if (!care.aborted || stop.aborted) throw error;
+    }
   }
 
   /** Replaces the list of dangling versions. */

@@ -35,8 +35,8 @@ export interface UpkeepSettings {
 
 export interface UpkeepOptions {
   readonly sets: readonly Pick<KeptSet, "set" | "book">[];
-  /** Whether this node cares for the set now. */
-  readonly cares: (set: ErasureSet) => boolean;
+  /** A signal that aborts when this node stops caring for the set. Null: it does not care for it now. */
+  readonly cares: (set: ErasureSet) => AbortSignal | null;
   readonly locks: Locks;
   readonly listBuckets: () => Promise<readonly { readonly name: string }[]>;
   readonly clock: Clock;
@@ -87,6 +87,12 @@ export class Upkeep {
     this.replay.start();
     this.scanner.start();
     this.scrub?.start();
+  }
+
+  /** Called when this node begins to care for a set. */
+  resume(): void {
+    this.scanner.resume();
+    this.scrub?.resume();
   }
 
   async stop(): Promise<void> {

@@ -1,5 +1,5 @@
 /** PeerAnswers: who answers which topic on this node. */
-import { bad, good } from "../core/fan-out.ts";
+import { bad, good, isAnswered } from "../core/fan-out.ts";
 import { messageOf } from "../core/message-of.ts";
 import { type Peers, type PeerTopic, QUESTION_BYTES_MAX } from "../core/peers.ts";
 import { DriveError, type DriveOutcome } from "../storage/drive/drive.ts";
@@ -24,7 +24,9 @@ export class PeerAnswers {
     if (this.open >= OPEN_MAX) return refused(`${OPEN_MAX} questions are being answered already`);
     this.open++;
     try {
-      const answer = await answerer(question, from);
+      const answering = answerer(question, from);
+      // An answer from memory leaves its place at once, however many such questions come in one turn.
+      const answer = isAnswered(answering) ? (Bun.peek(answering) as Uint8Array) : await answering;
       return answer.length > QUESTION_BYTES_MAX ? refused(`the answer has ${answer.length} bytes`) : good(answer);
     } catch (error) {
       return refused(messageOf(error));

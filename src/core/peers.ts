@@ -12,6 +12,12 @@ export const PEER_TOPIC = {
   readFormat: 2,
   /** A first format is to be written aside on a drive. */
   prepareFormat: 3,
+  /** A lock is claimed or renewed. */
+  askLock: 4,
+  /** A claim is granted now, or is to give way. */
+  lockTurn: 5,
+  releaseLock: 6,
+  listLocks: 7,
 } as const;
 export type PeerTopic = (typeof PEER_TOPIC)[keyof typeof PEER_TOPIC];
 
@@ -32,6 +38,11 @@ export interface Peers {
   readonly others: readonly Peer[];
   /** Answers what other nodes ask about a topic. A topic has one answerer. If it throws, its question fails. */
   answer(topic: PeerTopic, answerer: (question: Uint8Array, from: string) => Promise<Uint8Array>): void;
+}
+
+/** The node with this number. Null for this node, and for a number that no node has. */
+export function peerAt({ place, others }: Peers, node: number): Peer | null {
+  return node === place.number ? null : (others[node < place.number ? node : node - 1] ?? null);
 }
 
 /** For a node that is alone. */

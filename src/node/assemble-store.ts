@@ -5,9 +5,11 @@
 
 import { HealQueue } from "../background/heal-queue.ts";
 import { KeptSet } from "../background/kept-set.ts";
+import { QuorumLocks } from "../cluster/quorum-locks.ts";
 import type { Codec } from "../codec/native.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
 import { BlockPool } from "../core/block-pool.ts";
+import { ContendedKeys } from "../core/contended-keys.ts";
 import { Emitter } from "../core/emitter.ts";
 import { messageOf } from "../core/message-of.ts";
 import { NO_PEERS, type Peers } from "../core/peers.ts";
@@ -49,6 +51,8 @@ export interface Ground extends Omit<DriveMeans, "syncs" | "warn"> {
   readonly node?: NodePlace;
   /** The other nodes. Default: there are none. */
   readonly peers?: Peers;
+  /** The numbers of the nodes that have these drives. Default: all nodes. */
+  readonly nodesWith?: (endpoints: readonly string[]) => readonly number[];
   /**
    * Called with the sets of a pool before anything is read from them. Lets other nodes use the drives of this one, and
    * resolves when enough of theirs are there.
@@ -90,6 +94,9 @@ export interface AssembledStore {
   readonly returns: Emitter;
   readonly peers: Peers;
   readonly register: ChangeRegister;
+  readonly nodeLocks: QuorumLocks;
+  /** The numbers of the nodes that have drives of the set. */
+  readonly nodesOf: (set: ErasureSet) => readonly number[];
   /** The drives that are open now. */
   drives(): readonly LocalDrive[];
   /** Applies the commit logs to the drives' trees. Returns a message for each failure. */
@@ -122,6 +129,12 @@ export async function assembleStore(
   const drives = (): LocalDrive[] => bays.flatMap(({ drive }) => (drive === null ? [] : [drive]));
   for (const drive of drives()) background.track(drive.sweep().then(() => undefined));
   const peers = ground.peers ?? NO_PEERS;
+  const nodeLocks = new QuorumLocks(peers, clock, ground.rng);
+  const nodesOf = (set: ErasureSet): readonly number[] =>
+    ground.nodesWith?.(set.drives.flatMap((drive) => drive?.endpoint ?? [])) ??
+    Array.from({ length: peers.place.count }, (_, node) => node);
+  if (pools.isShared)
+    for (const set of pools.allSets) set.contended = new ContendedKeys(nodeLocks, nodesOf(set), clock);
   const register = new ChangeRegister({ documents: pools, peers, clock, log });
   await register.start();
   return {
@@ -135,6 +148,8 @@ export async function assembleStore(
     returns,
     peers,
     register,
+    nodeLocks,
+    nodesOf,
     drives,
     flush: async () => {
       await background.idle();
@@ -142,6 +157,7 @@ export async function assembleStore(
     },
     close: async () => {
       await register.stop();
+      nodeLocks.stop();
       const silent = await stopBays(bays);
       await healQueue.stop();
       await background.idle();

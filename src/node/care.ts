@@ -3,7 +3,7 @@
  * scrub, and the watch for drives that come and go. It slows down while clients send requests.
  */
 
-import { caresFor } from "../background/care-share.ts";
+import { CareShare } from "../background/care-share.ts";
 import { ClientLoad } from "../background/client-load.ts";
 import { DoubtSweep } from "../background/doubt-sweep.ts";
 import { DriveWatch } from "../background/drive-watch.ts";
@@ -29,6 +29,7 @@ export class Care {
   readonly lag: EventLoopLag;
   readonly upkeep: Upkeep;
   readonly rebuild: Rebuild;
+  readonly share: CareShare;
   private readonly drives: DriveWatch;
   /** Null: no other node writes to the drives. */
   private readonly doubts: DoubtSweep | null;
@@ -39,9 +40,10 @@ export class Care {
     this.lag = new EventLoopLag(clock);
     this.rebuild = new Rebuild({ store: pools, sets, clock: clockOf("rebuild"), log });
     this.drives = new DriveWatch({ sets, locks, background, clock, log, rebuild: () => this.rebuild.wake() });
+    this.share = new CareShare({ sets: pools.allSets, nodesOf: store.nodesOf, locks: store.nodeLocks, peers, clock });
     this.upkeep = new Upkeep({
       sets,
-      cares: (set) => caresFor(peers, pools.allSets.indexOf(set)),
+      cares: (set) => this.share.of(set),
       locks,
       listBuckets: () => pools.listBuckets(),
       clock,
@@ -52,6 +54,7 @@ export class Care {
       settings,
       queue,
     });
+    this.share.gains.listen(() => this.upkeep.resume());
     returns.listen(() => this.upkeep.replay.wake());
     const doubts = new DoubtSweep({ sets: pools.allSets, locks, background, clock: clockOf("doubts"), log });
     this.doubts = pools.isShared ? doubts : null;
@@ -59,6 +62,7 @@ export class Care {
 
   start(): void {
     this.lag.start();
+    this.share.start();
     this.upkeep.start();
     this.rebuild.start();
     this.drives.start();
@@ -70,6 +74,7 @@ export class Care {
     await this.doubts?.stop();
     await this.rebuild.stop();
     await this.upkeep.stop();
+    this.share.stop();
     this.lag.stop();
   }
 }

@@ -111,6 +111,8 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       rng,
       control: asked,
       ...(neighbours === null ? {} : { nodes: neighbours }),
+      peers: store.peers,
+      nodeLocks: store.nodeLocks,
       httpCall: plainHttpCall,
       server: {
         deploymentId: store.pools.options.deploymentId,

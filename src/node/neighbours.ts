@@ -68,6 +68,15 @@ export class Neighbours implements OtherNodes, NodesSeen {
     return this.options.endpoints.pathOf(endpoint);
   }
 
+  /** The number of the node behind each host of these drives. A node with several names comes once for each. */
+  nodesWith(drives: readonly string[]): readonly number[] {
+    const { cluster, options } = this;
+    const names = new Set(drives.map((endpoint) => options.endpoints.hostOf(endpoint).name));
+    return options.hosts.flatMap(({ name }, number) =>
+      names.has(name) ? [cluster.isSelf(name) ? cluster.place.number : number] : [],
+    );
+  }
+
   // ---- what `mc admin info` shows
 
   others(): ReturnType<NodesSeen["others"]> {

@@ -153,7 +153,13 @@ async function openOwned(
   return { ...store, codec, native, owners, close };
 }
 
-function groundWith(neighbours: Neighbours): Pick<Ground, "others" | "peers" | "node" | "meet"> {
+function groundWith(neighbours: Neighbours): Pick<Ground, "others" | "peers" | "node" | "nodesWith" | "meet"> {
   const { cluster } = neighbours;
-  return { others: neighbours, peers: cluster, node: cluster.place, meet: (...met) => neighbours.meet(...met) };
+  return {
+    others: neighbours,
+    peers: cluster,
+    node: cluster.place,
+    nodesWith: (endpoints) => neighbours.nodesWith(endpoints),
+    meet: (...met) => neighbours.meet(...met),
+  };
 }

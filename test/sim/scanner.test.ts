@@ -57,7 +57,7 @@ async function scanned(seed: number): Promise<Scanned> {
   const common = { listBuckets: () => store.pools.listBuckets(), clock, log: quietLog, throttle };
   const scanner = (graceMs = 0, staleUploadMs = FOR_EVER): Scanner =>
     new Scanner({
-      cares: () => true,
+      cares: () => new AbortController().signal,
       ...common,
       sets: [{ set: store.set, book: store.book }],
       locks: store.pools.locks,
@@ -73,7 +73,13 @@ async function scanned(seed: number): Promise<Scanned> {
     await queue.idle();
     return one.totals;
   };
-  const scrub = new Scrub({ ...common, cares: () => true, sets: [store.set], days: 30, bytesPerSecond: null });
+  const scrub = new Scrub({
+    ...common,
+    cares: () => new AbortController().signal,
+    sets: [store.set],
+    days: 30,
+    bytesPerSecond: null,
+  });
   return { ...store, disk, tables, queue, scrub, scanner, scan };
 }
 

@@ -74,6 +74,7 @@ import { Uploads } from "./uploads.ts";
 
 /** How long the removal of a bucket waits for its deletes to be settled. Milliseconds. */
 const SETTLED_MS = 5000;
+const NO_SETS: readonly ErasureSet[] = [];
 const NO_SIGNAL = new AbortController().signal;
 /** The pin of data that are in memory and need none. */
 const NOTHING_TO_KEEP: Disposable = {
@@ -326,7 +327,7 @@ export class Pools implements Store {
     const path = place instanceof Promise ? await place : place;
     const name = nameOf(path);
     using _ = this.locks.take(name) ?? (await this.locks.acquire(name));
-    return await writeOnRead(() => this.commitLocked(request, path));
+    return await writeOnRead(this.isShared ? this.setsOf(path) : NO_SETS, name, () => this.commitLocked(request, path));
   }
 
   private async commitLocked(request: CommitRequest, path: ObjectPath): Promise<Committed | null> {

@@ -298,8 +298,9 @@ export class Uploads {
     const sizeBytes = request.parts.reduce((sum, p) => sum + p.sizeBytes, 0);
     const quorum = writeQuorum(place.k, place.parity);
     const holders = sizeBytes === 0 ? null : await wholeHolders(place, request.parts, quorum);
-    using _ = await this.pools.locks.acquire(`${object.bucket}/${object.path}`, request.signal);
-    return await writeOnRead(() => this.commitAs(object, request, place, holders));
+    const name = `${object.bucket}/${object.path}`;
+    using _ = await this.pools.locks.acquire(name, request.signal);
+    return await writeOnRead([place.set], name, () => this.commitAs(object, request, place, holders));
   }
 
   private async commitAs(

@@ -2,9 +2,11 @@
  * ErasureSet: the N drives over which an object is spread, in the order of format.json. It owns the parity of new
  * objects, and the state that reads, writes and repairs of one set share.
  */
+
 import type { Codec } from "../../codec/native.ts";
 import { assert } from "../../core/assert.ts";
 import type { BlockPool } from "../../core/block-pool.ts";
+import type { ContendedKeys } from "../../core/contended-keys.ts";
 import { bad, fanOut } from "../../core/fan-out.ts";
 import type { SlowSenders } from "../../core/slow-senders.ts";
 import {
@@ -86,6 +88,8 @@ export class ErasureSet {
   readonly rebuilding = new Set<number>();
   /** Keeps the writes that drives missed; null = nobody keeps them. */
   debt: DebtSink | null = null;
+  /** Keys whose writes queue with those of other nodes; null = there are no other nodes. */
+  contended: ContendedKeys | null = null;
   /** The last unsettled write of each key. The next commit of the key tells the drives that it is settled. */
   readonly unsettled = new Map<string, Unsettled>();
   /** Counts acknowledged commits that drives have not answered. */

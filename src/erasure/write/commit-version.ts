@@ -48,14 +48,24 @@ const LOOKS = 5;
 class Overtaken extends QuorumError {}
 const OVERTAKEN_MAX = 50;
 
-/** Reads a key and writes on what was read, again if another node changed the key in between. */
-export async function writeOnRead<T>(work: () => Promise<T>): Promise<T> {
-  for (let tries = 1; ; tries++)
-    try {
-      return await work();
-    } catch (error) {
-      if (!(error instanceof Overtaken) || tries === OVERTAKEN_MAX) throw error;
+/**
+ * Reads a key and writes on what was read, again if another node changed the key in between. If the key `name` is
+ * contended in one of `sets`, its lock between nodes is taken first.
+ */
+export async function writeOnRead<T>(sets: readonly ErasureSet[], name: string, work: () => Promise<T>): Promise<T> {
+  let lock: Disposable | null = null;
+  try {
+    for (let tries = 1; ; tries++) {
+      for (const { contended } of sets) if (contended?.wantsLock(name) === true) lock ??= await contended.lock(name);
+      try {
+        return await work();
+      } catch (error) {
+        if (!(error instanceof Overtaken) || tries === OVERTAKEN_MAX) throw error;
+      }
     }
+  } finally {
+    lock?.[Symbol.dispose]();
+  }
 }
 
 /**
@@ -67,44 +77,50 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
   const name = nameOf(key);
   let contest: Contest | null = null;
   let floor = later(plan.reading?.highest ?? 0n, plan.above ?? 0n);
-  for (;;) {
-    const stamp = set.resources.stamps.above(floor);
-    const known = set.unsettled.get(name);
-    const settles = committedStamps(plan.reading, known?.stamp);
-    const at: CommitTerms = { stamp, prior: null, settles, overDamage: false };
-    const asking = { plan, changes: plan.changesAt(stamp), terms: at };
-    const round = askAll(set, asking, known);
-    const first = await round.over;
-    const anew = damagedNeeded(plan, first);
-    const outcomes = anew.size === 0 ? first : await askAnew(set, asking, anew, first);
-    const votes = votesOf(plan, outcomes);
-    const verdict = judgeCommit(votes, plan.quorum);
-    if (verdict === "committed") {
-      const done = { plan, name, stamp, votes, changes: asking.changes };
-      oweMissed(set, done, anew);
-      if (votes.includes("late")) settleWithLate(set, done, { round, answers: outcomes }, background);
-      else settle(set, done, background);
-      return stamp;
+  try {
+    for (;;) {
+      const stamp = set.resources.stamps.above(floor);
+      const known = set.unsettled.get(name);
+      const settles = committedStamps(plan.reading, known?.stamp);
+      const at: CommitTerms = { stamp, prior: null, settles, overDamage: false };
+      const asking = { plan, changes: plan.changesAt(stamp), terms: at };
+      const round = askAll(set, asking, known);
+      const first = await round.over;
+      const anew = damagedNeeded(plan, first);
+      const outcomes = anew.size === 0 ? first : await askAnew(set, asking, anew, first);
+      const votes = votesOf(plan, outcomes);
+      const verdict = judgeCommit(votes, plan.quorum);
+      if (verdict === "committed") {
+        const done = { plan, name, stamp, votes, changes: asking.changes };
+        oweMissed(set, done, anew);
+        if (votes.includes("late")) settleWithLate(set, done, { round, answers: outcomes }, background);
+        else settle(set, done, background);
+        return stamp;
+      }
+      contest ??= new Contest(set, key);
+      let fate: Fate = verdict === "refused" && (await takeBack(set, key, stamp, votes)) ? "gone" : "unknown";
+      if (fate === "unknown" && contest.isShared) fate = await fateOf(set, asking, votes, contest);
+      if (fate === "committed") {
+        background.track(settleDecided(set, key, stamp, removedIn(asking.changes)), key.bucket);
+        return stamp;
+      }
+      const refusedBy = outcomes.flatMap((o) => (o?.ok === true && o.value?.accepted === false ? [o.value] : []));
+      if (refusedBy.some((r) => r.reason === "doubt" || r.reason === "prior")) set.contended?.note(name);
+      if (fate === "gone" && plan.reading === null) await contest.queue(); // other writes queue before they read again
+      const mayRetry =
+        refusedBy.every((r) => r.reason === "stale") ||
+        (refusedBy.some((r) => r.reason === "doubt") && (await contest.clear(background)));
+      const error = failureOf(plan, outcomes, votes, fate);
+      if (fate === "unknown") {
+        set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
+        throw error;
+      }
+      if (refusedBy.some((r) => r.reason === "prior")) throw new Overtaken(error.code, error.message, error.detail);
+      if (refusedBy.length === 0 || !mayRetry || !(await contest.mayTryAgain())) throw error;
+      for (const refused of refusedBy) if (refused.stamp > floor) floor = refused.stamp;
     }
-    contest ??= new Contest(set, key);
-    let fate: Fate = verdict === "refused" && (await takeBack(set, key, stamp, votes)) ? "gone" : "unknown";
-    if (fate === "unknown" && contest.isShared) fate = await fateOf(set, asking, votes, contest);
-    if (fate === "committed") {
-      background.track(settleDecided(set, key, stamp, removedIn(asking.changes)), key.bucket);
-      return stamp;
-    }
-    const refusedBy = outcomes.flatMap((o) => (o?.ok === true && o.value?.accepted === false ? [o.value] : []));
-    const mayRetry =
-      refusedBy.every((r) => r.reason === "stale") ||
-      (refusedBy.some((r) => r.reason === "doubt") && (await contest.clear(background)));
-    const error = failureOf(plan, outcomes, votes, fate);
-    if (fate === "unknown") {
-      set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
-      throw error;
-    }
-    if (refusedBy.some((r) => r.reason === "prior")) throw new Overtaken(error.code, error.message, error.detail);
-    if (refusedBy.length === 0 || !mayRetry || !(await contest.mayTryAgain())) throw error;
-    for (const refused of refusedBy) if (refused.stamp > floor) floor = refused.stamp;
+  } finally {
+    contest?.leave();
   }
 }
 

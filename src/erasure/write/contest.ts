@@ -1,9 +1,9 @@
 /**
  * Contest: how a write goes on when writes of other nodes are in its way (docs/protocol.md §3.6). A drive takes one
  * write of a key at a time, so of several nodes that write at once none may reach its quorum. Each takes its write
- * back, waits for a moment that chance decides, and tries again.
+ * back, queues for the lock of the key, waits for a moment that chance decides, and tries again.
  */
-import type { ObjectPath, Stamp } from "../../storage/drive/drive.ts";
+import { nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { decideDoubt } from "./settle-write.ts";
@@ -18,6 +18,7 @@ const PAUSE_MS_MAX = 64;
 
 export class Contest {
   private tries = 0;
+  private lock: Disposable | null = null;
   private readonly sinceMs: number;
 
   constructor(
@@ -30,6 +31,16 @@ export class Contest {
   /** Whether other nodes write to this set. */
   get isShared(): boolean {
     return this.set.resources.stamps.isShared;
+  }
+
+  /** Waits for the key's lock between nodes, if the key is contended. `leave` releases it. */
+  async queue(): Promise<void> {
+    const { contended } = this.set;
+    const name = nameOf(this.key);
+    if (contended?.wantsLock(name) === true) this.lock = await contended.lock(name);
+  }
+  leave(): void {
+    this.lock?.[Symbol.dispose]();
   }
 
   /** Whether another try makes sense. Returns after a moment, so that others can finish. */

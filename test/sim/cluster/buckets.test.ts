@@ -120,7 +120,7 @@ class Run {
 }
 
 async function race(seed: number): Promise<string> {
-  const all = await SimulatedCluster.start(codec, seed, FOUR);
+  const all = await SimulatedCluster.start(codec, seed, { ...FOUR, hasKeyLocks: seed % 4 >= 2 });
   const run = new Run(all);
   const pause = (ms: number): Promise<void> =>
     new Promise((resolve) => void all.time.after(all.rng.next() * ms, resolve));

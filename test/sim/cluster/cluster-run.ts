@@ -2,7 +2,9 @@
  * One run of a simulated cluster by its seed: clients at every node, faults beside them, and a verdict on what the
  * clients were told and on what is left when the faults are over.
  */
+
 import type { Codec } from "../../../src/codec/native.ts";
+import { LEASE_MS } from "../../../src/core/locks.ts";
 import { nameOf } from "../../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { listRequest } from "../simulated-store.ts";
@@ -155,6 +157,7 @@ class Run {
         if (seen === null) problems.push(`${key} cannot be read by node ${node} in the end`);
       }
     await cluster.time.finish(Promise.all(cluster.nodes.map((node) => node.rest())));
+    await cluster.time.pass(LEASE_MS + 100); // the releases of locks arrive, or their leases end
     problems.push(...this.leftovers());
     if (this.plan.isCalm === true)
       for (const [key, history] of clients.histories) {
@@ -171,13 +174,14 @@ class Run {
     const left: string[] = [];
     if (cluster.network.waiting > 0) left.push(`${cluster.network.waiting} calls wait for ever`);
     for (const { number, disk } of cluster.nodes) {
-      const { resources, pools, healQueue } = cluster.store(number);
+      const { resources, pools, healQueue, nodeLocks } = cluster.store(number);
       const { blocks, readBlocks } = resources;
       const lent = [blocks, readBlocks].reduce((sum, pool) => sum + pool.lentBytes + pool.strayBytes, 0);
       if (lent > 0) left.push(`node ${number}: ${lent} bytes are lent for ever`);
       const { size: unhealed } = healQueue.names();
       if (unhealed > 0) left.push(`node ${number}: ${unhealed} keys wait to be healed`);
       if (pools.locks.size > 0) left.push(`node ${number}: ${pools.locks.size} keys are locked for ever`);
+      if (nodeLocks.size > 0) left.push(`node ${number}: ${nodeLocks.size} locks between nodes stay for ever`);
       if (disk.openFiles > OPEN_FILES_MAX) left.push(`node ${number}: ${disk.openFiles} files are open`);
     }
     return left;
@@ -217,6 +221,7 @@ export async function runCluster(codec: Codec, seed: number, plan: RunPlan): Pro
     parity,
     inlineBytesMax,
     hasCare: true,
+    hasKeyLocks: seed % 4 < 2,
     ...plan.shape,
   });
   const run = new Run(cluster, plan);

@@ -36,6 +36,8 @@ export interface ClusterShape {
   readonly hasCare: boolean;
   /** The nodes take the same random numbers for their stamps. */
   readonly hasTwinStamps?: boolean;
+  /** False: writes of a contended key take no lock, so that the rules of the drives meet every race. Default: true. */
+  readonly hasKeyLocks?: boolean;
 }
 
 /** What one process of a node has; all of it ends with the process. */
@@ -102,6 +104,7 @@ export class SimulatedNode {
       write: (line) => cluster.log.push(`node ${number} ${line}`),
     });
     const store = await this.assemble(this.ground(rng, log));
+    if (cluster.shape.hasKeyLocks === false) for (const { set } of store.sets) set.contended = null;
     const care = cluster.shape.hasCare ? careOf(store, clock, log) : null;
     care?.start();
     this.process = { clock, store, catalog: new BucketCatalog(store.pools, clock, store.register), care, ended };

@@ -1,0 +1,32 @@
+/** Admin API: the locks between nodes, as `mc support top locks` shows them. Source: docs/admin.md §3.7. */
+import { formatRfc3339 } from "../core/go-time.ts";
+import { peerAt } from "../core/peers.ts";
+import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
+import { AdminError } from "./errors.ts";
+
+const COUNT_DEFAULT = "10";
+
+export async function topLocks(call: AdminCall): Promise<AdminReply> {
+  const { nodeLocks, peers, server, clock } = call.context;
+  const count = call.optional("count") || COUNT_DEFAULT;
+  if (!/^\d{1,9}$/.test(count)) throw new AdminError("InvalidArgument", "count is not a number.");
+  const withStale = call.optional("stale") === "true";
+  const locks = (await nodeLocks.list()).filter(({ grantedBy, quorum }) => withStale || grantedBy.length >= quorum);
+  const nameOf = (node: number): string => peerAt(peers, node)?.name ?? server.endpoint;
+  return jsonReply(
+    locks.slice(0, Number(count)).map(({ name, purpose, id, node, ageMs, quorum, grantedBy }) => {
+      const elapsed = Math.round(ageMs * 1e6);
+      return {
+        time: formatRfc3339(clock.nowNs() - BigInt(elapsed)),
+        elapsed,
+        resource: name,
+        type: "WRITE",
+        source: purpose,
+        serverlist: grantedBy.map(nameOf),
+        owner: nameOf(node),
+        id,
+        quorum,
+      };
+    }),
+  );
+}

@@ -1,0 +1,108 @@
+/**
+ * LockTable: the votes of this node on locks between nodes, in memory (ADR 0049). For each name it keeps a queue of
+ * claims, and grants the lock to one of them. A grant ends when its claim is released, is not renewed within a lease,
+ * or is asked for again by a node that does not hold the lock.
+ */
+import { type GrantedLock, LEASE_MS } from "../core/locks.ts";
+import type { Clock } from "../sys/clock.ts";
+
+/** Further claims are not granted. */
+const CLAIMS_MAX = 4_096;
+/** Characters of a claim's name, id and purpose together. */
+const TEXT_MAX = 8_192;
+const NOBODY: readonly number[] = [];
+
+export interface LockRequest extends Omit<GrantedLock, "ageMs" | "grantedBy"> {
+  /** The place in the queue: lower tickets come first, on every node alike. */
+  readonly ticket: number;
+  /** Counts the requests of one claim. */
+  readonly round: number;
+  /** True: the node holds the lock, and renews it. False: it gives up what it was granted in earlier rounds. */
+  readonly isHeld: boolean;
+}
+
+interface Entry {
+  request: LockRequest;
+  stopTimer: () => void;
+}
+interface Queue {
+  /** By the id of the claim. */
+  readonly entries: Map<string, Entry>;
+  granted: Entry | null;
+  grantedMs: number;
+}
+
+export class LockTable {
+  private readonly queues = new Map<string, Queue>();
+  /** Number of claims. */
+  size = 0;
+
+  /** `call` tells a node that its request is granted now, or that it is to give way to an earlier claim. */
+  constructor(
+    private readonly clock: Clock,
+    private readonly call: (request: LockRequest, isGranted: boolean) => void,
+  ) {}
+
+  /** Queues or renews a claim. Returns whether it is granted. */
+  ask({ name, purpose, id, node, quorum, ticket, round, isHeld }: LockRequest): boolean {
+    const queue: Queue = this.queues.get(name) ?? { entries: new Map(), granted: null, grantedMs: 0 };
+    const known = queue.entries.get(id);
+    if (known === undefined ? this.size >= CLAIMS_MAX : known.request.round >= round) return false;
+    if (name.length + id.length + purpose.length > TEXT_MAX) return false;
+    if (known === undefined) this.size++;
+    else known.stopTimer();
+    const entry: Entry = Object.assign(known ?? {}, {
+      request: { name, purpose, id, node, quorum, ticket, round, isHeld },
+      stopTimer: this.clock.after(LEASE_MS, () => this.release(name, id)),
+    });
+    queue.entries.set(id, entry);
+    this.queues.set(name, queue);
+    const { granted } = queue;
+    if (granted === null || (granted === entry && !isHeld)) this.grantFirst(queue, entry);
+    else if (!granted.request.isHeld && comesBefore(entry, granted)) this.call(granted.request, false);
+    return queue.granted === entry;
+  }
+
+  release(name: string, id: string): void {
+    const queue = this.queues.get(name);
+    const entry = queue?.entries.get(id);
+    if (queue === undefined || entry === undefined) return;
+    entry.stopTimer();
+    queue.entries.delete(id);
+    this.size--;
+    if (queue.entries.size === 0) this.queues.delete(name);
+    else if (queue.granted === entry) this.grantFirst(queue, null);
+  }
+
+  /** `asking` learns of its grant by the answer. Any other claim is called. */
+  private grantFirst(queue: Queue, asking: Entry | null): void {
+    const first = [...queue.entries.values()].reduce((best, one) => (comesBefore(one, best) ? one : best));
+    queue.granted = first;
+    queue.grantedMs = this.clock.elapsedMs();
+    if (first !== asking) this.call(first.request, true);
+  }
+
+  claimants(name: string): readonly number[] {
+    const queue = this.queues.get(name);
+    return queue === undefined ? NOBODY : Array.from(queue.entries.values(), ({ request }) => request.node);
+  }
+
+  /** The oldest first. */
+  grants(): Omit<GrantedLock, "grantedBy">[] {
+    const nowMs = this.clock.elapsedMs();
+    return [...this.queues.values()]
+      .flatMap(({ granted, grantedMs }) => (granted === null ? [] : [{ ...granted.request, ageMs: nowMs - grantedMs }]))
+      .sort((a, b) => b.ageMs - a.ageMs);
+  }
+
+  clear(): void {
+    for (const { entries } of this.queues.values()) for (const { stopTimer } of entries.values()) stopTimer();
+    this.queues.clear();
+    this.size = 0;
+  }
+}
+
+function comesBefore({ request: a }: Entry, { request: b }: Entry): boolean {
+  if (a.isHeld !== b.isHeld) return a.isHeld;
+  return a.ticket === b.ticket ? a.id < b.id : a.ticket < b.ticket;
+}

@@ -1,0 +1,193 @@
+/**
+ * QuorumLocks: locks between nodes (ADR 0049). A node holds a lock when more than half of its voters have granted one
+ * round of its requests. It counts the lease by its own monotonic clock, from before it asked. A voter that restarts
+ * forgets its grants, so two nodes may hold a lock for a moment. No data depend on a lock.
+ */
+import { JsonTopic } from "../core/json-topic.ts";
+import { type GrantedLock, LEASE_MS, type LockClaim, type LockWish, type NodeLocks } from "../core/locks.ts";
+import { PEER_TOPIC, type Peers, peerAt } from "../core/peers.ts";
+import type { Clock } from "../sys/clock.ts";
+import type { Rng } from "../sys/rng.ts";
+import { type LockRequest, LockTable } from "./lock-table.ts";
+
+const RENEW_MS = 500;
+/** The holder gives up a lease so long before its voters do. */
+const EARLY_MS = 300;
+/** Grants that one node lists. */
+const LISTED_MAX = 500;
+
+const CLAIM = { name: "", purpose: "", id: "", node: 0, quorum: 0 };
+const ASK = new JsonTopic(PEER_TOPIC.askLock, {
+  question: { ...CLAIM, ticket: 0, round: 0, isHeld: false },
+  answer: { isGranted: false, ticket: 0 },
+});
+const CALL = new JsonTopic(PEER_TOPIC.lockTurn, {
+  question: { id: "", round: 0, voter: 0, isGranted: false },
+  answer: {},
+});
+const RELEASE = new JsonTopic(PEER_TOPIC.releaseLock, { question: { name: "", id: "" }, answer: {} });
+const LIST = new JsonTopic(PEER_TOPIC.listLocks, { question: {}, answer: [{ ...CLAIM, ageMs: 0 }] });
+
+export class QuorumLocks implements NodeLocks {
+  private readonly table: LockTable;
+  /** The claims of this node, by id. */
+  private readonly claims = new Map<string, Claim>();
+  /** The highest ticket that this node has heard of (a Lamport clock). */
+  private ticket = 0;
+
+  constructor(
+    private readonly peers: Peers,
+    private readonly clock: Clock,
+    private readonly rng: Rng,
+  ) {
+    this.table = new LockTable(clock, (request, isGranted) => this.call(request, isGranted));
+    ASK.answer(peers, (request) => this.vote(request));
+    CALL.answer(peers, ({ id, round, voter, isGranted }) => {
+      this.claims.get(id)?.called(voter, round, isGranted);
+      return {};
+    });
+    RELEASE.answer(peers, ({ name, id }) => {
+      this.table.release(name, id);
+      return {};
+    });
+    LIST.answer(peers, () => this.table.grants().slice(0, LISTED_MAX));
+  }
+
+  /** Claims that this node has made or votes on. */
+  get size(): number {
+    return this.claims.size + this.table.size;
+  }
+
+  claim({ name, purpose, voters }: LockWish): LockClaim {
+    const id = this.rng.uuid();
+    const quorum = Math.floor(voters.length / 2) + 1;
+    const fixed = { name, purpose, id, node: this.peers.place.number, quorum, ticket: ++this.ticket };
+    const claim = new Claim(this.clock, {
+      voters,
+      quorum,
+      ask: (voter, round, isHeld) => this.ask(voter, { ...fixed, round, isHeld }),
+      release: () => {
+        this.claims.delete(id);
+        this.table.release(name, id);
+        for (const voter of voters) {
+          const peer = peerAt(this.peers, voter);
+          if (peer !== null) RELEASE.ask(peer, { name, id }).catch(broken);
+        }
+      },
+    });
+    this.claims.set(id, claim);
+    claim.ask();
+    return claim;
+  }
+
+  claimants(name: string): readonly number[] {
+    return this.table.claimants(name);
+  }
+
+  async list(): Promise<readonly GrantedLock[]> {
+    const { others, place } = this.peers;
+    const lists = (await LIST.askAll(others, {}, this.clock)).toSpliced(place.number, 0, this.table.grants());
+    const found = new Map<string, GrantedLock>();
+    for (const [voter, grants] of lists.entries())
+      for (const grant of grants ?? []) {
+        const { ageMs = 0, grantedBy = [] } = found.get(grant.id) ?? {};
+        found.set(grant.id, { ...grant, ageMs: Math.max(ageMs, grant.ageMs), grantedBy: [...grantedBy, voter] });
+      }
+    return [...found.values()].sort((a, b) => b.ageMs - a.ageMs);
+  }
+
+  stop(): void {
+    for (const claim of this.claims.values()) claim[Symbol.dispose]();
+    this.table.clear();
+  }
+
+  private async ask(voter: number, request: LockRequest): Promise<boolean> {
+    const peer = peerAt(this.peers, voter);
+    const answer = peer === null ? this.vote(request) : await ASK.ask(peer, request);
+    this.ticket = Math.max(this.ticket, answer?.ticket ?? 0);
+    return answer?.isGranted === true;
+  }
+
+  private vote(request: LockRequest): { isGranted: boolean; ticket: number } {
+    this.ticket = Math.max(this.ticket, request.ticket);
+    return { isGranted: this.table.ask(request), ticket: this.ticket };
+  }
+
+  /** A call that is lost costs time: the claim asks again by itself. */
+  private call({ node, id, round }: LockRequest, isGranted: boolean): void {
+    const voter = this.peers.place.number;
+    const peer = peerAt(this.peers, node);
+    if (peer === null) queueMicrotask(() => this.claims.get(id)?.called(voter, round, isGranted));
+    else CALL.ask(peer, { id, round, voter, isGranted }).catch(broken);
+  }
+}
+
+interface Voting {
+  readonly voters: readonly number[];
+  readonly quorum: number;
+  ask(voter: number, round: number, isHeld: boolean): Promise<boolean>;
+  release(): void;
+}
+
+class Claim implements LockClaim {
+  private readonly outcome = Promise.withResolvers<boolean>();
+  private readonly ending = new AbortController();
+  readonly granted = this.outcome.promise;
+  readonly lost = this.ending.signal;
+  private round = 0;
+  private askedMs = 0;
+  /** The voters that have granted this round. */
+  private readonly grants = new Set<number>();
+  private stopRenewal: (() => void) | null = null;
+  /** Null until the lock is held. */
+  private stopLease: (() => void) | null = null;
+
+  constructor(
+    private readonly clock: Clock,
+    private readonly voting: Voting,
+  ) {}
+
+  /** Begins a round. Grants of earlier rounds do not count any more. */
+  ask(): void {
+    const round = ++this.round;
+    this.askedMs = this.clock.elapsedMs();
+    this.grants.clear();
+    this.stopRenewal?.();
+    this.stopRenewal = this.clock.after(RENEW_MS, () => this.ask());
+    for (const voter of new Set(this.voting.voters))
+      this.voting.ask(voter, round, this.stopLease !== null).then((isGranted) => {
+        if (isGranted) this.called(voter, round, true);
+      }, broken);
+  }
+
+  /** A voter grants a round, or wants its grant back for an earlier claim. A holder keeps it. */
+  called(voter: number, round: number, isGranted: boolean): void {
+    if (round !== this.round || this.lost.aborted) return;
+    if (isGranted) this.count(voter);
+    else if (this.stopLease === null) this.ask();
+  }
+
+  private count(voter: number): void {
+    const { voters, quorum } = this.voting;
+    this.grants.add(voter);
+    const leftMs = this.askedMs + LEASE_MS - EARLY_MS - this.clock.elapsedMs();
+    if (leftMs <= 0 || voters.filter((one) => this.grants.has(one)).length < quorum) return;
+    this.stopLease?.();
+    this.stopLease = this.clock.after(leftMs, () => this[Symbol.dispose]());
+    this.outcome.resolve(true);
+  }
+
+  [Symbol.dispose](): void {
+    if (this.lost.aborted) return;
+    this.stopRenewal?.();
+    this.stopLease?.();
+    this.outcome.resolve(false);
+    this.ending.abort();
+    this.voting.release();
+  }
+}
+
+/** Questions to peers fail with a value, so a rejection is a defect of this program. */
+function broken(error: unknown): never {
+  throw error;
+}

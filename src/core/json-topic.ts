@@ -1,0 +1,66 @@
+/**
+ * JsonTopic: a topic of `peers.ts` whose questions and answers are JSON. A sample of each gives its shape: what arrives
+ * must have the sample's members, with the same types. Further members are ignored, so that a later version can add
+ * some. A sample list has one entry, which stands for all.
+ */
+import { FormatError } from "./format-error.ts";
+import type { Peer, Peers, PeerTopic } from "./peers.ts";
+
+interface Timers {
+  after(ms: number, run: () => void): () => void;
+}
+
+/** How long `askAll` waits for a node, in ms. */
+const PATIENCE_MS = 1_000;
+
+export class JsonTopic<Question, Answer> {
+  constructor(
+    private readonly topic: PeerTopic,
+    private readonly samples: { readonly question: Question; readonly answer: Answer },
+  ) {}
+
+  /** Null: the node did not answer, or its answer has another shape. Never throws. */
+  async ask(peer: Peer, question: Question): Promise<Answer | null> {
+    const outcome = await peer.ask(this.topic, encode(question));
+    return outcome.ok ? decode(outcome.value, this.samples.answer) : null;
+  }
+
+  /** The answers in the order of `peers`. A node that takes more than a second counts as one that did not answer. */
+  async askAll(peers: readonly Peer[], question: Question, timers: Timers): Promise<(Answer | null)[]> {
+    const late = Promise.withResolvers<null>();
+    const stop = timers.after(PATIENCE_MS, () => late.resolve(null));
+    const answers = await Promise.all(peers.map((peer) => Promise.race([this.ask(peer, question), late.promise])));
+    stop();
+    return answers;
+  }
+
+  /** Answers the questions of other nodes, from memory. A question of another shape fails. */
+  answer(peers: Peers, answerer: (question: Question) => Answer): void {
+    peers.answer(this.topic, (bytes) => {
+      const question = decode(bytes, this.samples.question);
+      if (question === null) throw new FormatError(`a question about topic ${this.topic} has another shape`);
+      return Promise.resolve(encode(answerer(question)));
+    });
+  }
+}
+
+function encode(value: unknown): Uint8Array {
+  return Buffer.from(JSON.stringify(value));
+}
+
+function decode<T>(bytes: Uint8Array, sample: T): T | null {
+  try {
+    const value: unknown = JSON.parse(Buffer.from(bytes).toString());
+    return fits(value, sample) ? (value as T) : null;
+  } catch {
+    return null;
+  }
+}
+
+function fits(value: unknown, sample: unknown): boolean {
+  if (Array.isArray(sample)) return Array.isArray(value) && value.every((entry) => fits(entry, sample[0]));
+  if (value === null || typeof value !== typeof sample) return false;
+  if (typeof value === "number") return Math.abs(value) <= Number.MAX_SAFE_INTEGER;
+  if (typeof value !== "object") return true;
+  return Object.entries(sample as object).every(([name, one]) => fits((value as Record<string, unknown>)[name], one));
+}
