@@ -19,6 +19,8 @@ export const PLAIN_BYTES_MAX = 1024 * 1024;
 export interface AdminRequest {
   readonly principal: Principal;
   readonly secretKey: string;
+  /** Address of the client. */
+  readonly address: string;
   readonly query: readonly (readonly [string, string])[];
   readonly values: ConditionValues;
   body(bytesMax: number): Promise<Uint8Array>;

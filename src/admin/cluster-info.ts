@@ -3,6 +3,7 @@
  * §3.1.
  */
 
+import { healStatus } from "../background/heal-status.ts";
 import { quotaOf } from "../bucket/quota.ts";
 import { formatRfc3339, GO_ZERO_TIME } from "../core/go-time.ts";
 import { spacesOf } from "../erasure/pools/set-space.ts";
@@ -15,6 +16,7 @@ import { mergedDocument } from "../iam/policies.ts";
 import { ROOT_ACCOUNT_ID } from "../iam/principal.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import type { AdminContext } from "./context.ts";
+import { withHealInfo } from "./heal-info.ts";
 import { serverList } from "./server-list.ts";
 
 interface Shape {
@@ -36,6 +38,46 @@ async function drivesOf({ pools, nodes }: AdminContext): Promise<JsonObject[]> {
   return nodes === undefined
     ? drives
     : drives.map((drive) => ({ ...drive, path: nodes.placeOf(String(drive["endpoint"])).path }));
+}
+
+/** As `drivesOf`. While a drive is rebuilt, the other nodes are asked how far it is. */
+async function drivesWithProgress(context: AdminContext): Promise<JsonObject[]> {
+  const drives = await drivesOf(context);
+  if (!drives.some(({ healing }) => healing === true)) return drives;
+  const status = await healStatus(context.pools, context.healReports);
+  return drives.map((drive) => withHealInfo(drive, status, context.clock.nowMs()));
+}
+
+/** What `mc admin heal ALIAS` shows. Source: docs/admin.md §3.6. */
+export async function backgroundHealStatus({ context }: AdminCall): Promise<AdminReply> {
+  const { pools, healReports, server, clock } = context;
+  const [plain, status] = await Promise.all([drivesOf(context), healStatus(pools, healReports)]);
+  const drives = plain.map((drive) => withHealInfo(drive, status, clock.nowMs()));
+  const healing = drives.filter((drive) => drive["healing"] === true);
+  const sets = pools.allSets.map(({ poolIndex, setIndex }) => {
+    const disks = drives.filter((drive) => drive["pool_index"] === poolIndex && drive["set_index"] === setIndex);
+    const isHealing = disks.some((drive) => healing.includes(drive));
+    return {
+      id: `${poolIndex}-${setIndex}`,
+      pool_index: poolIndex,
+      set_index: setIndex,
+      heal_status: isHealing ? "Healing" : "",
+      heal_priority: isHealing ? "high" : "",
+      total_objects: 0,
+      disks,
+    };
+  });
+  const state = {
+    offline_nodes: status.silentNodes.length === 0 ? null : status.silentNodes,
+    ScannedItemsCount: status.scanned,
+    HealDisks: healing.length === 0 ? null : healing.map(({ endpoint }) => endpoint),
+    sets,
+    mrf: {},
+    sc_parity: { REDUCED_REDUNDANCY: server.reducedParity, STANDARD: server.standardParity },
+    objects_below_full_redundancy: status.belowFull,
+    seconds_left: status.secondsLeft,
+  };
+  return jsonReply(state, "text/plain; charset=utf-8");
 }
 
 async function drivesOfSet(set: ErasureSet): Promise<JsonObject[]> {
@@ -90,7 +132,7 @@ async function usageOfAll({ pools }: AdminContext): Promise<Usage> {
 export async function serverInfo(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
   const { server } = context;
-  const [drives, usage] = [await drivesOf(context), await usageOfAll(context)];
+  const [drives, usage] = [await drivesWithProgress(context), await usageOfAll(context)];
   const online = drives.filter(({ state }) => state === "ok").length;
   const { totalSets, drivesPerSet } = shapeOf(context);
   const poolNumbers = totalSets.map((_, i) => i + 1);

@@ -1,5 +1,7 @@
 /** AdminContext holds what the operations of the admin API work with. `node/server.ts` builds it once. */
 
+import type { HealReports } from "../background/heal-report.ts";
+import type { HealSequences } from "../background/heal-sequences.ts";
 import type { BucketCatalog } from "../bucket/catalog.ts";
 import type { NodeLocks } from "../core/locks.ts";
 import type { Peers } from "../core/peers.ts";
@@ -28,6 +30,8 @@ export interface AdminContext {
   readonly nodes?: NodesSeen;
   readonly peers: Peers;
   readonly nodeLocks: NodeLocks;
+  readonly heals: HealSequences;
+  readonly healReports: HealReports;
   /** Sends requests to other deployments. */
   readonly httpCall: HttpCall;
   readonly providers: StsProviders;

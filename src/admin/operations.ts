@@ -20,7 +20,7 @@ import { exportBucketMetadata } from "./bucket-export.ts";
 import { importBucketMetadata } from "./bucket-import.ts";
 import { getBucketQuota, setBucketQuota } from "./bucket-operations.ts";
 import type { AdminCall, AdminReply } from "./call.ts";
-import { accountInfo, dataUsageInfo, serverInfo, storageInfo } from "./cluster-info.ts";
+import { accountInfo, backgroundHealStatus, dataUsageInfo, serverInfo, storageInfo } from "./cluster-info.ts";
 import {
   clearConfigHistory,
   deleteConfig,
@@ -33,6 +33,7 @@ import {
   setConfig,
 } from "./config-operations.ts";
 import { AdminError } from "./errors.ts";
+import { heal } from "./heal-operations.ts";
 import { exportIam, importIam, importIamV2 } from "./iam-export.ts";
 import { deleteIdpConfig, getIdpConfig, listIdpConfigs, setIdpConfig } from "./idp-config.ts";
 import { createKmsKey, kmsKeyStatus, kmsStatus, kmsVersion, listKmsKeys } from "./kms-operations.ts";
@@ -62,7 +63,7 @@ import {
 
 export interface AdminOperation {
   readonly method: string;
-  /** Path below the version. `*` stands for one segment, which is a name. */
+  /** Path below the version. `*` stands for one segment, which is a name. A second segment `**` is all the rest. */
   readonly path: readonly string[];
   /** The required action, without "admin:". Null if the handler checks the permission. */
   readonly action: string | null;
@@ -94,6 +95,8 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "datausageinfo", "DataUsageInfo", dataUsageInfo),
   op("GET", "accountinfo", own, accountInfo),
   op("POST", "service", own, service),
+  op("POST", "heal/**", "Heal", heal),
+  op("POST", "background-heal/status", "Heal", backgroundHealStatus),
   op("GET", "top/locks", "TopLocksInfo", topLocks),
 
   op("GET", "get-config-kv", "ConfigUpdate", getConfig),
@@ -154,9 +157,6 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("PUT", "import-bucket-metadata", "ImportBucketMetadata", importBucketMetadata),
 
   op("POST", "update", "ServerUpdate", noUpdate),
-  missing("POST", "heal", "Heal"),
-  missing("POST", "heal/*", "Heal"),
-  missing("POST", "background-heal/status", "Heal"),
   missing("GET", "pools/list", "ServerInfo"),
   missing("GET", "pools/status", "ServerInfo"),
   missing("POST", "pools/decommission", "Decommission"),
@@ -226,6 +226,8 @@ export function findAdminOperation(
   api: "admin" | "kms" = "admin",
 ): { readonly operation: AdminOperation; readonly names: readonly string[] } | null {
   const segments = trimEndOf(path, "/").split("/");
+  const open = TABLES[api].get(`${method} 2`)?.find((one) => one.path[1] === "**" && one.path[0] === segments[0]);
+  if (open !== undefined) return { operation: open, names: [path.split("/").slice(1).join("/")] };
   for (const operation of TABLES[api].get(`${method} ${segments.length}`) ?? []) {
     if (!operation.path.every((wanted, i) => (wanted === "*" ? segments[i] !== "" : wanted === segments[i]))) continue;
     return { operation, names: segments.filter((_, i) => operation.path[i] === "*") };

@@ -3,6 +3,7 @@
  * docs/admin.md §1.
  */
 
+import type { Readiness } from "../background/readiness.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import { clusterHealth, rebuildingIn } from "../erasure/set/health.ts";
 import type { Kms } from "../kms/kms.ts";
@@ -13,6 +14,7 @@ import { type AdminOptions, isAdminPath, serveAdmin } from "./serve.ts";
 
 export interface Aside {
   readonly pools: Pools;
+  readonly readiness: Readiness;
   readonly metrics: Metrics;
   readonly kms: Kms | null;
   readonly isPublic: boolean;
@@ -23,7 +25,7 @@ export interface Aside {
 
 /** Answers a request if its path is one of these. Returns false if the request is for S3. */
 export async function serveAside(exchange: HttpExchange, aside: Aside): Promise<boolean> {
-  const { rawPath, method, headers } = exchange.request;
+  const { rawPath, rawQuery, method, headers } = exchange.request;
   const kind = metricsKindOf(rawPath);
   if (kind !== null) {
     if (!aside.isPublic && !bearerIsValid(headers.get("authorization"), aside.secretOf, aside.nowMs())) {
@@ -53,20 +55,31 @@ export async function serveAside(exchange: HttpExchange, aside: Aside): Promise<
     await exchange.response.send(503, [], "");
     return true;
   }
-  const answer = health(what, aside.pools);
+  const answer = await health(what, rawQuery.split("&").includes("maintenance=true"), aside);
   if (answer === null) return false;
   await exchange.response.send(answer.status, answer.headers, "");
   return true;
 }
 
-function health(what: string, pools: Pools): { status: number; headers: [string, string][] } | null {
+/** `isLeaving`: the client asks whether the store can do without this node. */
+async function health(
+  what: string,
+  isLeaving: boolean,
+  { pools, readiness }: Aside,
+): Promise<{ status: number; headers: [string, string][] } | null> {
+  if (what === "ready" && !readiness.isReady)
+    return { status: 503, headers: [["x-minio-server-status", "catching-up"]] };
   if (what === "live" || what === "ready") return { status: 200, headers: [] };
   if (what !== "cluster" && what !== "cluster/read") return null;
   const now = clusterHealth(pools.allSets, { isHealing: rebuildingIn(pools.allSets) });
-  const good = what === "cluster" ? now.writable : now.readable;
+  const { writable, readable } = isLeaving ? await readiness.withoutThisNode() : now;
+  const good = what === "cluster" ? writable : readable;
   const quorum: [string, string] =
     what === "cluster"
       ? ["x-minio-write-quorum", String(now.writeQuorum)]
       : ["x-minio-read-quorum", String(now.readQuorum)];
-  return { status: good ? 200 : 503, headers: [quorum, ["x-minio-storage-class-defaults", "true"]] };
+  const headers: [string, string][] = [quorum, ["x-minio-storage-class-defaults", "true"]];
+  if (now.healing > 0) headers.push(["x-minio-healing-drives", String(now.healing)]);
+  const failure = isLeaving ? 412 : 503;
+  return { status: good ? 200 : failure, headers };
 }

@@ -7,6 +7,7 @@
  * proportional to the number of missed writes. If it is not known what a drive missed, the drives of its set are
  * compared (`range-compare.ts`).
  */
+
 import type { Locks } from "../core/locks.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { Owed } from "../erasure/repair/debt-account.ts";
@@ -17,6 +18,7 @@ import type { Log } from "../observe/log.ts";
 import type { Drive } from "../storage/drive/drive.ts";
 import { isBucketDirectory } from "../storage/drive/paths.ts";
 import type { Clock } from "../sys/clock.ts";
+import { type HealWork, NO_WORK, WorkCounter } from "./heal-work.ts";
 import { compareSet } from "./range-compare.ts";
 import { ToldCauses } from "./told-causes.ts";
 import { RoundWorker } from "./worker.ts";
@@ -48,6 +50,9 @@ export class DebtReplay {
   private readonly worker: RoundWorker;
   private readonly resting = new Map<Drive, { readonly untilMs: number; readonly tries: number }>();
   private readonly causes: ToldCauses;
+  /** For each drive, from the first attempt until it is owed nothing or goes away. */
+  private readonly work = new Map<Drive | null, WorkCounter>();
+  isComparing = false;
   settledKeys = 0;
   failedKeys = 0;
   comparisons = 0;
@@ -76,21 +81,34 @@ export class DebtReplay {
     return this.worker.stop();
   }
 
+  workOn(drive: Drive | null): HealWork {
+    return this.work.get(drive)?.at(this.options.clock.elapsedMs()) ?? NO_WORK;
+  }
+
   /** Settles every debt that can be settled now. */
   async round(signal: AbortSignal): Promise<void> {
     for (const { set, book } of this.options.sets) {
       for (const [position, drive] of set.drives.entries()) {
-        if (drive === null || drive.state === "faulty" || !book.owes(position)) continue;
+        if (drive === null || drive.state === "faulty" || !book.owes(position)) {
+          this.work.delete(drive);
+          continue;
+        }
         const rest = this.resting.get(drive);
         if (rest !== undefined && rest.untilMs > this.options.clock.elapsedMs()) continue;
-        const isDone = await this.replay({ set, book, drive, position, signal });
+        const work = this.work.get(drive) ?? new WorkCounter(this.options.clock.elapsedMs());
+        this.work.set(drive, Object.assign(work, { failed: 0, retries: rest?.tries ?? 0 }));
+        const isDone = await this.replay({ set, book, drive, position, signal, work });
+        if (!book.owes(position)) this.work.delete(drive);
         if (isDone) this.resting.delete(drive);
         else this.rest(drive, (rest?.tries ?? 0) + 1);
         await book.flush();
       }
       const due = [...set.drives.keys()].some((i) => book.needsComparison(i) && isThere(set.drives[i]));
       if (!due) continue;
-      await this.compare(set, book, signal);
+      this.isComparing = true;
+      await this.compare(set, book, signal).finally(() => {
+        this.isComparing = false;
+      });
       await book.flush();
     }
   }
@@ -139,14 +157,21 @@ export class DebtReplay {
    * Heals one key. Returns null if the drive is owed nothing more of it, otherwise the error. "" means that the key
    * changed in the meantime, or that a drive whose answer is needed is away.
    */
-  private async settleKey({ set, book, position }: Place, owed: Owed): Promise<string | null> {
+  private async settleKey({ set, book, position, work }: Place, owed: Owed): Promise<string | null> {
     try {
-      const { silent, lacking, isUndecided } = await healKey(set, owed.key, this.options.locks, { deep: false });
+      const { silent, lacking, isUndecided, healed, bytes } = await healKey(set, owed.key, this.options.locks, {
+        deep: false,
+      });
       if (silent.includes(position) || lacking.includes(position) || isUndecided) return "";
       book.settled(position, owed);
+      work.done++;
+      if (healed.includes(position)) work.bytes += Math.round(bytes / healed.length);
+      work.bucket = owed.key.bucket;
+      work.key = owed.key.path;
       return null;
     } catch (error) {
       this.failedKeys++;
+      work.failed++;
       return `${owed.key.bucket}/${owed.key.path}: ${messageOf(error)}`;
     }
   }
@@ -202,6 +227,7 @@ interface Place {
   readonly drive: Drive;
   readonly position: number;
   readonly signal: AbortSignal;
+  readonly work: WorkCounter;
 }
 
 function isThere(drive: Drive | null | undefined): boolean {

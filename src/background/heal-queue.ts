@@ -30,6 +30,8 @@ interface Job {
   readonly dueMs: number;
   /** Number of attempts that failed. */
   readonly tries: number;
+  /** The key was reported during its heal or soon after. The heal's own read may have seen what it then repaired. */
+  readonly isRepeat?: boolean;
 }
 /** Heals the key of a report. Returns the number of drives that were repaired. */
 export type Heal = (damage: DamageReport) => Promise<number>;
@@ -39,9 +41,9 @@ export class HealQueue implements DamageSink {
   private readonly later = new Map<string, Job>();
   /** Name → time until which the key rests, in ascending order of time. */
   private readonly resting = new Map<string, number>();
-  private readonly underWay = new Set<string>();
+  private readonly underWay = new Map<string, Job>();
   /** Keys whose last attempt failed, up to GIVEN_UP_MAX. */
-  private readonly givenUp = new Set<string>();
+  readonly givenUp = new Set<string>();
   private readonly causes: ToldCauses;
   private running: Promise<void> | null = null;
   private timer: { readonly dueMs: number; readonly stop: () => void } | null = null;
@@ -83,12 +85,16 @@ export class HealQueue implements DamageSink {
     }
     const now = this.clock.elapsedMs();
     const dueMs = this.underWay.has(name) ? now + REST_MS : Math.max(now, this.resting.get(name) ?? 0);
-    this.put(name, { damage, dueMs, tries: 0 });
+    this.put(name, { damage, dueMs, tries: 0, isRepeat: dueMs > now });
   }
 
   /** Returns all keys known to be damaged: waiting, being healed, or given up. */
   names(): ReadonlySet<string> {
-    return new Set([...this.due.keys(), ...this.later.keys(), ...this.underWay, ...this.givenUp]);
+    const names = new Set(this.givenUp);
+    for (const jobs of [this.due, this.later, this.underWay])
+      for (const [name, { isRepeat, damage }] of jobs)
+        if (isRepeat !== true || damage.why !== "differs") names.add(name);
+    return names;
   }
 
   /** Number of keys that wait or are being healed. */
@@ -171,15 +177,17 @@ export class HealQueue implements DamageSink {
     for (let next = this.due.entries().next(); next.done !== true && !this.stopped; next = this.due.entries().next()) {
       const [name, job] = next.value;
       this.take(this.due, name);
-      this.underWay.add(name);
+      this.underWay.set(name, job);
       const again = await this.healOne(job, heal);
       this.underWay.delete(name);
       this.rest(name);
       if (again === null || this.stopped) continue;
       const known = this.later.get(name);
       if (known === undefined) this.put(name, again);
-      else if (WEIGHT[again.damage.why] > WEIGHT[known.damage.why])
-        this.later.set(name, { ...known, damage: again.damage });
+      else {
+        const { damage } = WEIGHT[again.damage.why] > WEIGHT[known.damage.why] ? again : known;
+        this.later.set(name, { ...known, damage, isRepeat: false });
+      }
     }
   }
 

@@ -3,10 +3,14 @@
  * is complete it votes like the others, also after a restart. The rebuild is repeated if the drive failed to answer in
  * the meantime, or if keys could not be rebuilt yet.
  */
+
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Log } from "../observe/log.ts";
 import type { DriveBay } from "../storage/bay/drive-bay.ts";
+import { SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import type { Clock } from "../sys/clock.ts";
 import { type HealProgress, type HealStore, healDrivesLogged } from "./drive-healer.ts";
+import { type HealWork, NO_WORK, WorkCounter } from "./heal-work.ts";
 import type { KeptSet } from "./kept-set.ts";
 import { RoundWorker } from "./worker.ts";
 
@@ -23,6 +27,10 @@ export class Rebuild {
   private readonly worker: RoundWorker;
   /** Progress of the current walk, or null. */
   progress: HealProgress | null = null;
+  /** True during a walk that does not repeat a failed one. */
+  isAtFirstAttempt = false;
+  /** The last walk of each set that is not complete. System documents are not counted. */
+  private readonly work = new Map<ErasureSet, WorkCounter>();
 
   constructor(private readonly options: RebuildOptions) {
     const { clock, log } = options;
@@ -41,6 +49,10 @@ export class Rebuild {
     return this.worker.stop();
   }
 
+  workOn(set: ErasureSet): HealWork {
+    return this.work.get(set)?.at(this.options.clock.elapsedMs()) ?? NO_WORK;
+  }
+
   private async round(signal: AbortSignal): Promise<void> {
     for (const one of this.options.sets) {
       const before = one.bays.filter(({ isReplaced }) => isReplaced).map((bay) => new Sitting(bay));
@@ -50,6 +62,11 @@ export class Rebuild {
 
   private async rebuild(one: KeptSet, sittings: readonly Sitting[], signal: AbortSignal): Promise<void> {
     const { store, log, clock } = this.options;
+    const work = new WorkCounter(clock.elapsedMs());
+    work.retries = (this.work.get(one.set)?.retries ?? -1) + 1;
+    this.work.set(one.set, work);
+    this.isAtFirstAttempt = work.retries === 0;
+    let documents = 0;
     try {
       const { failed } = await healDrivesLogged(store, {
         deep: false,
@@ -60,11 +77,17 @@ export class Rebuild {
         what: "replaced drive",
         onProgress: (progress) => {
           this.progress = progress;
+          const { keys, bucket, key } = progress;
+          if (bucket === SYSTEM_BUCKET) documents = keys;
+          const bytes = Math.round(progress.bytes / sittings.length);
+          Object.assign(work, { done: keys - documents, failed: progress.failed, bytes, bucket, key });
         },
       });
       const whole = sittings.filter((sitting) => failed === 0 && sitting.wasThere);
       await one.markWhole(whole.map(({ bay }) => bay));
+      if (whole.length === sittings.length) this.work.delete(one.set);
     } finally {
+      this.isAtFirstAttempt = false;
       this.progress = null;
     }
   }

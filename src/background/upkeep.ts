@@ -1,6 +1,5 @@
 /** Upkeep builds, starts and stops debt replay, scanner and scrub, and sets their speeds. */
 import type { Locks } from "../core/locks.ts";
-import { bucketUsage } from "../erasure/list/bucket-usage.ts";
 import type { DebtFacts } from "../erasure/repair/debt-book.ts";
 import { countQuarantine } from "../erasure/repair/quarantine-version.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
@@ -110,15 +109,16 @@ export class Upkeep {
     return new Throttle({ clock, signal, load, lateness, looksPerSecond: looks, bytesPerSecond: bytes });
   }
 
-  /** Collects the facts for the metrics. */
-  async facts(): Promise<UpkeepFacts> {
+  /** Collects the facts for the metrics. The argument has those that only all nodes together know. */
+  async facts({ belowFull, secondsLeft }: Pick<UpkeepFacts, "belowFull" | "secondsLeft">): Promise<UpkeepFacts> {
     const { sets, clock } = this.options;
     const { replay, scanner, scrub } = this;
     const nowMs = clock.nowMs();
     const quarantined = await Promise.all(sets.map(({ set }) => countQuarantine(set)));
     return {
       debts: sets.flatMap(({ set, book }) => book.facts().map((facts) => debtOf(set, facts))),
-      belowFull: await this.belowFull(),
+      belowFull,
+      secondsLeft,
       replay: { settled: replay.settledKeys, failed: replay.failedKeys, comparisons: replay.comparisons },
       scan: { ...scanner.totals, sets: progressOf(scanner.rounds, nowMs) },
       scrub:
@@ -133,40 +133,6 @@ export class Upkeep {
             },
       quarantined: quarantined.reduce((sum, count) => sum + count, 0),
     };
-  }
-
-  /**
-   * Counts the keys with less than full redundancy: keys that are owed to a drive or known to be damaged, and all
-   * objects of a set that lacks a drive. Returns null if that is not known, because a drive has yet to be compared or
-   * the key indexes are incomplete.
-   */
-  private async belowFull(): Promise<number | null> {
-    const names = new Set(this.options.queue.names());
-    let whole = 0;
-    for (const { set, book } of this.options.sets) {
-      const isShort = set.rebuilding.size > 0 || set.drives.some((drive) => drive === null || drive.state === "faulty");
-      if (isShort) {
-        const objects = await this.objectsOf(set);
-        if (objects === null) return null;
-        whole += objects;
-        continue;
-      }
-      const owed = book.namesOwed();
-      if (owed === null) return null;
-      for (const name of owed) names.add(name);
-    }
-    return whole > 0 ? Math.max(whole, names.size) : names.size;
-  }
-
-  /** Returns the number of objects in a set, or null if too few drives have a complete index. */
-  private async objectsOf(set: ErasureSet): Promise<number | null> {
-    let objects = 0;
-    for (const { name } of await this.options.listBuckets()) {
-      const usage = await bucketUsage([set], name, null);
-      if (usage === null) return null;
-      objects += usage.objects;
-    }
-    return objects;
   }
 }
 

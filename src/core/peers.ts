@@ -18,6 +18,14 @@ export const PEER_TOPIC = {
   lockTurn: 5,
   releaseLock: 6,
   listLocks: 7,
+  /** Which drives are behind, as far as the node knows? */
+  healReport: 8,
+  /** Which keys do they lack? */
+  damagedKeys: 9,
+  /** The heals that operators have started on the node. */
+  runningHeals: 10,
+  stopHeal: 11,
+  pollHeal: 12,
 } as const;
 export type PeerTopic = (typeof PEER_TOPIC)[keyof typeof PEER_TOPIC];
 

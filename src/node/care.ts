@@ -7,6 +7,9 @@ import { CareShare } from "../background/care-share.ts";
 import { ClientLoad } from "../background/client-load.ts";
 import { DoubtSweep } from "../background/doubt-sweep.ts";
 import { DriveWatch } from "../background/drive-watch.ts";
+import { HealReports } from "../background/heal-report.ts";
+import { HealSequences } from "../background/heal-sequences.ts";
+import { Readiness } from "../background/readiness.ts";
 import { Rebuild } from "../background/rebuild.ts";
 import { Upkeep, type UpkeepSettings } from "../background/upkeep.ts";
 import { EventLoopLag } from "../observe/event-loop-lag.ts";
@@ -30,6 +33,9 @@ export class Care {
   readonly upkeep: Upkeep;
   readonly rebuild: Rebuild;
   readonly share: CareShare;
+  readonly reports: HealReports;
+  readonly readiness: Readiness;
+  readonly heals: HealSequences;
   private readonly drives: DriveWatch;
   /** Null: no other node writes to the drives. */
   private readonly doubts: DoubtSweep | null;
@@ -54,6 +60,11 @@ export class Care {
       settings,
       queue,
     });
+    const { upkeep, rebuild } = this;
+    const isReady = (): boolean => this.readiness.isReady;
+    this.reports = new HealReports({ pools, sets, queue, upkeep, rebuild, isReady, peers, clock });
+    this.readiness = new Readiness({ sets, reports: this.reports, isShared: pools.isShared, clock, log });
+    this.heals = new HealSequences({ store: pools, peers, clock, rng: store.resources.rng, log });
     this.share.gains.listen(() => this.upkeep.resume());
     returns.listen(() => this.upkeep.replay.wake());
     const doubts = new DoubtSweep({ sets: pools.allSets, locks, background, clock: clockOf("doubts"), log });
@@ -67,10 +78,13 @@ export class Care {
     this.rebuild.start();
     this.drives.start();
     this.doubts?.start();
+    this.readiness.start();
   }
 
   async stop(): Promise<void> {
     this.drives.stop();
+    await this.readiness.stop();
+    await this.heals.stop();
     await this.doubts?.stop();
     await this.rebuild.stop();
     await this.upkeep.stop();

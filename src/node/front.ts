@@ -21,12 +21,14 @@ import { createS3Handler } from "../s3/pipeline.ts";
 import { errorCodeOf, errorMessageOf, errorStatusOf } from "../s3/wire/error-reply.ts";
 import type { HttpHandler } from "../sys/http.ts";
 import { plainHttpCall } from "../sys/http-client.ts";
+import type { Care } from "./care.ts";
 import type { Neighbours } from "./neighbours.ts";
 import type { OpenedStore, Outside } from "./open-store.ts";
 
 export interface FrontOptions {
   readonly options: ServerOptions;
   readonly store: OpenedStore;
+  readonly care: Care;
   readonly neighbours: Neighbours | null;
   readonly objects: ObjectContext;
   readonly identities: OpenedIdentities;
@@ -85,6 +87,7 @@ function s3Handler(shared: Shared, admin: AdminOptions): HttpHandler {
     aside: (exchange) =>
       serveAside(exchange, {
         pools: store.pools,
+        readiness: shared.care.readiness,
         metrics,
         kms: objects.transforms.kms,
         isPublic: options.metricsAuth === "public",
@@ -113,6 +116,8 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       ...(neighbours === null ? {} : { nodes: neighbours }),
       peers: store.peers,
       nodeLocks: store.nodeLocks,
+      heals: shared.care.heals,
+      healReports: shared.care.reports,
       httpCall: plainHttpCall,
       server: {
         deploymentId: store.pools.options.deploymentId,

@@ -2,6 +2,7 @@
  * Connects the metrics to the parts of the server that they describe. Each source is read when the metrics are
  * requested.
  */
+import { healStatus } from "../background/heal-status.ts";
 import { usageOfBuckets } from "../erasure/list/bucket-usage.ts";
 import { driveFactsOf } from "../erasure/pools/set-space.ts";
 import { clusterHealth, rebuildingIn } from "../erasure/set/health.ts";
@@ -14,7 +15,7 @@ import type { OpenedStore } from "./open-store.ts";
 
 export function metricSources(
   store: OpenedStore,
-  { upkeep, rebuild }: Care,
+  { upkeep, rebuild, reports }: Care,
   neighbours: Neighbours | null,
   kms: CountedKms | null,
 ): ConstructorParameters<typeof Metrics>[0]["sources"] {
@@ -47,7 +48,7 @@ export function metricSources(
         .flatMap(({ bays }) => bays)
         .filter(({ distant }) => distant === null)
         .map(({ guard }) => ({ endpoint: guard.endpoint, ...guard.stats() })),
-    upkeep: () => upkeep.facts(),
+    upkeep: async () => await upkeep.facts(await healStatus(pools, reports)),
     rebuild: () => rebuild.progress,
     nativePool: () => store.native.stats(),
     blocks: () => ({ writes: store.resources.blocks, reads: store.resources.readBlocks }),

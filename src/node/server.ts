@@ -118,7 +118,8 @@ export async function startServer(
 
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const asked = Promise.withResolvers<"restart" | "stop">();
-  const front = { options, store, neighbours, objects, identities, metrics, outside, scheme, asked: asked.resolve };
+  const parts = { store, care, neighbours, objects, identities, metrics };
+  const front = { ...parts, options, outside, scheme, asked: asked.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
   const handlerAt = (port: number): HttpHandler => care.load.counted(frontOf(front, port));
   const http = open(handlerAt, identities.providers.certificates);

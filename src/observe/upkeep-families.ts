@@ -27,6 +27,8 @@ export interface UpkeepFacts {
   }[];
   /** Keys with less than full redundancy. Null if a drive has yet to be compared. */
   readonly belowFull: number | null;
+  /** Until all drives are up to date. Null if a drive is away or the speed is not known. */
+  readonly secondsLeft: number | null;
   readonly replay: { readonly settled: number; readonly failed: number; readonly comparisons: number };
   readonly scan: {
     readonly objects: number;
@@ -84,8 +86,13 @@ export function upkeepFamilies({ gauge, counter }: Families, facts: UpkeepFacts,
   );
   gauge(
     "sherd_objects_below_full_redundancy",
-    "Keys that a drive lacks, all of a set while a drive is away; absent while a drive is yet to be compared",
+    "Keys that a drive of any node lacks, all of a set while a drive is away; absent while a drive is yet to be compared",
     [[{}, facts.belowFull]],
+  );
+  gauge(
+    "sherd_heal_remaining_seconds",
+    "Estimated time until all drives are up to date; absent while a drive is away or the speed is not known",
+    [[{}, facts.secondsLeft]],
   );
   counter("sherd_debt_settled_total", "Keys that were brought up to date on drives after a missed write", [
     [{}, facts.replay.settled],

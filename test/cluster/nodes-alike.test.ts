@@ -48,4 +48,20 @@ test("users, buckets and uploads of one node are there on all others at once", a
   expect(etags[0]).toContain("-1");
   expect(etags[1]).toBe(etags[0]);
   expect((await nodes.client(1).get("/bucket/whole")).text).toBe("part");
+
+  // A heal that one node runs is followed through another one, and any node shows who holds the lock of the set.
+  const ask = async (node: number, method: string, what: string, query = "", text = ""): Promise<string> => {
+    const headers = { "x-amz-content-sha256": createHash("sha256").update(text).digest("hex") };
+    const sent = { query, headers, ...(text === "" ? {} : { body: text }) };
+    return (await nodes.client(node).call(method, `/minio/admin/v3/${what}`, sent)).text;
+  };
+  const { clientToken } = JSON.parse(await ask(2, "POST", "heal/bucket", "", "{}")) as { clientToken: string };
+  expect(clientToken).toEndWith(":1");
+  const polls: string[] = [];
+  do polls.push(await ask(4, "POST", "heal/bucket", `clientToken=${encodeURIComponent(clientToken)}`));
+  while (polls.at(-1)?.includes('"running"') === true);
+  expect(polls.join()).toContain('"object":"whole"');
+  let locks = "[]";
+  while (locks === "[]") locks = await ask(3, "GET", "top/locks");
+  expect(JSON.parse(locks)).toMatchObject([{ resource: ".minio.sys/care/pool-0/set-0", type: "WRITE", quorum: 3 }]);
 });

@@ -58,5 +58,5 @@ export async function unlike({ set }: SimulatedStore, keys: Iterable<string>): P
 
 /** How many keys some drive is owed; null = not known. */
 export function keysOwed({ book }: Pick<KeptStore, "book">): number | null {
-  return book.namesOwed()?.size ?? null;
+  return book.facts().some(({ position }) => book.needsComparison(position)) ? null : new Set(book.namesOwed()).size;
 }

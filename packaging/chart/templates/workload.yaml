@@ -94,7 +94,7 @@ spec:
             periodSeconds: 20
             timeoutSeconds: 10
             failureThreshold: 6
-          readinessProbe:
+          readinessProbe: # passes when the drives of the pod have caught up: a rolling update waits for that
             httpGet: {{ merge (dict "path" "/minio/health/ready") $health | toJson }}
             periodSeconds: 5
             timeoutSeconds: 5

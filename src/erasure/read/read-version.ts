@@ -42,6 +42,15 @@ export async function readKeyPatiently(set: ErasureSet, key: ObjectPath): Promis
   return agreed(set, key, order, states) ?? (await settled(set, judge(set, key, states), plainRead));
 }
 
+/** As `readKeyPatiently`, but drives that differ are not reported, so that nothing is healed because of this read. */
+export async function readKeyUnreported(set: ErasureSet, key: ObjectPath): Promise<KeyReading> {
+  const states = silence(set);
+  await answersOf(set, await ask(set, key, [...states.keys()], { into: states, how: plainRead }), states);
+  const quietly: typeof judge = (_, __, seen) => judgeKey(set, key, seen, behindOf(set, key)).reading;
+  const reading = quietly(set, key, states);
+  return mayBeMoving(set, reading) ? await lookAgain(set, reading, plainRead, quietly) : reading;
+}
+
 /** The number of drives that are asked first: enough for a quorum. */
 export function fewOf(set: ErasureSet): number {
   return Math.max(set.dataShards, set.size - Math.floor(set.size / 2));
@@ -158,12 +167,12 @@ function isWitnessed(set: ErasureSet, key: ObjectPath, order: readonly number[],
  * Reads the key until two rounds of answers are the same. Answers taken while the key changes look like a version that
  * too few drives have, and only what shows twice is a trace of a failed write.
  */
-async function lookAgain(set: ErasureSet, first: KeyReading, how: Ask): Promise<KeyReading> {
+async function lookAgain(set: ErasureSet, first: KeyReading, how: Ask, by = judge): Promise<KeyReading> {
   let before = first;
   for (let look = 1; look <= LOOKS_MAX; look++) {
     const states = silence(set);
     await answersOf(set, await ask(set, before.key, [...states.keys()], { into: states, how }), states);
-    const now = judge(set, before.key, states);
+    const now = by(set, before.key, states);
     const isSame = states.every((state, i) => state?.stamp === before.states[i]?.stamp);
     if (isSame || !mayBeMoving(set, now)) return now;
     before = now;

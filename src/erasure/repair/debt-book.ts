@@ -110,10 +110,9 @@ export class DebtBook implements DebtSink {
       isIncomplete: isIncomplete || this.comparesAll || this.isUnsure(position),
     }));
   }
-  /** Names of the keys that some drive is owed; null = not known, because a drive must be compared first. */
-  namesOwed(): ReadonlySet<string> | null {
-    if (this.accounts.some((_, position) => this.needsComparison(position))) return null;
-    return new Set(this.accounts.flatMap((account) => [...account.names()]));
+  /** Names of the keys that drives are owed. A key comes once for each drive. */
+  *namesOwed(): Iterable<string> {
+    for (const account of this.accounts) yield* account.names();
   }
   isOwed(key: ObjectPath): boolean {
     return this.accounts.some((account) => account.has(nameOf(key)));

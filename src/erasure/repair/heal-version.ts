@@ -117,36 +117,39 @@ export async function lackingVersions(
   const lacking: MergedVersion[] = [];
   for (const version of reading.merged.versions) {
     if (!version.holders.includes(position)) lacking.push(version);
-    else if (version.header.type === 1 && !(await hasData(set, reading, version, { position, how })))
+    else if (version.header.type === 1 && (await dataState(set, reading, version, { position, how })) !== "ok")
       lacking.push(version);
   }
   return lacking;
 }
 
-async function hasData(
+/** The state of the data of a version, on a drive that has its metadata. */
+export async function dataState(
   set: ErasureSet,
   reading: KeyReading,
   version: MergedVersion,
   at: { position: number; how: HealHow },
-): Promise<boolean> {
+): Promise<"ok" | "missing" | "corrupt"> {
   const body = bodyOn(reading, version, at.position);
-  if (body.type !== 1 || body.sizeBytes === 0) return true;
+  if (body.type !== 1 || body.sizeBytes === 0) return "ok";
   const inline = reading.metas[at.position]?.inlineData(version.header.versionId);
   const file = { ...reading.key, dataDir: body.dataDir };
   const { blockSizeBytes, dataShards } = body;
   if (inline !== undefined && inline.length > 0)
-    return (
-      inline.length === framedFileBytes(body.sizeBytes, blockSizeBytes, dataShards) && framesAreGood(set, inline, body)
-    );
+    return inline.length === framedFileBytes(body.sizeBytes, blockSizeBytes, dataShards) &&
+      framesAreGood(set, inline, body)
+      ? "ok"
+      : "corrupt";
   const drive = present(set.drives[at.position], "a drive");
   for (const [i, part] of body.partNumbers.entries()) {
     const partBytes = body.partSizes[i] ?? 0;
     const size = await drive.shardSize({ ...file, part });
-    if (!size.ok || size.value !== framedFileBytes(partBytes, blockSizeBytes, dataShards)) return false;
+    if (!size.ok || size.value === null) return "missing";
+    if (size.value !== framedFileBytes(partBytes, blockSizeBytes, dataShards)) return "corrupt";
     const shape = { partBytes, blockBytes: blockSizeBytes, k: dataShards, pace: at.how.pace };
-    if (at.how.deep && !(await verifyPart(set, drive, { ...file, part }, shape))) return false;
+    if (at.how.deep && !(await verifyPart(set, drive, { ...file, part }, shape))) return "corrupt";
   }
-  return true;
+  return "ok";
 }
 
 function framesAreGood(set: ErasureSet, stream: Uint8Array, body: ObjectVersion): boolean {

@@ -35,6 +35,8 @@ export interface WalkOptions {
   readonly pace: () => Promise<void>;
   /** The number of directories that are looked at together. Default 1. */
   readonly looksAtOnce?: number;
+  /** Whether to visit a path, and what is below it. Default: all. */
+  readonly enters?: (path: string) => boolean;
 }
 
 /** Yields each directory once. Throws QuorumError when no drive lists a directory. */
@@ -52,7 +54,7 @@ async function* below(
   const base = at.directory === "" ? "" : `${at.directory}/`;
   const { bucket, looksAtOnce = 1 } = options;
   const [first, ...rest] = at.done;
-  const names = await namesOnAll(set, bucket, at.directory);
+  const names = (await namesOnAll(set, bucket, at.directory)).filter((name) => options.enters?.(base + name) ?? true);
   const left = first === undefined ? names : names.filter((name) => compareKeys(name, first) >= 0);
   for (let next = 0; next < left.length; next += looksAtOnce) {
     const keys = left.slice(next, next + looksAtOnce).map((name) => ({ bucket, path: base + name }));

@@ -14,6 +14,8 @@ import { RequestValues } from "./request-values.ts";
 export interface SignedCall {
   readonly principal: Principal;
   readonly secretKey: string;
+  /** Address of the client. */
+  readonly address: string;
   /** Decoded, in the order of the URL. */
   readonly query: readonly (readonly [string, string])[];
   /** Values for the conditions of policies. */
@@ -39,6 +41,7 @@ export function signedCall(request: HttpRequest, options: AuthOptions): SignedCa
   return {
     principal,
     secretKey: found.secretKey,
+    address: request.remoteAddress,
     query,
     values: new RequestValues({ request, query: named, identity, region, nowMs, parameter }),
     async body(bytesMax) {

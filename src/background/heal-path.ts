@@ -1,0 +1,165 @@
+/**
+ * healPath: heals what an operator names, and tells for each bucket and version what each drive had before and has
+ * afterwards. It removes only what every heal removes: versions that are proven gone (docs/protocol.md §4).
+ */
+import { messageOf } from "../core/message-of.ts";
+import { POOL_META_PATH } from "../erasure/pools/pool-meta.ts";
+import { healKey } from "../erasure/repair/heal-version.ts";
+import { type CopyState, type VersionCopies, versionCopies } from "../erasure/repair/version-copies.ts";
+import { lookAt, walkSet } from "../erasure/repair/walk-set.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import type { ObjectPath } from "../storage/drive/drive.ts";
+import { decodeKey, ESCAPED, encodeKey, isEscaped, keptAs, pathOf } from "../storage/drive/key-path.ts";
+import { SYSTEM_BUCKET, SYSTEM_PATHS } from "../storage/drive/paths.ts";
+import type { HealStore } from "./drive-healer.ts";
+
+const KEYS_AT_ONCE = 8;
+
+export interface HealOrder {
+  /** "" = all buckets, and the configuration. */
+  readonly bucket: string;
+  readonly prefix: string;
+  /** False: only keys without a further slash behind the prefix. */
+  readonly isRecursive: boolean;
+  /** Nothing is healed. */
+  readonly isDryRun: boolean;
+  /** Every shard is verified. Otherwise only the shards of keys that lack one. */
+  readonly isDeep: boolean;
+  readonly sets: readonly ErasureSet[];
+}
+
+export interface HealItem {
+  /** "bucket", "bucket-metadata" or "object". */
+  readonly type: string;
+  readonly bucket: string;
+  readonly key: string;
+  readonly versionId: string;
+  /** What went wrong; "" = nothing. */
+  readonly detail: string;
+  readonly dataShards: number;
+  readonly sizeBytes: number;
+  /** The numbers of sets among all sets. `before` and `after` have a CopyState for each of their drives. */
+  readonly sets: readonly number[];
+  readonly before: readonly string[];
+  readonly after: readonly string[];
+}
+
+const NO_VERSION = { versionId: "", detail: "", dataShards: 0, sizeBytes: 0 };
+
+/** Throws if the bucket does not exist, if no drive lists a directory, and on abort. A failed key has a `detail`. */
+export async function* healPath(store: HealStore, order: HealOrder, signal: AbortSignal): AsyncGenerator<HealItem> {
+  const known = (await store.listBuckets()).map(({ name }) => name);
+  const run = new PathHeal(store, order, signal);
+  if (order.bucket === "" || order.bucket === SYSTEM_BUCKET) {
+    yield* run.keys(SYSTEM_BUCKET, POOL_META_PATH);
+    yield* run.keys(SYSTEM_BUCKET, `${SYSTEM_PATHS.config}/`);
+    if (order.bucket === SYSTEM_BUCKET) yield* run.keys(SYSTEM_BUCKET, `${SYSTEM_PATHS.buckets}/`);
+  } else if (!known.includes(order.bucket)) throw new Error(`the bucket ${order.bucket} does not exist`);
+  for (const bucket of known) {
+    if (order.bucket !== "" && order.bucket !== bucket) continue;
+    yield await run.bucket(bucket);
+    if (order.prefix === "") yield* run.keys(SYSTEM_BUCKET, `${SYSTEM_PATHS.buckets}/${bucket}/`);
+    yield* run.keys(bucket, order.prefix);
+  }
+}
+
+class PathHeal {
+  constructor(
+    private readonly store: HealStore,
+    private readonly order: HealOrder,
+    private readonly signal: AbortSignal,
+  ) {}
+
+  async bucket(bucket: string): Promise<HealItem> {
+    const { sets, isDryRun } = this.order;
+    const states = await Promise.all(
+      sets
+        .flatMap(({ drives }) => drives)
+        .map(async (drive): Promise<readonly [CopyState, CopyState]> => {
+          const listed = await drive?.listBuckets();
+          if (drive === null || listed?.ok !== true) return ["offline", "offline"];
+          if (listed.value.some(({ name }) => name === bucket)) return ["ok", "ok"];
+          const made = isDryRun ? null : await drive.makeBucket(bucket);
+          return ["missing", made !== null && (made.ok || made.error.code === "Exists") ? "ok" : "missing"];
+        }),
+    );
+    const [before, after] = [states.map(([one]) => one), states.map(([, one]) => one)];
+    const numbers = sets.map((set) => this.store.allSets.indexOf(set));
+    return { ...NO_VERSION, type: "bucket", bucket, key: "", sets: numbers, before, after };
+  }
+
+  async *keys(bucket: string, prefix: string): AsyncGenerator<HealItem> {
+    for (const set of this.order.sets) {
+      const healing: Promise<readonly HealItem[]>[] = [];
+      try {
+        for await (const key of this.find(set, bucket, prefix))
+          if (healing.push(this.heal(set, key)) === KEYS_AT_ONCE) yield* (await healing.shift()) ?? [];
+        for (const items of healing) yield* await items;
+      } finally {
+        await Promise.all(healing);
+      }
+    }
+  }
+
+  private async *find(set: ErasureSet, bucket: string, prefix: string): AsyncGenerator<ObjectPath> {
+    const isRecursive = this.order.isRecursive || bucket === SYSTEM_BUCKET;
+    const isWanted = (key: string): boolean =>
+      key.startsWith(prefix) && (isRecursive || !key.slice(prefix.length, -1).includes("/"));
+    // The key `a/` lies beside the directory `a`, where no walk of that directory meets it.
+    const own = pathOf(bucket, prefix);
+    if (prefix !== "" && (await lookAt(set, own)).some((look) => look?.hasMeta === true)) yield own;
+    const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
+    // A folder such as `../` is no path on a drive. All keys in it are escaped.
+    const directories = isEscaped(encodeKey(`${folder}x`)) ? [] : [folder.slice(0, -1)];
+    if (bucket !== SYSTEM_BUCKET) directories.push(ESCAPED);
+    for (const directory of directories) {
+      const enters = (path: string): boolean =>
+        directory === ESCAPED || (!isEscaped(keptAs({ bucket, path }).path) && isWanted(path));
+      const walk = { bucket, directory, after: "", pace: this.pace, looksAtOnce: KEYS_AT_ONCE, enters };
+      for await (const { key, isObject } of walkSet(set, walk))
+        if (isObject && key.path !== own.path && isWanted(decodeKey(key.path))) yield key;
+    }
+  }
+
+  private readonly pace = (): Promise<void> => {
+    this.signal.throwIfAborted();
+    return Promise.resolve();
+  };
+
+  /** Never throws. */
+  private async heal(set: ErasureSet, key: ObjectPath): Promise<readonly HealItem[]> {
+    const { isDeep, isDryRun } = this.order;
+    const { pace } = this;
+    const type = key.bucket === SYSTEM_BUCKET ? "bucket-metadata" : "object";
+    const place = { type, bucket: key.bucket, key: decodeKey(key.path), sets: [this.store.allSets.indexOf(set)] };
+    let before: readonly VersionCopies[] = [
+      { ...NO_VERSION, dataShards: set.dataShards, states: set.drives.map(() => "unknown") },
+    ];
+    let after: readonly VersionCopies[] | null = null;
+    let failure = "";
+    try {
+      before = await versionCopies(set, key, { deep: isDeep, pace });
+      if (!isDryRun && (has(before, "missing") || has(before, "corrupt"))) {
+        if (!isDeep) before = await versionCopies(set, key, { deep: true, pace });
+        // A deep look calls a shard missing only if a shallow one does.
+        const how = { deep: has(before, "corrupt"), pace };
+        failure = await healKey(set, key, this.store.locks, how).then(() => "", messageOf);
+        after = await versionCopies(set, key, how);
+      }
+    } catch (error) {
+      failure = messageOf(error);
+    }
+    const earlier = new Map(before.map(({ versionId, states }) => [versionId, states]));
+    return (after ?? before).map(({ states, ...version }) => {
+      const good = states.filter((state) => state === "ok").length;
+      const loss =
+        good < version.dataShards ? `${good} drives have this version, ${version.dataShards} are needed` : "";
+      const detail = good === set.size ? "" : failure || loss;
+      return { ...place, ...version, detail, before: earlier.get(version.versionId) ?? states, after: states };
+    });
+  }
+}
+
+function has(versions: readonly VersionCopies[], state: CopyState): boolean {
+  return versions.some(({ states }) => states.includes(state));
+}

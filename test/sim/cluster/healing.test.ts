@@ -1,0 +1,165 @@
+/** Healing over nodes: what any node says of it, heals by an operator, and when a node is ready. */
+import { expect, test } from "bun:test";
+import { AdminCall, type AdminRequest } from "../../../src/admin/call.ts";
+import type { AdminContext } from "../../../src/admin/context.ts";
+import type { AdminError } from "../../../src/admin/errors.ts";
+import { heal } from "../../../src/admin/heal-operations.ts";
+import { type Aside, serveAside } from "../../../src/admin/serve-aside.ts";
+import { type HealStatus, healStatus } from "../../../src/background/heal-status.ts";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { bad } from "../../../src/core/fan-out.ts";
+import { PEER_TOPIC } from "../../../src/core/peers.ts";
+import type { Care } from "../../../src/node/care.ts";
+import { DriveError } from "../../../src/storage/drive/drive.ts";
+import type { HttpExchange } from "../../../src/sys/http.ts";
+import { KeyClients } from "./key-clients.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
+
+const codec = loadCodec();
+const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: true };
+const KEYS = Array.from({ length: 16 }, (_, i) => `k${i}`);
+
+class Scene {
+  constructor(readonly all: SimulatedCluster) {}
+
+  /** Node 4 is stopped. Node 1 has written all keys since, and node 2 half of them once more. No scanner runs. */
+  static async missed(): Promise<Scene> {
+    const at = new Scene(await SimulatedCluster.start(codec, 1, FOUR));
+    const { time } = at.all;
+    await time.pass(2_000);
+    for (const node of [1, 2, 3]) await time.finish(at.care(node).upkeep.scanner.stop());
+    await time.finish(at.all.node(4).stop());
+    const clients = new KeyClients(at.all);
+    for (const key of KEYS) await time.finish(clients.put({ node: 1, key }, 900));
+    for (const key of KEYS.slice(8)) await time.finish(clients.put({ node: 2, key }, 900));
+    return at;
+  }
+  care(node: number): Care {
+    return this.all.node(node).process?.care as Care;
+  }
+  async start(...nodes: number[]): Promise<void> {
+    await this.all.time.finish(Promise.all(nodes.map((node) => this.all.node(node).start())));
+  }
+  status(node: number): Promise<HealStatus> {
+    return this.all.time.finish(healStatus(this.all.store(node).pools, this.care(node).reports));
+  }
+  becomesReady(node: number, ms: number): Promise<boolean> {
+    return this.all.time.run(() => this.care(node).readiness.isReady, ms);
+  }
+  async keysOnLast(): Promise<number> {
+    const [drive] = this.all.store(4).drives();
+    const states = await Promise.all(KEYS.map(async (path) => await drive?.read({ bucket: "bucket", path })));
+    return states.filter((state) => state?.ok === true && state.value.meta !== null).length;
+  }
+  async health(node: number, what: string, rawQuery = ""): Promise<number> {
+    const { promise, resolve: send } = Promise.withResolvers<number>();
+    const exchange = { request: { method: "GET", rawPath: `/minio/health/${what}`, rawQuery }, response: { send } };
+    const aside = { pools: this.all.store(node).pools, readiness: this.care(node).readiness, kms: null };
+    await this.all.time.finish(serveAside(exchange as unknown as HttpExchange, aside as Aside));
+    return await promise;
+  }
+  /** The answer's JSON, or `{ code }`. */
+  heal(node: number, path: string, query: object = {}, options: object = {}): Promise<Record<string, unknown>> {
+    const { all } = this;
+    const context = { pools: all.store(node).pools, heals: this.care(node).heals, clock: all.node(node).clock };
+    const body = (): Promise<Uint8Array> => Promise.resolve(Buffer.from(JSON.stringify(options)));
+    const request = { query: Object.entries(query), address: "client", body };
+    const call = new AdminCall(context as unknown as AdminContext, request as unknown as AdminRequest, [path]);
+    return all.time.finish(heal(call)).then(
+      (reply) => JSON.parse(reply.body as string),
+      ({ code }: AdminError) => ({ code }),
+    );
+  }
+}
+
+test("every node counts a missed key once, whichever nodes wrote it, and tells progress and time left", async () => {
+  const at = await Scene.missed();
+  expect(await at.status(3)).toMatchObject({ silentNodes: ["node4"], secondsLeft: null });
+  await at.start(4);
+  for (const node of [1, 2, 3, 4])
+    expect(await at.status(node)).toMatchObject({ belowFull: 16, drives: [{ position: 3, done: 0, total: 24 }] });
+  at.all.network.delayMs = 20;
+  const doneBy = (node: number): number =>
+    at.care(node).upkeep.replay.workOn(at.all.store(node).sets[0]?.set.drives[3] ?? null).done;
+  await at.all.time.run(() => doneBy(1) >= 4 && doneBy(2) > 0, 20_000);
+  at.all.network.delayMs = 0.5;
+  const { secondsLeft, drives } = await at.status(3);
+  expect(drives[0]?.done).toBeWithin(2, 24);
+  expect(secondsLeft).toBeWithin(1, 15);
+  await at.all.time.pass(12_000);
+  expect(await at.status(3)).toMatchObject({ belowFull: 0, secondsLeft: 0, drives: [], silentNodes: [] });
+});
+
+test.each(["its drive", "an empty drive"])("a node that returns with %s is ready when it has all keys", async (how) => {
+  const at = await Scene.missed();
+  if (how === "an empty drive") {
+    at.all.node(4).disk.wipe("/n4d1");
+    for (const { book } of [1, 2].flatMap((node) => at.all.store(node).sets))
+      for (const owed of book.owedTo(3)) book.settled(3, owed); // only the rebuild is waited for
+  }
+  await at.start(4);
+  expect([await at.health(4, "ready"), await at.health(4, "live"), await at.health(1, "ready")]).toEqual([
+    503, 200, 200,
+  ]);
+  expect([await at.health(3, "cluster", "maintenance=true"), await at.health(3, "cluster")]).toEqual([412, 200]);
+  expect(await at.status(2)).toMatchObject({ drives: [{ position: 3, isRebuilt: how === "an empty drive" }] });
+  expect(await at.becomesReady(4, 20_000)).toBe(true);
+  expect(await at.keysOnLast()).toBe(16);
+  expect([await at.health(4, "ready"), await at.health(3, "cluster", "maintenance=true")]).toEqual([200, 200]);
+});
+
+test("after a loss of power, half of the nodes are ready without waiting for the comparison of drives", async () => {
+  const at = await Scene.missed();
+  for (const node of [1, 2, 3]) at.all.node(node).kill(true);
+  at.all.network.delayMs = 50;
+  await at.start(1, 2, 3);
+  await at.all.time.pass(1_500);
+  expect(at.care(1).upkeep.replay.comparisons).toBe(0);
+  expect([1, 2, 3].filter((node) => at.care(node).readiness.isReady).length).toBeGreaterThanOrEqual(2);
+  at.all.network.delayMs = 0.5;
+  await at.start(4);
+  for (const node of [1, 2, 3, 4]) expect(await at.becomesReady(node, 30_000)).toBe(true);
+});
+
+test("a node whose drive takes nothing is ready after five minutes, and the next node still may not leave", async () => {
+  const at = await Scene.missed();
+  await at.start(4);
+  const commit = (): unknown => Promise.resolve(bad(new DriveError("NoSpace", "full")));
+  Object.assign(at.all.store(4).drives()[0] ?? {}, { commit, commitNow: () => false });
+  expect([await at.becomesReady(4, 290_000), await at.becomesReady(4, 20_000)]).toEqual([false, true]);
+  expect(await at.health(3, "cluster", "maintenance=true")).toBe(412);
+});
+
+test("nodes of a version that gives no reports hold a rolling update up for ten seconds", async () => {
+  const at = await Scene.missed();
+  for (const node of [1, 2, 3])
+    at.all.node(node).peers?.answer(PEER_TOPIC.healReport, () => Promise.reject(new Error("not known")));
+  await at.start(4);
+  expect([await at.becomesReady(4, 9_000), await at.becomesReady(4, 2_000)]).toEqual([false, true]);
+});
+
+test("a heal that one node runs is joined, polled, replaced and stopped through the others", async () => {
+  const at = await Scene.missed();
+  for (const node of [1, 2]) await at.all.time.finish(at.care(node).upkeep.replay.stop());
+  await at.start(4);
+  await at.heal(3, "bucket", {}, { dryRun: true });
+  await at.all.time.pass(2_000);
+  expect(await at.keysOnLast()).toBe(0);
+
+  const first = await at.heal(3, "bucket");
+  expect(await at.heal(1, "bucket")).toEqual(first);
+  expect(await at.heal(1, "bucket", {}, { scanMode: 2 })).toEqual({ code: "XMinioHealAlreadyRunning" });
+  expect(await at.heal(2, "bucket/k")).toEqual({ code: "XMinioHealOverlappingPaths" });
+  expect(await at.heal(2, "bucket", { clientToken: "wrong" })).toEqual({ code: "XMinioHealInvalidClientToken" });
+  const second = await at.heal(2, "bucket", { forceStart: "true" });
+  expect(await at.heal(4, "bucket", first)).toMatchObject({ Summary: "stopped" });
+  expect(await at.heal(4, "bucket", { forceStop: "true" })).toEqual(second);
+
+  const third = await at.heal(2, "bucket");
+  await at.all.time.pass(2_000);
+  expect(await at.heal(1, "bucket", third)).toMatchObject({ Summary: "finished", Items: { length: 17 } });
+  expect(await at.heal(3, "bucket", third)).toMatchObject({ Summary: "finished", Items: null });
+  expect(await at.keysOnLast()).toBe(16);
+  at.all.node(2).kill();
+  expect(await at.heal(1, "bucket", third)).toEqual({ code: "ServiceUnavailable" });
+});
