@@ -183,6 +183,24 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     }
   }
 
+  /** Nobody would release a hold that is granted after its deadline, so it is released here. */
+  override async hold(...asked: Parameters<Drive["hold"]>): Promise<DriveOutcome<boolean>> {
+    const refusal = this.refusal();
+    if (refusal !== null) return bad(refusal);
+    const holding = (this.drive as Drive).hold(...asked);
+    const answer = await this.timed("hold", holding);
+    if (!answer.ok) holding.then((late) => (late.ok && late.value ? this.release(asked[0]) : undefined), this.broken);
+    return answer;
+  }
+
+  /** Reaches a drive that is out of use too, because the hold is in its memory. Nobody waits for such a drive. */
+  override release(...asked: Parameters<Drive["release"]>): Promise<DriveOutcome<void>> {
+    const refusal = this.refusal();
+    if (refusal === null) return this.timed("release", (this.drive as Drive).release(...asked));
+    if (this.drive !== null && !this.isOut) this.run(this.drive.release(...asked)).catch(this.broken);
+    return Promise.resolve(bad(refusal));
+  }
+
   // ---- what is answered at once
 
   get near(): NearDrive | null {

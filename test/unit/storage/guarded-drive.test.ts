@@ -166,3 +166,19 @@ test("consecutive errors make a drive suspect and then faulty, and a missing fil
   for (let i = 0; i < 8; i++) await drive.read(KEY);
   expect({ state: drive.state, states }).toEqual({ state: "faulty", states: ["suspect", "ok", "suspect", "faulty"] });
 });
+
+test("a hold ends also if the drive is out of use at its release, or grants it after the deadline", async () => {
+  const late = Promise.withResolvers<ReturnType<typeof good<boolean>>>();
+  let released = 0;
+  const release: Drive["release"] = () => {
+    released++;
+    return never;
+  };
+  const { drive, fire } = setup({ hold: () => late.promise, release, space: () => never });
+  const holding = drive.hold(KEY, "d");
+  fire();
+  expect([codeOf(await holding), codeOf(await drive.release(KEY)), released]).toEqual(["Timeout", "Faulty", 1]);
+  late.resolve(good(true));
+  await late.promise;
+  expect(released).toBe(2);
+});
