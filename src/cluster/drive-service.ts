@@ -3,6 +3,7 @@
  * given to the drives in one turn, so that their records share a sync, and the answers of a turn leave together. What
  * is not as it should be closes the connection before it reaches a drive.
  */
+
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
 import { MsgpackWriter } from "../core/msgpack.ts";
@@ -11,6 +12,7 @@ import { CallerHolds } from "../storage/drive/caller-holds.ts";
 import { type Drive, DriveError, type DriveOutcome, type ObjectPath } from "../storage/drive/drive.ts";
 import { type AnyCalls, type CallName, DRIVE_CALLS } from "../storage/drive/drive-calls.ts";
 import { ReceivedPuts } from "../storage/drive/put-template.ts";
+import { isInRange } from "../storage/drive/stamp-range.ts";
 import type { Connection } from "../sys/connection.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./call-shapes.ts";
 import { readChange, terms } from "./commit-shapes.ts";
@@ -171,7 +173,8 @@ export class DriveService implements LinkUser, CallAnswers {
     else if (row !== undefined) {
       const args = row.args.map((shape) => shape.read(frame.fields));
       this.begin(call);
-      call.follow(this.pass(drive, row, args));
+      if (args.some((arg) => typeof arg === "bigint" && !isInRange(arg, this.options.clock))) refuseStamp(call);
+      else call.follow(this.pass(drive, row, args));
     } else this.files.serve(drive, frame, call, () => this.begin(call));
   }
 
@@ -207,7 +210,8 @@ export class DriveService implements LinkUser, CallAnswers {
     const changed = readChange(frame.fields, this.puts);
     const at = terms.read(frame.fields);
     this.begin(call);
-    if (drive.near?.commitNow(key, changed, at, call) !== true) call.follow(drive.commit(key, changed, at));
+    if (!isInRange(at.stamp, this.options.clock)) refuseStamp(call);
+    else if (drive.near?.commitNow(key, changed, at, call) !== true) call.follow(drive.commit(key, changed, at));
   }
 
   private get heldMax(): number {
@@ -285,4 +289,8 @@ export class DriveService implements LinkUser, CallAnswers {
       else this.look();
     });
   }
+}
+
+function refuseStamp(call: ServedCall): void {
+  call.answered(bad(new DriveError("Denied", "the stamp is before 1970, or centuries ahead")));
 }

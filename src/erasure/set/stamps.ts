@@ -4,7 +4,9 @@
  * matters because a drive takes a commit with a stamp that it knows for a repetition, and answers "accepted" without
  * doing anything. The clock alone cannot guarantee it: clocks stand still, are set back, and differ between servers.
  */
+
 import type { Stamp } from "../../storage/drive/drive.ts";
+import { isInRange } from "../../storage/drive/stamp-range.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { Rng } from "../../sys/rng.ts";
 
@@ -59,12 +61,12 @@ export class Stamps {
 
   /**
    * A stamp above `floor`. It is even if the clock gave it; else it is odd, and a counter puts it one or two
-   * milliseconds above `floor`.
+   * milliseconds above `floor`. A floor that other nodes would refuse is ignored: only its drive refuses the stamp.
    */
   above(floor: Stamp): Stamp {
     const now = (this.clock.nowNs() & this.mask) + this.offset;
     const next = now > this.last ? now : this.last + this.step;
-    if (next > floor) {
+    if (next > floor || (this.isShared && !isInRange(floor, this.clock))) {
       this.last = next;
       return next;
     }

@@ -355,3 +355,22 @@ test("who asks and takes no answers has to wait with further questions", async (
   for (let i = 0; i < 100 && reads < 400; i++) await turnsOver();
   expect(reads).toBe(400);
 });
+
+test("a stamp that no other one could follow reaches no drive, and the limit moves on with the clock", async () => {
+  const { drive, clock } = await connected({ fence: () => Promise.resolve(good(EVERY_CALL.fence.answer)) });
+  const limit = 2n ** 63n - 2n ** 59n + (BigInt(clock.nowMs()) * 1_000_000n) / 16n;
+  const removal = { kind: "delete-version", versionId: "null" } as const;
+  for (const stamp of [-1n, limit, 2n ** 63n - 1n]) {
+    expect(codeOf(await drive.fence(KEY, stamp))).toBe("Denied");
+    expect(codeOf(await drive.commit(KEY, removal, { stamp, prior: null, settles: [] }))).toBe("Denied");
+  }
+  await clock.pass(50);
+  expect(codeOf(await drive.fence(KEY, limit + 2_000_000n))).toBe("ok");
+});
+
+test("questions that are answered from memory are not refused, however many come at once", async () => {
+  const answers = new PeerAnswers();
+  answers.set(PEER_TOPIC.askLock, (question) => Promise.resolve(question));
+  const asked = Array.from({ length: 200 }, () => answers.answer(PEER_TOPIC.askLock, new Uint8Array(0), "node"));
+  expect(new Set((await Promise.all(asked)).map(codeOf))).toEqual(new Set(["ok"]));
+});
