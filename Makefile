@@ -45,7 +45,7 @@ sim-cluster: setup ## several nodes that all write, under every fault: SEED=n, S
 	@scripts/codec.sh && SHERD_CLUSTER_SIM=all SHERD_CLUSTER_SEED=$(SEED) SHERD_CLUSTER_SEEDS=$(SEEDS) SHERD_CLUSTER_FAULTS=$(FAULTS) \
 		scripts/test-summary.sh test/sim/cluster/cluster.test.ts
 
-sim-planted: setup ## bugs planted in the code, one by one: each must be caught within ten minutes; PLANT=name tries one
+sim-planted: setup ## bugs planted in the code, one by one: each must be caught within ten minutes; PLANT=name tries one, PLANT=nodes those of a cluster
 	@scripts/codec.sh && PLANT='$(PLANT)' bun test/sim/planted/main.ts
 
 fuzz: setup ## SECONDS_EACH=n bounds each target, SEED=n takes another sequence

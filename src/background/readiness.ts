@@ -111,6 +111,8 @@ export class Readiness {
     if (own.some(({ isAway }) => isAway)) this.awayMs = nowMs;
     // A survey takes up to a second, and a node may have written without the drive until the next one.
     const backMs = nowMs - this.awayMs - LOOK_MS - 2_000;
-    return own.filter((one) => one.isAway || one.needsComparison || one.needsRebuild || one.owedForMs >= backMs);
+    return own.filter(
+      (one) => one.isAway || one.needsComparison || one.needsRebuild || (one.owed > 0 && one.owedForMs >= backMs),
+    );
   }
 }

@@ -207,6 +207,29 @@ test("6: an overwrite stays in its pool, and with that pool away nothing older i
   }
 });
 
+test("6: half of a set cannot say that its pool has nothing newer than another pool", async () => {
+  for (let seed = 1; seed <= 6; seed++) {
+    const store = await made(seed, TWO_POOLS);
+    const both = await Promise.all(["older", "newer"].map((text) => stagedBytes(store.pools, Buffer.from(text))));
+    for (const staged of both) {
+      const put = { kind: "put", versionId: "null", staged, metaUsr: new Map(), metaSys: new Map() } as const;
+      await store.pools.commit({ bucket: "bucket", key: KEY, reads: "none", signal: NO_SIGNAL, decide: () => put });
+    }
+    await store.pools.background.idle();
+    for (const drive of store.drives) await drive?.flush();
+    for (const prefix of ["a", "b"]) {
+      const disk = store.disk.fork(seed);
+      for (const path of mounts(2, prefix)) disk.wipe(`${path}/bucket`); // they do not know what they have lost
+      const { pools } = await simulatedStore(codec, disk, { clock, rng: seededRng(seed + 70) }, TWO_POOLS);
+      for (const path of mounts(4, prefix).slice(2)) disk.fail({ prefix: path, effect: Errno.EIO });
+      expect(await getBytes(pools, KEY).then(String, (error: QuorumError) => error.code)).toBeOneOf([
+        "newer",
+        "ReadQuorum",
+      ]);
+    }
+  }
+});
+
 // ---- 8 and S8: uploads
 
 const PARTS = [Buffer.alloc(400_000, "part 1 "), Buffer.alloc(90_000, "part 2 ")];
@@ -422,6 +445,7 @@ test("S1: of two first writes in different pools the later one counts, whatever 
     const staged = await Promise.all(started.map(({ bytes }) => stagedBytes(pools, bytes))); // both see no key
     for (const [i, one] of staged.entries()) {
       aheadNs = i === 0 ? 60_000_000_000n : 0n;
+      Object.assign(pools.allSets[0]?.resources.stamps ?? {}, { last: 0n }); // as another node, which gave no stamp yet
       await pools.commit({
         bucket: "bucket",
         key: KEY,

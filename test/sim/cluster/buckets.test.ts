@@ -19,8 +19,7 @@ import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 const codec = loadCodec();
 const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: false } as const;
 const SEEDS = Number(process.env["SHERD_CLUSTER_SEEDS"] ?? "");
-/** At the last two, a removal that does not see that its bucket is in use again loses an object. */
-const SEEDS_USUAL = [1, 2, 3, 4, 5, 6, 7, 8, 25, 321];
+const SEEDS_USUAL = [1, 2, 3, 4, 5, 6, 7, 8];
 const FAULTS: readonly FaultName[] = ["reset", "cut", "deaf", "alone", "freeze", "kill", "clock", "slow"];
 const RUN_MS_MAX = 3_600_000;
 const name = "raced";
@@ -66,8 +65,7 @@ class Run {
 
   constructor(readonly all: SimulatedCluster) {}
 
-  async operation(kind: Kind, key: string): Promise<void> {
-    const node = 1 + Math.floor(this.all.rng.next() * FOUR.nodes);
+  async operation(kind: Kind, key: string, node = 1 + Math.floor(this.all.rng.next() * FOUR.nodes)): Promise<void> {
     const { time } = this.all;
     const { process } = this.all.node(node);
     if (process === null) return;
@@ -150,4 +148,38 @@ function wordsOf({ start, end, node, kind, key, outcome, seen }: Operation): str
 test("a bucket that several nodes make, remove and fill at once is linearizable", async () => {
   const seeds = SEEDS > 0 ? Array.from({ length: SEEDS }, (_, i) => i + 1) : SEEDS_USUAL;
   for (const seed of seeds) expect(await race(seed)).toBe("");
+});
+
+/** A bucket that exists. Node 1 begins `first`, and node 2 does `between` when node 1 has made its first `step`. */
+async function interleaved(
+  step: "removeBucket" | "changeDocument",
+  first: (run: Run) => Promise<unknown>,
+  between: Kind,
+): Promise<string[]> {
+  const all = await SimulatedCluster.start(codec, 1, FOUR);
+  const run = new Run(all);
+  await all.time.finish(run.operation("make", "", 3));
+  const { pools } = all.store(1);
+  const plain = pools[step].bind(pools) as (...given: unknown[]) => Promise<unknown>;
+  const paused = async (...given: unknown[]): Promise<unknown> => {
+    Object.assign(pools, { [step]: plain });
+    const answer = await plain(...given);
+    await all.node(1).clock.sleep(50);
+    await run.operation(between, "k", 2);
+    return answer;
+  };
+  Object.assign(pools, { [step]: paused });
+  await all.time.finish(first(run));
+  await all.time.finish(run.operation("list", "", 4));
+  return run.history.map(({ kind, outcome }) => `${kind} ${outcome}`);
+}
+
+test("a write into a bucket whose directories are just removed makes the removal fail", async () => {
+  const told = await interleaved("removeBucket", (run) => run.operation("remove", "", 1), "put");
+  expect(told).toEqual(["make ok", "remove full", "put ok", "list ok"]);
+});
+
+test("directories that are made after the removal of their bucket do not bring it back", async () => {
+  const keep = ({ all }: Run): Promise<unknown> => (all.node(1).process as NodeProcess).catalog.keep(name);
+  expect(await interleaved("changeDocument", keep, "remove")).toEqual(["make ok", "remove ok", "list none"]);
 });

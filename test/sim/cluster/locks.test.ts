@@ -47,6 +47,14 @@ test.each([1, 2, 3, 4])("one node holds a lock at a time, whatever network and c
   expect(NODES.map((node) => all.store(node).nodeLocks.size)).toEqual([0, 0, 0, 0]);
 });
 
+test("neither half of a divided cluster gets a lock", async () => {
+  const all = await SimulatedCluster.start(codec, 1, FOUR);
+  for (const one of [1, 2]) for (const other of [3, 4]) all.network.cut(one, other);
+  const either = Promise.race([claim(all, 1).granted, claim(all, 3).granted]);
+  await all.time.pass(5_000);
+  expect(Bun.peek.status(either)).toBe("pending");
+});
+
 test("nodes that ask at once are called one after the other, and none waits for a timer", async () => {
   const all = await SimulatedCluster.start(codec, 1, FOUR);
   const take = async (node: number): Promise<void> => {

@@ -1,6 +1,6 @@
 /**
  * `make sim-planted`: each bug of plants.ts must be caught within ten minutes, by a test that passes without the bug on
- * the same seeds. PLANT=name tries one.
+ * the same seeds. PLANT=name tries one, PLANT=nodes those of cluster-plants.ts.
  */
 import { PLANTS } from "./plants.ts";
 import { runPlant, runSound } from "./run-plant.ts";
@@ -10,7 +10,7 @@ const SEEDS = 1_200;
 const TIMEOUT_MS = 590_000;
 
 const only = process.env["PLANT"] ?? "";
-const chosen = PLANTS.filter(({ name }) => only === "" || name === only);
+const chosen = PLANTS.filter(({ name }) => only === "" || name === only || name.startsWith(`${only}: `));
 if (chosen.length === 0) throw new Error(`there is no plant ${only}`);
 let wrong = 0;
 /** For each test, its result without a planted bug. */
@@ -31,7 +31,7 @@ for (const plant of chosen) {
   process.stdout.write(`${plant.name.padEnd(60)} ${verdict} by ${plant.by}, ${seconds.toFixed(1)} s\n`);
   if (verdict !== "caught") wrong++;
 }
-const summary = only === "" ? "every planted bug is caught" : "the planted bug is caught";
+const summary = chosen.length > 1 ? "every planted bug is caught" : "the planted bug is caught";
 process.stdout.write(
   wrong === 0 ? `${summary}\n` : `${wrong} of ${chosen.length} planted bugs are not shown to be caught\n`,
 );

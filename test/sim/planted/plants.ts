@@ -4,6 +4,8 @@
  * test. The first ones are rules of the commit protocol (docs/protocol.md §3), the others of its properties
  * (docs/protocol.md §7.2) and of the commit log.
  */
+import { CLUSTER_PLANTS } from "./cluster-plants.ts";
+
 export interface Plant {
   readonly name: string;
   readonly file: string;
@@ -483,4 +485,21 @@ export const PLANTS: readonly Plant[] = [
     test: "copied at once",
     isQuick: true,
   },
+  {
+    name: "pools: since-ignored (a stamp below that of another pool)",
+    file: COMMIT,
+    find: "plan.above ?? 0n",
+    replace: "0n",
+    by: "test/sim/known-losses.test.ts",
+    test: "two first writes in different pools",
+  },
+  {
+    name: "pools: half of a set proves absence",
+    file: "src/erasure/read/judge-key.ts",
+    find: "silent >= smallest",
+    replace: "silent > smallest",
+    by: "test/sim/known-losses.test.ts",
+    test: "half of a set cannot say",
+  },
+  ...CLUSTER_PLANTS,
 ];

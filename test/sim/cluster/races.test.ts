@@ -1,0 +1,263 @@
+/**
+ * For each rule of the protocol, the order of calls between nodes that breaks without it. What clients see must be
+ * linearizable. test/sim/planted/cluster-plants.ts takes the rules away one by one. No lock and no healer runs here.
+ */
+import { expect, test } from "bun:test";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { bad } from "../../../src/core/fan-out.ts";
+import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import { resolveDoubt } from "../../../src/erasure/write/resolve-doubt.ts";
+import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
+import { type AnyCalls, type CallName, DRIVE_CALLS } from "../../../src/storage/drive/drive-calls.ts";
+import { KeyClients } from "./key-clients.ts";
+import { canBe, describe } from "./key-history.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
+
+const codec = loadCodec();
+const key = "k";
+const PATH = { bucket: "bucket", path: key };
+
+type Effect = (deliver: () => Promise<unknown>, ended: Promise<void>) => Promise<unknown>;
+const REFUSED: Effect = () => Promise.resolve(bad(new DriveError("Faulty", "away")));
+const DELAYED: Effect = (deliver, ended) => ended.then(deliver);
+/** The drive gets the call at once. The caller gets a timeout in the end. */
+const UNANSWERED: Effect = (deliver, ended) =>
+  Promise.all([deliver(), ended]).then(() => bad(new DriveError("Timeout", "no answer")));
+
+/** Nodes with one drive each. Both count from 1. */
+class Race {
+  readonly clients: KeyClients;
+  private readonly begun: Promise<unknown>[] = [];
+  private constructor(readonly all: SimulatedCluster) {
+    this.clients = new KeyClients(all);
+  }
+
+  /** The key has the content 1, unless `isEmpty`. */
+  static async start({ nodes = 4, parity = 2, isEmpty = false } = {}): Promise<Race> {
+    const shape = { nodes, drivesEach: 1, parity, inlineBytesMax: 4096, hasCare: false, hasKeyLocks: false };
+    const at = new Race(await SimulatedCluster.start(codec, 1, shape));
+    await at.all.time.finish(Promise.all(at.all.nodes.map((node) => node.rest())));
+    if (!isEmpty) await at.put(1);
+    return at;
+  }
+
+  set(node: number): ErasureSet {
+    return this.all.store(node).pools.allSets[0] as ErasureSet;
+  }
+
+  /** Disturbs the calls of a node to some drives, until the returned function is called. */
+  disturb(node: number, call: CallName | "all", drives: readonly number[], effect: Effect): () => Promise<void> {
+    const { promise: ended, resolve } = Promise.withResolvers<void>();
+    let isOver = false;
+    const seen = this.set(node).drives as Drive[];
+    for (const number of drives)
+      seen[number - 1] = new Proxy(seen[number - 1] as Drive, {
+        get(drive, name: CallName | "near"): unknown {
+          if (name === "near") return null;
+          if (!(name in DRIVE_CALLS)) return Reflect.get(drive, name);
+          return (...given: Parameters<AnyCalls[CallName]>) => {
+            const deliver = (): Promise<unknown> => (drive as unknown as AnyCalls)[name](...given);
+            return !isOver && (call === "all" || call === name) ? effect(deliver, ended) : deliver();
+          };
+        },
+      });
+    return () => {
+      isOver = true;
+      resolve();
+      return this.run(ended);
+    };
+  }
+
+  /** Lets the work go on as far as it comes. */
+  run(work: Promise<unknown>): Promise<void> {
+    this.begun.push(work);
+    return this.all.time.pass(500);
+  }
+  put(node: number, how: Parameters<KeyClients["put"]>[2] = {}): Promise<void> {
+    return this.run(this.clients.put({ node, key }, 900, how));
+  }
+  /** Reads while the drives `without` are away. */
+  async get(node: number, without: readonly number[] = [], id: string | null = null): Promise<void> {
+    const end = this.disturb(node, "all", without, REFUSED);
+    await this.all.time.finish(this.clients.get({ node, key }, { id }));
+    await end();
+  }
+
+  /** `outcomes`: of all operations in the order of their beginning, and for a read the content that it saw. */
+  expect(outcomes: string): void {
+    const history = this.clients.histories.get(key) ?? [];
+    expect(canBe(history) ? "" : `not linearizable:\n${describe(history)}`).toBe("");
+    expect(history.map(({ outcome, seen }) => seen?.content ?? outcome).join(" ")).toBe(outcomes);
+  }
+}
+
+test("a drive that missed a removal does not bring the key back", async () => {
+  const at = await Race.start();
+  at.disturb(1, "all", [4], REFUSED);
+  await at.run(at.clients.remove({ node: 1, key }));
+  await at.get(4);
+  at.expect("ok ok 0");
+});
+
+test("a drive that missed a write cannot say alone that there is no key", async () => {
+  const at = await Race.start({ isEmpty: true });
+  at.disturb(1, "all", [4], REFUSED);
+  await at.put(1);
+  await at.get(4, [1, 2, 3]);
+  at.expect("ok failed");
+});
+
+test("a write in doubt is shown only when no later read can miss it", async () => {
+  const at = await Race.start();
+  at.disturb(1, "commit", [3, 4], DELAYED);
+  await at.put(1);
+  await at.get(2, [4]);
+  await at.get(3, [1, 2]);
+  at.expect("ok unknown 2 failed");
+});
+
+test("a write on most drives does not count if its shards need more", async () => {
+  const at = await Race.start({ nodes: 6, parity: 1 });
+  at.disturb(1, "commit", [5, 6], DELAYED);
+  await at.put(1);
+  await at.get(2);
+  at.expect("ok unknown 1");
+});
+
+test("two unfinished writes do not push out the acknowledged one", async () => {
+  const at = await Race.start({ parity: 1 });
+  for (const node of [1, 2]) {
+    at.disturb(node, "commit", [3, 4], DELAYED);
+    await at.put(node);
+  }
+  await at.get(3);
+  at.expect("ok unknown unknown 1");
+});
+
+test("answers from before and after an overwrite are not taken for a missing key", async () => {
+  const at = await Race.start({ parity: 1 });
+  let reads = 0;
+  const answer = at.disturb(2, "read", [1, 2, 3, 4], (deliver, ended) =>
+    ++reads > 2 ? ended.then(deliver) : deliver(),
+  );
+  await at.run(at.clients.get({ node: 2, key }));
+  await at.put(1);
+  await answer();
+  at.expect("ok 2 ok");
+});
+
+test.each([
+  ["all drives were read", []],
+  ["two drives were not read", [1, 2]],
+])("of two writes on one condition one is refused, if %s", async (_, unread) => {
+  const at = await Race.start();
+  at.all.node(2).clock.aheadMs = 10_000;
+  const read = at.disturb(2, "read", unread, REFUSED);
+  const commit = at.disturb(2, "commit", [1, 2, 3, 4], DELAYED);
+  await at.put(2, { over: 1 });
+  at.disturb(1, "commit", [4], REFUSED);
+  await at.put(1, { over: 1 });
+  await read();
+  await commit();
+  at.expect("ok refused ok");
+});
+
+test("a condition does not rest on a write in doubt that the reader looked behind", async () => {
+  const at = await Race.start();
+  at.disturb(1, "commit", [4], REFUSED);
+  const first = at.disturb(1, "commit", [3], DELAYED);
+  await at.put(1, { over: 1 });
+  const second = at.disturb(2, "commit", [1, 2, 3, 4], DELAYED);
+  await at.put(2, { over: 1 });
+  await first();
+  await second();
+  at.expect("ok ok refused");
+});
+
+test("a resolver does not undo what a silent drive may have completed", async () => {
+  const at = await Race.start();
+  at.disturb(1, "commit", [4], REFUSED);
+  at.disturb(1, "settle", [1, 2, 3], DELAYED);
+  await at.put(1);
+  for (const node of [2, 3]) await at.get(node, [1]);
+  at.expect("ok ok 2 2");
+});
+
+test("a writer that got no answers does not undo what was read already", async () => {
+  const at = await Race.start();
+  const timeout = at.disturb(1, "commit", [2, 3, 4], UNANSWERED);
+  await at.put(1);
+  await at.get(2);
+  await timeout();
+  await at.get(3);
+  at.expect("ok ok 2 2");
+});
+
+test("a write that another node has finished does not happen twice", async () => {
+  const at = await Race.start();
+  at.disturb(1, "commit", [3], REFUSED);
+  const commit = at.disturb(1, "commit", [4], DELAYED);
+  await at.put(1);
+  await at.get(2, [4]);
+  await at.put(3);
+  await commit();
+  await at.get(4);
+  at.expect("ok ok 2 ok 3");
+});
+
+test("a write that a resolver has undone cannot reach its quorum afterwards", async () => {
+  const at = await Race.start();
+  at.disturb(1, "commit", [4], REFUSED);
+  const commit = at.disturb(1, "commit", [3], DELAYED);
+  await at.put(1);
+  await at.run(resolveDoubt(at.set(2), PATH));
+  await commit();
+  await at.get(3);
+  at.expect("ok ok 2");
+});
+
+test("a drive that has something newer is not helped to a change on a condition", async () => {
+  const at = await Race.start({ nodes: 3, parity: 1 });
+  at.all.node(1).clock.aheadMs = 10_000;
+  at.disturb(1, "commit", [2, 3], DELAYED);
+  await at.run(at.clients.tag({ node: 1, key }, 7));
+  await at.put(2, { isVersioned: true });
+  await at.get(3, [1], "null");
+  await at.get(3, [3], "null");
+  at.expect("ok unknown ok 1 failed");
+});
+
+test("help that comes after another resolver has undone the change is refused", async () => {
+  const at = await Race.start({ nodes: 3, parity: 1 });
+  at.disturb(1, "commit", [2, 3], DELAYED);
+  await at.run(at.clients.tag({ node: 1, key }, 7));
+  at.disturb(2, "all", [3], REFUSED);
+  const help = at.disturb(2, "help", [2], DELAYED);
+  await at.run(resolveDoubt(at.set(2), PATH));
+  await at.run(resolveDoubt(at.set(3), PATH));
+  await help();
+  await at.get(3, [3]);
+  await at.get(3, [2]);
+  at.expect("ok unknown 1 1");
+});
+
+test("a key that was written with a clock 200 years ahead is changed by the other nodes", async () => {
+  const at = await Race.start();
+  at.all.node(1).clock.aheadMs = 200 * 365 * 86_400_000;
+  await at.put(1);
+  await at.put(2);
+  await at.put(3, { over: 3 });
+  await at.get(4);
+  at.expect("ok ok ok ok 4");
+});
+
+test("a drive that has promised the last stamp does not pass it on to the others", async () => {
+  const at = await Race.start();
+  const [last, other] = at.set(2).drives as [Drive, Drive];
+  await at.run(last.fence(PATH, 2n ** 63n - 1n));
+  await at.put(2, { over: 1 });
+  await at.get(3);
+  at.expect("ok ok 2");
+  const state = await at.all.time.finish(other.read(PATH));
+  expect(state.ok && state.value.promised < 2n ** 62n).toBe(true);
+});
