@@ -15,9 +15,12 @@ import type { KeptSet } from "./kept-set.ts";
 import type { Rebuild } from "./rebuild.ts";
 import type { Upkeep } from "./upkeep.ts";
 
-/** Hashes of keys that one answer is expected to have, and the most answers that are asked of a node. */
+/** Hashes of keys that all nodes together send at a time, and the most answers that are asked of a node. */
 const PART_KEYS = 50_000;
-const PARTS_MAX = 64;
+const PARTS_MAX = 256;
+/** Names that are hashed in one turn of the event loop. The hashes of more names are kept for KEPT_MS. */
+const TURN_NAMES = 10_000;
+const KEPT_MS = 10_000;
 
 /** One node's view of a drive. */
 export interface DriveReport {
@@ -91,6 +94,7 @@ export function isBehind({ owed, needsComparison, needsRebuild }: DriveReport): 
 
 export class HealReports {
   private surveying: Promise<Survey> | null = null;
+  private hashed: { readonly of: string; readonly hashes: Promise<Float64Array> } | null = null;
 
   constructor(private readonly options: HealReportsOptions) {
     REPORT.answer(options.peers, () => this.report());
@@ -117,12 +121,13 @@ export class HealReports {
     const sizeOf = ({ report }: Survey["others"][number]): number =>
       report?.drives.reduce((sum, { set, owed }) => sum + (sets.includes(set) ? owed : 0), report.damaged) ?? 0;
     const asked = others.filter((one) => sizeOf(one) > 0).map(({ peer }) => peer);
-    const parts = Math.min(PARTS_MAX, Math.ceil(Math.max(1, ...others.map(sizeOf)) / PART_KEYS));
+    const parts = Math.min(PARTS_MAX, Math.ceil(others.reduce((sum, one) => sum + sizeOf(one), 1) / PART_KEYS));
     let count = 0;
     for (let part = 0; part < parts && sets.length > 0; part++) {
-      const answers = await KEYS.askAll(asked, { sets, part, parts }, this.options.clock);
+      const question = { sets, part, parts };
+      const answers = await Promise.all([this.hashes(question), ...asked.map((peer) => KEYS.ask(peer, question))]);
       if (answers.includes(null)) return null;
-      count += new Set([this.hashes({ sets, part, parts }), ...answers].flat()).size;
+      count += new Set(answers.flat()).size;
     }
     return count;
   }
@@ -157,22 +162,38 @@ export class HealReports {
     });
   }
 
+  private async hashes({ sets, part, parts }: KeysAsked): Promise<readonly number[]> {
+    if (this.hashed?.of !== sets.join()) this.hashed = { of: sets.join(), hashes: this.hashAll(sets) };
+    return Array.from((await this.hashed.hashes).filter((hash) => hash % parts === part));
+  }
+
   /** 53 bits of the hash of each key's name. */
-  private hashes({ sets: numbers, part, parts }: KeysAsked): readonly number[] {
+  private async hashAll(sets: readonly number[]): Promise<Float64Array> {
+    const { clock } = this.options;
+    const hashes = new Set<number>();
+    let names = 0;
+    await clock.yieldNow();
+    for (const name of this.namesIn(sets)) {
+      hashes.add(Number(Bun.hash.xxHash64(name) >> 11n));
+      if (++names % TURN_NAMES === 0) await clock.yieldNow();
+    }
+    const forget = (): void => {
+      this.hashed = null;
+    };
+    if (names < TURN_NAMES) forget();
+    else clock.after(KEPT_MS, forget);
+    return Float64Array.from(hashes);
+  }
+
+  private *namesIn(numbers: readonly number[]): Iterable<string> {
     const { pools, queue } = this.options;
     const asked = this.options.sets.filter((_, number) => numbers.includes(number));
     const sets = new Set<ErasureSet>(asked.map(({ set }) => set));
-    const hashes = new Set<number>();
-    const add = (name: string): void => {
-      const hash = Number(Bun.hash.xxHash64(name) >> 11n);
-      if (hash % parts === part) hashes.add(hash);
-    };
-    for (const { book } of asked) for (const name of book.namesOwed()) add(name);
+    for (const { book } of asked) yield* book.namesOwed();
     for (const name of queue.names()) {
       const slash = name.indexOf("/");
       const key = { bucket: name.slice(0, slash), path: name.slice(slash + 1) };
-      if (pools.setsOf(key).every((set) => sets.has(set))) add(name);
+      if (pools.setsOf(key).every((set) => sets.has(set))) yield name;
     }
-    return [...hashes];
   }
 }

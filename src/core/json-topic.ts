@@ -34,12 +34,13 @@ export class JsonTopic<Question, Answer> {
     return answers;
   }
 
-  /** Answers the questions of other nodes, from memory. A question of another shape fails. */
-  answer(peers: Peers, answerer: (question: Question) => Answer): void {
+  /** Answers the questions of other nodes. A question of another shape fails. */
+  answer(peers: Peers, answerer: (question: Question) => Answer | Promise<Answer>): void {
     peers.answer(this.topic, (bytes) => {
       const question = decode(bytes, this.samples.question);
       if (question === null) throw new FormatError(`a question about topic ${this.topic} has another shape`);
-      return Promise.resolve(encode(answerer(question)));
+      const answer = answerer(question);
+      return answer instanceof Promise ? answer.then(encode) : Promise.resolve(encode(answer));
     });
   }
 }

@@ -219,7 +219,8 @@ test("6: half of a set cannot say that its pool has nothing newer than another p
     for (const drive of store.drives) await drive?.flush();
     for (const prefix of ["a", "b"]) {
       const disk = store.disk.fork(seed);
-      for (const path of mounts(2, prefix)) disk.wipe(`${path}/bucket`); // they do not know what they have lost
+      // Two drives lose the key without knowing it.
+      for (const path of mounts(2, prefix)) await disk.run([step.unlink(`${path}/bucket/${KEY}/xl.meta`)]);
       const { pools } = await simulatedStore(codec, disk, { clock, rng: seededRng(seed + 70) }, TWO_POOLS);
       for (const path of mounts(4, prefix).slice(2)) disk.fail({ prefix: path, effect: Errno.EIO });
       expect(await getBytes(pools, KEY).then(String, (error: QuorumError) => error.code)).toBeOneOf([

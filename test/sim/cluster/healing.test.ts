@@ -90,6 +90,16 @@ test("every node counts a missed key once, whichever nodes wrote it, and tells p
   expect(await at.status(3)).toMatchObject({ belowFull: 0, secondsLeft: 0, drives: [], silentNodes: [] });
 });
 
+test("keys are counted once also when they do not fit into one answer", async () => {
+  const at = new Scene(await SimulatedCluster.start(codec, 1, FOUR));
+  for (const node of [1, 2])
+    for (let i = 0; i < 26_000; i++) {
+      const key = { bucket: "bucket", path: String(i + node * 1_000) };
+      at.all.store(node).sets[0]?.book.owe({ key, stamp: 1n, removed: [] }, [3]);
+    }
+  expect((await at.status(3)).belowFull).toBe(27_000);
+});
+
 test.each(["its drive", "an empty drive"])("a node that returns with %s is ready when it has all keys", async (how) => {
   const at = await Scene.missed();
   if (how === "an empty drive") {
