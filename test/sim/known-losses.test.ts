@@ -9,7 +9,7 @@ import { type ByteSource, sourceOf } from "../../src/core/byte-stream.ts";
 import { QuorumError } from "../../src/core/quorum-error.ts";
 import { healKey } from "../../src/erasure/repair/heal-version.ts";
 import { type Clock, realClock } from "../../src/sys/clock.ts";
-import { Errno, Op } from "../../src/sys/disk.ts";
+import { Errno, Op, step } from "../../src/sys/disk.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import {
