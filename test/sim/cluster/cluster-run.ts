@@ -12,6 +12,7 @@ import { type FaultName, Trouble } from "./faults.ts";
 import { type Doing, KeyClients } from "./key-clients.ts";
 import { canBe, describe } from "./key-history.ts";
 import { type ClusterShape, SimulatedCluster } from "./simulated-cluster.ts";
+import { LATE_MS_MAX } from "./simulated-network.ts";
 
 export interface RunPlan {
   readonly faults: readonly FaultName[];
@@ -157,7 +158,7 @@ class Run {
         if (seen === null) problems.push(`${key} cannot be read by node ${node} in the end`);
       }
     await cluster.time.finish(Promise.all(cluster.nodes.map((node) => node.rest())));
-    await cluster.time.pass(LEASE_MS + 100); // the releases of locks arrive, or their leases end
+    await cluster.time.pass(LATE_MS_MAX + LEASE_MS); // a claim that arrives after its release ends with its lease
     problems.push(...this.leftovers());
     if (this.plan.isCalm === true)
       for (const [key, history] of clients.histories) {

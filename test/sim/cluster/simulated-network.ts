@@ -8,7 +8,7 @@ import type { SimulatedTime } from "./simulated-time.ts";
 
 /** A connection without a byte for so long is closed. */
 const SILENT_MS = 2_000;
-const LATE_MS_MAX = 20_000;
+export const LATE_MS_MAX = 20_000;
 
 /** "lost": it was sent, and nobody knows whether it arrived. "refused": it was not. */
 export type Undelivered = "lost" | "refused";
