@@ -11,8 +11,8 @@ import { type DriveOutcome, letGo } from "../../storage/drive/drive.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { Piece, ShardLayout } from "./read-shards.ts";
 
-/** Blocks that are read together. */
-export const RUN_BLOCKS = 2;
+/** The most blocks that are read together. */
+export const RUN_BLOCKS = 4;
 
 /** The bytes that a run needs: the shards of each block behind each other, then all hashes. */
 export function runBytes({ k, blockBytes }: ShardLayout, count: number): number {

@@ -18,6 +18,12 @@ import type { ErasureSet } from "../set/erasure-set.ts";
 import { BlockRun, RUN_BLOCKS, runBytes } from "./block-run.ts";
 import { strideOf } from "./shard-layout.ts";
 
+/**
+ * Up to which lent share of the read pool runs are read, and read ahead. Several downloads keep the threads busy
+ * without reading ahead, and what they send at once is still in the processor's cache.
+ */
+const LENT_MAX = { run: 1 / 3, runAhead: 1 / 8 };
+
 /** Where one shard of every part lies: the drive's position, and the data directory on that drive. */
 export interface ShardPlace {
   readonly position: number;
@@ -59,7 +65,7 @@ export async function streamShards(
       } finally {
         block.release();
       }
-      next ??= blocks.next();
+      next ??= blocks.run() ?? blocks.next();
     }
   } finally {
     // An error is thrown already, and is the one that counts.
@@ -162,8 +168,9 @@ class BlockReader {
     const { piece } = this;
     const { readBlocks } = this.set.resources;
     if (piece === undefined || readBlocks.isScarce) return null;
-    const run = this.run(piece);
-    if (run !== null) return this.noted(run);
+    if (this.isUsual && readBlocks.lentBytes > readBlocks.capacityBytes * LENT_MAX.runAhead) return null;
+    const run = this.run();
+    if (run !== null) return run;
     const block = readBlocks.tryAcquire(this.bytesOf(piece), this.how.client);
     if (block === null) return null;
     this.advance();
@@ -188,18 +195,20 @@ class BlockReader {
   }
 
   /** Starts reading several blocks together. Null: they are not whole, a drive hinders that, or memory is missing. */
-  private run(first: Piece): Promise<Readable> | null {
-    const { set, layout, how } = this;
-    if (!this.isUsual || first.partBytes < (first.block + RUN_BLOCKS) * layout.blockBytes) return null;
-    const block = set.resources.readBlocks.tryAcquire(runBytes(layout, RUN_BLOCKS), how.client);
+  run(): Promise<Readable> | null {
+    const { set, layout, how, piece: first } = this;
+    const { readBlocks } = set.resources;
+    if (first === undefined || first.to < layout.blockBytes || !this.isUsual) return null;
+    if (readBlocks.lentBytes > readBlocks.capacityBytes * LENT_MAX.run) return null;
+    const block = readBlocks.tryAcquire(runBytes(layout, RUN_BLOCKS), how.client);
     if (block === null) return null;
     const pieces = [first];
     this.advance();
-    while (pieces.length < RUN_BLOCKS && this.piece?.part === first.part) {
+    while (pieces.length < RUN_BLOCKS && this.piece?.part === first.part && this.piece.bytes === first.bytes) {
       pieces.push(this.piece);
       this.advance();
     }
-    return BlockRun.read(set, layout, pieces, block).then((run) => run ?? this.oneByOne(pieces));
+    return this.noted(BlockRun.read(set, layout, pieces, block).then((run) => run ?? this.oneByOne(pieces)));
   }
 
   /** Reads the first of the pieces. The others come next. Nothing else is being read at this moment. */
