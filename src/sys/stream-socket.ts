@@ -11,6 +11,8 @@ export class StreamSocket implements Socket {
   readonly tls: TlsSession | null;
   readonly descriptor = null;
   private wasFull = false;
+  private isPaused = false;
+  private isBraked = false;
 
   constructor(private readonly stream: Stream) {
     this.remoteAddress = stream.remoteAddress ?? "";
@@ -24,6 +26,9 @@ export class StreamSocket implements Socket {
     stream.on("data", (chunk: Buffer) =>
       this.events.received(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length)),
     );
+    // A paused stream reads on until its own buffer is full. So the stream always flows, and Bun's socket is paused.
+    stream._read = () => this.regulate();
+    stream.resume();
   }
 
   get unsentBytes(): number {
@@ -42,11 +47,24 @@ export class StreamSocket implements Socket {
   };
 
   pause(): void {
-    this.stream.pause();
+    this.isPaused = true;
+    this.regulate();
   }
   resume(): void {
-    this.stream.resume();
+    this.isPaused = false;
+    this.regulate();
   }
+  /** While it is braked, the socket does not read, whatever its user asks for. */
+  brake(isOn: boolean): void {
+    this.isBraked = isOn;
+    this.regulate();
+  }
+  private regulate(): void {
+    const { _handle: socket } = this.stream as unknown as { readonly _handle: Bun.Socket | null };
+    if (this.isPaused || this.isBraked) socket?.pause();
+    else socket?.resume();
+  }
+
   shutdown(): void {
     this.stream.end();
   }

@@ -3,12 +3,19 @@
  * handshake, and can change the default certificate (ADR 0006).
  */
 import { createServer as createPlainServer, type Socket as Stream } from "node:net";
-import { createServer, type SecureContextOptions, type Server } from "node:tls";
+import {
+  createSecureContext,
+  createServer,
+  type SecureContext,
+  type SecureContextOptions,
+  type Server,
+} from "node:tls";
 import { networkOf } from "../core/network-of.ts";
 import { ConnectionShares, type SharedConnection } from "./connection-shares.ts";
 import type { Acceptor, AcceptorEvents } from "./socket.ts";
 import { StreamSocket } from "./stream-socket.ts";
-import type { CertificateFolder } from "./tls.ts";
+import type { CertificateFolder, CertificatePair } from "./tls.ts";
+import { TlsBrake } from "./tls-brake.ts";
 
 const HANDSHAKE_MS = 30_000;
 /** Handshakes under way. For one more, the address that has the most loses its oldest. */
@@ -18,7 +25,9 @@ export class TlsAcceptor implements Acceptor {
   readonly acceptedMax = 32;
   private readonly server: Server;
   /** Both ends of a connection → its handshake that is under way. */
-  private readonly handshakes = new Map<string, SharedConnection>();
+  private readonly handshakes = new Map<string, SharedConnection & { readonly wire: Stream }>();
+  private readonly contexts = new WeakMap<CertificatePair, SecureContext>();
+  private readonly brake = new TlsBrake();
   private readonly shares: ConnectionShares;
 
   /** `clientAuthorities` is that of ListenerOptions. */
@@ -28,19 +37,16 @@ export class TlsAcceptor implements Acceptor {
     connectionsMax: number,
     private readonly events: AcceptorEvents,
   ) {
-    this.shares = new ConnectionShares(Math.min(connectionsMax, HANDSHAKES_MAX));
+    this.shares = new ConnectionShares(Math.min(Math.ceil(connectionsMax / 4) + this.acceptedMax, HANDSHAKES_MAX));
     this.server = createServer({
-      ...this.context(),
+      ...this.optionsOf(this.certificates.main),
       ALPNProtocols: ["http/1.1"],
       handshakeTimeout: HANDSHAKE_MS,
       // A certificate is requested but not required: S3 clients without one sign their requests.
       ...(clientAuthorities === undefined ? {} : { requestCert: true, rejectUnauthorized: false }),
-      SNICallback: (name, found) => found(null, certificates.pairFor(name).context),
+      SNICallback: (name, found) => found(null, this.contextOf(certificates.pairFor(name))),
     });
-    this.server.on("secureConnection", (stream) => {
-      this.forget(endsOf(stream));
-      events.ready(new StreamSocket(stream));
-    });
+    this.server.on("secureConnection", (stream) => this.secured(stream));
     this.server.on("tlsClientError", (_, stream) => stream.destroy()); // a failed handshake concerns the client only
   }
 
@@ -55,7 +61,7 @@ export class TlsAcceptor implements Acceptor {
 
   /** Uses the folder's current main certificate for new handshakes without a known server name. */
   certificatesRenewed(): void {
-    this.server.setSecureContext(this.context());
+    this.server.setSecureContext(this.optionsOf(this.certificates.main));
   }
 
   /** Ends the handshakes that are under way. */
@@ -63,8 +69,14 @@ export class TlsAcceptor implements Acceptor {
     for (const handshake of this.handshakes.values()) handshake.close();
   }
 
-  private context(): SecureContextOptions {
-    const { cert, key } = this.certificates.main;
+  private contextOf(pair: CertificatePair): SecureContext {
+    const context = this.contexts.get(pair) ?? createSecureContext(this.optionsOf(pair));
+    this.contexts.set(pair, context);
+    return context;
+  }
+
+  /** Every context names the authorities of clients. One without them would trust those of the system. */
+  private optionsOf({ cert, key }: CertificatePair): SecureContextOptions {
     const { clientAuthorities } = this;
     return { cert, key, minVersion: "TLSv1.2", ...(clientAuthorities == null ? {} : { ca: [...clientAuthorities] }) };
   }
@@ -79,12 +91,34 @@ export class TlsAcceptor implements Acceptor {
       if (this.handshakes.get(ends) === handshake) this.forget(ends);
       stream.destroy();
     };
-    const handshake = { network: networkOf(stream.remoteAddress), isBusy: false, close };
+    const handshake = { network: networkOf(stream.remoteAddress), isBusy: false, close, wire: stream };
     stream.on("error", close).on("close", close);
     this.forget(ends);
     this.handshakes.set(ends, handshake);
     this.shares.add(handshake);
     if (!stream.destroyed) this.server.emit("connection", stream);
+  }
+
+  private secured(stream: Stream): void {
+    const ends = endsOf(stream);
+    const handshake = this.handshakes.get(ends);
+    if (handshake === undefined) {
+      stream.destroy(); // the client has left already
+      return;
+    }
+    this.forget(ends);
+    const { wire, network } = handshake;
+    const socket = new StreamSocket(stream);
+    let chargedBytes = 0;
+    this.brake.add(socket, network);
+    stream.on("close", () => this.brake.remove(socket, network));
+    stream.on("data", () => {
+      const overheadBytes = wire.bytesRead - stream.bytesRead - chargedBytes;
+      if (overheadBytes <= 0) return;
+      chargedBytes += overheadBytes;
+      this.brake.charge(network, overheadBytes);
+    });
+    this.events.ready(socket);
   }
 
   private forget(ends: string): void {

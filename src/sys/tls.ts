@@ -12,7 +12,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { createSecureContext, rootCertificates, type SecureContext } from "node:tls";
+import { createSecureContext, rootCertificates } from "node:tls";
 import { OperatingError } from "../core/errors.ts";
 import { messageOf } from "../core/message-of.ts";
 import { ownerInWords } from "./file-errors.ts";
@@ -24,7 +24,6 @@ export interface CertificatePair {
   readonly folder: string;
   readonly cert: string;
   readonly key: string;
-  readonly context: SecureContext;
   readonly leaf: X509Certificate;
 }
 
@@ -237,7 +236,8 @@ async function readPair(folder: string, password: string | null): Promise<Certif
     const opened = orNull(() => createPrivateKey(key));
     if (opened === null) return no(`${KEY_FILE} does not contain a complete private key in PEM form`);
     if (!leaf.checkPrivateKey(opened)) return no(`${KEY_FILE} does not belong to ${CERT_FILE}`);
-    return { folder, cert, key, context: createSecureContext({ cert, key }), leaf };
+    createSecureContext({ cert, key }); // throws for a pair that TLS cannot use
+    return { folder, cert, key, leaf };
   } catch (error) {
     return no(messageOf(error));
   }

@@ -41,18 +41,22 @@ function makeClient(name: string, authority: string, usage: string): void {
 }
 
 /** Status and document of the answer. */
-async function assume(url: string, client: string | null): Promise<{ status: number; text: string }> {
+async function assume(url: string, client: string | null, servername = ""): Promise<{ status: number; text: string }> {
   const { promise, resolve, reject } = Promise.withResolvers<{ status: number; text: string }>();
   const pair =
     client === null
       ? {}
       : { cert: readFileSync(join(root, `${client}.crt`)), key: readFileSync(join(root, `${client}.key`)) };
   const target = `${url}/?Action=AssumeRoleWithCertificate&Version=2011-06-15`;
-  const asked = request(target, { method: "POST", rejectUnauthorized: false, agent: false, ...pair }, (answer) => {
-    let text = "";
-    answer.on("data", (chunk) => (text += String(chunk)));
-    answer.on("end", () => resolve({ status: answer.statusCode ?? 0, text }));
-  });
+  const asked = request(
+    target,
+    { method: "POST", rejectUnauthorized: false, agent: false, servername, ...pair },
+    (answer) => {
+      let text = "";
+      answer.on("data", (chunk) => (text += String(chunk)));
+      answer.on("end", () => resolve({ status: answer.statusCode ?? 0, text }));
+    },
+  );
   asked.on("error", reject);
   asked.end();
   return await promise;
@@ -83,7 +87,7 @@ test("a client certificate of a trusted authority gives the policy of its name, 
   const server = await ServerProcess.start({
     cwd: join(root, "server"),
     flags: ["--certs-dir", certs],
-    env: { MINIO_IDENTITY_TLS_ENABLE: "on" },
+    env: { MINIO_IDENTITY_TLS_ENABLE: "on", NODE_EXTRA_CA_CERTS: join(root, "strangers/public.crt") },
   });
   try {
     const good = await assume(server.url, "readonly");
@@ -94,6 +98,9 @@ test("a client certificate of a trusted authority gives the policy of its name, 
     expect(await code("no-such-policy")).toBe("InvalidParameterValue");
     expect(await code("readwrite")).toBe("InvalidClientCertificate");
     expect(await code("consoleAdmin")).toBe("InvalidClientCertificate");
+    // A server name selects another context, which must not fall back to the authorities of the system.
+    expect((await assume(server.url, "readonly", "localhost")).status).toBe(200);
+    expect((await assume(server.url, "consoleAdmin", "localhost")).status).toBe(400);
   } finally {
     await server.stop();
   }
