@@ -6,7 +6,7 @@ import type { ByteSource } from "../core/byte-stream.ts";
 import type { DeadlineWatch } from "../core/deadline-watch.ts";
 import type { TurnWatch } from "../core/turn-watch.ts";
 import { HttpError } from "./http-error.ts";
-import { ChunkedFraming, FRAME_BYTES_AT_ONCE, type Framing, LengthFraming } from "./http-framing.ts";
+import { ChunkedFraming, type Framing, LengthFraming } from "./http-framing.ts";
 import type { RequestHead } from "./http-head.ts";
 import { COST, type Inbox } from "./http-intake.ts";
 import { freeReceived } from "./socket.ts";
@@ -186,8 +186,6 @@ export class RequestBody implements ByteSource {
     inbox.regulate(this.restBytes);
     const frameBytes = framing.usedBytes - data.length;
     this.owed = Math.max(COST.piece, data.length) + frameBytes * COST.parsedByte;
-    if (frameBytes >= FRAME_BYTES_AT_ONCE && frameBytes > data.length / 16 && !inbox.countSurplus())
-      this.fail(new HttpError("BodyTimeout", "the server has no room for more chunks of a few bytes"));
     return data.length === 0 ? null : data;
   }
 }

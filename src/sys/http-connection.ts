@@ -2,6 +2,7 @@
  * HttpConnection serves the requests of one socket, one at a time (ADR 0047). The next request is not parsed before the
  * response to the last one has left, so a client that sends without reading only fills its own buffers.
  */
+import type { Client } from "../core/client-queue.ts";
 import type { DeadlineWatch, Watched } from "../core/deadline-watch.ts";
 import { type BodyCarrier, type BodyRules, RequestBody } from "./http-body.ts";
 import { HeadParser, type RequestHead } from "./http-head.ts";
@@ -13,7 +14,6 @@ import { SocketConnection } from "./socket-connection.ts";
 
 /** Bytes of a head that are parsed in one step. */
 const HEAD_STEP_BYTES = 4096;
-const USUAL_HEAD_BYTES = 16 * 1024;
 /** Bytes that are discarded behind the last response before the socket is closed. */
 const LINGER_BYTES_MAX = 256 * 1024;
 const CONTINUE = Buffer.from(`${statusLine(100)}\r\n`);
@@ -28,6 +28,7 @@ export interface ConnectionRules extends BodyRules {
   /** Deadline for the client to read the end of a response. */
   readonly stalled: DeadlineWatch;
   readonly upgrade?: Upgrade | undefined;
+  readonly cutOff: (client: Client, why: string) => void;
   readonly failed: (error: unknown) => void;
 }
 
@@ -59,7 +60,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
     private readonly owner: ConnectionOwner,
     private readonly rules: ConnectionRules,
   ) {
-    this.inbox = new Inbox(socket, rules.intake);
+    this.inbox = new Inbox(socket, rules.intake, this);
     socket.events = this;
     this.setDeadline(rules.idle);
   }
@@ -96,7 +97,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
     if (this.isClosed) return;
     this.isClosed = true;
     if (this.state === "serving") this.owner.answered();
-    this.endHttp();
+    this.endHttp().forEach(freeReceived);
     this.body?.clientLeft();
     this.drained();
     this.owner.closed(this);
@@ -105,6 +106,11 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
   close(): void {
     this.socket.close();
     this.closed();
+  }
+
+  drop(): void {
+    this.rules.cutOff({ user: "", address: this.network }, "it sends more than is read, and others need the memory");
+    this.close();
   }
 
   sendContinue(): void {
@@ -127,7 +133,8 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
       return;
     }
     this.owner.answered();
-    const goesOn = !this.isLast && this.body?.isComplete !== false && this.inbox.countSurplus();
+    const goesOn = !this.isLast && this.body?.isComplete !== false;
+    this.inbox.signedBy("");
     this.body = null;
     if (!goesOn) {
       this.linger();
@@ -141,16 +148,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
 
   /** Bounds the bytes that nobody reads now. */
   private holdRest(): void {
-    const { inbox } = this;
-    if (inbox.first === undefined) return;
-    if (this.state !== "serving" || this.body?.isComplete === false || inbox.countSurplus()) {
-      inbox.regulate(this.body?.restBytes ?? 0);
-      return;
-    }
-    // A client that pipelines sends the requests again that a closed connection left unanswered (RFC 9112 §9.3.2).
-    this.isLast = true;
-    inbox.clear();
-    inbox.pause();
+    if (this.inbox.first !== undefined) this.inbox.regulate(this.body?.restBytes ?? 0);
   }
 
   /** Parses what has come of a head, as far as this turn allows. */
@@ -163,10 +161,6 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
       }
       // Any step may be the last one, after which a handler goes through the whole head.
       const headBytes = this.parser?.headBytes ?? 0;
-      if (headBytes > USUAL_HEAD_BYTES && !inbox.countSurplus()) {
-        this.refuse(503);
-        return;
-      }
       const turn = inbox.spend(COST.request + headBytes * COST.parsedByte, headBytes > 0 ? "long head" : this.kind);
       if (turn === null) this.parse();
       else {
@@ -193,7 +187,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
       this.refuse(head);
       return;
     }
-    inbox.skip(this.parser.usedBytes);
+    inbox.skip(this.parser.usedBytes, this.parser.headBytes);
     if (head === null) {
       if (this.deadline !== rules.headTime) this.setDeadline(rules.headTime);
     } else if (head.upgrade !== undefined && head.upgrade === rules.upgrade?.protocol) this.upgrade(rules.upgrade);
@@ -228,11 +222,12 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
    * client may lose the last response.
    */
   private linger(): void {
-    this.endHttp();
+    this.endHttp().forEach(freeReceived);
     this.state = "lingering";
-    this.setDeadline(this.rules.unwantedIdle);
+    this.setDeadline(this.rules.idle);
     this.inbox.resume();
     if (this.socket.unsentBytes === 0) this.socket.shutdown();
+    else this.onDrain = () => this.socket.shutdown();
   }
 
   /** Reads no more requests. Returns the bytes that were received and not read. */

@@ -32,7 +32,7 @@ export class LengthFraming implements Framing {
 
 const [CR, LF, TAB, BLANK, DELETE] = [13, 10, 9, 32, 127];
 /** Bytes between the data that one `decode` looks at. */
-export const FRAME_BYTES_AT_ONCE = 1024;
+const FRAME_BYTES_AT_ONCE = 1024;
 /** Limit for the line before a chunk, and for all trailers together. */
 const LINES_BYTES_MAX = 16 * 1024;
 /** Smaller chunks are moved together, so that the reader gets few pieces. Larger ones stay where they are. */

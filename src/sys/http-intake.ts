@@ -3,8 +3,9 @@
  * that has to wait keeps what it has received in its Inbox, and the rest stays with the kernel. Sizes are in bytes.
  */
 import { networkOf } from "../core/network-of.ts";
+import type { Holder, MemoryShares } from "./memory-shares.ts";
 import type { Socket } from "./socket.ts";
-import { TurnBudget } from "./turn-budget.ts";
+import type { TurnBudget } from "./turn-budget.ts";
 
 /** What reading costs, in units of one byte of a large body. */
 export const COST = {
@@ -18,21 +19,19 @@ export const COST = {
 };
 /** A socket is paused when its inbox holds so much. */
 const INBOX = { bytesMax: 32 * 1024, restBytesMax: 512 * 1024, piecesMax: 64 };
-/**
- * Limit for the surplus of all connections together. Surplus is received input that takes long to be read, and that no
- * usual client sends: pipelined requests, very long heads, and chunks of a few bytes.
- */
-const SURPLUS_BYTES_MAX = 32 * 1024 * 1024;
+/** An inbox with less is not counted in the shares. The limit for connections bounds those. */
+const COUNTED_BYTES_MIN = 8 * 1024;
 
 /** Addresses take turns, and so do these kinds of input of one address. A flood of one kind delays only that kind. */
 export type InputKind = "first request" | "next request" | "pipelined request" | "long head" | "body" | "unwanted body";
 
 /** What the inboxes of a server share. */
-export class Intake {
-  readonly budget = new TurnBudget(COST.turn);
-  surplusBytes = 0;
-
-  constructor(readonly surplusBytesMax = SURPLUS_BYTES_MAX) {}
+export interface Intake {
+  readonly budget: TurnBudget;
+  /** Bounds the inboxes of requests that a user has signed. */
+  readonly signed: MemoryShares;
+  /** Bounds all other inboxes, so that a client without credentials takes no room from uploads. */
+  readonly unsigned: MemoryShares;
 }
 
 /** The bytes that a connection has received and nobody has read yet. */
@@ -42,13 +41,18 @@ export class Inbox {
   isGone = false;
   private pieces: Uint8Array[] = [];
   private bytes = 0;
-  private surplusBytes = 0;
+  /** Bytes of an incomplete head that the parser holds. */
+  private headBytes = 0;
+  private countedBytes = 0;
+  /** Who signed the request that is under way, or "". */
+  private user = "";
   private isPaused = false;
   private kind: InputKind = "first request";
 
   constructor(
     private readonly socket: Socket,
     private readonly intake: Intake,
+    private readonly holder: Holder,
   ) {
     this.network = networkOf(socket.remoteAddress);
   }
@@ -61,15 +65,17 @@ export class Inbox {
   add(piece: Uint8Array): void {
     this.pieces.push(piece);
     this.bytes += piece.length;
+    this.count();
   }
 
-  /** Removes the first `count` bytes of the oldest piece. */
-  skip(count: number): void {
+  /** Removes the first `count` bytes of the oldest piece. `headBytes`: what the parser holds afterwards. */
+  skip(count: number, headBytes = 0): void {
     const first = this.pieces[0] as Uint8Array;
     this.bytes -= count;
     if (count === first.length) this.pieces.shift();
     else this.pieces[0] = first.subarray(count);
-    if (this.bytes === 0) this.countSurplus();
+    this.headBytes = headBytes;
+    this.count();
   }
 
   /** Removes and returns all pieces. */
@@ -77,15 +83,29 @@ export class Inbox {
     const { pieces } = this;
     this.pieces = [];
     this.bytes = 0;
-    this.countSurplus();
+    this.headBytes = 0;
+    this.count();
     return pieces;
   }
 
-  /** Counts what is here as surplus. Returns false if the server has no room for it. */
-  countSurplus(): boolean {
-    this.intake.surplusBytes += this.bytes - this.surplusBytes;
-    this.surplusBytes = this.bytes;
-    return this.bytes === 0 || this.intake.surplusBytes <= this.intake.surplusBytesMax;
+  /** Names the user whose share the inbox counts against. "" is the client's address. */
+  signedBy(user: string): void {
+    this.book(0);
+    this.user = user;
+    this.count();
+  }
+
+  /** A piece keeps all of its memory until its last byte is read. */
+  private count(): void {
+    const bytes = this.bytes + (this.first?.byteOffset ?? 0) + this.headBytes;
+    this.book(bytes < COUNTED_BYTES_MIN ? 0 : bytes);
+  }
+
+  private book(bytes: number): void {
+    if (bytes === this.countedBytes) return;
+    this.countedBytes = bytes;
+    if (this.user === "") this.intake.unsigned.set(this.network, this.holder, bytes);
+    else this.intake.signed.set(this.user, this.holder, bytes);
   }
 
   /**

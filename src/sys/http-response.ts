@@ -11,10 +11,10 @@ import type { BulkSender } from "./bulk-sender.ts";
 import type { HeaderList, HttpResponder } from "./http.ts";
 import { HttpError } from "./http-error.ts";
 import type { RequestHead } from "./http-head.ts";
+import type { MemoryShares } from "./memory-shares.ts";
 import type { Socket } from "./socket.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 import type { TurnQueue } from "./turn-queue.ts";
-import type { UnreadBodies } from "./unread-bodies.ts";
 
 /** A client may take this many times `bodyIdleMs` to read a block. A reader of a few KB/s is slow, not gone. */
 export const STALLED = 5;
@@ -47,7 +47,7 @@ export interface AnswerRules {
   readonly elapsedMs: () => number;
   readonly answers: TurnQueue;
   readonly sendBulk: BulkSender;
-  readonly unread: UnreadBodies;
+  readonly unread: MemoryShares;
   readonly sending: TurnBudget;
   readonly slowClients: SlowClients;
   readonly cutOff: (client: Client, why: string) => void;
@@ -142,10 +142,10 @@ export class Responder implements HttpResponder, ByteSink {
         rules.cutOff(client, "it does not read its answers, and others need their memory");
         this.carrier.close();
       };
-      const unread = { client, bytes: bytes.buffer.byteLength, drop };
-      rules.unread.add(unread);
+      const unread = { drop };
+      rules.unread.set(client.user, unread, bytes.buffer.byteLength);
       await this.taken(false).then(ignored, ignored); // `clientLeft` tells a failure
-      rules.unread.remove(unread);
+      rules.unread.remove(client.user, unread);
     }
     await this.end();
   }

@@ -19,17 +19,22 @@ import type { RequestBody } from "./http-body.ts";
 import { type ConnectionOwner, type ConnectionRules, HttpConnection } from "./http-connection.ts";
 import { HttpError } from "./http-error.ts";
 import type { RequestHead } from "./http-head.ts";
-import { Intake } from "./http-intake.ts";
+import { COST } from "./http-intake.ts";
 import { type AnswerRules, type Asked, Responder, STALLED, StandardHeaders } from "./http-response.ts";
 import type { Upgrade } from "./http-upgrade.ts";
 import { Listener, type ListenerOptions } from "./listener.ts";
+import { MemoryShares } from "./memory-shares.ts";
 import type { ClientCertificate, Socket } from "./socket.ts";
 import { TurnBudget } from "./turn-budget.ts";
 import { TurnQueue } from "./turn-queue.ts";
-import { UnreadBodies } from "./unread-bodies.ts";
 
 /** Bytes of large responses that are written in one turn of the event loop. */
 const SENT_BYTES_MAX = 16 * 1024 * 1024;
+/**
+ * What all connections together may hold: received bytes that were not read yet, of signed requests and of others, and
+ * whole responses that their clients have not read.
+ */
+const HELD_BYTES_MAX = { signed: 1024 * 1024 * 1024, unsigned: 256 * 1024 * 1024, unread: 256 * 1024 * 1024 };
 /** A client whose body was refused may pause for so long before its connection is closed. */
 const UNWANTED_IDLE_MS = 5_000;
 /**
@@ -113,10 +118,8 @@ export interface HttpServerOptions extends ListenerOptions {
   readonly headerMs: number;
   /** A connection without a request is closed after so long. */
   readonly idleMs: number;
-  /** Limit for the surplus that all connections together hold (http-intake.ts). Default: 32 MiB. */
-  readonly surplusBytesMax?: number;
-  /** Limit for whole responses that their clients have not read. Default: 256 MiB. */
-  readonly unreadBytesMax?: number;
+  /** Default: HELD_BYTES_MAX. */
+  readonly heldBytesMax?: Partial<typeof HELD_BYTES_MAX>;
   /** Proxies whose headers name the client. Default: none. */
   readonly trustedProxies?: readonly IpRange[];
   readonly elapsedMs?: () => number;
@@ -170,6 +173,7 @@ export function startHttpServer(options: HttpServerOptions): RunningServer {
 }
 
 function servingOptions(options: HttpServerOptions): ServingOptions {
+  const held = { ...HELD_BYTES_MAX, ...options.heldBytesMax };
   const watch = (ms: number): DeadlineWatch => new DeadlineWatch((after, run) => setTimeout(run, after).unref(), ms);
   return {
     ...options,
@@ -183,11 +187,15 @@ function servingOptions(options: HttpServerOptions): ServingOptions {
     bodyIdle: watch(options.bodyIdleMs),
     unwantedIdle: watch(Math.min(options.bodyIdleMs, UNWANTED_IDLE_MS)),
     stalled: watch(options.bodyIdleMs * STALLED),
-    intake: new Intake(options.surplusBytesMax),
+    intake: {
+      budget: new TurnBudget(COST.turn),
+      signed: new MemoryShares(held.signed),
+      unsigned: new MemoryShares(held.unsigned),
+    },
     arrivals: new TurnQueue(ARRIVALS),
     answers: new TurnQueue(ANSWERS),
     sending: new TurnBudget(SENT_BYTES_MAX),
-    unread: new UnreadBodies(options.unreadBytesMax),
+    unread: new MemoryShares(held.unread),
     standardHeaders: new StandardHeaders(options.idleMs),
   };
 }
@@ -304,6 +312,7 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, Asked {
 
   signedBy(user: string): void {
     this.user = user;
+    this.connection.inbox.signedBy(user);
   }
 
   named(operation: string): void {

@@ -50,7 +50,7 @@ class TcpSocket implements Socket {
     this.socket.resume();
   }
   shutdown(): void {
-    this.socket.shutdown();
+    if (!this.isClosed) this.socket.shutdown();
   }
 
   close(): void {

@@ -7,6 +7,7 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { Listener } from "../../src/sys/listener.ts";
 import { bareServer, codec, nextTurn, talk } from "../unit/sys/bare-server.ts";
+import { Tally } from "./tally.ts";
 
 const GET = "GET /flood HTTP/1.1\r\nHost: a\r\n\r\n";
 const OTHER = "GET /other HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
@@ -21,27 +22,6 @@ async function connections(count: number, port: number): Promise<Socket[]> {
   sockets.push(...made);
   await Promise.all(made.map((socket) => once(socket, "connect")));
   return made;
-}
-
-/** Counts something in all, and in the turn that has the most of it. */
-class Tally {
-  all = 0;
-  mostInTurn = 0;
-  private inTurn = 0;
-
-  add(count = 1): void {
-    if (this.inTurn === 0)
-      setImmediate(() => {
-        this.inTurn = 0;
-      });
-    this.all += count;
-    this.inTurn += count;
-    this.mostInTurn = Math.max(this.mostInTurn, this.inTurn);
-  }
-
-  async reaches(count: number): Promise<void> {
-    while (this.all < count) await nextTurn();
-  }
 }
 
 test("pipelined requests are served some in each turn, and a new client passes them", async () => {
@@ -85,31 +65,13 @@ test("of responses that nobody reads, the client with the most loses its oldest"
       await exchange.response.send(200, [], large);
       dropped.push(rawPath + rawQuery);
     },
-    { unreadBytesMax: 3 * large.length },
+    { heldBytesMax: { unread: 3 * large.length } },
   );
   for (const [i, socket] of (await connections(5, server.port)).entries()) {
     socket.pause().write(`GET /${i === 0 ? "modest" : "greedy"}?${i} HTTP/1.1\r\nHost: a\r\n\r\n`);
     await begun.reaches(i + 1);
   }
   expect(dropped).toEqual(["/greedy1", "/greedy2"]);
-});
-
-test("pipelined requests beyond the server's room are dropped, and their connections end after the response", async () => {
-  const [begun, released] = [new Tally(), Promise.withResolvers<void>()];
-  await using server = bareServer(
-    async ({ response }) => {
-      begun.add();
-      await released.promise;
-      await response.send(200, [], "");
-    },
-    { surplusBytesMax: 10 * OTHER.length },
-  );
-  const talks = Array.from({ length: 30 }, () => talk(server, GET + OTHER));
-  await begun.reaches(30);
-  released.resolve();
-  await Promise.all(talks);
-  expect(begun.all).toBe(40);
-  expect((await talk(server, GET.repeat(9) + OTHER)).match(/200 OK/g)).toHaveLength(10);
 });
 
 test("chunks of a byte on many connections are read some in each turn", async () => {
@@ -124,21 +86,30 @@ test("chunks of a byte on many connections are read some in each turn", async ()
   expect(read.mostInTurn).toBeLessThan(50_000);
 });
 
+const put = (path: string): string =>
+  `PUT ${path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: 30000\r\n\r\n${"a".repeat(30_000)}`;
+
 test.each([
-  ["chunks of a byte", `PUT / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n${"1\r\na\r\n".repeat(5_000)}`],
-  ["very long heads", `GET /${"a".repeat(30_000)}`],
-])("%s are refused when the server has no room for them, and usual requests are not", async (_, request) => {
+  ["pipelined requests", GET.repeat(1_000)],
+  ["bodies that nobody reads", put("/flood")],
+  ["heads without an end", `GET /${"a".repeat(30_000)}`],
+])("%s have a bound together, and take no room from a signed upload", async (_, request) => {
+  const [begun, dropped, released] = [new Tally(), new Tally(), Promise.withResolvers<void>()];
   await using server = bareServer(
-    async ({ request: { body }, response }) => {
-      while ((await body.next()) !== null);
-      await response.send(200, [], "");
+    async (exchange) => {
+      if (exchange.request.rawPath === "/signed") exchange.signedBy("user");
+      begun.add();
+      await released.promise;
+      await exchange.response.send(200, [], "");
     },
-    { surplusBytesMax: 0 },
+    { heldBytesMax: { unsigned: 100_000 }, cutOff: () => dropped.add() },
   );
-  expect(await talk(server, request)).not.toStartWith("HTTP/1.1 200");
-  const head = `PUT / HTTP/1.1\r\nHost: a\r\nConnection: close\r\nToken: ${"t".repeat(7_000)}\r\nTransfer-Encoding: chunked`;
-  const chunks = `400\r\n${"a".repeat(1024)}\r\n`.repeat(1_000);
-  expect(await talk(server, `${head}\r\n\r\n${chunks}0\r\n\r\n`)).toStartWith("HTTP/1.1 200");
+  const upload = talk(server, put("/signed"));
+  await begun.reaches(1);
+  for (const socket of await connections(20, server.port)) socket.write(request);
+  await dropped.reaches(17);
+  released.resolve();
+  expect(await upload).toStartWith("HTTP/1.1 200");
 });
 
 test("connections are accepted some in each turn, and none is lost", async () => {

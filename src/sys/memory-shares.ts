@@ -1,0 +1,49 @@
+/**
+ * MemoryShares bounds memory that connections hold and that only closing them frees. Beyond the limit, the client that
+ * holds the most loses the connection that has held its bytes for longest. Sizes are in bytes.
+ */
+
+export interface Holder {
+  /** Closes its connection. */
+  drop(): void;
+}
+
+interface Share {
+  bytes: number;
+  /** Holder → its bytes, the oldest first. */
+  readonly holders: Map<Holder, number>;
+}
+
+export class MemoryShares {
+  private readonly byClient = new Map<string, Share>();
+  private bytes = 0;
+
+  constructor(private readonly bytesMax: number) {}
+
+  /** Notes what `holder` has now, and drops others if that needs room. It is never dropped by its own call. */
+  set(client: string, holder: Holder, bytes: number): void {
+    this.remove(client, holder);
+    if (bytes === 0) return;
+    while (this.bytes > 0 && this.bytes + bytes > this.bytesMax) {
+      const [richest, { holders }] = this.byClient.entries().reduce((a, b) => (b[1].bytes > a[1].bytes ? b : a));
+      const oldest = holders.keys().next().value as Holder;
+      this.remove(richest, oldest);
+      oldest.drop();
+    }
+    const share = this.byClient.get(client) ?? { bytes: 0, holders: new Map() };
+    this.byClient.set(client, share);
+    share.holders.set(holder, bytes);
+    share.bytes += bytes;
+    this.bytes += bytes;
+  }
+
+  remove(client: string, holder: Holder): void {
+    const share = this.byClient.get(client);
+    const bytes = share?.holders.get(holder);
+    if (share === undefined || bytes === undefined) return;
+    share.holders.delete(holder);
+    share.bytes -= bytes;
+    this.bytes -= bytes;
+    if (share.holders.size === 0) this.byClient.delete(client);
+  }
+}

@@ -1,0 +1,22 @@
+/** Tally counts something in all, and in the turn that has the most of it. */
+import { nextTurn } from "../unit/sys/bare-server.ts";
+
+export class Tally {
+  all = 0;
+  mostInTurn = 0;
+  private inTurn = 0;
+
+  add(count = 1): void {
+    if (this.inTurn === 0)
+      setImmediate(() => {
+        this.inTurn = 0;
+      });
+    this.all += count;
+    this.inTurn += count;
+    this.mostInTurn = Math.max(this.mostInTurn, this.inTurn);
+  }
+
+  async reaches(count: number): Promise<void> {
+    while (this.all < count) await nextTurn();
+  }
+}

@@ -1,0 +1,77 @@
+/** Floods over TLS (ADR 0047), counted as in floods.test.ts. */
+import { afterAll, expect, test } from "bun:test";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { connect } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { connect as connectTls, type TLSSocket } from "node:tls";
+import { CertificateFolder } from "../../src/sys/tls.ts";
+import { bareServer, nextTurn } from "../unit/sys/bare-server.ts";
+import { Tally } from "./tally.ts";
+
+const root = mkdtempSync(join(tmpdir(), "sherd-tls-floods-"));
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+const NEW_PAIR = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=a";
+Bun.spawnSync(["openssl", ...NEW_PAIR.split(" "), "-keyout", "private.key", "-out", "public.crt"], { cwd: root });
+const tls = (await CertificateFolder.open(root))?.folder ?? null;
+
+async function secured(port: number): Promise<TLSSocket> {
+  const socket = connectTls({ host: "127.0.0.1", port, rejectUnauthorized: false }).on("error", () => undefined);
+  await once(socket, "secureConnect");
+  return socket;
+}
+
+const put = (bytes: number): string => `PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: ${bytes}\r\n\r\n`;
+
+test("records of a byte on many connections are decrypted some in each turn", async () => {
+  const [begun, read] = [new Tally(), new Tally()];
+  await using server = bareServer(
+    async ({ request: { body } }) => {
+      begun.add();
+      for (let piece = await body.next(); piece !== null; piece = await body.next()) read.add(piece.length);
+    },
+    { tls },
+  );
+  const sockets = await Promise.all(Array.from({ length: 40 }, () => secured(server.port)));
+  for (const socket of sockets) socket.write(put(100_000));
+  await begun.reaches(40);
+  // The socket below the stream makes a record of each write at once.
+  for (const { _handle } of sockets as unknown as { _handle: Bun.Socket }[])
+    for (let i = 0; i < 1_500; i++) _handle.write("a");
+  await read.reaches(60_000);
+  expect(read.mostInTurn).toBeLessThan(30_000);
+});
+
+test("a body that is not read stays with its client, and comes whole later", async () => {
+  const [read, released, dropped] = [new Tally(), Promise.withResolvers<void>(), new Tally()];
+  const bytes = 32 * 1024 * 1024;
+  await using server = bareServer(
+    async ({ request: { body } }) => {
+      await released.promise;
+      for (let piece = await body.next(); piece !== null; piece = await body.next()) read.add(piece.length);
+    },
+    { tls, heldBytesMax: { unsigned: bytes / 8 }, cutOff: () => dropped.add() },
+  );
+  for (const socket of [await secured(server.port), await secured(server.port)])
+    socket.write(put(bytes) + "a".repeat(bytes));
+  for (let turn = 0; turn < 1_000; turn++) await nextTurn();
+  expect(dropped.all).toBe(0);
+  released.resolve();
+  await read.reaches(2 * bytes);
+});
+
+test("handshakes that never end give way to a new one, and a refused request ends its connection", async () => {
+  await using server = bareServer(() => Promise.resolve(), { tls, connectionsMax: 4 });
+  const closed = new Tally();
+  for (let i = 0; i < 100; i++)
+    connect(server.port, "127.0.0.1")
+      .on("error", () => undefined)
+      .on("close", () => closed.add())
+      .resume();
+  await closed.reaches(60);
+  const socket = await secured(server.port);
+  socket.write("no request\r\n\r\n");
+  expect(Buffer.concat(await socket.toArray()).toString()).toStartWith("HTTP/1.1 400");
+  expect(closed.all).toBeLessThan(100);
+});
