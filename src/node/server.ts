@@ -23,7 +23,8 @@ import { LongTurns, namedWaits } from "../observe/long-turns.ts";
 import { Metrics } from "../observe/metrics.ts";
 import { threadSender } from "../sys/bulk-sender.ts";
 import { type HttpHandler, type HttpServerOptions, type RunningServer, startHttpServer } from "../sys/http.ts";
-import { threadCpuMs } from "../sys/machine.ts";
+import { descriptorsMax, threadCpuMs } from "../sys/machine.ts";
+import { withSharedTurns } from "../sys/shared-turns.ts";
 import type { CertificateFolder } from "../sys/tls.ts";
 import { Care } from "./care.ts";
 import { entranceOf } from "./entrance.ts";
@@ -32,6 +33,7 @@ import { metricSources } from "./metric-sources.ts";
 import { type OpenedStore, type Outside, openStore, startCodec } from "./open-store.ts";
 
 const HEADER_BYTES_MAX = 64 * 1024;
+const KEPT_DESCRIPTORS = 8_192;
 
 function objectContext(
   options: ServerOptions,
@@ -98,7 +100,7 @@ export async function startServer(
   });
   const store = await openStore(options, endpoints, outside, { codec, native }, neighbours);
   returns.listen(() => store.returns.emit());
-  const objects = objectContext(options, store, kms, { ...outside, clock: namedWaits(clock, work) });
+  const objects = objectContext(options, store, kms, { ...outside, clock: namedWaits(withSharedTurns(clock), work) });
   await makeInitialBuckets(objects, options.initialBuckets, log);
   const identities = await openIdentities({
     pools: store.pools,
@@ -167,7 +169,7 @@ function listen(
     bodyIdleMs: options.bodyIdleMs,
     headerMs: options.headerMs,
     idleMs: options.idleMs,
-    connectionsMax: options.connectionsMax,
+    connectionsMax: connectionsMaxOf(options, by.log),
     elapsedMs: () => by.clock.elapsedMs(),
     trustedProxies: options.trustedProxies,
     slowClients: by.slowClients,
@@ -177,6 +179,14 @@ function listen(
     work: by.work,
     failed: (error) => by.log.error("handler failed", { message: stackOf(error) }),
   });
+}
+
+/** Leaves descriptors to the drives, the other nodes and TLS handshakes. */
+function connectionsMaxOf({ connectionsMax }: ServerOptions, log: Log): number {
+  const descriptors = descriptorsMax();
+  const possible = descriptors - Math.min(Math.ceil(descriptors / 2), KEPT_DESCRIPTORS);
+  if (possible < connectionsMax) log.info("few file descriptors", { descriptors, connections: possible });
+  return Math.min(possible, connectionsMax);
 }
 
 function stackOf(error: unknown): string {

@@ -4,7 +4,7 @@
 import type { Bucket } from "../bucket/catalog.ts";
 import { expiryOf, hasExpiration } from "../bucket/lifecycle.ts";
 import { compareKeys } from "../core/key-order.ts";
-import type { ListedKey } from "../erasure/read/store.ts";
+import type { ListedKey, ListPage, ListRequest } from "../erasure/read/store.ts";
 import { withShownEtags } from "./coding/listed-etags.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { isPrefix } from "./context/names.ts";
@@ -31,10 +31,19 @@ export function behindMarker(
   return at < 0 ? marker : marker.slice(0, at + delimiter.length);
 }
 
+/** A full page takes milliseconds to find, and as many to write out. So listings take turns with other long work. */
+async function pageOf({ clock, store }: ObjectContext, request: ListRequest): Promise<ListPage> {
+  await clock.yieldNow();
+  request.signal.throwIfAborted();
+  const page = await store.list(request);
+  if (page.entries.length > 100) await clock.yieldNow();
+  return page;
+}
+
 export async function listObjects(ctx: ObjectContext, request: ListObjectsRequest): Promise<ListObjectsResult> {
   const bucket = await bucketOf(ctx, request.bucket);
   if (!isPrefix(request.prefix)) return { objects: [], commonPrefixes: [], isTruncated: false, nextAfter: "" };
-  const page = await ctx.store.list({ ...request, inclusive: false, limit: request.maxKeys, allVersions: false });
+  const page = await pageOf(ctx, { ...request, inclusive: false, limit: request.maxKeys, allVersions: false });
   const objects = alive(ctx, bucket, page.entries).flatMap(({ key, versions }) =>
     versions.map((version) => ({ key, isLatest: true, version })),
   );
@@ -77,7 +86,7 @@ async function versionsPage(ctx: ObjectContext, request: ListVersionsRequest): P
     return { versions: [], commonPrefixes: [], isTruncated: false, nextKeyMarker: "", nextVersionIdMarker: "" };
   const limit = Math.max(maxKeys, 0);
   const inclusive = versionIdMarker !== "";
-  const page = await ctx.store.list({
+  const page = await pageOf(ctx, {
     ...request,
     after: keyMarker,
     inclusive,

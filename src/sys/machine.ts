@@ -1,9 +1,16 @@
 /** Facts about the machine and the process. */
+import { existsSync, readFileSync } from "node:fs";
 import { availableParallelism, homedir, hostname } from "node:os";
 
 /** Number of cores that this process may use. */
 export function coreCount(): number {
   return availableParallelism();
+}
+
+/** How many files and sockets the process may have open. Infinity if the system does not tell. */
+export function descriptorsMax(): number {
+  const limits = existsSync("/proc/self/limits") ? readFileSync("/proc/self/limits", "latin1") : "";
+  return Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Number.POSITIVE_INFINITY);
 }
 
 /** Processor time that the calling thread has used, in ms. */

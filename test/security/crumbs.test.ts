@@ -8,6 +8,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { type S3Server, startServer } from "../s3/server.ts";
+import { tarOf } from "../s3/tar-writer.ts";
 
 const STEPS_MAX = 500_000;
 
@@ -52,6 +53,15 @@ test("requests that wait for no answer leave turns to others", async () => {
 async function longestTurn(): Promise<number> {
   return Number((await s3.call("GET", "/bucket")).headers.get("x-steps"));
 }
+
+test("listings that come together leave turns to others", async () => {
+  const body = tarOf(Array.from({ length: 600 }, (_, i) => ({ name: `key-${i}`, content: "" })));
+  await s3.call("PUT", "/listed");
+  await s3.call("PUT", "/listed/a.tar", { headers: { "x-amz-meta-snowball-auto-extract": "true" }, body });
+  const lists = await Promise.all(Array.from({ length: 64 }, () => s3.call("GET", "/listed")));
+  expect(lists[0]?.text).toContain("key-299");
+  expect(Math.max(...lists.map(({ headers }) => Number(headers.get("x-steps"))))).toBeLessThan(STEPS_MAX);
+});
 
 test("a body of chunks of a byte leaves turns to others", async () => {
   const size = 100_000;
