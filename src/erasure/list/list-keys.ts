@@ -70,7 +70,11 @@ function walked(key: string, { place, readings }: Look): WalkedKey {
 }
 
 function holdsVersions(look: Look): boolean {
-  return look.readings.length === 0 || look.readings.some((r) => r.merged.versions.length > 0);
+  return look.readings.length === 0 || look.readings.some(mayHaveVersions);
+}
+
+export function mayHaveVersions({ merged }: KeyReading): boolean {
+  return merged.versions.length + merged.undecided.length > 0;
 }
 
 interface Item {

@@ -170,7 +170,7 @@ class IndexedPage {
   private async versionsOf(path: ObjectPath): Promise<readonly VersionSummary[]> {
     const sets = this.options.setsOf(path);
     try {
-      return listedVersions(await locateKey(sets, path));
+      return listedVersions(await locateKey(sets, path), this.request.allVersions);
     } catch (error) {
       if (isOfDamage(error) && (await isBeyondReading(sets, path))) return REMAINS;
       throw error;

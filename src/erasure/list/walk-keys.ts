@@ -14,7 +14,15 @@ import {
   unescaped,
 } from "../../storage/drive/key-path.ts";
 import { readKey } from "../read/read-version.ts";
-import { namesIn, type WalkCursor, type WalkedKey, type WalkOptions, walkTree, wanted } from "./list-keys.ts";
+import {
+  mayHaveVersions,
+  namesIn,
+  type WalkCursor,
+  type WalkedKey,
+  type WalkOptions,
+  walkTree,
+  wanted,
+} from "./list-keys.ts";
 
 const READS_AT_ONCE = 32;
 
@@ -70,7 +78,7 @@ async function* walkEscaped(options: WalkOptions, cursor: WalkCursor, folder: Fo
     for (; at < items.length && keys.length < READS_AT_ONCE && items[at]?.isKey === true; at++)
       if (wanted(cursor, items[at]?.start as string)) keys.push(items[at]?.path as string);
     for (const found of await Promise.all(keys.map((path) => readAt(options, path))))
-      if (found.readings.some(({ merged }) => merged.versions.length > 0) && wanted(cursor, found.key)) yield found;
+      if (found.readings.some(mayHaveVersions) && wanted(cursor, found.key)) yield found;
   }
 }
 

@@ -20,7 +20,7 @@ export async function walkPage(options: WalkOptions, request: ListRequest): Prom
   let next = request.after;
   let count = 0;
   for await (const found of walkKeys(options, cursor)) {
-    const versions = shownOf(options, found);
+    const versions = shownOf(options, found, request.allVersions);
     const [latest] = versions;
     if (latest === undefined || (!request.allVersions && latest.isDeleteMarker)) continue;
     const group = groupOf(found.key, request);
@@ -42,8 +42,8 @@ export async function walkPage(options: WalkOptions, request: ListRequest): Prom
   return { entries, commonPrefixes, isTruncated: false, next };
 }
 
-function shownOf(options: WalkOptions, { place, readings }: WalkedKey): readonly VersionSummary[] {
-  return readings.length === 0 ? REMAINS : listedVersions(combine(options.setsOf(place), readings));
+function shownOf(options: WalkOptions, { place, readings }: WalkedKey, all: boolean): readonly VersionSummary[] {
+  return readings.length === 0 ? REMAINS : listedVersions(combine(options.setsOf(place), readings), all);
 }
 
 /** If the marker is a common prefix, an earlier page returned that prefix, and all keys below it are skipped. */

@@ -12,7 +12,7 @@ import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import type { AnyVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { MergedVersion } from "../set/quorum.ts";
 import type { KeyReading } from "./judge-key.ts";
-import type { LocatedKey } from "./locate.ts";
+import { findVersion, type LocatedKey } from "./locate.ts";
 import type { ShardLayout, ShardPlace } from "./read-shards.ts";
 import type { StoredPart, StoredVersion } from "./store.ts";
 
@@ -68,7 +68,10 @@ function storedParts(body: AnyVersion): StoredPart[] {
 }
 
 /** Summaries of the versions of a key for a listing, newest first. */
-export function listedVersions(located: LocatedKey): readonly VersionSummary[] {
+export function listedVersions(located: LocatedKey, allVersions: boolean): readonly VersionSummary[] {
+  // Throws where a read would: a client takes what a listing leaves out for deleted.
+  for (const { reading } of located.pools)
+    for (const { versionId } of reading.merged.undecided) findVersion(located, allVersions ? versionId : undefined);
   return located.versions.map(({ reading, merged }) =>
     summarize(decodedOn(reading, merged, merged.holders[0] as number)),
   );
