@@ -63,6 +63,7 @@ import { deleteQuorum, type Merged, writeQuorum } from "../set/quorum.ts";
 import { ReadPin } from "../set/read-pin.ts";
 import { hasTaken, tellDrives, tellEnough } from "../set/tell-drives.ts";
 import { commitChange, writeOnRead } from "../write/commit-version.ts";
+import { otherPools } from "../write/other-pools.ts";
 import { whenDecided } from "../write/when-decided.ts";
 import { type StagedShards, stageShards } from "../write/write-shards.ts";
 import { deleteMarkerChanges, patchAt, putStaged } from "../write/write-version.ts";
@@ -372,6 +373,7 @@ export class Pools implements Store {
           changesAt: putStaged(staged, change),
           reading,
           above,
+          elsewhere: otherPools(located, staged.set),
         },
         this.background,
       );

@@ -10,7 +10,13 @@
 import { present } from "../../core/assert.ts";
 import { compareKeys } from "../../core/key-order.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
-import type { DriveOutcome, ObjectPath, PartNumbers, PartSendings } from "../../storage/drive/drive.ts";
+import {
+  type DriveOutcome,
+  nameOf,
+  type ObjectPath,
+  type PartNumbers,
+  type PartSendings,
+} from "../../storage/drive/drive.ts";
 import { dataDirectoryName } from "../../storage/drive/key-path.ts";
 import {
   decodeUploadId,
@@ -33,6 +39,8 @@ import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum, writeQuorum } from "../set/quorum.ts";
 import { tellEnough } from "../set/tell-drives.ts";
 import { commitChange, writeOnRead } from "../write/commit-version.ts";
+import { Contest } from "../write/contest.ts";
+import { otherPools } from "../write/other-pools.ts";
 import type { StagedShards } from "../write/write-shards.ts";
 import { putChanges } from "../write/write-version.ts";
 import type { PoolsOptions, UploadHost } from "./pool-layout.ts";
@@ -246,6 +254,22 @@ export class Uploads {
    * silent drives may have other parts.
    */
   async listParts(ref: UploadRef, only?: PartNumbers): Promise<readonly UploadPart[]> {
+    const first = await this.readParts(ref, only);
+    if (first.isPlain) return first.parts;
+    // Drives that have a Complete in doubt show no parts. They get them back if it is taken back.
+    const { set } = ref.handle as UploadPlace;
+    const object = await placeOf(this.pools, ref.bucket, ref.key);
+    using _ = await this.pools.locks.acquire(nameOf(object));
+    if (!(await new Contest(set, object).clear(this.pools.background)))
+      throw new QuorumError("ReadQuorum", `a write of ${nameOf(object)} is in doubt and cannot be decided yet`);
+    return (await this.readParts(ref, only)).parts;
+  }
+
+  /** `isPlain`: no drive shows more parts than count. */
+  private async readParts(
+    ref: UploadRef,
+    only?: PartNumbers,
+  ): Promise<{ readonly parts: readonly UploadPart[]; readonly isPlain: boolean }> {
     const { set, path, dataDir, k, parity } = ref.handle as UploadPlace;
     const told: Told[] = [];
     const take = (_: number, outcome: DriveOutcome<Told>): void => {
@@ -260,7 +284,7 @@ export class Uploads {
     }
     if (parts === null)
       throw new QuorumError("ReadQuorum", `too few drives answer for the parts of ${ref.bucket}/${ref.key}`);
-    return parts;
+    return { parts, isPlain: told.every(({ size }) => size <= parts.length) };
   }
 
   /**
@@ -342,6 +366,7 @@ export class Uploads {
         changesAt,
         reading,
         above,
+        elsewhere: otherPools(latest?.located ?? null, place.set),
       },
       this.pools.background,
     );

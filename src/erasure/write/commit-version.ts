@@ -22,12 +22,14 @@ import {
 } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import type { KeyReading } from "../read/judge-key.ts";
+import type { PoolReading } from "../read/locate.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import { CommitRound, NOT_ASKED, type RoundAnswer } from "../set/commit-round.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet, Unsettled } from "../set/erasure-set.ts";
 import { type CommitVote, judgeCommit } from "../set/quorum.ts";
 import { Contest } from "./contest.ts";
+import { keepUnchanged } from "./other-pools.ts";
 import {
   type Changes,
   type CommitPlan,
@@ -80,6 +82,7 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
   try {
     for (;;) {
       const stamp = set.resources.stamps.above(floor);
+      if (plan.elsewhere !== undefined) await demandUnchanged(plan.elsewhere, stamp, background);
       const known = set.unsettled.get(name);
       const settles = committedStamps(plan.reading, known?.stamp);
       const at: CommitTerms = { stamp, prior: null, settles, overDamage: false };
@@ -122,6 +125,11 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
   } finally {
     contest?.leave();
   }
+}
+
+async function demandUnchanged(pools: readonly PoolReading[], stamp: Stamp, background: BackgroundWork): Promise<void> {
+  const kept = await Promise.all(pools.map((pool) => keepUnchanged(pool, stamp, background)));
+  if (kept.includes(false)) throw new Overtaken("WriteQuorum", "the key was changed in another pool");
 }
 
 /** What became of a write that did not reach its quorum. "gone": it has no effect, and never will have one. */

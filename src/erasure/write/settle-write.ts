@@ -5,6 +5,7 @@
 import { isAnswered } from "../../core/fan-out.ts";
 import { type Change, type DriveOutcome, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 import type { KeyReading } from "../read/judge-key.ts";
+import type { PoolReading } from "../read/locate.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import { type CommitRound, LateAnswers, type RoundAnswer } from "../set/commit-round.ts";
 import type { ErasureSet, Unsettled } from "../set/erasure-set.ts";
@@ -29,6 +30,8 @@ export interface CommitPlan {
   readonly reading: KeyReading | null;
   /** The highest stamp that other pools have of the key. The commit's stamp must be above it. */
   readonly above?: Stamp;
+  /** What was read in other pools, if the change rests on that too (other-pools.ts). */
+  readonly elsewhere?: readonly PoolReading[] | undefined;
 }
 
 export function voteOf(plan: CommitPlan, outcome: RoundAnswer): CommitVote {

@@ -28,3 +28,14 @@ test("each change of a document is computed from the one before it, whichever no
   expect(told).toEqual(wanted.map(() => "ok"));
   expect([...found].sort((a, b) => a - b)).toEqual(wanted);
 });
+
+test("with two pools, nodes that create a document at once do not each create it in another pool", async () => {
+  const all = await SimulatedCluster.start(codec, 1, { ...FOUR, drivesEach: 2, pools: 2 });
+  for (let round = 0; round < 12; round++) {
+    const path = `config/${round}.json`;
+    const add = (node: number): Promise<unknown> =>
+      all.store(node).pools.changeDocument(path, (bytes) => Buffer.from(JSON.stringify([...numbersIn(bytes), node])));
+    await all.time.finish(Promise.all([1, 2, 3, 4].map(add)));
+    expect(numbersIn(await all.time.finish(all.store(3).pools.readDocument(path))).toSorted()).toEqual([1, 2, 3, 4]);
+  }
+});

@@ -30,10 +30,14 @@ const RETRY_MS = 1_000;
 export interface ClusterShape {
   readonly nodes: number;
   readonly drivesEach: number;
+  /** Each pool is one set, with an even share of the drives of every node. Default: 1. */
+  readonly pools?: number;
   readonly parity: number;
   readonly inlineBytesMax: number;
   /** The scanner, the replay of debts and the rest run on each node. */
   readonly hasCare: boolean;
+  /** Between two rounds of the scanner. Default: ten seconds. */
+  readonly scanIntervalMs?: number;
   /** The nodes take the same random numbers for their stamps. */
   readonly hasTwinStamps?: boolean;
   /** False: writes of a contended key take no lock, so that the rules of the drives meet every race. Default: true. */
@@ -105,17 +109,17 @@ export class SimulatedNode {
     });
     const store = await this.assemble(this.ground(rng, log));
     if (cluster.shape.hasKeyLocks === false) for (const { set } of store.sets) set.contended = null;
-    const care = cluster.shape.hasCare ? careOf(store, clock, log) : null;
+    const care = cluster.shape.hasCare ? careOf(store, clock, log, cluster.shape) : null;
     care?.start();
     this.process = { clock, store, catalog: new BucketCatalog(store.pools, clock, store.register), care, ended };
   }
 
   private async assemble(ground: Ground): Promise<AssembledStore> {
-    const { layout, shape } = this.cluster;
+    const { layouts, shape } = this.cluster;
     const { parity, inlineBytesMax } = shape;
     const settings = { standardParity: parity, reducedParity: parity, inlineBytesMax, parityGrows: false };
     const room = { writeBytesMax: BLOCKS_BYTES_MAX, readBytesMax: BLOCKS_BYTES_MAX };
-    return await assembleStore([layout], ground, { ...settings, ...room });
+    return await assembleStore(layouts, ground, { ...settings, ...room });
   }
 
   private ground(rng: Rng, log: Ground["log"]): Ground {
@@ -198,8 +202,9 @@ export class SimulatedCluster {
   readonly rng: Rng;
   readonly network: SimulatedNetwork;
   readonly nodes: readonly SimulatedNode[];
-  readonly layout: PoolLayout;
-  private readonly formats: readonly DriveFormat[];
+  readonly layouts: readonly PoolLayout[];
+  /** By endpoint. */
+  private readonly formats = new Map<string, DriveFormat>();
   /** What the nodes said. */
   readonly log: string[] = [];
 
@@ -215,9 +220,14 @@ export class SimulatedCluster {
       return new SimulatedNode(this, i + 1, names);
     });
     // As an operator's `http://node{1...4}/drive{1...2}`: the drives of a node beside each other.
-    const endpoints = this.nodes.flatMap((node) => node.endpoints);
-    this.layout = { argument: endpoints.join(" "), endpoints, setSize: endpoints.length, setCount: 1 };
-    this.formats = freshFormats(this.rng.uuid(), 1, endpoints.length, () => this.rng.uuid());
+    const { pools = 1 } = shape;
+    const deployment = this.rng.uuid();
+    this.layouts = Array.from({ length: pools }, (_, pool) => {
+      const endpoints = this.nodes.flatMap((node) => node.endpoints.filter((__, i) => i % pools === pool));
+      const formats = freshFormats(deployment, 1, endpoints.length, () => this.rng.uuid());
+      for (const [i, format] of formats.entries()) this.formats.set(endpoints[i] as string, format);
+      return { argument: endpoints.join(" "), endpoints, setSize: endpoints.length, setCount: 1 };
+    });
   }
 
   /** Formatted, started, and with a bucket. */
@@ -231,7 +241,7 @@ export class SimulatedCluster {
 
   private async format(node: SimulatedNode, endpoint: string): Promise<void> {
     const tmp = tmpFormat(this.rng, endpoint);
-    const format = this.formats[this.layout.endpoints.indexOf(endpoint)] as DriveFormat;
+    const format = this.formats.get(endpoint) as DriveFormat;
     const { error } = await node.disk.run([...prepareFormat(endpoint, tmp, format), ...takeFormat(endpoint, tmp)]);
     if (error !== 0) throw new Error(`${endpoint} cannot be formatted: ${error}`);
   }
@@ -262,7 +272,7 @@ export class SimulatedCluster {
           ? network.call(from.number, to.number, async (caller) => await serve(await to.drive(endpoint), caller))
           : new Promise(() => undefined), // the process is dead
     };
-    const driveId = (this.formats[this.layout.endpoints.indexOf(endpoint)] as DriveFormat).driveId;
+    const driveId = (this.formats.get(endpoint) as DriveFormat).driveId;
     return {
       drive: () => new TravellingDrive(driveId, endpoint, way),
       prepareFormat: () => Promise.resolve("the drives are formatted before"),
@@ -288,7 +298,7 @@ function beginningAlike(own: Rng): Rng {
   return { ...own, fill };
 }
 
-function careOf(store: AssembledStore, clock: NodeClock, log: Ground["log"]): Care {
+function careOf(store: AssembledStore, clock: NodeClock, log: Ground["log"], shape: ClusterShape): Care {
   return new Care({
     store,
     clock,
@@ -296,7 +306,7 @@ function careOf(store: AssembledStore, clock: NodeClock, log: Ground["log"]): Ca
     log,
     settings: {
       scanSpeed: "fastest",
-      scanIntervalMs: 10_000,
+      scanIntervalMs: shape.scanIntervalMs ?? 10_000,
       scanGraceMs: 5_000,
       scrubDays: 0,
       scrubBytesPerSecond: null,

@@ -4,7 +4,9 @@
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
+import { bad } from "../../../src/core/fan-out.ts";
 import type { Pools } from "../../../src/erasure/pools/pools.ts";
+import { DriveError } from "../../../src/storage/drive/drive.ts";
 import { Errno, Op } from "../../../src/sys/disk.ts";
 import { getBytes } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
@@ -75,4 +77,18 @@ test("a part that another node sends while the upload is completed is in the obj
     else seen.add(String(completed));
   }
   expect([...seen].sort()).toEqual(["a2", "b2"]);
+});
+
+test("a Complete whose outcome was unknown can be repeated on another node at once", async () => {
+  const { all, on } = await scene(1);
+  const upload = { key, id: await all.time.finish(beginUpload(on(1), key)) };
+  await all.time.finish(sendPart(on(1), upload, 1, filled("a")));
+  await all.time.finish(sendPart(on(1), upload, 2, filled("2")));
+  await all.store(1).healQueue.stop();
+  for (const drive of on(1).allSets[0]?.drives.slice(2) ?? [])
+    Object.assign(drive ?? {}, { commit: () => Promise.resolve(bad(new DriveError("Timeout", "lost on its way"))) });
+  const first = completeUpload(on(1), upload).catch((error: { code: string }) => error.code);
+  expect(await all.time.finish(first)).toBe("OutcomeUnknown");
+  expect(await all.time.finish(completeUpload(on(3), upload))).toBe(true);
+  expect(await all.time.finish(content(on(4)))).toBe("a2");
 });
