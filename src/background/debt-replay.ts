@@ -19,6 +19,7 @@ import type { Drive } from "../storage/drive/drive.ts";
 import { isBucketDirectory } from "../storage/drive/paths.ts";
 import type { Clock } from "../sys/clock.ts";
 import { type HealWork, NO_WORK, WorkCounter } from "./heal-work.ts";
+import type { LeftDebts } from "./left-debts.ts";
 import { compareSet } from "./range-compare.ts";
 import { ToldCauses } from "./told-causes.ts";
 import { RoundWorker } from "./worker.ts";
@@ -44,6 +45,8 @@ export interface ReplayOptions {
   readonly log: Log;
   /** Waits until the comparison may make so many more looks. */
   readonly pace: (looks: number) => Promise<void>;
+  /** Absent: no other node writes to the drives. */
+  readonly left?: LeftDebts | undefined;
 }
 
 export class DebtReplay {
@@ -88,6 +91,7 @@ export class DebtReplay {
   /** Settles every debt that can be settled now. */
   async round(signal: AbortSignal): Promise<void> {
     for (const { set, book } of this.options.sets) {
+      await this.options.left?.takeOver(set, book);
       for (const [position, drive] of set.drives.entries()) {
         if (drive === null || drive.state === "faulty" || !book.owes(position)) {
           this.work.delete(drive);
@@ -104,7 +108,7 @@ export class DebtReplay {
         await book.flush();
       }
       const due = [...set.drives.keys()].some((i) => book.needsComparison(i) && isThere(set.drives[i]));
-      if (!due) continue;
+      if (!due && this.options.left?.needsComparison(set) !== true) continue;
       this.isComparing = true;
       await this.compare(set, book, signal).finally(() => {
         this.isComparing = false;
@@ -217,6 +221,7 @@ export class DebtReplay {
     const { positions, ...told } = await compareSet(set, { locks, signal, buckets, pace, onFailure });
     this.comparisons++;
     book.compared(positions);
+    this.options.left?.compared(set);
     log.info("drives of a set compared", { ...place, ...told, drives: positions.length });
   }
 }

@@ -9,6 +9,7 @@ import type { Clock } from "../sys/clock.ts";
 import { DebtReplay } from "./debt-replay.ts";
 import type { HealQueue } from "./heal-queue.ts";
 import type { KeptSet } from "./kept-set.ts";
+import type { LeftDebts } from "./left-debts.ts";
 import { doneMs } from "./round-state.ts";
 import { Scanner } from "./scanner.ts";
 import { Scrub } from "./scrub.ts";
@@ -47,6 +48,7 @@ export interface UpkeepOptions {
   readonly lateness: () => number;
   readonly settings: UpkeepSettings;
   readonly queue: HealQueue;
+  readonly left?: LeftDebts;
 }
 
 export class Upkeep {
@@ -60,7 +62,7 @@ export class Upkeep {
     const clocks = { replay: clockOf("replay"), scan: clockOf("scan"), scrub: clockOf("scrub") };
     const compared = this.throttle(clocks.replay, this.ending.signal, () => COMPARE_LOOKS);
     const pace = (looks: number): Promise<void> => compared.take(looks, 0);
-    this.replay = new DebtReplay({ sets, locks, listBuckets, clock: clocks.replay, log, pace });
+    this.replay = new DebtReplay({ sets, locks, listBuckets, clock: clocks.replay, log, pace, left: options.left });
     this.scanner = new Scanner({
       sets,
       cares,

@@ -10,6 +10,7 @@ import { DriveWatch } from "../background/drive-watch.ts";
 import { HealReports } from "../background/heal-report.ts";
 import { HealSequences } from "../background/heal-sequences.ts";
 import { Readiness } from "../background/readiness.ts";
+import { LeftDebts } from "../background/left-debts.ts";
 import { Rebuild } from "../background/rebuild.ts";
 import { Upkeep, type UpkeepSettings } from "../background/upkeep.ts";
 import { EventLoopLag } from "../observe/event-loop-lag.ts";
@@ -56,6 +57,7 @@ export class Care {
       clockOf,
       log,
       load: this.load,
+      left: new LeftDebts(peers, clock),
       lateness: () => this.lag.lastSeconds,
       settings,
       queue,

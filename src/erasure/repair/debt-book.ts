@@ -63,7 +63,7 @@ export class DebtBook implements DebtSink {
     bytesMax = DEBT_BYTES_MAX,
   ) {
     const { node } = set.resources.stamps;
-    this.folder = node === 0 ? "debt" : `debt-${node}`;
+    this.folder = folderOf(node);
     this.runMark = `${this.folder}/run`;
     this.accounts = set.drives.map(() => new DebtAccount(bytesMax));
     this.seen = set.drives.map(() => 0);
@@ -207,14 +207,34 @@ export class DebtBook implements DebtSink {
 
   /** Takes over the notes of a drive that was away. It may be the only one that knows of some debts to others. */
   private async adopt(drive: Drive): Promise<void> {
-    for (const [position, account] of this.accounts.entries()) {
-      const names = await drive.upkeep.noteNames(`${this.folder}/${position}`);
-      for (const name of names.ok ? names.value : []) {
-        const path = `${this.folder}/${position}/${name}`;
-        const isKnown = /^\d{1,12}$/.test(name) && account.adopt(textOfNote(await drive.upkeep.readNote(path)));
-        if (!isKnown) this.unsure.add(position);
-      }
+    for (const position of this.accounts.keys())
+      if (!(await this.adoptNotes(drive, this.folder, position))) this.unsure.add(position);
+  }
+
+  /**
+   * Takes over what another node has noted for the drives at `positions`. Its notes stay for its return. True: they say
+   * all that these drives missed of its writes.
+   */
+  async inherit(node: number, positions: readonly number[]): Promise<boolean> {
+    const folder = folderOf(node);
+    const marks = (await this.set.each((drive) => drive.upkeep.readNote(`${folder}/run`))).map(textOfNote);
+    let isAll = marks.includes(`${Math.max(...marks.map(runOf))} clean\n`);
+    for (const position of positions)
+      for (const drive of this.set.drives)
+        if (drive !== null && !(await this.adoptNotes(drive, folder, position))) isAll = false;
+    this.flushLater();
+    return isAll;
+  }
+
+  /** False: a note is damaged, or says that more was missed than is noted. */
+  private async adoptNotes(drive: Drive, folder: string, position: number): Promise<boolean> {
+    const names = await drive.upkeep.noteNames(`${folder}/${position}`);
+    let isAll = true;
+    for (const name of names.ok ? names.value : []) {
+      const note = /^\d{1,12}$/.test(name) ? await drive.upkeep.readNote(`${folder}/${position}/${name}`) : null;
+      if (note === null || this.accounts[position]?.adopt(textOfNote(note)) !== true) isAll = false;
     }
+    return isAll;
   }
 
   private async load(position: number, account: DebtAccount): Promise<void> {
@@ -333,6 +353,10 @@ export class DebtBook implements DebtSink {
       this.set.drives.map((drive, i) => (drive === null || i === position ? null : work(drive))),
     );
   }
+}
+
+function folderOf(node: number): string {
+  return node === 0 ? "debt" : `debt-${node}`;
 }
 
 /** The text of a note; "" = there is none, or it cannot be read. */
