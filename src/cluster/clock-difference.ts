@@ -1,4 +1,5 @@
 /** How far the clock of another node is ahead of this one's. Milliseconds; less than 0 = it is behind. */
+import type { Clock } from "../sys/clock.ts";
 
 /** A busy machine delays answers, so that a single look can be wrong by as much as it pleases. */
 const LOOKS = 8;
@@ -31,11 +32,44 @@ export class ClockDifference {
   }
 }
 
-/** Why a node must not write, whose clock is so far from those of the others; null = it may. */
-export function tooFarAhead(differences: readonly (number | null)[]): string | null {
-  const known = differences.filter((aheadMs) => aheadMs !== null);
-  const behind = known.filter((aheadMs) => aheadMs < -REFUSED_MS);
-  if (2 * behind.length <= known.length) return null;
-  const seconds = Math.round(-Math.max(...behind) / 1000);
-  return `the clock of this node is ${seconds} s ahead of those of most others: it takes no writes until it is set`;
+/**
+ * The time of day as most other nodes have it. It goes on by this node's monotonic clock, so that a jump of this node's
+ * time of day shows at once.
+ */
+export class CommonTime {
+  /** By node: its time of day less this node's monotonic time, at the last looks. */
+  private readonly offsets = new Map<string, readonly number[]>();
+  /** More than half of the nodes have at most this offset. It stays while no node answers. */
+  private offsetMs = Number.POSITIVE_INFINITY;
+
+  constructor(private readonly clock: Pick<Clock, "nowMs" | "nowNs" | "elapsedMs">) {}
+
+  get isKnown(): boolean {
+    return Number.isFinite(this.offsetMs);
+  }
+
+  /** A node has just told its time of day. An answer that was delayed tells too little, so the largest counts. */
+  look(node: string, nowMs: number): void {
+    this.offsets.set(node, [...(this.offsets.get(node) ?? []), nowMs - this.clock.elapsedMs()].slice(-LOOKS));
+    const sorted = Array.from(this.offsets.values(), (looks) => Math.max(...looks)).sort((a, b) => a - b);
+    this.offsetMs = sorted[Math.floor(sorted.length / 2)] as number;
+  }
+  forget(node: string): void {
+    this.offsets.delete(node);
+  }
+
+  /** Why this node must not write; null = it may. */
+  refusal(): string | null {
+    const aheadMs = this.clock.nowMs() - this.clock.elapsedMs() - this.offsetMs;
+    if (aheadMs <= REFUSED_MS) return null;
+    const seconds = Math.round(aheadMs / 1000);
+    return `the clock of this node is ${seconds} s ahead of those of most others: it takes no writes until it is set`;
+  }
+
+  /** The time for a stamp, in ns since 1970: this node's own, or that of the others if it is too far ahead. */
+  nowNs(): bigint {
+    const own = this.clock.nowNs();
+    const commonMs = this.clock.elapsedMs() + this.offsetMs;
+    return Number(own) / 1e6 - commonMs <= REFUSED_MS ? own : BigInt(Math.floor(commonMs)) * 1_000_000n;
+  }
 }

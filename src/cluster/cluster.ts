@@ -7,7 +7,7 @@ import type { Peer, Peers } from "../core/peers.ts";
 import type { Log } from "../observe/log.ts";
 import type { OtherNodeFacts } from "../observe/node-families.ts";
 import type { Drive } from "../storage/drive/drive.ts";
-import { tooFarAhead } from "./clock-difference.ts";
+import { CommonTime } from "./clock-difference.ts";
 import { type Hello, NO_FACTS, type NodeFacts } from "./hello.ts";
 import { NodeListener, type PeerOptions } from "./node-connections.ts";
 import { differences, refusalOf } from "./node-facts.ts";
@@ -39,6 +39,7 @@ export interface ClusterOptions extends PeerOptions {
 
 export class Cluster implements Peers {
   readonly listener: NodeListener;
+  readonly time: CommonTime;
   private readonly nodes: readonly PeerNode[];
   private readonly answers = new PeerAnswers();
   private readonly drives: Drive[] = [];
@@ -58,11 +59,13 @@ export class Cluster implements Peers {
       facts: { ...NO_FACTS, ...facts, start: rng.uuid(), startedMs: options.clock.nowMs() },
     };
     this.listener = new NodeListener(this.self, options);
+    this.time = new CommonTime(options.clock);
     this.nodes = hosts.map(
       ({ name, host, port }) =>
         new PeerNode({
           ...options,
           name,
+          time: this.time,
           target: () => ({ host, port, authorities: authorities() }),
           ownName: () => this.name,
           judge: (told) => this.judge(told, name),
@@ -156,7 +159,7 @@ export class Cluster implements Peers {
   }
   /** Why this node must not write now; null = it may. */
   refusesWrites(): string | null {
-    return tooFarAhead(this.others.map(({ clock }) => clock.aheadMs));
+    return this.time.refusal();
   }
   otherNodes(): readonly (OtherNodeFacts & Pick<NodeFacts, "version" | "startedMs">)[] {
     const others = this.others.filter(({ isSelf }) => !isSelf);

@@ -7,7 +7,7 @@ import type { Peer, PeerTopic } from "../core/peers.ts";
 import type { Log } from "../observe/log.ts";
 import { DriveError } from "../storage/drive/drive.ts";
 import type { UpgradeTarget } from "../sys/http-upgrade.ts";
-import { ClockDifference } from "./clock-difference.ts";
+import { ClockDifference, type CommonTime } from "./clock-difference.ts";
 import type { Hello, Pulse } from "./hello.ts";
 import { dialNode, type PeerOptions } from "./node-connections.ts";
 import { RemoteNode } from "./remote-node.ts";
@@ -28,6 +28,7 @@ export interface PeerNodeOptions extends PeerOptions {
   readonly name: string;
   readonly target: () => UpgradeTarget;
   readonly log: Log;
+  readonly time: CommonTime;
   /** The name of this node; "" = not known yet. */
   readonly ownName: () => string;
   readonly judge: (told: Hello, name: string) => Judgement;
@@ -97,6 +98,7 @@ export class PeerNode implements Peer {
         const reason = await this.remote.loss;
         this.remote.close(reason); // the other connection, too
         this.clock.forget();
+        this.options.time.forget(this.name);
         this.report(reason);
       } else if (this.pauseMs === REDIAL_MS.max) this.report(dialled.error.message);
       await this.pause();
@@ -124,7 +126,8 @@ export class PeerNode implements Peer {
 
   /** The other clock was read between the question and now. */
   private compareClocks({ nowMs }: Pulse, askedMs: number): void {
-    const { clock, log } = this.options;
+    const { clock, log, time } = this.options;
+    if (this.isConnected) time.look(this.name, nowMs);
     const halfWayMs = (clock.elapsedMs() - askedMs) / 2;
     if (!this.clock.look(Math.round(nowMs + halfWayMs - clock.nowMs()))) return;
     const message = "set the clocks of both nodes: what is written later may count as older";

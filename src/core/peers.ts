@@ -44,6 +44,8 @@ export interface Peers {
   readonly place: { readonly number: number; readonly count: number };
   /** All nodes but this one, also those that do not answer. */
   readonly others: readonly Peer[];
+  /** The time for stamps, which is never far ahead of most other nodes. Default: the clock of this node. */
+  readonly time?: { nowNs(): bigint };
   /** Answers what other nodes ask about a topic. A topic has one answerer. If it throws, its question fails. */
   answer(topic: PeerTopic, answerer: (question: Uint8Array, from: string) => Promise<Uint8Array>): void;
 }

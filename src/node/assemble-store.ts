@@ -190,7 +190,7 @@ function resourcesOf(
     readBlocks: new BlockPool(settings.readBytesMax, (bytes) => codec.diskMemory(bytes)),
     clock,
     rng,
-    stamps: new Stamps(clock, rng, ground.node),
+    stamps: new Stamps(ground.peers?.time ?? clock, rng, ground.node),
     ...by,
     inlineBytesMax: settings.inlineBytesMax,
     parityGrows: settings.parityGrows,

@@ -138,7 +138,8 @@ export class Neighbours implements OtherNodes, NodesSeen {
       if (lacking === undefined) {
         readableMs ??= clock.elapsedMs();
         const isWhole = sets.every((set) => set.drives.every(isOnline));
-        if (isWhole || !this.someStart() || clock.elapsedMs() - readableMs > GRACE_MS) return;
+        const knowsTime = this.cluster.time.isKnown || !this.cluster.others.some(({ isConnected }) => isConnected);
+        if ((knowsTime && (isWhole || !this.someStart())) || clock.elapsedMs() - readableMs > GRACE_MS) return;
       } else this.tell(whatIsAway(lacking));
       await this.unlessStopped(clock.sleep(LOOK_MS.drives));
     }

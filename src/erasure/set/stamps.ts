@@ -40,7 +40,7 @@ export class Stamps {
   readonly node: number;
 
   constructor(
-    private readonly clock: Clock,
+    private readonly clock: Pick<Clock, "nowNs">,
     rng: Rng,
     { number, count }: NodePlace = ALONE,
   ) {

@@ -1,6 +1,6 @@
 /** When the clock of another node is far from this one's, as single looks tell it that may be wrong. */
 import { expect, test } from "bun:test";
-import { ClockDifference, tooFarAhead } from "../../../src/cluster/clock-difference.ts";
+import { ClockDifference, CommonTime } from "../../../src/cluster/clock-difference.ts";
 
 test("a difference is told once, when eight looks agree, and again when it was gone", () => {
   const clock = new ClockDifference();
@@ -25,5 +25,17 @@ test.each<[string, readonly (number | null)[], boolean]>([
   ["all are ahead", [40_000, 40_000, 40_000], false],
   ["all are behind, by less", [-20_000, -20_000, -20_000], false],
 ])("%s", (_, aheadMs, isRefused) => {
-  expect(tooFarAhead(aheadMs) !== null).toBe(isRefused);
+  const time = new CommonTime({ nowMs: () => 1e9, nowNs: () => 10n ** 15n, elapsedMs: () => 5 });
+  for (const [node, ms] of aheadMs.entries()) if (ms !== null) time.look(String(node), 1e9 + ms);
+  expect(time.refusal() !== null).toBe(isRefused);
+});
+
+test("a jump of the own clock shows before the next look, and gives no stamp of the future", () => {
+  let nowMs = 1e9;
+  const time = new CommonTime({ nowMs: () => nowMs, nowNs: () => BigInt(nowMs) * 1_000_000n, elapsedMs: () => 5 });
+  time.look("other", nowMs);
+  time.look("other", nowMs - 200_000); // an answer that waited while this node was frozen
+  expect(time.refusal()).toBeNull();
+  nowMs += 600_000;
+  expect([time.refusal(), time.nowNs()]).toEqual([expect.stringContaining("600 s ahead"), 10n ** 15n]);
 });
