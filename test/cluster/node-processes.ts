@@ -1,38 +1,78 @@
-/** Four nodes of one store: real processes with a drive each, on addresses of loopback that no other test uses. */
+/** The nodes of one store: real processes, on addresses of loopback that no other test uses. */
 import { mkdirSync } from "node:fs";
 import { createServer } from "node:net";
 import { S3Client } from "./s3-client.ts";
 import { type LogLine, SECRET, ServerProcess, type StartOptions, USER } from "./server-process.ts";
 
+export interface NodesShape {
+  /** Default: 4. */
+  readonly count?: number;
+  /** Default: 1. */
+  readonly drivesEach?: number;
+  /** The pools share the nodes evenly, in their order. Default: 1. */
+  readonly pools?: number;
+  readonly scheme?: "http" | "https";
+  /** The first three numbers of the addresses. Default: some of loopback. */
+  readonly network?: string;
+  /** How a node is started, each time. */
+  readonly options?: (number: number) => Partial<StartOptions>;
+}
+
 export class NodeProcesses implements AsyncDisposable {
   private readonly running = new Map<number, ServerProcess>();
+  /** Of all nodes, from 1. */
+  readonly numbers: readonly number[];
 
   private constructor(
     private readonly cwd: string,
-    private readonly network: string,
-    private readonly port: number,
-  ) {}
+    private readonly shape: Required<NodesShape>,
+    readonly port: number,
+  ) {
+    this.numbers = Array.from({ length: shape.count }, (_, i) => i + 1);
+  }
 
   /** `cwd`: a fresh folder, in which each node has `d<number>`. */
-  static async create(cwd: string): Promise<NodeProcesses> {
+  static async create(cwd: string, shape: NodesShape = {}): Promise<NodeProcesses> {
     const network = `127.${1 + (process.pid % 250)}.${1 + (Math.floor(process.pid / 250) % 250)}`;
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(0, `${network}.1`, resolve));
     const { port } = server.address() as { port: number };
     await new Promise((resolve) => server.close(resolve));
-    for (const number of [1, 2, 3, 4]) mkdirSync(`${cwd}/d${number}`, { recursive: true });
-    return new NodeProcesses(cwd, network, port);
+    const usual = { count: 4, drivesEach: 1, pools: 1, scheme: "http", network, options: () => ({}) } as const;
+    const nodes = new NodeProcesses(cwd, { ...usual, ...shape }, port);
+    for (const folder of nodes.numbers.flatMap((one) => nodes.foldersOf(one))) mkdirSync(folder, { recursive: true });
+    return nodes;
+  }
+
+  hostOf(number: number): string {
+    return `${this.shape.network}.${number}`;
+  }
+  urlOf(number: number): string {
+    return `${this.shape.scheme}://${this.hostOf(number)}:${this.port}`;
+  }
+  /** The drives of a node. */
+  foldersOf(number: number): readonly string[] {
+    const { drivesEach } = this.shape;
+    const own = `${this.cwd}/d${number}`;
+    return drivesEach === 1 ? [own] : Array.from({ length: drivesEach }, (_, i) => `${own}/${i + 1}`);
   }
 
   get endpoints(): readonly string[] {
-    return [1, 2, 3, 4].map((number) => `http://${this.network}.${number}:${this.port}${this.cwd}/d${number}`);
+    const { count, drivesEach, pools, scheme, network } = this.shape;
+    if (drivesEach === 1) return this.numbers.map((number) => `${this.urlOf(number)}${this.cwd}/d${number}`);
+    // A pattern gives all nodes the same paths. Through /proc they lead to the working folder of each.
+    return Array.from({ length: pools }, (_, pool) => {
+      const hosts = `${network}.{${1 + (pool * count) / pools}...${((pool + 1) * count) / pools}}`;
+      return `${scheme}://${hosts}:${this.port}/proc/self/cwd/{1...${drivesEach}}`;
+    });
   }
 
   /** Does not wait for anything. */
-  spawn(number: number, options: Partial<StartOptions> = {}): ServerProcess {
-    const address = `${this.network}.${number}:${this.port}`;
+  spawn(number: number, more: Partial<StartOptions> = {}): ServerProcess {
+    const address = `${this.hostOf(number)}:${this.port}`;
+    const options = { ...this.shape.options(number), ...more };
     const node = ServerProcess.spawn({
-      cwd: this.cwd,
+      cwd: this.shape.drivesEach === 1 ? this.cwd : `${this.cwd}/d${number}`,
       endpoints: this.endpoints,
       ...options,
       flags: ["--address", address, "--allow-root-drive", ...(options.flags ?? [])],
@@ -54,7 +94,7 @@ export class NodeProcesses implements AsyncDisposable {
   }
   /** Of a node that may not serve yet, too. */
   client(number: number): S3Client {
-    return new S3Client(`http://${this.network}.${number}:${this.port}`, USER, SECRET);
+    return new S3Client(this.urlOf(number), USER, SECRET);
   }
   /** Resolves when the node has said so. */
   async said(number: number, event: string, words: string): Promise<LogLine | null> {

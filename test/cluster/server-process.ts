@@ -29,6 +29,8 @@ export interface StartOptions {
   readonly env?: Readonly<Record<string, string | undefined>>;
   /** Instead of src/main.ts: an entry point of a test. */
   readonly entry?: string;
+  /** A command that the server is started through, and that becomes the server: `nsenter …`. */
+  readonly through?: readonly string[];
 }
 
 export class ServerProcess implements AsyncDisposable {
@@ -57,6 +59,7 @@ export class ServerProcess implements AsyncDisposable {
     const program =
       options.entry === undefined && binary !== undefined ? [binary] : [process.execPath, options.entry ?? SOURCES];
     const endpoints = options.endpoints ?? ["./d{1...4}"];
+    program.unshift(...(options.through ?? []));
     const child = Bun.spawn(
       [...program, "server", "--json", "--address", "127.0.0.1:0", ...(options.flags ?? []), ...endpoints],
       {

@@ -2,8 +2,10 @@
 # Real clients against a started dist/sherd, then MinIO's drives (takeover). `run.sh aws rclone` runs these suites only.
 # Each suite prints its checks and its counts; the last line is the sum. SHERD_COMPAT_ENDPOINT=http://… with AWS_ACCESS_KEY_ID
 # and AWS_SECRET_ACCESS_KEY tries the clients on a server that is already running.
+# NODES=4 spreads the requests over four nodes. With KILLS=1 the last of them gets none, and is killed again and again.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
+root=$(cd "$here/../.." && pwd)
 . "$here/server.sh"
 : "${SHERD_COMPAT_DIR:=${XDG_CACHE_HOME:-$HOME/.cache}/sherd-compat}"
 export SHERD_COMPAT_DIR
@@ -66,7 +68,7 @@ if has_clients; then
   else
     mkdir -p "$scratch/server"
     export SHERD_ROOT_USER="$AWS_ACCESS_KEY_ID" SHERD_ROOT_PASSWORD="$AWS_SECRET_ACCESS_KEY"
-    if start_server "$scratch/server" './d{1...4}'; then ENDPOINT=$ADDRESS; else ENDPOINT=; fi
+    if start_store "$scratch/server"; then ENDPOINT=$ADDRESS; else ENDPOINT=; fi
     unset SHERD_ROOT_USER SHERD_ROOT_PASSWORD
   fi
   # The clients talk to loopback only; rclone 1.60 refuses to start with a bundle of its own.
@@ -82,6 +84,10 @@ for suite in $SUITES; do
     run_suite "$suite"
   fi
 done
+if [ -n "${KILLS:-}" ] && [ -n "$SERVER_PID" ]; then
+  kills=$(grep -c '"event":"killed"' "$SERVER_LOG") || echo "0 1 0" >> "$sums"
+  echo "== a node was killed $kills times"
+fi
 
 echo
 awk '

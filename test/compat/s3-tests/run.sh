@@ -4,7 +4,7 @@
 # S3TESTS_DIR names a checkout of https://github.com/ceph/s3-tests (without it the suite counts as skipped). Its Python
 # requirements go into SHERD_COMPAT_DIR. Arguments go to pytest: `run.sh -k acl`. What fails is held against
 # expected-failures.tsv: a failure that is not there fails the run, and so does an entry that passes or does not run.
-# S3TESTS_RESULTS=FOLDER keeps the logs and results. Figures: README.md.
+# S3TESTS_RESULTS=FOLDER keeps the logs and results. NODES=4 spreads the requests over four nodes. Figures: README.md.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../../.." && pwd)
@@ -52,7 +52,7 @@ run_tests() {
   rm -f "$results/$transport.xml"
   mkdir -p "$folder"
   # shellcheck disable=SC2086 # flags are words
-  start_server "$folder" $flags './d{1...4}' || exit 1
+  start_store "$folder" $flags || exit 1
   bun "$here/prepare.ts" "$ADDRESS" "$folder/s3tests.conf" || exit 1
   (
     cd "$S3TESTS_DIR" || exit 1
@@ -62,6 +62,7 @@ run_tests() {
       s3tests/functional/test_s3.py s3tests/functional/test_s3select.py "$@" > "$results/$transport.log" 2>&1
   )
   stop_server
+  cp "$SERVER_LOG" "$results/$transport-server.log"
   [ -s "$results/$transport.xml" ] && return
   tail -n 30 "$results/$transport.log"
   echo "0 passed, 1 failed, 0 skipped"
