@@ -3,7 +3,7 @@
  *   u32 check | u32 bytes of the fields | u32 bytes of the bulk | u32 id of the call |
  *   u8 kind | u8 number | u16 drive | u16 place | u16 zero
  * The check is the lower half of xxHash3 over all that follows it; the bulk is hashed apart, with the hash of the rest
- * as its seed.
+ * as its seed. An empty bulk arrives as none.
  */
 import type { MsgpackReader } from "../core/msgpack.ts";
 
@@ -47,6 +47,6 @@ export interface Frame extends FrameHead {
 /** What a check is made of: the hash over the head behind the check, and the fields. */
 export function checkOf(headAndFields: Uint8Array, bulk: Uint8Array | null): number {
   const hash = Bun.hash.xxHash3(headAndFields) as bigint;
-  const whole = bulk === null ? hash : (Bun.hash.xxHash3(bulk, hash) as bigint);
+  const whole = bulk === null || bulk.length === 0 ? hash : (Bun.hash.xxHash3(bulk, hash) as bigint);
   return Number(whole & 0xffff_ffffn);
 }

@@ -35,8 +35,8 @@ export class ServedFiles {
   /** `begin` is called when the call was read whole, and before the drive sees it. */
   serve(drive: Drive, frame: Frame, call: ServedCall, begin: () => void): void {
     const { number } = frame;
-    const carries = number === DATA_CALL.append || number === DATA_CALL.stageWhole;
-    if (carries !== (frame.region !== null)) throw new FormatError(`call ${number} with other data than it carries`);
+    const isAsCalled = number === DATA_CALL.stageWhole || (number === DATA_CALL.append) === (frame.region !== null);
+    if (!isAsCalled) throw new FormatError(`call ${number} with other data than it carries`);
     if (number === DATA_CALL.readFrames) this.readFrames(drive, frame, call, begin);
     else if (number === DATA_CALL.stageWhole) this.stageWhole(drive, frame, call, begin);
     else if (number === DATA_CALL.stage) this.stage(drive, frame, call, begin);
@@ -106,7 +106,7 @@ export class ServedFiles {
 
   private stageWhole(drive: Drive, { fields, region }: Frame, call: ServedCall, begin: () => void): void {
     const { op, dataDir, part } = stagedFile.read(fields);
-    const bytes = region as Uint8Array;
+    const bytes = region ?? new Uint8Array(0);
     begin();
     const staged = drive.stageWhole(op, dataDir, part, bytes).then((outcome) => {
       this.giveWhenFree(bytes, outcome);

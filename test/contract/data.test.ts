@@ -96,6 +96,12 @@ for (const maker of DRIVE_MAKERS) {
       for (let block = 0; block < 4; block++) expect(await frame(drive, { dataDir: D1 }, block)).toBe("good");
     });
 
+    on("an empty part is staged as an empty file", async (drive) => {
+      must(await drive.stageWhole("op", D1, 1, new Uint8Array(0)));
+      await commit(drive, put(10n, "x", { dataDir: D1, data: staged("op") }), 10n);
+      expect(must(await drive.shardSize({ ...KEY, dataDir: D1, part: 1 }))).toBe(0);
+    });
+
     on("a writer that gives up and an unstage leave nothing to commit", async (drive) => {
       const writer = must(await drive.stage("op", D1, 1));
       await append(writer, shardFile(1, 1), 0);
