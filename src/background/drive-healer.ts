@@ -10,6 +10,7 @@
 
 import type { Locks } from "../core/locks.ts";
 import { messageOf } from "../core/message-of.ts";
+import { QuorumError } from "../core/quorum-error.ts";
 import { POOL_META_PATH } from "../erasure/pools/pool-meta.ts";
 import { healKey } from "../erasure/repair/heal-version.ts";
 import { lookAt, walkSet } from "../erasure/repair/walk-set.ts";
@@ -21,6 +22,8 @@ import type { Clock } from "../sys/clock.ts";
 
 const KEYS_AT_ONCE = 4;
 const LOOKS_AT_ONCE = 32;
+/** Another node may replace the shards that a heal reads, and one key that fails makes a rebuild begin again. */
+const TRIES = 4;
 const LOG_EVERY_MS = 10_000;
 
 /** The part of Pools that a DriveHealer uses. */
@@ -173,11 +176,13 @@ class HealRun {
     this.options.signal.throwIfAborted();
   }
 
-  private async healOne(set: ErasureSet, bucket: string, path: string): Promise<void> {
+  private async healOne(set: ErasureSet, bucket: string, path: string, tries = 1): Promise<void> {
     try {
       const { healed, bytes } = await healKey(set, { bucket, path }, this.store.locks, { deep: this.options.deep });
       this.add({ keys: 1, healed: healed.length > 0 ? 1 : 0, bytes, bucket, key: path });
     } catch (error) {
+      if (error instanceof QuorumError && set.resources.stamps.isShared && tries < TRIES)
+        return await this.healOne(set, bucket, path, tries + 1);
       this.add({ keys: 1 });
       this.fail(bucket, path, error);
     }

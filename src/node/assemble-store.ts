@@ -162,12 +162,24 @@ export async function assembleStore(
       await healQueue.stop();
       await background.idle();
       for (const { book } of sets) await book.close();
+      const open = drives();
       for (const endpoint of await closeBays(bays, silent, syncs, clock))
         log.warn("drive", {
           message: `${endpoint} does not answer and was not closed: its commit log will be replayed at the next start`,
         });
+      await tellDoubts(open, log);
     },
   };
+}
+
+/** Keys with a write in doubt stay in the commit log, where only sherd finds them. */
+async function tellDoubts(closed: readonly LocalDrive[], log: Log): Promise<void> {
+  for (const drive of closed) {
+    const doubts = await drive.doubts(null);
+    if (!doubts.ok || doubts.value.length === 0) continue;
+    const message = `${drive.endpoint}: the next start decides writes in doubt. Do not start MinIO on it before that`;
+    log.warn("not flushed", { keys: doubts.value.length, message });
+  }
 }
 
 /** What all erasure sets share. */

@@ -1,0 +1,64 @@
+/** Drives catch up, whatever the nodes that write do meanwhile. */
+import { expect, test } from "bun:test";
+import { healDrives } from "../../../src/background/drive-healer.ts";
+import { loadCodec } from "../../../src/codec/native.ts";
+import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { KeyClients } from "./key-clients.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
+
+const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: true, scanIntervalMs: 86_400_000 };
+
+test.each(["killed", "stopped"])("a drive that returns is given what a node wrote that was %s since", async (how) => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, FOUR);
+  const clients = new KeyClients(all);
+  await all.time.finish(clients.put({ node: 2, key: "removed" }, 900));
+  await all.time.pass(70_000); // the first round of the scanner
+  await all.time.finish(all.node(4).stop());
+  await all.time.finish(clients.remove({ node: 2, key: "removed" }));
+  await all.time.finish(clients.put({ node: 2, key: "noted" }, 900));
+  await all.time.pass(30_000);
+  await all.time.finish(clients.put({ node: 2, key: "last" }, 900));
+  await all.time.pass(100); // settled, and not noted yet
+  if (how === "killed") all.node(2).kill();
+  else await all.time.finish(all.node(2).stop());
+  await all.time.finish(all.node(4).start());
+  await all.time.pass(40_000);
+  const [drive] = all.store(4).drives();
+  const states = await Promise.all(["removed", "noted", "last"].map((path) => drive?.read({ bucket: "bucket", path })));
+  expect(states.map((state) => state?.ok === true && state.value.meta !== null)).toEqual([false, true, true]);
+});
+
+test("a rebuild does not fail because another node overwrites the key that it is at", async () => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, { ...FOUR, hasCare: false });
+  const overwrite = (): Promise<unknown> => new KeyClients(all).put({ node: 2, key: "k" }, 60_000);
+  await all.time.finish(overwrite());
+  await all.time.finish(all.node(4).stop());
+  all.node(4).disk.wipe("/n4d1");
+  await all.time.finish(all.node(4).start());
+  const { pools, healQueue } = all.store(4);
+  await all.time.finish(healQueue.stop());
+  const drive = pools.allSets[0]?.drives[3] as Drive;
+  const stage = drive.stage.bind(drive);
+  drive.stage = async (...call) => {
+    drive.stage = stage;
+    await overwrite();
+    await all.node(4).clock.sleep(1_000);
+    return await stage(...call);
+  };
+  const { failed } = await all.time.finish(healDrives(pools, { deep: false, signal: new AbortController().signal }));
+  expect([failed, drive.stage]).toEqual([0, stage]);
+});
+
+test("a node that stops with a write in doubt says that its drive is not ready for another server", async () => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, { ...FOUR, hasCare: false });
+  const clients = new KeyClients(all);
+  all.network.hasLateCalls = false;
+  await all.time.finish(all.node(4).stop());
+  expect(all.log.join()).not.toContain("not flushed");
+  const writing = clients.put({ node: 1, key: "k" }, 900);
+  await all.time.run(() => clients.histories.get("k")?.[0]?.outcome === "ok", 5_000);
+  all.node(1).kill();
+  await writing;
+  await all.time.finish(all.node(2).stop());
+  expect(all.log.join()).toContain("not flushed");
+});
