@@ -279,6 +279,7 @@ def version_facts(s3, bucket, entry):
     at = {"Bucket": bucket, "Key": entry["Key"], "VersionId": entry["VersionId"]}
     key = own_key(entry["Key"])
     facts = {"head": fields(attempt(s3.head_object, **at, **key, ChecksumMode="ENABLED"), HEAD_FIELDS)}
+    facts["head"].setdefault("VersionId", "null")  # MinIO does not name the null version; sherd does, as AWS
     facts["part 1"] = fields(attempt(s3.head_object, **at, **key, PartNumber=1), ("ContentLength", "PartsCount"))
     got = attempt(s3.get_object, **at, **key)
     facts["sha256"] = hashlib.sha256(got["Body"].read()).hexdigest() if "Body" in got else got
