@@ -3,7 +3,7 @@ export PATH := $(CURDIR)/.tools/bin:$(CURDIR)/node_modules/.bin:$(PATH)
 # What image and deb are for: amd64 or arm64. Each is built on both.
 ARCH ?= $(if $(filter aarch64 arm64,$(shell uname -m)),arm64,amd64)
 .PHONY: run unit test test-busy check build image deb release packages bench sim sim-cluster sim-planted fuzz fuzz-native native crash memory \
-	compat s3-tests ci setup reference format clean
+	cluster compat s3-tests ci setup reference format clean
 
 run: build ## a server on ./data{1...4}; NODES=4: four that are one store, on ports 9000 to 9003
 	@NODES=$(NODES) scripts/run.sh
@@ -60,8 +60,8 @@ native: ## the codec's C tests: every tier, with sanitizers, and for arm64 under
 crash: setup ## kill -9 before every step of every operation, then under load for KILL_SECONDS (default 60)
 	@scripts/codec.sh && CRASH_STRIDE=1 KILL_SECONDS=$${KILL_SECONDS:-60} scripts/test-summary.sh test/cluster/crash.test.ts test/cluster/kill-loop.test.ts
 
-cluster: setup ## four nodes that are killed and frozen under load, for CLUSTER_SECONDS (default 600)
-	@scripts/codec.sh && CLUSTER_SECONDS=$${CLUSTER_SECONDS:-600} scripts/test-summary.sh test/cluster/nodes-kill.test.ts
+cluster: build ## four real nodes are killed, frozen, cut off and replaced: under 15 minutes, SHORT=1 under 3, TRIALS="kill outage" picks some
+	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/cluster.sh $(TRIALS)
 
 crash-points: setup ## a recorded run of the storage layer, cut at every step, unsynced writes lost in sampled subsets
 	@scripts/codec.sh && CRASH_STRIDE=1 scripts/test-summary.sh test/sim/crash-points.test.ts
@@ -69,13 +69,13 @@ crash-points: setup ## a recorded run of the storage layer, cut at every step, u
 memory: setup ## 64 slow uploads and downloads, a PUT of 5 GiB, 10,000 parts: under 4 minutes, 12 GB below TMPDIR
 	@scripts/codec.sh && bun test/memory/main.ts
 
-compat: build ## real clients and MinIO's drives against dist/sherd; SUITES="aws rclone" picks some
+compat: build ## real clients and MinIO's drives against dist/sherd; SUITES="aws rclone" picks some, NODES=4 runs four nodes
 	@test/compat/run.sh $(SUITES)
 
 s3-tests: build ## ceph's s3-tests against dist/sherd: S3TESTS_DIR names a checkout, ARGS="-k acl" picks some
 	@test/compat/s3-tests/run.sh $(ARGS)
 
-ci: ## check, test, native, build, compat and packages, with one sum at the end
+ci: ## check, test, native, build, compat, cluster and packages, with one sum at the end
 	@scripts/ci.sh
 
 setup: ## Bun into .tools, dependencies into node_modules

@@ -1,5 +1,5 @@
 #!/bin/sh
-# What continuous integration runs: check, test, native, build, compat, packages. Each step runs whether or not the one before passed, and
+# What continuous integration runs: check, test, native, build, compat, cluster, packages. Each step runs whether or not the one before passed, and
 # the last line is the sum: a step without counts of its own is one passed or one failed.
 set -u
 cd "$(dirname "$0")/.."
@@ -9,10 +9,10 @@ log=$(mktemp build/ci-output.XXXXXX)
 sums=$(mktemp build/ci-sums.XXXXXX)
 trap 'rm -f "$log" "$sums"' EXIT
 
-# step NAME: runs `make NAME`; takes the counts of its last line, if it prints them.
+# step NAME SETTING…: runs `make` with them; takes the counts of its last line, if it prints them.
 step() {
-  echo "ci: make $1"
-  { make --no-print-directory "$1" 2>&1; echo "exit status $?"; } | tee "$log" | grep -v '^exit status '
+  echo "ci: make $*"
+  { make --no-print-directory "$@" 2>&1; echo "exit status $?"; } | tee "$log" | grep -v '^exit status '
   awk '
     /^[0-9]+ passed, [0-9]+ failed, [0-9]+ skipped$/ { passed = $1; failed = $3; skipped = $5; counted = 1 }
     /^exit status / { status = $3 }
@@ -30,6 +30,8 @@ step test
 step native
 step build
 step compat
+step compat NODES=4 SUITES="boto3 aws-sdk minio-js mc"
+step cluster SHORT=1
 SHORT=1 step packages
 
 awk '

@@ -9,6 +9,7 @@ output=$(mktemp build/test-output.XXXXXX)
 trap 'rm -f "$output"' EXIT
 
 files=$(find "$@" \( -name '*.test.ts' -o -name '*.spec.ts' \) -not -path 'test/compat/*' 2>/dev/null | sort)
+case $1 in *.trial.ts) files=$* ;; esac # trials run only where they are named
 if [ -z "$files" ]; then
   echo "no tests in $*"
   echo "0 passed, 0 failed, 0 skipped"

@@ -28,7 +28,7 @@ export interface StartOptions {
   /** undefined = without this one. */
   readonly env?: Readonly<Record<string, string | undefined>>;
   /** Instead of src/main.ts: an entry point of a test. */
-  readonly entry?: string;
+  readonly entry?: string | undefined;
   /** A command that the server is started through, and that becomes the server: `nsenter …`. */
   readonly through?: readonly string[];
 }

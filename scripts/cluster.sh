@@ -1,0 +1,42 @@
+#!/bin/sh
+# The trials of test/trials: real nodes under faults. `cluster.sh kill outage` runs these only. SHORT=1 runs short forms,
+# and leaves out the trial that measures time. The last line is the sum.
+set -u
+cd "$(dirname "$0")/.."
+PATH=$PATH:/usr/sbin:/sbin
+
+# Where it is possible, everything runs in a network namespace of its own, in which partitions are made.
+probe='command -v nsenter && ip link add hub type bridge && ip link add a type veth peer name b && nft add table ip cut'
+if [ -z "${OWN_NETWORK:-}" ] && unshare --map-root-user --net sh -c "$probe" > /dev/null 2>&1; then
+  OWN_NETWORK=1 exec unshare --map-root-user --net sh -c 'ip link set lo up && exec scripts/cluster.sh "$@"' sh "$@"
+fi
+
+mkdir -p build
+logs=$(mktemp -d build/cluster-output.XXXXXX)
+trap 'rm -rf "$logs"' EXIT
+
+# lane NAME…: one trial after the other.
+lane() {
+  for name in "$@"; do
+    TESTS_AT_ONCE=1 scripts/test-summary.sh "test/trials/$name.trial.ts" > "$logs/$name"
+    cat "$logs/$name"
+  done
+}
+
+if [ $# != 0 ]; then
+  lane "$@"
+elif [ -n "${SHORT:-}" ]; then
+  lane known-losses kill odd-requests &
+  lane outage freeze partition
+else
+  lane latency
+  lane kill &
+  lane outage partition odd-requests &
+  lane freeze &
+  lane known-losses
+fi
+wait
+
+tail -q -n 1 "$logs"/* | awk '
+  { passed += $1; failed += $3; skipped += $5 }
+  END { printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped; exit failed > 0 }'

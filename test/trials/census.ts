@@ -1,0 +1,62 @@
+/** Asks each drive what it has of some keys, as a node would. Unlike a GET, this makes no node repair anything. */
+import { BulkRoom } from "../../src/cluster/bulk-room.ts";
+import { dialNode } from "../../src/cluster/node-connections.ts";
+import { clusterKey } from "../../src/cluster/proof.ts";
+import { RemoteNode } from "../../src/cluster/remote-node.ts";
+import type { Drive } from "../../src/storage/drive/drive.ts";
+import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
+import { decodeVersion } from "../../src/storage/xl-meta/xl-meta-version.ts";
+import { realClock } from "../../src/sys/clock.ts";
+import { realRng } from "../../src/sys/rng.ts";
+import type { NodeProcesses } from "../cluster/node-processes.ts";
+import { SECRET, USER } from "../cluster/server-process.ts";
+
+const keys = [await clusterKey(`${USER}:${SECRET}`)] as const;
+
+/** By path (`/bucket/key`): what each drive of these nodes holds, in words. "" = nothing; "!" marks what is not well. */
+export async function census(
+  nodes: NodeProcesses,
+  numbers: readonly number[],
+  paths: Iterable<string>,
+): Promise<ReadonlyMap<string, readonly string[]>> {
+  const options = { clock: realClock(), rng: realRng(), room: new BulkRoom(), keys };
+  using open = new DisposableStack();
+  const drives: Drive[] = [];
+  for (const number of numbers) {
+    const remote = open.adopt(new RemoteNode(options), (one) => one.close());
+    const dialled = await dialNode(
+      remote,
+      { host: nodes.hostOf(number), port: nodes.port, authorities: null },
+      options,
+    );
+    if (!dialled.ok) throw dialled.error;
+    if (remote.drives.length < nodes.foldersOf(number).length) throw new Error(`node ${number} hides a drive`);
+    drives.push(...remote.drives);
+  }
+  const found = new Map<string, readonly string[]>();
+  for (const path of paths) found.set(path, await Promise.all(drives.map((drive) => heldBy(drive, path))));
+  return found;
+}
+
+async function heldBy(drive: Drive, path: string): Promise<string> {
+  const [, bucket = "", ...rest] = path.split("/");
+  const key = { bucket, path: rest.join("/") };
+  const state = await drive.read(key);
+  if (!state.ok) return `!${state.error.code}`;
+  if (state.value.prev !== null) return "!in doubt";
+  if (state.value.lacksKeys === true) return "!not rebuilt";
+  if (state.value.meta === null) return "";
+  const meta = XlMeta.decode(state.value.meta);
+  const words: unknown[] = [];
+  for (const { header, body } of meta.versions) {
+    const version = decodeVersion(body);
+    const inline = meta.inlineData(header.versionId)?.length ?? 0;
+    words.push(header.modTime, inline);
+    if (version.type !== 1 || version.sizeBytes === 0 || inline > 0) continue;
+    for (const part of version.partNumbers) {
+      const size = await drive.shardSize({ ...key, dataDir: version.dataDir, part });
+      words.push((size.ok ? size.value : null) ?? "!no shard");
+    }
+  }
+  return words.join(" ");
+}
