@@ -91,3 +91,11 @@ test.each([
   expect(await talk(server, LAST)).toBe("");
   expect(server.failures).toHaveLength(1);
 });
+
+test.each([false, true])("a handler that fails (after its head: %p) leaves no whole answer", async (hasHead) => {
+  await using server = bareServer(({ response }) => {
+    if (hasHead) response.start(200, [], 3);
+    return Promise.reject(new Error("no shard can be read"));
+  });
+  expect(await talk(server, "GET / HTTP/1.1\r\nHost: h\r\n\r\n")).toMatch(/^$|content-length: 3/i);
+});
