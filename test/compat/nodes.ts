@@ -68,7 +68,9 @@ async function stop(): Promise<void> {
   process.exit(0);
 }
 
-process.on("SIGTERM", stop);
+process.on("SIGTERM", () => {
+  stop().catch(() => process.exit(1));
+});
 if (certificates !== undefined) certify(certificates);
 try {
   await nodes.start(...nodes.numbers);

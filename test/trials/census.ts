@@ -13,7 +13,7 @@ import { SECRET, USER } from "../cluster/server-process.ts";
 
 const keys = [await clusterKey(`${USER}:${SECRET}`)] as const;
 
-/** By path (`/bucket/key`): what each drive of these nodes holds, in words. "" = nothing; "!" marks what is not well. */
+/** By path (`/bucket/key`): what each drive of these nodes holds, in words. "" = nothing; "!" marks a defect. */
 export async function census(
   nodes: NodeProcesses,
   numbers: readonly number[],

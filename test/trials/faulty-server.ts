@@ -1,4 +1,4 @@
-/** The entry point of a node in a trial. It has the faults that the file FAULTS names, and reads it again at SIGUSR2. */
+/** The entry point of a node in a trial. It has the faults that the file FAULTS names, and rereads it at SIGUSR2. */
 import { readFileSync } from "node:fs";
 import { FrameReader } from "../../src/cluster/frame-reader.ts";
 import { NativePool } from "../../src/codec/pool.ts";

@@ -139,7 +139,7 @@ export class Trial implements AsyncDisposable {
     return Math.round((performance.now() - began) / 1000);
   }
 
-  /** Ends all traffic. The drives become whole, no client saw anything wrong, and all that was acknowledged is there. */
+  /** Ends all traffic. The drives become whole, no client saw anything wrong, and nothing acknowledged is lost. */
   async audit(numbers = this.nodes.numbers): Promise<void> {
     await Promise.all(this.traffics.map((traffic) => traffic.stop()));
     expect(this.traffics.flatMap(({ wrong }) => wrong)).toEqual([]);

@@ -140,8 +140,8 @@ export class Trouble {
    * another drive missed is lost with this one, whatever the protocol does.
    */
   private replace(node: SimulatedNode): Ending {
-    const { shape, layout } = this.cluster;
-    if (this.hasReplaced || node.process === null || 2 * shape.parity < layout.setSize) return nothing;
+    const { shape } = this.cluster;
+    if (this.hasReplaced || node.process === null || 2 * shape.parity < shape.nodes * shape.drivesEach) return nothing;
     this.hasReplaced = true;
     return restart(this.cluster, node, () => {
       node.kill();
