@@ -2,7 +2,7 @@
  * Trial: four nodes with four drives each (12 + 4) and the bucket `trial`, the faults that they are given, and the
  * audits afterwards. SHORT=1 shortens the faults, and holds nothing to a time. TRIAL_LOGS=FOLDER keeps the logs.
  */
-import { expect } from "bun:test";
+import { expect, setDefaultTimeout } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
@@ -16,6 +16,8 @@ export const IS_SHORT = (process.env["SHORT"] ?? "") !== "";
 export const ALL = [1, 2, 3, 4] as const;
 /** The promise: two minutes after the faults nothing is missing. */
 const WHOLE_MS = IS_SHORT ? 480_000 : 120_000;
+
+setDefaultTimeout(1_800_000);
 
 export function size(long: number, short: number): number {
   return IS_SHORT ? short : long;
