@@ -5,7 +5,6 @@
  * acknowledged, whichever drives missed it.
  */
 
-import { present } from "../../core/assert.ts";
 import { FormatError } from "../../core/format-error.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import {
@@ -20,6 +19,7 @@ import { decodePartMeta, type PartRecord } from "../../storage/xl-meta/part-meta
 import type { ShardLayout, ShardPlace } from "../read/read-shards.ts";
 import type { UploadPart } from "../read/store.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { tellDrives } from "../set/tell-drives.ts";
 import { rebuildPart } from "../write/rebuild-shards.ts";
 import { BLOCK_BYTES } from "../write/write-shards.ts";
 
@@ -64,28 +64,26 @@ export async function wholeHolders(
 ): Promise<WholeHolders> {
   const { set } = place;
   const awake = set.present().filter((position) => !set.writePatience.isHanging(position));
-  const whole = await wholeAmong(place, parts, awake);
-  return whole.positions.size >= enough || awake.length === set.present().length
-    ? whole
-    : await wholeAmong(place, parts, set.present());
+  const whole = await wholeAmong(place, parts, awake, enough);
+  const hangs = awake.length < set.present().length || awake.some((position) => set.writePatience.isHanging(position));
+  return whole.positions.size >= enough || !hangs ? whole : await wholeAmong(place, parts, set.present(), set.size);
 }
 
 async function wholeAmong(
   place: UploadPlace,
   parts: readonly UploadPart[],
   asked: readonly number[],
+  needed: number,
 ): Promise<WholeHolders> {
   const wanted = new Map(parts.map((part) => [part.number, part]));
   const only = { first: Math.min(...wanted.keys()), last: Math.max(...wanted.keys()) };
   const held = new Array<Held | null>(place.set.size).fill(null);
   let hasSeveral = false;
-  await Promise.all(
-    asked.map(async (position) => {
-      const read = await present(place.set.drives[position], "a drive").readParts(place.path, place.dataDir, only);
-      held[position] = heldOf(read, wanted);
-      if (read.ok) for (const { aside } of read.value.values()) hasSeveral ||= aside.length > 0;
-    }),
-  );
+  const tell = (drive: Drive): ReturnType<Drive["readParts"]> => drive.readParts(place.path, place.dataDir, only);
+  for (const [i, read] of (await tellDrives(place.set, { positions: asked, needed, tell })).entries()) {
+    held[asked[i] as number] = heldOf(read, wanted);
+    if (read.ok) for (const { aside } of read.value.values()) hasSeveral ||= aside.length > 0;
+  }
   const whole = new Set<number>();
   for (const [position, has] of held.entries()) {
     if (has === null) continue;

@@ -29,8 +29,7 @@ export function readKeyInTime(set: ErasureSet, key: ObjectPath): Promise<KeyRead
 }
 
 /** Where several nodes write, only a drive that has answered is asked to take a change of what was read. */
-function answersToWrite({ size, reducedParity, standardParity, resources }: ErasureSet): number {
-  const m = Math.min(reducedParity, standardParity);
+function answersToWrite({ size, standardParity: m, resources }: ErasureSet): number {
   return resources.stamps.isShared ? Math.max(deleteQuorum(size), writeQuorum(size - m, m)) : 0;
 }
 
@@ -112,6 +111,9 @@ async function verdict(set: ErasureSet, asked: Asked): Promise<KeyReading> {
     const answered = states.filter((state) => state !== undefined).length;
     const early = answered < needed ? null : without(set, asked);
     if (early !== null) return early;
+    const isSilence = answered >= needed && slow.every(({ position }) => set.drives[position]?.isSilent === true);
+    const still = isSilence ? await standingStill(set, asked) : null;
+    if (still !== null) return still;
     await answersOf(set, slow, states);
   }
   return await settled(set, judge(set, key, states), how);
@@ -122,6 +124,21 @@ function without(set: ErasureSet, { key, states }: Asked): KeyReading | null {
   try {
     const reading = judge(set, key, states);
     return reading.merged.undecided.length === 0 && !mayBeMoving(set, reading) ? reading : null;
+  } catch (error) {
+    if (error instanceof QuorumError) return null;
+    throw error;
+  }
+}
+
+/** The verdict without silent nodes, if the other drives show the same at a second look and can tell. Else null. */
+async function standingStill(set: ErasureSet, { key, states, how }: Asked): Promise<KeyReading | null> {
+  const again = silence(set);
+  const heard = [...states.keys()].filter((position) => states[position] !== undefined);
+  await ask(set, key, heard, { into: again, how });
+  if (heard.some((position) => again[position]?.stamp !== states[position]?.stamp)) return null;
+  try {
+    const second = judge(set, key, again);
+    return second.merged.undecided.length > 0 ? null : second;
   } catch (error) {
     if (error instanceof QuorumError) return null;
     throw error;

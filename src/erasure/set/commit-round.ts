@@ -27,6 +27,9 @@ const BEHIND_BYTES = 1024 * 1024;
 /** A drive that is late with more bytes than this is not asked. The commits that it misses are owed to it. */
 const FULL_BYTES = 16 * 1024 * 1024;
 
+/** Between two looks of a patient round whether the nodes that it waits for are silent. */
+const SILENCE_MS = 50;
+
 /** A drive's answer to COMMIT; good(null) = the drive was not asked. */
 export type RoundAnswer = DriveOutcome<CommitAnswer | null>;
 
@@ -42,6 +45,7 @@ export interface RoundRules {
 /** The parts of an erasure set that a round needs. */
 export interface RoundPlace {
   readonly size: number;
+  readonly drives?: readonly (Pick<Drive, "isSilent"> | null)[];
   readonly lateness: Lateness;
   readonly clock: Clock;
 }
@@ -123,10 +127,17 @@ export class CommitRound implements Leaver {
   private leave(): void {
     if (this.isLeaving) return;
     this.isLeaving = true;
-    const { lateness, clock } = this.place;
+    const { lateness } = this.place;
     if (this.answers.every((answer, i) => answer !== null || lateness.isHanging(i))) this.end();
-    else if (this.rules.isPatient === true) this.stopWaiting = clock.after(WAIT_MS.commit, () => this.end());
+    else if (this.rules.isPatient === true) this.waitUnlessSilent(WAIT_MS.commit);
     else lateness.leaveSoon(this);
+  }
+
+  /** Ends the round after so many ms, or as soon as only drives of silent nodes are left. */
+  private waitUnlessSilent(ms: number): void {
+    const { drives, clock } = this.place;
+    if (ms <= 0 || this.answers.every((answer, i) => answer !== null || drives?.[i]?.isSilent === true)) this.end();
+    else this.stopWaiting = clock.after(SILENCE_MS, () => this.waitUnlessSilent(ms - SILENCE_MS));
   }
 
   leaveNow(): void {

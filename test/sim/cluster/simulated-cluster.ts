@@ -33,6 +33,10 @@ export interface ClusterShape {
   /** Each pool is one set, with an even share of the drives of every node. Default: 1. */
   readonly pools?: number;
   readonly parity: number;
+  /** Default: `parity`. */
+  readonly reducedParity?: number;
+  /** The drives of a frozen node say at once that it is silent. */
+  readonly tellsSilence?: boolean;
   readonly inlineBytesMax: number;
   /** The scanner, the replay of debts and the rest run on each node. */
   readonly hasCare: boolean;
@@ -116,8 +120,8 @@ export class SimulatedNode {
 
   private async assemble(ground: Ground): Promise<AssembledStore> {
     const { layouts, shape } = this.cluster;
-    const { parity, inlineBytesMax } = shape;
-    const settings = { standardParity: parity, reducedParity: parity, inlineBytesMax, parityGrows: false };
+    const { parity, reducedParity = parity, inlineBytesMax } = shape;
+    const settings = { standardParity: parity, reducedParity, inlineBytesMax, parityGrows: false };
     const room = { writeBytesMax: BLOCKS_BYTES_MAX, readBytesMax: BLOCKS_BYTES_MAX };
     return await assembleStore(layouts, ground, { ...settings, ...room });
   }
@@ -273,8 +277,9 @@ export class SimulatedCluster {
           : new Promise(() => undefined), // the process is dead
     };
     const driveId = (this.formats.get(endpoint) as DriveFormat).driveId;
+    const silence = this.shape.tellsSilence === true ? { isSilent: { get: () => to.isFrozen } } : {};
     return {
-      drive: () => new TravellingDrive(driveId, endpoint, way),
+      drive: () => Object.defineProperties(new TravellingDrive(driveId, endpoint, way), silence),
       prepareFormat: () => Promise.resolve("the drives are formatted before"),
       readFormat: async () => {
         const answer = await network.call(from.number, to.number, async () => {
