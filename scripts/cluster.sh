@@ -6,7 +6,7 @@ cd "$(dirname "$0")/.."
 PATH=$PATH:/usr/sbin:/sbin
 
 # Where it is possible, everything runs in a network namespace of its own, in which partitions are made.
-probe='command -v nsenter && ip link add hub type bridge && ip link add a type veth peer name b && nft add table ip cut'
+probe='command -v nsenter && ip link add hub type bridge && ip link add to1 type veth && nft add table ip cut'
 if [ -z "${OWN_NETWORK:-}" ] && unshare --map-root-user --net sh -c "$probe" > /dev/null 2>&1; then
   OWN_NETWORK=1 exec unshare --map-root-user --net sh -c 'ip link set lo up && exec scripts/cluster.sh "$@"' sh "$@"
 fi

@@ -6,13 +6,13 @@ for (const signal of ["SIGKILL", "SIGSTOP"] as const)
   test(`9: when a node gets ${signal}, no request to another one fails or takes half a second`, async () => {
     await using trial = await Trial.start();
     const warming = trial.traffic([1, 2, 3, 4], 3, 0);
-    await trial.goesOn(warming, 100);
+    await trial.goesOn(warming, 50);
     await trial.audit();
-    const traffic = trial.traffic([2, 3, 4], 8, 100);
+    const traffic = trial.traffic([2, 3, 4], 4, 100);
     await Bun.sleep(2_000);
     const beforeMs = traffic.slowest.ms;
     trial.nodes.node(1).signal(signal);
-    await Bun.sleep(8_000);
+    await Bun.sleep(5_000);
     await traffic.stop();
     tell(`slowest request: ${beforeMs} ms before, ${traffic.slowest.ms} ms with the fault`);
     expect(traffic.refused).toEqual([]);

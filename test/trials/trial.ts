@@ -132,11 +132,14 @@ export class Trial implements AsyncDisposable {
   async becomesWhole(paths: Iterable<string>, numbers = this.nodes.numbers): Promise<number> {
     const began = performance.now();
     const isLate = (): boolean => performance.now() - began > WHOLE_MS;
-    const left = (await this.unlike(paths, numbers)).map(([path]) => path);
-    for (let at = 0; at < left.length && !isLate(); )
-      if ((await this.unlike(left.slice(at, at + 50), numbers)).length === 0) at += 50;
-      else await Bun.sleep(1_000);
-    const unlike = isLate() ? await this.unlike(left, numbers) : [];
+    const left = [...paths];
+    // A few at a time, so that asking does not slow the repair.
+    while (left.length > 0 && !isLate()) {
+      const some = await this.unlike(left.splice(0, 25), numbers);
+      left.unshift(...some.map(([path]) => path));
+      if (some.length > 0) await Bun.sleep(1_000);
+    }
+    const unlike = await this.unlike(left, numbers);
     expect({ unlike: unlike.length, first: unlike.slice(0, 2) }).toEqual({ unlike: 0, first: [] });
     return Math.round((performance.now() - began) / 1000);
   }
