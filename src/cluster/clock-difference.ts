@@ -66,6 +66,9 @@ export class CommonTime {
     return `the clock of this node is ${seconds} s ahead of those of most others: it takes no writes until it is set`;
   }
 
+  nowMs(): number {
+    return Number(this.nowNs() / 1_000_000n);
+  }
   /** The time for a stamp, in ns since 1970: this node's own, or that of the others if it is too far ahead. */
   nowNs(): bigint {
     const own = this.clock.nowNs();

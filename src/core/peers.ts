@@ -45,7 +45,7 @@ export interface Peers {
   /** All nodes but this one, also those that do not answer. */
   readonly others: readonly Peer[];
   /** The time for stamps, which is never far ahead of most other nodes. Default: the clock of this node. */
-  readonly time?: { nowNs(): bigint };
+  readonly time?: { nowNs(): bigint; nowMs(): number };
   /** Answers what other nodes ask about a topic. A topic has one answerer. If it throws, its question fails. */
   answer(topic: PeerTopic, answerer: (question: Uint8Array, from: string) => Promise<Uint8Array>): void;
 }

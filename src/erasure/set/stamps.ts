@@ -40,7 +40,7 @@ export class Stamps {
   readonly node: number;
 
   constructor(
-    private readonly clock: Pick<Clock, "nowNs">,
+    private readonly clock: Pick<Clock, "nowNs" | "nowMs">,
     rng: Rng,
     { number, count }: NodePlace = ALONE,
   ) {
