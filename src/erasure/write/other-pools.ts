@@ -34,8 +34,9 @@ export async function keepUnchanged(pool: PoolReading, stamp: Stamp, background:
     promised && state.promised === stamp && state.stamp === states[position]?.stamp && !rolledBack.has(state.stamp);
   if (answers.filter((answer, i) => answer.ok && isKept(answer.value, positions[i] as number)).length >= needed)
     return true;
-  if (answers.filter(({ ok }) => ok).length < needed || !(await new Contest(set, key).clear(background)))
+  if (answers.filter(({ ok }) => ok).length < needed)
     throw new QuorumError("WriteQuorum", `too few drives of pool ${set.poolIndex + 1} answer for ${nameOf(key)}`);
+  await new Contest(set, key).clear(background); // if that fails, the next reading says why
   await set.clock.sleep(set.resources.rng.next() * PAUSE_MS);
   return false;
 }
