@@ -60,7 +60,7 @@ native: ## the codec's C tests: every tier, with sanitizers, and for arm64 under
 crash: setup ## kill -9 before every step of every operation, then under load for KILL_SECONDS (default 60)
 	@scripts/codec.sh && CRASH_STRIDE=1 KILL_SECONDS=$${KILL_SECONDS:-60} scripts/test-summary.sh test/cluster/crash.test.ts test/cluster/kill-loop.test.ts
 
-cluster: build ## four real nodes are killed, frozen, cut off and replaced: under 15 minutes, SHORT=1 under 3, TRIALS="kill outage" picks some
+cluster: build ## four real nodes are killed, frozen, cut off and replaced: SHORT=1 runs a short form, TRIALS="kill outage" picks some
 	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/cluster.sh $(TRIALS)
 
 crash-points: setup ## a recorded run of the storage layer, cut at every step, unsynced writes lost in sampled subsets

@@ -1,6 +1,6 @@
 #!/bin/sh
 # The trials of test/trials: real nodes under faults. `cluster.sh kill outage` runs these only. SHORT=1 runs short forms,
-# and leaves out the trial that measures time. The last line is the sum.
+# of three trials unless others are named. The last line is the sum.
 set -u
 cd "$(dirname "$0")/.."
 PATH=$PATH:/usr/sbin:/sbin
@@ -26,8 +26,8 @@ lane() {
 if [ $# != 0 ]; then
   lane "$@"
 elif [ -n "${SHORT:-}" ]; then
-  lane known-losses kill odd-requests &
-  lane outage freeze partition
+  lane known-losses &
+  lane partition freeze
 else
   lane latency
   lane kill &

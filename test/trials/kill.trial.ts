@@ -8,7 +8,7 @@ const SECONDS = Number(process.env["CLUSTER_SECONDS"] ?? size(600, 5));
 test(
   `a random node is killed each second for ${SECONDS} s, and now and then all at once: nothing is lost or undone`,
   async () => {
-    // The executable starts within a second.
+    // The executable starts faster than the sources.
     await using trial = await Trial.start({ drivesEach: 1, options: () => ({ entry: undefined }) });
     const random = randomOf(process.pid);
     const traffic = trial.traffic(ALL, 6, 50);
