@@ -69,9 +69,11 @@ function storedParts(body: AnyVersion): StoredPart[] {
 
 /** Summaries of the versions of a key for a listing, newest first. */
 export function listedVersions(located: LocatedKey, allVersions: boolean): readonly VersionSummary[] {
-  // Throws where a read would: a client takes what a listing leaves out for deleted.
-  for (const { reading } of located.pools)
+  // Throws if silent drives may hold more: a client takes what a listing leaves out for deleted.
+  for (const { reading } of located.pools) {
+    if (!reading.states.includes(undefined)) continue;
     for (const { versionId } of reading.merged.undecided) findVersion(located, allVersions ? versionId : undefined);
+  }
   return located.versions.map(({ reading, merged }) =>
     summarize(decodedOn(reading, merged, merged.holders[0] as number)),
   );
