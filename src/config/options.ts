@@ -255,7 +255,7 @@ const OPTIONS = {
     schema: integerBetween(1, 1_000_000),
     fallback: "16384",
     value: "N",
-    help: "connections open at once; beyond it those without a request are closed",
+    help: "connections open at once, if file descriptors allow; beyond it those without a request are closed",
   }),
   trustedProxies: row({
     flag: "trusted-proxies",
