@@ -86,6 +86,8 @@ function healthCheck(port: number): Promise<number> {
 async function measure(name: string): Promise<void> {
   const server = await startServer(values.start, values.where, { user: "bench-user", password: "bench-password" });
   const { port } = new URL(server.endpoint);
+  // Without these, the server would be measured while it compiles its code.
+  for (let i = 0; i < 300; i++) await Promise.all([healthCheck(Number(port)), fetch(`${server.endpoint}/bucket/key`)]);
   const flags = ["--port", port, "--only", name, "--sockets", values.sockets];
   const timeout = Number(values.seconds) * 1000;
   const attacker = Bun.spawn([process.execPath, import.meta.path, ...flags], { timeout, killSignal: "SIGKILL" });

@@ -185,7 +185,8 @@ function listen(
 function connectionsMaxOf({ connectionsMax }: ServerOptions, log: Log): number {
   const descriptors = descriptorsMax();
   const possible = descriptors - Math.min(Math.ceil(descriptors / 2), KEPT_DESCRIPTORS);
-  if (possible < Math.min(connectionsMax, KEPT_DESCRIPTORS)) log.warn("few file descriptors", { descriptors, connections: possible });
+  if (possible < Math.min(connectionsMax, KEPT_DESCRIPTORS))
+    log.warn("few file descriptors", { descriptors, connections: possible });
   return Math.min(possible, connectionsMax);
 }
 

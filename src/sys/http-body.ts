@@ -151,7 +151,7 @@ export class RequestBody implements ByteSource {
   private pay(kind: "body" | "unwanted body"): Promise<void> | null {
     if (this.owed === 0) return null;
     const { inbox } = this.carrier;
-    const turn = inbox.spend(this.owed, kind);
+    const turn = inbox.spend(kind === "body" ? this.owed : this.owed * COST.unwanted, kind);
     this.owed = 0;
     if (turn !== null) inbox.pause();
     return turn;

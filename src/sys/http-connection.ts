@@ -14,6 +14,7 @@ import { SocketConnection } from "./socket-connection.ts";
 
 /** Bytes of a head that are parsed in one step. */
 const HEAD_STEP_BYTES = 4096;
+const USUAL_HEAD_BYTES = 8 * 1024;
 /** Bytes that are discarded behind the last response before the socket is closed. */
 const LINGER_BYTES_MAX = 256 * 1024;
 const CONTINUE = Buffer.from(`${statusLine(100)}\r\n`);
@@ -161,7 +162,8 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
       }
       // Any step may be the last one, after which a handler goes through the whole head.
       const headBytes = this.parser?.headBytes ?? 0;
-      const turn = inbox.spend(COST.request + headBytes * COST.parsedByte, headBytes > 0 ? "long head" : this.kind);
+      const cost = COST.request + Math.max(0, headBytes - USUAL_HEAD_BYTES) * COST.parsedByte;
+      const turn = inbox.spend(cost, headBytes > 0 ? "long head" : this.kind);
       if (turn === null) this.parse();
       else {
         this.state = "queued";

@@ -14,8 +14,10 @@ export const COST = {
   request: 256 * 1024,
   /** A piece of a body, however small. */
   piece: 8 * 1024,
-  /** A byte of a long head, or one between the chunks of a body. */
-  parsedByte: 96,
+  /** A byte between the chunks of a body, or one of a head beyond the usual size. */
+  parsedByte: 512,
+  /** A body that is only discarded costs this many times as much. */
+  unwanted: 4,
 };
 /** A socket is paused when its inbox holds so much. */
 const INBOX = { bytesMax: 32 * 1024, restBytesMax: 512 * 1024, piecesMax: 64 };

@@ -82,7 +82,9 @@ const HANDLER: SocketHandler<TcpSocket, "uint8array"> = {
 export function tcpAcceptor(events: AcceptorEvents): Acceptor {
   const open = (socket: BunSocket<TcpSocket>): void => {
     socket.data = new TcpSocket(socket);
-    events.ready(socket.data);
+    // A socket without an address was reset while it waited in the kernel's queue.
+    if (socket.data.remoteAddress === "") socket.data.close();
+    else events.ready(socket.data);
     events.accepted();
   };
   return {
