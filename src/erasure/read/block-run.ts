@@ -8,6 +8,7 @@ import type { Block } from "../../core/block-pool.ts";
 import type { ByteSink } from "../../core/byte-stream.ts";
 import { isAnswered } from "../../core/fan-out.ts";
 import { type DriveOutcome, letGo } from "../../storage/drive/drive.ts";
+import type { KeptFile } from "../../sys/kept-file.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { Piece, ShardLayout } from "./read-shards.ts";
 
@@ -36,9 +37,10 @@ export class BlockRun {
     layout: ShardLayout,
     pieces: readonly Piece[],
     block: Block,
+    files: readonly KeptFile[],
   ): Promise<BlockRun | null> {
     const run = new BlockRun(block, layout, pieces);
-    const readings = Array.from({ length: layout.k }, (_, shard) => run.readShard(set, shard));
+    const readings = Array.from({ length: layout.k }, (_, shard) => run.readShard(set, shard, files[shard]));
     const positions = layout.places.slice(0, layout.k).map((place) => place?.position ?? 0);
     const { k, m } = layout;
     const outcomes = m === 0 ? await Promise.all(readings) : await set.patience.wait(positions, readings);
@@ -52,7 +54,7 @@ export class BlockRun {
     return null;
   }
 
-  private readShard(set: ErasureSet, shard: number): Promise<DriveOutcome<void>> {
+  private readShard(set: ErasureSet, shard: number, kept: KeptFile | undefined): Promise<DriveOutcome<void>> {
     const { block, layout, pieces, shardBytes } = this;
     const { position, dataDir } = layout.places[shard] as { readonly position: number; readonly dataDir: string };
     const near = set.drives[position]?.near;
@@ -65,7 +67,7 @@ export class BlockRun {
     const file = { ...layout.key, dataDir, part: first.part };
     return near == null
       ? Promise.resolve({ ok: false, error: set.noDrive(position) })
-      : near.readRun(file, { hashes, shards, stride, shardBytes, offset, count });
+      : near.readRun(file, { hashes, shards, stride, shardBytes, offset, count, kept });
   }
 
   async send(sink: ByteSink): Promise<void> {

@@ -14,6 +14,7 @@ import { bad } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type DriveOutcome, letGo, type ObjectPath } from "../../storage/drive/drive.ts";
 import { step } from "../../sys/disk.ts";
+import { KeptFile } from "../../sys/kept-file.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { BlockRun, RUN_BLOCKS, runBytes } from "./block-run.ts";
 import { strideOf } from "./shard-layout.ts";
@@ -68,6 +69,7 @@ export async function streamShards(
       next ??= blocks.run() ?? blocks.next();
     }
   } finally {
+    blocks.close();
     // An error is thrown already, and is the one that counts.
     if (next !== null) await next.then((block) => block.release(), ignore);
   }
@@ -126,6 +128,8 @@ class BlockReader {
   private piece: Piece | undefined;
   /** Pieces of a run that could not be read together. */
   private readonly again: Piece[] = [];
+  /** The files of the data shards, from the first run on. */
+  private readonly files: KeptFile[] = [];
 
   constructor(
     private readonly set: ErasureSet,
@@ -140,6 +144,10 @@ class BlockReader {
     const hangs = (place: ShardPlace | null): boolean => place === null || set.patience.isHanging(place.position);
     this.needsParity = layout.places.slice(0, layout.k).some(hangs);
     this.advance();
+  }
+
+  close(): void {
+    for (const file of this.files) file.close();
   }
 
   private advance(): void {
@@ -191,7 +199,7 @@ class BlockReader {
 
   private async readOne(piece: Piece, block: Block): Promise<Readable> {
     if (!this.isUsual) return await this.read(piece, block);
-    return (await BlockRun.read(this.set, this.layout, [piece], block)) ?? (await this.oneByOne([piece]));
+    return (await BlockRun.read(this.set, this.layout, [piece], block, this.files)) ?? (await this.oneByOne([piece]));
   }
 
   /** Starts reading several blocks together. Null: they are not whole, a drive hinders that, or memory is missing. */
@@ -202,13 +210,16 @@ class BlockReader {
     if (readBlocks.lentBytes > readBlocks.capacityBytes * LENT_MAX.run) return null;
     const block = readBlocks.tryAcquire(runBytes(layout, RUN_BLOCKS), how.client);
     if (block === null) return null;
+    while (this.files.length < layout.k) this.files.push(new KeptFile());
     const pieces = [first];
     this.advance();
     while (pieces.length < RUN_BLOCKS && this.piece?.part === first.part && this.piece.bytes === first.bytes) {
       pieces.push(this.piece);
       this.advance();
     }
-    return this.noted(BlockRun.read(set, layout, pieces, block).then((run) => run ?? this.oneByOne(pieces)));
+    return this.noted(
+      BlockRun.read(set, layout, pieces, block, this.files).then((run) => run ?? this.oneByOne(pieces)),
+    );
   }
 
   /** Reads the first of the pieces. The others come next. Nothing else is being read at this moment. */

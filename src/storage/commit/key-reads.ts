@@ -85,10 +85,12 @@ export class KeyReads {
   /** Implements NearDrive.readRun. */
   async readRun(file: ShardFile, run: FrameRun): Promise<DriveOutcome<void>> {
     const { files } = this.parts;
-    const { error } = await files.disk.run([
-      step.openRead(`${files.objectDirectory(file)}/${file.dataDir}/part.${file.part}`),
-      step.readFrames(run.hashes, run.shards, run),
-    ]);
+    const path = `${files.objectDirectory(file)}/${file.dataDir}/part.${file.part}`;
+    const read = step.readFrames(run.hashes, run.shards, run);
+    const error =
+      run.kept === undefined
+        ? (await files.disk.run([step.openRead(path), read])).error
+        : await run.kept.run(files.disk, path, read);
     return files.outcome(`read ${nameOf(file)} part.${file.part}`, error);
   }
 

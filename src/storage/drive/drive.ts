@@ -9,6 +9,7 @@
 
 import { OperatingError } from "../../core/errors.ts";
 import type { Outcome } from "../../core/fan-out.ts";
+import type { KeptFile } from "../../sys/kept-file.ts";
 import type { XlMeta } from "../xl-meta/xl-meta.ts";
 import type { XlHeader } from "../xl-meta/xl-meta-header.ts";
 import type { DriveUpkeep } from "./drive-upkeep.ts";
@@ -173,6 +174,8 @@ export interface Frame {
 }
 /** Frames of a shard file that lie behind each other, with their hashes and their shards apart in memory. */
 export interface FrameRun {
+  /** Keeps the file open for the next run. Default: it is closed. */
+  readonly kept?: KeptFile | undefined;
   /** Gets 32 bytes for each frame. */
   readonly hashes: Uint8Array;
   /** Gets the shards, each `stride` bytes after the last. */
