@@ -1,6 +1,6 @@
 /** Drives that vanish, come back empty or refuse while the server runs, and clients that go away in the middle. */
 import { afterAll, expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -124,7 +124,8 @@ test("a download that loses its shards breaks the connection, and one that loses
   const answer = await fetch(server.client.urlOf("/bucket/large"), server.client.requestOf("GET", "/bucket/large"));
   const reader = (answer.body as ReadableStream<Uint8Array>).getReader();
   let received = (await reader.read()).value?.length ?? 0;
-  for (const drive of ["d1", "d2", "d3"]) rmSync(join(cwd, drive, "bucket/large"), { recursive: true });
+  // The download has its files open, and could read them after a removal.
+  for (const shard of new Bun.Glob("d*/bucket/large/*/part.1").scanSync({ cwd, absolute: true })) truncateSync(shard);
   const rest = (async (): Promise<void> => {
     for (let piece = await reader.read(); !piece.done; piece = await reader.read()) received += piece.value.length;
   })();
