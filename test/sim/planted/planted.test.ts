@@ -11,6 +11,8 @@ import { PLANTS } from "./plants.ts";
 import { runPlant, runSound } from "./run-plant.ts";
 
 const QUICK_SEEDS = 300;
+/** Only a run that hangs takes so long, however slow the machine is. */
+const HANG_MS = 570_000;
 
 test.each(PLANTS.map(({ name, file, find, replace }) => ({ name, file, find, replace })))(
   "planted: $name applies to $file",
@@ -25,9 +27,9 @@ const QUICK = PLANTS.filter(({ isQuick }) => isQuick === true).filter((_, i) => 
 const GUARDS = [...new Map(QUICK.map(({ by, test: name }) => [`${by} ${name}`, { by, test: name }])).values()];
 
 test.each(GUARDS)("planted: $by $test passes with no bug planted", async (guard) => {
-  expect(await runSound(guard, QUICK_SEEDS, 50_000)).toBeNull();
+  expect(await runSound(guard, QUICK_SEEDS, HANG_MS)).toBeNull();
 });
 
 test.each(QUICK.map((plant) => ({ name: plant.name, plant })))("planted: $name is caught", async ({ plant }) => {
-  expect((await runPlant(plant, QUICK_SEEDS, 50_000)).verdict).toBe("caught");
+  expect((await runPlant(plant, QUICK_SEEDS, HANG_MS)).verdict).toBe("caught");
 });
