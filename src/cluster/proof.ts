@@ -5,7 +5,7 @@
  *   dialler: 8 bytes of greeting, its number   acceptor: its number
  *   dialler: a proof for each of two secrets    acceptor: its own, with the secret that both know
  */
-import { scrypt, timingSafeEqual } from "node:crypto";
+import { createHmac, scrypt, timingSafeEqual } from "node:crypto";
 import type { Clock } from "../sys/clock.ts";
 import type { Connection, ConnectionEnd } from "../sys/connection.ts";
 import type { Rng } from "../sys/rng.ts";
@@ -140,7 +140,7 @@ class Proof implements Connection, ConnectionEnd {
 
   /** Nobody can use it for another role, another connection, or a second time. */
   private proofOf(key: Uint8Array, role: "dialler" | "acceptor"): Uint8Array {
-    const hmac = new Bun.CryptoHasher("sha256", key);
+    const hmac = createHmac("sha256", key);
     return hmac.update(role).update(this.numbers).update(this.options.binding).digest();
   }
 

@@ -1,5 +1,6 @@
 /** What a client or an identity provider can do to the questions that the server asks of others. */
 import { expect, test } from "bun:test";
+import { hmacHex } from "../../src/s3/auth/sigv4.ts";
 import { fetchJson } from "../../src/sys/fetch-json.ts";
 import { plainHttpCall } from "../../src/sys/http-client.ts";
 import { filterOf } from "../../src/sys/ldap-directory.ts";
@@ -26,4 +27,14 @@ test("an answer of a provider or a KMS is given up at its limit, not at its end"
     { reason: { code: "AnswerTooLarge" } },
   ]);
   over.resolve();
+});
+
+test("a provider's key that is no point of its curve does not fail the next signature of another client", async () => {
+  const sign = (): string => hmacHex(Buffer.from("key"), "text");
+  const right = sign();
+  const x = Buffer.alloc(32, 255).toString("base64url");
+  const curve = { name: "ECDSA", namedCurve: "P-256" };
+  const imported = crypto.subtle.importKey("jwk", { kty: "EC", crv: "P-256", x, y: x }, curve, true, ["verify"]);
+  await expect(imported).rejects.toThrow();
+  expect(sign()).toBe(right);
 });

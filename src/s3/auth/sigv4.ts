@@ -273,7 +273,12 @@ export function sha256Hex(data: string | Uint8Array): string {
   return Bun.SHA256.hash(data, "hex");
 }
 export function hmacHex(key: Buffer, text: string): string {
-  return new Bun.CryptoHasher("sha256", key).update(text).digest("hex"); // a third of the cost of node:crypto's Hmac
+  try {
+    return new Bun.CryptoHasher("sha256", key).update(text).digest("hex"); // a third of the cost of node:crypto's Hmac
+  } catch {
+    // Bun's HMAC throws any error that an unrelated call left in BoringSSL's queue, such as the import of a bad key.
+    return createHmac("sha256", key).update(text).digest("hex");
+  }
 }
 /** Compares signatures in constant time. */
 export function sameSignature(a: string, b: string): boolean {
