@@ -15,7 +15,7 @@ import type { DebtBook } from "../erasure/repair/debt-book.ts";
 import { healKey } from "../erasure/repair/heal-version.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Log } from "../observe/log.ts";
-import type { Drive } from "../storage/drive/drive.ts";
+import type { Drive, ObjectPath } from "../storage/drive/drive.ts";
 import { isBucketDirectory } from "../storage/drive/paths.ts";
 import type { Clock } from "../sys/clock.ts";
 import { type HealWork, NO_WORK, WorkCounter } from "./heal-work.ts";
@@ -24,7 +24,7 @@ import { compareSet } from "./range-compare.ts";
 import { ToldCauses } from "./told-causes.ts";
 import { RoundWorker } from "./worker.ts";
 
-const KEYS_AT_ONCE = 4;
+const KEYS_AT_ONCE = 8;
 const RETRY_MS = 5_000;
 /**
  * Longest pause before the next attempt for a drive on which nothing could be settled. The pause doubles with each
@@ -92,19 +92,11 @@ export class DebtReplay {
   async round(signal: AbortSignal): Promise<void> {
     for (const { set, book } of this.options.sets) {
       await this.options.left?.takeOver(set, book);
-      for (const [position, drive] of set.drives.entries()) {
-        if (drive === null || drive.state === "faulty" || !book.owes(position)) {
-          this.work.delete(drive);
-          continue;
-        }
-        const rest = this.resting.get(drive);
-        if (rest !== undefined && rest.untilMs > this.options.clock.elapsedMs()) continue;
-        const work = this.work.get(drive) ?? new WorkCounter(this.options.clock.elapsedMs());
-        this.work.set(drive, Object.assign(work, { failed: 0, retries: rest?.tries ?? 0 }));
-        const isDone = await this.replay({ set, book, drive, position, signal, work });
-        if (!book.owes(position)) this.work.delete(drive);
-        if (isDone) this.resting.delete(drive);
-        else this.rest(drive, (rest?.tries ?? 0) + 1);
+      const places = await this.begin(set, book, signal);
+      for (const at of places) {
+        await this.settleKeys(at, places);
+        await this.removeBuckets(at);
+        this.end(at);
         await book.flush();
       }
       const due = [...set.drives.keys()].some((i) => book.needsComparison(i) && isThere(set.drives[i]));
@@ -122,61 +114,82 @@ export class DebtReplay {
     this.resting.set(drive, { untilMs: this.options.clock.elapsedMs() + ms, tries });
   }
 
-  /** Returns false if something is owed and none of it could be settled. */
-  private async replay(at: Place): Promise<boolean> {
-    const { book, drive, position } = at;
-    const before = book.facts()[position]?.keys ?? 0;
-    const startedMs = this.options.clock.elapsedMs();
-    const reached = await this.makeBuckets(at);
-    const settled = reached ? await this.settleKeys(at) : 0;
-    if (reached) await this.removeBuckets(at);
-    const left = book.facts()[position]?.keys ?? 0;
-    if (settled === 0 && left > 0) return false; // the next attempts would fill the log
-    const ms = Math.round(this.options.clock.elapsedMs() - startedMs);
-    this.options.log.info("drive given what it missed", { endpoint: drive.endpoint, before, settled, left, ms });
-    return true;
+  /** The drives that are owed something and can take it now. They have all buckets when this returns. */
+  private async begin(set: ErasureSet, book: DebtBook, signal: AbortSignal): Promise<readonly Place[]> {
+    const places: Place[] = [];
+    for (const [position, drive] of set.drives.entries()) {
+      if (drive === null || drive.state === "faulty" || !book.owes(position)) {
+        this.work.delete(drive);
+        continue;
+      }
+      const startedMs = this.options.clock.elapsedMs();
+      const rest = this.resting.get(drive);
+      if (rest !== undefined && rest.untilMs > startedMs) continue;
+      const work = this.work.get(drive) ?? new WorkCounter(startedMs);
+      this.work.set(drive, Object.assign(work, { failed: 0, retries: rest?.tries ?? 0 }));
+      const before = book.facts()[position]?.keys ?? 0;
+      const at = { set, book, drive, position, signal, work, startedMs, before, settled: 0 };
+      if (await this.makeBuckets(at)) places.push(at);
+      else this.end(at);
+    }
+    return places;
   }
 
-  /** Tries each owed key once, so that a failing key does not delay the others. Returns how many were settled. */
-  private async settleKeys(at: Place): Promise<number> {
+  /** A drive on which nothing could be settled rests, so that the next attempts do not fill the log. */
+  private end({ book, drive, position, work, startedMs, before, settled }: Place): void {
+    const left = book.facts()[position]?.keys ?? 0;
+    if (left === 0) this.work.delete(drive);
+    if (settled === 0 && left > 0) {
+      this.rest(drive, work.retries + 1);
+      return;
+    }
+    this.resting.delete(drive);
+    const ms = Math.round(this.options.clock.elapsedMs() - startedMs);
+    this.options.log.info("drive given what it missed", { endpoint: drive.endpoint, before, settled, left, ms });
+  }
+
+  /** Tries each key that the drive is owed once, so that a failing key does not delay the others. */
+  private async settleKeys(at: Place, all: readonly Place[]): Promise<void> {
     const owed = at.book.owedTo(at.position);
     let next = 0;
-    let settled = 0;
     let told = 0;
     const worker = async (): Promise<void> => {
       while (next < owed.length && !at.signal.aborted && at.drive.state !== "faulty") {
-        const failure = await this.settleKey(at, owed[next++] as Owed);
-        if (failure === null) settled++;
-        else if (failure !== "" && told++ < TOLD_MAX)
+        const failure = await this.settleKey(at, (owed[next++] as Owed).key, all);
+        if (failure !== null && told++ < TOLD_MAX)
           this.options.log.warn("a drive cannot be given a missed write yet", { message: failure });
       }
     };
     await Promise.all(Array.from({ length: KEYS_AT_ONCE }, worker));
-    this.settledKeys += settled;
     at.signal.throwIfAborted();
-    return settled;
   }
 
   /**
-   * Heals one key. Returns null if the drive is owed nothing more of it, otherwise the error. "" means that the key
-   * changed in the meantime, or that a drive whose answer is needed is away.
+   * Heals one key, and settles its debts with all drives that are whole then: those of one node miss the same writes.
+   * Debts stay if the key changed meanwhile, or if a drive whose answer is needed is away. Returns the error, or null.
    */
-  private async settleKey({ set, book, position, work }: Place, owed: Owed): Promise<string | null> {
+  private async settleKey(at: Place, key: ObjectPath, all: readonly Place[]): Promise<string | null> {
+    const debts = at.book.owedOf(key);
     try {
-      const { silent, lacking, isUndecided, healed, bytes } = await healKey(set, owed.key, this.options.locks, {
-        deep: false,
-      });
-      if (silent.includes(position) || lacking.includes(position) || isUndecided) return "";
-      book.settled(position, owed);
-      work.done++;
-      if (healed.includes(position)) work.bytes += Math.round(bytes / healed.length);
-      work.bucket = owed.key.bucket;
-      work.key = owed.key.path;
+      const outcome = await healKey(at.set, key, this.options.locks, { deep: false });
+      const { silent, lacking, isUndecided, healed, bytes } = outcome;
+      for (const place of all) {
+        const { position, work } = place;
+        const debt = debts[position] ?? null;
+        if (debt === null || isUndecided || silent.includes(position) || lacking.includes(position)) continue;
+        at.book.settled(position, debt);
+        place.settled++;
+        this.settledKeys++;
+        work.done++;
+        if (healed.includes(position)) work.bytes += Math.round(bytes / healed.length);
+        work.bucket = key.bucket;
+        work.key = key.path;
+      }
       return null;
     } catch (error) {
       this.failedKeys++;
-      work.failed++;
-      return `${owed.key.bucket}/${owed.key.path}: ${messageOf(error)}`;
+      at.work.failed++;
+      return `${key.bucket}/${key.path}: ${messageOf(error)}`;
     }
   }
 
@@ -226,6 +239,7 @@ export class DebtReplay {
   }
 }
 
+/** One drive in one round. */
 interface Place {
   readonly set: ErasureSet;
   readonly book: DebtBook;
@@ -233,6 +247,10 @@ interface Place {
   readonly position: number;
   readonly signal: AbortSignal;
   readonly work: WorkCounter;
+  readonly startedMs: number;
+  /** Keys that were owed when the round began, and keys that were settled since. */
+  readonly before: number;
+  settled: number;
 }
 
 function isThere(drive: Drive | null | undefined): boolean {

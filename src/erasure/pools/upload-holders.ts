@@ -147,7 +147,7 @@ async function givePart(
   const writer = must(await to.drive.stage(op, dataDir, 1));
   try {
     const shard = (place.dist[to.position] as number) - 1;
-    await rebuildPart(set, layoutOf(place, holders), part, { writer, shard });
+    await rebuildPart(set, layoutOf(place, holders), part, [{ writer, shard }]);
   } catch (error) {
     await writer.abort();
     throw error;

@@ -121,6 +121,10 @@ export class DebtBook implements DebtSink {
   owedTo(position: number): readonly Owed[] {
     return this.accounts[position]?.all() ?? [];
   }
+  /** What each drive is owed of one key, by position; null = nothing. */
+  owedOf(key: ObjectPath): readonly (Owed | null)[] {
+    return this.accounts.map((account) => account.get(nameOf(key)));
+  }
   owes(position: number): boolean {
     return (this.accounts[position]?.keys ?? 0) > 0;
   }

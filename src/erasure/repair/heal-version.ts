@@ -23,7 +23,7 @@ import { readKeyPatiently } from "../read/read-version.ts";
 import { shardSources } from "../read/stored-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { MergedVersion } from "../set/quorum.ts";
-import { rebuildFiles, rebuildInline, withoutShard } from "../write/rebuild-shards.ts";
+import { rebuildFiles, rebuildInline, withoutShards } from "../write/rebuild-shards.ts";
 import { isInDoubt, resolveDoubt } from "../write/resolve-doubt.ts";
 import { goneVersions } from "./gone-versions.ts";
 
@@ -58,38 +58,75 @@ export async function healKey(set: ErasureSet, key: ObjectPath, locks: Locks, ho
   using _pin = set.pin(key);
   const reading = await readKeyPatiently(set, key);
   const isUndecided = reading.merged.undecided.length > 0 && set.drives.some((_, i) => isSilent(set, reading, i));
-  const healed: number[] = [];
-  const stillLacking: number[] = [];
-  let bytes = 0;
+  const needy = await targetsOf(set, reading, how);
+  // Healed without an undecided version, a drive whose xl.meta is unreadable would count as a witness against it.
+  const targets = needy.filter(({ position }) => !isUndecided || isReadable(reading.states[position]?.meta ?? null));
+  const heal: Heal = { set, reading, locks, healed: [], bytes: 0 };
+  const { healed } = heal;
   const failures: DriveError[] = [];
-  for (const [position, drive] of set.drives.entries()) {
-    if (drive === null) continue;
-    const stamp = reading.states[position]?.stamp ?? (await stampOfReplaced(set, key, position));
-    if (stamp === null) continue;
-    const lacking = await lackingVersions(set, reading, position, how);
-    const removed = set.debt?.removed(position, key) ?? null;
-    const gone = goneVersions(reading, position, { removed, rebuilding: set.rebuilding });
-    if (lacking.length + gone.length === 0) continue;
-    if (isUndecided && !isReadable(reading.states[position]?.meta ?? null)) {
-      stillLacking.push(position); // healed without the undecided version, it would count as a witness against it
-      continue;
-    }
+  const groups = groupsOf(targets);
+  for (const group of groups)
     try {
-      const written = await healDrive(set, reading, { drive, position, stamp, lacking, gone, locks });
-      if (written === null) {
-        stillLacking.push(position);
-        continue;
-      }
-      bytes += written;
-      healed.push(position);
+      await healDrives(heal, group);
     } catch (error) {
       if (!(error instanceof DriveError)) throw error;
-      failures.push(error); // the other drives are healed all the same
+      // A drive that fails does not keep the others from being healed.
+      if (group.length === 1) failures.push(error);
+      else for (const target of group) if (!healed.includes(target.position)) groups.push([target]);
     }
-  }
   if (failures[0] !== undefined) throw failures[0];
+  const lacking = needy.map(({ position }) => position).filter((i) => !healed.includes(i));
   const silent = [...set.drives.keys()].filter((i) => reading.states[i] === undefined && !healed.includes(i));
-  return { healed, lacking: stillLacking, isUndecided, silent, bytes };
+  return { healed: healed.sort((a, b) => a - b), lacking, isUndecided, silent, bytes: heal.bytes };
+}
+
+/** One run of `healKey`, with what it has done so far. */
+interface Heal {
+  readonly set: ErasureSet;
+  readonly reading: KeyReading;
+  readonly locks: Locks;
+  readonly healed: number[];
+  bytes: number;
+}
+
+/** A drive that is to be healed. */
+interface Target {
+  readonly drive: Drive;
+  readonly position: number;
+  /** The stamp of what the drive holds now. */
+  readonly stamp: Stamp;
+  readonly lacking: readonly MergedVersion[];
+  /** Ids of the versions to remove (gone-versions.ts). */
+  readonly gone: readonly string[];
+}
+
+/** A deep look reads every shard, so it takes one drive at a time to keep its pace. */
+async function targetsOf(set: ErasureSet, reading: KeyReading, how: HealHow): Promise<readonly Target[]> {
+  const found: (Target | null)[] = [];
+  if (how.deep) for (const i of set.drives.keys()) found.push(await targetAt(set, reading, i, how));
+  else found.push(...(await Promise.all(set.drives.map((_, i) => targetAt(set, reading, i, how)))));
+  return found.filter((target) => target !== null);
+}
+
+/** What the drive at this position needs. Null: nothing, or it does not answer. */
+async function targetAt(set: ErasureSet, reading: KeyReading, position: number, how: HealHow): Promise<Target | null> {
+  const drive = set.drives[position] ?? null;
+  const stamp = reading.states[position]?.stamp ?? (await stampOfReplaced(set, reading.key, position));
+  if (drive === null || stamp === null) return null;
+  const lacking = await lackingVersions(set, reading, position, how);
+  const removed = set.debt?.removed(position, reading.key) ?? null;
+  const gone = goneVersions(reading, position, { removed, rebuilding: set.rebuilding });
+  return lacking.length + gone.length === 0 ? null : { drive, position, stamp, lacking, gone };
+}
+
+/**
+ * Drives that have nothing of what they lack are healed together, so that the others are read once for a whole node. A
+ * drive with a damaged copy is healed alone and first: its good blocks may be needed for the rest.
+ */
+function groupsOf(targets: readonly Target[]): (readonly Target[])[] {
+  const hasCopy = ({ lacking, position }: Target): boolean => lacking.some(({ copies }) => copies.includes(position));
+  const groups = [...targets.filter(hasCopy).map((target) => [target]), targets.filter((target) => !hasCopy(target))];
+  return groups.filter((group) => group.length > 0);
 }
 
 /** True if the drive did not answer. A replaced drive is not silent: it has nothing to tell. */
@@ -187,99 +224,113 @@ function bodyOn(reading: KeyReading, version: MergedVersion, position: number): 
   return decodeVersion(present(reading.metas[position]?.find(version.header.versionId), "a holder's version").body);
 }
 
-interface Target {
-  readonly drive: Drive;
-  readonly position: number;
-  /** The stamp of what the drive holds now. */
-  readonly stamp: Stamp;
-  readonly lacking: readonly MergedVersion[];
-  /** Ids of the versions to remove (gone-versions.ts). */
-  readonly gone: readonly string[];
-  readonly locks: Locks;
+/** What is staged for a drive. */
+interface Staging extends Target {
+  readonly op: string;
+  readonly meta: XlMeta;
+  readonly dataDirs: string[];
+  bytes: number;
 }
 
-/** Returns the bytes written. Null: the key changed or its lock was lost, and the drive was given nothing. */
-async function healDrive(set: ErasureSet, reading: KeyReading, target: Target): Promise<number | null> {
+/** Stages and commits. If the key has changed or its lock is lost, the drives are given nothing. */
+async function healDrives(heal: Heal, targets: readonly Target[]): Promise<void> {
+  const { set, reading } = heal;
+  const { key } = reading;
   const op = set.resources.rng.uuid();
-  const own = reading.metas[target.position];
-  // A copy, because others use `own`.
-  const meta = own === undefined || own === null ? XlMeta.empty() : XlMeta.decode(own.encode());
-  const dataDirs: string[] = [];
-  let bytes = 0;
+  const stagings = targets.map((target): Staging => {
+    const own = reading.metas[target.position];
+    const meta = own == null ? XlMeta.empty() : XlMeta.decode(own.encode()); // a copy, because others use `own`
+    return { ...target, op, meta, dataDirs: [], bytes: 0 };
+  });
   try {
-    for (const version of target.lacking) {
-      const from = version.holders.find((h) => h !== target.position) ?? target.position;
-      const body = bodyOn(reading, version, from);
-      if (body.type !== 1) {
-        meta.putBody(encodeVersion(body), undefined, version.header);
-        continue;
+    for (const [version, those] of byVersion(stagings)) await stageVersion(heal, version, those);
+    for (const { meta, gone } of stagings) for (const id of gone) meta.removeVersion(id);
+    using lease = await heal.locks.acquire(nameOf(key));
+    const states = await unchanged(set, reading, targets);
+    for (const [i, staging] of stagings.entries()) {
+      const now = states?.[i];
+      if (now === undefined || lease.lost.aborted) {
+        set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" }); // to be healed again later
+        return;
       }
-      const shard = (body.distribution[target.position] ?? 1) - 1;
-      const sources = withoutShard(shardSources(reading, version), shard);
-      const fresh: ObjectVersion = { ...body, erasureIndex: shard + 1 };
-      if (sources.sizeBytes === 0) meta.putBody(encodeVersion(fresh), new Uint8Array(0), version.header);
-      else if (sources.inline.some((s) => s !== undefined)) {
-        const stream = rebuildInline(set, sources, shard);
-        bytes += stream.length;
-        meta.putBody(encodeVersion(fresh), stream, version.header);
-      } else {
-        bytes += await rebuildFiles(set, sources, { shard, op, dataDir: body.dataDir, drive: target.drive });
-        dataDirs.push(body.dataDir);
-        meta.putBody(encodeVersion(fresh), undefined, version.header);
-      }
+      if (!(await commitHealed(set, key, staging, now))) continue;
+      heal.healed.push(staging.position);
+      heal.bytes += staging.bytes;
     }
-    for (const id of target.gone) meta.removeVersion(id);
-    const taken = await commitHealed(set, reading, target, { op, dataDirs, meta: meta.encode() });
-    return taken ? bytes : null;
   } finally {
-    await target.drive.unstage(op);
+    await Promise.all(targets.map(({ drive }) => drive.unstage(op)));
   }
 }
 
-async function commitHealed(
-  set: ErasureSet,
-  before: KeyReading,
-  target: Target,
-  fresh: { op: string; dataDirs: readonly string[]; meta: Uint8Array },
-): Promise<boolean> {
-  const { key } = before;
-  using lease = await target.locks.acquire(nameOf(key));
-  const now = await unchanged(set, before, target);
-  if (now === null || lease.lost.aborted) {
-    set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" }); // to be healed again later
-    return false;
+/** For each version, the drives that lack it. */
+function byVersion(stagings: readonly Staging[]): ReadonlyMap<MergedVersion, readonly Staging[]> {
+  const found = new Map<MergedVersion, readonly Staging[]>();
+  for (const staging of stagings)
+    for (const version of staging.lacking) found.set(version, [...(found.get(version) ?? []), staging]);
+  return found;
+}
+
+async function stageVersion({ set, reading }: Heal, version: MergedVersion, to: readonly Staging[]): Promise<void> {
+  const [{ position, op }] = to as readonly [Staging];
+  const body = bodyOn(reading, version, version.holders.find((holder) => holder !== position) ?? position);
+  if (body.type !== 1) {
+    for (const { meta } of to) meta.putBody(encodeVersion(body), undefined, version.header);
+    return;
   }
+  const { dataDir } = body;
+  const shardOf = (staging: Staging): number => (body.distribution[staging.position] ?? 1) - 1;
+  const sources = withoutShards(shardSources(reading, version), to.map(shardOf));
+  const isEmpty = sources.sizeBytes === 0;
+  const inline = !isEmpty && sources.inline.some((s) => s !== undefined) ? rebuildInline(set, sources) : null;
+  const receivers = to.map((staging) => ({ drive: staging.drive, shard: shardOf(staging) }));
+  const hasFiles = !isEmpty && inline === null;
+  const fileBytes = hasFiles ? await rebuildFiles(set, sources, { op, dataDir, receivers }) : 0;
+  for (const staging of to) {
+    const shard = shardOf(staging);
+    const data = hasFiles ? undefined : inline === null ? new Uint8Array(0) : present(inline[shard], "a shard");
+    staging.meta.putBody(encodeVersion({ ...body, erasureIndex: shard + 1 }), data, version.header);
+    staging.bytes += data?.length ?? fileBytes;
+    if (hasFiles) staging.dataDirs.push(dataDir);
+  }
+}
+
+/** Commits on the condition that the drive still has `now`, and settles. False: the drive refused. */
+async function commitHealed(set: ErasureSet, key: ObjectPath, staging: Staging, now: KeyState): Promise<boolean> {
+  const { drive, op, dataDirs } = staging;
   const { stamps } = set.resources;
   const stamp = stamps.above(later(now.promised, now.stamp));
   const terms = { stamp, prior: now.stamp, promised: stamps.isShared ? now.promised : null, settles: [] };
-  const take = (): ReturnType<Drive["commit"]> => target.drive.commit(key, { kind: "replace", ...fresh }, terms);
-  let answer = await take();
+  const change = { kind: "replace", op, dataDirs, meta: staging.meta.encode() } as const;
+  let answer = await drive.commit(key, change, terms);
   if (!answer.ok && answer.error.code === "NotFound") {
     // The drive came empty, or missed the creation of the bucket.
-    const made = await target.drive.makeBucket(key.bucket);
-    if (made.ok || made.error.code === "Exists") answer = await take();
+    const made = await drive.makeBucket(key.bucket);
+    if (made.ok || made.error.code === "Exists") answer = await drive.commit(key, change, terms);
   }
   if (!answer.ok) throw answer.error;
   if (!answer.value.accepted) return false;
-  const settled = await target.drive.settle(key, stamp);
+  const settled = await drive.settle(key, stamp);
   if (!settled.ok) throw settled.error;
   return true;
 }
 
-/** What the drive has, if the key is as it was before. Null: it has changed, or is about to. */
-async function unchanged(set: ErasureSet, before: KeyReading, { drive, stamp }: Target): Promise<KeyState | null> {
+/** What each target has, if the key is as it was before. Null: it has changed, or is about to. */
+async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly Target[]): Promise<KeyState[] | null> {
   const { key } = before;
   for (let look = 0; look < 2; look++) {
-    const now = await drive.read(key);
-    if (!now.ok) throw now.error;
+    const now: KeyState[] = [];
+    for (const answer of await Promise.all(targets.map(({ drive }) => drive.read(key)))) {
+      if (!answer.ok) throw answer.error;
+      now.push(answer.value);
+    }
     // Nothing newer may be written while an operation is in doubt: the newer stamp would say that it is decided.
-    if ((await isInDoubt(set, key)) || now.value.stamp !== stamp) return null;
+    if (await isInDoubt(set, key)) return null;
     const after = await readKeyPatiently(set, key);
-    if (idsOf(after) !== idsOf(before)) return null;
+    if (idsOf(after) !== idsOf(before) || now.some(({ stamp }, i) => stamp !== targets[i]?.stamp)) return null;
     // A removal by another node leaves only a promise where it finds nothing. Others may be about to take it.
-    const { promised } = now.value;
+    const promised = now.reduce((most, state) => later(most, state.promised), 0n);
     const isLevel = after.states.every((state) => state === undefined || state.promised >= promised);
-    if (isLevel || !set.resources.stamps.isShared) return now.value;
+    if (isLevel || !set.resources.stamps.isShared) return now;
     const fence = set.resources.stamps.above(later(after.highest, promised));
     await set.each((one) => one.fence(key, fence));
   }

@@ -85,11 +85,11 @@ async function changeFor(
   if (body.sizeBytes === 0) return { ...own, data: { kind: "inline", bytes: new Uint8Array(0) } };
   const sources = shardSources(...holdersOf(set, key, answers, version));
   if (sources.inline.filter((bytes) => bytes !== undefined).length >= body.dataShards)
-    return { ...own, data: { kind: "inline", bytes: rebuildInline(set, sources, shard) } };
+    return { ...own, data: { kind: "inline", bytes: rebuildInline(set, sources)[shard] as Uint8Array } };
   if (sources.layout.places.filter((place) => place !== null).length < body.dataShards) return null;
   const drive = set.drives[position];
   if (drive == null) return null;
-  await rebuildFiles(set, sources, { shard, op, dataDir, drive });
+  await rebuildFiles(set, sources, { op, dataDir, receivers: [{ drive, shard }] });
   return { ...own, data: { kind: "staged", op } };
 }
 

@@ -1,22 +1,22 @@
-/** Rebuilds the shard of a drive from k good ones, for a heal and for a write that is to be finished. */
-import { decodeInline, encodeInline, shardBytesOf } from "../../codec/bitrot.ts";
-import { present } from "../../core/assert.ts";
+/** Rebuilds the shards of drives from k good ones, for a heal and for a write that is to be finished. */
+import { decodeInline, encodeInline, HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
-import type { Drive, ShardWriter } from "../../storage/drive/drive.ts";
+import { type Drive, type Frame, letGo, type ShardWriter } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
 import type { ShardLayout } from "../read/read-shards.ts";
 import { appendStrideOf } from "../read/shard-layout.ts";
 import type { ShardSources } from "../read/stored-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 
-/** The sources without the shard that is to be rebuilt, which may be damaged. */
-export function withoutShard(sources: ShardSources, shard: number): ShardSources {
-  const places = sources.layout.places.map((place, i) => (i === shard ? null : place));
-  const inline = sources.inline.map((stream, i) => (i === shard ? undefined : stream));
+/** The sources without the shards that are to be rebuilt, which may be damaged. */
+export function withoutShards(sources: ShardSources, shards: readonly number[]): ShardSources {
+  const places = sources.layout.places.map((place, i) => (shards.includes(i) ? null : place));
+  const inline = sources.inline.map((stream, i) => (shards.includes(i) ? undefined : stream));
   return { ...sources, inline, layout: { ...sources.layout, places } };
 }
 
-export function rebuildInline(set: ErasureSet, sources: ShardSources, shard: number): Uint8Array {
+/** Returns all inline shards, by their number. Throws QuorumError if fewer than k are good. */
+export function rebuildInline(set: ErasureSet, sources: ShardSources): readonly Uint8Array[] {
   const { k, m, blockBytes, key } = sources.layout;
   const { data } = decodeInline(set.resources.codec, sources.inline, {
     sizeBytes: sources.sizeBytes,
@@ -25,79 +25,103 @@ export function rebuildInline(set: ErasureSet, sources: ShardSources, shard: num
     blockBytes,
   });
   if (data === null) throw new QuorumError("ReadQuorum", `too few good inline shards of ${key.bucket}/${key.path}`);
-  return present(encodeInline(set.resources.codec, data, { k, m, blockBytes })[shard], "a shard stream");
+  return encodeInline(set.resources.codec, data, { k, m, blockBytes });
 }
 
+interface Receiver {
+  readonly drive: Drive;
+  readonly shard: number;
+}
+interface OpenShard {
+  readonly writer: ShardWriter;
+  readonly shard: number;
+}
+
+/**
+ * Stages the shard files of all receivers, from one reading of the sources. Returns the bytes that each was given.
+ * Throws the DriveError of the first receiver that fails.
+ */
 export async function rebuildFiles(
   set: ErasureSet,
   sources: ShardSources,
-  to: { shard: number; op: string; dataDir: string; drive: Drive },
+  to: { op: string; dataDir: string; receivers: readonly Receiver[] },
 ): Promise<number> {
   let bytes = 0;
   for (const part of sources.layout.parts) {
-    const opened = await to.drive.stage(to.op, to.dataDir, part.number);
-    if (!opened.ok) throw opened.error;
+    const open: OpenShard[] = [];
     try {
-      bytes += await rebuildPart(set, sources.layout, part, { writer: opened.value, shard: to.shard });
+      for (const { drive, shard } of to.receivers) {
+        const opened = await drive.stage(to.op, to.dataDir, part.number);
+        if (!opened.ok) throw opened.error;
+        open.push({ writer: opened.value, shard });
+      }
+      bytes += await rebuildPart(set, sources.layout, part, open);
     } catch (error) {
-      await opened.value.abort();
+      await Promise.all(open.map(({ writer }) => writer.abort()));
       throw error;
     }
-    const closed = await opened.value.close();
-    if (!closed.ok) throw closed.error;
+    for (const closed of await Promise.all(open.map(({ writer }) => writer.close())))
+      if (!closed.ok) throw closed.error;
   }
   return bytes;
 }
 
-/** Rebuilds the shard of one part for a drive from k good ones. Returns the bytes written. */
+/** Rebuilds shards of one part from k good ones. Returns the bytes that each writer was given. */
 export async function rebuildPart(
   set: ErasureSet,
   layout: ShardLayout,
   part: { number: number; sizeBytes: number },
-  to: { writer: ShardWriter; shard: number },
+  to: readonly OpenShard[],
 ): Promise<number> {
-  const { k, m, blockBytes, places, key } = layout;
+  const { k, m, blockBytes } = layout;
   const full = shardBytesOf(blockBytes, k);
   const stride = appendStrideOf(full);
+  const want = to.reduce((mask, { shard }) => mask | (1 << shard), 0);
   using block = await set.resources.blocks.acquire(stride * (k + m));
   let written = 0;
   for (let b = 0; b * blockBytes < part.sizeBytes; b++) {
     const shardBytes = shardBytesOf(Math.min(blockBytes, part.sizeBytes - b * blockBytes), k);
-    const lead = (b * (32 + full)) % PAGE_BYTES;
-    const slots = block.bytes.subarray(lead);
-    let have = 0;
-    let count = 0;
-    for (const [shard, place] of places.entries()) {
-      const drive = place === null ? null : set.drives[place.position];
-      if (count === k || place === null || drive == null) continue;
-      const slot = slots.subarray(shard * stride, shard * stride + 32 + shardBytes);
-      const read = await drive.readFrames({ ...key, dataDir: place.dataDir, part: part.number }, [
-        { slot, offset: b * (32 + full) },
-      ]);
-      if (!read.ok) {
-        await read.error.letsGo; // the drive may write into the block until then
-        continue;
-      }
-      have |= 1 << shard;
-      count++;
-    }
-    if (count < k)
-      throw new QuorumError(
-        "ReadQuorum",
-        `${count} of ${k} needed shards of ${key.bucket}/${key.path} part ${part.number} can be read`,
-      );
+    const offset = b * (HASH_BYTES + full);
+    const lead = offset % PAGE_BYTES;
+    const regionOf = (shard: number): Uint8Array =>
+      block.bytes.subarray(shard * stride, shard * stride + lead + HASH_BYTES + shardBytes);
+    const have = await readEnough(set, layout, part.number, (shard) => ({
+      slot: regionOf(shard).subarray(lead),
+      offset,
+    }));
     await set.resources.jobs.run([
-      step.rebuildSlots(set.resources.codec.plan(k, m), slots, { stride, shardBytes, have, want: 1 << to.shard }),
+      step.rebuildSlots(set.resources.codec.plan(k, m), block.bytes.subarray(lead), { stride, shardBytes, have, want }),
     ]);
-    const appended = await to.writer.append(
-      block.bytes.subarray(to.shard * stride, to.shard * stride + lead + 32 + shardBytes),
-      lead,
-    );
-    if (!appended.ok) {
-      await appended.error.letsGo;
-      throw appended.error;
-    }
+    const appended = await Promise.all(to.map(({ writer, shard }) => writer.append(regionOf(shard), lead)));
+    for (const outcome of appended) await letGo(outcome); // a drive that hangs reads the block until then
+    for (const outcome of appended) if (!outcome.ok) throw outcome.error;
     written += shardBytes;
   }
   return written;
+}
+
+/** Reads k shards of one block at the same time, and another for each that fails. Returns them as a bit mask. */
+async function readEnough(
+  set: ErasureSet,
+  { k, places, key }: ShardLayout,
+  part: number,
+  frameOf: (shard: number) => Frame,
+): Promise<number> {
+  let next = 0;
+  const readOne = async (): Promise<number> => {
+    while (next < places.length) {
+      const shard = next++;
+      const place = places[shard];
+      const drive = place == null ? null : set.drives[place.position];
+      if (place == null || drive == null) continue;
+      const read = await drive.readFrames({ ...key, dataDir: place.dataDir, part }, [frameOf(shard)]);
+      if (read.ok) return 1 << shard;
+      await read.error.letsGo; // the drive may write into the block until then
+    }
+    return 0;
+  };
+  const found = (await Promise.all(Array.from({ length: k }, readOne))).filter((bit) => bit !== 0);
+  if (found.length === k) return found.reduce((mask, bit) => mask | bit);
+  const words = `${found.length} of ${k} needed shards of ${key.bucket}/${key.path} part ${part} can be read`;
+  throw new QuorumError("ReadQuorum", words);
 }

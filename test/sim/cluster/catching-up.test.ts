@@ -1,5 +1,5 @@
 /** Drives catch up, whatever the nodes that write do meanwhile. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { healDrives } from "../../../src/background/drive-healer.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
@@ -61,4 +61,20 @@ test("a node that stops with a write in doubt says that its drive is not ready f
   await writing;
   await all.time.finish(all.node(2).stop());
   expect(all.log.join()).toContain("not flushed");
+});
+
+test("the drives of a node catch up together: each shard is read once, and each drive gets empty buckets", async () => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, { ...FOUR, drivesEach: 4, parity: 4 });
+  await all.time.pass(70_000);
+  await all.time.finish(all.node(4).stop());
+  await all.time.finish(all.store(1).pools.makeBucket("empty"));
+  await all.time.finish(new KeyClients(all).put({ node: 1, key: "k" }, 600_000));
+  const reads = all.store(1).sets.flatMap(({ set }) => set.drives.map((drive) => spyOn(drive as Drive, "readFrames")));
+  await all.time.finish(all.node(4).start());
+  await all.time.pass(20_000);
+  expect(reads.flatMap(({ mock }) => mock.calls)).toHaveLength(12);
+  for (const drive of all.store(4).drives()) {
+    expect(await drive.read({ bucket: "bucket", path: "k" })).toMatchObject({ value: { meta: expect.anything() } });
+    expect(await drive.makeBucket("empty")).toMatchObject({ error: { code: "Exists" } });
+  }
 });

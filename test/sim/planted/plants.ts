@@ -205,8 +205,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "heal without CAS",
     file: "src/erasure/repair/heal-version.ts",
-    find: " || now.value.stamp !== stamp) return null;\n    const after = await readKeyPatiently(set, key);\n    if (idsOf(after) !== idsOf(before)) return null;",
-    replace: ") return null;\n    const after = await readKeyPatiently(set, key);",
+    find: "if (idsOf(after) !== idsOf(before) || now.some(({ stamp }, i) => stamp !== targets[i]?.stamp)) return null;",
+    replace: "",
     by: "test/sim/commit-rules.test.ts",
     test: "overtaken by a write",
     isQuick: true,
@@ -222,8 +222,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "heal over a doubt",
     file: "src/erasure/repair/heal-version.ts",
-    find: "(await isInDoubt(set, key)) || now.value",
-    replace: "now.value",
+    find: "if (await isInDoubt(set, key)) return null;",
+    replace: "",
     by: "test/sim/commit-rules.test.ts",
     test: "in doubt elsewhere",
     isQuick: true,
