@@ -44,11 +44,14 @@ export function startAgain(program: Program): never {
  *
  * The heap may grow by 75 % between two full collections. By default it grows to three times its size. With 50 %, every
  * second collection would be a full one.
+ *
+ * Bun collects by a timer too, in each thread. Once a second, that is a third of what an idle node costs.
  */
 export const ENGINE_OPTIONS = {
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
   BUN_JSC_thresholdForFTLOptimizeSoon: "10000",
   BUN_JSC_heapGrowthMaxIncrease: "0.75",
+  BUN_GC_TIMER_INTERVAL: "30000",
 };
 
 /** Restarts the process with the engine's options, unless one of them is already set. */

@@ -4,6 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { ENGINE_OPTIONS } from "../../src/sys/process-life.ts";
 import { S3Client } from "./s3-client.ts";
 
 export const USER = "cluster-admin";
@@ -12,7 +13,7 @@ const SOURCES = join(import.meta.dir, "../../src/main.ts");
 /** Nothing more is to be expected: far over what any machine needs. */
 const SILENT_MS = 300_000;
 /** Chosen here, so that a server does not start twice to choose it (sys/process-life.ts). */
-const ENGINE = { BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000", BUN_JSC_heapGrowthMaxIncrease: "0.5" };
+const ENGINE = { ...ENGINE_OPTIONS, BUN_JSC_heapGrowthMaxIncrease: "0.5" };
 
 export interface LogLine {
   readonly event: string;
