@@ -2,12 +2,15 @@
  * Connections that begin as a request on the server's port and go on as something else. Other upgrades stay requests:
  * clients offer HTTP/2 with theirs.
  */
-import { connect, isIP } from "node:net";
+import { isIP } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { bad, good, type Outcome } from "../core/fan-out.ts";
+import { messageOf } from "../core/message-of.ts";
 import { HttpError } from "./http-error.ts";
+import { type Socket, UNHEARD } from "./socket.ts";
 import { SocketConnection } from "./socket-connection.ts";
 import { StreamSocket } from "./stream-socket.ts";
+import { dialTcp } from "./tcp-socket.ts";
 
 const ANSWER_BYTES_MAX = 4_096;
 
@@ -31,33 +34,44 @@ export function dialUpgrade(
   protocol: string,
   after: (giveUp: () => void) => () => void,
 ): Promise<Outcome<SocketConnection, HttpError>> {
-  const { host, port, authorities } = target;
-  const name = isIP(host) === 0 ? { servername: host } : {};
-  const socket =
-    authorities === null ? connect({ host, port }) : connectTls({ host, port, ca: [...authorities], ...name });
+  const { host, port } = target;
   const { promise, resolve } = Promise.withResolvers<Outcome<SocketConnection, HttpError>>();
+  const ending = new AbortController();
   const fail = (why: string): void => {
-    socket.destroy();
     resolve(bad(new HttpError("Unreachable", `${host}:${port}: ${why}`, { host, port })));
+    ending.abort();
   };
   const stop = after(() => fail("it does not answer"));
-  let answer = Buffer.alloc(0);
-  const received = (bytes: Buffer): void => {
-    answer = Buffer.concat([answer, bytes]);
-    const end = answer.indexOf("\r\n\r\n");
-    if (end < 0 && answer.length <= ANSWER_BYTES_MAX) return;
-    socket.off("data", received);
-    socket.pause();
-    if (end < 0 || !answer.toString("latin1", 0, end).startsWith("HTTP/1.1 101 ")) fail("it does not speak to nodes");
-    else resolve(good(new SocketConnection(new StreamSocket(socket), [answer.subarray(end + 4)])));
-  };
-  socket.on("data", received);
-  socket.on("error", (error) => fail(error.message));
-  socket.on("close", () => fail("it closed the connection"));
-  socket.once(authorities === null ? "connect" : "secureConnect", () =>
+  const ask = (socket: Socket): void => {
+    if (ending.signal.aborted) socket.close();
+    ending.signal.addEventListener("abort", () => socket.close());
+    let answer = Buffer.alloc(0);
+    const received = (bytes: Uint8Array): void => {
+      answer = Buffer.concat([answer, bytes]);
+      const end = answer.indexOf("\r\n\r\n");
+      if (end < 0 && answer.length <= ANSWER_BYTES_MAX) return;
+      if (end < 0 || !answer.toString("latin1", 0, end).startsWith("HTTP/1.1 101 ")) fail("it does not speak to nodes");
+      else resolve(good(new SocketConnection(socket, [answer.subarray(end + 4)])));
+    };
+    socket.events = { ...UNHEARD, received, closed: () => fail("it closed the connection") };
+    const name = isIP(host) === 6 ? `[${host}]` : host;
     socket.write(
-      `GET / HTTP/1.1\r\nHost: ${isIP(host) === 6 ? `[${host}]` : host}:${port}\r\nConnection: Upgrade\r\nUpgrade: ${protocol}\r\n\r\n`,
-    ),
-  );
+      Buffer.from(`GET / HTTP/1.1\r\nHost: ${name}:${port}\r\nConnection: Upgrade\r\nUpgrade: ${protocol}\r\n\r\n`),
+    );
+  };
+  const dialled = target.authorities === null ? dialTcp(host, port) : dialTls(target, ending.signal);
+  dialled.then(ask, (error: unknown) => fail(messageOf(error)));
   return promise.finally(stop);
+}
+
+/** Connects and verifies the server's certificate. `ending` gives up a handshake that is under way. */
+function dialTls({ host, port, authorities }: UpgradeTarget, ending: AbortSignal): Promise<Socket> {
+  const name = isIP(host) === 0 ? { servername: host } : {};
+  const stream = connectTls({ host, port, ca: [...(authorities ?? [])], ...name });
+  ending.addEventListener("abort", () => stream.destroy());
+  return new Promise((resolve, reject) => {
+    stream.on("error", reject);
+    stream.on("close", () => reject(new Error("it closed the connection")));
+    stream.once("secureConnect", () => resolve(new StreamSocket(stream)));
+  });
 }

@@ -79,6 +79,16 @@ const HANDLER: SocketHandler<TcpSocket, "uint8array"> = {
   },
 };
 
+/** Connects to a server. Rejects if it cannot be reached. The caller sets `events` before the next turn. */
+export async function dialTcp(hostname: string, port: number): Promise<Socket> {
+  const open = (socket: BunSocket<TcpSocket>): void => {
+    socket.data = new TcpSocket(socket);
+  };
+  // Bun's types know no other `binaryType` here than the default.
+  const socket = { ...HANDLER, open } as SocketHandler<TcpSocket>;
+  return (await Bun.connect({ hostname, port, socket })).data;
+}
+
 export function tcpAcceptor(events: AcceptorEvents): Acceptor {
   const open = (socket: BunSocket<TcpSocket>): void => {
     socket.data = new TcpSocket(socket);
