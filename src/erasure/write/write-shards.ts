@@ -161,7 +161,10 @@ async function readWhole(
   const content = await joined(body, first, sizeBytes);
   if (sizeBytes > DIGEST_INLINE_BYTES) await set.resources.jobs.run([step.digest(digest.state, content)]);
   else if (sizeBytes > 0) digest.update(content);
-  return { sizeBytes, inline: encode(content) };
+  const inline = encode(content);
+  // Memory that is freed at once is used again for the next body. Fresh pages cost more than the copy.
+  if (sizeBytes > DIGEST_INLINE_BYTES) (content.buffer as ArrayBuffer).transfer(0);
+  return { sizeBytes, inline };
 }
 
 /** Joins the first piece and the rest of the body to `sizeBytes` bytes. */
