@@ -53,7 +53,8 @@ async function remove(
     return { versionId: named, isDeleteMarker: change?.before?.isDeleteMarker === true };
   }
   if (mode === "unversioned" || key.endsWith("/")) {
-    await write.commit(hasWriteConditions(conditions) ? "latest" : { versionId: NULL_VERSION }, removal);
+    if (hasWriteConditions(conditions)) await write.commit("latest", removal);
+    else await write.commit({ versionId: NULL_VERSION }, removal, !hasObjectLock(bucket));
     return { versionId: null, isDeleteMarker: false };
   }
   const versionId = mode === "enabled" ? ctx.rng.uuid() : NULL_VERSION;

@@ -54,8 +54,15 @@ export class VersionWrite implements Disposable {
     private readonly room: Room = NO_ROOM,
   ) {}
 
-  /** Commits what `decide` returns. Returns null if that is null; then nothing has changed. */
-  async commit(reads: CommitRequest["reads"], decide: CommitRequest["decide"]): Promise<VersionChange | null> {
+  /**
+   * Commits what `decide` returns. Returns null if that is null; then nothing has changed. CommitRequest explains the
+   * arguments.
+   */
+  async commit(
+    reads: CommitRequest["reads"],
+    decide: CommitRequest["decide"],
+    isPlainRemoval = false,
+  ): Promise<VersionChange | null> {
     const { bucket, key, by } = this.target;
     let kind: VersionChange["kind"] = "put";
     let before: VersionChange["before"];
@@ -65,6 +72,7 @@ export class VersionWrite implements Disposable {
         bucket,
         key,
         reads,
+        isPlainRemoval,
         signal: by.signal,
         decide(current, versionOf) {
           if (reads !== "none") before = current;

@@ -22,6 +22,7 @@ import { bucketUsage } from "../list/bucket-usage.ts";
 import { listPage } from "../list/list-page.ts";
 import type { KeyReading } from "../read/judge-key.ts";
 import {
+  combine,
   type Found,
   findVersion,
   highestOf,
@@ -68,6 +69,7 @@ import { whenDecided } from "../write/when-decided.ts";
 import { type StagedShards, stageShards } from "../write/write-shards.ts";
 import { deleteMarkerChanges, patchAt, putStaged } from "../write/write-version.ts";
 import { Documents } from "./documents.ts";
+import { removePlainly } from "./plain-removal.ts";
 import { PoolChooser } from "./pool-choice.ts";
 import type { PoolsOptions } from "./pool-layout.ts";
 import { inlineFits, StagedHandle } from "./staged-handle.ts";
@@ -328,12 +330,24 @@ export class Pools implements Store {
     const path = place instanceof Promise ? await place : place;
     const name = nameOf(path);
     using _ = this.locks.take(name) ?? (await this.locks.acquire(name));
-    return await writeOnRead(this.isShared ? this.setsOf(path) : NO_SETS, name, () => this.commitLocked(request, path));
+    const sets = this.isShared ? this.setsOf(path) : NO_SETS;
+    const onReading = (asked: CommitRequest): Promise<Committed | null> =>
+      writeOnRead(sets, name, () => this.commitLocked(asked, path, null));
+    if (request.isPlainRemoval !== true || sets.length !== 1) return await onReading(request);
+    return await removePlainly(sets[0] as ErasureSet, path, request, {
+      onReading,
+      onGuess: (asked, guess) => this.commitLocked(asked, path, combine(sets, [guess])),
+    });
   }
 
-  private async commitLocked(request: CommitRequest, path: ObjectPath): Promise<Committed | null> {
+  /** `guess`: stands for a reading of the key; null = the key is read if the request needs that. */
+  private async commitLocked(
+    request: CommitRequest,
+    path: ObjectPath,
+    guess: LocatedKey | null,
+  ): Promise<Committed | null> {
     request.signal.throwIfAborted();
-    const located = request.reads === "none" ? null : await this.locate(path, true, true);
+    const located = request.reads === "none" ? null : (guess ?? (await this.locate(path, true, true)));
     const found =
       located === null
         ? undefined

@@ -24,6 +24,8 @@ export interface KeyReading {
   readonly rolledBack: ReadonlySet<bigint>;
   /** True if only the first few drives were asked. */
   readonly partial: boolean;
+  /** True if one drive was asked, and its answer stands for all (pools/plain-removal.ts). */
+  readonly isGuess?: boolean;
 }
 
 /** The parts of an ErasureSet that the judgements need. */

@@ -64,6 +64,11 @@ export function witnessesOf(set: ErasureSet, key: ObjectPath, few: number): read
   return isWitnessed(set, key, order, few) ? order : null;
 }
 
+/** Whether no drive of the set is away, hangs, is being rebuilt or has missed a write of the key. */
+export function isWhole(set: ErasureSet, key: ObjectPath): boolean {
+  return set.debt?.behind(key) == null && set.byNode.every((position) => set.hindrance(position) === 0);
+}
+
 /** Asks the first few drives, and the others only if the answers of these do not suffice. */
 async function readFew(set: ErasureSet, key: ObjectPath, how: Ask): Promise<KeyReading> {
   const order = readOrder(set, key);

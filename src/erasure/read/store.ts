@@ -150,6 +150,12 @@ export interface CommitRequest {
    * that version.
    */
   readonly reads: "none" | "latest" | { readonly versionId: string };
+  /**
+   * True: the request removes the version that `reads` names if it is there, and the answer to the client does not
+   * depend on what it was. `decide` may then see an older state of that version first, and `commit` may
+   * report a removal that another request has made.
+   */
+  readonly isPlainRemoval?: boolean;
   readonly signal: Cancellation;
 }
 

@@ -236,9 +236,13 @@ function ask(round: CommitRound, set: ErasureSet, asking: Asking, position: numb
     );
 }
 
-/** What the drive had promised when it was read. Null: no other node writes, so that the stamp tells enough. */
+/**
+ * What the drive had promised when it was read. Null: it was not read, or no other node writes, so that the stamp tells
+ * enough.
+ */
 function promisedAt(set: ErasureSet, { plan }: Asking, position: number): Stamp | null {
-  return set.resources.stamps.isShared ? (plan.reading?.states[position]?.promised ?? null) : null;
+  const isKnown = set.resources.stamps.isShared && plan.reading?.isGuess !== true;
+  return isKnown ? (plan.reading?.states[position]?.promised ?? null) : null;
 }
 
 /**

@@ -193,8 +193,16 @@ export class KeyClients {
     reads: "latest" | { readonly versionId: string },
     decide: (current: StoredVersion | null) => VersionChange | null,
   ): Promise<void> {
+    const isPlainRemoval = action.kind === "remove" && action.id === "null";
     await this.perform(at, action, async (pools) => {
-      const done = await pools.commit({ bucket: "bucket", key: at.key, reads, signal: NO_SIGNAL, decide });
+      const done = await pools.commit({
+        bucket: "bucket",
+        key: at.key,
+        reads,
+        signal: NO_SIGNAL,
+        decide,
+        isPlainRemoval,
+      });
       if (done === null) throw new Refused();
     });
   }

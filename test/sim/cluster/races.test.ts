@@ -5,10 +5,14 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { bad } from "../../../src/core/fan-out.ts";
+import { QuorumError } from "../../../src/core/quorum-error.ts";
+import { removePlainly } from "../../../src/erasure/pools/plain-removal.ts";
+import type { CommitRequest } from "../../../src/erasure/read/store.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import { resolveDoubt } from "../../../src/erasure/write/resolve-doubt.ts";
 import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
 import { type AnyCalls, type CallName, DRIVE_CALLS } from "../../../src/storage/drive/drive-calls.ts";
+import { NO_SIGNAL } from "../simulated-store.ts";
 import { KeyClients } from "./key-clients.ts";
 import { canBe, describe } from "./key-history.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -52,12 +56,13 @@ class Race {
     const seen = this.set(node).drives as Drive[];
     for (const number of drives)
       seen[number - 1] = new Proxy(seen[number - 1] as Drive, {
-        get(drive, name: CallName | "near"): unknown {
+        get(drive, name: CallName | "near" | "copyMeta"): unknown {
           if (name === "near") return null;
-          if (!(name in DRIVE_CALLS)) return Reflect.get(drive, name);
+          const kind = name === "copyMeta" ? "read" : name;
+          if (!(kind in DRIVE_CALLS)) return Reflect.get(drive, name);
           return (...given: Parameters<AnyCalls[CallName]>) => {
-            const deliver = (): Promise<unknown> => (drive as unknown as AnyCalls)[name](...given);
-            return !isOver && (call === "all" || call === name) ? effect(deliver, ended) : deliver();
+            const deliver = (): Promise<unknown> => (drive as unknown as AnyCalls)[name as CallName](...given);
+            return !isOver && (call === "all" || call === kind) ? effect(deliver, ended) : deliver();
           };
         },
       });
@@ -97,6 +102,44 @@ test("a drive that missed a removal does not bring the key back", async () => {
   await at.run(at.clients.remove({ node: 1, key }));
   await at.get(4);
   at.expect("ok ok 0");
+});
+
+test("a removal reads nothing from other nodes if its own drive has the key", async () => {
+  const at = await Race.start();
+  const end = at.disturb(1, "read", [2, 3, 4], REFUSED);
+  await at.run(at.clients.remove({ node: 1, key }));
+  await end();
+  await at.get(2);
+  at.expect("ok ok 0");
+});
+
+test("a removal whose own drive missed a write removes that write", async () => {
+  const at = await Race.start();
+  at.disturb(2, "all", [1], REFUSED);
+  await at.put(2);
+  await at.run(at.clients.remove({ node: 1, key }));
+  await at.get(3);
+  at.expect("ok ok ok 0");
+});
+
+test("a removal whose outcome is unknown does not go on to remove a newer version", async () => {
+  const at = await Race.start();
+  const { pools } = at.all.store(1);
+  const request: CommitRequest = {
+    bucket: "bucket",
+    key,
+    reads: { versionId: "null" },
+    signal: NO_SIGNAL,
+    decide: () => ({ kind: "delete-version", versionId: "null" }),
+  };
+  const unknown = new QuorumError("OutcomeUnknown", "no drive answered");
+  const removal = removePlainly(at.set(1), PATH, request, {
+    onGuess: () => at.clients.put({ node: 2, key }, 900).then(() => Promise.reject(unknown)),
+    onReading: (asked) => pools.commit(asked),
+  });
+  expect(await at.all.time.finish(removal.catch((error: unknown) => error))).toBe(unknown);
+  await at.get(3);
+  at.expect("ok ok 2");
 });
 
 test("a drive that missed a write cannot say alone that there is no key", async () => {

@@ -24,6 +24,14 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     test: "missed a removal",
   },
   {
+    name: "nodes: one removal takes two versions",
+    file: "src/erasure/pools/plain-removal.ts",
+    find: "if (current !== null && current.modTimeNs !== version.modTimeNs) throw unknown;",
+    replace: "",
+    by: RACES,
+    test: "does not go on to remove a newer version",
+  },
+  {
     name: "nodes: stale-counts (old metadata win)",
     file: QUORUM,
     find: "if (a.changedNs !== b.changedNs) return a.changedNs > b.changedNs;",

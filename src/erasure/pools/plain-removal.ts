@@ -1,0 +1,70 @@
+/**
+ * removePlainly: removes a version among several nodes without a round of reads. What one drive of this node has of the
+ * key is taken as a guess of what all have. The commit names the guessed stamp as `prior`, so a drive that has anything
+ * else refuses it. If the guess is wrong, the key is read (docs/protocol.md §3.6, ADR 0054).
+ */
+import { OperatingError } from "../../core/errors.ts";
+import { QuorumError } from "../../core/quorum-error.ts";
+import { type KeyState, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
+import { agreeing, type KeyReading } from "../read/judge-key.ts";
+import { isWhole } from "../read/read-version.ts";
+import type { CommitRequest, Committed } from "../read/store.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+
+/** The two ways to commit a request. The caller holds the key's lock. */
+export interface RemovalWays {
+  onGuess(request: CommitRequest, guess: KeyReading): Promise<Committed | null>;
+  onReading(request: CommitRequest): Promise<Committed | null>;
+}
+
+/** `set`: the key's set in the only pool. Returns and throws as Store.commit. */
+export async function removePlainly(
+  set: ErasureSet,
+  key: ObjectPath,
+  request: CommitRequest,
+  ways: RemovalWays,
+): Promise<Committed | null> {
+  const guess = guessKey(set, key);
+  const [only, other] = guess?.merged.versions ?? [];
+  const named = typeof request.reads === "string" ? null : request.reads.versionId;
+  if (guess === null || only?.header.versionId !== named || other !== undefined) return await ways.onReading(request);
+  try {
+    const removed = await ways.onGuess(request, guess);
+    if (removed !== null) return removed;
+  } catch (error) {
+    if (!(error instanceof OperatingError)) throw error;
+    const version = { versionId: only.header.versionId, modTimeNs: only.header.modTime };
+    if (error instanceof QuorumError && error.code === "OutcomeUnknown")
+      return await finish(request, version, error, ways);
+  }
+  return await ways.onReading(request);
+}
+
+/** Null if the key is contended, a drive of the set is hindered, or this node's drive cannot answer at once. */
+function guessKey(set: ErasureSet, key: ObjectPath): KeyReading | null {
+  if (set.contended?.wantsLock(nameOf(key)) === true || !isWhole(set, key)) return null;
+  const state = set.drives[set.byNode[0] as number]?.near?.readNow(key) ?? null;
+  const reading = state === null ? null : agreeing(set, key, new Array<KeyState>(set.size).fill(state), set.size);
+  return reading === null ? null : { ...reading, isGuess: true };
+}
+
+/**
+ * Goes on after a try whose outcome is unknown. Only the guessed version may be removed now: the first try may have
+ * had its effect, and one request must not remove two versions. Throws `unknown` if that does not succeed.
+ */
+async function finish(
+  request: CommitRequest,
+  version: Committed,
+  unknown: QuorumError,
+  ways: RemovalWays,
+): Promise<Committed> {
+  const decide: CommitRequest["decide"] = (current, versionOf) => {
+    if (current !== null && current.modTimeNs !== version.modTimeNs) throw unknown;
+    return request.decide(current, versionOf);
+  };
+  try {
+    return (await ways.onReading({ ...request, decide })) ?? version;
+  } catch (error) {
+    throw error instanceof OperatingError ? unknown : error;
+  }
+}
