@@ -10,7 +10,7 @@ import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { resolveDoubtsOf } from "../erasure/write/resolve-doubt.ts";
 import type { Log } from "../observe/log.ts";
 import type { Arrival } from "../storage/bay/drive-bay.ts";
-import type { Clock } from "../sys/clock.ts";
+import { type Clock, untilBeat } from "../sys/clock.ts";
 import type { KeptSet } from "./kept-set.ts";
 
 const LOOK_MS = 1_000;
@@ -33,7 +33,7 @@ export class DriveWatch {
   }
 
   start(): void {
-    this.stopTimer = this.options.clock.after(LOOK_MS, () => {
+    this.stopTimer = this.options.clock.after(untilBeat(this.options.clock, LOOK_MS), () => {
       this.look();
       this.start();
     });

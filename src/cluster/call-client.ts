@@ -9,6 +9,7 @@ import { FormatError } from "../core/format-error.ts";
 import { MsgpackWriter } from "../core/msgpack.ts";
 import { DriveError, type DriveOutcome, type DriveState } from "../storage/drive/drive.ts";
 import { WAIT_MS } from "../storage/drive/wait-limits.ts";
+import { untilBeat } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";
 import { readError } from "./drive-error-shape.ts";
 import { FRAME, type Frame, type FrameHead } from "./frame.ts";
@@ -36,7 +37,6 @@ export interface Question<T> {
   /** Default: a call to a drive. */
   readonly kind?: typeof FRAME.question;
   readonly number: number;
-  readonly drive: number;
   /** For errors. */
   readonly name: string;
   /** False: it takes as long as there is to do. */
@@ -44,10 +44,11 @@ export interface Question<T> {
   /** It is given up after 5 seconds. */
   readonly isQuick?: boolean;
   write(to: MsgpackWriter): void;
-  /** Reads the answer; its region is given back afterwards. */
+  /** Reads the answer. Its region is given back afterwards, unless `keepsRegion` leaves that to the caller. */
   read(frame: Frame): T;
+  readonly keepsRegion?: boolean;
   readonly place?: number;
-  readonly bulk?: Uint8Array;
+  readonly bulk?: Uint8Array | null;
 }
 
 export interface ClientOptions extends LinkOptions {
@@ -74,6 +75,8 @@ export class CallClient implements LinkUser {
   private isIdle = false;
   private silentLooks = 0;
   private pingedMs = 0;
+  /** No call waited at the last look. The answers stand for a pong, so that an idle link is pinged once a second. */
+  private hasAnsweredAll = false;
   private stopLooking: () => void = () => undefined;
   private states: readonly DriveState[] = [];
   private reason = "";
@@ -111,25 +114,25 @@ export class CallClient implements LinkUser {
     return this.states[drive] ?? "faulty";
   }
 
-  call<T>(question: Question<T>): Promise<DriveOutcome<T>> {
-    if (!this.link.isOpen) return Promise.resolve(bad(new DriveError("Faulty", `${question.name}: ${this.reason}`)));
-    if (this.calls.size >= CALLS_MAX)
-      return Promise.resolve(
-        bad(new DriveError("Faulty", `${question.name}: ${CALLS_MAX} calls are under way already`)),
-      );
-    const { kind = FRAME.call, number, drive, place = 0, bulk = null } = question;
+  /** `drive`: the number that the other node gives the drive. `endpoint`: its name in errors; "" = none. */
+  call<T>(question: Question<T>, drive = 0, endpoint = ""): Promise<DriveOutcome<T>> {
+    if (!this.link.isOpen || this.calls.size >= CALLS_MAX) {
+      const why = this.link.isOpen ? `${CALLS_MAX} calls are under way already` : this.reason;
+      return Promise.resolve(bad(new DriveError("Faulty", `${nameOfCall(question, endpoint)}: ${why}`)));
+    }
+    const { kind = FRAME.call, number, place = 0, bulk = null } = question;
     const id = this.nextId();
     if (this.fields.length > FIELDS_KEPT) this.fields = new MsgpackWriter(FIELDS_BYTES);
     else this.fields.clear();
     question.write(this.fields);
     if (this.asked++ === 0 && this.isIdle) this.look();
-    return new Promise((resolve) => {
-      const frame = this.link.writer.send({ kind, id, number, drive, place }, this.fields, bulk);
-      const call = new PendingCall(this, { id, frame, question: question as Question<unknown>, resolve });
-      this.calls.set(id, call);
-      if (question.isQuick === true) this.quickWatch.watch(call);
-      else if (question.isTimed) this.watch.watch(call);
-    });
+    const { promise, resolve } = Promise.withResolvers<DriveOutcome<T>>();
+    const frame = this.link.writer.send({ kind, id, number, drive, place }, this.fields, bulk);
+    const call = new PendingCall(this, { id, frame, question: question as Question<unknown>, endpoint, resolve });
+    this.calls.set(id, call);
+    if (question.isQuick === true) this.quickWatch.watch(call);
+    else if (question.isTimed) this.watch.watch(call);
+    return promise;
   }
 
   /** Asks the node itself, and not one of its drives. `from`: the name of this node. */
@@ -140,7 +143,6 @@ export class CallClient implements LinkUser {
     return this.call({
       kind: FRAME.question,
       number: topic,
-      drive: 0,
       name: `question ${topic}`,
       isTimed: true,
       isQuick,
@@ -180,6 +182,7 @@ export class CallClient implements LinkUser {
       this.calls.delete(frame.id);
       this.endWatch(call);
       call.end(outcome);
+      if (call.keepsRegion) return;
     }
     if (frame.region !== null) this.options.room.give(frame.region);
   }
@@ -203,8 +206,7 @@ export class CallClient implements LinkUser {
   }
 
   private endWatch(call: PendingCall): void {
-    this.watch.end(call);
-    this.quickWatch.end(call);
+    (call.isQuick ? this.quickWatch : this.watch).end(call);
   }
 
   private feel(told: Pulse): void {
@@ -228,23 +230,35 @@ export class CallClient implements LinkUser {
     this.stopLooking();
     this.isIdle = this.asked === 0;
     this.asked = this.calls.size;
-    this.stopLooking = this.options.clock.after(this.isIdle ? LOOK_MS.idle : LOOK_MS.busy, () => {
-      this.silentLooks = this.link.wasHeard() ? 0 : this.silentLooks + 1;
+    const { clock } = this.options;
+    this.stopLooking = clock.after(this.isIdle ? untilBeat(clock, LOOK_MS.idle) : LOOK_MS.busy, () => {
+      const isHeard = this.link.wasHeard() || this.hasAnsweredAll;
+      this.silentLooks = isHeard ? 0 : this.silentLooks + 1;
       if (this.silentLooks >= SILENT.away) {
         this.link.close("the other side is silent");
         return;
       }
-      this.pingedMs = this.options.clock.elapsedMs();
-      this.link.writer.send({ ...NO_HEAD, kind: FRAME.ping }, null);
+      const isRecent = !this.isIdle && clock.elapsedMs() - this.pingedMs < LOOK_MS.idle;
+      this.hasAnsweredAll = isHeard && isRecent && this.calls.size === 0;
+      if (this.hasAnsweredAll) this.asked = 0;
+      else {
+        this.pingedMs = clock.elapsedMs();
+        this.link.writer.send({ ...NO_HEAD, kind: FRAME.ping }, null);
+      }
       this.look();
     });
   }
+}
+
+function nameOfCall({ name }: Pick<Question<unknown>, "name">, endpoint: string): string {
+  return endpoint === "" ? name : `${endpoint}: ${name}`;
 }
 
 interface Asked {
   readonly id: number;
   readonly frame: number;
   readonly question: Question<unknown>;
+  readonly endpoint: string;
   readonly resolve: (outcome: DriveOutcome<never>) => void;
 }
 
@@ -262,7 +276,13 @@ class PendingCall implements Watched {
     return this.asked.frame;
   }
   get name(): string {
-    return this.asked.question.name;
+    return nameOfCall(this.asked.question, this.asked.endpoint);
+  }
+  get isQuick(): boolean {
+    return this.asked.question.isQuick === true;
+  }
+  get keepsRegion(): boolean {
+    return this.asked.question.keepsRegion === true && this.free === null;
   }
 
   /** Nothing is read for a caller that has gone. */

@@ -41,9 +41,13 @@ function writeData(to: MsgpackWriter, data: DataSource): void {
   }
 }
 
-function readData(from: MsgpackReader): DataSource {
+/** `bulk`: the frame's bulk, which stands for inline data that the fields leave empty; null = there is none. */
+function readData(from: MsgpackReader, bulk: Uint8Array | null): DataSource {
   const kind = from.uint();
-  if (kind === DATA.inline) return { kind: "inline", bytes: from.bin() };
+  if (kind === DATA.inline) {
+    const bytes = from.bin();
+    return { kind: "inline", bytes: bulk ?? bytes };
+  }
   if (kind === DATA.none) return { kind: "none" };
   if (kind === DATA.staged) return { kind: "staged", op: names.name.read(from) };
   if (kind === DATA.upload) {
@@ -54,10 +58,10 @@ function readData(from: MsgpackReader): DataSource {
 }
 
 /** The version is read here: what cannot be read does not reach a drive. */
-function readPut(from: MsgpackReader, puts: ReceivedPuts): PutChange {
+function readPut(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8Array | null): PutChange {
   const versionId = names.versionId.read(from);
   const dataDir = names.nameOrNone.read(from);
-  const data = readData(from);
+  const data = readData(from, bulk);
   const body = from.bin();
   return puts.complete({ kind: "put", body, versionId, dataDir, data });
 }
@@ -82,12 +86,12 @@ export const change: Shape<Change> = shape(
       systemChanges.write(to, value.metaSys);
     }
   },
-  (from) => readChange(from, new ReceivedPuts()),
+  (from) => readChange(from, new ReceivedPuts(), null),
 );
 
-export function readChange(from: MsgpackReader, puts: ReceivedPuts): Change {
+export function readChange(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8Array | null): Change {
   const kind = from.uint();
-  if (kind === CHANGE.put) return readPut(from, puts);
+  if (kind === CHANGE.put) return readPut(from, puts, bulk);
   if (kind === CHANGE["delete-version"]) return { kind: "delete-version", versionId: names.versionId.read(from) };
   if (kind === CHANGE.patch) {
     const versionId = names.versionId.read(from);

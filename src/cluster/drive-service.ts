@@ -13,6 +13,7 @@ import { type Drive, DriveError, type DriveOutcome, type ObjectPath } from "../s
 import { type AnyCalls, type CallName, DRIVE_CALLS } from "../storage/drive/drive-calls.ts";
 import { ReceivedPuts } from "../storage/drive/put-template.ts";
 import { isInRange } from "../storage/drive/stamp-range.ts";
+import { untilBeat } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./call-shapes.ts";
 import { readChange, terms } from "./commit-shapes.ts";
@@ -22,8 +23,9 @@ import { FRAME, type Frame, type FrameHead } from "./frame.ts";
 import { FrameLink, type LinkOptions, type LinkUser } from "./frame-link.ts";
 import { hello, NO_FACTS, type NodeFacts, PROTOCOL_VERSION, pulse } from "./hello.ts";
 import { objectPath } from "./name-shapes.ts";
+import { isNodeCall, NODE_CALL_BYTES, serveNodeCall } from "./node-calls.ts";
 import type { PeerAnswers } from "./peer-answers.ts";
-import { type CallAnswers, ServedCall } from "./served-call.ts";
+import { type CallAnswers, refuseStamp, ServedCall } from "./served-call.ts";
 import { ServedFiles } from "./served-files.ts";
 import { bytes, nothing, type Shape, text } from "./shape.ts";
 
@@ -134,6 +136,7 @@ export class DriveService implements LinkUser, CallAnswers {
     if (kind === FRAME.ping || kind === FRAME.cancel) return 0;
     if (kind === FRAME.question) return QUESTION_BYTES;
     if (kind !== FRAME.call) return -1;
+    if (isNodeCall(number)) return NODE_CALL_BYTES;
     return ROWS[number]?.bytesMax ?? (this.files.has(number) ? BULK_BYTES_MAX : -1);
   }
 
@@ -165,11 +168,14 @@ export class DriveService implements LinkUser, CallAnswers {
     if (drive === undefined) throw new FormatError(`there is no drive ${frame.drive} here`);
     if (this.calls.has(frame.id)) throw new FormatError(`call ${frame.id} is under way already`);
     const row = ROWS[frame.number];
-    if (row !== undefined && frame.region !== null) throw new FormatError(`${row.name} carries no data`);
+    if (row !== undefined && row.name !== "commit" && frame.region !== null)
+      throw new FormatError(`${row.name} carries no data`);
     const held = frame.fields.remaining + (frame.region?.length ?? 0);
     const call = new ServedCall(this, frame.id, row?.answer ?? nothing, held);
     if (frame.number === read.number) this.read(drive, frame, call);
     else if (frame.number === commit.number) this.commit(drive, frame, call);
+    else if (isNodeCall(frame.number))
+      serveNodeCall(this.options.self.drives, frame, call, this.options, () => this.begin(call));
     else if (row !== undefined) {
       const args = row.args.map((shape) => shape.read(frame.fields));
       this.begin(call);
@@ -207,11 +213,16 @@ export class DriveService implements LinkUser, CallAnswers {
 
   private commit(drive: Drive, frame: Frame, call: ServedCall): void {
     const key = objectPath.read(frame.fields);
-    const changed = readChange(frame.fields, this.puts);
+    const { region } = frame;
+    const changed = readChange(frame.fields, this.puts, region);
+    const isInline = changed.kind === "put" && changed.data.kind === "inline";
+    if (region !== null && (!isInline || frame.place !== 0))
+      throw new FormatError("a commit with data that it does not name");
     const at = terms.read(frame.fields);
     this.begin(call);
     if (!isInRange(at.stamp, this.options.clock)) refuseStamp(call);
     else if (drive.near?.commitNow(key, changed, at, call) !== true) call.follow(drive.commit(key, changed, at));
+    else if (region !== null) this.options.room.give(region);
   }
 
   private get heldMax(): number {
@@ -283,14 +294,10 @@ export class DriveService implements LinkUser, CallAnswers {
 
   /** The other side pings each second. */
   private look(): void {
-    this.stopLooking = this.options.clock.after(LOOK_MS, () => {
+    this.stopLooking = this.options.clock.after(untilBeat(this.options.clock, LOOK_MS), () => {
       this.silentLooks = this.link.wasHeard() ? 0 : this.silentLooks + 1;
       if (this.silentLooks >= SILENT_LOOKS) this.link.close("the other side is silent");
       else this.look();
     });
   }
-}
-
-function refuseStamp(call: ServedCall): void {
-  call.answered(bad(new DriveError("Denied", "the stamp is before 1970, or centuries ahead")));
 }

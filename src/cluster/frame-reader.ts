@@ -5,6 +5,7 @@
 import { FormatError } from "../core/format-error.ts";
 import { LentBytes, MsgpackReader } from "../core/msgpack.ts";
 import type { BulkRoom } from "./bulk-room.ts";
+import { BULK_BYTES_MAX } from "./data-calls.ts";
 import { checkOf, type Frame, type FrameHead, HEAD_BYTES } from "./frame.ts";
 
 export interface FrameReceiver {
@@ -59,8 +60,7 @@ export class FrameReader {
       else if (this.partBytes > 0) at = this.assemble(piece, at);
       else {
         const bytes = this.wholeBytes(lent.view, at, piece.length - at);
-        if (bytes > 0) this.begin(lent, at, bytes);
-        at = bytes > 0 ? at + bytes : this.assemble(piece, at);
+        at = bytes > 0 ? this.begin(lent, at, bytes) : this.assemble(piece, at);
       }
     }
   }
@@ -78,7 +78,7 @@ export class FrameReader {
     const bulk = view.getUint32(at + 8);
     const head = headAt(view, at);
     const bound = this.receiver.boundOf(head);
-    if (fields + bulk > bound || head.place > PLACE_MAX)
+    if (fields + bulk > bound || bulk > BULK_BYTES_MAX || head.place > PLACE_MAX)
       throw new FormatError(`frame ${head.kind}/${head.number} of ${fields} and ${bulk} bytes; ${bound} at most`);
     return HEAD_BYTES + fields;
   }
@@ -108,9 +108,10 @@ export class FrameReader {
     this.part = grown;
   }
 
-  /** Head and fields are in `lent`. */
-  private begin(lent: LentBytes, at: number, bytes: number): void {
+  /** Takes a frame whose head and fields are in `lent`. Returns the offset behind what it has taken from there. */
+  private begin(lent: LentBytes, at: number, bytes: number): number {
     const { view } = lent;
+    const end = at + bytes;
     const check = view.getUint32(at);
     const bulkBytes = view.getUint32(at + 8);
     const checked = lent.bytes.subarray(at + 4, at + bytes);
@@ -118,13 +119,16 @@ export class FrameReader {
     const fields = new MsgpackReader(lent, at + HEAD_BYTES, at + bytes);
     if (bulkBytes === 0) {
       this.deliver(head, fields, null, check === checkOf(checked, null));
-      return;
+      return end;
     }
+    const region = this.room.take(head.place + bulkBytes);
+    if (end + bulkBytes <= lent.bytes.length)
+      return this.fill({ head, checked, check, fields, region, filled: head.place }, lent.bytes, end);
     // The piece is gone when the bulk is here.
     const kept = checked.slice();
     const own = new MsgpackReader(new LentBytes(kept), HEAD_BYTES - 4);
-    const region = this.room.take(head.place + bulkBytes);
     this.bulk = { head, checked: kept, check, fields: own, region, filled: head.place };
+    return end;
   }
 
   private fill(open: OpenBulk, piece: Uint8Array, at: number): number {

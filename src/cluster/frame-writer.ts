@@ -41,8 +41,7 @@ export class FrameWriter {
    * called: then it has left.
    */
   send(head: FrameHead, fields: MsgpackWriter | null, bulk: Uint8Array | null = null, left?: () => void): number {
-    const bytes = fields === null || fields.length === 0 ? null : fields.finish();
-    const fieldBytes = bytes?.length ?? 0;
+    const fieldBytes = fields?.length ?? 0;
     const copied = bulk !== null && bulk.length <= COPIED_MAX ? bulk.length : 0;
     this.makeRoom(HEAD_BYTES + fieldBytes + copied);
     const { view, batch, used } = this;
@@ -51,7 +50,7 @@ export class FrameWriter {
     view.setUint32(used + 12, head.id);
     view.setUint32(used + 16, ((head.kind << 24) | (head.number << 16) | head.drive) >>> 0);
     view.setUint32(used + 20, (head.place << 16) >>> 0);
-    if (bytes !== null) batch.set(bytes, used + HEAD_BYTES);
+    if (fieldBytes > 0) fields?.copyTo(batch, used + HEAD_BYTES);
     this.used = used + HEAD_BYTES + fieldBytes;
     view.setUint32(used, checkOf(batch.subarray(used + 4, this.used), bulk));
     this.frames++;

@@ -6,12 +6,17 @@ import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
 import { Semaphore } from "../core/semaphore.ts";
 import {
+  type Change,
+  type CommitAnswer,
+  type CommitTerms,
   type Drive,
   type DriveCalls,
   DriveError,
+  type DriveNode,
   type DriveOutcome,
   type DriveState,
   letGo,
+  type ObjectPath,
   type ShardFile,
   type Frame as ShardFrame,
   type ShardWriter,
@@ -20,20 +25,18 @@ import { type CallName, type CallPolicy, DRIVE_CALLS, forwarding, UPKEEP_CALLS }
 import type { DriveUpkeep } from "../storage/drive/drive-upkeep.ts";
 import type { CallClient, Question } from "./call-client.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./call-shapes.ts";
-import { askedFrames, DATA_CALL, stagedFile, WINDOW_BYTES } from "./data-calls.ts";
+import { change, commitAnswer, terms } from "./commit-shapes.ts";
+import { askedFrames, BULK_BYTES_MAX, DATA_CALL, stagedFile, WINDOW_BYTES } from "./data-calls.ts";
+import type { Frame } from "./frame.ts";
+import { objectPath } from "./name-shapes.ts";
+import type { Lanes } from "./node-calls.ts";
 import type { Shape } from "./shape.ts";
 
 type Answer = Promise<DriveOutcome<unknown>>;
 /** Numbers of drives are below. */
 const DRIVES_END = 65_536;
-
-/** The connections to a node; null = there is none now. */
-export interface Lanes {
-  readonly calls: CallClient | null;
-  readonly data: CallClient | null;
-  /** The number that the node gives the drive; -1 = it does not have it. */
-  numberOf(id: string): number;
-}
+const BULKY_FROM_BYTES = 16 * 1024;
+const NO_BYTES = { kind: "inline", bytes: new Uint8Array(0) } as const;
 
 export interface RemotePlace {
   readonly id: string;
@@ -56,6 +59,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   constructor(
     private readonly place: RemotePlace,
     private readonly lanes: Lanes,
+    readonly node: DriveNode,
   ) {
     super();
   }
@@ -65,9 +69,6 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   }
   get endpoint(): string {
     return this.place.endpoint;
-  }
-  get node(): object {
-    return this.lanes;
   }
   private get number(): number {
     return this.lanes.numberOf(this.place.id);
@@ -91,6 +92,29 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
         for (let i = 0; i < args.length; i++) (args[i] as Shape<unknown>).write(to, given[i]);
       },
       read: ({ fields }) => answer.read(fields),
+    });
+  }
+
+  /** A large inline shard travels as bulk, so that neither side copies it into fields and out of them. */
+  override commit(key: ObjectPath, changed: Change, at: CommitTerms): Promise<DriveOutcome<CommitAnswer>> {
+    let sent = changed;
+    let bulk: Uint8Array | null = null;
+    if (changed.kind === "put" && changed.data.kind === "inline" && isBulky(changed.data.bytes)) {
+      const { kind, body, versionId, dataDir } = changed;
+      sent = { kind, body, versionId, dataDir, data: NO_BYTES };
+      bulk = changed.data.bytes;
+    }
+    return this.ask(this.lanes.calls, {
+      number: PLAIN_CALLS.commit.number,
+      name: "commit",
+      isTimed: true,
+      bulk,
+      write(to) {
+        objectPath.write(to, key);
+        change.write(to, sent);
+        terms.write(to, at);
+      },
+      read: readCommitAnswer,
     });
   }
 
@@ -132,15 +156,14 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
 
   // ---- for RemoteWriter and RemoteUpkeep
 
-  ask<T>(lane: CallClient | null, question: Omit<Question<T>, "drive">): Promise<DriveOutcome<T>> {
+  ask<T>(lane: CallClient | null, question: Question<T>): Promise<DriveOutcome<T>> {
     const { id, endpoint } = this.place;
     const { number } = this;
-    const name = `${endpoint}: ${question.name}`;
     if (lane === null || number < 0) {
       const why = lane === null ? "no connection to its node" : `its node does not have the drive ${id}`;
-      return Promise.resolve(bad(new DriveError("Faulty", `${name}: ${why}`)));
+      return Promise.resolve(bad(new DriveError("Faulty", `${endpoint}: ${question.name}: ${why}`)));
     }
-    return lane.call({ ...question, drive: number, name });
+    return lane.call(question, number, endpoint);
   }
 
   /** Waits until the drive's window has room for so many bytes; `askWithin` gives it back. */
@@ -148,11 +171,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
     return this.window;
   }
 
-  async askWithin<T>(
-    lane: CallClient | null,
-    bytes: number,
-    question: Omit<Question<T>, "drive">,
-  ): Promise<DriveOutcome<T>> {
+  async askWithin<T>(lane: CallClient | null, bytes: number, question: Question<T>): Promise<DriveOutcome<T>> {
     const outcome = await this.ask(lane, question);
     const free = letGo(outcome);
     if (free === undefined) this.window.release(bytes);
@@ -220,6 +239,14 @@ function done(
   number: number,
 ): { readonly name: string; readonly number: number; readonly isTimed: true; readonly read: () => undefined } {
   return { name, number, isTimed: true, read: () => undefined };
+}
+
+function isBulky({ length }: Uint8Array): boolean {
+  return length > BULKY_FROM_BYTES && length <= BULK_BYTES_MAX;
+}
+
+function readCommitAnswer({ fields }: Frame): CommitAnswer {
+  return commitAnswer.read(fields);
 }
 
 function fill(frames: readonly ShardFrame[], region: Uint8Array | null, total: number): void {

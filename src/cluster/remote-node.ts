@@ -4,7 +4,8 @@ import { DriveError, type DriveOutcome } from "../storage/drive/drive.ts";
 import type { Connection } from "../sys/connection.ts";
 import { CallClient, type ClientOptions } from "./call-client.ts";
 import { type Hello, NO_FACTS, type NodeFacts } from "./hello.ts";
-import { type Lanes, RemoteDrive } from "./remote-drive.ts";
+import { type Lanes, NodeCalls } from "./node-calls.ts";
+import { RemoteDrive } from "./remote-drive.ts";
 
 export class RemoteNode implements Lanes {
   calls: CallClient | null = null;
@@ -15,11 +16,15 @@ export class RemoteNode implements Lanes {
   private told: Hello | null = null;
   private lost = Promise.withResolvers<string>();
 
-  constructor(private readonly options: ClientOptions) {}
+  private readonly together: NodeCalls;
+
+  constructor(private readonly options: ClientOptions) {
+    this.together = new NodeCalls(this, options.room);
+  }
 
   /** The drive with this id, wherever the node has it, and also while it has none. */
   drive(id: string, endpoint: string): RemoteDrive {
-    const drive = this.known.get(id) ?? new RemoteDrive({ id, endpoint }, this);
+    const drive = this.known.get(id) ?? new RemoteDrive({ id, endpoint }, this, this.together);
     this.known.set(id, drive);
     return drive;
   }

@@ -1,5 +1,5 @@
 /** ServedCall: a call of another node from when it came until it is answered. */
-import { isAnswered } from "../core/fan-out.ts";
+import { bad, isAnswered } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
 import { messageOf } from "../core/message-of.ts";
 import { type CommitWaiter, DriveError, type DriveOutcome } from "../storage/drive/drive.ts";
@@ -62,4 +62,8 @@ export class ServedCall implements CommitWaiter {
     const code = error instanceof FormatError ? "Corrupt" : "Faulty";
     this.answered({ ok: false, error: new DriveError(code, messageOf(error)) });
   };
+}
+
+export function refuseStamp(call: ServedCall): void {
+  call.answered(bad(new DriveError("Denied", "the stamp is before 1970, or centuries ahead")));
 }

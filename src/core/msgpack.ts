@@ -40,6 +40,11 @@ export class MsgpackWriter {
     return length <= SMALL_ARRAY_BYTES ? this.#bytes.slice(0, length) : this.#bytes.subarray(0, length);
   }
 
+  /** Copies what was written to `target`, from `at` on. */
+  copyTo(target: Uint8Array, at: number): void {
+    target.set(this.#bytes.subarray(0, this.#length), at);
+  }
+
   /** Starts anew in the same buffer. Views that were returned before are overwritten. */
   clear(): void {
     this.#length = 0;

@@ -15,6 +15,15 @@ export interface Clock {
   after(ms: number, run: () => void): () => void;
 }
 
+/**
+ * The time until the next multiple of `periodMs` since 1970, from a tenth of a period on. Periodic work that waits so
+ * wakes the process together with other such work, and with that of other nodes.
+ */
+export function untilBeat(clock: Pick<Clock, "nowMs">, periodMs: number): number {
+  const leftMs = periodMs - (clock.nowMs() % periodMs);
+  return leftMs < periodMs / 10 ? leftMs + periodMs : leftMs;
+}
+
 const TIMER_MAX_MS = 2 ** 31 - 1;
 
 export function realClock(): Clock {

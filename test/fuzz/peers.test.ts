@@ -12,6 +12,7 @@ import { DriveService } from "../../src/cluster/drive-service.ts";
 import { checkOf, FRAME, HEAD_BYTES } from "../../src/cluster/frame.ts";
 import { FrameReader } from "../../src/cluster/frame-reader.ts";
 import { hello, NO_FACTS, PROTOCOL_VERSION, pulse } from "../../src/cluster/hello.ts";
+import { NODE_CALL } from "../../src/cluster/node-calls.ts";
 import type { Shape } from "../../src/cluster/shape.ts";
 import { FormatError } from "../../src/core/format-error.ts";
 import { MsgpackWriter } from "../../src/core/msgpack.ts";
@@ -91,6 +92,14 @@ const CALLS: readonly Uint8Array[] = [
       for (const [i, shape] of (args as readonly Shape<unknown>[]).entries()) shape.write(to, EVERY_CALL[name].args[i]);
     });
   }),
+  ...Object.values(NODE_CALL).map((number) =>
+    frameOf({ kind: FRAME.call, number }, (to) => {
+      to.arrayHeader(1);
+      to.uint(0);
+      for (const text of ["bucket", "a/key"]) to.str(text);
+      to.uint(500);
+    }),
+  ),
   frameOf({ kind: FRAME.call, number: DATA_CALL.stage }, (to) => writeFile(to, 7)),
   frameOf({ kind: FRAME.call, number: DATA_CALL.stageWhole, bulk: 200 }, (to) => writeFile(to, null)),
   frameOf({ kind: FRAME.call, number: DATA_CALL.append, bulk: 200 }, (to) => to.uint(7)),
@@ -205,7 +214,6 @@ fuzz("answers of another node", {
     const { number, answer } = PLAIN_CALLS[chance.pick(names)];
     const asked = client.call({
       number,
-      drive: 0,
       name: "call",
       isTimed: false,
       write: () => undefined,

@@ -3,18 +3,18 @@
  * ask first have its xl.meta in memory, they agree, and nothing is in doubt. The result is what `readKey` would give,
  * at a third of the cost (ADR 0020). In every other case the caller reads with `readKey`.
  *
- * If drives of other nodes are among those to ask first, their answers are judged in the same way when they have come.
+ * If drives of other nodes are among those to ask first, each node sends their files in one answer.
  */
 import { HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
 import type { Glance } from "../../codec/glance.ts";
 import { FormatError } from "../../core/format-error.ts";
 import { MsgpackReader } from "../../core/msgpack.ts";
-import type { Drive, DriveOutcome, KeyState, ObjectPath } from "../../storage/drive/drive.ts";
+import type { Drive, DriveOutcome, MetaCopies, ObjectPath } from "../../storage/drive/drive.ts";
 import { readHeader, VERSION_FLAG, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { type AnyVersion, isReadable, type ObjectVersion, readVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import type { ErasureSet } from "../set/erasure-set.ts";
+import { type ErasureSet, groupByNode } from "../set/erasure-set.ts";
 import { DataInMemory, NO_DATA, type OpenedData } from "./open-version.ts";
-import { fewOf, witnessesOf } from "./read-version.ts";
+import { fewOf, isWhole, witnessesOf } from "./read-version.ts";
 import type { StoredVersion } from "./store.ts";
 import { asStored } from "./stored-version.ts";
 
@@ -30,8 +30,8 @@ export interface QuickVersion {
 
 /**
  * The only version of a key in the set of the only pool. Null: the key must be read with `readKey`. `versionId`: the
- * version must have this id. `withContent`: its content must be in memory too. The answer is a promise only if
- * other nodes are asked.
+ * version must have this id. `withContent`: its content must be in memory too. The answer is a promise only
+ * among several nodes.
  */
 export function quickRead(
   sets: readonly ErasureSet[],
@@ -44,17 +44,20 @@ export function quickRead(
   const { glance } = set.resources.codec;
   const few = fewOf(set);
   if (few > glance.slots.length) return null;
-  if (set.resources.stamps.isShared)
-    return isPromising(set, key, withContent) ? readWithOthers(set, key, versionId, withContent) : null;
+  if (set.resources.stamps.isShared) return readWithOthers(set, key, versionId, withContent);
   return takeFiles(set, key, few, glance) ? judged(glance, few, versionId, withContent) : null;
 }
 
-/** Whether a drive of this node has the key as a quick read needs it. Otherwise other nodes would be asked in vain. */
-function isPromising(set: ErasureSet, key: ObjectPath, withContent: boolean): boolean {
+/**
+ * The size of the xl.meta on a drive of this node, if it has the key as a quick read needs it. Otherwise 0: other nodes
+ * would be asked in vain.
+ */
+function ownFileBytes(set: ErasureSet, key: ObjectPath, withContent: boolean): number {
   const { glance } = set.resources.codec;
-  if (!takeFile(set.drives[set.byNode[0] as number], key, glance, 0) || !glance.look(1)) return false;
+  const bytes = takeFile(set.drives[set.byNode[0] as number], key, glance, 0);
+  if (bytes === 0 || !glance.look(1)) return 0;
   const { from, to } = glance.data(0);
-  return !withContent || to > from;
+  return !withContent || to > from ? bytes : 0;
 }
 
 /** Any `few` drives prove the metadata, so the fewest nodes are asked. The content needs those with data shards. */
@@ -64,26 +67,37 @@ async function readWithOthers(
   versionId: string | undefined,
   withContent: boolean,
 ): Promise<QuickVersion | null> {
-  if (!isWhole(set, key)) return null;
+  const fileBytes = isWhole(set, key) ? ownFileBytes(set, key, withContent) : 0;
   const few = fewOf(set);
   const order = (withContent ? witnessesOf(set, key, few) : set.byNode)?.slice(0, few);
-  if (order === undefined) return null;
-  const far = order.filter((position) => set.drives[position]?.near === null);
-  const asked = far.map((position) => (set.drives[position] as Drive).read(key));
+  if (fileBytes === 0 || order === undefined) return null;
+  const groups = groupByNode(set.drives, order);
+  const far: number[] = [];
+  const asked: Promise<DriveOutcome<MetaCopies | null>>[] = [];
+  for (const { node, drives, positions } of groups) {
+    const answer = node.copyMetas(drives, key, fileBytes);
+    for (const position of positions) {
+      far.push(position);
+      asked.push(answer);
+    }
+  }
   const answers = far.length === 0 ? [] : await set.patience.wait(far, asked);
   const { glance } = set.resources.codec;
+  for (const { positions } of groups) {
+    const answer = answers[far.indexOf(positions[0] as number)];
+    using copies = answer?.ok === true ? answer.value : null;
+    if (copies === null) return null;
+    for (let i = 0; i < positions.length; i++) {
+      const slot = order.indexOf(positions[i] as number);
+      glance.slots[slot]?.set(copies.files.subarray(i * fileBytes, (i + 1) * fileBytes));
+      glance.setSize(slot, fileBytes);
+    }
+  }
   for (let slot = 0; slot < few; slot++) {
-    const position = order[slot] as number;
-    const at = far.indexOf(position);
-    if (!(at < 0 ? takeFile(set.drives[position], key, glance, slot) : takeAnswer(answers[at], glance, slot)))
-      return null;
+    const drive = set.drives[order[slot] as number];
+    if (drive?.node === undefined && takeFile(drive, key, glance, slot) === 0) return null;
   }
   return isWhole(set, key) ? judged(glance, few, versionId, withContent) : null;
-}
-
-/** Whether no drive of the set is away, hangs, is being rebuilt or has missed a write of the key. */
-function isWhole(set: ErasureSet, key: ObjectPath): boolean {
-  return set.debt?.behind(key) == null && set.byNode.every((position) => set.hindrance(position) === 0);
 }
 
 /** The version that the files in the first `few` slots prove. */
@@ -102,25 +116,16 @@ function judged(glance: Glance, few: number, versionId: string | undefined, with
 function takeFiles(set: ErasureSet, key: ObjectPath, few: number, glance: Glance): boolean {
   const order = witnessesOf(set, key, few);
   if (order === null) return false;
-  for (let n = 0; n < few; n++) if (!takeFile(set.drives[order[n] as number], key, glance, n)) return false;
+  for (let n = 0; n < few; n++) if (takeFile(set.drives[order[n] as number], key, glance, n) === 0) return false;
   return true;
 }
 
-function takeFile(drive: Drive | null | undefined, key: ObjectPath, glance: Glance, slot: number): boolean {
+/** Copies the xl.meta of a drive of this process into a slot. Returns its size; 0 = the drive declines. */
+function takeFile(drive: Drive | null | undefined, key: ObjectPath, glance: Glance, slot: number): number {
   const bytes = drive?.near?.copyNow(key, glance.slots[slot] as Uint8Array) ?? 0;
-  if (bytes > 0) glance.setSize(slot, bytes);
-  return bytes > 0;
-}
-
-/** Copies the xl.meta of another node's drive into a slot. False: the answer proves nothing, or does not fit. */
-function takeAnswer(answer: DriveOutcome<KeyState> | null | undefined, glance: Glance, slot: number): boolean {
-  if (answer?.ok !== true) return false;
-  const { meta, prev, lacksKeys } = answer.value;
-  const into = glance.slots[slot] as Uint8Array;
-  if (meta === null || prev !== null || lacksKeys === true || meta.length > into.length) return false;
-  into.set(meta);
-  glance.setSize(slot, meta.length);
-  return true;
+  if (bytes <= 0) return 0;
+  glance.setSize(slot, bytes);
+  return bytes;
 }
 
 interface Decoded {

@@ -12,6 +12,7 @@ import type { SlowSenders } from "../../core/slow-senders.ts";
 import {
   type Drive,
   DriveError,
+  type DriveNode,
   type DriveOutcome,
   type KeyState,
   nameOf,
@@ -185,4 +186,29 @@ export class ErasureSet {
   pin(key: ObjectPath): ReadPin {
     return new ReadPin([this], key);
   }
+}
+
+/** The drives at some positions of a set that belong to one other node. */
+export interface NodeGroup {
+  readonly node: DriveNode;
+  readonly drives: Drive[];
+  readonly positions: number[];
+}
+
+/** Groups the drives at these positions by their node. Drives of this process are left out. */
+export function groupByNode(drives: readonly (Drive | null)[], positions: readonly number[]): readonly NodeGroup[] {
+  const groups: NodeGroup[] = [];
+  for (const position of positions) {
+    const drive = drives[position];
+    const node = drive?.node;
+    if (drive == null || node === undefined) continue;
+    let group = groups.find((known) => known.node === node);
+    if (group === undefined) {
+      group = { node, drives: [], positions: [] };
+      groups.push(group);
+    }
+    group.drives.push(drive);
+    group.positions.push(position);
+  }
+  return groups;
 }

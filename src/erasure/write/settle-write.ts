@@ -8,7 +8,7 @@ import type { KeyReading } from "../read/judge-key.ts";
 import type { PoolReading } from "../read/locate.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import { type CommitRound, LateAnswers, type RoundAnswer } from "../set/commit-round.ts";
-import type { ErasureSet, Unsettled } from "../set/erasure-set.ts";
+import { type ErasureSet, groupByNode, type Unsettled } from "../set/erasure-set.ts";
 import { type CommitVote, voteOfError } from "../set/quorum.ts";
 import { decideNewest } from "./resolve-doubt.ts";
 
@@ -174,11 +174,16 @@ export function mayHold(vote: CommitVote | undefined): boolean {
 /** Tells every drive that may have the stamp that it is settled. A drive whose answer is unknown may have taken it. */
 function tellSettled(set: ErasureSet, { plan, stamp, votes }: Acknowledged): readonly Promise<DriveOutcome<void>>[] {
   const answers: Promise<DriveOutcome<void>>[] = [];
-  for (let i = 0; i < votes.length; i++)
-    if (mayHold(votes[i])) {
-      const answer = set.drives[i]?.settle(plan.key, stamp);
-      if (answer !== undefined) answers.push(answer);
-    }
+  let far: number[] | null = null;
+  for (let i = 0; i < votes.length; i++) {
+    const drive = set.drives[i];
+    if (drive == null || !mayHold(votes[i])) continue;
+    if (drive.node === undefined) answers.push(drive.settle(plan.key, stamp));
+    else if (far === null) far = [i];
+    else far.push(i);
+  }
+  if (far !== null)
+    for (const { node, drives } of groupByNode(set.drives, far)) answers.push(node.settle(drives, plan.key, stamp));
   return answers;
 }
 

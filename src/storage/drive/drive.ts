@@ -337,14 +337,33 @@ export interface NearDrive {
   readRun(file: ShardFile, run: FrameRun): Promise<DriveOutcome<void>>;
   /**
    * Copies the xl.meta of a key without an operation in doubt, and returns its size in bytes. 0 or less = declined: the
-   * key is absent or in doubt, its xl.meta is larger than `into`, or the disk must be read.
+   * key is absent or in doubt, its xl.meta is larger than `into`, the disk must be read, or the drive lacks keys.
    */
   copyNow(key: ObjectPath, into: Uint8Array): number;
   /**
    * Like `commit`, for a change that the drive accepts and that only has to reach the log. `waiter` gets the answer
-   * later. False = declined, and nothing has changed.
+   * later. The inline data of the change are not read after the call. False = declined, and nothing has changed.
    */
   commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean;
+}
+
+/**
+ * Calls for several drives of one other node at once. A small request asks a dozen drives the same thing, and one
+ * message for each node costs a fraction of one for each drive (ADR 0054).
+ */
+export interface DriveNode {
+  /** Does `settle` on each of the drives. Answers when all have, with an error if one of them failed. */
+  settle(drives: readonly Drive[], key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>>;
+  /**
+   * Does NearDrive.copyNow on each of the drives. Null: one of them declines, or its xl.meta does not have `fileBytes`.
+   * The caller then uses `read`.
+   */
+  copyMetas(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Promise<DriveOutcome<MetaCopies | null>>;
+}
+
+/** The xl.meta of each drive that was asked, one behind the other. The memory is used again after disposal. */
+export interface MetaCopies extends Disposable {
+  readonly files: Uint8Array;
 }
 
 export interface KeyHold {
@@ -361,7 +380,7 @@ export interface Drive extends DriveCalls {
   /** Whether the drive's node says nothing now. Absent: the drive is one of this process. */
   readonly isSilent?: boolean;
   /** The same object for all drives of one other node. Absent: the drive is one of this process. */
-  readonly node?: object;
+  readonly node?: DriveNode;
   /** null = the drive is in another thread or node. */
   readonly near: NearDrive | null;
   /** The calls for maintenance. */

@@ -221,7 +221,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     return this.refused() ?? this.held(this.run(near.readRun(file, run)));
   }
   copyNow(key: ObjectPath, into: Uint8Array): number {
-    if (this.state !== "ok") return -1;
+    if (this.state !== "ok" || this.lacksKeys) return -1;
     const bytes = this.drive?.near?.copyNow(key, into) ?? -1;
     if (bytes > 0) this.judge(null);
     return bytes;

@@ -3,15 +3,15 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { good } from "../../../src/core/fan-out.ts";
 import { quickRead } from "../../../src/erasure/read/quick-read.ts";
-import type { KeyState } from "../../../src/storage/drive/drive.ts";
 import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
+import { TravellingDrive } from "./travelling-drive.ts";
 
 const codec = loadCodec();
 const SHAPE = { nodes: 4, drivesEach: 2, parity: 2, inlineBytesMax: 4096, hasCare: false };
 
 /** A cluster with one object, as node 2 reads it. `alter` changes what the drives of other nodes answer. */
-async function scene(sizeBytes: number, alter = (state: KeyState) => state) {
+async function scene(sizeBytes: number, alter = (file: Uint8Array): Uint8Array | null => file) {
   const all = await SimulatedCluster.start(codec, 1, SHAPE);
   const put = async (): Promise<void> => {
     await all.time.finish(clients.put({ node: 1, key: "k" }, sizeBytes));
@@ -22,12 +22,12 @@ async function scene(sizeBytes: number, alter = (state: KeyState) => state) {
   const { allSets } = all.store(2).pools;
   const asked = new Set<unknown>();
   for (const drive of allSets[0]?.drives ?? []) {
-    if (drive?.near !== null) continue;
-    const read = drive.read.bind(drive);
-    drive.read = async (key) => {
+    if (!(drive instanceof TravellingDrive)) continue;
+    const copyMeta = drive.copyMeta.bind(drive);
+    drive.copyMeta = async (key, fileBytes) => {
       if (key.path === "k") asked.add(drive.node);
-      const answer = await read(key);
-      return answer.ok && key.path === "k" ? good(alter(answer.value)) : answer;
+      const answer = await copyMeta(key, fileBytes);
+      return answer.ok && answer.value !== null && key.path === "k" ? good(alter(answer.value)) : answer;
     };
   }
   const read = (withContent: boolean) =>
@@ -47,20 +47,15 @@ test("no other node is asked for content that lies in files", async () => {
   expect([await read(true), asked.size]).toEqual([null, 0]);
 });
 
-test.each<[string, Partial<KeyState>]>([
-  ["has the write in doubt", { prev: { meta: null, stamp: 0n } }],
-  ["is being rebuilt", { lacksKeys: true }],
-  ["lacks the key", { meta: null }],
-  ["has more than a slot holds", { meta: new Uint8Array(200_000) }],
-])("a drive that %s proves nothing", async (_, change) => {
-  const { read } = await scene(900, (state) => ({ ...state, ...change }));
+test("a drive that declines proves nothing", async () => {
+  const { read } = await scene(900, () => null);
   expect([await read(false), await read(true)]).toEqual([null, null]);
 });
 
 test("a version that only the own drives show is not served", async () => {
-  let first: KeyState | undefined;
-  const { put, read } = await scene(900, (state) => {
-    first ??= state;
+  let first: Uint8Array | undefined;
+  const { put, read } = await scene(900, (file) => {
+    first ??= file;
     return first;
   });
   expect(await read(false)).not.toBeNull();

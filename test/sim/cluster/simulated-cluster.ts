@@ -20,7 +20,7 @@ import { SimulatedDisk } from "../simulated-disk.ts";
 import { SimulatedNetwork } from "./simulated-network.ts";
 import { SimulatedPeers } from "./simulated-peers.ts";
 import { NodeClock, SimulatedTime } from "./simulated-time.ts";
-import { TravellingDrive, type Way } from "./travelling-drive.ts";
+import { TravellingDrive, TravellingNode, type Way } from "./travelling-drive.ts";
 
 const BLOCKS_BYTES_MAX = 64 * 1024 * 1024;
 const START_LIMIT_MS = 120_000;
@@ -63,6 +63,8 @@ export class SimulatedNode {
   process: NodeProcess | null = null;
   disk: SimulatedDisk;
   clock: NodeClock;
+  /** How other nodes ask several drives of this one. */
+  readonly asNode = new TravellingNode();
   /** Of the process that runs or starts. */
   peers: SimulatedPeers | null = null;
   /** Called when a client of the node was told that its change is done. */
@@ -267,7 +269,6 @@ export class SimulatedCluster {
     const to = this.nodes.find((node) => node.endpoints.includes(endpoint)) as SimulatedNode;
     const { clock } = from; // of the process that asks
     const way: Way = {
-      node: to,
       get isOpen() {
         return network.canReach(from.number, to.number);
       },
@@ -279,7 +280,7 @@ export class SimulatedCluster {
     const driveId = (this.formats.get(endpoint) as DriveFormat).driveId;
     const silence = this.shape.tellsSilence === true ? { isSilent: { get: () => to.isFrozen } } : {};
     return {
-      drive: () => Object.defineProperties(new TravellingDrive(driveId, endpoint, way), silence),
+      drive: () => Object.defineProperties(new TravellingDrive(driveId, endpoint, way, to.asNode), silence),
       prepareFormat: () => Promise.resolve("the drives are formatted before"),
       readFormat: async () => {
         const answer = await network.call(from.number, to.number, async () => {

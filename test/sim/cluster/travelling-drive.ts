@@ -2,6 +2,8 @@
  * TravellingDrive: the drive of another node of a simulated cluster. Its calls are made from the tables of
  * drive-calls.ts, and travel as plain data over the simulated network. The drive's own node guards it.
  */
+
+import { copyMetas } from "../../../src/cluster/node-calls.ts";
 import { bad, good } from "../../../src/core/fan-out.ts";
 import { CallerHolds } from "../../../src/storage/drive/caller-holds.ts";
 import {
@@ -9,11 +11,14 @@ import {
   type Drive,
   type DriveCalls,
   DriveError,
+  type DriveNode,
   type DriveOutcome,
   type DriveState,
   type Frame,
+  type MetaCopies,
   type ObjectPath,
   type ShardWriter,
+  type Stamp,
 } from "../../../src/storage/drive/drive.ts";
 import {
   type AnyCalls,
@@ -47,7 +52,6 @@ function holdsOf({ connection, whenEnded }: Caller): CallerHolds {
 
 /** The way to the node of the drive. */
 export interface Way {
-  readonly node: object;
   readonly isOpen: boolean;
   /** `serve` runs there, with the drive that the node has at this place then. */
   call<T>(serve: (drive: Drive, caller: Caller) => Promise<DriveOutcome<T>>): Promise<DriveOutcome<T> | Undelivered>;
@@ -103,11 +107,9 @@ export class TravellingDrive extends forwarding<DriveCalls>(DRIVE_CALLS) impleme
     readonly id: string,
     readonly endpoint: string,
     private readonly way: Way,
+    readonly node: DriveNode,
   ) {
     super();
-  }
-  get node(): object {
-    return this.way.node;
   }
   get state(): DriveState {
     return this.way.isOpen ? "ok" : "faulty";
@@ -126,6 +128,15 @@ export class TravellingDrive extends forwarding<DriveCalls>(DRIVE_CALLS) impleme
       if (name === "hold") return sent(await holdsOf(caller).hold(drive, key, dataDir));
       if (name === "release") return sent<unknown>(await holdsOf(caller).release(drive, key));
       return sent(await (whose(drive) as AnyCalls)[name](...copies));
+    });
+    return arrived(this.endpoint, answer);
+  }
+
+  /** This drive's part of DriveNode.copyMetas. */
+  async copyMeta(key: ObjectPath, fileBytes: number): Promise<DriveOutcome<Uint8Array | null>> {
+    const answer = await this.way.call((drive) => {
+      const into = new Uint8Array(new ArrayBuffer(fileBytes + 1));
+      return Promise.resolve(good(copyMetas([drive], copied(key), fileBytes, into) ? into.subarray(0, -1) : null));
     });
     return arrived(this.endpoint, answer);
   }
@@ -185,6 +196,30 @@ export class TravellingDrive extends forwarding<DriveCalls>(DRIVE_CALLS) impleme
         });
       },
     });
+  }
+}
+
+/** The drives of one other node. Each gets a message of its own, which allows more orders of events. */
+export class TravellingNode implements DriveNode {
+  async settle(drives: readonly Drive[], key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
+    const answers = await Promise.all(drives.map((drive) => drive.settle(key, stamp)));
+    return answers.find(({ ok }) => !ok) ?? good(undefined);
+  }
+
+  async copyMetas(
+    drives: readonly Drive[],
+    key: ObjectPath,
+    fileBytes: number,
+  ): Promise<DriveOutcome<MetaCopies | null>> {
+    const answers = await Promise.all((drives as TravellingDrive[]).map((drive) => drive.copyMeta(key, fileBytes)));
+    const files: Uint8Array[] = [];
+    for (const answer of answers) {
+      if (!answer.ok) return answer;
+      if (answer.value === null) return good(null);
+      files.push(answer.value);
+    }
+    const joined = new Uint8Array(Buffer.concat(files));
+    return good({ files: joined, [Symbol.dispose]: () => joined.fill(0) });
   }
 }
 

@@ -216,6 +216,16 @@ test("the drives of a silent node hang after a moment, and are away after two se
   expect([drive.state, codeOf(await asked)]).toEqual(["faulty", "Timeout"]);
 });
 
+test("calls that are answered cause no more than a ping a second", async () => {
+  const { drive, clock, calls } = await connected({ settle: () => Promise.resolve(good(undefined)) });
+  const before = calls.writes;
+  for (let call = 0; call < 20; call++) {
+    await drive.settle(KEY, 1n);
+    await clock.pass(500);
+  }
+  expect(calls.writes - before - 20).toBeWithin(5, 12);
+});
+
 test("a service closes the connection of a node that is gone, and the files that it was writing", async () => {
   let aborted = 0;
   const abort = (): Promise<void> => {

@@ -1,0 +1,150 @@
+/** The calls of a DriveNode on the wire: how they are asked, and how they are served. */
+import { bad, good, isAnswered } from "../core/fan-out.ts";
+import { FormatError } from "../core/format-error.ts";
+import type { MsgpackWriter } from "../core/msgpack.ts";
+import {
+  type Drive,
+  DriveError,
+  type DriveNode,
+  type DriveOutcome,
+  type MetaCopies,
+  type ObjectPath,
+  type Stamp,
+} from "../storage/drive/drive.ts";
+import { isInRange } from "../storage/drive/stamp-range.ts";
+import type { CallClient, Question } from "./call-client.ts";
+import type { Frame } from "./frame.ts";
+import type { LinkOptions } from "./frame-link.ts";
+import { objectPath } from "./name-shapes.ts";
+import { refuseStamp, type ServedCall } from "./served-call.ts";
+
+/** Beside those of PLAIN_CALLS and DATA_CALL; never given anew. */
+export const NODE_CALL = { settle: 110, copyMetas: 111 } as const;
+/** The fields of such a call are a key, a number and a few drives. */
+export const NODE_CALL_BYTES: number = 64 * 1024;
+/** The drives of a set. */
+const DRIVES_MAX = 16;
+const FILE_BYTES_MAX = 256 * 1024;
+const DONE = good(undefined);
+
+/** The connections to a node; null = there is none now. */
+export interface Lanes {
+  readonly calls: CallClient | null;
+  readonly data: CallClient | null;
+  /** The number that the node gives the drive; -1 = it does not have it. */
+  numberOf(id: string): number;
+}
+
+export class NodeCalls implements DriveNode {
+  constructor(
+    private readonly lanes: Lanes,
+    private readonly room: LinkOptions["room"],
+  ) {}
+
+  settle(drives: readonly Drive[], key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
+    const numbers = drives.map(({ id }) => this.lanes.numberOf(id)).filter((number) => number >= 0);
+    return this.ask(drives, {
+      number: NODE_CALL.settle,
+      name: "settle",
+      isTimed: true,
+      write(to) {
+        writeTarget(to, numbers, key);
+        to.int64(stamp);
+      },
+      read: () => undefined,
+    });
+  }
+
+  copyMetas(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Promise<DriveOutcome<MetaCopies | null>> {
+    const numbers = drives.map(({ id }) => this.lanes.numberOf(id));
+    if (numbers.includes(-1) || fileBytes > FILE_BYTES_MAX) return Promise.resolve(good(null));
+    return this.ask(drives, {
+      number: NODE_CALL.copyMetas,
+      name: "copyMetas",
+      isTimed: true,
+      keepsRegion: true,
+      write(to) {
+        writeTarget(to, numbers, key);
+        to.uint(fileBytes);
+      },
+      read: ({ region }) => {
+        if (region === null) return null;
+        if (region.length !== drives.length * fileBytes) throw new FormatError("other files than were asked for");
+        return { files: region, [Symbol.dispose]: () => this.room.give(region) };
+      },
+    });
+  }
+
+  private ask<T>(drives: readonly Drive[], question: Question<T>): Promise<DriveOutcome<T>> {
+    const endpoint = drives[0]?.endpoint ?? "";
+    const { calls } = this.lanes;
+    if (calls !== null) return calls.call(question, 0, endpoint);
+    return Promise.resolve(bad(new DriveError("Faulty", `${endpoint}: ${question.name}: no connection to its node`)));
+  }
+}
+
+function writeTarget(to: MsgpackWriter, numbers: readonly number[], key: ObjectPath): void {
+  to.arrayHeader(numbers.length);
+  for (const number of numbers) to.uint(number);
+  objectPath.write(to, key);
+}
+
+export function isNodeCall(number: number): boolean {
+  return number === NODE_CALL.settle || number === NODE_CALL.copyMetas;
+}
+
+/**
+ * Serves a call for some of `own`, the drives of this node. `begin` is called when the call was read whole, and before
+ * a drive sees it. Throws FormatError.
+ */
+export function serveNodeCall(
+  own: readonly Drive[],
+  { number, fields, region }: Frame,
+  call: ServedCall,
+  { clock, room }: LinkOptions,
+  begin: () => void,
+): void {
+  const count = fields.arrayHeader();
+  if (count > DRIVES_MAX || region !== null) throw new FormatError(`call ${number} with more than it carries`);
+  const drives: Drive[] = [];
+  while (drives.length < count) {
+    const drive = own[fields.uint()];
+    if (drive === undefined) throw new FormatError("a call for a drive that is not here");
+    drives.push(drive);
+  }
+  const key = objectPath.read(fields);
+  if (number === NODE_CALL.settle) {
+    const stamp = fields.int64();
+    begin();
+    if (isInRange(stamp, clock)) settleAll(drives, key, stamp, call);
+    else refuseStamp(call);
+    return;
+  }
+  const fileBytes = fields.uint();
+  if (count === 0 || fileBytes === 0 || fileBytes > FILE_BYTES_MAX) throw new FormatError("files that no drive has");
+  begin();
+  const into = room.take(count * fileBytes + 1);
+  if (copyMetas(drives, key, fileBytes, into) && call.answeredWithBulk(into.subarray(0, -1))) return;
+  room.give(into);
+  call.answered(DONE);
+}
+
+/**
+ * Copies the xl.meta of a key from each of the drives of this process, one behind the other. `into` has one byte more
+ * than the files, so that a longer file shows. False: a drive declines (NearDrive.copyNow), or its file does not have
+ * `fileBytes`.
+ */
+export function copyMetas(drives: readonly Drive[], key: ObjectPath, fileBytes: number, into: Uint8Array): boolean {
+  for (let i = 0; i < drives.length; i++) {
+    const slot = into.subarray(i * fileBytes, (i + 1) * fileBytes + 1);
+    if (drives[i]?.near?.copyNow(key, slot) !== fileBytes) return false;
+  }
+  return true;
+}
+
+function settleAll(drives: readonly Drive[], key: ObjectPath, stamp: Stamp, call: ServedCall): void {
+  const answers = drives.map((drive) => drive.settle(key, stamp));
+  const worst = (all: readonly DriveOutcome<void>[]): DriveOutcome<void> => all.find(({ ok }) => !ok) ?? DONE;
+  if (answers.every(isAnswered)) call.answered(worst(answers.map((answer) => Bun.peek(answer) as DriveOutcome<void>)));
+  else call.follow(Promise.all(answers).then(worst));
+}

@@ -1,0 +1,91 @@
+/** Calls for several drives of one node, and commits with bulk, between a real client and a real service. */
+import { expect, test } from "bun:test";
+import { BulkRoom } from "../../../src/cluster/bulk-room.ts";
+import { DriveService } from "../../../src/cluster/drive-service.ts";
+import { RemoteNode } from "../../../src/cluster/remote-node.ts";
+import type { Drive, DriveNode } from "../../../src/storage/drive/drive.ts";
+import { GuardedDrive } from "../../../src/storage/drive/guarded-drive.ts";
+import { GroupSync } from "../../../src/storage/files/group-sync.ts";
+import { LocalDrive } from "../../../src/storage/local/local-drive.ts";
+import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
+import { put } from "../../contract/changes.ts";
+import { must, simulatedDriveDisk, stillClock } from "../../contract/drive-makers.ts";
+import { seededRng } from "../../sim/seeded.ts";
+import { MemoryConnection } from "./memory-connection.ts";
+
+const KEY = { bucket: "bucket", path: "key" };
+const clock = stillClock();
+
+async function ownDrive(id: string, lacksKeys: () => boolean): Promise<Drive> {
+  const disk = simulatedDriveDisk(1).lane();
+  const parts = { disk, clock, rng: seededRng(1), groupSync: new GroupSync(disk, "/drive"), warn: () => undefined };
+  const log = { segmentBytes: 1024 * 1024, totalBytes: 4 * 1024 * 1024 };
+  const drive = must(await LocalDrive.open({ id, root: "/drive", endpoint: id, log, ...parts }));
+  must(await drive.makeBucket("bucket"));
+  return new GuardedDrive(drive, { clock, onState: () => undefined, lacksKeys });
+}
+
+/** Two drives of another node. */
+async function scene() {
+  const second = { lacksKeys: false };
+  const own = [await ownDrive("one", () => false), await ownDrive("two", () => second.lacksKeys)];
+  const [calls, data] = [MemoryConnection.pair(), MemoryConnection.pair()];
+  const room = new BulkRoom();
+  for (const [, accepted] of [calls, data]) new DriveService(accepted, { clock, room, self: { drives: own } });
+  const remote = new RemoteNode({ clock, room: new BulkRoom() });
+  must(await remote.attach(calls[0], data[0]));
+  const { drives } = remote;
+  const node = drives[0]?.node as DriveNode;
+  /** Puts a version on each drive. Its inline bytes are the number of the drive, from 1. */
+  const commit = (stamp: bigint, sizes: readonly [number, number]) =>
+    Promise.all(
+      drives.map(async (drive, i) => {
+        const bytes = new Uint8Array(sizes[i] as number).fill(i + 1);
+        const change = put(stamp, "tag", { data: { kind: "inline", bytes } });
+        expect(must(await drive.commit(KEY, change, { stamp, prior: null, settles: [] })).accepted).toBe(true);
+      }),
+    );
+  const metas = (): Promise<Uint8Array[]> =>
+    Promise.all(own.map(async (drive) => must(await drive.read(KEY)).meta as Uint8Array));
+  const copy = async (fileBytes: number): Promise<Buffer | null> => {
+    using copies = must(await node.copyMetas(drives, KEY, fileBytes));
+    return copies === null ? null : Buffer.from(copies.files);
+  };
+  const settle = async (stamp: bigint): Promise<void> => must(await node.settle(drives, KEY, stamp));
+  return { second, own, commit, metas, copy, settle };
+}
+
+test.each([300, 90_000])("shards of %d bytes are committed, settled and copied back", async (size) => {
+  const { commit, metas, copy, settle } = await scene();
+  await commit(10n, [size, size]);
+  await settle(10n);
+  const files = await metas();
+  const shards = files.map((file) => XlMeta.decode(file).inlineData("null"));
+  expect(shards).toEqual([new Uint8Array(size).fill(1), new Uint8Array(size).fill(2)]);
+  expect(await copy(files[0]?.length as number)).toEqual(Buffer.concat(files));
+});
+
+test("nothing is copied of a key that is absent, in doubt, or on a drive that lacks keys", async () => {
+  const { second, own, commit, metas, copy, settle } = await scene();
+  expect(await copy(500)).toBeNull();
+  await commit(10n, [300, 300]);
+  const fileBytes = (await metas())[0]?.length as number;
+  must(await (own[0] as Drive).settle(KEY, 10n));
+  expect(await copy(fileBytes)).toBeNull();
+  await settle(10n);
+  expect(await copy(fileBytes)).not.toBeNull();
+  second.lacksKeys = true;
+  expect(await copy(fileBytes)).toBeNull();
+});
+
+test.each([299, 301, 400])("nothing is copied if one file has another size (%d)", async (size) => {
+  const { commit, metas, copy, settle } = await scene();
+  await commit(10n, [300, size]);
+  await settle(10n);
+  expect(await copy((await metas())[0]?.length as number)).toBeNull();
+});
+
+test("a stamp from the far future settles nothing", async () => {
+  const { settle } = await scene();
+  await expect(settle(2n ** 63n - 1n)).rejects.toMatchObject({ code: "Denied" });
+});
