@@ -110,7 +110,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
   }
 
   drop(): void {
-    this.rules.cutOff({ user: "", address: this.network }, "it sends more than is read, and others need the memory");
+    this.rules.cutOff({ user: "", address: this.network }, "others need the memory that its requests hold");
     this.close();
   }
 
@@ -135,6 +135,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
     }
     this.owner.answered();
     const goesOn = !this.isLast && this.body?.isComplete !== false;
+    if (this.body !== null) this.inbox.keep(0);
     this.inbox.signedBy("");
     this.body = null;
     if (!goesOn) {

@@ -16,6 +16,8 @@ export const COST = {
   piece: 8 * 1024,
   /** A byte between the chunks of a body, or one of a head beyond the usual size. */
   parsedByte: 512,
+  /** A byte of a document or a form that a handler parses. */
+  textByte: 64,
   /** A body that is only discarded costs this many times as much. */
   unwanted: 4,
 };
@@ -25,7 +27,14 @@ const INBOX = { bytesMax: 32 * 1024, restBytesMax: 512 * 1024, piecesMax: 64 };
 const COUNTED_BYTES_MIN = 8 * 1024;
 
 /** Addresses take turns, and so do these kinds of input of one address. A flood of one kind delays only that kind. */
-export type InputKind = "first request" | "next request" | "pipelined request" | "long head" | "body" | "unwanted body";
+export type InputKind =
+  | "first request"
+  | "next request"
+  | "pipelined request"
+  | "long head"
+  | "body"
+  | "unwanted body"
+  | "text";
 
 /** What the inboxes of a server share. */
 export interface Intake {
@@ -45,6 +54,8 @@ export class Inbox {
   private bytes = 0;
   /** Bytes of an incomplete head that the parser holds. */
   private headBytes = 0;
+  /** Bytes of a body that its handler keeps. */
+  private keptBytes = 0;
   private countedBytes = 0;
   /** Who signed the request that is under way, or "". */
   private user = "";
@@ -86,8 +97,14 @@ export class Inbox {
     this.pieces = [];
     this.bytes = 0;
     this.headBytes = 0;
-    this.count();
+    this.keep(0);
     return pieces;
+  }
+
+  /** Notes how many bytes of a body its handler keeps. They count like those that were not read. */
+  keep(bytes: number): void {
+    this.keptBytes = this.isGone ? 0 : bytes;
+    this.count();
   }
 
   /** Names the user whose share the inbox counts against. "" is the client's address. */
@@ -99,7 +116,7 @@ export class Inbox {
 
   /** A piece keeps all of its memory until its last byte is read. */
   private count(): void {
-    const bytes = this.bytes + (this.first?.byteOffset ?? 0) + this.headBytes;
+    const bytes = this.bytes + (this.first?.byteOffset ?? 0) + this.headBytes + this.keptBytes;
     this.book(bytes < COUNTED_BYTES_MIN ? 0 : bytes);
   }
 

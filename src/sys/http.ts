@@ -31,10 +31,10 @@ import { TurnQueue } from "./turn-queue.ts";
 /** Bytes of large responses that are written in one turn of the event loop. */
 const SENT_BYTES_MAX = 16 * 1024 * 1024;
 /**
- * What all connections together may hold: received bytes that were not read yet, of signed requests and of others, and
- * whole responses that their clients have not read.
+ * What all connections together may hold: received bytes that were not read yet or that a handler keeps, of signed
+ * requests and of others, and whole responses that their clients have not read.
  */
-const HELD_BYTES_MAX = { signed: 1024 * 1024 * 1024, unsigned: 256 * 1024 * 1024, unread: 256 * 1024 * 1024 };
+export const HELD_BYTES_MAX = { signed: 1024 * 1024 * 1024, unsigned: 256 * 1024 * 1024, unread: 256 * 1024 * 1024 };
 /** A client whose body was refused may pause for so long before its connection is closed. */
 const UNWANTED_IDLE_MS = 5_000;
 /**
@@ -313,6 +313,18 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, Asked {
   signedBy(user: string): void {
     this.user = user;
     this.connection.inbox.signedBy(user);
+  }
+
+  holds(bytes: number): void {
+    if (this.content !== null && !this.response.isOver) this.connection.inbox.keep(bytes);
+  }
+
+  async turnToParse(bytes: number): Promise<void> {
+    const turn = bytes === 0 ? null : this.connection.inbox.spend(COST.request + bytes * COST.textByte, "text");
+    if (turn === null) return;
+    await turn;
+    this.throwIfAborted();
+    this.options.work?.enter(this.content?.operation ?? "request");
   }
 
   named(operation: string): void {

@@ -83,7 +83,7 @@ export async function stageShards(set: ErasureSet, options: StageOptions): Promi
     const coding = { k, m: options.parity, blockBytes: BLOCK_BYTES };
     const encode = (content: Uint8Array): readonly Uint8Array[] =>
       content.length === 0 ? emptyOnEach(set) : encodeInline(set.resources.codec, content, coding);
-    const { sizeBytes, inline } = await readWhole(options.body, options.sizeBytes, { digest, set, encode });
+    const { sizeBytes, inline } = await readWhole(options, { digest, set, encode });
     return stagedShards(set, op, options, { sizeBytes, digest, inline });
   }
   const files = new ShardFiles(set, op, options);
@@ -143,8 +143,7 @@ interface WholeBody {
 
 /** Reads and codes a small body. If it comes in one piece, it is hashed and coded without a copy. */
 async function readWhole(
-  body: ByteSource,
-  sizeBytes: number | null,
+  { body, sizeBytes, signal }: StageOptions,
   { digest, set, encode }: { digest: Digest; set: ErasureSet; encode: (content: Uint8Array) => readonly Uint8Array[] },
 ): Promise<WholeBody> {
   if (sizeBytes === null) {
@@ -158,7 +157,7 @@ async function readWhole(
     assert((await body.next()) === null, "a body is no longer than it says");
     return { sizeBytes, inline };
   }
-  const content = await joined(body, first, sizeBytes);
+  const content = await joined(body, first, sizeBytes, signal);
   if (sizeBytes > DIGEST_INLINE_BYTES) await set.resources.jobs.run([step.digest(digest.state, content)]);
   else if (sizeBytes > 0) digest.update(content);
   const inline = encode(content);
@@ -167,14 +166,20 @@ async function readWhole(
   return { sizeBytes, inline };
 }
 
-/** Joins the first piece and the rest of the body to `sizeBytes` bytes. */
-async function joined(body: ByteSource, first: Uint8Array | null, sizeBytes: number): Promise<Uint8Array> {
+/** Joins the first piece and the rest of the body to `sizeBytes` bytes. Until then they count as its client's. */
+async function joined(
+  body: ByteSource,
+  first: Uint8Array | null,
+  sizeBytes: number,
+  by: Cancellation,
+): Promise<Uint8Array> {
   const content = new Uint8Array(new ArrayBuffer(Math.max(sizeBytes, 1024))).subarray(0, sizeBytes);
   let at = 0;
   for (let chunk = first; chunk !== null; chunk = await body.next()) {
     assert(at + chunk.length <= sizeBytes, "a body is no longer than it says");
     content.set(chunk, at);
     at += chunk.length;
+    by.holds?.(at < sizeBytes ? at : 0);
   }
   assert(at === sizeBytes, "a body is no shorter than it says");
   return content;

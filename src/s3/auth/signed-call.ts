@@ -2,6 +2,7 @@
  * Authenticates requests to the admin API, which are signed like S3 requests. Only signatures in headers that cover the
  * hash of the body are accepted. Throws WireError. Source: docs/admin.md §1.
  */
+import { readText } from "../../core/read-whole.ts";
 import type { ConditionValues } from "../../iam/policy-text.ts";
 import type { Principal } from "../../iam/principal.ts";
 import type { HttpRequest } from "../../sys/http.ts";
@@ -58,12 +59,7 @@ export function signedCall(request: HttpRequest, options: AuthOptions): SignedCa
 
 /** Reads a whole body without verifying its hash. Throws EntityTooLarge. */
 export async function wholeBody(request: HttpRequest, bytesMax: number): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  for (let chunk = await request.body.next(); chunk !== null; chunk = await request.body.next()) {
-    length += chunk.length;
-    if (length > bytesMax) throw new WireError("EntityTooLarge", `The body has more than ${bytesMax} bytes.`);
-    chunks.push(new Uint8Array(chunk)); // a chunk is valid until the next one
-  }
-  return new Uint8Array(Buffer.concat(chunks));
+  const body = await readText(request.body, bytesMax, request.signal);
+  if (body === null) throw new WireError("EntityTooLarge", `The body has more than ${bytesMax} bytes.`);
+  return new Uint8Array(body);
 }

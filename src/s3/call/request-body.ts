@@ -13,6 +13,7 @@ import {
   DIGEST,
 } from "../../codec/checksum.ts";
 import type { ByteSource } from "../../core/byte-stream.ts";
+import { readText } from "../../core/read-whole.ts";
 import type { Digests, ObjectBody } from "../../object/context/types.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
@@ -297,12 +298,8 @@ export async function readDocument(
   checksumOf: "document" | "object" = "document",
 ): Promise<Uint8Array> {
   const body = checksumOf === "document" ? requestBody(call) : requestBody(call, null);
-  if (body.sizeBytes > bytesMax)
-    throw new WireError("MaxMessageLengthExceeded", S3_ERRORS.MaxMessageLengthExceeded.message);
-  const chunks: Uint8Array[] = [];
-  // The source reuses its chunks, so that they are copied. slice() of a Buffer would not copy.
-  for (let chunk = await body.next(); chunk !== null; chunk = await body.next()) chunks.push(new Uint8Array(chunk));
-  const document = Buffer.concat(chunks);
+  const document = body.sizeBytes > bytesMax ? null : await readText(body, body.sizeBytes, call.signal);
+  if (document === null) throw new WireError("MaxMessageLengthExceeded", S3_ERRORS.MaxMessageLengthExceeded.message);
   body.verify(call.digest(document, body.digests));
   return document;
 }

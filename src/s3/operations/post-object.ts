@@ -3,7 +3,9 @@
  * signed policy replaces the signature. That request is authenticated and authorized like any other. Source: docs/s3.md
  * §2.9.
  */
+import { present } from "../../core/assert.ts";
 import type { ByteSource } from "../../core/byte-stream.ts";
+import { HeldSource, readWhole } from "../../core/read-whole.ts";
 import { putObject as put } from "../../object/put-object.ts";
 import type { HttpRequest } from "../../sys/http.ts";
 import { demandAllowed, type PostPolicy, parsePostPolicy } from "../auth/post-policy.ts";
@@ -21,7 +23,7 @@ import {
 import { declaredChecksum, type RawBody, requestBody } from "../call/request-body.ts";
 import type { CallMeans } from "../call/request-call.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
-import { type Form, formBoundary, openForm } from "../wire/form-data.ts";
+import { BEFORE_FILE_BYTES_MAX, type Form, formBoundary, openForm } from "../wire/form-data.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { type XmlNode, xmlDocument } from "../wire/xml.ts";
 import { aclOfNewVersion } from "./acl-operations.ts";
@@ -58,7 +60,9 @@ export async function asPut(
   const length = request.headers.get("content-length");
   if (length === undefined || !/^\d{1,15}$/.test(length))
     throw new WireError("MissingContentLength", "You must provide the Content-Length HTTP header.");
-  const form = await openForm(request.body, boundary);
+  const body = new FormBody(request);
+  const form = await openForm(body, boundary);
+  body.part = "measured file";
   const named = form.fields.get("key") ?? "";
   if (named.length > KEY_FIELD_MAX) throw new WireError("KeyTooLongError", S3_ERRORS.KeyTooLongError.message);
   const name = named.replace(/\$\{filename\}/g, () => form.fileName);
@@ -70,7 +74,28 @@ export async function asPut(
   const policyText = fields.get("policy");
   const policy = policyText === undefined ? null : parsePostPolicy(policyText);
   const file = await measured(form, Number(length), policy);
+  body.part = "streamed file";
+  await request.signal.turnToParse?.(form.bytesBefore); // the tags and the signature come next
   return { request: requestOf(request, headersOf(request.headers, fields), file), key, fields, policy, file };
+}
+
+/** The body of a form. Anybody can send one, so its memory and its parsing count against its client's shares. */
+class FormBody implements ByteSource {
+  /** What is being read. Only a streamed file is not kept in memory. */
+  part: "fields" | "measured file" | "streamed file" = "fields";
+  private readonly held: HeldSource;
+
+  constructor(private readonly request: HttpRequest) {
+    this.held = new HeldSource(request.body, request.signal);
+  }
+
+  async next(): Promise<Uint8Array | null> {
+    const { request, held, part } = this;
+    const piece = await (part === "streamed file" ? request.body : held).next();
+    // Any piece may complete the fields, which are then all parsed.
+    if (part === "fields") await request.signal.turnToParse?.(Math.min(held.heldBytes, BEFORE_FILE_BYTES_MAX));
+    return piece;
+  }
 }
 
 /** Returns the error for a POST to a bucket whose content is not a form. */
@@ -84,10 +109,7 @@ async function measured(form: Form, bodyBytes: number, policy: PostPolicy | null
   const bytesMax = bodyBytes - form.bytesBefore - form.bytesAfterMin;
   if (bytesMax < 0) throw new WireError("IncompleteBody", "The body of your POST request ends before the form does.");
   if (bytesMax > MEASURED_BYTES_MAX) return { sizeBytes: bytesMax, sizeIsMax: true, ...withinRange(form.file, policy) };
-  const chunks: Uint8Array[] = [];
-  const { next } = withinRange(form.file, policy);
-  for (let chunk = await next(); chunk !== null; chunk = await next()) chunks.push(new Uint8Array(chunk));
-  const content = Buffer.concat(chunks);
+  const content = present(await readWhole(withinRange(form.file, policy), bodyBytes), "a file within its form");
   let isGiven = content.length === 0;
   return {
     sizeBytes: content.length,

@@ -10,6 +10,8 @@ const FIELDS_MAX = 1000;
 /** AWS accepts 20 KB before the file. */
 const ALL_FIELDS_BYTES_MAX = 64 * 1024;
 const FIELD_BYTES_MAX = ALL_FIELDS_BYTES_MAX;
+/** All that comes before the file: the fields with their headers and boundaries. */
+export const BEFORE_FILE_BYTES_MAX = 2 * ALL_FIELDS_BYTES_MAX;
 const PART_HEADER_BYTES_MAX = 8 * 1024;
 const PREAMBLE_BYTES_MAX = 8 * 1024;
 const ROOM_BYTES_MIN = 16 * 1024;
@@ -53,7 +55,7 @@ export async function openForm(body: ByteSource, boundary: string): Promise<Form
       };
     const value = await reader.value();
     bytes += name.length + value.length;
-    if (fields.size >= FIELDS_MAX || bytes > ALL_FIELDS_BYTES_MAX)
+    if (fields.size >= FIELDS_MAX || bytes > ALL_FIELDS_BYTES_MAX || reader.consumed > BEFORE_FILE_BYTES_MAX)
       throw new WireError("EntityTooLarge", "The form has too many fields, or too long ones.");
     if (fields.has(name)) throw new WireError("InvalidArgument", `The form has more than one field ${name}.`);
     fields.set(name, value);

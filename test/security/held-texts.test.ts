@@ -1,0 +1,77 @@
+/** Documents, forms and small objects are read into memory. A client that keeps back their ends holds only a share. */
+import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
+import { once } from "node:events";
+import { connect, type Socket } from "node:net";
+import { join } from "node:path";
+import { readText } from "../../src/core/read-whole.ts";
+import { requestOf, type S3Server, startServer } from "../s3/server.ts";
+import { bareServer, nextTurn } from "../unit/sys/bare-server.ts";
+import { Tally } from "./tally.ts";
+
+const FORM = { "content-type": "multipart/form-data; boundary=b" };
+const TEXT = "a".repeat(60_000);
+const field = (name: string, value: string, more = ""): string =>
+  `--b\r\nContent-Disposition: form-data; name="${name}"${more}\r\n\r\n${value}\r\n`;
+
+let s3: S3Server;
+const sockets: Socket[] = [];
+beforeAll(async () => {
+  s3 = await startServer({ BUN_OPTIONS: `--preload ${join(import.meta.dir, "little-room.ts")}` });
+  await s3.call("PUT", "/bucket");
+});
+afterEach(() => {
+  for (const socket of sockets.splice(0)) socket.destroy();
+});
+afterAll(() => s3.stop());
+
+async function sent(port: number, text: string): Promise<Socket> {
+  const socket = connect(port, "127.0.0.1").on("error", () => undefined);
+  sockets.push(socket);
+  await once(socket, "connect");
+  await new Promise((resolve) => socket.resume().write(text, resolve));
+  return socket;
+}
+
+test.each([
+  ["forms of STS", "POST /?Action=AssumeRole", { anonymous: true }, TEXT],
+  ["fields of forms", "POST /bucket", { anonymous: true, headers: FORM }, field("a", TEXT)],
+  ["files of forms", "POST /bucket", { anonymous: true, headers: FORM }, field("key", "k") + field("file", TEXT)],
+  ["documents", "POST /bucket?delete=", {}, TEXT],
+  ["small objects", "PUT /bucket/k", {}, TEXT],
+])("%s without their ends have a bound together", async (_, line, options, body) => {
+  const [method = "", path = "", query = ""] = line.split(/[ ?]/);
+  const { head } = requestOf(s3, method, path, { ...options, query, body });
+  const closed = new Tally();
+  for (let i = 0; i < 12; i++) {
+    (await sent(s3.port, head + body.slice(0, -10))).on("close", () => closed.add());
+    await s3.call("HEAD", "/bucket"); // the server has read the body then
+  }
+  await closed.reaches(6);
+});
+
+test("texts that end in the same turn are parsed some in each turn, and not for a client that has left", async () => {
+  const [begun, parsed, ended] = [new Tally(), new Tally(), new Tally()];
+  await using server = bareServer(async ({ request: { body, signal } }) => {
+    begun.add();
+    await readText(body, TEXT.length, signal)
+      .then(() => parsed.add())
+      .finally(() => ended.add());
+  });
+  const put = `PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: ${TEXT.length}\r\n\r\n${TEXT.slice(1)}`;
+  for (let i = 0; i < 100; i++) await sent(server.port, put);
+  await begun.reaches(100);
+  await nextTurn();
+  for (const socket of sockets) socket.write("a");
+  await parsed.reaches(10);
+  for (const socket of sockets) socket.destroy();
+  await ended.reaches(100);
+  expect(parsed.mostInTurn).toBeLessThan(8);
+  expect(parsed.all).toBeLessThan(50);
+});
+
+test("the headers of a form's fields have a bound together, and so has a form of STS", async () => {
+  const body = Array.from({ length: 20 }, (_, i) => field(`f${i}`, "", `; a=${"a".repeat(8_000)}`)).join("");
+  expect((await s3.call("POST", "/bucket", { anonymous: true, headers: FORM, body })).code).toBe("EntityTooLarge");
+  const sts = await s3.call("POST", "/", { anonymous: true, query: "Action=AssumeRole", body: "a".repeat(140_000) });
+  expect(sts.text).toContain("The body has more than");
+});
