@@ -6,6 +6,7 @@
  * done. A caller may drop them, but must not write to them before.
  */
 import { AssertionError, assert } from "../core/assert.ts";
+import { Semaphore } from "../core/semaphore.ts";
 import type { TurnWatch } from "../core/turn-watch.ts";
 import type { Codec } from "./native.ts";
 
@@ -50,11 +51,14 @@ export interface PoolOptions {
   readonly threads: number;
   /** The most workers, when some are stuck in system calls. */
   readonly threadsMax: number;
+  /** How many files uploads and downloads may keep open together. Default: any number. */
+  readonly keptFilesMax?: number;
   /** Is told which operation goes on when tasks are done. */
   readonly work?: TurnWatch | undefined;
 }
 
 export class NativePool {
+  readonly keptFiles: Semaphore;
   private readonly codec: Codec;
   private readonly free: Slot[] = [];
   private readonly pending = new Map<number, Slot>();
@@ -73,6 +77,7 @@ export class NativePool {
 
   constructor(codec: Codec, options: PoolOptions) {
     this.codec = codec;
+    this.keptFiles = new Semaphore(options.keptFilesMax ?? Number.POSITIVE_INFINITY);
     this.work = options.work ?? null;
     this.pathPointer = codec.ptr(this.pathBytes);
     const wake = codec.threadsafeCallback(() => this.drain());
@@ -260,6 +265,9 @@ export class PoolLane {
     private readonly number: number,
   ) {}
 
+  get keptFiles(): Semaphore {
+    return this.pool.keptFiles;
+  }
   get ended(): number {
     return this.pool.endedOf(this.number);
   }

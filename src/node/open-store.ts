@@ -18,6 +18,7 @@ import type { Clock } from "../sys/clock.ts";
 import type { Rng } from "../sys/rng.ts";
 import { SqliteTables } from "../sys/sqlite-tables.ts";
 import { type AssembledStore, assembleStore, type Ground } from "./assemble-store.ts";
+import { keptFilesMaxOf } from "./descriptors.ts";
 import type { Neighbours } from "./neighbours.ts";
 
 const WRITE_BYTES_MAX = 192 * 1024 * 1024;
@@ -61,6 +62,7 @@ export function startCodec(options: ServerOptions, outside: Outside): Pick<Opene
   const native = new NativePool(codec, {
     threads: options.codecThreads > 0 ? options.codecThreads : outside.cores,
     threadsMax: THREADS_MAX,
+    keptFilesMax: keptFilesMaxOf(options),
     work: outside.work,
   });
   return { codec, native };

@@ -23,17 +23,17 @@ import { LongTurns, namedWaits } from "../observe/long-turns.ts";
 import { Metrics } from "../observe/metrics.ts";
 import { threadSender } from "../sys/bulk-sender.ts";
 import { type HttpHandler, type HttpServerOptions, type RunningServer, startHttpServer } from "../sys/http.ts";
-import { descriptorsMax, threadCpuMs } from "../sys/machine.ts";
+import { threadCpuMs } from "../sys/machine.ts";
 import { withSharedTurns } from "../sys/shared-turns.ts";
 import type { CertificateFolder } from "../sys/tls.ts";
 import { Care } from "./care.ts";
+import { connectionsMaxOf } from "./descriptors.ts";
 import { entranceOf } from "./entrance.ts";
 import { frontOf } from "./front.ts";
 import { metricSources } from "./metric-sources.ts";
 import { type OpenedStore, type Outside, openStore, startCodec } from "./open-store.ts";
 
 const HEADER_BYTES_MAX = 64 * 1024;
-const KEPT_DESCRIPTORS = 8_192;
 
 function objectContext(
   options: ServerOptions,
@@ -179,15 +179,6 @@ function listen(
     work: by.work,
     failed: (error) => by.log.error("handler failed", { message: stackOf(error) }),
   });
-}
-
-/** Leaves descriptors to the drives, the other nodes and TLS handshakes. */
-function connectionsMaxOf({ connectionsMax }: ServerOptions, log: Log): number {
-  const descriptors = descriptorsMax();
-  const possible = descriptors - Math.min(Math.ceil(descriptors / 2), KEPT_DESCRIPTORS);
-  if (possible < Math.min(connectionsMax, KEPT_DESCRIPTORS))
-    log.warn("few file descriptors", { descriptors, connections: possible });
-  return Math.min(possible, connectionsMax);
 }
 
 function stackOf(error: unknown): string {

@@ -5,6 +5,7 @@
  */
 
 import { assert } from "../core/assert.ts";
+import type { Semaphore } from "../core/semaphore.ts";
 
 /** Opcodes, as in `src/codec/native/pool.h`. */
 export const Op = {
@@ -110,6 +111,11 @@ export interface Disk {
   readCached?(path: string, into: Uint8Array, root: string): number;
   /** Reads `bytes` bytes of an open file from the page cache. Returns all of them, or -EAGAIN. */
   preadCached?(descriptor: number, into: Uint8Array, offset: number, bytes: number): number;
+  /**
+   * Counts the files of all drives that stay open while a client is waited for. A file that gets no place is opened for
+   * each task, so that slow clients never take all descriptors. Undefined: there is no limit.
+   */
+  readonly keptFiles?: Pick<Semaphore, "tryAcquire" | "release">;
 }
 /** The Disk of one drive. Its tasks occupy a limited number of threads, even if all of them hang. */
 export interface DriveDisk extends Disk {
@@ -144,6 +150,8 @@ export const step = {
     flags: r,
     a: [path, O_WRONLY | O_CREAT | O_EXCL | O_DIRECT, 0o666],
   }),
+  /** Opens a file again that `openDirect` has created. */
+  reopenDirect: (path: string, r = 0): Step => ({ op: Op.open, flags: r, a: [path, O_WRONLY | O_DIRECT, 0] }),
   /**
    * Appends a frame. `region` holds `lead` free bytes followed by the frame. The free bytes are filled from `tail`,
    * whole pages are written to `offset`, and the rest becomes the new `tail`. If `region` is aligned to pages, nothing

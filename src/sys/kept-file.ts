@@ -12,10 +12,15 @@ export class KeptFile {
   /** Runs `read` on the file at `path`. Returns the errno, or 0. A file that fails is not kept. */
   async run(disk: Disk, path: string, read: Step): Promise<number> {
     if (this.open?.path !== path || this.open.disk !== disk) this.release();
+    if (this.open === null && disk.keptFiles?.tryAcquire(1) === false)
+      return (await disk.run([step.openRead(path), read])).error;
     const first = this.open === null ? step.openRead(path) : step.use(this.open.descriptor, true);
     this.open = null;
     const { error, results } = await disk.run([first, read, step.keep()]);
-    if (error !== 0) return error;
+    if (error !== 0) {
+      disk.keptFiles?.release(1);
+      return error;
+    }
     this.release();
     this.open = { disk, path, descriptor: results[2] as number };
     if (this.isClosed) this.release();
@@ -31,6 +36,7 @@ export class KeptFile {
   private release(): void {
     const { open } = this;
     this.open = null;
+    open?.disk.keptFiles?.release(1);
     open?.disk.run([step.use(open.descriptor, true)], true).catch((error: unknown) => {
       throw error; // a disk answers with a value
     });

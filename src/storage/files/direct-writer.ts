@@ -4,7 +4,7 @@
  * large upload costs neither a copy nor cache pages (figures in bench/README.md).
  */
 import { assert } from "../../core/assert.ts";
-import { type Disk, PAGE_BYTES, step } from "../../sys/disk.ts";
+import { type Disk, PAGE_BYTES, type Step, step } from "../../sys/disk.ts";
 import type { DriveOutcome, ShardWriter } from "../drive/drive.ts";
 
 export class DirectWriter implements ShardWriter {
@@ -12,18 +12,33 @@ export class DirectWriter implements ShardWriter {
   private size = 0;
   private last: Promise<unknown> = Promise.resolve();
 
-  constructor(
+  /** `descriptor`: null = the file is opened for each write. */
+  private constructor(
     private readonly disk: Disk,
-    private readonly descriptor: number,
+    private readonly path: string,
+    private descriptor: number | null,
     private readonly outcome: (errno: number) => DriveOutcome<void>,
   ) {}
+
+  /** Creates the file after the step `before`, or returns the errno. It stays open if the disk has a place for it. */
+  static async create(
+    disk: Disk,
+    { before, path }: { readonly before: Step; readonly path: string },
+    outcome: (errno: number) => DriveOutcome<void>,
+  ): Promise<DirectWriter | number> {
+    const isKept = disk.keptFiles?.tryAcquire(1) !== false;
+    const { error, results } = await disk.run([before, step.openDirect(path), ...(isKept ? [step.keep()] : [])], true);
+    if (error === 0) return new DirectWriter(disk, path, isKept ? (results[2] as number) : null, outcome);
+    if (isKept) disk.keptFiles?.release(1);
+    return error;
+  }
 
   async append(region: Uint8Array, lead: number): Promise<DriveOutcome<void>> {
     assert(lead === this.size % PAGE_BYTES, "a frame comes with room for what is left of the one before");
     const to = { tail: this.tail, offset: this.size - lead };
     this.size += region.length - lead;
     // Appends run one after the other, because they share the tail.
-    const run = this.last.then(() => this.disk.run([step.use(this.descriptor), step.append(region, lead, to)]));
+    const run = this.last.then(() => this.disk.run([this.opening(false), step.append(region, lead, to)]));
     this.last = run;
     return this.outcome((await run).error);
   }
@@ -32,7 +47,7 @@ export class DirectWriter implements ShardWriter {
     await this.last;
     const left = this.size % PAGE_BYTES;
     const { error } = await this.disk.run([
-      step.use(this.descriptor, true),
+      this.opening(true),
       step.flush(this.tail, left, this.size - left),
       step.fdatasync(),
     ]);
@@ -41,6 +56,17 @@ export class DirectWriter implements ShardWriter {
 
   async abort(): Promise<void> {
     await this.last;
-    await this.disk.run([step.use(this.descriptor, true)], true);
+    if (this.descriptor !== null) await this.disk.run([this.opening(true)], true);
+  }
+
+  /** The first step of a task. With `isLast`, the task closes a file that was kept. */
+  private opening(isLast: boolean): Step {
+    const { descriptor } = this;
+    if (descriptor === null) return step.reopenDirect(this.path);
+    if (isLast) {
+      this.descriptor = null;
+      this.disk.keptFiles?.release(1);
+    }
+    return step.use(descriptor, isLast);
   }
 }

@@ -330,14 +330,9 @@ export class LocalDrive implements Drive {
 
   async stage(op: string, dataDir: string, part: number): Promise<DriveOutcome<ShardWriter>> {
     const directory = this.stageDirectory(op, dataDir);
-    const made = await this.disk.run(
-      [step.mkdir(directory, Ignore.eexist), step.openDirect(`${directory}/part.${part}`), step.keep()],
-      true,
-    );
-    if (made.error !== 0) return bad(this.files.error(`stage ${op}`, made.error));
-    return good(
-      new DirectWriter(this.disk, made.results[2] as number, (error) => this.files.outcome(`write ${op}`, error)),
-    );
+    const file = { before: step.mkdir(directory, Ignore.eexist), path: `${directory}/part.${part}` };
+    const made = await DirectWriter.create(this.disk, file, (error) => this.files.outcome(`write ${op}`, error));
+    return typeof made === "number" ? bad(this.files.error(`stage ${op}`, made)) : good(made);
   }
 
   async stageWhole(op: string, dataDir: string, part: number, bytes: Uint8Array): Promise<DriveOutcome<void>> {

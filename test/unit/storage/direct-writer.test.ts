@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { NativePool } from "../../../src/codec/pool.ts";
 import { good } from "../../../src/core/fan-out.ts";
+import { Semaphore } from "../../../src/core/semaphore.ts";
 import { DirectWriter } from "../../../src/storage/files/direct-writer.ts";
 import { PAGE_BYTES, step } from "../../../src/sys/disk.ts";
 
@@ -19,13 +20,21 @@ test.each([
   [[1, 4095, 4096, 4097, 1, 1, 8191, 12_288]],
   [[32 + 349_526, 32 + 349_526, 32 + 349_526, 32 + 1]],
 ])("frames of %p bytes", async (sizes) => {
-  for (const skew of [0, 1, 512]) {
+  for (const [skew, isKept] of [
+    [0, true],
+    [1, true],
+    [512, true],
+    [0, false],
+    [1, false],
+  ] as const) {
     const path = join(folder, `${sizes.length}-${skew}`);
-    const opened = await pool.run([step.openDirect(path), step.keep()]);
-    const writer = new DirectWriter(pool, opened.results[1] as number, (errno) => {
+    const disk = { run: pool.run.bind(pool), keptFiles: new Semaphore(1) };
+    if (!isKept) disk.keptFiles.tryAcquire(1);
+    const writer = await DirectWriter.create(disk, { before: step.stat(folder), path }, (errno) => {
       expect(errno).toBe(0);
       return good(undefined);
     });
+    if (typeof writer === "number") throw new Error(`errno ${writer}`);
     const wanted: Uint8Array[] = [];
     for (let i = 0, written = 0; i < sizes.length; i++) {
       const lead = written % PAGE_BYTES;
@@ -38,6 +47,7 @@ test.each([
       written += bytes;
     }
     await writer.close();
+    expect(disk.keptFiles.inUse).toBe(isKept ? 0 : 1);
     expect(Buffer.compare(readFileSync(path), Buffer.concat(wanted))).toBe(0);
     rmSync(path);
   }

@@ -9,7 +9,7 @@ import { KeptFile } from "../../../src/sys/kept-file.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-kept-file-"));
 afterAll(() => rmSync(root, { recursive: true }));
-const pool = new NativePool(loadCodec(), { threads: 1, threadsMax: 1 });
+const pool = new NativePool(loadCodec(), { threads: 1, threadsMax: 1, keptFilesMax: 1 });
 
 /** The files of this test that are open when all tasks have ended. */
 async function openFiles(): Promise<string[]> {
@@ -29,4 +29,15 @@ test("a file stays open until another one is read, a read fails, or the download
   const underWay = read("a");
   kept.close();
   expect([await underWay, await openFiles()]).toEqual([0, []]);
+});
+
+test("a file beyond the limit is read without being kept, until another one makes room", async () => {
+  for (const name of ["c", "d"]) writeFileSync(join(root, name), name);
+  const [first, second, into] = [new KeptFile(), new KeptFile(), Buffer.alloc(2048)];
+  const read = (kept: KeptFile, name: string): Promise<number> => kept.run(pool, join(root, name), step.pread(into, 0));
+  expect([await read(first, "c"), await read(second, "d"), await openFiles()]).toEqual([0, 0, ["c"]]);
+  expect(into.toString("latin1", 0, 1)).toBe("d");
+  first.close();
+  expect([await read(second, "d"), await openFiles()]).toEqual([0, ["d"]]);
+  second.close();
 });
