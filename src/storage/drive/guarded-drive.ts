@@ -304,9 +304,16 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     const { value } = writer;
     return good({
       append: (region, lead) => this.refused() ?? this.held(this.run(value.append(region, lead))),
-      close: () => this.refused() ?? this.held(this.run(value.close())),
+      close: () => this.closed(value),
       abort: () => this.aborted(value),
     });
+  }
+
+  /** A writer whose close is refused is aborted, because its caller has done with it. */
+  private closed(writer: ShardWriter): Promise<DriveOutcome<void>> {
+    const refused = this.refused();
+    if (refused !== null) writer.abort().then(undefined, this.broken);
+    return refused ?? this.held(this.run(writer.close()));
   }
 
   /** Closes the writer's file. For a drive that hangs nobody waits. */

@@ -107,6 +107,16 @@ test("a hanging writer is given up, also during its abort, and one that opens to
   expect(aborted).toBe(2);
 });
 
+test("a writer whose close is refused does not keep its file open", async () => {
+  let aborted = 0;
+  const writer = { append: () => never, close: () => never, abort: () => Promise.resolve(void aborted++) };
+  const { drive } = setup({ stage: () => Promise.resolve(good(writer)) });
+  const staged = await drive.stage("op", "d", 1);
+  if (!staged.ok) throw staged.error;
+  drive.takeOut();
+  expect([codeOf(await staged.value.close()), aborted]).toEqual(["Faulty", 1]);
+});
+
 test("a commit that hangs after it was accepted ends with one Timeout, and counts as under way until it answers", async () => {
   const waiting: CommitWaiter[] = [];
   const commitNow: NearDrive["commitNow"] = (_key, _change, _terms, waiter) => waiting.push(waiter) > 0;
