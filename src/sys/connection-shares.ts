@@ -1,8 +1,7 @@
 /**
  * ConnectionShares decides which connections are closed when the limit is exceeded. The address with the most
- * connections loses its oldest idle one. If it has none that is idle, it loses its oldest one, provided that it holds
- * more than half of the limit and the new connection comes from another address. Otherwise the new connection is
- * refused.
+ * connections loses its oldest idle one. If it has none that is idle, it loses its oldest one, provided that it has
+ * more than twice as many as the address of the new connection. Otherwise the new connection is refused.
  */
 
 /** Connections beyond the limit that get a response (503) before they are closed. */
@@ -60,8 +59,8 @@ export class ConnectionShares {
         return true;
       }
     const [oldest] = most;
-    if (most === siblings || oldest === undefined || most.size <= this.connectionsMax / 2) return false;
-    this.cutOff?.(oldest.network, `it has ${most.size} connections with requests under way, and others have none`);
+    if (oldest === undefined || most.size <= 2 * siblings.size) return false;
+    this.cutOff?.(oldest.network, `it has ${most.size} connections with requests under way, and others have few`);
     oldest.close();
     return true;
   }
