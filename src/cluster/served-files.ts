@@ -11,7 +11,8 @@ import { askedFrames, BULK_BYTES_MAX, DATA_CALL, HASH_BYTES, stagedFile } from "
 import type { Frame } from "./frame.ts";
 import type { ServedCall } from "./served-call.ts";
 
-const WRITERS_MAX = 4_096;
+/** More than the connections of a node can write: a refusal takes the drive out of use for all of its clients. */
+const WRITERS_MAX = 16 * 65_536;
 
 interface ServedWriter {
   /** Null while it is opened. */

@@ -239,6 +239,14 @@ test("a service closes the connection of a node that is gone, and the files that
   expect([aborted, data.isClosed]).toEqual([1, true]);
 });
 
+test("a thousand slow uploads through one node may each write to eight drives of another", async () => {
+  const { drive } = await connected({ stage: () => Promise.resolve(good({} as never)) });
+  for (let round = 0; round < 16; round++) {
+    const writers = await Promise.all(Array.from({ length: 500 }, () => drive.stage("op", DIR, 1)));
+    expect(writers.every(({ ok }) => ok)).toBe(true);
+  }
+});
+
 test("a call that is not answered in time is given up; its memory is free when the other side has ended it", async () => {
   const reading = Promise.withResolvers<DriveOutcome<void>>();
   const { drive, clock } = await connected({ readFrames: () => reading.promise });
