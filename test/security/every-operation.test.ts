@@ -145,6 +145,24 @@ test.each(["AssumeRole", "AssumeRoleWithWebIdentity", "AssumeRoleWithLDAPIdentit
   },
 );
 
+test("a wrong signature, for which an access key is enough", async () => {
+  const date = new Date().toISOString().replace(/[-:]|\.\d+/g, "");
+  const signed = (names: string): string =>
+    `X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=${KEYS.user}/${date.slice(0, 8)}/us-east-1/s3/aws4_request` +
+    `&X-Amz-Date=${date}&X-Amz-Expires=600&X-Amz-Signature=x&X-Amz-SignedHeaders=host;${names}`;
+  const absent = signed(many(1000, (i) => `${1000 + i}`, ";"));
+  const asked = [
+    ["signed headers that may be among many parameters", { query: `${absent}&${many(5000, () => "aaaa", "&")}` }],
+    ["a value that has to be encoded", { query: `${signed("a")}&a=${"!".repeat(60_000)}` }],
+  ] as const;
+  const ask: Ask = async (more) => {
+    const answer = await s3.call("GET", "/bucket", { ...more, anonymous: true });
+    expect([answer.code, answer.body.length < 300_000]).toEqual(["SignatureDoesNotMatch", true]);
+    return answer;
+  };
+  expect(await longTurns(asked, ask)).toEqual([]);
+});
+
 const element = (name: string, content: string): string => `<${name}>${content}</${name}>`;
 const select = (expression: string): string =>
   element(

@@ -31,6 +31,7 @@ import {
 
 const SKEW_MS = 15 * 60 * 1000;
 const EXPIRES_MAX_S = 604_800;
+const SHOWN_BYTES_MAX = 2_048;
 
 export interface AuthOptions {
   readonly identities: Identities;
@@ -460,8 +461,9 @@ function explainedForm(awsAccessKeyId: string, policy: string, signature: string
   return { awsAccessKeyId, stringToSign: policy, signatureProvided: signature, stringToSignBytes: bytesOf(policy) };
 }
 
+/** Returns the beginning of a text in hexadecimal. Anybody who knows an access key can ask for this. */
 function bytesOf(text: string): string {
-  return (Buffer.from(text, "latin1").toString("hex").match(/../g) ?? []).join(" ");
+  return (Buffer.from(text.slice(0, SHOWN_BYTES_MAX), "latin1").toString("hex").match(/../g) ?? []).join(" ");
 }
 
 function identityOfKey(accessKey: string, options: AuthOptions): FoundIdentity {

@@ -208,24 +208,28 @@ export function stringToSign(canonical: string, scope: Scope, date: string): str
 /** Returns the canonical request, with one character for each byte (Latin-1). */
 export function canonicalRequest(parts: SignedParts): string {
   let text = `${parts.method}\n${canonicalPath(parts.rawPath)}\n${canonicalQuery(parts.query)}\n`;
-  for (const name of parts.signedHeaders) text = `${text}${name}:${canonicalValue(parts, name)}\n`;
+  let hoisted: ReadonlyMap<string, string> | undefined;
+  for (const name of parts.signedHeaders) {
+    const header = parts.headers.get(name);
+    if (header === undefined) hoisted ??= hoistedValues(parts);
+    text = `${text}${name}:${canonicalValue(name, header, hoisted)}\n`;
+  }
   return `${text}\n${parts.signedNames ?? parts.signedHeaders.join(";")}\n${parts.payloadHash}`;
 }
 
 const NO_BLANKS = /^[\x21-\x7e]*$/;
 
-function canonicalValue(parts: SignedParts, name: string): string {
-  const header = parts.headers.get(name);
+function canonicalValue(name: string, header: string | undefined, hoisted?: ReadonlyMap<string, string>): string {
   if (header !== undefined && NO_BLANKS.test(header)) return header;
   const fromQuery = header === undefined;
-  const value = header ?? hoistedValue(parts, name);
+  const value = header ?? hoisted?.get(name);
   if (value !== undefined) return /^[\x20-\x7e]*$/.test(value) ? collapse(value) : collapseBytes(value, fromQuery);
   return name === "expect" ? "100-continue" : "";
 }
 
-/** Returns the value of a header that is in the query, as in presigned URLs. */
-function hoistedValue({ query }: SignedParts, name: string): string | undefined {
-  return query.find(([k]) => k.length === name.length && k.toLowerCase() === name)?.[1];
+/** Returns the headers that are in the query, as in presigned URLs. Of repeated ones the first counts. */
+function hoistedValues({ query }: SignedParts): ReadonlyMap<string, string> {
+  return new Map(query.map(([name, value]) => [name.toLowerCase(), value] as const).reverse());
 }
 
 function collapse(value: string): string {
@@ -255,18 +259,15 @@ export function canonicalQuery(query: readonly (readonly [string, string])[]): s
   return encoded.map(([k, v]) => `${k}=${v}`).join("&");
 }
 
+/** What S3 encodes and `encodeURIComponent` does not. */
+const UNENCODED = Object.entries({ "!": "%21", "'": "%27", "(": "%28", ")": "%29", "*": "%2A" });
+
 /** Percent-encodes the UTF-8 bytes of a text, except for unreserved characters and, in paths, "/". */
 export function encodeS3(text: string, keepSlash: boolean): string {
   if (/^[A-Za-z0-9\-_.~]*$/.test(text)) return text;
-  let out = "";
-  for (const byte of Buffer.from(text, "utf8")) {
-    const c = String.fromCharCode(byte);
-    out +=
-      /[A-Za-z0-9\-_.~]/.test(c) || (keepSlash && c === "/")
-        ? c
-        : `%${byte.toString(16).toUpperCase().padStart(2, "0")}`;
-  }
-  return out;
+  let out = encodeURIComponent(text.toWellFormed());
+  for (const [sign, code] of UNENCODED) out = out.replaceAll(sign, code);
+  return keepSlash ? out.replaceAll("%2F", "/") : out;
 }
 
 export function sha256Hex(data: string | Uint8Array): string {
