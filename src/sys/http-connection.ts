@@ -15,6 +15,8 @@ import { SocketConnection } from "./socket-connection.ts";
 /** Bytes of a head that are parsed in one step. */
 const HEAD_STEP_BYTES = 4096;
 const USUAL_HEAD_BYTES = 8 * 1024;
+/** A path and a query cost more than headers, because they are split, decoded and sorted. */
+const USUAL_TARGET_BYTES = 1024;
 /** Bytes that are discarded behind the last response before the socket is closed. */
 const LINGER_BYTES_MAX = 256 * 1024;
 const CONTINUE = Buffer.from(`${statusLine(100)}\r\n`);
@@ -194,7 +196,27 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
     if (head === null) {
       if (this.deadline !== rules.headTime) this.setDeadline(rules.headTime);
     } else if (head.upgrade !== undefined && head.upgrade === rules.upgrade?.protocol) this.upgrade(rules.upgrade);
+    else if (head.target.length > USUAL_TARGET_BYTES) this.serveInTurn(head);
     else this.serve(head);
+  }
+
+  /** Serves a request with a long target in a turn that has room for it. */
+  private serveInTurn(head: RequestHead): void {
+    const { target } = head;
+    const cost = (target.length - USUAL_TARGET_BYTES) * COST.parsedByte + target.split("&").length * COST.parameter;
+    const turn = this.inbox.spend(cost, "long head");
+    if (turn === null) {
+      this.serve(head);
+      return;
+    }
+    this.state = "queued";
+    this.inbox.keep(target.length);
+    turn.then(() => {
+      if (this.state !== "queued") return;
+      this.inbox.keep(0);
+      this.serve(head);
+      this.holdRest();
+    }, this.rules.failed);
   }
 
   private serve(head: RequestHead): void {

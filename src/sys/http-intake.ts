@@ -14,8 +14,10 @@ export const COST = {
   request: 256 * 1024,
   /** A piece of a body, however small. */
   piece: 8 * 1024,
-  /** A byte between the chunks of a body, or one of a head beyond the usual size. */
+  /** A byte between the chunks of a body, or one of a head or a target beyond the usual size. */
   parsedByte: 512,
+  /** A parameter of a long query. */
+  parameter: 4 * 1024,
   /** A byte of a document or a form that a handler parses. */
   textByte: 64,
   /** A body that is only discarded costs this many times as much. */
@@ -54,7 +56,7 @@ export class Inbox {
   private bytes = 0;
   /** Bytes of an incomplete head that the parser holds. */
   private headBytes = 0;
-  /** Bytes of a body that its handler keeps. */
+  /** Bytes of the request that are kept elsewhere. */
   private keptBytes = 0;
   private countedBytes = 0;
   /** Who signed the request that is under way, or "". */
@@ -101,7 +103,7 @@ export class Inbox {
     return pieces;
   }
 
-  /** Notes how many bytes of a body its handler keeps. They count like those that were not read. */
+  /** Notes how many bytes of the request are kept elsewhere. They count like those that were not read. */
   keep(bytes: number): void {
     this.keptBytes = this.isGone ? 0 : bytes;
     this.count();

@@ -41,6 +41,18 @@ test("pipelined requests are served some in each turn, and a new client passes t
   expect(served.mostInTurn).toBeLessThanOrEqual(96);
 });
 
+test("fewer requests with long queries are served in a turn", async () => {
+  const served = new Tally();
+  await using server = bareServer(({ response }) => {
+    served.add();
+    return response.send(200, [], "");
+  });
+  const long = `GET /?${"a&".repeat(2_000)} HTTP/1.1\r\nHost: a\r\n\r\n`;
+  for (const socket of await connections(100, server.port)) socket.resume().write(long);
+  await served.reaches(100);
+  expect(served.mostInTurn).toBeLessThan(16);
+});
+
 test("a client that reads no responses gets no more than its buffers hold", async () => {
   const served = new Tally();
   const large = new Uint8Array(4 * 1024 * 1024);
