@@ -3,6 +3,7 @@
  * requests and responses use the caller's secret key. Source: docs/admin.md §1, §2.
  */
 
+import type { Cancellation } from "../core/cancellation.ts";
 import { isObject, type JsonObject } from "../iam/documents.ts";
 import { SealError } from "../iam/password-envelope.ts";
 import { judge } from "../iam/policy.ts";
@@ -23,6 +24,7 @@ export interface AdminRequest {
   readonly address: string;
   readonly query: readonly (readonly [string, string])[];
   readonly values: ConditionValues;
+  readonly signal: Cancellation;
   body(bytesMax: number): Promise<Uint8Array>;
 }
 
@@ -99,7 +101,7 @@ export class AdminCall {
   async opened(): Promise<Uint8Array> {
     const body = await this.request.body(SEALED_BYTES_MAX);
     try {
-      return await this.context.envelope.open(this.request.secretKey, body);
+      return await this.context.envelope.open(this.request.secretKey, body, this.request.signal);
     } catch (cause) {
       if (!(cause instanceof SealError)) throw cause;
       throw new AdminError("XMinioAdminConfigBadJSON", `The body cannot be decrypted: ${cause.message}`, {}, { cause });
@@ -115,7 +117,8 @@ export class AdminCall {
   }
 
   async sealedText(text: string): Promise<AdminReply> {
-    const body = await this.context.envelope.seal(this.request.secretKey, new TextEncoder().encode(text));
+    const { secretKey, signal } = this.request;
+    const body = await this.context.envelope.seal(secretKey, new TextEncoder().encode(text), signal);
     return { status: 200, headers: [["Content-Type", "application/json"]], body };
   }
 }

@@ -53,8 +53,8 @@ class AdminSurface implements Surface {
   }
 
   async answer(): Promise<number> {
-    const { request, response } = this.served.exchange;
-    const { status, headers, body } = await run(request, this.options, (api) => this.served.named(api));
+    const { response } = this.served.exchange;
+    const { status, headers, body } = await run(this.served, this.options);
     await response.send(status, [...headers, ...this.headers], body);
     return status;
   }
@@ -75,7 +75,8 @@ class AdminSurface implements Surface {
   }
 }
 
-async function run(request: HttpRequest, options: AdminOptions, named: (api: string) => void): Promise<AdminReply> {
+async function run(served: ServedRequest, options: AdminOptions): Promise<AdminReply> {
+  const { request } = served.exchange;
   const api = request.rawPath.startsWith(KMS_PREFIX) ? "kms" : "admin";
   const path = request.rawPath.slice((api === "kms" ? KMS_PREFIX : PREFIX).length);
   const slash = path.indexOf("/");
@@ -89,8 +90,9 @@ async function run(request: HttpRequest, options: AdminOptions, named: (api: str
   const found = findAdminOperation(request.method, decoded(path.slice(slash + 1)), api);
   if (found === null) throw new AdminError("NoSuchAdminOperation", "There is no such admin operation.");
   const { operation, names } = found;
-  named(`${api}.${operation.path[0]}`);
+  served.named(`${api}.${operation.path[0]}`);
   const call = new AdminCall(options.context, options.authenticate(request), names, api === "kms");
+  served.exchange.signedBy(call.ownUser);
   if (operation.action !== null) call.demand(operation.action);
   return await operation.run(call);
 }

@@ -4,11 +4,13 @@
  * credentials. All three algorithms are read; algorithm 0 is written.
  *
  * Deriving a key takes 64 MiB and 0.1 s of a thread. Callers must be authenticated first, and only DERIVATIONS_AT_ONCE
- * run at a time. Throws SealError. Source: docs/admin.md §2, docs/format.md §7.5.
+ * run at a time. Clients take turns, and nothing is derived for one that has left. Throws SealError.
+ * Source: docs/admin.md §2, docs/format.md §7.5.
  */
 import * as nodeCrypto from "node:crypto";
 import type { CipherName } from "../codec/dare.ts";
 import type { Codec } from "../codec/native.ts";
+import type { Cancellation } from "../core/cancellation.ts";
 import { OperatingError } from "../core/errors.ts";
 import { Semaphore } from "../core/semaphore.ts";
 import { openSegments, sealSegments } from "../kms/sealed-document.ts";
@@ -56,15 +58,15 @@ export class PasswordEnvelope {
     private readonly rng: Rng,
   ) {}
 
-  async seal(password: string, plain: Uint8Array): Promise<Uint8Array> {
+  async seal(password: string, plain: Uint8Array, by?: Cancellation): Promise<Uint8Array> {
     const head = this.rng.fill(new Uint8Array(HEAD_BYTES));
     head[SALT_BYTES] = ARGON2_GCM;
-    return await this.sealWith(head, password, plain);
+    return await this.sealWith(head, password, plain, by);
   }
 
   /** Encrypts with the given salt, algorithm and nonce in `head`. */
-  async sealWith(head: Uint8Array, password: string, plain: Uint8Array): Promise<Uint8Array> {
-    const { key, cipher } = await this.derive(head, password);
+  async sealWith(head: Uint8Array, password: string, plain: Uint8Array, by?: Cancellation): Promise<Uint8Array> {
+    const { key, cipher } = await this.derive(head, password, by);
     const sealed = sealSegments(this.codec, { cipher, key, nonce: head.subarray(SALT_BYTES + 1) }, plain);
     const out = new Uint8Array(HEAD_BYTES + sealed.length);
     out.set(head);
@@ -72,26 +74,31 @@ export class PasswordEnvelope {
     return out;
   }
 
-  async open(password: string, blob: Uint8Array): Promise<Uint8Array> {
+  async open(password: string, blob: Uint8Array, by?: Cancellation): Promise<Uint8Array> {
     if (blob.length < HEAD_BYTES + 16) throw new SealError("Malformed", "an encrypted payload is cut short");
-    const { key, cipher } = await this.derive(blob, password);
+    const { key, cipher } = await this.derive(blob, password, by);
     const nonce = blob.subarray(SALT_BYTES + 1, HEAD_BYTES);
     const plain = openSegments(this.codec, { cipher, key, nonce }, blob.subarray(HEAD_BYTES));
     if (plain === null) throw new SealError("WrongKey", "it does not open with this password, or is damaged");
     return plain;
   }
 
-  private async derive(head: Uint8Array, password: string): Promise<{ key: Uint8Array; cipher: CipherName }> {
+  private async derive(
+    head: Uint8Array,
+    password: string,
+    by?: Cancellation,
+  ): Promise<{ key: Uint8Array; cipher: CipherName }> {
     const salt = head.subarray(0, SALT_BYTES);
     const algorithm = head[SALT_BYTES];
     const cipher = algorithm === ARGON2_CHACHA ? "ChaCha20-Poly1305" : "AES-256-GCM";
-    await this.slots.acquire(1);
+    await this.slots.acquire(1, by?.client);
     try {
+      by?.throwIfAborted();
       if (algorithm === ARGON2_GCM || algorithm === ARGON2_CHACHA) return { key: await argon2(password, salt), cipher };
       if (algorithm === PBKDF2_GCM) return { key: await pbkdf2(password, salt), cipher };
       throw new SealError("Malformed", "an encrypted payload has an unknown algorithm");
     } finally {
-      this.slots.release(1);
+      this.slots.release(1, by?.client);
     }
   }
 }

@@ -2,6 +2,7 @@
  * Authenticates requests to the admin API, which are signed like S3 requests. Only signatures in headers that cover the
  * hash of the body are accepted. Throws WireError. Source: docs/admin.md §1.
  */
+import type { Cancellation } from "../../core/cancellation.ts";
 import { readText } from "../../core/read-whole.ts";
 import type { ConditionValues } from "../../iam/policy-text.ts";
 import type { Principal } from "../../iam/principal.ts";
@@ -21,6 +22,7 @@ export interface SignedCall {
   readonly query: readonly (readonly [string, string])[];
   /** Values for the conditions of policies. */
   readonly values: ConditionValues;
+  readonly signal: Cancellation;
   /** Reads the whole body. Throws if it is longer than `bytesMax` or if its hash is not the signed one. */
   body(bytesMax: number): Promise<Uint8Array>;
 }
@@ -43,6 +45,7 @@ export function signedCall(request: HttpRequest, options: AuthOptions): SignedCa
     principal,
     secretKey: found.secretKey,
     address: request.remoteAddress,
+    signal: request.signal,
     query,
     values: new RequestValues({ request, query: named, identity, region, nowMs, parameter }),
     async body(bytesMax) {

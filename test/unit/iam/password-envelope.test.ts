@@ -48,3 +48,18 @@ test("another password, another algorithm and a cut payload are refused", async 
   expect(envelope.open("minioadmin", sealed.subarray(0, 50))).rejects.toThrow(SealError);
   expect(envelope.open("minioadmin", sealed.with(32, 3))).rejects.toThrow(SealError);
 });
+
+test("a user's queue of payloads keeps no other user waiting, and costs nothing when its client has left", async () => {
+  const sealed = await envelope.sealWith(headOf(2), "password", new Uint8Array(1));
+  const opened: string[] = [];
+  const open = (user: string, signal: AbortSignal): Promise<unknown> =>
+    envelope
+      .open("password", sealed, { client: { user, address: "a" }, throwIfAborted: () => signal.throwIfAborted() })
+      .then(() => opened.push(user));
+  const greedy = new AbortController();
+  const queue = Promise.allSettled(Array.from({ length: 100 }, () => open("greedy", greedy.signal)));
+  await open("other", new AbortController().signal);
+  greedy.abort();
+  await queue;
+  expect(opened.length).toBeLessThan(50);
+});
