@@ -6,7 +6,7 @@ export interface Cancellation {
   throwIfAborted(): void;
   /** The client who waits for the result. Undefined if the server works for itself. */
   readonly client?: Client | undefined;
-  /** Notes how many bytes of the client's body the work keeps in memory. They count against the client's share. */
+  /** Notes how many bytes the work keeps in memory outside of pools. They count against the client's share. */
   holds?(bytes: number): void;
   /** Resolves in a turn of the event loop that has room to parse so many bytes. Throws if the work is cancelled. */
   turnToParse?(bytes: number): Promise<void>;

@@ -53,7 +53,7 @@ function objectContext(
     ending: processLocks(),
     quotas: new QuotaLedger(),
     defaultChecksum: options.defaultChecksum ? "CRC64NVME" : null,
-    transforms: newTransforms(means, options),
+    transforms: newTransforms(means, options, [resources.readBlocks]),
   };
 }
 

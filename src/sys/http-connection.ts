@@ -137,7 +137,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
     }
     this.owner.answered();
     const goesOn = !this.isLast && this.body?.isComplete !== false;
-    if (this.body !== null) this.inbox.keep(0);
+    this.inbox.keep(0);
     this.inbox.signedBy("");
     this.body = null;
     if (!goesOn) {

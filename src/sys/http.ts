@@ -316,7 +316,7 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, Asked {
   }
 
   holds(bytes: number): void {
-    if (this.content !== null && !this.response.isOver) this.connection.inbox.keep(bytes);
+    if (!this.response.isOver) this.connection.inbox.keep(bytes);
   }
 
   async turnToParse(bytes: number): Promise<void> {

@@ -4,8 +4,10 @@
  * takes more.
  */
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
+import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { requestOf, type S3Server, startServer } from "../s3/server.ts";
+import { zipOf } from "../s3/zip-writer.ts";
 
 const CLIENTS = Number(process.env["SLOW_CLIENTS"] ?? 120);
 const MIB = 1024 * 1024;
@@ -107,6 +109,33 @@ test.each([
       expect((await readOn(sockets[i] as Socket)).equals(LARGE)).toBe(true);
   },
 );
+
+const SELECT =
+  "<SelectObjectContentRequest><Expression>select * from s3object</Expression><ExpressionType>SQL</ExpressionType>" +
+  "<InputSerialization><CSV/></InputSerialization><OutputSerialization><CSV/></OutputSerialization>" +
+  "</SelectObjectContentRequest>";
+const LINES = Array.from({ length: 800 }, (_, i) => `<${i}>${"a".repeat(10_000)}\n`).join("");
+
+test.each([
+  ["selects", "POST", "", { query: "select&select-type=2", body: SELECT }, LINES],
+  [
+    "members of an archive",
+    "GET",
+    "/m",
+    { headers: { "x-minio-extract": "true" } },
+    zipOf([{ name: "m", method: 0, content: LINES }]),
+  ],
+] as const)("more %s than there are blocks all begin, and all go on", async (_, method, member, options, stored) => {
+  expect((await server.call("PUT", "/room/a.zip", { body: stored })).status).toBe(200);
+  const { head, body } = requestOf(server, method, `/room/a.zip${member}`, { ...options, anonymous: true });
+  await attack(100, head.replace("HTTP/1.1", "HTTP/1.0"), body);
+  await Promise.all(sockets.map((socket) => once(socket, "readable")));
+  expect((await server.call("GET", "/room/plain")).body.equals(LARGE)).toBe(true);
+  for (const socket of [sockets[0], sockets[50], sockets[99]] as Socket[]) {
+    const text = Buffer.concat(await socket.toArray()).toString("latin1");
+    expect(text.match(/<\d+>a/g)).toEqual(LINES.match(/<\d+>a/g));
+  }
+});
 
 test.each([100_000, 900_000])("uploads that stop after %d bytes hold up no other", async (sent) => {
   await attack(CLIENTS, upload(PLAIN), Buffer.alloc(sent));

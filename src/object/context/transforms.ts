@@ -5,6 +5,7 @@
  */
 import type { Codec } from "../../codec/native.ts";
 import { BlockPool } from "../../core/block-pool.ts";
+import { MemoryPressure } from "../../core/memory-pressure.ts";
 import type { SlowSenders } from "../../core/slow-senders.ts";
 import type { DigestLanes } from "../../erasure/set/digest-lanes.ts";
 import type { Kms } from "../../kms/kms.ts";
@@ -24,6 +25,8 @@ export interface Transforms {
   readonly rng: Rng;
   readonly lanes: DigestLanes;
   readonly readBlocks: BlockPool;
+  /** Tells whether `readBlocks` or the store's memory for reads is scarce. */
+  readonly reads: MemoryPressure;
   readonly writeBlocks: BlockPool;
   /** Bounds what slow clients hold of `writeBlocks`. */
   readonly senders: SlowSenders;
@@ -51,21 +54,25 @@ export interface TransformOptions {
   readonly compressionEncrypted: boolean;
 }
 
+/** `shardBlocks` are the pools into which the store reads. */
 export function newTransforms(
   means: Pick<Transforms, "codec" | "jobs" | "rng" | "lanes" | "kms" | "senders">,
   options: TransformOptions,
+  shardBlocks: readonly BlockPool[] = [],
 ): Transforms {
   const compression = {
     extensions: options.compressionExtensions,
     types: options.compressionTypes,
     encrypted: options.compressionEncrypted,
   };
+  const readBlocks = new BlockPool(READ_BYTES);
   const writeBlocks = new BlockPool(WRITE_BYTES);
   return {
     ...means,
     etags: new KnownEtags(),
     members: new KnownMembers(),
-    readBlocks: new BlockPool(READ_BYTES),
+    readBlocks,
+    reads: new MemoryPressure([readBlocks, ...shardBlocks]),
     writeBlocks,
     senders: means.senders.beside([writeBlocks]),
     unpackBlocks: new BlockPool(UNPACK_BYTES),

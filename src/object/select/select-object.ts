@@ -6,8 +6,8 @@
 import type { ByteSink } from "../../core/byte-stream.ts";
 import type { Cancellation } from "../../core/cancellation.ts";
 import type { Packing } from "../archive/unpack-stream.ts";
+import { type SparingContent, sparing } from "../coding/sparing-content.ts";
 import type { ObjectContext } from "../context/context.ts";
-import type { OpenedObject } from "../context/types.ts";
 import { openObject } from "../get-object.ts";
 import { gunzip, unpack } from "./formats/decompress.ts";
 import type { OutputFormat } from "./formats/output-format.ts";
@@ -54,13 +54,19 @@ export async function selectObject(
   receiver: SelectReceiver,
 ): Promise<SelectProgress> {
   const { bucket, key, versionId, signal } = request;
-  await using opened = await openObject(ctx, {
+  await using object = await openObject(ctx, {
     bucket,
     key,
     versionId,
     customerKey: request.customerKey,
     conditions: {},
   });
+  const opened = sparing(object, ctx.transforms, signal);
+  const yieldNow = async (): Promise<void> => {
+    await ctx.clock.yieldNow();
+    signal.throwIfAborted();
+  };
+  await yieldNow(); // the drives may answer many selects at once
   const sizeBytes = opened.info.sizeBytes;
   const range = scanRangeOf(request, sizeBytes);
   const run = new SelectRun({
@@ -70,15 +76,12 @@ export async function selectObject(
     header: range?.skipsFirst === true ? await headerBefore(opened, request.input, sizeBytes) : null,
     nowMs: ctx.clock.nowMs(),
     elapsedMs: () => ctx.clock.elapsedMs(),
-    yieldNow: async () => {
-      await ctx.clock.yieldNow();
-      signal.throwIfAborted();
-    },
+    yieldNow,
     emit: (text) => receiver.records(text),
   });
   const count = { bytesScanned: 0, bytesProcessed: 0 };
   const consume = async (bytes: Uint8Array): Promise<void> => {
-    signal.throwIfAborted();
+    await yieldNow();
     count.bytesProcessed += bytes.length;
     await run.push(bytes);
     await receiver.progress(count);
@@ -118,7 +121,7 @@ function onceFailed(write: ByteSink["write"]): ByteSink["write"] {
 }
 
 async function readAll(
-  opened: OpenedObject,
+  opened: SparingContent,
   range: ScanRange | null,
   sizeBytes: number,
   sink: ByteSink,
@@ -163,7 +166,7 @@ function scanRangeOf(request: SelectObjectRequest, sizeBytes: number): ScanRange
  * FileHeaderInfo is IGNORE, and null if the file has no header.
  */
 async function headerBefore(
-  opened: OpenedObject,
+  opened: SparingContent,
   input: InputFormat,
   sizeBytes: number,
 ): Promise<readonly string[] | null> {

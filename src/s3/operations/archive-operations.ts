@@ -3,6 +3,7 @@
  */
 import { escapeXml } from "../../core/xml.ts";
 import { findMember, type ListedMember, listMembers, openMember } from "../../object/archive/zip-archive.ts";
+import { sparing } from "../../object/coding/sparing-content.ts";
 import { bucketOf } from "../../object/context/context.ts";
 import { ObjectError } from "../../object/context/errors.ts";
 import type { OpenedObject } from "../../object/context/types.ts";
@@ -36,7 +37,8 @@ export async function serveMember(
     customerKey: readingKeyFrom(call),
     conditions: conditionsFrom(call),
   });
-  const member = await findMember(opened, inner, pausesOf(call), call.objects.transforms.members);
+  const stored = sparing(opened, call.objects.transforms, call.signal);
+  const member = await findMember(stored, inner, pausesOf(call), call.objects.transforms.members);
   if (member === null) throw new ObjectError("NoSuchKey", "The specified key does not exist.");
   const headers: Header[] = [
     ["Last-Modified", httpDate(opened.info.modTimeNs)],
@@ -49,7 +51,7 @@ export async function serveMember(
     await call.response.end();
     return null;
   }
-  await using content = await openMember(call.objects, opened, member);
+  await using content = await openMember(call.objects, stored, member);
   let chunk = await content.next(); // before the head, so that damage can be answered
   const sink = call.response.start(200, headers, member.sizeBytes);
   for (; chunk !== null; chunk = await content.next()) await sink.write(chunk);
@@ -87,7 +89,8 @@ export async function memberPage(
     after: how.after.startsWith(below) ? how.after.slice(below.length) : how.after < below ? "" : AFTER_ALL,
     limit: how.maxKeys,
   };
-  const { members, isTruncated } = await listMembers(opened, request, pausesOf(call));
+  const stored = sparing(opened, call.objects.transforms, call.signal);
+  const { members, isTruncated } = await listMembers(stored, request, pausesOf(call));
   const modified = isoDate(opened.info.modTimeNs);
   const nameXml = ({ name }: ListedMember): string => escapeXml(how.encode(below + name));
   const objects = members.filter((member) => member.sizeBytes !== null);

@@ -1,0 +1,58 @@
+/**
+ * Content for a reader that may keep a piece for long and cannot begin again: a select, or a member of an archive.
+ * While memory for reads is scarce, the reader gets copies, which count against its client's share. So it holds no
+ * block that others wait for (ADR 0040).
+ */
+import type { ByteSink } from "../../core/byte-stream.ts";
+import type { Cancellation } from "../../core/cancellation.ts";
+import type { Transforms } from "../context/transforms.ts";
+import type { Content } from "./content.ts";
+
+/** Copies end where blocks end, so that a block is read once. */
+const COPY_BYTES = 1024 * 1024;
+
+class Scarce extends Error {}
+
+export type SparingContent = Pick<Content, "info" | "inline" | "stream">;
+
+export function sparing(content: SparingContent, { reads }: Transforms, by: Cancellation): SparingContent {
+  const { client } = by;
+
+  /** Passes the pool's own memory on, until that is scarce. Returns how many bytes that were. */
+  const lend = async (sink: ByteSink, offset: number, length: number): Promise<number> => {
+    let lent = 0;
+    const write = async (bytes: Uint8Array): Promise<void> => {
+      if (reads.isScarce) throw new Scarce();
+      await sink.write(bytes);
+      lent += bytes.length;
+    };
+    await content.stream({ client, write }, offset, length).catch((error: unknown) => {
+      if (!(error instanceof Scarce)) throw error;
+    });
+    return lent;
+  };
+
+  const copy = async (offset: number, length: number): Promise<Uint8Array> => {
+    const copied = new Uint8Array(length);
+    let filled = 0;
+    const write = (bytes: Uint8Array): Promise<void> => {
+      copied.set(bytes, filled);
+      filled += bytes.length;
+      return Promise.resolve();
+    };
+    await content.stream({ client, write }, offset, length);
+    by.holds?.(length);
+    return copied;
+  };
+
+  const stream = async (sink: ByteSink, offset: number, length: number): Promise<void> => {
+    for (let at = offset, end = offset + length; at < end; ) {
+      if (!reads.isScarce) at += await lend(sink, at, end - at);
+      if (at === end) return;
+      const copied = await copy(at, Math.min(end - at, COPY_BYTES - (at % COPY_BYTES)));
+      await sink.write(copied);
+      at += copied.length;
+    }
+  };
+  return { info: content.info, inline: content.inline, stream };
+}
