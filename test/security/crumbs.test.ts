@@ -85,3 +85,16 @@ test.each([
   expect(steps).toHaveLength(1);
   expect(Math.max(...steps, await longestTurn())).toBeLessThan(STEPS_MAX);
 });
+
+test("long statements that come together leave turns to others", async () => {
+  await s3.call("PUT", "/bucket/csv", { body: "a\n" });
+  const body =
+    `<SelectObjectContentRequest><Expression>select _1 from s3object where ${"_1=1 or ".repeat(1_000)}_1=1</Expression>` +
+    "<ExpressionType>SQL</ExpressionType><InputSerialization><CSV/></InputSerialization>" +
+    "<OutputSerialization><CSV/></OutputSerialization></SelectObjectContentRequest>";
+  await longestTurn();
+  const select = () => s3.call("POST", "/bucket/csv", { query: "select&select-type=2", body });
+  const answers = await Promise.all(Array.from({ length: 24 }, select));
+  expect(answers[0]?.status).toBe(200);
+  expect(Math.max(...answers.map(({ headers }) => Number(headers.get("x-steps"))))).toBeLessThan(3 * STEPS_MAX);
+});

@@ -27,7 +27,7 @@ export async function readSelectRequest(call: Call): Promise<ParsedSelect> {
   const document = await readDocument(call, DOCUMENT_BYTES_MAX);
   if (document.length === 0) throw new WireError("EmptyRequestBody", "The request body cannot be empty.");
   const root = await xmlOf(call, document, "SelectObjectContentRequest");
-  const statement = statementOf(root);
+  const statement = await statementOf(root, call);
   const inputElement = required(root, "InputSerialization");
   const packing = packingOf(inputElement);
   const input = inputOf(inputElement);
@@ -49,7 +49,8 @@ function isWholeTable({ from }: Statement): boolean {
   return from.length === 1 && from[0]?.kind === "elements";
 }
 
-function statementOf(root: XmlElement): Statement {
+/** Parsing and compiling cannot pause, so each of them waits for its share of a turn. */
+async function statementOf(root: XmlElement, { objects, signal }: Call): Promise<Statement> {
   const expression = required(root, "Expression").text;
   if (expression.trim() === "") throw missing("Expression");
   const type = required(root, "ExpressionType").text.trim();
@@ -58,7 +59,10 @@ function statementOf(root: XmlElement): Statement {
       "InvalidExpressionType",
       "The ExpressionType is not valid: only SQL expressions are supported.",
     );
+  await objects.clock.yieldNow();
+  signal.throwIfAborted();
   const statement = parseSelect(expression);
+  await objects.clock.yieldNow();
   compileStatement(statement, ANY_COLUMNS, 0); // finds errors that do not depend on data before data is read
   return statement;
 }
