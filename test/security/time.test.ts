@@ -3,7 +3,9 @@
  * for what they are, and steps are counted; nothing is timed.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { sourceOf } from "../../src/core/byte-stream.ts";
 import { readXml } from "../../src/core/xml-reader.ts";
+import { TarReader } from "../../src/s3/wire/tar.ts";
 import { type S3Server, startServer } from "../s3/server.ts";
 import { tarOf } from "../s3/tar-writer.ts";
 import { stepsOf } from "./counted-text.ts";
@@ -112,4 +114,11 @@ test("an archive drops global records that nothing asks for, and takes few of th
   expect((await s3.call("GET", "/bucket/a")).text).toBe("x");
   const refused = await s3.call("PUT", "/bucket/t.tar", { headers, body: archive("minio.metadata.") });
   expect([refused.status, refused.text.includes("too many records")]).toEqual([400, true]);
+});
+
+test("the records of one header of an archive are read with pauses", async () => {
+  let pauses = 0;
+  const archive = tarOf([{ name: "global", type: "g", content: "6 a=b\n".repeat(40_000) }]);
+  await new TarReader(sourceOf(archive), () => Promise.resolve(void pauses++)).next();
+  expect(pauses).toBeGreaterThan(100);
 });

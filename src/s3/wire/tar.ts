@@ -10,6 +10,7 @@ const BLOCK_BYTES = 512;
 const RECORD_BYTES_MAX = 256 * 1024;
 /** Most records that are kept for a member. */
 const RECORDS_MAX = 128;
+const RECORDS_AT_ONCE = 256;
 const KEPT_RECORD = /^(?:path|size|mtime|minio\.metadata\..*)$/s;
 const EMPTY = new Uint8Array(0);
 
@@ -31,7 +32,7 @@ export class TarReader {
   private readonly global = new Map<string, string>();
   private current: Content | null = null;
 
-  /** `pause` is called before each header, because an archive can have many headers in a row. */
+  /** `pause` is called before each header and between records, because an archive can have many of them in a row. */
   constructor(
     source: ByteSource,
     private readonly pause: () => Promise<void> = () => Promise.resolve(),
@@ -49,7 +50,8 @@ export class TarReader {
       const header = await this.header();
       if (header === null) return null;
       const { type, sizeBytes } = header;
-      if (type === "x" || type === "g") parseRecords(await this.record(sizeBytes), type === "x" ? local : this.global);
+      if (type === "x" || type === "g")
+        await parseRecords(await this.record(sizeBytes), type === "x" ? local : this.global, this.pause);
       else if (type === "L" || type === "K") {
         const text = textIn(await this.record(sizeBytes));
         if (type === "L") local.set("path", text);
@@ -147,8 +149,9 @@ function textIn(field: Uint8Array): string {
 }
 
 /** Parses PAX records, each of which is "length key=value\n". */
-function parseRecords(bytes: Uint8Array, into: Map<string, string>): void {
-  for (let at = 0; at < bytes.length; ) {
+async function parseRecords(bytes: Uint8Array, into: Map<string, string>, pause: () => Promise<void>): Promise<void> {
+  for (let at = 0, count = 1; at < bytes.length; count++) {
+    if (count % RECORDS_AT_ONCE === 0) await pause();
     const blank = bytes.indexOf(0x20, at);
     if (blank < 0) throw malformed("a record of a member is broken");
     const length = decimal(Buffer.from(bytes.subarray(at, blank)).toString("latin1"));
