@@ -17,7 +17,6 @@ import { openKms } from "../kms/open-kms.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { QuotaLedger } from "../object/context/quota.ts";
 import { newTransforms } from "../object/context/transforms.ts";
-import { makeInitialBuckets } from "../object/initial-buckets.ts";
 import type { Log } from "../observe/log.ts";
 import { LongTurns, namedWaits } from "../observe/long-turns.ts";
 import { Metrics } from "../observe/metrics.ts";
@@ -30,6 +29,7 @@ import { Care } from "./care.ts";
 import { connectionsMaxOf } from "./descriptors.ts";
 import { entranceOf } from "./entrance.ts";
 import { frontOf } from "./front.ts";
+import { makeInitialBuckets } from "./initial-buckets.ts";
 import { metricSources } from "./metric-sources.ts";
 import { type OpenedStore, type Outside, openStore, startCodec } from "./open-store.ts";
 

@@ -3,9 +3,9 @@
  * are not changed.
  */
 import { messageOf } from "../core/message-of.ts";
+import type { ObjectContext } from "../object/context/context.ts";
+import { checkBucketName } from "../object/context/names.ts";
 import type { Log } from "../observe/log.ts";
-import type { ObjectContext } from "./context/context.ts";
-import { checkBucketName } from "./context/names.ts";
 
 /** What anonymous callers may do, in the terms of `mc anonymous set`. */
 export type AnonymousAccess = "private" | "download" | "upload" | "public";
