@@ -1,5 +1,5 @@
 /**
- * Operations on multipart uploads except CompleteMultipartUpload: create, upload a part, copy a part, list, abort.
+ * Operations on one multipart upload except CompleteMultipartUpload: create, upload or copy a part, list parts, abort.
  * Throws ObjectError. Source: docs/s3.md §4.5, §3.3.
  */
 import { abortOf } from "../bucket/lifecycle.ts";
@@ -11,9 +11,7 @@ import {
   DIGEST,
   isKnownToMinio,
 } from "../codec/checksum.ts";
-import { compareKeys } from "../core/key-order.ts";
 import { QuorumError } from "../core/quorum-error.ts";
-import { compareUploads, initiatedNsOf } from "../erasure/pools/uploads.ts";
 import type { UploadPart, UploadState } from "../erasure/read/store.ts";
 import { CopiedBody } from "./coding/copied-body.ts";
 import { newCoding, stageContent } from "./coding/new-coding.ts";
@@ -28,12 +26,9 @@ import type {
   CreateUploadResult,
   ListPartsRequest,
   ListPartsResult,
-  ListUploadsRequest,
-  ListUploadsResult,
   ObjectTarget,
   PartInfo,
   StoredPartInfo,
-  UploadInfo,
   UploadPartCopyRequest,
   UploadPartCopyResult,
   UploadPartRequest,
@@ -356,71 +351,4 @@ export async function abortUpload(
   )
     throw preconditionFailed("x-amz-if-match-initiated-time");
   await ctx.store.abortUpload(state.ref);
-}
-
-export async function listUploads(ctx: ObjectContext, request: ListUploadsRequest): Promise<ListUploadsResult> {
-  await bucketOf(ctx, request.bucket);
-  const all = await ctx.store.listUploads(request.bucket, request.prefix);
-  const uploads: UploadInfo[] = [];
-  const commonPrefixes: string[] = [];
-  let last = { key: "", uploadId: "" };
-  const page = (isTruncated: boolean): ListUploadsResult => ({
-    uploads,
-    commonPrefixes,
-    isTruncated,
-    nextKeyMarker: isTruncated || last.uploadId !== "" ? last.key : "", // the last page also names its last upload
-    nextUploadIdMarker: last.uploadId,
-  });
-  if (request.maxUploads === 0) return page(false);
-  for (const state of behindUploadMarker(all, request)) {
-    const { key, uploadId } = state.ref;
-    const cut = request.delimiter === "" ? -1 : key.indexOf(request.delimiter, request.prefix.length);
-    const group = cut < 0 ? null : key.slice(0, cut + request.delimiter.length);
-    if (group !== null && (commonPrefixes.at(-1) === group || request.keyMarker.startsWith(group))) continue;
-    if (uploads.length + commonPrefixes.length >= request.maxUploads) return page(true);
-    if (group !== null) {
-      commonPrefixes.push(group);
-      last = { key: group, uploadId: "" };
-    } else {
-      uploads.push(uploadInfo(state));
-      last = { key, uploadId };
-    }
-  }
-  return page(false);
-}
-
-/**
- * Returns the uploads after the marker. The marker's own upload may have ended since the page before. Its id contains
- * the time when it began, by which the other uploads of the key are ordered.
- */
-function behindUploadMarker(
-  all: readonly UploadState[],
-  { keyMarker, uploadIdMarker }: ListUploadsRequest,
-): readonly UploadState[] {
-  if (keyMarker === "") return all;
-  if (uploadIdMarker === "") return all.filter(({ ref }) => compareKeys(ref.key, keyMarker) > 0);
-  const marked = all.find(({ ref }) => ref.uploadId === uploadIdMarker);
-  const beganNs = marked?.initiatedNs ?? initiatedNsOf(uploadIdMarker);
-  if (beganNs === null || (marked !== undefined && marked.ref.key !== keyMarker))
-    throw new ObjectError("InvalidArgument", "Invalid uploadId marker", {
-      argumentName: "upload-id-marker",
-      argumentValue: uploadIdMarker,
-    });
-  return all.filter((upload) => {
-    const order = compareKeys(upload.ref.key, keyMarker);
-    return order > 0 || (order === 0 && compareUploads(beganNs, uploadIdMarker, upload) < 0);
-  });
-}
-
-function uploadInfo(state: UploadState): UploadInfo {
-  const declared = uploadChecksum(state);
-  return {
-    key: state.ref.key,
-    uploadId: state.ref.uploadId,
-    initiatedNs: state.initiatedNs,
-    internal: state.metaSys,
-    storageClass: state.metaUsr.get("x-amz-storage-class") ?? "STANDARD",
-    checksumAlgorithm: declared?.algorithm ?? null,
-    checksumType: declared?.type ?? null,
-  };
 }

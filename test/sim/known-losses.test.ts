@@ -352,7 +352,7 @@ test("8, S8: after an acknowledged Complete neither a power cut nor a returning 
     const world = { clock, rng: seededRng(seed + 1900) };
     const { pools } = await simulatedStore(codec, disk, world, { inlineBytesMax: 0 });
     expect({ seed, upload: await pools.openUpload("bucket", KEY, upload.id) }).toEqual({ seed, upload: null });
-    expect({ seed, uploads: await pools.listUploads("bucket", "") }).toEqual({ seed, uploads: [] });
+    expect({ seed, uploads: await Array.fromAsync(pools.listUploads("bucket", "")) }).toEqual({ seed, uploads: [] });
     expect({ seed, isSame: isSame(await getBytes(pools, KEY), JOINED) }).toEqual({ seed, isSame: true });
   }
 });

@@ -359,16 +359,22 @@ test("an upload expires some time after its last part, however old its beginning
   await begin();
   await begin();
   await pools.background.idle();
-  expect(await pools.listUploads("bucket", "")).toHaveLength(2);
+  expect(await Array.fromAsync(pools.listUploads("bucket", ""))).toHaveLength(2);
   const young = store.scanner(0, 3_600_000);
   await young.round(signal);
-  expect({ uploads: young.totals.uploads, length: (await pools.listUploads("bucket", "")).length }).toEqual({
+  expect({
+    uploads: young.totals.uploads,
+    length: (await Array.fromAsync(pools.listUploads("bucket", ""))).length,
+  }).toEqual({
     uploads: 0,
     length: 2,
   });
   const old = store.scanner(0, -1000);
   await old.round(signal);
-  expect({ uploads: old.totals.uploads, length: (await pools.listUploads("bucket", "")).length }).toEqual({
+  expect({
+    uploads: old.totals.uploads,
+    length: (await Array.fromAsync(pools.listUploads("bucket", ""))).length,
+  }).toEqual({
     uploads: 2,
     length: 0,
   });

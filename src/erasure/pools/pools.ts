@@ -472,8 +472,8 @@ export class Pools implements Store {
   completedVersion(bucket: string, key: string, uploadId: string): Promise<StoredVersion | null> {
     return this.uploads.completed(bucket, key, uploadId);
   }
-  listUploads(bucket: string, prefix: string): Promise<readonly UploadState[]> {
-    return this.uploads.list(bucket, prefix);
+  listUploads(bucket: string, prefix: string, pause = () => Promise.resolve()): AsyncIterable<UploadState> {
+    return this.uploads.list(bucket, prefix, pause);
   }
   putPart(ref: UploadRef, staged: Staged, part: Omit<UploadPart, "modTimeNs">): Promise<UploadPart> {
     return this.uploads.putPart(ref, staged, part);

@@ -8,7 +8,6 @@
  * Those that MinIO created are found by their exact key only.
  */
 import { present } from "../../core/assert.ts";
-import { compareKeys } from "../../core/key-order.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import {
   type DriveOutcome,
@@ -189,21 +188,18 @@ export class Uploads {
     };
   }
 
-  async list(bucket: string, prefix: string): Promise<readonly UploadState[]> {
-    const found = new Map<string, UploadState>();
+  async *list(bucket: string, prefix: string, pause: () => Promise<void>): AsyncGenerator<UploadState> {
     const exact = uploadParent(bucket, prefix);
     for (const set of this.pools.allSets) {
       if (this.options.pools[set.poolIndex]?.isSuspended === true) continue;
       for (const parent of await namesInTime(set, SYSTEM_BUCKET, "multipart")) {
         for (const uploadDir of await namesInTime(set, SYSTEM_BUCKET, `multipart/${parent}`)) {
+          await pause();
           const state = await this.listed(set, { bucket, prefix, parent, uploadDir, isExact: parent === exact });
-          if (state !== null) found.set(`${state.ref.key}\0${uploadDir}`, state);
+          if (state !== null) yield state;
         }
       }
     }
-    return [...found.values()].sort(
-      (a, b) => compareKeys(a.ref.key, b.ref.key) || compareUploads(a.initiatedNs, a.ref.uploadId, b),
-    );
   }
 
   private async listed(
@@ -387,16 +383,6 @@ export class Uploads {
       tell: (drive) => drive.removeUpload(path),
     });
   }
-}
-
-/** Orders the uploads of one key by their beginning, and by their ids if they began together. */
-export function compareUploads(
-  initiatedNs: bigint,
-  uploadId: string,
-  other: Pick<UploadState, "initiatedNs" | "ref">,
-): number {
-  if (initiatedNs !== other.initiatedNs) return initiatedNs < other.initiatedNs ? -1 : 1;
-  return uploadId === other.ref.uploadId ? 0 : uploadId < other.ref.uploadId ? -1 : 1;
 }
 
 /** The time when an upload began, in ns since 1970; null = the id is not valid. */

@@ -287,9 +287,10 @@ export interface Store {
   /** Null: the bucket and key have no such upload. */
   openUpload(bucket: string, key: string, uploadId: string): Promise<UploadState | null>;
   /**
-   * All uploads whose key starts with `prefix`, by key and then by time of initiation. The caller makes pages of them.
+   * All uploads whose key starts with `prefix`, in any order. One that lies in two pools comes twice. Every upload of
+   * the store is read for that: `pause` is called before each, and may throw to end the listing.
    */
-  listUploads(bucket: string, prefix: string): Promise<readonly UploadState[]>;
+  listUploads(bucket: string, prefix: string, pause: () => Promise<void>): AsyncIterable<UploadState>;
   putPart(ref: UploadRef, staged: Staged, part: Omit<UploadPart, "modTimeNs">): Promise<UploadPart>;
   /** Parts in ascending order: all, or only those with these numbers. */
   listParts(ref: UploadRef, only?: PartNumbers): Promise<readonly UploadPart[]>;

@@ -287,7 +287,7 @@ export interface TaggingRequest extends ObjectTarget {
 // ---- object-lock.ts: lockedVersion, putRetention, putLegalHold
 export type LockChange = TaggingRequest;
 
-// ---- multipart.ts: createUpload, uploadPart, uploadPartCopy, listParts, completeUpload, abortUpload, listUploads
+// ---- multipart.ts: createUpload, uploadPart, uploadPartCopy, listParts, completeUpload, abortUpload; list-uploads.ts
 export interface CreateUploadRequest extends ObjectTarget, NewMetadata {
   readonly checksumAlgorithm: ChecksumName | null;
   readonly checksumType: ChecksumType | null;

@@ -5,10 +5,10 @@ import { CHECKSUM_ALGORITHMS, checksumAlgorithmOfHeader, isChecksum } from "../.
 import { completeUpload as complete } from "../../object/complete-upload.ts";
 import type { Checksum, ChecksumName, PartInfo, VersionInfo } from "../../object/context/types.ts";
 import { openObject } from "../../object/get-object.ts";
+import { listUploads } from "../../object/list-uploads.ts";
 import {
   abortUpload as abort,
   createUpload as create,
-  listUploads,
   listParts as parts,
   uploadPart as upload,
   uploadPartCopy as uploadCopy,
@@ -320,14 +320,18 @@ export async function listMultipartUploads(call: Call): Promise<Reply> {
   const common = commonParameters(call, "max-uploads");
   const keyMarker = call.query.get("key-marker") ?? "";
   const uploadIdMarker = keyMarker === "" ? "" : (call.query.get("upload-id-marker") ?? "");
-  const page = await listUploads(call.objects, {
-    bucket: call.bucket,
-    prefix: common.prefix,
-    delimiter: common.delimiter,
-    keyMarker,
-    uploadIdMarker,
-    maxUploads: common.maxKeys,
-  });
+  const page = await listUploads(
+    call.objects,
+    {
+      bucket: call.bucket,
+      prefix: common.prefix,
+      delimiter: common.delimiter,
+      keyMarker,
+      uploadIdMarker,
+      maxUploads: common.maxKeys,
+    },
+    pausesOf(call),
+  );
   const owner = await bucketOwner(call);
   return xmlReply(
     200,

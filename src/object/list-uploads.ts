@@ -1,0 +1,109 @@
+/**
+ * ListMultipartUploads. The drives keep uploads by a hash of their names, so each page reads all of them. Only what may
+ * belong to the page stays in memory. Source: docs/s3.md §4.5.
+ */
+import { compareKeys } from "../core/key-order.ts";
+import { initiatedNsOf } from "../erasure/pools/uploads.ts";
+import type { UploadState } from "../erasure/read/store.ts";
+import { bucketOf, type ObjectContext } from "./context/context.ts";
+import { ObjectError } from "./context/errors.ts";
+import type { ListUploadsRequest, ListUploadsResult, UploadInfo } from "./context/types.ts";
+import { uploadChecksum } from "./multipart.ts";
+
+/** The place of an upload or a common prefix in a listing. A common prefix has the id "". */
+interface Place {
+  readonly key: string;
+  readonly uploadId: string;
+  readonly initiatedNs: bigint;
+}
+interface Entry extends Place {
+  /** Null for a common prefix. */
+  readonly upload: UploadInfo | null;
+}
+
+/** `pause` lets other requests run, and throws if the client has gone. */
+export async function listUploads(
+  ctx: ObjectContext,
+  request: ListUploadsRequest,
+  pause: () => Promise<void>,
+): Promise<ListUploadsResult> {
+  const { bucket, prefix, keyMarker, uploadIdMarker, maxUploads } = request;
+  await bucketOf(ctx, bucket);
+  if (maxUploads === 0) return pageOf([], false);
+  const marker = await markerOf(ctx, request);
+  let kept: Entry[] = [];
+  for await (const state of ctx.store.listUploads(bucket, prefix, pause)) {
+    const { key, uploadId } = state.ref;
+    if (marker !== null && uploadId === uploadIdMarker && key !== keyMarker) throw invalidMarker(uploadIdMarker);
+    const entry = entryOf(state, request);
+    const isBehind =
+      marker === null || entry.upload === null ? compareKeys(key, keyMarker) > 0 : compare(entry, marker) > 0;
+    if (!isBehind || (entry.upload === null && keyMarker.startsWith(entry.key))) continue;
+    if (kept.push(entry) > 2 * maxUploads + 2) kept = firstOf(kept, maxUploads + 1);
+  }
+  kept = firstOf(kept, maxUploads + 1);
+  return pageOf(kept.slice(0, maxUploads), kept.length > maxUploads);
+}
+
+/**
+ * The upload that the markers name; null = they name none. It may have ended since the page before. Its id contains the
+ * time when it began, by which the other uploads of the key are ordered.
+ */
+async function markerOf(ctx: ObjectContext, request: ListUploadsRequest): Promise<Place | null> {
+  const { bucket, keyMarker: key, uploadIdMarker: uploadId } = request;
+  if (key === "" || uploadId === "") return null;
+  const initiatedNs = (await ctx.store.openUpload(bucket, key, uploadId))?.initiatedNs ?? initiatedNsOf(uploadId);
+  if (initiatedNs === null) throw invalidMarker(uploadId);
+  return { key, uploadId, initiatedNs };
+}
+
+function invalidMarker(argumentValue: string): ObjectError {
+  return new ObjectError("InvalidArgument", "Invalid uploadId marker", {
+    argumentName: "upload-id-marker",
+    argumentValue,
+  });
+}
+
+function entryOf(state: UploadState, { prefix, delimiter }: ListUploadsRequest): Entry {
+  const { key, uploadId } = state.ref;
+  const cut = delimiter === "" ? -1 : key.indexOf(delimiter, prefix.length);
+  if (cut < 0) return { key, uploadId, initiatedNs: state.initiatedNs, upload: uploadInfo(state) };
+  return { key: key.slice(0, cut + delimiter.length), uploadId: "", initiatedNs: 0n, upload: null };
+}
+
+/** Orders by key. Uploads of one key are ordered by their beginning, and by their ids if they began together. */
+function compare(a: Place, b: Place): number {
+  if (a.key !== b.key) return compareKeys(a.key, b.key);
+  if (a.initiatedNs !== b.initiatedNs) return a.initiatedNs < b.initiatedNs ? -1 : 1;
+  return a.uploadId === b.uploadId ? 0 : a.uploadId < b.uploadId ? -1 : 1;
+}
+
+/** The first `count` entries in order, each of them once. */
+function firstOf(entries: Entry[], count: number): Entry[] {
+  const isNew = (entry: Entry, i: number): boolean => i === 0 || compare(entries[i - 1] as Entry, entry) !== 0;
+  return entries.sort(compare).filter(isNew).slice(0, count);
+}
+
+function pageOf(entries: readonly Entry[], isTruncated: boolean): ListUploadsResult {
+  const { key, uploadId } = entries.at(-1) ?? { key: "", uploadId: "" };
+  return {
+    uploads: entries.flatMap(({ upload }) => upload ?? []),
+    commonPrefixes: entries.flatMap((entry) => (entry.upload === null ? entry.key : [])),
+    isTruncated,
+    nextKeyMarker: isTruncated || uploadId !== "" ? key : "", // the last page also names its last upload
+    nextUploadIdMarker: uploadId,
+  };
+}
+
+function uploadInfo(state: UploadState): UploadInfo {
+  const declared = uploadChecksum(state);
+  return {
+    key: state.ref.key,
+    uploadId: state.ref.uploadId,
+    initiatedNs: state.initiatedNs,
+    internal: state.metaSys,
+    storageClass: state.metaUsr.get("x-amz-storage-class") ?? "STANDARD",
+    checksumAlgorithm: declared?.algorithm ?? null,
+    checksumType: declared?.type ?? null,
+  };
+}
