@@ -6,6 +6,7 @@
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
+import { COMPRESSED } from "../s3/compressed-archives.ts";
 import { requestOf, type S3Server, startServer } from "../s3/server.ts";
 import { zipOf } from "../s3/zip-writer.ts";
 
@@ -141,6 +142,15 @@ test.each([100_000, 900_000])("uploads that stop after %d bytes hold up no other
   await attack(CLIENTS, upload(PLAIN), Buffer.alloc(sent));
   await honestWork("plain", PLAIN);
   if (CLIENTS <= 120) expect(areHeld()).toBe(true); // of a thousand the slowest are cut off
+});
+
+test("compressed archives that stop hold up no other", async () => {
+  const [, packed] = COMPRESSED.find(([name]) => name === "lz4") as (typeof COMPRESSED)[number];
+  const extract = { "x-amz-meta-snowball-auto-extract": "true" };
+  await attack(20, upload(extract), packed.subarray(0, 16));
+  expect((await server.call("GET", "/minio/health/live")).status).toBe(200);
+  expect((await server.call("PUT", "/room/archive", { body: packed, headers: extract })).status).toBe(200);
+  expect(areHeld()).toBe(true);
 });
 
 test("uploads that are encrypted hold up no other when they stop", async () => {

@@ -6,6 +6,7 @@
 import { createGunzip, createZstdDecompress } from "node:zlib";
 import { ByteReader } from "../../core/byte-reader.ts";
 import type { ByteSink, ByteSource } from "../../core/byte-stream.ts";
+import type { Client } from "../../core/client-queue.ts";
 import { FormatError } from "../../core/format-error.ts";
 import { DECOMPRESS_BYTES, DecompressSink } from "../coding/decompress-sink.ts";
 import { pipeContent } from "../coding/pipe-content.ts";
@@ -15,7 +16,10 @@ import { ObjectError } from "../context/errors.ts";
 import { BZIP2_MEMORY_BYTES, decodeBzip2 } from "./bzip2-blocks.ts";
 import { decodeLz4, LZ4_MEMORY_BYTES } from "./lz4-frames.ts";
 
-export type UnpackMeans = Pick<ObjectContext, "transforms" | "clock">;
+export interface UnpackMeans extends Pick<ObjectContext, "transforms" | "clock"> {
+  /** Whose share of the memory pool the stream takes. */
+  readonly client: Client | undefined;
+}
 export interface UnpackedStream extends ByteSource, AsyncDisposable {}
 
 export type Packing = "gzip" | "zstd" | "lz4" | "s2" | "bzip2";
@@ -76,19 +80,19 @@ function rethrown(broken: (cause: unknown) => Error): (error: unknown) => never 
   };
 }
 
-async function lz4({ transforms }: UnpackMeans, source: ByteSource, sink: ByteSink): Promise<void> {
-  using memory = await transforms.unpackBlocks.acquire(LZ4_MEMORY_BYTES);
+async function lz4({ transforms, client }: UnpackMeans, source: ByteSource, sink: ByteSink): Promise<void> {
+  using memory = await transforms.unpackBlocks.acquire(LZ4_MEMORY_BYTES, client);
   await decodeLz4(new ByteReader(source), sink, memory.bytes);
 }
 
-async function bzip2({ transforms, clock }: UnpackMeans, source: ByteSource, sink: ByteSink): Promise<void> {
-  using memory = await transforms.unpackBlocks.acquire(BZIP2_MEMORY_BYTES);
+async function bzip2({ transforms, clock, client }: UnpackMeans, source: ByteSource, sink: ByteSink): Promise<void> {
+  using memory = await transforms.unpackBlocks.acquire(BZIP2_MEMORY_BYTES, client);
   const means = { memory: memory.bytes, yieldNow: () => clock.yieldNow() };
   await decodeBzip2(new ByteReader(source), sink, means);
 }
 
-async function s2({ transforms }: UnpackMeans, source: ByteSource, sink: ByteSink): Promise<void> {
-  using memory = await transforms.unpackBlocks.acquire(DECOMPRESS_BYTES);
+async function s2({ transforms, client }: UnpackMeans, source: ByteSource, sink: ByteSink): Promise<void> {
+  using memory = await transforms.unpackBlocks.acquire(DECOMPRESS_BYTES, client);
   const everything = { skip: 0, left: Number.POSITIVE_INFINITY };
   const decompress = new DecompressSink(transforms.jobs, sink, memory.bytes, everything);
   for (let chunk = await source.next(); chunk !== null; chunk = await source.next()) await decompress.write(chunk);

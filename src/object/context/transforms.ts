@@ -17,7 +17,8 @@ import { KnownMembers } from "./zip-members.ts";
 
 const READ_BYTES = 64 * 1024 * 1024;
 const WRITE_BYTES = 128 * 1024 * 1024;
-const UNPACK_BYTES = 64 * 1024 * 1024;
+/** The eighth that one user leaves to others holds a stream of any format. */
+const UNPACK_BYTES = 72 * 1024 * 1024;
 
 export interface Transforms {
   readonly codec: Codec;

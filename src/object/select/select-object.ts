@@ -92,7 +92,7 @@ export async function selectObject(
     if (run.finished) throw new Finished();
     if (request.packing === null) await produce({ write: consume });
     else if (request.packing === "gzip") await gunzip(produce, consume);
-    else await unpack(ctx, request.packing, produce, consume);
+    else await unpack({ ...ctx, client: signal.client }, request.packing, produce, consume);
   } catch (error) {
     if (!(error instanceof Finished)) throw error;
   }

@@ -49,7 +49,7 @@ export async function extractArchive(call: Call): Promise<Reply> {
     encryption: encryptionFrom(call),
   };
   {
-    await using content = await unpackStream(call.objects, hashed, broken);
+    await using content = await unpackStream({ ...call.objects, client: call.signal.client }, hashed, broken);
     const archive = new TarReader(content, pausesOf(call));
     await extractAll(call, archive, options);
     for (let rest = await content.next(); rest !== null; ) rest = await content.next(); // zero blocks at the end
