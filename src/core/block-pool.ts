@@ -76,11 +76,17 @@ export class BlockPool implements Lender {
   private awaited: () => void = nobodyListens;
   /** How many blocks were lent since the start. */
   lendings = 0;
+  private lastFresh: Promise<void> = Promise.resolve();
 
   constructor(
     readonly capacityBytes: number,
     /** Allocates a buffer of the given size in bytes. */
     private readonly make: (bytes: number) => Uint8Array = (bytes) => new Uint8Array(new ArrayBuffer(bytes)),
+    /**
+     * Waits for a later turn of the event loop. The first write to new memory can take milliseconds, so `acquire` makes
+     * one new block in a turn. Null: it does not wait.
+     */
+    private readonly nextTurn: (() => Promise<void>) | null = null,
   ) {
     this.budget = new Semaphore(capacityBytes);
   }
@@ -94,6 +100,10 @@ export class BlockPool implements Lender {
     const there = this.budget.acquire(size, client);
     if (this.budget.isAwaited) this.awaited();
     await there;
+    if (this.nextTurn !== null && (this.free.get(size)?.length ?? 0) === 0) {
+      this.lastFresh = this.lastFresh.then(this.nextTurn);
+      await this.lastFresh;
+    }
     return this.lend(size, client);
   }
 

@@ -47,6 +47,8 @@ export interface Ground extends Omit<DriveMeans, "syncs" | "warn"> {
   readonly log: Log;
   /** A view of `clock` whose long turns are reported under the name of the job. Without it every job uses `clock`. */
   readonly clockOf?: (job: string) => Clock;
+  /** Waits for a later turn of the event loop before new memory is used. Without it nothing waits. */
+  readonly nextTurn?: () => Promise<void>;
   /** This node among those that write to the same drives. Without it the node is the only one. */
   readonly node?: NodePlace;
   /** The other nodes. Default: there are none. */
@@ -189,7 +191,7 @@ function resourcesOf(
   by: Pick<SetResources, "damage" | "background">,
 ): SetResources {
   const { codec, disk, clock, rng, log } = ground;
-  const blocks = new BlockPool(settings.writeBytesMax, (bytes) => codec.diskMemory(bytes));
+  const blocks = new BlockPool(settings.writeBytesMax, (bytes) => codec.diskMemory(bytes), ground.nextTurn);
   return {
     codec,
     jobs: disk,
@@ -199,7 +201,7 @@ function resourcesOf(
       after: (ms, run) => clock.after(ms, run),
       gaveUp: (client, message) => log.warn("slow client cut off", { ...client, message }),
     }),
-    readBlocks: new BlockPool(settings.readBytesMax, (bytes) => codec.diskMemory(bytes)),
+    readBlocks: new BlockPool(settings.readBytesMax, (bytes) => codec.diskMemory(bytes), ground.nextTurn),
     clock,
     rng,
     stamps: new Stamps(ground.peers?.time ?? clock, rng, ground.node),

@@ -128,6 +128,7 @@ async function openOwned(
     disk: native,
     clock,
     clockOf: (job) => (work === undefined ? clock : namedWaits(clock, work, job)),
+    nextTurn: () => clock.yieldNow(),
     rng,
     log,
     absolute: place,

@@ -113,3 +113,20 @@ test("a replacement for a block that a drive holds is lent at once, up to a boun
   await Promise.resolve();
   expect({ lentBytes: pool.lentBytes, strayBytes: pool.strayBytes }).toEqual({ lentBytes: 0, strayBytes: 0 });
 });
+
+test("one new block is made in a turn, and a block that was kept waits for none", async () => {
+  let turns = 0;
+  const madeIn: number[] = [];
+  const make = (bytes: number): Uint8Array => {
+    madeIn.push(turns);
+    return new Uint8Array(bytes);
+  };
+  const nextTurn = (): Promise<void> =>
+    new Promise<void>((resolve) => setImmediate(resolve)).then(() => {
+      turns++;
+    });
+  const pool = new BlockPool(8 * MIB, make, nextTurn);
+  giveBack(await lend(pool, 3, MIB));
+  await lend(pool, 3, MIB);
+  expect({ madeIn, turns }).toEqual({ madeIn: [1, 2, 3], turns: 3 });
+});
