@@ -56,6 +56,7 @@ const SYMBOLS = {
   sherd_cached_missed: { args: [P], returns: i32 },
   sherd_notify: { args: [P, P], returns: i32 },
   sherd_duplicate: { args: [i32], returns: i32 },
+  sherd_limit_unsent: { args: [i32, i32], returns: i32 },
   sherd_set_backlog: { args: [i32, i32], returns: i32 },
 } as const;
 
@@ -110,6 +111,7 @@ export interface CodecSymbols {
   sherd_cached_missed(out: number): number;
   sherd_notify(path: number, state: number): number;
   sherd_duplicate(descriptor: number): number;
+  sherd_limit_unsent(descriptor: number, bytes: number): number;
   sherd_set_backlog(descriptor: number, connections: number): number;
 }
 
@@ -200,6 +202,9 @@ export class Codec {
   /** Sets how many connections may wait at a listening socket. */
   setBacklog(descriptor: number, connections: number): void {
     this.symbols.sherd_set_backlog(descriptor, connections);
+  }
+  limitUnsent(descriptor: number, bytes: number): void {
+    this.symbols.sherd_limit_unsent(descriptor, bytes);
   }
 
   /** The one Glance of this thread. */

@@ -12,12 +12,18 @@ import type { HeaderList, HttpResponder } from "./http.ts";
 import { HttpError } from "./http-error.ts";
 import type { RequestHead } from "./http-head.ts";
 import type { MemoryShares } from "./memory-shares.ts";
-import type { Socket } from "./socket.ts";
+import type { Socket, SocketCalls } from "./socket.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 import type { TurnQueue } from "./turn-queue.ts";
 
 /** A client may take this many times `bodyIdleMs` to read a block. A reader of a few KB/s is slow, not gone. */
 export const STALLED = 5;
+/**
+ * The kernel takes 4 MiB for a client that reads nothing, and the server would read, verify and copy all of them. So a
+ * long response begins with a small limit, which is lifted when the client has read enough. A lasting limit would cost
+ * fast downloads a third of their rate.
+ */
+const PROBATION = { fromBodyBytes: 2 * 1024 * 1024, unsentBytes: 128 * 1024, untilBytes: 1024 * 1024 };
 const SLOW = {
   /** Size of the pieces that are written while memory is scarce. */
   pieceBytes: 128 * 1024,
@@ -47,6 +53,7 @@ export interface AnswerRules {
   readonly elapsedMs: () => number;
   readonly answers: TurnQueue;
   readonly sendBulk: BulkSender;
+  readonly calls: SocketCalls;
   readonly unread: MemoryShares;
   readonly sending: TurnBudget;
   readonly slowClients: SlowClients;
@@ -103,6 +110,7 @@ export class Responder implements HttpResponder, ByteSink {
   bytesSent = 0;
   firstByteMs = Number.NaN;
   /** The head, until it leaves with the first bytes of the body. */
+  private isOnProbation = false;
   private unsentHead = "";
   /** Length of the body that follows the head, or null if the head names none. */
   private bodyBytes: number | null = null;
@@ -168,7 +176,14 @@ export class Responder implements HttpResponder, ByteSink {
     if (request.endsConnection) carrier.isLast = true;
     this.unsentHead = text + this.rules.standardHeaders.text(carrier.isLast);
     this.headSent = true;
+    if ((this.bodyBytes ?? 0) >= PROBATION.fromBodyBytes) this.limitUnsent(PROBATION.unsentBytes);
     return this;
+  }
+
+  private limitUnsent(bytes: number): void {
+    const { rawDescriptor } = this.carrier.socket;
+    this.isOnProbation = bytes > 0;
+    if (rawDescriptor !== null) this.rules.calls.limitUnsent(rawDescriptor, bytes);
   }
 
   async stream(send: (sink: ByteSink, from: number) => Promise<void>): Promise<void> {
@@ -197,6 +212,7 @@ export class Responder implements HttpResponder, ByteSink {
     const { carrier } = this;
     this.leftBefore = carrier.isClosed;
     if (carrier.isClosed) return SENT;
+    if (this.isOnProbation) this.limitUnsent(0);
     const isWhole = this.bytesSent === 0;
     if (isWhole) this.firstByteMs = this.rules.elapsedMs();
     this.bytesSent += body?.length ?? 0;
@@ -229,6 +245,7 @@ export class Responder implements HttpResponder, ByteSink {
   async write(bytes: Uint8Array): Promise<void> {
     if (this.bytesSent + bytes.length > (this.bodyBytes ?? Number.POSITIVE_INFINITY))
       throw new Error("a body is longer than its head says");
+    if (this.isOnProbation && this.bytesSent >= PROBATION.untilBytes) this.limitUnsent(0);
     for (let rest = bytes; rest.length > 0; ) {
       if (this.turnStart !== null && this.rules.slowClients.isScarce)
         return await this.writeCopies(rest, this.turnStart);

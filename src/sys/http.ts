@@ -23,13 +23,15 @@ import { COST } from "./http-intake.ts";
 import { type AnswerRules, type Asked, Responder, STALLED, StandardHeaders } from "./http-response.ts";
 import type { Upgrade } from "./http-upgrade.ts";
 import { Listener, type ListenerOptions } from "./listener.ts";
+import { threadCpuMs } from "./machine.ts";
 import { MemoryShares } from "./memory-shares.ts";
-import type { ClientCertificate, Socket } from "./socket.ts";
-import { TurnBudget } from "./turn-budget.ts";
+import type { ClientCertificate, Socket, SocketCalls } from "./socket.ts";
+import { type Pace, TurnBudget } from "./turn-budget.ts";
 import { TurnQueue } from "./turn-queue.ts";
 
 /** Bytes of large responses that are written in one turn of the event loop. */
 const SENT_BYTES_MAX = 16 * 1024 * 1024;
+const SENDING_PACE: Pace = { turnMs: 6, bytesMin: 1024 * 1024, cpuMs: threadCpuMs, elapsedMs: () => performance.now() };
 /**
  * What all connections together may hold: received bytes that were not read yet or that a handler keeps, of signed
  * requests and of others, and whole responses that their clients have not read.
@@ -144,6 +146,7 @@ interface ServingOptions extends HttpServerOptions, ConnectionRules, AnswerRules
   readonly elapsedMs: () => number;
   readonly slowClients: SlowClients;
   readonly sendBulk: BulkSender;
+  readonly calls: SocketCalls;
   readonly cutOff: (client: Client, why: string) => void;
 }
 export interface RunningServer {
@@ -180,6 +183,7 @@ function servingOptions(options: HttpServerOptions): ServingOptions {
     trustedProxies: options.trustedProxies ?? [],
     elapsedMs: options.elapsedMs ?? (() => Number.NaN),
     slowClients: options.slowClients ?? new SlowClients([]),
+    calls: options.calls,
     sendBulk: options.sendBulk ?? NO_BULK_SENDER,
     cutOff: options.cutOff ?? ignored,
     idle: watch(options.idleMs),
@@ -194,7 +198,7 @@ function servingOptions(options: HttpServerOptions): ServingOptions {
     },
     arrivals: new TurnQueue(ARRIVALS),
     answers: new TurnQueue(ANSWERS),
-    sending: new TurnBudget(SENT_BYTES_MAX),
+    sending: new TurnBudget(SENT_BYTES_MAX, SENDING_PACE),
     unread: new MemoryShares(held.unread),
     standardHeaders: new StandardHeaders(options.idleMs),
   };

@@ -9,6 +9,8 @@ export interface Socket {
   readonly tls: TlsSession | null;
   /** The descriptor to which the same bytes could be written directly. Null with TLS, and once it is closed. */
   readonly descriptor: number | null;
+  /** The descriptor for options of the socket, also with TLS. Null once it is closed. */
+  readonly rawDescriptor: number | null;
   /** Takes all of the bytes, in order. They must not change until `unsentBytes` is 0. */
   write(bytes: Uint8Array): void;
   /** Bytes that were written and that the kernel has not taken yet. `drained` follows if there are any. */
@@ -69,6 +71,8 @@ export interface SocketCalls {
   duplicate(descriptor: number): number;
   /** Sets how many connections may wait to be accepted. The kernel may allow fewer. */
   setBacklog(descriptor: number, connections: number): void;
+  /** Sets how many bytes the kernel takes that it cannot send yet. 0 is its default of some MiB. */
+  limitUnsent(descriptor: number, bytes: number): void;
 }
 
 /** The events of a socket that has no user yet. */

@@ -35,6 +35,12 @@ export class StreamSocket implements Socket {
     return this.stream.writableLength;
   }
 
+  get rawDescriptor(): number | null {
+    const { _handle: socket } = this.stream as unknown as { readonly _handle: { readonly fd?: number } | null };
+    const fd = socket?.fd ?? -1;
+    return this.stream.destroyed || fd < 0 ? null : fd;
+  }
+
   write(bytes: Uint8Array): void {
     this.stream.write(bytes, this.written);
     if (this.unsentBytes > 0) this.wasFull = true;

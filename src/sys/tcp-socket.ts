@@ -19,6 +19,10 @@ class TcpSocket implements Socket {
     return this.isClosed || fd < 0 ? null : fd;
   }
 
+  get rawDescriptor(): number | null {
+    return this.descriptor;
+  }
+
   write(bytes: Uint8Array): void {
     if (this.isClosed) return;
     const rest = this.unsentBytes === 0 ? this.offer(bytes) : bytes;

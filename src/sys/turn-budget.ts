@@ -2,6 +2,9 @@
  * TurnBudget limits the bytes that are written to connections, or read from them, in one turn of the event loop. 1 MiB
  * takes 0.2 to 2 ms. Work beyond the budget waits for later turns and is taken from the clients in rotation, so that no
  * client delays the others.
+ *
+ * Memory that the machine uses for the first time can be ten times as dear. So a budget with a Pace begins small, and
+ * follows the processor time of the turns that use it up.
  */
 import { type Client, ClientQueue } from "../core/client-queue.ts";
 
@@ -11,7 +14,24 @@ export interface Spender {
   readonly isGone?: boolean;
 }
 
+export interface Pace {
+  /** Processor time that a turn may take, in ms. */
+  readonly turnMs: number;
+  /** The budget of the first turn after a pause, and the least one. */
+  readonly bytesMin: number;
+  /** Processor time of this thread so far, in ms. */
+  cpuMs(): number;
+  elapsedMs(): number;
+}
+
+/** After so long without a turn that used it up, a budget with a Pace begins small again. */
+const PAUSE_MS = 200;
+
 export class TurnBudget {
+  private allowed: number;
+  /** Processor time at the first work of this turn. */
+  private beganCpuMs = 0;
+  private usedUpMs = Number.NEGATIVE_INFINITY;
   private spent = 0;
   private readonly waiting = new ClientQueue<{
     readonly bytes: number;
@@ -20,7 +40,12 @@ export class TurnBudget {
   }>();
   private isArmed = false;
 
-  constructor(private readonly bytesMax: number) {}
+  constructor(
+    private readonly bytesMax: number,
+    private readonly pace: Pace | null = null,
+  ) {
+    this.allowed = bytesMax;
+  }
 
   /**
    * Returns null if the bytes may be spent now, or a promise to wait for. The last work of a turn may exceed the
@@ -28,7 +53,7 @@ export class TurnBudget {
    */
   spend(bytes: number, by: Spender): Promise<void> | null {
     if (!this.isArmed) this.arm();
-    if (this.spent < this.bytesMax) {
+    if (this.spent < this.allowed) {
       this.spent += bytes;
       return null;
     }
@@ -40,13 +65,25 @@ export class TurnBudget {
   private arm(): void {
     this.isArmed = true;
     setImmediate(this.turnOver);
+    const { pace } = this;
+    if (pace === null) return;
+    this.beganCpuMs = pace.cpuMs();
+    if (pace.elapsedMs() - this.usedUpMs > PAUSE_MS) this.allowed = pace.bytesMin;
+  }
+
+  /** Sets the budget to what would have taken `turnMs` in the last turn. It doubles at most. */
+  private adapt({ turnMs, bytesMin, cpuMs, elapsedMs }: Pace): void {
+    const fitting = (this.spent * turnMs) / Math.max(cpuMs() - this.beganCpuMs, turnMs / 2);
+    this.allowed = Math.max(bytesMin, Math.min(fitting, 2 * this.allowed, this.bytesMax));
+    this.usedUpMs = elapsedMs();
   }
 
   private readonly turnOver = (): void => {
+    if (this.pace !== null && this.spent >= this.allowed) this.adapt(this.pace);
     this.spent = 0;
     this.isArmed = false;
     if (this.waiting.length > 0) this.arm();
-    while (this.spent < this.bytesMax) {
+    while (this.spent < this.allowed) {
       const next = this.waiting.take(inTurn);
       if (next === undefined) break;
       if (next.by.isGone !== true) this.spent += next.bytes;

@@ -6,8 +6,9 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect as connectTls, type TLSSocket } from "node:tls";
+import type { SocketCalls } from "../../src/sys/socket.ts";
 import { CertificateFolder } from "../../src/sys/tls.ts";
-import { bareServer, nextTurn } from "../unit/sys/bare-server.ts";
+import { bareServer, codec, nextTurn } from "../unit/sys/bare-server.ts";
 import { Tally } from "./tally.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-tls-floods-"));
@@ -75,3 +76,33 @@ test("handshakes that never end give way to a new one, and a refused request end
   expect(Buffer.concat(await socket.toArray()).toString()).toStartWith("HTTP/1.1 400");
   expect(closed.all).toBeLessThan(100);
 });
+
+test.each(["plain", "TLS"])(
+  "the kernel takes little of a long answer until its %s client has read some",
+  async (kind) => {
+    const [piece, pieces] = [new Uint8Array(64 * 1024), 64];
+    const limits: { bytes: number; errno: number; sentBytes: number }[] = [];
+    let sentBytes = 0;
+    const calls: SocketCalls = {
+      duplicate: (descriptor) => codec.duplicate(descriptor),
+      setBacklog: (descriptor, connections) => codec.setBacklog(descriptor, connections),
+      limitUnsent: (descriptor, bytes) =>
+        limits.push({ bytes, errno: codec.symbols.sherd_limit_unsent(descriptor, bytes), sentBytes }),
+    };
+    await using server = bareServer(
+      async ({ response }) => {
+        const sink = response.start(200, [], pieces * piece.length);
+        for (; sentBytes < pieces * piece.length; sentBytes += piece.length) await sink.write(piece);
+        await response.end();
+      },
+      { calls, tls: kind === "TLS" ? tls : null },
+    );
+    const socket = kind === "TLS" ? await secured(server.port) : connect(server.port, "127.0.0.1");
+    socket.write("GET / HTTP/1.0\r\n\r\n");
+    expect(Buffer.concat(await socket.toArray()).length).toBeGreaterThan(pieces * piece.length);
+    expect(limits).toEqual([
+      { bytes: 128 * 1024, errno: 0, sentBytes: 0 },
+      { bytes: 0, errno: 0, sentBytes: 1024 * 1024 },
+    ]);
+  },
+);

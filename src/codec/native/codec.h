@@ -130,6 +130,8 @@ SHERD_API int32_t sherd_notify(const char *path, const char *state);
 SHERD_API int32_t sherd_duplicate(int32_t descriptor);
 /* Sets the length of a listening socket's queue. Returns 0 or -errno. */
 SHERD_API int32_t sherd_set_backlog(int32_t descriptor, int32_t connections);
+/* Sets how many unsent bytes the kernel takes for a TCP socket; 0 = its default. Returns 0 or -errno. */
+SHERD_API int32_t sherd_limit_unsent(int32_t descriptor, int32_t bytes);
 
 /* glance.c — finds inline data in `count` xl.meta files of one key; file i has bytes[i] bytes at slots + i * stride.
    Returns 1 if each file has one version and they differ only in the shard's number, else 0: a full parser has to

@@ -4,6 +4,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/socket.h>
 
 int32_t sherd_duplicate(int32_t descriptor) {
@@ -13,4 +15,8 @@ int32_t sherd_duplicate(int32_t descriptor) {
 
 int32_t sherd_set_backlog(int32_t descriptor, int32_t connections) {
     return listen(descriptor, connections) == 0 ? 0 : -errno;
+}
+
+int32_t sherd_limit_unsent(int32_t descriptor, int32_t bytes) {
+    return setsockopt(descriptor, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes) == 0 ? 0 : -errno;
 }
