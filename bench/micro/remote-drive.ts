@@ -5,10 +5,10 @@
  */
 import { once } from "node:events";
 import { type AddressInfo, createServer, connect as dial, type Socket } from "node:net";
-import { BulkRoom } from "../../src/cluster/bulk-room.ts";
 import { DriveService } from "../../src/cluster/drive-service.ts";
 import { RemoteNode } from "../../src/cluster/remote-node.ts";
 import { good } from "../../src/core/fan-out.ts";
+import { SpareBuffers } from "../../src/core/spare-buffers.ts";
 import type { Change, CommitTerms, Drive, KeyState } from "../../src/storage/drive/drive.ts";
 import { encodeObjectVersion } from "../../src/storage/xl-meta/xl-meta-version.ts";
 import { realClock } from "../../src/sys/clock.ts";
@@ -92,7 +92,7 @@ async function loopback(): Promise<readonly [SocketConnection, SocketConnection]
 }
 
 async function connect(): Promise<Drive> {
-  const options = { clock: realClock(), room: new BulkRoom() };
+  const options = { clock: realClock(), room: new SpareBuffers() };
   const [calls, data] = [await loopback(), await loopback()];
   for (const [, accepting] of [calls, data]) new DriveService(accepting, { ...options, self: { drives: [local] } });
   const node = new RemoteNode(options);

@@ -3,9 +3,9 @@
  * expects, closes it.
  */
 import { FormatError } from "../core/format-error.ts";
+import type { SpareBuffers } from "../core/spare-buffers.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Connection, ConnectionEnd } from "../sys/connection.ts";
-import type { BulkRoom } from "./bulk-room.ts";
 import { FrameReader, type FrameReceiver } from "./frame-reader.ts";
 import { FrameWriter } from "./frame-writer.ts";
 
@@ -18,7 +18,7 @@ export interface LinkUser extends FrameReceiver {
 
 export interface LinkOptions {
   readonly clock: Clock;
-  readonly room: BulkRoom;
+  readonly room: SpareBuffers;
 }
 
 export class FrameLink implements ConnectionEnd {

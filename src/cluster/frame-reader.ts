@@ -4,7 +4,7 @@
  */
 import { FormatError } from "../core/format-error.ts";
 import { LentBytes, MsgpackReader } from "../core/msgpack.ts";
-import type { BulkRoom } from "./bulk-room.ts";
+import type { SpareBuffers } from "../core/spare-buffers.ts";
 import { BULK_BYTES_MAX } from "./data-calls.ts";
 import { checkOf, type Frame, type FrameHead, HEAD_BYTES } from "./frame.ts";
 
@@ -39,7 +39,7 @@ export class FrameReader {
 
   constructor(
     private readonly receiver: FrameReceiver,
-    private readonly room: BulkRoom,
+    private readonly room: SpareBuffers,
   ) {}
 
   /** Nothing more is given to the receiver. */

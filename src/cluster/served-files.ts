@@ -4,9 +4,9 @@
  */
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
+import type { SpareBuffers } from "../core/spare-buffers.ts";
 import { type Drive, DriveError, type DriveOutcome, letGo, type ShardWriter } from "../storage/drive/drive.ts";
 import { PAGE_BYTES } from "../sys/disk.ts";
-import type { BulkRoom } from "./bulk-room.ts";
 import { askedFrames, BULK_BYTES_MAX, DATA_CALL, HASH_BYTES, stagedFile } from "./data-calls.ts";
 import type { Frame } from "./frame.ts";
 import type { ServedCall } from "./served-call.ts";
@@ -27,7 +27,7 @@ export class ServedFiles {
   private readonly writers = new Map<number, ServedWriter>();
   private isOver = false;
 
-  constructor(private readonly room: BulkRoom) {}
+  constructor(private readonly room: SpareBuffers) {}
 
   has(number: number): boolean {
     return number >= DATA_CALL.stage && number <= DATA_CALL.readFrames;

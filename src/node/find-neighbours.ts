@@ -1,5 +1,5 @@
 /** Builds the Neighbours of a node from its options. */
-import { BulkRoom } from "../cluster/bulk-room.ts";
+
 import type { NodeFacts } from "../cluster/hello.ts";
 import { type ClusterKeys, clusterKey } from "../cluster/proof.ts";
 import { EndpointsError, layoutPools, type PoolLayout } from "../config/endpoints.ts";
@@ -7,6 +7,7 @@ import { nodeEndpoints } from "../config/node-endpoints.ts";
 import type { ServerOptions } from "../config/options.ts";
 import { storageClassesOf } from "../config/storage-class.ts";
 import { VERSION } from "../config/version.ts";
+import { SpareBuffers } from "../core/spare-buffers.ts";
 import type { CertificateFolder } from "../sys/tls.ts";
 import { Neighbours } from "./neighbours.ts";
 import type { Outside } from "./open-store.ts";
@@ -46,7 +47,7 @@ export async function neighboursOf(
     hosts: nodes.hosts,
     ownName: options.node,
     keys: await keysOf(options),
-    room: new BulkRoom(),
+    room: new SpareBuffers(),
     facts: factsOf(options, layouts),
     authorities: () => certificates?.authoritiesOfServers ?? null,
   });

@@ -6,11 +6,11 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BulkRoom } from "../../src/cluster/bulk-room.ts";
 import { DriveService } from "../../src/cluster/drive-service.ts";
 import { RemoteNode } from "../../src/cluster/remote-node.ts";
 import { loadCodec } from "../../src/codec/native.ts";
 import { NativePool } from "../../src/codec/pool.ts";
+import { SpareBuffers } from "../../src/core/spare-buffers.ts";
 import type { Drive, DriveOutcome } from "../../src/storage/drive/drive.ts";
 import { GuardedDrive } from "../../src/storage/drive/guarded-drive.ts";
 import { GroupSync } from "../../src/storage/files/group-sync.ts";
@@ -118,7 +118,7 @@ function behind(
 }
 /** Reaches a drive as another node does, over connections in memory that cut the bytes into odd pieces. */
 async function remote(drive: Drive): Promise<Drive> {
-  const options = { clock: realClock(), room: new BulkRoom() };
+  const options = { clock: realClock(), room: new SpareBuffers() };
   const [calls, data] = [memoryPair(), memoryPair()];
   for (const [, accepted] of [calls, data]) new DriveService(accepted, { ...options, self: { drives: [drive] } });
   const node = new RemoteNode(options);

@@ -4,7 +4,6 @@
  * the decoders.
  */
 import { expect } from "bun:test";
-import { BulkRoom } from "../../src/cluster/bulk-room.ts";
 import { CallClient } from "../../src/cluster/call-client.ts";
 import { PLAIN_CALLS, type PlainCallName } from "../../src/cluster/call-shapes.ts";
 import { DATA_CALL } from "../../src/cluster/data-calls.ts";
@@ -16,13 +15,14 @@ import { NODE_CALL } from "../../src/cluster/node-calls.ts";
 import type { Shape } from "../../src/cluster/shape.ts";
 import { FormatError } from "../../src/core/format-error.ts";
 import { MsgpackWriter } from "../../src/core/msgpack.ts";
+import { SpareBuffers } from "../../src/core/spare-buffers.ts";
 import type { Drive } from "../../src/storage/drive/drive.ts";
 import type { Connection, ConnectionEnd } from "../../src/sys/connection.ts";
 import { must, openSimulated, simulatedDriveDisk, stillClock } from "../contract/drive-makers.ts";
 import { EVERY_CALL } from "../unit/cluster/every-call.ts";
 import { fuzz } from "./fuzz.ts";
 
-const room = new BulkRoom();
+const room = new SpareBuffers();
 /** The event loop has no turns while the fuzzer runs. */
 const CLOCK = { ...stillClock(), yieldNow: () => Promise.resolve() };
 

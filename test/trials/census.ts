@@ -1,8 +1,9 @@
 /** Asks each drive what it has of some keys, as a node would. Unlike a GET, this makes no node repair anything. */
-import { BulkRoom } from "../../src/cluster/bulk-room.ts";
+
 import { dialNode } from "../../src/cluster/node-connections.ts";
 import { clusterKey } from "../../src/cluster/proof.ts";
 import { RemoteNode } from "../../src/cluster/remote-node.ts";
+import { SpareBuffers } from "../../src/core/spare-buffers.ts";
 import type { Drive } from "../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
 import { decodeVersion } from "../../src/storage/xl-meta/xl-meta-version.ts";
@@ -19,7 +20,7 @@ export async function census(
   numbers: readonly number[],
   paths: Iterable<string>,
 ): Promise<ReadonlyMap<string, readonly string[]>> {
-  const options = { clock: realClock(), rng: realRng(), room: new BulkRoom(), keys };
+  const options = { clock: realClock(), rng: realRng(), room: new SpareBuffers(), keys };
   using open = new DisposableStack();
   const drives: Drive[] = [];
   for (const number of numbers) {

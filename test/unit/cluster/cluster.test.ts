@@ -1,11 +1,11 @@
 /** Nodes that know each other by the hosts of their arguments, over real sockets of one process. */
 import { expect, test } from "bun:test";
-import { BulkRoom } from "../../../src/cluster/bulk-room.ts";
 import { Cluster, type ClusterHost, type ClusterOptions } from "../../../src/cluster/cluster.ts";
 import type { PeerNode } from "../../../src/cluster/peer-node.ts";
 import { clusterKey } from "../../../src/cluster/proof.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { PEER_TOPIC } from "../../../src/core/peers.ts";
+import { SpareBuffers } from "../../../src/core/spare-buffers.ts";
 import type { Log } from "../../../src/observe/log.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { realClock } from "../../../src/sys/clock.ts";
@@ -65,7 +65,7 @@ function join(node: Node, hosts: readonly ClusterHost[], options: Partial<Cluste
     keys: [KEY],
     rng: realRng(),
     clock: realClock(),
-    room: new BulkRoom(),
+    room: new SpareBuffers(),
     hosts,
     authorities: () => null,
     ownName: null,

@@ -1,11 +1,11 @@
 /** Frames: what was sent arrives whole and in order however it is cut, and nothing else is taken for a frame. */
 import { expect, test } from "bun:test";
-import { BulkRoom } from "../../../src/cluster/bulk-room.ts";
 import { FRAME, type Frame } from "../../../src/cluster/frame.ts";
 import { FrameReader } from "../../../src/cluster/frame-reader.ts";
 import { FrameWriter } from "../../../src/cluster/frame-writer.ts";
 import { FormatError } from "../../../src/core/format-error.ts";
 import { MsgpackWriter } from "../../../src/core/msgpack.ts";
+import { SpareBuffers } from "../../../src/core/spare-buffers.ts";
 import type { Connection, ConnectionEnd } from "../../../src/sys/connection.ts";
 import { seededRng } from "../../sim/seeded.ts";
 
@@ -49,7 +49,7 @@ function readerInto(said: [number, string, string][], bound = 2 ** 20): FrameRea
   const took = ({ id, fields, region, place }: Frame): void => {
     said.push([id, fields.str(), region === null ? "" : Bun.hash.xxHash3(region.subarray(place)).toString()]);
   };
-  return new FrameReader({ boundOf: () => bound, took }, new BulkRoom());
+  return new FrameReader({ boundOf: () => bound, took }, new SpareBuffers());
 }
 
 const BULKS = [0, 1, 500, 20_000, 60_000];

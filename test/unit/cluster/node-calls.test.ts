@@ -1,8 +1,8 @@
 /** Calls for several drives of one node, and commits with bulk, between a real client and a real service. */
 import { expect, test } from "bun:test";
-import { BulkRoom } from "../../../src/cluster/bulk-room.ts";
 import { DriveService } from "../../../src/cluster/drive-service.ts";
 import { RemoteNode } from "../../../src/cluster/remote-node.ts";
+import { SpareBuffers } from "../../../src/core/spare-buffers.ts";
 import type { Drive, DriveNode } from "../../../src/storage/drive/drive.ts";
 import { GuardedDrive } from "../../../src/storage/drive/guarded-drive.ts";
 import { GroupSync } from "../../../src/storage/files/group-sync.ts";
@@ -30,9 +30,9 @@ async function scene() {
   const second = { lacksKeys: false };
   const own = [await ownDrive("one", () => false), await ownDrive("two", () => second.lacksKeys)];
   const [calls, data] = [MemoryConnection.pair(), MemoryConnection.pair()];
-  const room = new BulkRoom();
+  const room = new SpareBuffers();
   for (const [, accepted] of [calls, data]) new DriveService(accepted, { clock, room, self: { drives: own } });
-  const remote = new RemoteNode({ clock, room: new BulkRoom() });
+  const remote = new RemoteNode({ clock, room: new SpareBuffers() });
   must(await remote.attach(calls[0], data[0]));
   const { drives } = remote;
   const node = drives[0]?.node as DriveNode;

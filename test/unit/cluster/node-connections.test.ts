@@ -5,12 +5,12 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BulkRoom } from "../../../src/cluster/bulk-room.ts";
 import { dialNode, NodeListener, type PeerOptions } from "../../../src/cluster/node-connections.ts";
 import { type ClusterKeys, clusterKey, proved } from "../../../src/cluster/proof.ts";
 import { RemoteNode } from "../../../src/cluster/remote-node.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { good } from "../../../src/core/fan-out.ts";
+import { SpareBuffers } from "../../../src/core/spare-buffers.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { type Clock, realClock } from "../../../src/sys/clock.ts";
 import { type RunningServer, startHttpServer } from "../../../src/sys/http.ts";
@@ -35,7 +35,7 @@ const [NEW, OLD, OTHER] = await Promise.all([clusterKey("new"), clusterKey("old"
 const KEYS: ClusterKeys = [NEW];
 
 function optionsWith(keys: ClusterKeys, clock: Clock = realClock()): PeerOptions {
-  return { keys, clock, rng: realRng(), room: new BulkRoom() };
+  return { keys, clock, rng: realRng(), room: new SpareBuffers() };
 }
 
 const drive = {

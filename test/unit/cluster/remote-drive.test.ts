@@ -1,6 +1,5 @@
 /** A remote drive when things go wrong: lost and silent connections, late answers, peers that break the rules. */
 import { expect, test } from "bun:test";
-import { BulkRoom } from "../../../src/cluster/bulk-room.ts";
 import type { CallClient } from "../../../src/cluster/call-client.ts";
 import { PLAIN_CALLS, type PlainCallName } from "../../../src/cluster/call-shapes.ts";
 import { DATA_CALL, WINDOW_BYTES } from "../../../src/cluster/data-calls.ts";
@@ -13,6 +12,7 @@ import { RemoteNode } from "../../../src/cluster/remote-node.ts";
 import { good } from "../../../src/core/fan-out.ts";
 import { MsgpackWriter } from "../../../src/core/msgpack.ts";
 import { PEER_TOPIC } from "../../../src/core/peers.ts";
+import { SpareBuffers } from "../../../src/core/spare-buffers.ts";
 import { type Drive, DriveError, type DriveOutcome, letGo } from "../../../src/storage/drive/drive.ts";
 import { DRIVE_CALLS } from "../../../src/storage/drive/drive-calls.ts";
 import { must } from "../../contract/drive-makers.ts";
@@ -52,7 +52,7 @@ interface Setting {
 /** `answers`: of the drive that is served. */
 async function connected(answers: Partial<Drive>, options: Partial<PairOptions> = {}): Promise<Setting> {
   const clock = new TestClock();
-  const node = new RemoteNode({ clock, room: new BulkRoom() });
+  const node = new RemoteNode({ clock, room: new SpareBuffers() });
   const { calls, data } = await attached(node, clock, answers, options);
   return { node, drive: node.drives[0] as Drive, clock, calls, data };
 }
@@ -65,7 +65,7 @@ async function attached(
 ): Promise<{ readonly calls: MemoryConnection; readonly data: MemoryConnection }> {
   const [calls, data] = [MemoryConnection.pair(options), MemoryConnection.pair(options)];
   for (const [, accepted] of [calls, data])
-    new DriveService(accepted, { clock, room: new BulkRoom(), self: { drives: [served(answers)] } });
+    new DriveService(accepted, { clock, room: new SpareBuffers(), self: { drives: [served(answers)] } });
   must(await node.attach(calls[0], data[0]));
   return { calls: calls[0], data: data[0] };
 }
@@ -144,7 +144,7 @@ test("a drive that its node does not have any more is away, and comes back with 
   const returns = async (drives: Drive[]): Promise<void> => {
     const [calls, data] = [MemoryConnection.pair(), MemoryConnection.pair()];
     for (const [, accepted] of [calls, data])
-      new DriveService(accepted, { clock, room: new BulkRoom(), self: { drives } });
+      new DriveService(accepted, { clock, room: new SpareBuffers(), self: { drives } });
     must(await node.attach(calls[0], data[0]));
   };
   await returns([served({ id: "another" })]);
@@ -156,11 +156,11 @@ test("a drive that its node does not have any more is away, and comes back with 
 test("a node that is refused for what it says of itself is not used, also when it says so later", async () => {
   const clock = new TestClock();
   const judge = ({ facts }: Hello): string | null => (facts.deployment === "other" ? "another deployment" : null);
-  const node = new RemoteNode({ clock, room: new BulkRoom(), judge });
+  const node = new RemoteNode({ clock, room: new SpareBuffers(), judge });
   const [calls, data] = [MemoryConnection.pair(), MemoryConnection.pair()];
   const self = { drives: [served({})], facts: NO_FACTS };
   const services = [calls, data].map(
-    ([, accepted]) => new DriveService(accepted, { clock, room: new BulkRoom(), self }),
+    ([, accepted]) => new DriveService(accepted, { clock, room: new SpareBuffers(), self }),
   );
   must(await node.attach(calls[0], data[0]));
   const [drive] = node.drives;
@@ -174,10 +174,10 @@ test("a node that is refused for what it says of itself is not used, also when i
 test("a node is asked a question, and every question ends", async () => {
   const answers = new PeerAnswers();
   const clock = new TestClock();
-  const node = new RemoteNode({ clock, room: new BulkRoom() });
+  const node = new RemoteNode({ clock, room: new SpareBuffers() });
   const [calls, data] = [MemoryConnection.pair(), MemoryConnection.pair()];
   for (const [, accepted] of [calls, data])
-    new DriveService(accepted, { clock, room: new BulkRoom(), self: { drives: [], answers } });
+    new DriveService(accepted, { clock, room: new SpareBuffers(), self: { drives: [], answers } });
   must(await node.attach(calls[0], data[0]));
   const ask = async (text: string): Promise<string> => {
     const question = new TextEncoder().encode(text);
@@ -297,7 +297,7 @@ interface Stranger {
 
 function stranger(answers: Partial<Drive>): Stranger {
   const [connection, accepted] = MemoryConnection.pair();
-  new DriveService(accepted, { clock: new TestClock(), room: new BulkRoom(), self: { drives: [served(answers)] } });
+  new DriveService(accepted, { clock: new TestClock(), room: new SpareBuffers(), self: { drives: [served(answers)] } });
   const writer = new FrameWriter(connection, (run) => setImmediate(run));
   let lastId = 0;
   const made: Stranger = {

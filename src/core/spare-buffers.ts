@@ -1,14 +1,15 @@
 /**
- * BulkRoom: memory for the bulk of frames, used again. Fresh pages cost more than the bytes that are copied into them.
+ * SpareBuffers keeps buffers to be used again, because fresh pages cost more than the bytes that are copied into them.
+ * Unlike a BlockPool it never makes anybody wait, and a buffer that is not given back is left to the garbage collector.
  */
 const GRAIN = 128 * 1024;
-/** All smaller bulk gets memory of this size. */
+/** The smallest buffer. */
 const SMALL_BYTES = 4 * 1024;
 /** Larger memory is not kept. */
 const KEPT_MAX = 2 * 1024 * 1024;
 const KEPT_BYTES = 32 * 1024 * 1024;
 
-export class BulkRoom {
+export class SpareBuffers {
   private readonly free = new Map<number, ArrayBuffer[]>();
   private keptBytes = 0;
 
