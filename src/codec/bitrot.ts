@@ -32,13 +32,21 @@ export interface Coding {
   readonly blockBytes: number;
 }
 
-/** Codes a small object. Returns the frames of each shard: data shards first, then parity. */
-export function encodeInline(codec: Codec, content: Uint8Array, coding: Coding): Uint8Array[] {
+/**
+ * Codes a small object. Returns the frames of each shard: data shards first, then parity. `memory` gives so many bytes
+ * that do not move, with any contents. The frames may lie in them.
+ */
+export function encodeInline(
+  codec: Codec,
+  content: Uint8Array,
+  coding: Coding,
+  memory = (bytes: number): Uint8Array => new Uint8Array(new ArrayBuffer(bytes)),
+): Uint8Array[] {
   const { k, m, blockBytes } = coding;
   const n = k + m;
   const total = framedFileBytes(content.length, blockBytes, k);
   const stride = Math.ceil((HASH_BYTES + shardBytesOf(Math.min(content.length, blockBytes), k)) / 64) * 64;
-  const slots = new Uint8Array(new ArrayBuffer(Math.max(1024, stride * n)));
+  const slots = memory(Math.max(1024, stride * n));
   // With a single block, the coded slots are the frames already.
   const isOneBlock = content.length <= blockBytes;
   const streams: Uint8Array[] = [];

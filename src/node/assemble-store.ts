@@ -15,6 +15,7 @@ import { messageOf } from "../core/message-of.ts";
 import { NO_PEERS, type Peers } from "../core/peers.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import { SlowSenders } from "../core/slow-senders.ts";
+import { SpareBuffers } from "../core/spare-buffers.ts";
 import { ChangeRegister } from "../erasure/pools/change-register.ts";
 import type { Pool } from "../erasure/pools/pool-layout.ts";
 import { awayPools } from "../erasure/pools/pool-meta.ts";
@@ -201,6 +202,7 @@ function resourcesOf(
       after: (ms, run) => clock.after(ms, run),
       gaveUp: (client, message) => log.warn("slow client cut off", { ...client, message }),
     }),
+    spare: new SpareBuffers(),
     readBlocks: new BlockPool(settings.readBytesMax, (bytes) => codec.diskMemory(bytes), ground.nextTurn),
     clock,
     rng,

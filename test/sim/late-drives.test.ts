@@ -3,10 +3,11 @@
  * are told and given all of it later, and lose nothing in a power cut meanwhile. What is kept for them is bounded, and
  * so is the time that they cost.
  */
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
 import { healKey } from "../../src/erasure/repair/heal-version.ts";
 import type { Committed, DebtSink } from "../../src/erasure/set/damage.ts";
+import type { Drive } from "../../src/storage/drive/drive.ts";
 import { WAIT_MS } from "../../src/storage/drive/wait-limits.ts";
 import { Op } from "../../src/sys/disk.ts";
 import { SimulatedClock, seededRng, timed } from "./seeded.ts";
@@ -256,5 +257,24 @@ describe("a drive that hangs", () => {
         expect({ seed, key, got }).toEqual({ seed, key, got: bytes });
       }
     }
+  });
+});
+
+describe("the memory of inline shards", () => {
+  test("is used again only when a late drive has taken its shard", async () => {
+    const store = await fresh(1, 60_000);
+    const { pools, set, clock } = store;
+    const drive = set.drives[0] as Drive;
+    const { promise: arrived, resolve: arrive } = Promise.withResolvers<void>();
+    const commit: Drive["commit"] = (...asked) => arrived.then(() => drive.commit(...asked));
+    (set.drives as Drive[])[0] = Object.create(drive, { near: { value: null }, commit: { value: commit } }) as Drive;
+    const given = spyOn(set.resources.spare, "give");
+    const known = new Map(KEYS.map((key) => [key, Buffer.alloc(70_000, `${key} `)]));
+    for (const [key, bytes] of known) await timed(clock, putBytes(pools, key, bytes));
+    expect(given).toHaveBeenCalledTimes(KEYS.length); // the bodies
+    (set.drives as Drive[])[0] = drive;
+    arrive();
+    await expectWhole(store, known);
+    expect(given).toHaveBeenCalledTimes(2 * KEYS.length);
   });
 });

@@ -388,6 +388,7 @@ export class Pools implements Store {
           reading,
           above,
           elsewhere: otherPools(located, staged.set),
+          takenByAll: staged.recycle,
         },
         this.background,
       );

@@ -9,6 +9,7 @@ import type { BlockPool } from "../../core/block-pool.ts";
 import type { ContendedKeys } from "../../core/contended-keys.ts";
 import { bad, fanOut } from "../../core/fan-out.ts";
 import type { SlowSenders } from "../../core/slow-senders.ts";
+import type { SpareBuffers } from "../../core/spare-buffers.ts";
 import {
   type Drive,
   DriveError,
@@ -45,6 +46,8 @@ export interface SetResources {
    * memory that it holds itself.
    */
   readonly readBlocks: BlockPool;
+  /** Memory for bodies that are stored inside xl.meta, and for their shards. */
+  readonly spare: SpareBuffers;
   /** Limits how much memory clients that send slowly can occupy. */
   readonly senders: SlowSenders;
   readonly clock: Clock;

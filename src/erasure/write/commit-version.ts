@@ -94,7 +94,14 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
       const votes = votesOf(plan, outcomes);
       const verdict = judgeCommit(votes, plan.quorum);
       if (verdict === "committed") {
-        const done = { plan, name, stamp, votes, changes: asking.changes };
+        const done = {
+          plan,
+          name,
+          stamp,
+          votes,
+          changes: asking.changes,
+          isFirstTry: contest === null && anew.size === 0,
+        };
         oweMissed(set, done, anew);
         if (votes.includes("late")) settleWithLate(set, done, { round, answers: outcomes }, background);
         else settle(set, done, background);

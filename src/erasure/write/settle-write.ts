@@ -32,6 +32,11 @@ export interface CommitPlan {
   readonly above?: Stamp;
   /** What was read in other pools, if the change rests on that too (other-pools.ts). */
   readonly elsewhere?: readonly PoolReading[] | undefined;
+  /**
+   * Called if every drive has accepted the first try. No call reads the memory of the changes then. After any other
+   * outcome one may: a drive that hangs, or a connection that has not sent it.
+   */
+  readonly takenByAll?: (() => void) | undefined;
 }
 
 export function voteOf(plan: CommitPlan, outcome: RoundAnswer): CommitVote {
@@ -53,6 +58,8 @@ export interface Acknowledged {
   readonly stamp: Stamp;
   readonly votes: readonly CommitVote[];
   readonly changes: Changes;
+  /** No drive was asked twice. */
+  readonly isFirstTry: boolean;
 }
 
 /**
@@ -87,6 +94,7 @@ export async function decideDoubt(set: ErasureSet, key: ObjectPath, background: 
 export function settle(set: ErasureSet, done: Acknowledged, background: BackgroundWork): void {
   const { plan, name, stamp, votes } = done;
   if (!votes.every(isDone)) reportMissed(set, plan.key);
+  else if (done.isFirstTry) plan.takenByAll?.();
   const told = tellSettled(set, done);
   if (told.every(isAnswered)) {
     set.unsettled.delete(name); // every drive has been told
@@ -128,6 +136,8 @@ export function settleWithLate(
 
 /** Follows the late drives of one acknowledged write. The other drives are told at once that it is settled. */
 class LateVotes extends LateAnswers implements Unsettled {
+  private isTakenByAll: boolean;
+
   constructor(
     private readonly set: ErasureSet,
     private readonly done: Acknowledged,
@@ -138,6 +148,7 @@ class LateVotes extends LateAnswers implements Unsettled {
     const shard = change?.kind === "put" && change.data.kind === "inline" ? change.data.bytes.length : 0;
     // The changes hold the shards of all drives.
     super(plan.key.bucket, RECORD_BYTES + shard * set.size, set.lateness, background);
+    this.isTakenByAll = done.isFirstTry && votes.every((vote) => vote === "late" || isDone(vote));
     for (const told of tellSettled(set, done)) this.waitFor(told);
   }
 
@@ -150,6 +161,7 @@ class LateVotes extends LateAnswers implements Unsettled {
     const { plan, stamp } = done;
     const vote = voteOf(plan, answer);
     if (!isDone(vote)) {
+      this.isTakenByAll = false;
       owe(set, done, [position]);
       reportMissed(set, plan.key);
     }
@@ -158,6 +170,7 @@ class LateVotes extends LateAnswers implements Unsettled {
   }
 
   protected over(): void {
+    if (this.isTakenByAll) this.done.plan.takenByAll?.();
     forgetUnsettled(this.set, this.done.name, this.stamp);
   }
 }

@@ -47,6 +47,8 @@ export interface StagedShards {
   readonly digests: DigestResult;
   /** The shards for xl.meta, by shard number - 1. Null: they are staged as files. */
   readonly inline: readonly Uint8Array[] | null;
+  /** Lets the memory of `inline` be used for other objects. Only to be called when no drive reads it any more. */
+  readonly recycle: (() => void) | undefined;
   /** Positions of the drives that hold their shard. */
   readonly holders: ReadonlySet<number>;
   /** Removes what is staged. Not to be called after a commit took it. */
@@ -80,11 +82,8 @@ export async function stageShards(set: ErasureSet, options: StageOptions): Promi
   const op = set.resources.rng.uuid();
   const digest = new Digest(set.resources.codec, options.digests);
   if (options.inlineAllowed || (options.sizeBytes === 0 && !options.isPart)) {
-    const coding = { k, m: options.parity, blockBytes: BLOCK_BYTES };
-    const encode = (content: Uint8Array): readonly Uint8Array[] =>
-      content.length === 0 ? emptyOnEach(set) : encodeInline(set.resources.codec, content, coding);
-    const { sizeBytes, inline } = await readWhole(options, { digest, set, encode });
-    return stagedShards(set, op, options, { sizeBytes, digest, inline });
+    const { sizeBytes, inline, recycle } = await readWhole(set, options, digest);
+    return stagedShards(set, op, options, { sizeBytes, digest, inline, recycle });
   }
   const files = new ShardFiles(set, op, options);
   let sizeBytes = 0;
@@ -108,7 +107,10 @@ function stagedShards(
   set: ErasureSet,
   op: string,
   options: StageOptions,
-  content: { readonly sizeBytes: number; readonly digest: Digest; readonly inline: readonly Uint8Array[] | null },
+  content: Pick<StagedShards, "sizeBytes" | "inline"> & {
+    readonly digest: Digest;
+    readonly recycle?: (() => void) | undefined;
+  },
   files: ShardFiles | null = null,
 ): StagedShards {
   return {
@@ -122,6 +124,7 @@ function stagedShards(
     clientBytes: options.clientBytes?.() ?? content.sizeBytes,
     digests: content.digest.final(),
     inline: content.inline,
+    recycle: content.recycle,
     holders: files?.holders() ?? set.positions,
     discard: files === null ? nothingToDiscard : () => files.discard(),
   };
@@ -139,13 +142,16 @@ interface WholeBody {
   readonly sizeBytes: number;
   /** Shards by shard number - 1. */
   readonly inline: readonly Uint8Array[];
+  readonly recycle?: () => void;
 }
 
 /** Reads and codes a small body. If it comes in one piece, it is hashed and coded without a copy. */
-async function readWhole(
-  { body, sizeBytes, signal }: StageOptions,
-  { digest, set, encode }: { digest: Digest; set: ErasureSet; encode: (content: Uint8Array) => readonly Uint8Array[] },
-): Promise<WholeBody> {
+async function readWhole(set: ErasureSet, options: StageOptions, digest: Digest): Promise<WholeBody> {
+  const { body, sizeBytes, signal, parity } = options;
+  const { codec, jobs, spare } = set.resources;
+  const coding = { k: set.size - parity, m: parity, blockBytes: BLOCK_BYTES };
+  const encode = (content: Uint8Array): readonly Uint8Array[] =>
+    content.length === 0 ? emptyOnEach(set) : encodeInline(codec, content, coding);
   if (sizeBytes === null) {
     const content = await readToEnd(body);
     return { sizeBytes: content.length, inline: encode(content) };
@@ -157,31 +163,45 @@ async function readWhole(
     assert((await body.next()) === null, "a body is no longer than it says");
     return { sizeBytes, inline };
   }
-  const content = await joined(body, first, sizeBytes, signal);
-  if (sizeBytes > DIGEST_INLINE_BYTES) await set.resources.jobs.run([step.digest(digest.state, content)]);
-  else if (sizeBytes > 0) digest.update(content);
-  const inline = encode(content);
-  // Memory that is freed at once is used again for the next body. Fresh pages cost more than the copy.
-  if (sizeBytes > DIGEST_INLINE_BYTES) (content.buffer as ArrayBuffer).transfer(0);
-  return { sizeBytes, inline };
+  if (sizeBytes <= DIGEST_INLINE_BYTES) {
+    const content = await joined(
+      body,
+      first,
+      new Uint8Array(new ArrayBuffer(Math.max(sizeBytes, 1024)), 0, sizeBytes),
+      signal,
+    );
+    if (sizeBytes > 0) digest.update(content);
+    return { sizeBytes, inline: encode(content) };
+  }
+  const content = await joined(body, first, spare.take(sizeBytes), signal);
+  await jobs.run([step.digest(digest.state, content)]);
+  const lent: Uint8Array[] = [];
+  const inline = encodeInline(codec, content, coding, (bytes) => {
+    lent.push(spare.take(bytes));
+    return lent[0] as Uint8Array;
+  });
+  spare.give(content);
+  const recycle = (): void => {
+    for (const slots of lent.splice(0)) spare.give(slots);
+  };
+  return { sizeBytes, inline, recycle };
 }
 
-/** Joins the first piece and the rest of the body to `sizeBytes` bytes. Until then they count as its client's. */
+/** Fills `content` with the first piece and the rest of the body. Until it is full, the bytes count as its client's. */
 async function joined(
   body: ByteSource,
   first: Uint8Array | null,
-  sizeBytes: number,
+  content: Uint8Array,
   by: Cancellation,
 ): Promise<Uint8Array> {
-  const content = new Uint8Array(new ArrayBuffer(Math.max(sizeBytes, 1024))).subarray(0, sizeBytes);
   let at = 0;
   for (let chunk = first; chunk !== null; chunk = await body.next()) {
-    assert(at + chunk.length <= sizeBytes, "a body is no longer than it says");
+    assert(at + chunk.length <= content.length, "a body is no longer than it says");
     content.set(chunk, at);
     at += chunk.length;
-    by.holds?.(at < sizeBytes ? at : 0);
+    by.holds?.(at < content.length ? at : 0);
   }
-  assert(at === sizeBytes, "a body is no shorter than it says");
+  assert(at === content.length, "a body is no shorter than it says");
   return content;
 }
 
