@@ -41,6 +41,7 @@ async function hung(seed: number): Promise<Hung> {
       if (key.bucket === "bucket") for (const of of positions) owed.push(`${key.path} ${of}`);
     },
     behind: () => null,
+    unaccounted: () => null,
     removed: () => null,
   };
   store.set.debt = debt;

@@ -52,6 +52,7 @@ async function late(
   const debt: DebtSink = {
     owe: (_: Committed, positions) => void owed.push(...positions),
     behind: () => null,
+    unaccounted: () => null,
     removed: () => null,
   };
   store.set.debt = debt;

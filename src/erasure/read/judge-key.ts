@@ -43,6 +43,12 @@ export class InDoubt extends QuorumError {
     super("ReadQuorum", words, { key, stamp: stamp.toString() });
   }
 }
+/** The key changed during each look at it. */
+export class Restless extends QuorumError {
+  constructor(readonly key: ObjectPath) {
+    super("ReadQuorum", `${key.bucket}/${key.path} changes faster than it can be read`);
+  }
+}
 
 interface Judged {
   readonly reading: KeyReading;

@@ -6,10 +6,11 @@
 
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
+import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { PendingAnswer } from "../set/patience.ts";
 import { deleteQuorum, writeQuorum } from "../set/quorum.ts";
-import { agreeing, judgeKey, type KeyReading } from "./judge-key.ts";
+import { agreeing, judgeKey, type KeyReading, Restless } from "./judge-key.ts";
 
 const LOOKS_MAX = 16;
 const NOBODY: ReadonlySet<number> = new Set();
@@ -45,7 +46,7 @@ export async function readKeyPatiently(set: ErasureSet, key: ObjectPath): Promis
 export async function readKeyUnreported(set: ErasureSet, key: ObjectPath): Promise<KeyReading> {
   const states = silence(set);
   await answersOf(set, await ask(set, key, [...states.keys()], { into: states, how: plainRead }), states);
-  const quietly: typeof judge = (_, __, seen) => judgeKey(set, key, seen, behindOf(set, key)).reading;
+  const quietly: typeof judge = (_, __, seen) => judgeKey(set, key, seen, distrusted(set, key, seen)).reading;
   const reading = quietly(set, key, states);
   return mayBeMoving(set, reading) ? await lookAgain(set, reading, plainRead, quietly) : reading;
 }
@@ -194,7 +195,7 @@ async function lookAgain(set: ErasureSet, first: KeyReading, how: Ask, by = judg
     if (isSame || !mayBeMoving(set, now)) return now;
     before = now;
   }
-  throw new QuorumError("ReadQuorum", `${first.key.bucket}/${first.key.path} changes faster than it can be read`);
+  throw new Restless(first.key);
 }
 
 /**
@@ -227,6 +228,22 @@ function behindOf(set: ErasureSet, key: ObjectPath): ReadonlySet<number> | null 
   if (behind === null) return null;
   for (let i = 0; i < set.drives.length; i++) if (!behind.has(i) && !set.rebuilding.has(i)) return behind;
   return null;
+}
+
+/**
+ * Positions of the drives whose answers decide nothing alone. Writes of several nodes refuse each other on any drive,
+ * and a node knows only who missed its own. So where all drives answer, a missed write does not count against a drive:
+ * all copies are seen, and no drive is known to be better.
+ */
+function distrusted(
+  set: ErasureSet,
+  key: ObjectPath,
+  states: readonly (KeyState | undefined)[],
+): ReadonlySet<number> | null {
+  const behind = behindOf(set, key);
+  if (behind === null || !set.resources.stamps.isShared) return behind;
+  const isAllSeen = states.every((state) => state !== undefined && isReadable(state.meta));
+  return isAllSeen ? (set.debt?.unaccounted() ?? null) : behind;
 }
 
 type Slow = PendingAnswer<DriveOutcome<KeyState>>;
@@ -281,7 +298,7 @@ async function answersOf(set: ErasureSet, slow: readonly Slow[], into: (KeyState
 
 /** Judges the answers, and reports the key as damaged if drives differ. */
 function judge(set: ErasureSet, key: ObjectPath, states: readonly (KeyState | undefined)[]): KeyReading {
-  const { reading, isDamaged } = judgeKey(set, key, states, behindOf(set, key));
+  const { reading, isDamaged } = judgeKey(set, key, states, distrusted(set, key, states));
   // A drive that differs may be about to take the unsettled write.
   if ((reading.merged.differing.length > 0 || isDamaged) && !set.unsettled.has(nameOf(key)))
     set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" });

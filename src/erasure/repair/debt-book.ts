@@ -91,6 +91,11 @@ export class DebtBook implements DebtSink {
     return found;
   }
 
+  unaccounted(): ReadonlySet<number> | null {
+    const found = this.accounts.flatMap(({ isIncomplete }, i) => (isIncomplete || this.isUnsure(i) ? [i] : []));
+    return found.length === 0 ? null : new Set(found);
+  }
+
   private isUnsure(position: number): boolean {
     return this.joining.size + this.unsure.size > 0 && (this.joining.has(position) || this.unsure.has(position));
   }

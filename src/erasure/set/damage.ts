@@ -30,6 +30,8 @@ export interface DebtSink {
    * no drive.
    */
   behind(key: ObjectPath): ReadonlySet<number> | null;
+  /** Positions of the drives that may have missed or lost more than is noted. Null = no drive. */
+  unaccounted(): ReadonlySet<number> | null;
   /**
    * The removals of this key that the drive at the position missed: version id -> stamp of the removal. Null = none.
    */
