@@ -10,9 +10,9 @@ import type { XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { decodedVersion, type XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import type { AnyVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import type { MergedVersion } from "../set/quorum.ts";
+import { type MergedVersion, versionQuorum } from "../set/quorum.ts";
 import type { KeyReading } from "./judge-key.ts";
-import { findVersion, type LocatedKey } from "./locate.ts";
+import { findVersion, type LocatedKey, type PoolReading } from "./locate.ts";
 import type { ShardLayout, ShardPlace } from "./read-shards.ts";
 import type { StoredPart, StoredVersion } from "./store.ts";
 
@@ -67,13 +67,18 @@ function storedParts(body: AnyVersion): StoredPart[] {
   return parts;
 }
 
+/** False if all drives answer, and too few of them have the version. */
+function mayBeReadable({ set, reading }: PoolReading, header: XlHeader): boolean {
+  const copies = reading.metas.filter((meta) => meta?.find(header.versionId)?.header.modTime === header.modTime);
+  return reading.states.includes(undefined) || copies.length >= versionQuorum(header, set.size, set.dataShards);
+}
+
 /** Summaries of the versions of a key for a listing, newest first. */
 export function listedVersions(located: LocatedKey, allVersions: boolean): readonly VersionSummary[] {
-  // Throws if silent drives may hold more: a client takes what a listing leaves out for deleted.
-  for (const { reading } of located.pools) {
-    if (!reading.states.includes(undefined)) continue;
-    for (const { versionId } of reading.merged.undecided) findVersion(located, allVersions ? versionId : undefined);
-  }
+  // Throws if an undecided version may yet be read: a client takes what a listing leaves out for deleted.
+  for (const pool of located.pools)
+    for (const header of pool.reading.merged.undecided)
+      if (mayBeReadable(pool, header)) findVersion(located, allVersions ? header.versionId : undefined);
   return located.versions.map(({ reading, merged }) =>
     summarize(decodedOn(reading, merged, merged.holders[0] as number)),
   );

@@ -1,7 +1,9 @@
 /** Listings while nodes are away. */
 import { expect, test } from "bun:test";
+import type { KeptSet } from "../../../src/background/kept-set.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
-import { NO_SIGNAL, putBytes } from "../simulated-store.ts";
+import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { listRequest, NO_SIGNAL, putBytes } from "../simulated-store.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const FOUR = { nodes: 4, drivesEach: 1, parity: 1, inlineBytesMax: 4096, hasCare: false };
@@ -18,4 +20,18 @@ test.each(["k", "a//b"])("a listing fails rather than leave out %s, which too fe
     const listing = all.store(2).pools.list({ ...asked, allVersions, signal: NO_SIGNAL });
     expect(await all.time.finish(listing.catch((error: { code: string }) => error.code))).toBe("ReadQuorum");
   }
+});
+
+test("a listing fails rather than leave out a key that only drives show which are yet to be compared", async () => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, FOUR);
+  all.network.hasLateCalls = false;
+  all.network.cut(1, 4);
+  await all.time.finish(putBytes(all.store(1).pools, "k", Buffer.from("acknowledged")));
+  await all.time.pass(3_000);
+  await all.time.finish(all.node(1).rest());
+  all.network.mend(1, 4);
+  const [{ set, book }] = all.store(2).sets as [KeptSet];
+  for (const position of [0, 1, 2]) await all.time.finish(book.joins(position, set.drives[position] as Drive, false));
+  const listing = all.store(2).pools.list(listRequest({}));
+  expect(await all.time.finish(listing.catch((error: { code: string }) => error.code))).toBe("ReadQuorum");
 });
