@@ -14,8 +14,6 @@ import {
   type Drive,
   DriveError,
   type DriveErrorCode,
-  type DriveOutcome,
-  type FenceAnswer,
   nameOf,
   type ObjectPath,
   type Stamp,
@@ -29,11 +27,11 @@ import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet, Unsettled } from "../set/erasure-set.ts";
 import { type CommitVote, judgeCommit } from "../set/quorum.ts";
 import { Contest } from "./contest.ts";
+import { type Asking, type Fate, fateOf } from "./fate.ts";
 import { keepUnchanged } from "./other-pools.ts";
 import {
   type Changes,
   type CommitPlan,
-  mayHold,
   oweMissed,
   settle,
   settleDecided,
@@ -43,11 +41,17 @@ import {
 
 const NONE: ReadonlySet<number> = new Set();
 const NO_STAMPS: readonly Stamp[] = [];
-/** How often this node asks what became of a write on which another node decides. */
-const LOOKS = 5;
 
-/** The key has changed since it was read. Nothing of the write is left. */
-class Overtaken extends QuorumError {}
+/** The key has changed since it was read, or was read on too few drives. Nothing of the write is left. */
+class Overtaken extends QuorumError {
+  constructor(
+    readonly key: ObjectPath,
+    { code, message, detail }: QuorumError,
+  ) {
+    super(code, message, detail);
+  }
+}
+/** So many tries follow each other at once. Further ones pause, and only rivals on other nodes are worth them. */
 const OVERTAKEN_MAX = 50;
 
 /**
@@ -56,13 +60,18 @@ const OVERTAKEN_MAX = 50;
  */
 export async function writeOnRead<T>(sets: readonly ErasureSet[], name: string, work: () => Promise<T>): Promise<T> {
   let lock: Disposable | null = null;
+  let contest: Contest | null = null;
   try {
     for (let tries = 1; ; tries++) {
       for (const { contended } of sets) if (contended?.wantsLock(name) === true) lock ??= await contended.lock(name);
       try {
         return await work();
       } catch (error) {
-        if (!(error instanceof Overtaken) || tries === OVERTAKEN_MAX) throw error;
+        if (!(error instanceof Overtaken)) throw error;
+        if (tries < OVERTAKEN_MAX) continue;
+        if (sets[0] === undefined) throw error;
+        contest ??= new Contest(sets[0], error.key);
+        if (!(await contest.mayTryAgain())) throw error;
       }
     }
   } finally {
@@ -86,7 +95,8 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
       const known = set.unsettled.get(name);
       const settles = committedStamps(plan.reading, known?.stamp);
       const at: CommitTerms = { stamp, prior: null, settles, overDamage: false };
-      const asking = { plan, changes: plan.changesAt(stamp), terms: at };
+      const askedMs = set.resources.stamps.isShared ? set.clock.elapsedMs() : 0;
+      const asking = { plan, changes: plan.changesAt(stamp), terms: at, askedMs };
       const round = askAll(set, asking, known);
       const first = await round.over;
       const anew = damagedNeeded(plan, first);
@@ -104,22 +114,24 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
       let fate: Fate = verdict === "refused" && (await takeBack(set, key, stamp, votes)) ? "gone" : "unknown";
       if (fate === "unknown" && contest.isShared) fate = await fateOf(set, asking, votes, contest);
       if (fate === "committed") {
+        oweMissed(set, { plan, name, stamp, votes, changes: asking.changes }, anew);
         background.track(settleDecided(set, key, stamp, removedIn(asking.changes)), key.bucket);
         return stamp;
       }
       const refusedBy = outcomes.flatMap((o) => (o?.ok === true && o.value?.accepted === false ? [o.value] : []));
       if (refusedBy.some((r) => r.reason === "doubt" || r.reason === "prior")) set.contended?.note(name);
       if (fate === "gone" && plan.reading === null) await contest.queue(); // other writes queue before they read again
-      const mayRetry =
-        refusedBy.every((r) => r.reason === "stale") ||
-        (refusedBy.some((r) => r.reason === "doubt") && (await contest.clear(background)));
+      const mayRetry = refusedBy.some((r) => r.reason === "doubt")
+        ? await contest.clear(background)
+        : refusedBy.some((r) => r.reason === "stale");
       const error = failureOf(plan, outcomes, votes, fate);
       if (fate === "unknown") {
         set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
         throw error;
       }
-      if (refusedBy.some((r) => r.reason === "prior")) throw new Overtaken(error.code, error.message, error.detail);
-      if (refusedBy.length === 0 || !mayRetry || !(await contest.mayTryAgain())) throw error;
+      const wantsUnread = refusedBy.some((r) => r.reason === "missing") && hasSlowDrive(set, plan.reading);
+      if (wantsUnread || refusedBy.some((r) => r.reason === "prior")) throw new Overtaken(key, error);
+      if (!mayRetry || !(await contest.mayTryAgain())) throw error;
       for (const refused of refusedBy) if (refused.stamp > floor) floor = refused.stamp;
     }
   } finally {
@@ -129,51 +141,9 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
 
 async function demandUnchanged(pools: readonly PoolReading[], stamp: Stamp, background: BackgroundWork): Promise<void> {
   const kept = await Promise.all(pools.map((pool) => keepUnchanged(pool, stamp, background)));
-  if (kept.includes(false)) throw new Overtaken("WriteQuorum", "the key was changed in another pool");
-}
-
-/** What became of a write that did not reach its quorum. "gone": it has no effect, and never will have one. */
-type Fate = "committed" | "gone" | "unknown";
-
-/**
- * Finds out what became of a write that could not be taken back, because another node decides on it. A fence keeps
- * drives that lack the write from being given it by others. Then each drive says whether it has the write. It is gone
- * only if every drive that may have taken it confirms that: others may count a drive that came back empty for it.
- */
-async function fateOf(
-  set: ErasureSet,
-  { plan, changes, terms }: Asking,
-  votes: readonly CommitVote[],
-  contest: Contest,
-): Promise<Fate> {
-  const { key, quorum } = plan;
-  for (let look = 0; look < LOOKS; look++) {
-    await contest.pause();
-    let highest = terms.stamp;
-    for (const state of await set.each((drive) => drive.read(key)))
-      if (state.ok) highest = later(highest, later(state.value.promised, state.value.stamp));
-    const fence = set.resources.stamps.above(highest);
-    const fenced = await set.each((drive) => drive.fence(key, fence));
-    const answers = await set.each((drive, i) => {
-      const change = changes[i] ?? null;
-      const isFenced = fenced[i]?.ok === true && fenced[i].value.promised;
-      return change === null || !isFenced ? Promise.resolve(good(null)) : drive.commit(key, change, terms);
-    });
-    const has = answers.map((answer) => (answer.ok && answer.value !== null ? answer.value.accepted : null));
-    const isSettled = has.some((held, i) => held === true && !isInDoubtOn(fenced[i], terms.stamp));
-    if (isSettled || has.filter((held) => held === true).length >= quorum) return "committed";
-    if (has.filter((held) => held === false).length <= set.size - quorum) continue;
-    const gone = await set.each((drive, i) =>
-      mayHold(votes[i]) ? drive.restore(key, fence, terms.stamp) : Promise.resolve(good(true)),
-    );
-    if (gone.every((answer, i) => !mayHold(votes[i]) || (answer.ok && answer.value))) return "gone";
-  }
-  return "unknown";
-}
-
-/** True if the drive had the operation in doubt when it was fenced. */
-function isInDoubtOn(answer: DriveOutcome<FenceAnswer> | undefined, stamp: Stamp): boolean {
-  return answer?.ok === true && answer.value.state.prev !== null && answer.value.state.stamp === stamp;
+  const changed = pools[kept.indexOf(false)];
+  if (changed === undefined) return;
+  throw new Overtaken(changed.reading.key, new QuorumError("WriteQuorum", "the key was changed in another pool"));
 }
 
 function removedIn(changes: Changes): readonly string[] {
@@ -201,13 +171,6 @@ function failureOf(
   };
   if (fate === "unknown") return new QuorumError("OutcomeUnknown", `${words}; the outcome is unknown`, detail);
   return new QuorumError(full ? "StorageFull" : "WriteQuorum", words, detail);
-}
-
-/** What the drives are asked in one attempt. */
-interface Asking {
-  readonly plan: CommitPlan;
-  readonly changes: Changes;
-  readonly terms: CommitTerms;
 }
 
 /** Sends COMMIT to every drive, on the condition that the drive still has what it showed. */
@@ -247,6 +210,13 @@ function promisedAt(set: ErasureSet, { plan }: Asking, position: number): Stamp 
  */
 function isUnread(set: ErasureSet, reading: KeyReading | null, position: number): boolean {
   return reading !== null && reading.states[position] === undefined && set.resources.stamps.isShared;
+}
+
+/** True if a drive was left out only because it answered the reading too late. */
+function hasSlowDrive(set: ErasureSet, reading: KeyReading | null): boolean {
+  const isSlow = (drive: Drive | null, i: number): boolean =>
+    drive?.state === "ok" && drive.isSilent !== true && !set.rebuilding.has(i) && isUnread(set, reading, i);
+  return set.drives.some(isSlow);
 }
 
 /** The error of a drive that is late with as many bytes as memory may hold for it. */

@@ -3,7 +3,7 @@
  * write of a key at a time, so of several nodes that write at once none may reach its quorum. Each takes its write
  * back, queues for the lock of the key, waits for a moment that chance decides, and tries again.
  */
-import { nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
+import { type DriveOutcome, type KeyState, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { decideDoubt } from "./settle-write.ts";
@@ -11,10 +11,15 @@ import { decideDoubt } from "./settle-write.ts";
 /** Tries against what this node left itself. Another one would meet the same. */
 const TRIES = 4;
 /** How long a request tries against writes of other nodes, in ms. */
-const CONTEST_MS = 5_000;
-/** A write of another node that is in doubt for longer than this is decided by whom it hinders, in ms. */
+const CONTEST_MS = 20_000;
+/**
+ * A write of another node that is in doubt for longer than this is decided by whom it hinders, in ms. Each failed try
+ * adds as much, so that slow nodes do not undo each other's writes for ever.
+ */
 const PATIENCE_MS = 100;
+/** The longest pause between two looks at the drives, and between two tries. In ms. */
 const PAUSE_MS_MAX = 64;
+const BACK_OFF_MS_MAX = 1_024;
 
 export class Contest {
   private tries = 0;
@@ -48,7 +53,7 @@ export class Contest {
     this.tries++;
     if (!this.isShared) return this.tries < TRIES;
     if (this.isOver) return false;
-    await this.pause();
+    await this.pause(BACK_OFF_MS_MAX);
     return true;
   }
 
@@ -56,9 +61,9 @@ export class Contest {
     return this.set.clock.elapsedMs() - this.sinceMs > CONTEST_MS;
   }
 
-  async pause(): Promise<void> {
+  async pause(limitMs = PAUSE_MS_MAX): Promise<void> {
     const { clock, rng } = this.set.resources;
-    await clock.sleep(rng.next() * Math.min(2 ** this.tries, PAUSE_MS_MAX));
+    await clock.sleep(rng.next() * Math.min(2 ** this.tries, limitMs));
   }
 
   /**
@@ -66,28 +71,34 @@ export class Contest {
    * time before it is decided here. False: it cannot be decided now.
    */
   async clear(background: BackgroundWork): Promise<boolean> {
+    if (!this.isShared) return await decideDoubt(this.set, this.key, background);
     const { clock, stamps } = this.set.resources;
     let seen: Stamp = 0n;
     let seenMs = 0;
     for (;;) {
-      const newest = this.isShared ? await this.newestDoubt() : 0n;
+      const states = await this.set.each((drive) => drive.read(this.key));
+      const newest = newestDoubt(states);
       if (newest === null) return true;
       if (newest !== seen) {
         seen = newest;
         seenMs = clock.elapsedMs();
       }
-      if (!stamps.isForeign(newest) || clock.elapsedMs() - seenMs > PATIENCE_MS) break;
-      if (this.isOver) return false;
-      await this.pause();
+      if (stamps.isForeign(newest) && clock.elapsedMs() - seenMs <= PATIENCE_MS * (1 + this.tries)) {
+        if (this.isOver) return false;
+        await this.pause();
+        continue;
+      }
+      if (await decideDoubt(this.set, this.key, background)) return true;
+      // Where all drives answer, only the fence of another node keeps a doubt from being decided.
+      if (!states.every(({ ok }) => ok) || !(await this.mayTryAgain())) return false;
     }
-    return await decideDoubt(this.set, this.key, background);
   }
+}
 
-  /** The stamp of the newest operation in doubt on any drive; null = there is none. */
-  private async newestDoubt(): Promise<Stamp | null> {
-    let newest: Stamp | null = null;
-    for (const state of await this.set.each((drive) => drive.read(this.key)))
-      if (state.ok && state.value.prev !== null && state.value.stamp > (newest ?? 0n)) newest = state.value.stamp;
-    return newest;
-  }
+/** The stamp of the newest operation in doubt on any drive; null = there is none. */
+function newestDoubt(states: readonly DriveOutcome<KeyState>[]): Stamp | null {
+  let newest: Stamp | null = null;
+  for (const state of states)
+    if (state.ok && state.value.prev !== null && state.value.stamp > (newest ?? 0n)) newest = state.value.stamp;
+  return newest;
 }

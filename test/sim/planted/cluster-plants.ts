@@ -136,6 +136,14 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     test: "happen twice",
   },
   {
+    name: "nodes: settled on one drive counts as committed",
+    file: "src/erasure/write/fate.ts",
+    find: "removes || holders.length > set.size - deleteQuorum(set.size)",
+    replace: "true",
+    by: RACES,
+    test: "below its rival",
+  },
+  {
     name: "nodes: undo-newer (than the fence)",
     file: RESOLVE,
     find: "set.resources.stamps.above(highest)",

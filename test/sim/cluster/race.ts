@@ -1,0 +1,88 @@
+/** Race: a simulated cluster in which a test refuses or delays single calls. No lock and no healer runs. */
+import { expect } from "bun:test";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { bad } from "../../../src/core/fan-out.ts";
+import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
+import { type AnyCalls, type CallName, DRIVE_CALLS } from "../../../src/storage/drive/drive-calls.ts";
+import { KeyClients } from "./key-clients.ts";
+import { canBe, describe } from "./key-history.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
+
+const codec = loadCodec();
+export const key = "k";
+export const PATH = { bucket: "bucket", path: key };
+
+type Effect = (deliver: () => Promise<unknown>, ended: Promise<void>) => Promise<unknown>;
+export const REFUSED: Effect = () => Promise.resolve(bad(new DriveError("Faulty", "away")));
+export const DELAYED: Effect = (deliver, ended) => ended.then(deliver);
+/** The drive gets the call at once. The caller gets a timeout in the end. */
+export const UNANSWERED: Effect = (deliver, ended) =>
+  Promise.all([deliver(), ended]).then(() => bad(new DriveError("Timeout", "no answer")));
+
+/** Nodes with one drive each. Both count from 1. */
+export class Race {
+  readonly clients: KeyClients;
+  private readonly begun: Promise<unknown>[] = [];
+  constructor(readonly all: SimulatedCluster) {
+    this.clients = new KeyClients(all);
+  }
+
+  /** The key has the content 1, unless `isEmpty`. */
+  static async start({ nodes = 4, parity = 2, isEmpty = false } = {}): Promise<Race> {
+    const shape = { nodes, drivesEach: 1, parity, inlineBytesMax: 4096, hasCare: false, hasKeyLocks: false };
+    const at = new Race(await SimulatedCluster.start(codec, 1, shape));
+    await at.all.time.finish(Promise.all(at.all.nodes.map((node) => node.rest())));
+    if (!isEmpty) await at.put(1);
+    return at;
+  }
+
+  set(node: number): ErasureSet {
+    return this.all.store(node).pools.allSets[0] as ErasureSet;
+  }
+
+  /** Disturbs the calls of a node to some drives, until the returned function is called. */
+  disturb(node: number, call: CallName | "all", drives: readonly number[], effect: Effect): () => Promise<void> {
+    const { promise: ended, resolve } = Promise.withResolvers<void>();
+    let isOver = false;
+    const seen = this.set(node).drives as Drive[];
+    for (const number of drives)
+      seen[number - 1] = new Proxy(seen[number - 1] as Drive, {
+        get(drive, name: CallName | "near"): unknown {
+          if (name === "near") return null;
+          if (!(name in DRIVE_CALLS)) return Reflect.get(drive, name);
+          return (...given: Parameters<AnyCalls[CallName]>) => {
+            const deliver = (): Promise<unknown> => (drive as unknown as AnyCalls)[name](...given);
+            return !isOver && (call === "all" || call === name) ? effect(deliver, ended) : deliver();
+          };
+        },
+      });
+    return () => {
+      isOver = true;
+      resolve();
+      return this.run(ended);
+    };
+  }
+
+  /** Lets the work go on as far as it comes. */
+  run(work: Promise<unknown>): Promise<void> {
+    this.begun.push(work);
+    return this.all.time.pass(500);
+  }
+  put(node: number, how: Parameters<KeyClients["put"]>[2] = {}): Promise<void> {
+    return this.run(this.clients.put({ node, key }, 900, how));
+  }
+  /** Reads while the drives `without` are away. */
+  async get(node: number, without: readonly number[] = [], id: string | null = null): Promise<void> {
+    const end = this.disturb(node, "all", without, REFUSED);
+    await this.all.time.finish(this.clients.get({ node, key }, { id }));
+    await end();
+  }
+
+  /** `outcomes`: of all operations in the order of their beginning, and for a read the content that it saw. */
+  expect(outcomes: string): void {
+    const history = this.clients.histories.get(key) ?? [];
+    expect(canBe(history) ? "" : `not linearizable:\n${describe(history)}`).toBe("");
+    expect(history.map(({ outcome, seen }) => seen?.content ?? outcome).join(" ")).toBe(outcomes);
+  }
+}
