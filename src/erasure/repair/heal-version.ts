@@ -75,7 +75,8 @@ export async function healKey(set: ErasureSet, key: ObjectPath, locks: Locks, ho
       else for (const target of group) if (!healed.includes(target.position)) groups.push([target]);
     }
   if (failures[0] !== undefined) throw failures[0];
-  const lacking = needy.map(({ position }) => position).filter((i) => !healed.includes(i));
+  const unhealed = needy.map(({ position }) => position).filter((i) => !healed.includes(i));
+  const lacking = [...set.drives.keys()].filter((i) => unhealed.includes(i) || isRemovalPutOff(set, reading, i));
   const silent = [...set.drives.keys()].filter((i) => reading.states[i] === undefined && !healed.includes(i));
   return { healed: healed.sort((a, b) => a - b), lacking, isUndecided, silent, bytes: heal.bytes };
 }
@@ -127,6 +128,11 @@ function groupsOf(targets: readonly Target[]): (readonly Target[])[] {
   const hasCopy = ({ lacking, position }: Target): boolean => lacking.some(({ copies }) => copies.includes(position));
   const groups = [...targets.filter(hasCopy).map((target) => [target]), targets.filter((target) => !hasCopy(target))];
   return groups.filter((group) => group.length > 0);
+}
+
+/** True if the drive is owed a removal and is in doubt about a newer write: nothing is removed from it then. */
+function isRemovalPutOff(set: ErasureSet, { key, states }: KeyReading, position: number): boolean {
+  return states[position]?.prev != null && (set.debt?.removed(position, key)?.size ?? 0) > 0;
 }
 
 /** True if the drive did not answer. A replaced drive is not silent: it has nothing to tell. */
