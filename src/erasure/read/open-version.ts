@@ -61,7 +61,8 @@ class DataInFiles implements OpenedData {
   ) {}
 
   get files(): HeldData {
-    return shardSources(this.reading, this.merged).layout;
+    const { places, k } = shardSources(this.reading, this.merged).layout;
+    return { places, k, hasMore: isIncomplete(this.reading) };
   }
 
   stream(sink: ByteSink, offset: number, length: number): Promise<void> {
@@ -218,8 +219,7 @@ async function streamFiles(
       if (again?.header.modTime === merged.header.modTime) {
         known = more;
         found = again;
-      } else if (isReplaced) throw error;
-      else isReplaced = true;
+      } else isReplaced = true;
     }
   }
 }
@@ -230,6 +230,8 @@ async function streamFiles(
  */
 function onAllDrives(set: ErasureSet, layout: ShardLayout): ShardLayout {
   const order = set.distribution(layout.key);
+  // Other servers may have spread the shards in another order.
+  if (layout.places.some((place, shard) => place !== null && order[place.position] !== shard + 1)) return layout;
   const dataDir = layout.places.find((place) => place !== null)?.dataDir ?? "";
   const places = layout.places.map((place, shard) => place ?? { position: order.indexOf(shard + 1), dataDir });
   return { ...layout, places };

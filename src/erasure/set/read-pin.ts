@@ -12,6 +12,8 @@ export interface HeldData {
   readonly places: readonly ({ readonly position: number; readonly dataDir: string } | null)[];
   /** How many shards are needed. */
   readonly k: number;
+  /** True if the reader also turns to drives that `places` does not name. */
+  readonly hasMore: boolean;
 }
 
 export class ReadPin implements Disposable {
@@ -30,9 +32,10 @@ export class ReadPin implements Disposable {
    * Holds the data on the drives of other nodes, too. False: too few drives have them still, because the version was
    * replaced. The answer is a promise only if there are such drives.
    */
-  reach(set: ErasureSet, { places, k }: HeldData): boolean | Promise<boolean> {
+  reach(set: ErasureSet, { places, k, hasMore }: HeldData): boolean | Promise<boolean> {
     const dataDir = places.find((place) => place !== null)?.dataDir;
-    const far = set.present().filter((position) => set.drives[position]?.near === null);
+    const isOfUse = (position: number): boolean => hasMore || places.some((place) => place?.position === position);
+    const far = set.present().filter((position) => set.drives[position]?.near === null && isOfUse(position));
     if (far.length === 0 || dataDir === undefined) return true;
     const near = places.filter((place) => place !== null && set.drives[place.position]?.near != null).length;
     return this.holdFar(set, far, dataDir, k - near);
