@@ -32,7 +32,10 @@ const FRESH_MS = 2_000;
 const CACHED_MAX = 10_000;
 /** Other requests may be in the way of a removal so often. */
 const REMOVE_ATTEMPTS = 4;
-const REMOVE_PAUSE_MS = 50;
+/** Among several nodes, drives may first have to be given removals that they missed. */
+const REMOVE_ATTEMPTS_SHARED = 8;
+/** Doubles with each attempt. */
+const REMOVE_PAUSE_MS = 25;
 
 export interface Bucket {
   readonly name: string;
@@ -136,8 +139,9 @@ export class BucketCatalog {
 
   async remove(name: string): Promise<"gone" | "missing" | "not-empty"> {
     using _ = await this.removing.acquire(name);
-    for (let attempt = 1; attempt <= REMOVE_ATTEMPTS; attempt++) {
-      if (attempt > 1) await this.clock.sleep(REMOVE_PAUSE_MS);
+    const attempts = this.store.isShared ? REMOVE_ATTEMPTS_SHARED : REMOVE_ATTEMPTS;
+    for (let attempt = 1; attempt <= attempts; attempt++) {
+      if (attempt > 1) await this.clock.sleep(REMOVE_PAUSE_MS * 2 ** (attempt - 2));
       const renewed = await this.renew(name);
       if (renewed === null) return "missing";
       const emptied = await this.store.removeBucket(name, renewed.modTimeNs);

@@ -26,6 +26,8 @@ export const PEER_TOPIC = {
   runningHeals: 10,
   stopHeal: 11,
   pollHeal: 12,
+  /** What drives have missed is in somebody's way: give it to them now. */
+  payDebts: 13,
 } as const;
 export type PeerTopic = (typeof PEER_TOPIC)[keyof typeof PEER_TOPIC];
 

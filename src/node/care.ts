@@ -13,10 +13,15 @@ import { LeftDebts } from "../background/left-debts.ts";
 import { Readiness } from "../background/readiness.ts";
 import { Rebuild } from "../background/rebuild.ts";
 import { Upkeep, type UpkeepSettings } from "../background/upkeep.ts";
+import { JsonTopic } from "../core/json-topic.ts";
+import { PEER_TOPIC } from "../core/peers.ts";
 import { EventLoopLag } from "../observe/event-loop-lag.ts";
 import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { AssembledStore } from "./assemble-store.ts";
+
+/** A drive that missed a removal cannot remove its bucket. Only the node that removed the version has the proof. */
+const PAY_DEBTS = new JsonTopic(PEER_TOPIC.payDebts, { question: {}, answer: {} });
 
 export interface CareOptions {
   readonly store: AssembledStore;
@@ -69,6 +74,14 @@ export class Care {
     this.heals = new HealSequences({ store: pools, peers, clock, rng: store.resources.rng, log });
     this.share.gains.listen(() => this.upkeep.resume());
     returns.listen(() => this.upkeep.replay.wake());
+    PAY_DEBTS.answer(peers, () => {
+      upkeep.replay.wake();
+      return {};
+    });
+    pools.leftovers.listen(() => {
+      upkeep.replay.wake();
+      background.track(PAY_DEBTS.askAll(peers.others, {}, clock).then(() => undefined));
+    });
     const doubts = new DoubtSweep({ sets: pools.allSets, locks, background, clock: clockOf("doubts"), log });
     this.doubts = pools.isShared ? doubts : null;
   }

@@ -4,6 +4,7 @@
  * drive of every pool.
  */
 
+import { Emitter } from "../../core/emitter.ts";
 import { processLocks } from "../../core/process-locks.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import {
@@ -64,7 +65,7 @@ import { ReadPin } from "../set/read-pin.ts";
 import { hasTaken, tellDrives, tellEnough } from "../set/tell-drives.ts";
 import { commitChange, writeOnRead } from "../write/commit-version.ts";
 import { otherPools } from "../write/other-pools.ts";
-import { whenDecided } from "../write/when-decided.ts";
+import { readLocked, whenDecided } from "../write/when-decided.ts";
 import { type StagedShards, stageShards } from "../write/write-shards.ts";
 import { deleteMarkerChanges, patchAt, putStaged } from "../write/write-version.ts";
 import { Documents } from "./documents.ts";
@@ -88,6 +89,8 @@ const NOTHING_TO_KEEP: Disposable = {
  * there.
  */
 const REPLACED_MAX = 20;
+/** After so many of them, a read among several nodes takes the locks of the key. */
+const REPLACED_UNLOCKED = 4;
 const USAGE_KEYS_MAX = 1000;
 /**
  * Errors that count as success when a bucket is made or removed: the drive has done it already, or does not any more
@@ -98,6 +101,8 @@ const DONE: readonly DriveErrorCode[] = ["Exists", "NotFound"];
 export class Pools implements Store {
   readonly locks = processLocks();
   readonly allSets: readonly ErasureSet[];
+  /** Emits when drives refuse to remove a bucket in which no listing shows anything. */
+  readonly leftovers = new Emitter();
   private readonly documents = new Documents(this);
   private readonly uploads: Uploads;
   private readonly chooser: PoolChooser;
@@ -112,7 +117,6 @@ export class Pools implements Store {
     );
   }
 
-  /** Whether other nodes write to the same drives. */
   get isShared(): boolean {
     return (this.allSets[0] as ErasureSet).resources.stamps.isShared;
   }
@@ -159,6 +163,7 @@ export class Pools implements Store {
       if (outcomes.filter((outcome) => hasTaken(outcome, DONE)).length >= needed) continue;
       if (outcomes.some((outcome) => !outcome.ok && outcome.error.code === "NotEmpty")) {
         await this.makeBucket(bucket, stamp === undefined ? undefined : stamp + 1n);
+        this.leftovers.emit();
         return "in-use";
       }
       const reasons = reasonsOf(outcomes.flatMap((o) => (o.ok ? [] : [o.error])));
@@ -255,7 +260,7 @@ export class Pools implements Store {
     if (quick !== null) return new PinnedVersion(quick.version, quick.data, NOTHING_TO_KEEP);
     const pin = new ReadPin(sets, path); // before reading, so that what is found stays
     try {
-      const located = await this.locate(path);
+      const located = await this.locate(path, this.isShared && tries >= REPLACED_UNLOCKED);
       const found = findVersion(located, versionId);
       if (found === undefined) {
         pin[Symbol.dispose]();
@@ -268,7 +273,8 @@ export class Pools implements Store {
       const isHeld = held instanceof Promise ? await held : held;
       if (data !== null && (isHeld || tries === REPLACED_MAX)) return new PinnedVersion(version, data, pin);
       pin[Symbol.dispose]();
-      return await this.open(asked, tries + 1);
+      const again = (): Promise<VersionReader | null> => this.open(asked, tries + 1);
+      return await (this.isShared && tries + 1 === REPLACED_UNLOCKED ? readLocked(this, path, null, again) : again());
     } catch (error) {
       pin[Symbol.dispose]();
       throw error;

@@ -225,6 +225,9 @@ export type DocumentChange = (
 ) => Promise<Uint8Array | null> | Uint8Array | null;
 
 export interface Store {
+  /** Whether other nodes write to the same drives. */
+  readonly isShared: boolean;
+
   // ---- buckets
   /** Makes the directories of a bucket where they are missing, unless they were removed at a newer stamp. */
   makeBucket(bucket: string, stamp?: Stamp): Promise<void>;
