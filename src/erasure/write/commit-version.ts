@@ -129,7 +129,7 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
         set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
         throw error;
       }
-      const wantsUnread = refusedBy.some((r) => r.reason === "missing") && hasSlowDrive(set, plan.reading);
+      const wantsUnread = !mayRetry && outcomes.every((o) => o?.ok === true) && hasSlowDrive(set, plan.reading);
       if (wantsUnread || refusedBy.some((r) => r.reason === "prior")) throw new Overtaken(key, error);
       if (!mayRetry || !(await contest.mayTryAgain())) throw error;
       for (const refused of refusedBy) if (refused.stamp > floor) floor = refused.stamp;
