@@ -1,10 +1,23 @@
-/** Admin API: restart and stop of the server. Source: docs/admin.md §3.1. */
+/** Admin API: restart and stop of all nodes. Source: docs/admin.md §3.1. */
+import { JsonTopic } from "../core/json-topic.ts";
+import { PEER_TOPIC, type Peers } from "../core/peers.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
+import type { AdminContext } from "./context.ts";
 import { AdminError } from "./errors.ts";
 
 const ACTIONS = { restart: "ServiceRestart", stop: "ServiceStop" } as const;
+const SERVICE = new JsonTopic(PEER_TOPIC.service, { question: { action: "", dryRun: false }, answer: {} });
 
-export function service(call: AdminCall): Promise<AdminReply> {
+/** Lets this node restart or stop when an administrator has asked another one. */
+export function answerService(peers: Peers, control: AdminContext["control"]): void {
+  SERVICE.answer(peers, ({ action, dryRun }) => {
+    if (action !== "restart" && action !== "stop") throw new Error(`there is no service action ${action}`);
+    if (!dryRun) control(action);
+    return {};
+  });
+}
+
+export async function service(call: AdminCall): Promise<AdminReply> {
   const action = call.optional("action");
   if (action === "freeze" || action === "unfreeze")
     throw new AdminError("NotImplemented", "Freezing the server is not implemented.");
@@ -12,7 +25,12 @@ export function service(call: AdminCall): Promise<AdminReply> {
     throw new AdminError("MalformedPOSTRequest", `Unrecognized service action ${action} requested`);
   call.demand(ACTIONS[action]);
   const dryRun = call.optional("dry-run") === "true";
-  if (!dryRun) call.context.control(action);
-  if (call.optional("type") !== "2") return Promise.resolve(emptyReply());
-  return Promise.resolve(jsonReply({ action, dryRun, results: [{ host: call.context.server.endpoint }] }));
+  const { peers, clock, control, server } = call.context;
+  const answers = await SERVICE.askAll(peers.others, { action, dryRun }, clock);
+  if (!dryRun) control(action);
+  if (call.optional("type") !== "2") return emptyReply();
+  const others = peers.others.map(({ name }, i) =>
+    answers[i] === null ? { host: name, err: "the node has not confirmed it" } : { host: name },
+  );
+  return jsonReply({ action, dryRun, results: [{ host: server.endpoint }, ...others] });
 }

@@ -28,6 +28,8 @@ export const PEER_TOPIC = {
   pollHeal: 12,
   /** What drives have missed is in somebody's way: give it to them now. */
   payDebts: 13,
+  /** An administrator wants all nodes to restart or to stop. */
+  service: 14,
 } as const;
 export type PeerTopic = (typeof PEER_TOPIC)[keyof typeof PEER_TOPIC];
 

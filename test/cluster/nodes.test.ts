@@ -58,8 +58,13 @@ test("four nodes: one dies and returns, all stop and start, one has another secr
   expect((await nodes.client(3).get("/bucket/missed")).text).toBe("missed");
   expect(await nodes.said(1, "drive given what it missed", "/d3")).not.toBeNull();
 
-  // All stop. Half of them are too few to start, more than half serve.
-  expect(await Promise.all([1, 2, 3, 4].map((number) => nodes.node(number).stop()))).toEqual([0, 0, 0, 0]);
+  // One request stops all. Half of them are too few to start, more than half serve.
+  const stop = { query: "action=stop&type=2", headers: SIGNED_BODY };
+  const { results } = JSON.parse((await nodes.client(1).call("POST", "/minio/admin/v3/service", stop)).text) as {
+    readonly results: readonly object[];
+  };
+  expect(results).toMatchObject(nodes.numbers.map((number) => ({ host: `${nodes.hostOf(number)}:${nodes.port}` })));
+  expect(await Promise.all(nodes.numbers.map((number) => nodes.node(number).exited()))).toEqual([0, 0, 0, 0]);
   for (const number of [4, 2]) nodes.spawn(number);
   expect(await nodes.said(2, "the start waits", "too few drives are there to read")).not.toBeNull();
   const early = await nodes.client(2).put("/bucket/early", "");
