@@ -21,7 +21,12 @@ export function metricSources(
 ): ConstructorParameters<typeof Metrics>[0]["sources"] {
   const { pools } = store;
   return {
-    drives: async () => (await Promise.all(pools.allSets.map(driveFactsOf))).flat(),
+    drives: async () => {
+      const ofSets = store.sets.map(async ({ set, bays }) =>
+        (await driveFactsOf(set)).map((facts, i) => ({ ...facts, isDistant: bays[i]?.distant != null })),
+      );
+      return (await Promise.all(ofSets)).flat();
+    },
     health: () => clusterHealth(pools.allSets, { isHealing: rebuildingIn(pools.allSets) }),
     process: () => readProcessUsage(store.native),
     bucketUsage: () => usageOfBuckets(pools),

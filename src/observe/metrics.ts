@@ -37,6 +37,8 @@ export interface DriveFacts {
   readonly setIndex: number;
   readonly driveIndex: number;
   readonly online: boolean;
+  /** True if another node has the drive. */
+  readonly isDistant?: boolean;
   /** Null if the drive does not answer. */
   readonly space: {
     readonly totalBytes: number;
@@ -139,7 +141,7 @@ export class Metrics {
       const [drives, usage] = await Promise.all([this.options.sources.drives(), this.options.sources.process()]);
       this.requestFamilies(families);
       this.adminFamilies(families);
-      driveFamilies(families, drives);
+      driveFamilies(families, drives, kind);
       driveCallFamilies(families, this.options.sources.driveCalls());
       this.processFamilies(families, usage);
       this.ownFamilies(families);
@@ -395,10 +397,12 @@ function distribution(apis: ReadonlyMap<string, ApiCounter>, labels: Labels): Ro
   });
 }
 
-function driveFamilies({ gauge }: Families, drives: readonly DriveFacts[]): void {
+/** The metrics of the cluster show the space of all drives, because they may be the only ones that are collected. */
+function driveFamilies({ gauge }: Families, all: readonly DriveFacts[], kind: MetricsKind): void {
+  const drives = all.filter((d) => d.isDistant !== true);
   const online = drives.filter((d) => d.online).length;
   const each = (of: (space: NonNullable<DriveFacts["space"]>) => number): Row[] =>
-    drives.map((d) => [driveLabels(d), d.space === null ? null : of(d.space)]);
+    (kind === "cluster" ? all : drives).map((d) => [driveLabels(d), d.space === null ? null : of(d.space)]);
   gauge("minio_node_drive_total", "Drives of this node", [[{}, drives.length]]);
   gauge("minio_node_drive_online_total", "Drives of this node that answer", [[{}, online]]);
   gauge("minio_node_drive_offline_total", "Drives of this node that do not answer", [[{}, drives.length - online]]);

@@ -10,6 +10,7 @@ const root = mkdtempSync(join(tmpdir(), "sherd-nodes-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 const LARGE = Buffer.alloc(3_000_000, "large ");
 
+const PUBLIC_METRICS = { MINIO_PROMETHEUS_AUTH_TYPE: "public" };
 const SIGNED_BODY = { "x-amz-content-sha256": new Bun.CryptoHasher("sha256").digest("hex") };
 
 /** As `mc admin info` shows them. */
@@ -24,7 +25,7 @@ async function serversSeenBy(client: S3Client): Promise<readonly string[]> {
 }
 
 test("four nodes: one dies and returns, all stop and start, one has another secret, one a foreign drive", async () => {
-  await using nodes = await NodeProcesses.create(root);
+  await using nodes = await NodeProcesses.create(root, { options: () => ({ env: PUBLIC_METRICS }) });
   await nodes.start(3, 1, 4, 2);
   const statuses = [
     await nodes.client(1).put("/bucket", ""),
@@ -46,6 +47,11 @@ test("four nodes: one dies and returns, all stop and start, one has another secr
     "d3 offline offline",
     "d4 ok online",
   ]);
+
+  const metrics = await (await fetch(`${nodes.urlOf(2)}/minio/v2/metrics/cluster`)).text();
+  const total = (name: string): string | undefined =>
+    new RegExp(`^minio_${name}_total\\S* (.*)`, "m").exec(metrics)?.[1];
+  expect(["node_drive_online", "node_drive_offline", "cluster_drive_offline"].map(total)).toEqual(["1", "0", "1"]);
 
   // With another secret it is nobody's node, and says so to its clients.
   nodes.spawn(3, { env: { SHERD_CLUSTER_SECRET: "another secret" } });
