@@ -121,7 +121,7 @@ export async function startServer(
 
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const asked = Promise.withResolvers<"restart" | "stop">();
-  answerService(store.peers, asked.resolve);
+  answerService(store.peers, clock, asked.resolve);
   const parts = { store, care, neighbours, objects, identities, metrics };
   const front = { ...parts, options, outside, scheme, asked: asked.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);

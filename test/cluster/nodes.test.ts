@@ -69,7 +69,7 @@ test("four nodes: one dies and returns, all stop and start, one has another secr
   const { results } = JSON.parse((await nodes.client(1).call("POST", "/minio/admin/v3/service", stop)).text) as {
     readonly results: readonly object[];
   };
-  expect(results).toMatchObject(nodes.numbers.map((number) => ({ host: `${nodes.hostOf(number)}:${nodes.port}` })));
+  expect(results).toEqual(nodes.numbers.map((number) => ({ host: `${nodes.hostOf(number)}:${nodes.port}` })));
   expect(await Promise.all(nodes.numbers.map((number) => nodes.node(number).exited()))).toEqual([0, 0, 0, 0]);
   for (const number of [4, 2]) nodes.spawn(number);
   expect(await nodes.said(2, "the start waits", "too few drives are there to read")).not.toBeNull();
