@@ -56,14 +56,17 @@ export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
   if (state.stamp === stamp) return state.prev === null ? "settled" : "taken";
   if (state.prev?.stamp === stamp) return "settled"; // the drive takes nothing over an operation in doubt
   const { put, removed } = changeOf(doubt);
-  const has = (meta: Uint8Array | null): boolean =>
-    put.every((version) => versionsOf(meta).some((held) => isOrFollows(held, version, stamp)));
-  if (put.length > 0 && has(settledOf(state))) return "settled";
-  if (put.length > 0 && has(state.meta)) return "taken";
-  const own = new Set(versionsOf(state.meta).map(({ header }) => header.versionId));
-  if (removed.some((id) => own.has(id))) return "not";
+  // Another operation in doubt may be taken back, so what it has changed is no evidence.
+  const own = versionsOf(settledOf(state));
+  if (put.length > 0 && put.every((version) => own.some((held) => isOrFollows(held, version, stamp)))) return "settled";
+  if (own.some(({ header }) => removed.includes(header.versionId))) return "not";
   if (state.lacksKeys === true) return "untold";
   return removed.length > 0 ? "taken" : "not";
+}
+
+/** True if the drive has a version with this id that is older than the stamp, and no operation in doubt brought it. */
+export function keepsVersion(state: KeyState, versionId: string, stamp: Stamp): boolean {
+  return versionsOf(settledOf(state)).some(({ header }) => header.versionId === versionId && header.modTime < stamp);
 }
 
 /** The part of a drive's state that is not in doubt. */

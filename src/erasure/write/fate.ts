@@ -9,6 +9,7 @@
 import { good } from "../../core/fan-out.ts";
 import type { CommitTerms, DriveOutcome, FenceAnswer, Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
+import { keepsVersion } from "../set/doubts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { type CommitVote, deleteQuorum } from "../set/quorum.ts";
 import type { Contest } from "./contest.ts";
@@ -39,6 +40,8 @@ interface Witness {
   /** Null: the drive did not tell, or may still be given the write. */
   readonly has: boolean | null;
   readonly isInDoubt: boolean;
+  /** The write is a removal, and the drive still has the version. */
+  readonly keeps: boolean;
 }
 
 /** `votes`: the answers to the write itself. */
@@ -54,8 +57,10 @@ export async function fateOf(
     await contest.pause();
     const { fence, witnesses } = await hear(set, asking, votes);
     const holders = witnesses.filter(({ has }) => has === true);
-    // No write passes half of the drives without deciding this one first. A removal brings no version to replace.
-    const isProof = removes || holders.length > set.size - deleteQuorum(set.size);
+    // No write passes half of the drives without deciding this one first. A removal is proven by what is left.
+    const isProof = removes
+      ? witnesses.filter(({ fenced, keeps }) => fenced !== null && !keeps).length >= quorum
+      : holders.length > set.size - deleteQuorum(set.size);
     if (holders.length >= quorum || (isProof && holders.some(({ isInDoubt }) => !isInDoubt))) return "committed";
     const isShort = witnesses.filter(({ has }) => has === false).length > set.size - quorum;
     if (isShort && (await isGone(set, asking, fence, witnesses))) return "gone";
@@ -86,7 +91,10 @@ async function hear(
     const fenced = fences[i]?.ok === true ? fences[i].value : null;
     const has = answer.ok && answer.value !== null ? answer.value.accepted : null;
     const isInDoubt = fenced !== null && fenced.state.prev !== null && fenced.state.stamp === terms.stamp;
-    return { vote: votes[i], fenced, has, isInDoubt };
+    const change = changes[i];
+    const isKept = fenced !== null && change?.kind === "delete-version" && !isInDoubt;
+    const keeps = isKept && keepsVersion(fenced.state, change.versionId, terms.stamp);
+    return { vote: votes[i], fenced, has, isInDoubt, keeps };
   });
   return { fence, witnesses };
 }
@@ -101,7 +109,7 @@ function isClosedTo(answer: DriveOutcome<FenceAnswer> | undefined, stamp: Stamp)
 /**
  * Takes back a write that too few drives have. It is gone if every drive that may have taken it confirms that: others
  * may count a drive that came back empty for it. It is also gone if it is in doubt nowhere, and so many drives that
- * refused it confirm that it never had its quorum.
+ * refused it, or that keep the version which it removes, show that it never had its quorum.
  */
 async function isGone(set: ErasureSet, asking: Asking, fence: Stamp, witnesses: readonly Witness[]): Promise<boolean> {
   const { plan, terms, askedMs } = asking;
@@ -115,7 +123,8 @@ async function isGone(set: ErasureSet, asking: Asking, fence: Stamp, witnesses: 
   const confirms = (i: number): boolean => answers[i]?.ok === true && answers[i].value;
   const keepers = witnesses.filter(({ vote }, i) => mayHold(vote) && !confirms(i));
   if (keepers.length === 0) return true;
-  if (plan.removes || keepers.some(({ fenced, isInDoubt }) => fenced === null || isInDoubt)) return false;
+  if (keepers.some(({ fenced, isInDoubt }) => fenced === null || isInDoubt)) return false;
+  if (plan.removes) return witnesses.filter(({ keeps }) => keeps).length > set.size - plan.quorum;
   const refusers = witnesses.filter((witness, i) => isRefuser(witness) && confirms(i));
   return refusers.length > set.size - plan.quorum && set.clock.elapsedMs() - askedMs < REFUSAL_MS;
 }

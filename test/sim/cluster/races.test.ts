@@ -194,3 +194,43 @@ test.each([
   await at.get(3);
   at.expect(outcomes);
 });
+
+test("a rival that comes while a resolver looks is no holder of the write that it judges", async () => {
+  const at = await Race.start({ parity: 1 });
+  at.disturb(1, "commit", [3, 4], DELAYED);
+  await at.put(1);
+  const fence = at.disturb(3, "fence", [1, 2, 3, 4], DELAYED);
+  await at.run(resolveDoubt(at.set(3), PATH));
+  at.all.node(2).clock.aheadMs = -750; // above the write, and below the fence
+  at.disturb(2, "commit", [1, 2, 4], DELAYED);
+  await at.put(2);
+  await fence();
+  await at.get(4);
+  at.expect("ok unknown unknown 1");
+});
+
+test("two removals that each have half of the drives do not count together", async () => {
+  const at = await Race.start();
+  const first = at.disturb(1, "commit", [1, 2], DELAYED);
+  at.disturb(1, "commit", [3, 4], REFUSED);
+  at.disturb(1, "restore", [1, 2], DELAYED);
+  await at.run(at.clients.remove({ node: 1, key }));
+  at.disturb(2, "commit", [1, 2], DELAYED);
+  await at.run(at.clients.remove({ node: 2, key }));
+  await first();
+  await at.get(3);
+  at.expect("ok unknown unknown 1");
+});
+
+test("a removal that one drive has settled is not acknowledged while its version can be read", async () => {
+  const at = await Race.start();
+  at.disturb(1, "commit", [3, 4], REFUSED);
+  const restore = at.disturb(1, "restore", [2], DELAYED);
+  await at.run(at.clients.remove({ node: 1, key }));
+  const drive = at.set(3).drives[1] as Drive;
+  const state = await at.all.time.finish(drive.read(PATH));
+  await at.run(drive.settle(PATH, state.ok ? state.value.stamp : 0n));
+  await restore();
+  await at.get(3);
+  at.expect("ok unknown 1");
+});

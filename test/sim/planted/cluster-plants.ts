@@ -138,10 +138,18 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: settled on one drive counts as committed",
     file: "src/erasure/write/fate.ts",
-    find: "removes || holders.length > set.size - deleteQuorum(set.size)",
+    find: "holders.length > set.size - deleteQuorum(set.size)",
     replace: "true",
     by: RACES,
     test: "below its rival",
+  },
+  {
+    name: "nodes: a rival in doubt is evidence",
+    file: DOUBTS,
+    find: "const own = versionsOf(settledOf(state));",
+    replace: "const own = versionsOf(state.meta);",
+    by: RACES,
+    test: "while a resolver looks",
   },
   {
     name: "nodes: undo-newer (than the fence)",
