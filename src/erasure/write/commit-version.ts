@@ -27,7 +27,7 @@ import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet, Unsettled } from "../set/erasure-set.ts";
 import { type CommitVote, judgeCommit } from "../set/quorum.ts";
 import { Contest } from "./contest.ts";
-import { type Asking, type Fate, fateOf } from "./fate.ts";
+import { type Asking, type Fate, fateOf, mayBeCounted } from "./fate.ts";
 import { keepUnchanged } from "./other-pools.ts";
 import {
   type Changes,
@@ -111,7 +111,9 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
         return stamp;
       }
       contest ??= new Contest(set, key);
-      let fate: Fate = verdict === "refused" && (await takeBack(set, key, stamp, votes)) ? "gone" : "unknown";
+      const isOpen = contest.isShared && mayBeCounted(asking, votes);
+      let fate: Fate =
+        !isOpen && verdict === "refused" && (await takeBack(set, key, stamp, votes)) ? "gone" : "unknown";
       if (fate === "unknown" && contest.isShared) fate = await fateOf(set, asking, votes, contest);
       if (fate === "committed") {
         oweMissed(set, { plan, name, stamp, votes, changes: asking.changes }, anew);

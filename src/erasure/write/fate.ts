@@ -9,6 +9,7 @@
 import { good } from "../../core/fan-out.ts";
 import type { CommitTerms, DriveOutcome, FenceAnswer, Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
+import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
 import { keepsVersion } from "../set/doubts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { type CommitVote, deleteQuorum } from "../set/quorum.ts";
@@ -44,6 +45,23 @@ interface Witness {
   readonly keeps: boolean;
 }
 
+/**
+ * True if readers may count a removal that was refused: for them a drive without the version has done its part, whatever
+ * it has answered. Such a removal must not be taken back without a fence.
+ */
+export function mayBeCounted(asking: Asking, votes: readonly CommitVote[]): boolean {
+  const done = votes.filter((vote, i) => mayHold(vote) || hadNothingToRemove(asking, i));
+  return votes.some(mayHold) && done.length >= asking.plan.quorum;
+}
+
+/** True if the write is a removal, and the drive did not have the version when it was read. */
+function hadNothingToRemove({ plan: { reading }, changes }: Asking, position: number): boolean {
+  const change = changes[position];
+  const state = reading?.states[position];
+  if (change?.kind !== "delete-version" || state === undefined || state.lacksKeys === true) return false;
+  return isReadable(state.meta) && reading?.metas[position]?.find(change.versionId) === undefined;
+}
+
 /** `votes`: the answers to the write itself. */
 export async function fateOf(
   set: ErasureSet,
@@ -62,6 +80,9 @@ export async function fateOf(
       ? witnesses.filter(({ fenced, keeps }) => fenced !== null && !keeps).length >= quorum
       : holders.length > set.size - deleteQuorum(set.size);
     if (holders.length >= quorum || (isProof && holders.some(({ isInDoubt }) => !isInDoubt))) return "committed";
+    const isWithout = ({ has, fenced, keeps }: Witness, i: number): boolean =>
+      has === true || (fenced?.promised === true && !keeps && hadNothingToRemove(asking, i));
+    if (holders.length > 0 && witnesses.filter(isWithout).length >= quorum) return "committed";
     const isShort = witnesses.filter(({ has }) => has === false).length > set.size - quorum;
     if (isShort && (await isGone(set, asking, fence, witnesses))) return "gone";
     isRivalled =

@@ -234,3 +234,22 @@ test("a removal that one drive has settled is not acknowledged while its version
   await at.get(3);
   at.expect("ok unknown 1");
 });
+
+test("a removal that readers have counted is not taken back because a drive without the version refuses it", async () => {
+  const at = await Race.start({ isEmpty: true });
+  const missed = at.disturb(2, "commit", [4], REFUSED);
+  await at.put(2);
+  await missed();
+  const commit = at.disturb(1, "commit", [3, 4], DELAYED);
+  await at.run(at.clients.remove({ node: 1, key }));
+  await at.get(3);
+  const stamp = at.set(3).resources.stamps.above(0n);
+  for (const drive of at.set(3).drives.slice(2)) await at.run((drive as Drive).fence(PATH, stamp));
+  at.disturb(1, "restore", [1, 2], (deliver) => {
+    at.disturb(1, "read", [1, 2, 3, 4], DELAYED); // no second try hides it
+    return deliver();
+  });
+  await commit();
+  await at.get(3);
+  at.expect("ok ok 0 0");
+});
