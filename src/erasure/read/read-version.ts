@@ -153,6 +153,7 @@ function settled(set: ErasureSet, reading: KeyReading, how: Ask): Promise<KeyRea
 /**
  * True if the answers may be from before and after a change. Where several nodes write, that is so if fewer drives than
  * meet every write show the newest change: an answer without it may also be from before a change that it followed.
+ * It is also so if half of the drives show it, and the other half a version that it may have removed.
  */
 function mayBeMoving(set: ErasureSet, { merged, states }: KeyReading): boolean {
   if (merged.hasTraces || !set.resources.stamps.isShared) return merged.hasTraces;
@@ -163,7 +164,8 @@ function mayBeMoving(set: ErasureSet, { merged, states }: KeyReading): boolean {
     shown = state.stamp === newest ? shown + 1 : 1;
     newest = state.stamp;
   }
-  return shown < set.size - Math.floor(set.size / 2);
+  if (2 * shown !== set.size) return 2 * shown < set.size;
+  return merged.versions.some(({ copies }) => copies.every((position) => states[position]?.stamp !== newest));
 }
 
 /** The states before any drive has answered. */

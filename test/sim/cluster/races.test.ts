@@ -253,3 +253,19 @@ test("a removal that readers have counted is not taken back because a drive with
   await at.get(3);
   at.expect("ok ok 0 0");
 });
+
+test("a condition does not rest on half of the drives from before a removal and half from after it", async () => {
+  const at = await Race.start();
+  let reads = 0;
+  const late = Promise.withResolvers<void>();
+  at.disturb(2, "read", [1, 2], (deliver) => (++reads > 2 ? deliver() : late.promise.then(deliver)));
+  const writing = at.clients.put({ node: 2, key }, 900, { over: 1 });
+  await at.all.time.pass(30);
+  at.disturb(1, "commit", [4], REFUSED);
+  await at.all.time.finish(at.clients.remove({ node: 1, key }));
+  await at.all.time.pass(30);
+  late.resolve();
+  await at.run(writing);
+  await at.get(3);
+  at.expect("ok refused ok 0");
+});
