@@ -136,7 +136,7 @@ async function standingStill(set: ErasureSet, { key, states, how }: Asked): Prom
   const again = silence(set);
   const heard = [...states.keys()].filter((position) => states[position] !== undefined);
   await ask(set, key, heard, { into: again, how });
-  if (heard.some((position) => again[position]?.stamp !== states[position]?.stamp)) return null;
+  if (heard.some((position) => !isUnchanged(again[position], states[position]))) return null;
   try {
     const second = judge(set, key, again);
     return second.merged.undecided.length > 0 ? null : second;
@@ -168,6 +168,11 @@ function mayBeMoving(set: ErasureSet, { merged, states }: KeyReading): boolean {
   return merged.versions.some(({ copies }) => copies.every((position) => states[position]?.stamp !== newest));
 }
 
+/** A write that was settled between two answers may have reached drives that answered earlier. */
+function isUnchanged(one: KeyState | undefined, other: KeyState | undefined): boolean {
+  return one?.stamp === other?.stamp && (one?.prev === null) === (other?.prev === null);
+}
+
 /** The states before any drive has answered. */
 function silence(set: ErasureSet): (KeyState | undefined)[] {
   return new Array<KeyState | undefined>(set.size).fill(undefined);
@@ -193,7 +198,7 @@ async function lookAgain(set: ErasureSet, first: KeyReading, how: Ask, by = judg
     const states = silence(set);
     await answersOf(set, await ask(set, before.key, [...states.keys()], { into: states, how }), states);
     const now = by(set, before.key, states);
-    const isSame = states.every((state, i) => state?.stamp === before.states[i]?.stamp);
+    const isSame = states.every((state, i) => isUnchanged(state, before.states[i]));
     if (isSame || !mayBeMoving(set, now)) return now;
     before = now;
   }

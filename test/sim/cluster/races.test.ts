@@ -269,3 +269,17 @@ test("a condition does not rest on half of the drives from before a removal and 
   await at.get(3);
   at.expect("ok refused ok 0");
 });
+
+test("two looks are not the same if a write was settled during the second one", async () => {
+  const at = await Race.start({ nodes: 3, parity: 1 });
+  at.disturb(1, "commit", [3], REFUSED);
+  await at.put(1);
+  const commit = at.disturb(1, "commit", [2], DELAYED);
+  await at.put(1);
+  let reads = 0;
+  const read = at.disturb(3, "read", [1], (deliver, ended) => (++reads === 2 ? ended.then(deliver) : deliver()));
+  await at.run(at.clients.get({ node: 3, key }));
+  await commit();
+  await read();
+  at.expect("ok ok ok 3");
+});
