@@ -3,6 +3,7 @@
 import type { OpenedIdentities } from "../admin/open-identities.ts";
 import type { AdminOptions } from "../admin/serve.ts";
 import { serveAside } from "../admin/serve-aside.ts";
+import { answerService } from "../admin/service-operations.ts";
 import { reachableHost } from "../config/option-values.ts";
 import type { ServerOptions } from "../config/options.ts";
 import { VERSION } from "../config/version.ts";
@@ -53,6 +54,7 @@ export function frontOf(parts: FrontOptions, port: number): HttpHandler {
   const { clock, log, rng } = outside;
   const serving = { log, newRequestId: requestIds(rng), elapsedMs: () => clock.elapsedMs() };
   const shared: Shared = { ...parts, auth, hostId, serving };
+  answerService(store.peers, clock, parts.asked);
   return s3Handler(shared, adminOptions(shared, port));
 }
 

@@ -2,7 +2,6 @@
 
 import { judgeIdentityEnvironment } from "../admin/identity-environment.ts";
 import { openIdentities } from "../admin/open-identities.ts";
-import { answerService } from "../admin/service-operations.ts";
 import { CertificateWatch, certificatesOf } from "../background/certificate-watch.ts";
 import { BucketCatalog } from "../bucket/catalog.ts";
 import { reachableHost } from "../config/option-values.ts";
@@ -121,7 +120,6 @@ export async function startServer(
 
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const asked = Promise.withResolvers<"restart" | "stop">();
-  answerService(store.peers, clock, asked.resolve);
   const parts = { store, care, neighbours, objects, identities, metrics };
   const front = { ...parts, options, outside, scheme, asked: asked.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);

@@ -46,8 +46,8 @@ interface Witness {
 }
 
 /**
- * True if readers may count a removal that was refused: for them a drive without the version has done its part, whatever
- * it has answered. Such a removal must not be taken back without a fence.
+ * True if readers may count a removal that was refused: for them a drive without the version has done its part,
+ * whatever it has answered. Such a removal must not be taken back without a fence.
  */
 export function mayBeCounted(asking: Asking, votes: readonly CommitVote[]): boolean {
   const done = votes.filter((vote, i) => mayHold(vote) || hadNothingToRemove(asking, i));
