@@ -56,17 +56,18 @@ export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
   if (state.stamp === stamp) return state.prev === null ? "settled" : "taken";
   if (state.prev?.stamp === stamp) return "settled"; // the drive takes nothing over an operation in doubt
   const { put, removed } = changeOf(doubt);
-  // Another operation in doubt may be taken back, so what it has changed is no evidence.
+  // Another operation in doubt may be taken back, so what it has changed is no evidence for this one.
   const own = versionsOf(settledOf(state));
   if (put.length > 0 && put.every((version) => own.some((held) => isOrFollows(held, version, stamp)))) return "settled";
-  if (own.some(({ header }) => removed.includes(header.versionId))) return "not";
+  if ([...own, ...versionsOf(state.meta)].some(({ header }) => removed.includes(header.versionId))) return "not";
   if (state.lacksKeys === true) return "untold";
   return removed.length > 0 ? "taken" : "not";
 }
 
-/** True if the drive has a version with this id that is older than the stamp, and no operation in doubt brought it. */
+/** True if the drive has a version with this id that is older than the stamp, settled or in doubt. */
 export function keepsVersion(state: KeyState, versionId: string, stamp: Stamp): boolean {
-  return versionsOf(settledOf(state)).some(({ header }) => header.versionId === versionId && header.modTime < stamp);
+  const held = [...versionsOf(settledOf(state)), ...versionsOf(state.meta)];
+  return held.some(({ header }) => header.versionId === versionId && header.modTime < stamp);
 }
 
 /** The part of a drive's state that is not in doubt. */

@@ -283,3 +283,14 @@ test("two looks are not the same if a write was settled during the second one", 
   await read();
   at.expect("ok ok ok 3");
 });
+
+test("a drive that has a version in doubt has not taken its removal", async () => {
+  const at = await Race.start({ isEmpty: true });
+  at.disturb(2, "settle", [3, 4], DELAYED);
+  await at.put(2);
+  at.disturb(1, "commit", [3, 4], DELAYED);
+  await at.run(at.clients.remove({ node: 1, key }));
+  await at.run(resolveDoubt(at.set(3), PATH));
+  const left = await at.all.time.finish(at.set(3).each((drive) => drive.read(PATH)));
+  expect(left.map((state) => state.ok && state.value.meta !== null)).toEqual([true, true, true, true]);
+});
