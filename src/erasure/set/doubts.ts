@@ -61,7 +61,8 @@ export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
   if (put.length > 0 && put.every((version) => own.some((held) => isOrFollows(held, version, stamp)))) return "settled";
   if ([...own, ...versionsOf(state.meta)].some(({ header }) => removed.includes(header.versionId))) return "not";
   if (state.lacksKeys === true) return "untold";
-  return removed.length > 0 ? "taken" : "not";
+  // A drive that has not promised may still be given the version.
+  return removed.length > 0 && state.promised >= stamp ? "taken" : "not";
 }
 
 /** True if the drive has a version with this id that is older than the stamp, settled or in doubt. */

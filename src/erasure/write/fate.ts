@@ -59,7 +59,8 @@ function hadNothingToRemove({ plan: { reading }, changes }: Asking, position: nu
   const change = changes[position];
   const state = reading?.states[position];
   if (change?.kind !== "delete-version" || state === undefined || state.lacksKeys === true) return false;
-  return isReadable(state.meta) && reading?.metas[position]?.find(change.versionId) === undefined;
+  const version = reading?.merged.versions.find(({ header }) => header.versionId === change.versionId);
+  return isReadable(state.meta) && version?.copies.includes(position) === false;
 }
 
 /** `votes`: the answers to the write itself. */

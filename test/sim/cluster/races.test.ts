@@ -242,9 +242,9 @@ test("a removal that readers have counted is not taken back because a drive with
   await missed();
   const commit = at.disturb(1, "commit", [3, 4], DELAYED);
   await at.run(at.clients.remove({ node: 1, key }));
-  await at.get(3);
   const stamp = at.set(3).resources.stamps.above(0n);
   for (const drive of at.set(3).drives.slice(2)) await at.run((drive as Drive).fence(PATH, stamp));
+  await at.get(3);
   at.disturb(1, "restore", [1, 2], (deliver) => {
     at.disturb(1, "read", [1, 2, 3, 4], DELAYED); // no second try hides it
     return deliver();
@@ -293,4 +293,16 @@ test("a drive that has a version in doubt has not taken its removal", async () =
   await at.run(resolveDoubt(at.set(3), PATH));
   const left = await at.all.time.finish(at.set(3).each((drive) => drive.read(PATH)));
   expect(left.map((state) => state.ok && state.value.meta !== null)).toEqual([true, true, true, true]);
+});
+
+test("a drive that is still to get a version has not taken its removal", async () => {
+  const at = await Race.start({ isEmpty: true });
+  const put = at.disturb(2, "commit", [4], DELAYED);
+  await at.put(2);
+  at.disturb(1, "commit", [3, 4], DELAYED);
+  await at.run(at.clients.remove({ node: 1, key }));
+  await at.get(3);
+  await put();
+  await at.get(3);
+  at.expect("ok unknown 1 1");
 });

@@ -55,7 +55,7 @@ describe("judgeDoubts", () => {
     const verdict = (other: KeyState): unknown => judgeDoubts([deleted, holds(found, 20n), other], () => 2);
     expect(verdict(holds(stale, 10n))).toEqual({ kind: "clear", rollBack: new Set([30n]) });
     expect(verdict(holds(found, 20n))).toEqual({ kind: "clear", rollBack: new Set([30n]) });
-    expect(verdict(holds(null, 0n))).toEqual({ kind: "clear", rollBack: new Set() });
+    expect(verdict({ ...holds(null, 0n), promised: 30n })).toEqual({ kind: "clear", rollBack: new Set() });
   });
 });
 
@@ -93,7 +93,8 @@ describe("evidenceOf", () => {
     ["a newer version of the same id", putIt, held(metaOf(put(30n, "new")), 0n), "settled"],
     ["the version before", putIt, held(old, 0n), "not"],
     ["nothing, and a later stamp", putIt, held(null, 30n), "not"],
-    ["nothing, of a removal", removed, held(null, 0n), "taken"],
+    ["nothing, of a removal", removed, { ...held(null, 0n), promised: removed.stamp }, "taken"],
+    ["nothing and no promise, of a removal", removed, held(null, 0n), "not"],
     ["nothing, of a removal, by a drive that lacks keys", removed, { ...held(null, 0n), lacksKeys: true }, "untold"],
     ["nothing, by a drive that lacks keys", putIt, { ...held(null, 0n), lacksKeys: true }, "untold"],
     ["what it removed", removed, held(old, 0n), "not"],
