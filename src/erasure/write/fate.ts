@@ -51,7 +51,7 @@ interface Witness {
  */
 export function mayBeCounted(asking: Asking, votes: readonly CommitVote[]): boolean {
   const done = votes.filter((vote, i) => mayHold(vote) || hadNothingToRemove(asking, i));
-  return votes.some(mayHold) && done.length >= asking.plan.quorum;
+  return asking.plan.removes && votes.some(mayHold) && done.length >= asking.plan.quorum;
 }
 
 /** True if the write is a removal, and the drive did not have the version when it was read. */

@@ -53,7 +53,7 @@ describe("judgeDoubts", () => {
       promised: stamp,
     });
     const verdict = (other: KeyState): unknown => judgeDoubts([deleted, holds(found, 20n), other], () => 2);
-    expect(verdict(holds(stale, 10n))).toEqual({ kind: "clear", rollBack: new Set([30n]) });
+    expect(verdict({ ...holds(stale, 10n), promised: 30n })).toEqual({ kind: "clear", rollBack: new Set([30n]) });
     expect(verdict(holds(found, 20n))).toEqual({ kind: "clear", rollBack: new Set([30n]) });
     expect(verdict({ ...holds(null, 0n), promised: 30n })).toEqual({ kind: "clear", rollBack: new Set() });
   });
