@@ -10,6 +10,7 @@ const root = mkdtempSync(join(tmpdir(), "sherd-nodes-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 const LARGE = Buffer.alloc(3_000_000, "large ");
 
+const PUBLIC_METRICS = { MINIO_PROMETHEUS_AUTH_TYPE: "public" };
 const SIGNED_BODY = { "x-amz-content-sha256": new Bun.CryptoHasher("sha256").digest("hex") };
 
 /** As `mc admin info` shows them. */
@@ -24,7 +25,7 @@ async function serversSeenBy(client: S3Client): Promise<readonly string[]> {
 }
 
 test("four nodes: one dies and returns, all stop and start, one has another secret, one a foreign drive", async () => {
-  await using nodes = await NodeProcesses.create(root);
+  await using nodes = await NodeProcesses.create(root, { options: () => ({ env: PUBLIC_METRICS }) });
   await nodes.start(3, 1, 4, 2);
   const statuses = [
     await nodes.client(1).put("/bucket", ""),
@@ -47,6 +48,11 @@ test("four nodes: one dies and returns, all stop and start, one has another secr
     "d4 ok online",
   ]);
 
+  const metrics = await (await fetch(`${nodes.urlOf(2)}/minio/v2/metrics/cluster`)).text();
+  const total = (name: string): string | undefined =>
+    new RegExp(`^minio_${name}_total\\S* (.*)`, "m").exec(metrics)?.[1];
+  expect(["node_drive_online", "node_drive_offline", "cluster_drive_offline"].map(total)).toEqual(["1", "0", "1"]);
+
   // With another secret it is nobody's node, and says so to its clients.
   nodes.spawn(3, { env: { SHERD_CLUSTER_SECRET: "another secret" } });
   expect(await nodes.said(3, "node not connected", "does not have the same cluster secret")).not.toBeNull();
@@ -58,8 +64,13 @@ test("four nodes: one dies and returns, all stop and start, one has another secr
   expect((await nodes.client(3).get("/bucket/missed")).text).toBe("missed");
   expect(await nodes.said(1, "drive given what it missed", "/d3")).not.toBeNull();
 
-  // All stop. Half of them are too few to start, more than half serve.
-  expect(await Promise.all([1, 2, 3, 4].map((number) => nodes.node(number).stop()))).toEqual([0, 0, 0, 0]);
+  // One request stops all. Half of them are too few to start, more than half serve.
+  const stop = { query: "action=stop&type=2", headers: SIGNED_BODY };
+  const { results } = JSON.parse((await nodes.client(1).call("POST", "/minio/admin/v3/service", stop)).text) as {
+    readonly results: readonly object[];
+  };
+  expect(results).toEqual(nodes.numbers.map((number) => ({ host: `${nodes.hostOf(number)}:${nodes.port}` })));
+  expect(await Promise.all(nodes.numbers.map((number) => nodes.node(number).exited()))).toEqual([0, 0, 0, 0]);
   for (const number of [4, 2]) nodes.spawn(number);
   expect(await nodes.said(2, "the start waits", "too few drives are there to read")).not.toBeNull();
   const early = await nodes.client(2).put("/bucket/early", "");
