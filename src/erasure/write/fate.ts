@@ -50,7 +50,9 @@ interface Witness {
  * whatever it has answered. Such a removal must not be taken back without a fence.
  */
 export function mayBeCounted(asking: Asking, votes: readonly CommitVote[]): boolean {
-  const done = votes.filter((vote, i) => mayHold(vote) || hadNothingToRemove(asking, i));
+  // After a guess nobody knows what the drives that refused it have.
+  const isGuess = asking.plan.reading?.isGuess === true;
+  const done = votes.filter((vote, i) => mayHold(vote) || isGuess || hadNothingToRemove(asking, i));
   return asking.plan.removes && votes.some(mayHold) && done.length >= asking.plan.quorum;
 }
 
@@ -61,6 +63,14 @@ function hadNothingToRemove({ plan: { reading }, changes }: Asking, position: nu
   if (change?.kind !== "delete-version" || state === undefined || state.lacksKeys === true) return false;
   const version = reading?.merged.versions.find(({ header }) => header.versionId === change.versionId);
   return isReadable(state.meta) && version?.copies.includes(position) === false;
+}
+
+/** True if the drive has promised, and counts for a removal although it has not taken it. */
+function isRidOfVersion(asking: Asking, { fenced, keeps }: Witness, position: number): boolean {
+  if (fenced?.promised !== true || keeps) return false;
+  if (asking.plan.reading?.isGuess !== true) return hadNothingToRemove(asking, position);
+  const { meta, prev, lacksKeys } = fenced.state;
+  return meta === null && prev === null && lacksKeys !== true;
 }
 
 /** `votes`: the answers to the write itself. */
@@ -81,8 +91,8 @@ export async function fateOf(
       ? witnesses.filter(({ fenced, keeps }) => fenced !== null && !keeps).length >= quorum
       : holders.length > set.size - deleteQuorum(set.size);
     if (holders.length >= quorum || (isProof && holders.some(({ isInDoubt }) => !isInDoubt))) return "committed";
-    const isWithout = ({ has, fenced, keeps }: Witness, i: number): boolean =>
-      has === true || (fenced?.promised === true && !keeps && hadNothingToRemove(asking, i));
+    const isWithout = (witness: Witness, i: number): boolean =>
+      witness.has === true || isRidOfVersion(asking, witness, i);
     if (holders.length > 0 && witnesses.filter(isWithout).length >= quorum) return "committed";
     const isShort = witnesses.filter(({ has }) => has === false).length > set.size - quorum;
     if (isShort && (await isGone(set, asking, fence, witnesses))) return "gone";

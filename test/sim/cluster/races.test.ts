@@ -288,7 +288,8 @@ test("a removal that readers have counted is not taken back because a drive with
   for (const drive of at.set(3).drives.slice(2)) await at.run((drive as Drive).fence(PATH, stamp));
   await at.get(3);
   at.disturb(1, "restore", [1, 2], (deliver) => {
-    at.disturb(1, "read", [1, 2, 3, 4], DELAYED); // no second try hides it
+    // No second try hides it.
+    for (const call of ["read", "commit"] as const) at.disturb(1, call, [1, 2, 3, 4], DELAYED);
     return deliver();
   });
   await commit();

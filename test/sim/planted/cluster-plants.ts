@@ -32,6 +32,14 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     test: "does not go on to remove a newer version",
   },
   {
+    name: "nodes: a removal on a guess is taken back after it was seen",
+    file: "src/erasure/write/fate.ts",
+    find: "mayHold(vote) || isGuess || ",
+    replace: "mayHold(vote) || ",
+    by: RACES,
+    test: "that readers have counted",
+  },
+  {
     name: "nodes: stale-counts (old metadata win)",
     file: QUORUM,
     find: "if (a.changedNs !== b.changedNs) return a.changedNs > b.changedNs;",
