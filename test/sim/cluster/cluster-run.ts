@@ -8,7 +8,7 @@ import { LEASE_MS } from "../../../src/core/locks.ts";
 import { nameOf } from "../../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { listRequest } from "../simulated-store.ts";
-import { type FaultName, Trouble } from "./faults.ts";
+import { delayCalls, type FaultName, Trouble } from "./faults.ts";
 import { type Doing, KeyClients } from "./key-clients.ts";
 import { canBe, describe } from "./key-history.ts";
 import { type ClusterShape, SimulatedCluster } from "./simulated-cluster.ts";
@@ -23,6 +23,8 @@ export interface RunPlan {
   readonly shape?: Partial<ClusterShape>;
   /** No operation may fail. */
   readonly isCalm?: boolean;
+  /** All clients work on one key, and single calls are held back (`delayCalls`). */
+  readonly areRivals?: boolean;
 }
 
 const KEYS = ["plain/a", "plain/b", "versioned"] as const;
@@ -56,7 +58,7 @@ class Run {
     const { cluster, plan } = this;
     for (let i = 0; i < plan.operationsEach; i++) {
       await new Promise<void>((resolve) => void cluster.time.after(cluster.rng.next() * this.gapMs, resolve));
-      await this.operation(this.pick(KEYS));
+      await this.operation(plan.areRivals === true ? (KEYS[cluster.seed % 5 < 3 ? 0 : 2] as string) : this.pick(KEYS));
       if (cluster.rng.next() < 0.1) await this.flush(this.pick(this.nodes));
     }
   }
@@ -225,6 +227,7 @@ export async function runCluster(codec: Codec, seed: number, plan: RunPlan): Pro
     hasKeyLocks: seed % 4 < 2,
     ...plan.shape,
   });
+  if (plan.areRivals === true) delayCalls(cluster);
   const run = new Run(cluster, plan);
   const trouble = new Trouble(cluster, plan.faults, 1 + (seed % 3));
   const troubled = trouble.run(run.gapMs);

@@ -34,15 +34,26 @@ async function firstFailure(seeds: readonly number[], plan: RunPlan): Promise<st
 }
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
 
-if (env("SIM") === "all")
+const RIVALS: RunPlan = { faults: [], clients: 5, operationsEach: 6, areRivals: true };
+
+if (env("SIM") === "all") {
+  const only = Number(env("SEED"));
+  const seeds = only > 0 ? [only] : upTo(Number(env("SEEDS")) || SEEDS_DEFAULT);
+
+  test("what rivals for one key see is linearizable, in whatever order their calls arrive", async () => {
+    expect(await firstFailure(seeds, RIVALS)).toBe("");
+  }, 3_600_000);
+
   test("what clients see of every key is linearizable, and all drives become whole, with every node writing", async () => {
-    const only = Number(env("SEED"));
-    const seeds = only > 0 ? [only] : upTo(Number(env("SEEDS")) || SEEDS_DEFAULT);
     const faults = faultsNamed(env("FAULTS"));
     const plan = { faults, clients: 5, operationsEach: 14, isCalm: faults.length === 0 };
     expect(await firstFailure(seeds, plan)).toBe("");
   }, 3_600_000);
-else {
+} else {
+  test("what rivals for one key see is linearizable, in whatever order their calls arrive", async () => {
+    expect(await firstFailure(upTo(12), RIVALS)).toBe("");
+  });
+
   test("without faults every operation succeeds, and is linearizable", async () => {
     expect(await firstFailure(upTo(4), { faults: [], clients: 3, operationsEach: 8, isCalm: true })).toBe("");
   });

@@ -1,4 +1,6 @@
 /** What goes wrong in a simulated cluster: each fault begins at a moment of its own, and ends again. */
+import type { Drive, NearDrive } from "../../../src/storage/drive/drive.ts";
+import type { AnyCalls, CallName } from "../../../src/storage/drive/drive-calls.ts";
 import { Errno } from "../../../src/sys/disk.ts";
 import type { SimulatedCluster, SimulatedNode } from "./simulated-cluster.ts";
 
@@ -94,6 +96,44 @@ function restart({ rng }: SimulatedCluster, node: SimulatedNode, kill: () => voi
 
 /** Where a node starts again: when it serves. */
 type Ending = () => void | Promise<void>;
+
+/** The share of the calls of each kind that `delayCalls` holds back. */
+const DELAYED_SHARE: Readonly<Record<string, number>> = { commit: 0.08, fence: 0.08, settle: 0.08, restore: 0.4 };
+const DELAY_MS_MAX = 400;
+
+/**
+ * Holds back single calls of each node, also those to its own drives, as long as its process lives. So the steps of
+ * rivals meet in orders that the faults of whole nodes seldom bring about.
+ */
+export function delayCalls(cluster: SimulatedCluster): void {
+  const { rng } = cluster;
+  const delayed = (drive: Drive, { clock }: SimulatedNode): Drive =>
+    new Proxy(drive, {
+      get(_, name: string): unknown {
+        if (name === "near") return drive.near === null ? null : withoutCommitNow(drive.near);
+        const share = DELAYED_SHARE[name];
+        if (share === undefined) return bound(drive, name);
+        return async (...given: Parameters<AnyCalls["commit"]>) => {
+          if (rng.next() < share) await clock.sleep(rng.next() * DELAY_MS_MAX);
+          return await (drive as unknown as AnyCalls)[name as CallName](...given);
+        };
+      },
+    });
+  for (const node of cluster.nodes)
+    for (const set of cluster.store(node.number).pools.allSets) {
+      const drives = set.drives as Drive[];
+      for (const [position, drive] of drives.entries()) drives[position] = delayed(drive, node);
+    }
+}
+
+function withoutCommitNow(near: NearDrive): NearDrive {
+  return new Proxy(near, { get: (_, name: string) => (name === "commitNow" ? () => false : bound(near, name)) });
+}
+
+function bound(owner: object, name: string): unknown {
+  const member: unknown = Reflect.get(owner, name);
+  return typeof member === "function" ? member.bind(owner) : member;
+}
 
 interface Active {
   readonly words: string;

@@ -68,10 +68,9 @@ function after({ action, outcome, seen }: KeyOperation, state: State): State | n
       return becomes([{ id: action.id, content: 0, tag: 0 }, ...versions]);
     case "remove": {
       const left = versions.filter(({ id }) => id !== action.id);
-      // A plain removal is answered alike, whether the version was there or not.
-      if (isOk && action.id === "null") return becomes(left);
-      if (left.length < versions.length !== isOk) return null;
-      return isOk ? becomes(left) : state;
+      // S3 answers a removal alike, whether the version was there or not.
+      if (isOk) return becomes(left);
+      return left.length < versions.length ? null : state;
     }
   }
 }
