@@ -125,10 +125,11 @@ export class KeyClients {
     const id = this.newId(true);
     await this.change(at, { kind: "mark", id }, "latest", () => ({ kind: "delete-marker", versionId: id }));
   }
-  async remove(at: Doing, id = "null"): Promise<void> {
-    await this.change(at, { kind: "remove", id }, { versionId: id }, (current) =>
-      current === null ? null : { kind: "delete-version", versionId: id },
-    );
+  /** `isPlain`: the store may remove the version without reading it first. */
+  async remove(at: Doing, id = "null", isPlain = id === "null"): Promise<void> {
+    const decide = (current: StoredVersion | null): VersionChange | null =>
+      current === null ? null : { kind: "delete-version", versionId: id };
+    await this.change(at, { kind: "remove", id }, { versionId: id }, decide, isPlain);
   }
 
   /** A bucket is there or not, as a key of its name that is put only where there is none. */
@@ -192,8 +193,8 @@ export class KeyClients {
     action: Action,
     reads: "latest" | { readonly versionId: string },
     decide: (current: StoredVersion | null) => VersionChange | null,
+    isPlainRemoval = false,
   ): Promise<void> {
-    const isPlainRemoval = action.kind === "remove" && action.id === "null";
     await this.perform(at, action, async (pools) => {
       const done = await pools.commit({
         bucket: "bucket",

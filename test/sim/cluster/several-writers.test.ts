@@ -199,7 +199,7 @@ describe("a key is removed by one node while another one heals the drive that la
   const heal = ({ all, healing }: Awaited<ReturnType<typeof missedByOne>>): Promise<unknown> =>
     healKey(healing, { bucket: "bucket", path: key }, all.store(2).pools.locks, { deep: false });
 
-  test("a removal that most drives have taken is not undone", async () => {
+  test.each([false, true])("a removal that most drives have taken is not undone (plain: %p)", async (isPlain) => {
     const at = await missedByOne();
     const { all, clients, healing } = at;
     all.network.cut(3, 1); // the first drive misses the removal
@@ -207,7 +207,7 @@ describe("a key is removed by one node while another one heals the drive that la
     const target = healing.drives[3] as Drive;
     const commit = target.commit.bind(target);
     const commitLate = async (...given: Parameters<Drive["commit"]>): ReturnType<Drive["commit"]> => {
-      await clients.remove({ node: 3, key });
+      await clients.remove({ node: 3, key }, "null", isPlain);
       return await commit(...given);
     };
     Object.assign(target, { commit: commitLate });
