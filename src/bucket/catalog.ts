@@ -13,7 +13,7 @@ import type { Clock } from "../sys/clock.ts";
 import { type CorsRule, parseStoredCors } from "./cors.ts";
 import { DocumentError } from "./document-error.ts";
 import type { LifecycleRule } from "./lifecycle.ts";
-import { parseStoredLifecycle } from "./lifecycle-document.ts";
+import { readStoredLifecycle } from "./lifecycle-document.ts";
 import {
   type BucketDocument,
   type BucketMetadataFile,
@@ -91,7 +91,7 @@ export class BucketCatalog {
     const now = this.clock.elapsedMs();
     const known = this.cache.get(name);
     if (known !== undefined && known.untilMs > now) return await known.loading;
-    const entry: Entry = { loading: this.load(name), bucket: null, untilMs: now + FRESH_MS };
+    const entry: Entry = { loading: this.load(name, known?.bucket), bucket: null, untilMs: now + FRESH_MS };
     if (this.cache.size >= CACHED_MAX) this.cache.delete(this.cache.keys().next().value as string);
     this.cache.set(name, entry);
     try {
@@ -261,12 +261,19 @@ export class BucketCatalog {
 
   // ---- reading
 
-  private async load(name: string): Promise<Bucket | null> {
-    return await this.bucketIn(name, await this.store.readDocument(documentPath(name)));
+  private async load(name: string, before: Bucket | null = null): Promise<Bucket | null> {
+    return await this.bucketIn(name, await this.store.readDocument(documentPath(name)), before);
   }
 
-  /** The bucket with this metadata file; null = there is no such bucket. */
-  private async bucketIn(name: string, bytes: Uint8Array | null): Promise<Bucket | null> {
+  /**
+   * The bucket with this metadata file; null = there is no such bucket. `before`: an earlier state, whose lifecycle
+   * rules are not parsed again if they are the same.
+   */
+  private async bucketIn(
+    name: string,
+    bytes: Uint8Array | null,
+    before = this.cache.get(name)?.bucket,
+  ): Promise<Bucket | null> {
     const stored = bytes === null ? null : decodeBucketMetadata(bytes);
     const hasTime = stored !== null && stored.created !== GO_ZERO_TIME;
     const listed = hasTime ? undefined : (await this.store.listBuckets()).find((bucket) => bucket.name === name);
@@ -277,7 +284,9 @@ export class BucketCatalog {
     const ownBytes = await this.readOwnDocuments(name, metadata);
     const own: OwnDocuments = ownBytes === null ? new Map() : decodeOwnDocuments(ownBytes, storedCreated);
     const versioning = parseStoredVersioning(metadata.documents.versioning);
-    const lifecycle = parseStoredLifecycle(metadata.documents.lifecycle);
+    const rules = metadata.documents.lifecycle;
+    const isKnown = before != null && Buffer.compare(before.metadata.documents.lifecycle, rules) === 0;
+    const lifecycle = isKnown ? before.lifecycle : await readStoredLifecycle(rules, () => this.clock.yieldNow());
     const cors = parseStoredCors(own.get("cors"));
     return { name, createdNs, metadata: { ...metadata, own }, storedCreated, cors, lifecycle, versioning };
   }

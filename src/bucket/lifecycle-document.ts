@@ -8,7 +8,7 @@ import {
   allChildren,
   contentOf,
   firstChild,
-  parseXmlDocument,
+  parseLongXmlDocument,
   textOf,
   type XmlContent,
   type XmlElement,
@@ -41,10 +41,26 @@ export function storedLifecycle(root: XmlElement, newId: () => string, hasObject
   return storedDocument("LifecycleConfiguration", nodes);
 }
 
-/** Reads the stored rules. Rules that cannot be parsed are skipped. */
-export function parseStoredLifecycle(document: Uint8Array): readonly LifecycleRule[] {
-  const root = document.length === 0 ? null : readable(document);
-  return (root === null ? [] : allChildren(root, "Rule")).flatMap((element) => {
+/**
+ * Reads the stored rules. Rules that cannot be parsed are skipped, and a document that is not XML has none: the bucket
+ * stays usable. `pause` is awaited between the pieces of a long document.
+ */
+export async function readStoredLifecycle(
+  document: Uint8Array,
+  pause: () => Promise<void>,
+): Promise<readonly LifecycleRule[]> {
+  if (document.length === 0) return [];
+  try {
+    return storedRules(await parseLongXmlDocument(document, "LifecycleConfiguration", pause));
+  } catch (error) {
+    if (error instanceof FormatError) return [];
+    throw error;
+  }
+}
+
+/** The rules of a stored document that can be parsed. */
+export function storedRules(root: XmlElement): readonly LifecycleRule[] {
+  return allChildren(root, "Rule").flatMap((element) => {
     try {
       return [ruleOf(element, textOf(element, "ID") ?? "")];
     } catch (error) {
@@ -52,16 +68,6 @@ export function parseStoredLifecycle(document: Uint8Array): readonly LifecycleRu
       throw error;
     }
   });
-}
-
-/** Returns null if the document is not XML. The bucket stays usable without its rules. */
-function readable(document: Uint8Array): XmlElement | null {
-  try {
-    return parseXmlDocument(document, "LifecycleConfiguration");
-  } catch (error) {
-    if (error instanceof FormatError) return null;
-    throw error;
-  }
 }
 
 /** Checks and parses a client's rule. */

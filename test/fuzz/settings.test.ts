@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import { matchCors, parseCors, parseStoredCors, storedCors } from "../../src/bucket/cors.ts";
 import { DocumentError } from "../../src/bucket/document-error.ts";
 import { expiryOf } from "../../src/bucket/lifecycle.ts";
-import { parseStoredLifecycle, storedLifecycle } from "../../src/bucket/lifecycle-document.ts";
+import { storedLifecycle, storedRules } from "../../src/bucket/lifecycle-document.ts";
 import { storedNotification } from "../../src/bucket/notification.ts";
 import { parseLockConfiguration, storedLockConfiguration } from "../../src/bucket/object-lock.ts";
 import { storedReplication } from "../../src/bucket/replication.ts";
@@ -47,10 +47,10 @@ fuzz("lifecycle documents", {
   run(input) {
     let made = 0;
     const stored = storedLifecycle(parseXmlDocument(input, "LifecycleConfiguration"), () => `id-${++made}`, false);
-    const rules = parseStoredLifecycle(stored);
+    const rules = storedRules(parseXmlDocument(stored, "LifecycleConfiguration"));
     expect(rules.length).toBeGreaterThan(0);
     const again = storedLifecycle(parseXmlDocument(stored, "LifecycleConfiguration"), () => "none", false);
-    expect(parseStoredLifecycle(again)).toEqual(rules);
+    expect(storedRules(parseXmlDocument(again, "LifecycleConfiguration"))).toEqual(rules);
     const due = expiryOf(rules, { key: "p/x", sizeBytes: 5, tags: new Map([["k", "v"]]), modTimeMs: 0 });
     if (due !== null) expect(Number.isFinite(due.atMs)).toBe(true);
   },

@@ -1,6 +1,7 @@
 /** The catalog answers from memory for a bounded time, without a call to the drives. */
 import { expect, test } from "bun:test";
 import { BucketCatalog } from "../../../src/bucket/catalog.ts";
+import { encodeBucketMetadata, newBucketMetadata, withDocument } from "../../../src/bucket/metadata-format.ts";
 import { NO_PEERS } from "../../../src/core/peers.ts";
 import { ChangeRegister } from "../../../src/erasure/pools/change-register.ts";
 import type { DocumentChange, Store } from "../../../src/erasure/read/store.ts";
@@ -8,17 +9,21 @@ import type { Clock } from "../../../src/sys/clock.ts";
 
 const SILENT = { info: () => undefined, warn: () => undefined, error: () => undefined };
 
-function catalogOf(...names: readonly string[]): { catalog: BucketCatalog; clock: { ms: number } } {
-  const clock = { ms: 0 };
+function catalogOf(name: string, files: ReadonlyMap<string, Uint8Array> = new Map()) {
+  const clock = { ms: 0, yields: 0 };
   const store = {
-    listBuckets: () => Promise.resolve(names.map((name) => ({ name, createdNs: 1n }))),
-    readDocument: () => Promise.resolve(null),
+    listBuckets: () => Promise.resolve([{ name, createdNs: 1n }]),
+    readDocument: (path: string) => Promise.resolve(files.get(path) ?? null),
     changeDocument: async (_: string, change: DocumentChange) => {
       await change(null, 0n);
       return null;
     },
   };
-  const times = { elapsedMs: () => clock.ms, nowNs: () => 1n };
+  const yieldNow = (): Promise<void> => {
+    clock.yields++;
+    return Promise.resolve();
+  };
+  const times = { elapsedMs: () => clock.ms, nowNs: () => 1n, yieldNow };
   const documents = store as Partial<Store> as Store;
   const nowhere = { peers: NO_PEERS, clock: times as Partial<Clock> as Clock, log: SILENT };
   const register = new ChangeRegister({ documents, ...nowhere });
@@ -47,4 +52,24 @@ test("a changed or absent bucket is not known", async () => {
   expect(catalog.known("b")).toBeNull();
   expect(await catalog.get("c")).toBeNull();
   expect(catalog.known("c")).toBeNull();
+});
+
+test("many lifecycle rules are parsed with pauses, and again only when they have changed", async () => {
+  const rule = "<Rule><Filter/><Status>Enabled</Status><Expiration><Days>1</Days></Expiration></Rule>";
+  const files = new Map<string, Uint8Array>();
+  const store = (rules: number): void => {
+    const document = Buffer.from(`<LifecycleConfiguration>${rule.repeat(rules)}</LifecycleConfiguration>`);
+    const metadata = withDocument(newBucketMetadata("b", 1n), "lifecycle", document, 1n);
+    files.set("buckets/b/.metadata.bin", encodeBucketMetadata(metadata));
+  };
+  store(1000);
+  const { catalog, clock } = catalogOf("b", files);
+  const first = await catalog.get("b");
+  expect(first?.lifecycle).toHaveLength(1000);
+  expect(clock.yields).toBeGreaterThan(1);
+  clock.ms += 2_000;
+  expect((await catalog.get("b"))?.lifecycle).toBe(first?.lifecycle);
+  store(2);
+  clock.ms += 2_000;
+  expect((await catalog.get("b"))?.lifecycle).toHaveLength(2);
 });

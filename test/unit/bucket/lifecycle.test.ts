@@ -1,10 +1,12 @@
 import { expect, test } from "bun:test";
 import { abortOf, dueAfter, expiryOf, type LifecycleRule } from "../../../src/bucket/lifecycle.ts";
-import { parseStoredLifecycle, storedLifecycle } from "../../../src/bucket/lifecycle-document.ts";
+import { readStoredLifecycle, storedLifecycle, storedRules } from "../../../src/bucket/lifecycle-document.ts";
 import { parseXmlDocument } from "../../../src/core/xml.ts";
 
 const DAY = 86_400_000;
 const NOON = Date.UTC(2026, 0, 10, 12);
+const parseStoredLifecycle = (document: Uint8Array): readonly LifecycleRule[] =>
+  storedRules(parseXmlDocument(document, "LifecycleConfiguration"));
 const rulesOf = (...rules: string[]): readonly LifecycleRule[] =>
   parseStoredLifecycle(Buffer.from(`<LifecycleConfiguration>${rules.join("")}</LifecycleConfiguration>`));
 const rule = (filter: string, action: string, id = "r", status = "Enabled"): string =>
@@ -161,9 +163,9 @@ test("with object lock no rule removes all versions", () => {
   expect(() => judged(rules, true)).toThrow(expect.objectContaining({ code: "LifecycleWithObjectLock" }));
 });
 
-test("an unknown rule in a stored document has no effect", () => {
+test("an unknown rule in a stored document has no effect", async () => {
   const rules = rulesOf(rule(ALL, "<Expiration><Days>never</Days></Expiration>"), rule(ALL, after(3), "good"));
   expect(rules.map((r) => r.id)).toEqual(["good"]);
-  expect(parseStoredLifecycle(Buffer.from("<LifecycleConfiguration><Rule>"))).toEqual([]);
+  expect(await readStoredLifecycle(Buffer.from("<LifecycleConfiguration><Rule>"), () => Promise.resolve())).toEqual([]);
   expect(expiryOf(rules, subject)?.atMs).toBe(Math.floor(NOON / DAY) * DAY + 4 * DAY);
 });
