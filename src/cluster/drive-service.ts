@@ -51,6 +51,8 @@ const REFUSED_AT = 4;
 const SMALL_ANSWER_BYTES = 64 * 1024;
 
 const FIELDS_BYTES = 4096;
+/** Memory for larger fields is not kept. An xl.meta with the largest inline shard is smaller. */
+const FIELDS_KEPT = 256 * 1024;
 const LOOK_MS = 1_000;
 const SILENT_LOOKS = 20;
 
@@ -282,7 +284,7 @@ export class DriveService implements LinkUser, CallAnswers {
 
   private send(kind: number, id: number, number: number): void {
     this.link.writer.send({ kind, id, number, drive: 0, place: 0 }, this.fields);
-    if (this.fields.length > SMALL_ANSWER_BYTES) this.fields = new MsgpackWriter(FIELDS_BYTES);
+    if (this.fields.length > FIELDS_KEPT) this.fields = new MsgpackWriter(FIELDS_BYTES);
     else this.fields.clear();
   }
 
