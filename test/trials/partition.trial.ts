@@ -36,10 +36,14 @@ test.skipIf(!Namespaces.arePossible)(
     for (const [i, { name, deaf, writers }] of CUTS.slice(0, size(CUTS.length, 2)).entries()) {
       const path = `/trial/cut-${i}`;
       await trial.put(1, path, "900 before");
+      await trial.becomesWhole([path]);
       await trial.goesOn(traffic);
       for (const number of ALL) spaces.deafen(number, deaf[number - 1] ?? []);
       const lasting = Bun.sleep(size(15_000, 0));
-      for (const number of writers) await trial.put(number, path, "900 meanwhile");
+      // Each writer has a key of its own. With no drive to spare, a write that meets the unsettled one of another node
+      // at the moment of the cut stays in doubt until the cut ends (docs/cluster.md).
+      for (const [n, number] of writers.entries())
+        await trial.put(number, n === 0 ? path : `${path}-${number}`, "900 meanwhile");
       for (const number of ALL.filter((one) => !writers.includes(one))) {
         const answers = [trial.client(number).get(path), trial.client(number).put(`${path}-refused`, "")];
         for (const { status } of await Promise.all(answers)) expect(status, `${name}: node ${number}`).toBe(503);
