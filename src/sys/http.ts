@@ -26,12 +26,17 @@ import { Listener, type ListenerOptions } from "./listener.ts";
 import { threadCpuMs } from "./machine.ts";
 import { MemoryShares } from "./memory-shares.ts";
 import type { ClientCertificate, Socket, SocketCalls } from "./socket.ts";
-import { type Pace, TurnBudget } from "./turn-budget.ts";
+import { type Adaptation, TurnBudget } from "./turn-budget.ts";
 import { TurnQueue } from "./turn-queue.ts";
 
 /** Bytes of large responses that are written in one turn of the event loop. */
 const SENT_BYTES_MAX = 16 * 1024 * 1024;
-const SENDING_PACE: Pace = { turnMs: 6, bytesMin: 1024 * 1024, cpuMs: threadCpuMs, elapsedMs: () => performance.now() };
+const SENDING: Adaptation = {
+  turnMs: 6,
+  bytesMin: 1024 * 1024,
+  cpuMs: threadCpuMs,
+  elapsedMs: () => performance.now(),
+};
 /**
  * What all connections together may hold: received bytes that were not read yet or that a handler keeps, of signed
  * requests and of others, and whole responses that their clients have not read.
@@ -198,7 +203,7 @@ function servingOptions(options: HttpServerOptions): ServingOptions {
     },
     arrivals: new TurnQueue(ARRIVALS),
     answers: new TurnQueue(ANSWERS),
-    sending: new TurnBudget(SENT_BYTES_MAX, SENDING_PACE),
+    sending: new TurnBudget(SENT_BYTES_MAX, SENDING),
     unread: new MemoryShares(held.unread),
     standardHeaders: new StandardHeaders(options.idleMs),
   };

@@ -3,8 +3,8 @@
  * takes 0.2 to 2 ms. Work beyond the budget waits for later turns and is taken from the clients in rotation, so that no
  * client delays the others.
  *
- * Memory that the machine uses for the first time can be ten times as dear. So a budget with a Pace begins small, and
- * follows the processor time of the turns that use it up.
+ * Memory that the machine uses for the first time can be ten times as dear. So a budget with an Adaptation begins
+ * small, and follows the processor time of the turns that use it up.
  */
 import { type Client, ClientQueue } from "../core/client-queue.ts";
 
@@ -14,7 +14,7 @@ export interface Spender {
   readonly isGone?: boolean;
 }
 
-export interface Pace {
+export interface Adaptation {
   /** Processor time that a turn may take, in ms. */
   readonly turnMs: number;
   /** The budget of the first turn after a pause, and the least one. */
@@ -24,7 +24,7 @@ export interface Pace {
   elapsedMs(): number;
 }
 
-/** After so long without a turn that used it up, a budget with a Pace begins small again. */
+/** After so long without a turn that used it up, a budget with an Adaptation begins small again. */
 const PAUSE_MS = 200;
 
 export class TurnBudget {
@@ -42,7 +42,7 @@ export class TurnBudget {
 
   constructor(
     private readonly bytesMax: number,
-    private readonly pace: Pace | null = null,
+    private readonly adaptation: Adaptation | null = null,
   ) {
     this.allowed = bytesMax;
   }
@@ -65,21 +65,21 @@ export class TurnBudget {
   private arm(): void {
     this.isArmed = true;
     setImmediate(this.turnOver);
-    const { pace } = this;
-    if (pace === null) return;
-    this.beganCpuMs = pace.cpuMs();
-    if (pace.elapsedMs() - this.usedUpMs > PAUSE_MS) this.allowed = pace.bytesMin;
+    const { adaptation } = this;
+    if (adaptation === null) return;
+    this.beganCpuMs = adaptation.cpuMs();
+    if (adaptation.elapsedMs() - this.usedUpMs > PAUSE_MS) this.allowed = adaptation.bytesMin;
   }
 
   /** Sets the budget to what would have taken `turnMs` in the last turn. It doubles at most. */
-  private adapt({ turnMs, bytesMin, cpuMs, elapsedMs }: Pace): void {
+  private adapt({ turnMs, bytesMin, cpuMs, elapsedMs }: Adaptation): void {
     const fitting = (this.spent * turnMs) / Math.max(cpuMs() - this.beganCpuMs, turnMs / 2);
     this.allowed = Math.max(bytesMin, Math.min(fitting, 2 * this.allowed, this.bytesMax));
     this.usedUpMs = elapsedMs();
   }
 
   private readonly turnOver = (): void => {
-    if (this.pace !== null && this.spent >= this.allowed) this.adapt(this.pace);
+    if (this.adaptation !== null && this.spent >= this.allowed) this.adapt(this.adaptation);
     this.spent = 0;
     this.isArmed = false;
     if (this.waiting.length > 0) this.arm();
