@@ -13,6 +13,7 @@ import { type Drive, DriveError, type DriveOutcome, type ObjectPath } from "../s
 import { type AnyCalls, type CallName, DRIVE_CALLS } from "../storage/drive/drive-calls.ts";
 import { ReceivedPuts } from "../storage/drive/put-template.ts";
 import { isInRange } from "../storage/drive/stamp-range.ts";
+import { MetaCopier } from "../storage/local/meta-copier.ts";
 import { untilBeat } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./call-shapes.ts";
@@ -53,8 +54,8 @@ const SMALL_ANSWER_BYTES = 64 * 1024;
 const FIELDS_BYTES = 4096;
 /** Memory for larger fields is not kept. An xl.meta with the largest inline shard is smaller. */
 const FIELDS_KEPT = 256 * 1024;
-const LOOK_MS = 1_000;
-const SILENT_LOOKS = 20;
+const LOOK_MS = 4_000;
+const SILENT_LOOKS = 5;
 
 interface Row {
   readonly name: PlainCallName;
@@ -97,6 +98,7 @@ export interface ServiceOptions extends LinkOptions {
 export class DriveService implements LinkUser, CallAnswers {
   private readonly link: FrameLink;
   private readonly files: ServedFiles;
+  private readonly nodeMeans: NodeMeans;
   private readonly calls = new Map<number, ServedCall>();
   private readonly holds = new CallerHolds();
   private fields = new MsgpackWriter(FIELDS_BYTES);
@@ -112,6 +114,8 @@ export class DriveService implements LinkUser, CallAnswers {
   ) {
     this.link = new FrameLink(connection, this, options);
     this.files = new ServedFiles(options.room);
+    const { clock, room } = options;
+    this.nodeMeans = { clock, room, copier: new MetaCopier(room, clock) };
     this.link.start();
     this.greet();
     this.look();
@@ -177,7 +181,7 @@ export class DriveService implements LinkUser, CallAnswers {
     if (frame.number === read.number) this.read(drive, frame, call);
     else if (frame.number === commit.number) this.commit(drive, frame, call);
     else if (isNodeCall(frame.number))
-      serveNodeCall(this.options.self.drives, frame, call, this.options, () => this.begin(call));
+      serveNodeCall(this.options.self.drives, frame, call, this.nodeMeans, () => this.begin(call));
     else if (row !== undefined) {
       const args = row.args.map((shape) => shape.read(frame.fields));
       this.begin(call);

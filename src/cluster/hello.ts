@@ -6,7 +6,7 @@ import type { DriveState } from "../storage/drive/drive.ts";
 import { DRIVE_STATES } from "./drive-error-shape.ts";
 import { count, list, mapOf, oneOf, record, type Shape, text } from "./shape.ts";
 
-export const PROTOCOL_VERSION = 2;
+export const PROTOCOL_VERSION = 3;
 
 export interface ToldDrive {
   readonly id: string;

@@ -12,6 +12,7 @@ import {
   type Stamp,
 } from "../storage/drive/drive.ts";
 import { isInRange } from "../storage/drive/stamp-range.ts";
+import { COPY_BYTES_MAX, type Copied, type MetaCopier } from "../storage/local/meta-copier.ts";
 import type { CallClient, Question } from "./call-client.ts";
 import type { Frame } from "./frame.ts";
 import type { LinkOptions } from "./frame-link.ts";
@@ -24,7 +25,6 @@ export const NODE_CALL = { settle: 110, copyMetas: 111 } as const;
 export const NODE_CALL_BYTES: number = 64 * 1024;
 /** The drives of a set. */
 const DRIVES_MAX = 16;
-const FILE_BYTES_MAX = 256 * 1024;
 const DONE = good(undefined);
 
 /** The connections to a node; null = there is none now. */
@@ -57,7 +57,7 @@ export class NodeCalls implements DriveNode {
 
   copyMetas(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Promise<DriveOutcome<MetaCopies | null>> {
     const numbers = drives.map(({ id }) => this.lanes.numberOf(id));
-    if (numbers.includes(-1) || fileBytes > FILE_BYTES_MAX) return Promise.resolve(good(null));
+    if (numbers.includes(-1) || fileBytes > COPY_BYTES_MAX) return Promise.resolve(good(null));
     return this.ask(drives, {
       number: NODE_CALL.copyMetas,
       name: "copyMetas",
@@ -69,7 +69,8 @@ export class NodeCalls implements DriveNode {
       },
       read: ({ region }) => {
         if (region === null) return null;
-        if (region.length !== drives.length * fileBytes) throw new FormatError("other files than were asked for");
+        const bytes = fileBytes > 0 ? fileBytes : Math.min(Math.floor(region.length / drives.length), COPY_BYTES_MAX);
+        if (region.length !== drives.length * bytes) throw new FormatError("other files than were asked for");
         return { files: region, [Symbol.dispose]: () => this.room.give(region) };
       },
     });
@@ -93,6 +94,11 @@ export function isNodeCall(number: number): boolean {
   return number === NODE_CALL.settle || number === NODE_CALL.copyMetas;
 }
 
+/** What serves the calls of one connection. */
+export interface NodeMeans extends Pick<LinkOptions, "clock" | "room"> {
+  readonly copier: MetaCopier;
+}
+
 /**
  * Serves a call for some of `own`, the drives of this node. `begin` is called when the call was read whole, and before
  * a drive sees it. Throws FormatError.
@@ -101,7 +107,7 @@ export function serveNodeCall(
   own: readonly Drive[],
   { number, fields, region }: Frame,
   call: ServedCall,
-  { clock, room }: LinkOptions,
+  { clock, room, copier }: NodeMeans,
   begin: () => void,
 ): void {
   const count = fields.arrayHeader();
@@ -121,25 +127,15 @@ export function serveNodeCall(
     return;
   }
   const fileBytes = fields.uint();
-  if (count === 0 || fileBytes === 0 || fileBytes > FILE_BYTES_MAX) throw new FormatError("files that no drive has");
+  if (count === 0 || fileBytes > COPY_BYTES_MAX) throw new FormatError("files that no drive has");
   begin();
-  const into = room.take(count * fileBytes + 1);
-  if (copyMetas(drives, key, fileBytes, into) && call.answeredWithBulk(into.subarray(0, -1))) return;
-  room.give(into);
-  call.answered(DONE);
-}
-
-/**
- * Copies the xl.meta of a key from each of the drives of this process, one behind the other. `into` has one byte more
- * than the files, so that a longer file shows. False: a drive declines (NearDrive.copyNow), or its file does not have
- * `fileBytes`.
- */
-export function copyMetas(drives: readonly Drive[], key: ObjectPath, fileBytes: number, into: Uint8Array): boolean {
-  for (let i = 0; i < drives.length; i++) {
-    const slot = into.subarray(i * fileBytes, (i + 1) * fileBytes + 1);
-    if (drives[i]?.near?.copyNow(key, slot) !== fileBytes) return false;
-  }
-  return true;
+  const answer = (files: Copied): void => {
+    if (files === null) call.answered(DONE);
+    else if (!call.answeredWithBulk(files)) room.give(files);
+  };
+  const copied = copier.copy(drives, key, fileBytes);
+  if (copied instanceof Promise) copied.then(answer, call.failed);
+  else answer(copied);
 }
 
 function settleAll(drives: readonly Drive[], key: ObjectPath, stamp: Stamp, call: ServedCall): void {

@@ -36,6 +36,7 @@ import type { DriveMeans, OtherNodes } from "../storage/bay/use-drive.ts";
 import type { Drive } from "../storage/drive/drive.ts";
 import { GroupSyncs } from "../storage/files/group-syncs.ts";
 import type { LocalDrive } from "../storage/local/local-drive.ts";
+import { MetaCopier } from "../storage/local/meta-copier.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { SharedDisk } from "../sys/disk.ts";
 import { lookAtPools, refuseWithout, type SeenLayout } from "./seen-pools.ts";
@@ -193,6 +194,7 @@ function resourcesOf(
 ): SetResources {
   const { codec, disk, clock, rng, log } = ground;
   const blocks = new BlockPool(settings.writeBytesMax, (bytes) => codec.diskMemory(bytes), ground.nextTurn);
+  const spare = new SpareBuffers();
   return {
     codec,
     jobs: disk,
@@ -202,7 +204,8 @@ function resourcesOf(
       after: (ms, run) => clock.after(ms, run),
       gaveUp: (client, message) => log.warn("slow client cut off", { ...client, message }),
     }),
-    spare: new SpareBuffers(),
+    spare,
+    copier: new MetaCopier(spare, clock),
     readBlocks: new BlockPool(settings.readBytesMax, (bytes) => codec.diskMemory(bytes), ground.nextTurn),
     clock,
     rng,

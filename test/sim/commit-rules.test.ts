@@ -30,6 +30,7 @@ const DECLINES: NearDrive = {
   readRun: () => Promise.resolve(bad(new DriveError("Faulty", "no runs"))),
   readNow: () => null,
   copyNow: () => -1,
+  copy: () => Promise.resolve({ ok: true, value: -1 }),
   commitNow: () => false,
 };
 

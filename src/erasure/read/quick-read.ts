@@ -3,13 +3,20 @@
  * ask first have its xl.meta in memory, they agree, and nothing is in doubt. The result is what `readKey` would give,
  * at a third of the cost (ADR 0020). In every other case the caller reads with `readKey`.
  *
- * If drives of other nodes are among those to ask first, each node sends their files in one answer.
+ * Among several nodes, each node sends the files of its drives in one answer. Their disks are waited for then.
  */
 import { HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
 import type { Glance } from "../../codec/glance.ts";
 import { FormatError } from "../../core/format-error.ts";
 import { MsgpackReader } from "../../core/msgpack.ts";
-import type { Drive, DriveOutcome, MetaCopies, ObjectPath } from "../../storage/drive/drive.ts";
+import {
+  type Drive,
+  type DriveOutcome,
+  type MetaCopies,
+  NOT_IN_MEMORY,
+  type ObjectPath,
+} from "../../storage/drive/drive.ts";
+import type { Copied } from "../../storage/local/meta-copier.ts";
 import { readHeader, VERSION_FLAG, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { type AnyVersion, isReadable, type ObjectVersion, readVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import { type ErasureSet, groupByNode } from "../set/erasure-set.ts";
@@ -49,15 +56,16 @@ export function quickRead(
 }
 
 /**
- * The size of the xl.meta on a drive of this node, if it has the key as a quick read needs it. Otherwise 0: other nodes
- * would be asked in vain.
+ * The size of the xl.meta on a drive of this node, if it has the key as a quick read needs it. 0: only its disk can
+ * tell. Null: other nodes would be asked in vain.
  */
-function ownFileBytes(set: ErasureSet, key: ObjectPath, withContent: boolean): number {
+function ownFileBytes(set: ErasureSet, key: ObjectPath, withContent: boolean): number | null {
   const { glance } = set.resources.codec;
   const bytes = takeFile(set.drives[set.byNode[0] as number], key, glance, 0);
-  if (bytes === 0 || !glance.look(1)) return 0;
+  if (bytes === NOT_IN_MEMORY) return 0;
+  if (bytes <= 0 || !glance.look(1)) return null;
   const { from, to } = glance.data(0);
-  return !withContent || to > from ? bytes : 0;
+  return !withContent || to > from ? bytes : null;
 }
 
 /** Any `few` drives prove the metadata, so the fewest nodes are asked. The content needs those with data shards. */
@@ -67,10 +75,10 @@ async function readWithOthers(
   versionId: string | undefined,
   withContent: boolean,
 ): Promise<QuickVersion | null> {
-  const fileBytes = isWhole(set, key) ? ownFileBytes(set, key, withContent) : 0;
+  const fileBytes = isWhole(set, key) ? ownFileBytes(set, key, withContent) : null;
   const few = fewOf(set);
   const order = (withContent ? witnessesOf(set, key, few) : set.byNode)?.slice(0, few);
-  if (fileBytes === 0 || order === undefined) return null;
+  if (fileBytes === null || order === undefined) return null;
   const groups = groupByNode(set.drives, order);
   const far: number[] = [];
   const asked: Promise<DriveOutcome<MetaCopies | null>>[] = [];
@@ -81,23 +89,33 @@ async function readWithOthers(
       asked.push(answer);
     }
   }
+  const { codec, copier, spare } = set.resources;
+  const near = order.filter((position) => !far.includes(position));
+  const ownDrives = near.map((position) => set.drives[position] as Drive);
+  const copying = near.length === 0 ? null : copier.copy(ownDrives, key, fileBytes);
   const answers = far.length === 0 ? [] : await set.patience.wait(far, asked);
-  const { glance } = set.resources.codec;
+  const own = copying instanceof Promise ? await copying : copying;
+  // All reads share the slots, so nothing is awaited from here on.
+  let isComplete = near.length === 0 || fillSlots(codec.glance, order, near, own);
+  if (own !== null) spare.give(own);
   for (const { positions } of groups) {
     const answer = answers[far.indexOf(positions[0] as number)];
     using copies = answer?.ok === true ? answer.value : null;
-    if (copies === null) return null;
-    for (let i = 0; i < positions.length; i++) {
-      const slot = order.indexOf(positions[i] as number);
-      glance.slots[slot]?.set(copies.files.subarray(i * fileBytes, (i + 1) * fileBytes));
-      glance.setSize(slot, fileBytes);
-    }
+    isComplete &&= fillSlots(codec.glance, order, positions, copies?.files ?? null);
   }
-  for (let slot = 0; slot < few; slot++) {
-    const drive = set.drives[order[slot] as number];
-    if (drive?.node === undefined && takeFile(drive, key, glance, slot) === 0) return null;
+  return isComplete && isWhole(set, key) ? judged(codec.glance, few, versionId, withContent) : null;
+}
+
+/** Puts the files of the drives at `positions` into the slots that `order` gives them. False: there are no files. */
+function fillSlots(glance: Glance, order: readonly number[], positions: readonly number[], files: Copied): boolean {
+  if (files === null) return false;
+  const fileBytes = files.length / positions.length;
+  for (let i = 0; i < positions.length; i++) {
+    const slot = order.indexOf(positions[i] as number);
+    glance.slots[slot]?.set(files.subarray(i * fileBytes, (i + 1) * fileBytes));
+    glance.setSize(slot, fileBytes);
   }
-  return isWhole(set, key) ? judged(glance, few, versionId, withContent) : null;
+  return true;
 }
 
 /** The version that the files in the first `few` slots prove. */
@@ -116,15 +134,14 @@ function judged(glance: Glance, few: number, versionId: string | undefined, with
 function takeFiles(set: ErasureSet, key: ObjectPath, few: number, glance: Glance): boolean {
   const order = witnessesOf(set, key, few);
   if (order === null) return false;
-  for (let n = 0; n < few; n++) if (takeFile(set.drives[order[n] as number], key, glance, n) === 0) return false;
+  for (let n = 0; n < few; n++) if (takeFile(set.drives[order[n] as number], key, glance, n) <= 0) return false;
   return true;
 }
 
-/** Copies the xl.meta of a drive of this process into a slot. Returns its size; 0 = the drive declines. */
+/** Copies the xl.meta of a drive of this process into a slot. Answers as NearDrive.copyNow. */
 function takeFile(drive: Drive | null | undefined, key: ObjectPath, glance: Glance, slot: number): number {
   const bytes = drive?.near?.copyNow(key, glance.slots[slot] as Uint8Array) ?? 0;
-  if (bytes <= 0) return 0;
-  glance.setSize(slot, bytes);
+  if (bytes > 0) glance.setSize(slot, bytes);
   return bytes;
 }
 

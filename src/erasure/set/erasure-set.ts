@@ -21,6 +21,7 @@ import {
   type Stamp,
 } from "../../storage/drive/drive.ts";
 import { WAIT_MS } from "../../storage/drive/wait-limits.ts";
+import type { MetaCopier } from "../../storage/local/meta-copier.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { Disk } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
@@ -48,6 +49,8 @@ export interface SetResources {
   readonly readBlocks: BlockPool;
   /** Memory for bodies that are stored inside xl.meta, and for their shards. */
   readonly spare: SpareBuffers;
+  /** Copies xl.meta from the drives of this node into `spare`. */
+  readonly copier: MetaCopier;
   /** Limits how much memory clients that send slowly can occupy. */
   readonly senders: SlowSenders;
   readonly clock: Clock;

@@ -12,6 +12,7 @@ import {
   type FrameRun,
   type KeyState,
   type NewDirectory,
+  NOT_IN_MEMORY,
   nameOf,
   type ObjectPath,
   type ShardFile,
@@ -80,6 +81,21 @@ export class KeyReads {
     if (entry === undefined) return files.copyMetaNow(key, into);
     if (entry.image === null || entry.doubt !== null || entry.arriving !== null) return -1;
     return images.copyNow(entry.image, into);
+  }
+
+  /** Implements NearDrive.copy. */
+  async copy(key: ObjectPath, into: Uint8Array): Promise<DriveOutcome<number>> {
+    const known = this.copyNow(key, into);
+    if (known !== NOT_IN_MEMORY) return good(known);
+    const { overlay, images, files } = this.parts;
+    const name = nameOf(key);
+    const entry = overlay.get(name);
+    const { drops } = overlay;
+    const image = entry?.image;
+    const copied = await (image?.kind === "segment" ? images.copy(image, into) : files.copyMeta(key, into));
+    // The segment may have been overwritten, or the key applied halfway.
+    const isSame = overlay.get(name) === entry && (entry !== undefined || overlay.drops === drops);
+    return isSame || !copied.ok ? copied : good(-1);
   }
 
   /** Implements NearDrive.readRun. */

@@ -337,15 +337,21 @@ export interface NearDrive {
   readRun(file: ShardFile, run: FrameRun): Promise<DriveOutcome<void>>;
   /**
    * Copies the xl.meta of a key without an operation in doubt, and returns its size in bytes. 0 or less = declined: the
-   * key is absent or in doubt, its xl.meta is larger than `into`, the disk must be read, or the drive lacks keys.
+   * key is absent or in doubt, its xl.meta is larger than `into`, or the drive lacks keys. NOT_IN_MEMORY: only the disk
+   * can tell.
    */
   copyNow(key: ObjectPath, into: Uint8Array): number;
+  /** Like `copyNow`, and waits for the disk. It declines a key that changes meanwhile. */
+  copy(key: ObjectPath, into: Uint8Array): Promise<DriveOutcome<number>>;
   /**
    * Like `commit`, for a change that the drive accepts and that only has to reach the log. `waiter` gets the answer
    * later. The inline data of the change are not read after the call. False = declined, and nothing has changed.
    */
   commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean;
 }
+
+/** An answer of NearDrive.copyNow: the negative of EAGAIN. */
+export const NOT_IN_MEMORY = -11;
 
 /**
  * Calls for several drives of one other node at once. A small request asks a dozen drives the same thing, and one
@@ -355,8 +361,8 @@ export interface DriveNode {
   /** Does `settle` on each of the drives. Answers when all have, with an error if one of them failed. */
   settle(drives: readonly Drive[], key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>>;
   /**
-   * Does NearDrive.copyNow on each of the drives. Null: one of them declines, or its xl.meta does not have `fileBytes`.
-   * The caller then uses `read`.
+   * Does NearDrive.copy on each of the drives. `fileBytes`: the size of each xl.meta; 0 = any, if it is the same for all.
+   * Null: a drive declines or is slow, or its xl.meta has another size. The caller then uses `read`.
    */
   copyMetas(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Promise<DriveOutcome<MetaCopies | null>>;
 }

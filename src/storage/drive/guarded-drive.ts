@@ -226,6 +226,11 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     if (bytes > 0) this.judge(null);
     return bytes;
   }
+  copy(key: ObjectPath, into: Uint8Array): Promise<DriveOutcome<number>> {
+    const near = this.drive?.near ?? null;
+    if (near === null || this.state !== "ok" || this.lacksKeys) return Promise.resolve(good(-1));
+    return this.refused() ?? this.held(this.run(near.copy(key, into)));
+  }
   commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean {
     if (this.refusal() !== null) return false;
     const call = new GuardedCommit(this, waiter, this.options.clock.elapsedMs());

@@ -17,6 +17,8 @@ export const WAIT_MS = {
    * outrunning the drive.
    */
   commitBehind: 100,
+  /** The drives of one node that are read together (meta-copier.ts). Then each of them is asked by itself. */
+  copy: 100,
   /** A read that other drives can answer. A disk under load may take this long, and a client hardly notices. */
   read: 200,
   /** A commit. A drive hangs if it has answered none of its late commits for this long. */

@@ -25,6 +25,7 @@ const META_BYTES_MAX = 256 * 1024 * 1024;
 const BUFFERS_KEPT = 64;
 const MOVE_ATTEMPTS = 4;
 const NO_DIRECTORIES: readonly NewDirectory[] = [];
+const NOTHING_TO_COPY: readonly number[] = [Errno.ENOENT, Errno.ENOTDIR, Errno.EISDIR, Errno.E2BIG];
 
 export class DriveFiles {
   private readonly buffers: Uint8Array[] = [];
@@ -143,10 +144,18 @@ export class DriveFiles {
 
   /**
    * Copies the xl.meta into the caller's memory, and returns its size in bytes. Negative: it is absent or larger than
-   * `into`, or the disk must be read.
+   * `into`. NOT_IN_MEMORY: only the disk can tell.
    */
   copyMetaNow(key: ObjectPath, into: Uint8Array): number {
     return this.disk.readCached?.(`${this.objectDirectory(key)}/xl.meta`, into, this.root) ?? -1;
+  }
+
+  /** Like `copyMetaNow`, and waits for the disk. */
+  async copyMeta(key: ObjectPath, into: Uint8Array): Promise<DriveOutcome<number>> {
+    const path = `${this.objectDirectory(key)}/xl.meta`;
+    const { error, results } = await this.disk.run([step.readFile(path, into)], true);
+    if (error === 0) return good(results[0] ?? -1);
+    return NOTHING_TO_COPY.includes(error) ? good(-1) : bad(this.error(`read ${path}`, error));
   }
 
   private readNow(path: string): Uint8Array | null | undefined {

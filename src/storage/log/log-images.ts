@@ -94,7 +94,7 @@ export class LogImages {
     return disk.preadCached(segment.descriptor, bytes, offset, bytes.length) === bytes.length ? bytes : undefined;
   }
 
-  /** Copies the bytes into the caller's memory if that needs no read of the disk. Returns their number, or -1. */
+  /** Copies the bytes into the caller's memory if that needs no read of the disk. Answers as NearDrive.copyNow. */
   copyNow(image: Image, into: Uint8Array): number {
     if (image.kind === "file") return -1;
     const { disk, drive } = this.parts;
@@ -104,14 +104,21 @@ export class LogImages {
     return disk.preadCached?.(segment.descriptor, into, offset, sizeBytes) ?? -1;
   }
 
+  /** Reads the bytes into memory that is large enough. The caller must check the entry afterwards, as for `read`. */
+  async copy({ segment, offset, sizeBytes }: SegmentImage, into: Uint8Array): Promise<DriveOutcome<number>> {
+    const { drive, disk } = this.parts;
+    const read = step.pread(into.subarray(0, sizeBytes), offset);
+    const { error } = await disk.run([step.use(segment.descriptor), read], true);
+    return error === 0 ? good(sizeBytes) : bad(drive.error("read the commit log", error));
+  }
+
   /**
    * Reads the bytes. Afterwards the caller must check that the image's entry is still in the overlay, because the
    * segment may have been overwritten.
    */
   async read(image: Image | null): Promise<DriveOutcome<Uint8Array | null>> {
-    const known = this.readNow(image);
-    if (image === null || known !== undefined) return good(known ?? null);
-    const { drive, disk, directory } = this.parts;
+    if (image === null) return good(null);
+    const { drive, directory } = this.parts;
     if (image.kind === "tree") return await drive.readMeta(image.key);
     if (image.kind === "file") {
       const found = await drive.readSmall(`${directory}/${image.name}`);
@@ -120,8 +127,9 @@ export class LogImages {
       return found;
     }
     const bytes = imageBuffer(image);
-    const { error } = await disk.run([step.use(image.segment.descriptor), step.pread(bytes, image.offset)], true);
-    return error === 0 ? good(bytes) : bad(drive.error("read the commit log", error));
+    if (this.copyNow(image, bytes) > 0) return good(bytes);
+    const copied = await this.copy(image, bytes);
+    return copied.ok ? good(bytes) : copied;
   }
 
   pathOf(name: string): string {

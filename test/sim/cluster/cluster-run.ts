@@ -227,6 +227,7 @@ export async function runCluster(codec: Codec, seed: number, plan: RunPlan): Pro
     hasKeyLocks: seed % 4 < 2,
     ...plan.shape,
   });
+  if (seed % 11 === 0) for (const { disk } of cluster.nodes) disk.hasCache = false;
   if (plan.areRivals === true) delayCalls(cluster);
   const run = new Run(cluster, plan);
   const trouble = new Trouble(cluster, plan.faults, 1 + (seed % 3));

@@ -32,7 +32,10 @@ async function scene(sizeBytes: number, alter = (file: Uint8Array): Uint8Array |
   }
   const read = (withContent: boolean) =>
     all.time.finish(Promise.resolve(quickRead(allSets, { bucket: "bucket", path: "k" }, undefined, withContent)));
-  return { put, read, asked };
+  const forget = (): void => {
+    for (const { disk } of all.nodes) disk.hasCache = false;
+  };
+  return { put, read, asked, forget };
 }
 
 test("metadata come from the fewest nodes, and a small object comes whole", async () => {
@@ -40,6 +43,13 @@ test("metadata come from the fewest nodes, and a small object comes whole", asyn
   expect((await read(false))?.version.sizeBytes).toBe(900);
   expect(asked.size).toBe(2);
   expect((await read(true))?.data.inline).toHaveLength(900);
+});
+
+test("an object that no node has in memory comes whole too", async () => {
+  const { read, forget } = await scene(900);
+  const known = await read(true);
+  forget();
+  expect((await read(true))?.data.inline).toEqual(known?.data.inline as Uint8Array);
 });
 
 test("no other node is asked for content that lies in files", async () => {

@@ -3,7 +3,6 @@
  * drive-calls.ts, and travel as plain data over the simulated network. The drive's own node guards it.
  */
 
-import { copyMetas } from "../../../src/cluster/node-calls.ts";
 import { bad, good } from "../../../src/core/fan-out.ts";
 import { CallerHolds } from "../../../src/storage/drive/caller-holds.ts";
 import {
@@ -29,6 +28,7 @@ import {
   UPKEEP_CALLS,
 } from "../../../src/storage/drive/drive-calls.ts";
 import type { DriveUpkeep } from "../../../src/storage/drive/drive-upkeep.ts";
+import { COPY_BYTES_MAX } from "../../../src/storage/local/meta-copier.ts";
 import type { Caller, Undelivered } from "./simulated-network.ts";
 
 type Arguments = [unknown, unknown, unknown, unknown];
@@ -134,9 +134,11 @@ export class TravellingDrive extends forwarding<DriveCalls>(DRIVE_CALLS) impleme
 
   /** This drive's part of DriveNode.copyMetas. */
   async copyMeta(key: ObjectPath, fileBytes: number): Promise<DriveOutcome<Uint8Array | null>> {
-    const answer = await this.way.call((drive) => {
-      const into = new Uint8Array(new ArrayBuffer(fileBytes + 1));
-      return Promise.resolve(good(copyMetas([drive], copied(key), fileBytes, into) ? into.subarray(0, -1) : null));
+    const answer = await this.way.call(async (drive) => {
+      const into = new Uint8Array(new ArrayBuffer(fileBytes === 0 ? COPY_BYTES_MAX : fileBytes + 1));
+      const bytes = (await drive.near?.copy(copied(key), into)) ?? good(0);
+      const isCopied = bytes.ok && bytes.value > 0 && (fileBytes === 0 || bytes.value === fileBytes);
+      return good(isCopied ? into.slice(0, bytes.value) : null);
     });
     return arrived(this.endpoint, answer);
   }
@@ -218,6 +220,7 @@ export class TravellingNode implements DriveNode {
       if (answer.value === null) return good(null);
       files.push(answer.value);
     }
+    if (files.some(({ length }) => length !== files[0]?.length)) return good(null);
     const joined = new Uint8Array(Buffer.concat(files));
     return good({ files: joined, [Symbol.dispose]: () => joined.fill(0) });
   }

@@ -63,6 +63,7 @@ test.each([300, 90_000])("shards of %d bytes are committed, settled and copied b
   const shards = files.map((file) => XlMeta.decode(file).inlineData("null"));
   expect(shards).toEqual([new Uint8Array(size).fill(1), new Uint8Array(size).fill(2)]);
   expect(await copy(files[0]?.length as number)).toEqual(Buffer.concat(files));
+  expect(await copy(0)).toEqual(Buffer.concat(files));
 });
 
 test("nothing is copied of a key that is absent, in doubt, or on a drive that lacks keys", async () => {

@@ -1,0 +1,76 @@
+/**
+ * MetaCopier copies the xl.meta of a key from several drives of this process, one behind the other, into memory that is
+ * used again. It parses nothing. A quick read among several nodes gets its files so, from its own node and from others
+ * (ADR 0054).
+ */
+import type { SpareBuffers } from "../../core/spare-buffers.ts";
+import type { Clock } from "../../sys/clock.ts";
+import { type Drive, NOT_IN_MEMORY, type ObjectPath } from "../drive/drive.ts";
+import { WAIT_MS } from "../drive/wait-limits.ts";
+
+/** An xl.meta with one version and the largest inline shard is smaller. */
+export const COPY_BYTES_MAX: number = 136 * 1024;
+/** Files that one copier reads from disks at a time. */
+const READS_MAX = 64;
+
+/** The files, in memory that the caller gives back. Null: a drive declines, or the files differ in size. */
+export type Copied = Uint8Array | null;
+
+export class MetaCopier {
+  private reads = 0;
+
+  constructor(
+    private readonly room: SpareBuffers,
+    private readonly clock: Clock,
+  ) {}
+
+  /** `fileBytes`: the size that each file must have; 0 = any. The answer is a promise if a disk may have to be read. */
+  copy(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Copied | Promise<Copied> {
+    if (fileBytes === 0) return this.read(drives, key, fileBytes);
+    // One byte more than the files have, so that a longer file shows.
+    const into = this.room.take(drives.length * fileBytes + 1);
+    for (let i = 0; i < drives.length; i++) {
+      const bytes = drives[i]?.near?.copyNow(key, into.subarray(i * fileBytes, (i + 1) * fileBytes + 1));
+      if (bytes === fileBytes) continue;
+      this.room.give(into);
+      return bytes === NOT_IN_MEMORY ? this.read(drives, key, fileBytes) : null;
+    }
+    return into.subarray(0, -1);
+  }
+
+  /** Declines if a disk is slow, so that the caller asks each drive by itself and finds out which one it is. */
+  private read(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Promise<Copied> | null {
+    if (this.reads + drives.length > READS_MAX) return null;
+    this.reads += drives.length;
+    const { promise, resolve, reject } = Promise.withResolvers<Copied>();
+    let isLate = false;
+    const stopTimer = this.clock.after(WAIT_MS.copy, () => {
+      isLate = true;
+      resolve(null);
+    });
+    Promise.all(drives.map((drive) => this.readOne(drive, key, fileBytes))).then((files) => {
+      stopTimer();
+      this.reads -= drives.length;
+      if (!isLate) resolve(this.joined(files, fileBytes));
+      for (const file of files) if (file !== null) this.room.give(file);
+    }, reject);
+    return promise;
+  }
+
+  private async readOne(drive: Drive, key: ObjectPath, fileBytes: number): Promise<Copied> {
+    const into = this.room.take(fileBytes === 0 ? COPY_BYTES_MAX : fileBytes + 1);
+    const copied = await drive.near?.copy(key, into);
+    if (copied?.ok === true && copied.value > 0) return into.subarray(0, copied.value);
+    if (copied?.ok === false) await copied.error.letsGo; // a drive that hangs may still write into the memory
+    this.room.give(into);
+    return null;
+  }
+
+  private joined(files: readonly Copied[], fileBytes: number): Copied {
+    const bytes = fileBytes > 0 ? fileBytes : (files[0]?.length ?? 0);
+    if (files.some((file) => file?.length !== bytes)) return null;
+    const into = this.room.take(files.length * bytes);
+    for (const [i, file] of files.entries()) into.set(file as Uint8Array, i * bytes);
+    return into;
+  }
+}
