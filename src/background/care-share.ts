@@ -9,9 +9,9 @@ import type { LockClaim, NodeLocks } from "../core/locks.ts";
 import { type Peers, peerAt } from "../core/peers.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { SYSTEM_BUCKET } from "../storage/drive/paths.ts";
-import type { Clock } from "../sys/clock.ts";
+import { type Clock, untilBeat } from "../sys/clock.ts";
 
-const LOOK_MS = 400;
+const LOOK_MS = 500;
 /** Looks that find a lock free, until a node claims it that is not the first. */
 const FREE_LOOKS = 2;
 const NEVER_LOST = new AbortController().signal;
@@ -62,7 +62,7 @@ export class CareShare {
   start(): void {
     if (this.options.peers.others.length === 0) return;
     for (const share of this.shares.values()) this.look(share);
-    this.stopTimer = this.options.clock.after(LOOK_MS, () => this.start());
+    this.stopTimer = this.options.clock.after(untilBeat(this.options.clock, LOOK_MS), () => this.start());
   }
   stop(): void {
     this.stopTimer?.();

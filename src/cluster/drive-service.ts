@@ -24,7 +24,7 @@ import { FRAME, type Frame, type FrameHead } from "./frame.ts";
 import { FrameLink, type LinkOptions, type LinkUser } from "./frame-link.ts";
 import { hello, NO_FACTS, type NodeFacts, PROTOCOL_VERSION, pulse } from "./hello.ts";
 import { objectPath } from "./name-shapes.ts";
-import { isNodeCall, NODE_CALL_BYTES, serveNodeCall } from "./node-calls.ts";
+import { isNodeCall, NODE_CALL_BYTES, type NodeMeans, serveNodeCall } from "./node-calls.ts";
 import type { PeerAnswers } from "./peer-answers.ts";
 import { type CallAnswers, refuseStamp, ServedCall } from "./served-call.ts";
 import { ServedFiles } from "./served-files.ts";

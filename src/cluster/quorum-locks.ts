@@ -6,7 +6,7 @@
 import { JsonTopic } from "../core/json-topic.ts";
 import { type GrantedLock, LEASE_MS, type LockClaim, type LockWish, type NodeLocks } from "../core/locks.ts";
 import { PEER_TOPIC, type Peers, peerAt } from "../core/peers.ts";
-import type { Clock } from "../sys/clock.ts";
+import { type Clock, untilBeat } from "../sys/clock.ts";
 import type { Rng } from "../sys/rng.ts";
 import { type LockRequest, LockTable } from "./lock-table.ts";
 
@@ -153,7 +153,9 @@ class Claim implements LockClaim {
     this.askedMs = this.clock.elapsedMs();
     this.grants.clear();
     this.stopRenewal?.();
-    this.stopRenewal = this.clock.after(RENEW_MS, () => this.ask());
+    this.stopRenewal = this.clock.after(this.stopLease === null ? RENEW_MS : untilBeat(this.clock, RENEW_MS), () =>
+      this.ask(),
+    );
     for (const voter of new Set(this.voting.voters))
       this.voting.ask(voter, round, this.stopLease !== null).then((isGranted) => {
         if (isGranted) this.called(voter, round, true);

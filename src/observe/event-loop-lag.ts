@@ -3,7 +3,7 @@
  * twice a second and keeps the maximum of the last minute, because a scrape sees a single moment. Values are in
  * seconds.
  */
-import type { Clock } from "../sys/clock.ts";
+import { type Clock, untilBeat } from "../sys/clock.ts";
 
 const PROBE_MS = 500;
 const PROBES_KEPT = 120;
@@ -32,8 +32,9 @@ export class EventLoopLag {
   }
 
   private probe(): void {
-    const due = this.clock.elapsedMs() + PROBE_MS;
-    this.stopTimer = this.clock.after(PROBE_MS, () => {
+    const waitMs = untilBeat(this.clock, PROBE_MS);
+    const due = this.clock.elapsedMs() + waitMs;
+    this.stopTimer = this.clock.after(waitMs, () => {
       this.kept[this.next] = Math.max(0, this.clock.elapsedMs() - due) / 1000;
       this.next = (this.next + 1) % PROBES_KEPT;
       this.probe();

@@ -9,7 +9,7 @@
 import { messageOf } from "../../core/message-of.ts";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import type { Log } from "../../observe/log.ts";
-import type { Clock } from "../../sys/clock.ts";
+import { type Clock, untilBeat } from "../../sys/clock.ts";
 import type { Store } from "../read/store.ts";
 
 const PATH = "config/.sherd-changes";
@@ -88,7 +88,7 @@ export class ChangeRegister {
       this.tell(error);
     }
     if (this.isStopped) return;
-    this.cancelTimer = this.options.clock.after(LOOK_MS, () => {
+    this.cancelTimer = this.options.clock.after(untilBeat(this.options.clock, LOOK_MS), () => {
       this.lookingByItself = this.lookByItself();
     });
   }
