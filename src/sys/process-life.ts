@@ -46,12 +46,18 @@ export function startAgain(program: Program): never {
  * second collection would be a full one.
  *
  * Bun collects by a timer too, in each thread. Once a second, that is a third of what an idle node costs.
+ *
+ * The allocator gives free pages back to the kernel after a tenth of a second, and a busy server then takes them again.
+ * A thread that touches new pages ahead of the JavaScript thread costs more than it saves that thread.
  */
 export const ENGINE_OPTIONS = {
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
   BUN_JSC_thresholdForFTLOptimizeSoon: "10000",
   BUN_JSC_heapGrowthMaxIncrease: "0.75",
   BUN_GC_TIMER_INTERVAL: "30000",
+  BUN_JSC_useWarmUpMarkedBlocks: "0",
+  MIMALLOC_PURGE_DELAY: "1000",
+  MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "2000",
 };
 
 /** Restarts the process with the engine's options, unless one of them is already set. */
