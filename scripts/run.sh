@@ -17,8 +17,13 @@ done
 servers=
 trap 'kill $servers 2> /dev/null || :' TERM
 trap : INT # the terminal sends it to the servers, too
-for node in $(seq "$NODES"); do
-  dist/sherd server --address "127.0.0.1:$((first + node - 1))" $([ "$node" = 1 ] || echo --quiet) "$@" &
+dist/sherd server --address "127.0.0.1:$first" "$@" &
+servers=$!
+for node in $(seq 2 "$NODES"); do # the others tell warnings only, each behind its name
+  rm -f "build/node$node.log"
+  mkfifo "build/node$node.log"
+  sed -u "s/^/node$node: /" "build/node$node.log" >&2 &
+  dist/sherd server --address "127.0.0.1:$((first + node - 1))" --quiet "$@" > "build/node$node.log" 2>&1 &
   servers="$servers $!"
 done
 for server in $servers; do
