@@ -1,16 +1,60 @@
 /**
- * walkPage: one page of a listing from a walk over the directories. It serves while too few drives have a key index,
- * and for system documents, which no index contains.
+ * walkPage: one page of a listing from a walk over the directories of all sets, in the byte order of keys. It serves
+ * while too few drives have a key index, and for system documents, which no index contains.
+ *
+ * A directory with an xl.meta is an object, and further keys may lie below it. Escaped keys have a folder of their own
+ * (storage/drive/key-path.ts), which is walked beside the tree. Each set asks enough drives to see every committed key.
+ * Nothing is kept between pages, so a page is correct however old its marker is.
  */
+
+import type { Cancellation } from "../../core/cancellation.ts";
 import { compareKeys } from "../../core/key-order.ts";
+import type { DriveOutcome, KeyState, ObjectPath } from "../../storage/drive/drive.ts";
 import { groupOf } from "../../storage/drive/index-page.ts";
+import {
+  decodeKey,
+  ESCAPED,
+  encodeKey,
+  formerPath,
+  isEscaped,
+  isWholeKey,
+  unescaped,
+} from "../../storage/drive/key-path.ts";
 import type { VersionSummary } from "../../storage/xl-meta/version-summary.ts";
+import type { KeyReading } from "../read/judge-key.ts";
 import { combine } from "../read/locate.ts";
+import { readKey } from "../read/read-version.ts";
 import type { ListedKey, ListPage, ListRequest } from "../read/store.ts";
 import { listedVersions } from "../read/stored-version.ts";
-import { REMAINS } from "../repair/clear-damage.ts";
-import { AFTER_ALL, type WalkCursor, type WalkedKey, type WalkOptions } from "./list-keys.ts";
-import { walkKeys } from "./walk-keys.ts";
+import { isBeyondReading, isOfDamage, REMAINS } from "../repair/clear-damage.ts";
+import { namesOnEnough } from "../set/directory-names.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+
+const READS_AT_ONCE = 32;
+const LOOK_AHEAD = 64;
+/** Appended to a prefix, it sorts after every key with that prefix. */
+const AFTER_ALL = "\u{10FFFF}";
+
+interface WalkedKey {
+  readonly key: string;
+  readonly place: ObjectPath;
+  /** One reading for each pool; empty = the key is damaged beyond reading. */
+  readonly readings: readonly KeyReading[];
+}
+interface WalkCursor {
+  /** Keys up to this one are skipped. The reader of the walk may move it forward at any time. */
+  after: string;
+  /** True: the key `after` itself is yielded too. */
+  inclusive: boolean;
+}
+export interface WalkOptions {
+  /** The set of a key in each pool. */
+  setsOf(key: ObjectPath): readonly ErasureSet[];
+  readonly allSets: readonly ErasureSet[];
+  readonly bucket: string;
+  readonly prefix: string;
+  readonly signal: Cancellation;
+}
 
 export async function walkPage(options: WalkOptions, request: ListRequest): Promise<ListPage> {
   const entries: ListedKey[] = [];
@@ -51,4 +95,242 @@ function skipGroup(cursor: WalkCursor, request: ListRequest): void {
   if (!request.after.startsWith(request.prefix) || compareKeys(request.after, request.prefix) <= 0) return;
   const group = groupOf(request.after, request);
   if (group !== null && group === request.after) cursor.after = group + AFTER_ALL;
+}
+
+/** Yields every key with the prefix in order: those of the tree, merged with the escaped ones. */
+async function* walkKeys(options: WalkOptions, cursor: WalkCursor): AsyncGenerator<WalkedKey> {
+  const escaped = walkEscaped(options, cursor, { path: ESCAPED, start: "" });
+  const walks = isInTree(options.prefix) ? [walkTree(options, cursor), escaped] : [escaped];
+  try {
+    const heads = await Promise.all(walks.map((walk) => walk.next()));
+    for (;;) {
+      let first = -1;
+      for (const [i, head] of heads.entries())
+        if (head.done !== true && (first < 0 || comesBefore(head.value, heads[first]?.value as WalkedKey))) first = i;
+      const head = heads[first];
+      if (head === undefined || head.done === true) return;
+      if (wanted(cursor, head.value.key)) yield head.value; // the reader may have moved the cursor since
+      heads[first] = await (walks[first] as (typeof walks)[number]).next();
+    }
+  } finally {
+    for (const walk of walks) await walk.return(undefined);
+  }
+}
+
+/** True if keys of the tree can start with the prefix. If they cannot, its directories belong to other keys. */
+function isInTree(prefix: string): boolean {
+  const some = `${prefix.slice(0, prefix.lastIndexOf("/") + 1)}k`;
+  return !isEscaped(encodeKey(some)) || formerPath(some) !== null;
+}
+
+function comesBefore(a: WalkedKey, b: WalkedKey): boolean {
+  return compareKeys(a.key, b.key) < 0;
+}
+
+// ---- the tree
+
+interface Look {
+  readonly place: ObjectPath;
+  /** One reading for each pool; empty = the key is damaged beyond reading. */
+  readonly readings: readonly KeyReading[];
+  readonly directories: ReadonlySet<string>;
+}
+
+/** Yields the keys of the tree that start with the prefix. */
+async function* walkTree(options: WalkOptions, cursor: WalkCursor): AsyncGenerator<WalkedKey> {
+  const slash = options.prefix.lastIndexOf("/");
+  const directory = slash < 0 ? "" : options.prefix.slice(0, slash);
+  const names = await namesIn(options, directory);
+  // The key "a/" is the directory "a__XLDIR__" in the parent. With the prefix "a/" it belongs to the listing too.
+  const own = options.prefix === `${directory}/` ? encodeKey(options.prefix) : ESCAPED;
+  if (!isEscaped(own)) {
+    const look = await lookAt(options, own);
+    if (wanted(cursor, options.prefix) && holdsVersions(look)) yield walked(options.prefix, look);
+  }
+  yield* walkNames(options, cursor, directory === "" ? "" : `${directory}/`, names);
+}
+
+function wanted(cursor: WalkCursor, key: string): boolean {
+  const order = compareKeys(key, cursor.after);
+  return order > 0 || (order === 0 && cursor.inclusive);
+}
+
+function walked(key: string, { place, readings }: Look): WalkedKey {
+  return { key, place, readings };
+}
+
+function holdsVersions(look: Look): boolean {
+  return look.readings.length === 0 || look.readings.some(mayHaveVersions);
+}
+
+function mayHaveVersions({ merged }: KeyReading): boolean {
+  return merged.versions.length + merged.undecided.length > 0;
+}
+
+interface Item {
+  readonly sort: string;
+  readonly name: string;
+  readonly below: boolean;
+}
+
+async function* walkNames(
+  options: WalkOptions,
+  cursor: WalkCursor,
+  base: string,
+  names: Iterable<string>,
+): AsyncGenerator<WalkedKey> {
+  const items: Item[] = [];
+  for (const name of names) {
+    if (name === ESCAPED) continue;
+    items.push({ sort: decodeKey(base + name), name, below: false }, { sort: `${base}${name}/`, name, below: true });
+  }
+  const visible = items.filter((item) =>
+    item.below ? overlaps(item.sort, options.prefix) : item.sort.startsWith(options.prefix),
+  );
+  visible.sort((a, b) => compareKeys(a.sort, b.sort) || Number(a.below) - Number(b.below));
+  const looks = new LookAhead(options, base, visible, cursor);
+  for (const [i, item] of visible.entries()) {
+    options.signal.throwIfAborted();
+    if (cursor.after === base + AFTER_ALL) return;
+    if (skips(cursor, item)) continue;
+    const look = await looks.get(i);
+    if (!item.below) {
+      if (holdsVersions(look) && wanted(cursor, item.sort)) yield walked(item.sort, look);
+    } else if (look.directories.size > 0) yield* walkNames(options, cursor, item.sort, look.directories);
+    if (item.below) looks.drop(item.name);
+  }
+}
+
+function overlaps(directory: string, prefix: string): boolean {
+  return directory.startsWith(prefix) || prefix.startsWith(directory);
+}
+
+function skips(cursor: WalkCursor, item: Item): boolean {
+  if (cursor.after === "") return false;
+  if (!item.below) return !wanted(cursor, item.sort);
+  if (cursor.after === item.sort + AFTER_ALL) return true;
+  return compareKeys(item.sort, cursor.after) <= 0 && !cursor.after.startsWith(item.sort);
+}
+
+/** Reads the next names of a directory before they are needed, a bounded number at a time. */
+class LookAhead {
+  private readonly looks = new Map<string, Promise<Look>>();
+  private reach = 0;
+
+  constructor(
+    private readonly options: WalkOptions,
+    private readonly base: string,
+    private readonly items: readonly Item[],
+    private readonly cursor: WalkCursor,
+  ) {}
+
+  async get(index: number): Promise<Look> {
+    this.reach = Math.max(this.reach, index);
+    while (this.reach < this.items.length && this.looks.size < LOOK_AHEAD) {
+      const item = this.items[this.reach++] as Item;
+      if (!skips(this.cursor, item)) this.looks.set(item.name, this.start(item.name));
+    }
+    return await this.start((this.items[index] as Item).name);
+  }
+
+  drop(name: string): void {
+    this.looks.delete(name);
+  }
+
+  private start(name: string): Promise<Look> {
+    let look = this.looks.get(name);
+    if (look === undefined) {
+      // The oldest entry is behind the walk. If it is a directory that is still to be entered, it is read again.
+      if (this.looks.size >= LOOK_AHEAD * 2) this.looks.delete(this.looks.keys().next().value as string);
+      look = lookAt(this.options, this.base + name);
+      look.then(nothing, nothing); // marks a failure as handled: the promise is awaited when its turn comes
+      this.looks.set(name, look);
+    }
+    return look;
+  }
+}
+function nothing(): void {
+  /* deliberately nothing */
+}
+
+async function lookAt(options: WalkOptions, path: string): Promise<Look> {
+  const directories = new Set<string>();
+  const key: ObjectPath = { bucket: options.bucket, path };
+  const own = options.setsOf(key);
+  const reading = Promise.all(
+    own.map((set) =>
+      readKey(set, key, false, async (drive): Promise<DriveOutcome<KeyState>> => {
+        const answer = await drive.look(key);
+        if (!answer.ok) return answer;
+        for (const name of answer.value.directories) directories.add(name);
+        return { ok: true, value: answer.value.state };
+      }),
+    ),
+  );
+  const readings = await reading.catch(async (error: unknown): Promise<readonly KeyReading[]> => {
+    if (isOfDamage(error) && (await isBeyondReading(own, key))) return [];
+    throw error;
+  });
+  // Keys below this one may lie in other sets, and only those show their directories.
+  for (const set of options.allSets) {
+    if (own.includes(set)) continue;
+    for (const name of await namesOnEnough(set, options.bucket, path)) directories.add(name);
+  }
+  for (const reading of readings)
+    for (const meta of reading.metas) for (const dir of meta?.dataDirs() ?? []) directories.delete(dir);
+  return { place: key, readings, directories };
+}
+
+async function namesIn(options: WalkOptions, directory: string): Promise<Set<string>> {
+  const names = new Set<string>();
+  await Promise.all(
+    options.allSets.map(async (set) => {
+      for (const name of await namesOnEnough(set, options.bucket, directory)) names.add(name);
+    }),
+  );
+  return names;
+}
+
+// ---- escaped keys
+
+interface Folder {
+  readonly path: string;
+  /** The beginning of every key in the folder. */
+  readonly start: string;
+}
+
+/**
+ * Yields the escaped keys. Their names are cut into directories after a fixed number of characters, so that the decoded
+ * names of a directory have the order of the keys below them.
+ */
+async function* walkEscaped(options: WalkOptions, cursor: WalkCursor, folder: Folder): AsyncGenerator<WalkedKey> {
+  const items = [...(await namesIn(options, folder.path))]
+    .map((name) => ({ path: `${folder.path}/${name}`, start: folder.start + unescaped(name), isKey: isWholeKey(name) }))
+    .filter(({ start, isKey }) => start.startsWith(options.prefix) || (!isKey && options.prefix.startsWith(start)))
+    .sort((a, b) => compareKeys(a.start, b.start) || Number(b.isKey) - Number(a.isKey));
+  for (let at = 0; at < items.length; ) {
+    options.signal.throwIfAborted();
+    const item = items[at] as (typeof items)[number];
+    if (!item.isKey) {
+      at++;
+      if (!isBehind(cursor, item.start)) yield* walkEscaped(options, cursor, item);
+      continue;
+    }
+    const keys: string[] = [];
+    for (; at < items.length && keys.length < READS_AT_ONCE && items[at]?.isKey === true; at++)
+      if (wanted(cursor, items[at]?.start as string)) keys.push(items[at]?.path as string);
+    for (const found of await Promise.all(keys.map((path) => readAt(options, path))))
+      if (found.readings.some(mayHaveVersions) && wanted(cursor, found.key)) yield found;
+  }
+}
+
+/** True if the cursor is past every key with this beginning. */
+function isBehind({ after }: WalkCursor, start: string): boolean {
+  return compareKeys(start, after) < 0 && !after.startsWith(start);
+}
+
+async function readAt(options: WalkOptions, path: string): Promise<WalkedKey> {
+  const place = { bucket: options.bucket, path };
+  const readings = await Promise.all(options.setsOf(place).map((set) => readKey(set, place)));
+  return { key: decodeKey(path), place, readings };
 }
