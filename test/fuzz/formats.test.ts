@@ -15,7 +15,7 @@ import { parseFormat, serializeFormat } from "../../src/storage/bay/format.ts";
 import { decodeRecord, RecordWriter, sealRecords } from "../../src/storage/log/log-record.ts";
 import { decodePartMeta, encodePartMeta } from "../../src/storage/xl-meta/part-meta.ts";
 import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
-import { signatureOf } from "../../src/storage/xl-meta/xl-meta-signature.ts";
+import { signatureOf } from "../../src/storage/xl-meta/xl-meta-header.ts";
 import { dataDirOf, decodeVersion, encodeVersion } from "../../src/storage/xl-meta/xl-meta-version.ts";
 import { takeoverDocuments, takeoverFiles } from "../unit/storage/takeover-drives.ts";
 import { fixture } from "../unit/storage/xl-meta-fixtures.ts";

@@ -6,9 +6,14 @@
 import { assert } from "../../core/assert.ts";
 import { MsgpackWriter } from "../../core/msgpack.ts";
 import { XlMeta } from "../xl-meta/xl-meta.ts";
-import { CHECKSUM_BYTES, PAYLOAD_AT, payloadChecksum, writeContainer } from "../xl-meta/xl-meta-container.ts";
+import {
+  CHECKSUM_BYTES,
+  InlineSection,
+  PAYLOAD_AT,
+  payloadChecksum,
+  writeContainer,
+} from "../xl-meta/xl-meta-container.ts";
 import { headerOf, type XlHeader } from "../xl-meta/xl-meta-header.ts";
-import { InlineSection } from "../xl-meta/xl-meta-inline.ts";
 import {
   decodeVersion,
   encodeObjectVersionTemplate,

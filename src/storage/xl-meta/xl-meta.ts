@@ -7,9 +7,8 @@
  * FormatError for bytes that cannot be decoded. Source: docs/format.md §5.8, §5.9.
  */
 import { FormatError } from "../../core/format-error.ts";
-import { type Container, readContainer, writeContainer, type XlVersion } from "./xl-meta-container.ts";
+import { type Container, InlineSection, readContainer, writeContainer, type XlVersion } from "./xl-meta-container.ts";
 import { compareHeaders, headerOf, sameId, type XlHeader } from "./xl-meta-header.ts";
-import { InlineSection } from "./xl-meta-inline.ts";
 import { type AnyVersion, dataDirOf, decodeVersion, encodeVersion } from "./xl-meta-version.ts";
 
 const ZERO_DATA_DIR = "00000000-0000-0000-0000-000000000000";

@@ -2,8 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { FormatError } from "../../../src/core/format-error.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../../src/storage/xl-meta/xl-meta-container.ts";
-import { headerOf, type XlHeader } from "../../../src/storage/xl-meta/xl-meta-header.ts";
-import { signatureOf } from "../../../src/storage/xl-meta/xl-meta-signature.ts";
+import { headerOf, signatureOf, type XlHeader } from "../../../src/storage/xl-meta/xl-meta-header.ts";
 import {
   type AnyVersion,
   decodeVersion,
