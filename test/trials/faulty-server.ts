@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { FrameReader } from "../../src/cluster/frame-reader.ts";
 import { NativePool } from "../../src/codec/pool.ts";
 import { bad } from "../../src/core/fan-out.ts";
-import { LogCommit } from "../../src/storage/commit/log-commit.ts";
+import { KeyWrites } from "../../src/storage/commit/key-writes.ts";
 import { DriveError } from "../../src/storage/drive/drive.ts";
 import { LocalDrive } from "../../src/storage/local/local-drive.ts";
 import { Errno, Op, type Step } from "../../src/sys/disk.ts";
@@ -32,8 +32,8 @@ function fails(at: "commit" | "rename", path: string): boolean {
 const { now } = Date;
 Date.now = () => now() + (state.faults.clockAheadMs ?? 0);
 
-const { commitNow } = LogCommit.prototype;
-LogCommit.prototype.commitNow = function declining(...call): boolean {
+const { commitNow } = KeyWrites.prototype;
+KeyWrites.prototype.commitNow = function declining(...call): boolean {
   return state.faults.failing === undefined && commitNow.apply(this, call);
 };
 

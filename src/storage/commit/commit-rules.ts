@@ -1,6 +1,6 @@
 /**
  * The rules by which one drive answers the commit protocol (docs/protocol.md §3). Each is a pure function of what the
- * drive has of the key and of what it is asked. LogCommit calls them.
+ * drive has of the key and of what it is asked. KeyWrites calls them.
  */
 import type { Change, CommitAnswer, CommitTerms, KeyState, LoneVersion, Stamp } from "../drive/drive.ts";
 import { hasAccepted, later, type Memory } from "../drive/key-memory.ts";

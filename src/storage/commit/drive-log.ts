@@ -25,7 +25,7 @@ import { LogSegments, type LogSize } from "../log/log-segments.ts";
 import { Overlay } from "../log/overlay.ts";
 import { ApplyLog } from "./apply-log.ts";
 import type { CommitSink } from "./commit-sink.ts";
-import { LogCommit } from "./log-commit.ts";
+import { KeyWrites } from "./key-writes.ts";
 import { LogRecovery } from "./log-recovery.ts";
 import { hadTwoOwners, TWO_OWNERS } from "./mixed-log.ts";
 
@@ -65,7 +65,7 @@ export class DriveLog {
   readonly overlay: Overlay;
   readonly images: LogImages;
   readonly log: CommitLog;
-  readonly commits: LogCommit;
+  readonly commits: KeyWrites;
   readonly apply: ApplyLog;
   readonly health: LogHealth;
   private damagedAt = 0n;
@@ -112,7 +112,7 @@ export class DriveLog {
       checkpoint: note.sequence,
       afterMs: options.size.applyAfterMs ?? 0,
     });
-    this.commits = new LogCommit({
+    this.commits = new KeyWrites({
       files,
       log,
       overlay,

@@ -1,5 +1,5 @@
 /**
- * LocalDrive: a drive on a mounted directory in MinIO's layout. It implements the Drive contract with LogCommit for
+ * LocalDrive: a drive on a mounted directory in MinIO's layout. It implements the Drive contract with KeyWrites for
  * commits and DriveFiles for files. Every call is one or a few native tasks, so that nothing blocks the JavaScript
  * thread.
  */

@@ -2,7 +2,7 @@
 import { bad, good } from "../../core/fan-out.ts";
 import { type Disk, Errno, Ignore, step } from "../../sys/disk.ts";
 import type { TableChange } from "../../sys/ordered-table.ts";
-import { dataDirsIn } from "../commit/log-commit.ts";
+import { dataDirsIn } from "../commit/key-writes.ts";
 import { DriveError, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "../drive/drive.ts";
 import type {
   DataDirectory,

@@ -97,7 +97,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: refusal-not-kept",
-    file: "src/storage/commit/log-commit.ts",
+    file: "src/storage/commit/key-writes.ts",
     find: "    memory.promise(nameOf(key), stamp);\n",
     replace: "",
     by: WRITERS,

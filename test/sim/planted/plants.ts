@@ -20,7 +20,7 @@ export interface Plant {
 }
 
 const CLIENTS = { by: "test/sim/clients.test.ts", test: "what clients see" };
-const LOG = "src/storage/commit/log-commit.ts";
+const LOG = "src/storage/commit/key-writes.ts";
 const RULES = "src/storage/commit/commit-rules.ts";
 const READS = "src/storage/commit/key-reads.ts";
 const COMMIT = "src/erasure/write/commit-version.ts";

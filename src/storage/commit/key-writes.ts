@@ -1,5 +1,5 @@
 /**
- * LogCommit: the commit protocol (docs/protocol.md) of one local drive, on top of its commit log. commit-rules.ts
+ * KeyWrites: the commit protocol (docs/protocol.md) of one local drive, on top of its commit log. commit-rules.ts
  * decides whether the drive takes a change. A commit is one record. When that is durable, the overlay shows the change,
  * its data directories are renamed into place, and the drive answers. A replay after a crash repeats the renames.
  */
@@ -36,7 +36,7 @@ import { HeldKeys } from "./held-keys.ts";
 import { KeyReads, unfinished } from "./key-reads.ts";
 import { type CommitParts, PendingCommit, QuickCommit } from "./pending-commit.ts";
 
-export interface LogCommitParts extends CommitParts {
+export interface KeyWritesParts extends CommitParts {
   readonly files: DriveFiles;
   readonly log: CommitLog;
   readonly health: LogHealth;
@@ -58,7 +58,7 @@ interface Cleanup extends Pick<Doubt, "newDirs" | "oldDirs"> {
 const ACCEPTED = good({ accepted: true } as const);
 const NO_DIRECTORIES: readonly NewDirectory[] = [];
 
-export class LogCommit extends KeyReads implements NearDrive {
+export class KeyWrites extends KeyReads implements NearDrive {
   readonly held = new HeldKeys();
   private readonly done = Promise.resolve(good(undefined));
   /**
@@ -67,7 +67,7 @@ export class LogCommit extends KeyReads implements NearDrive {
    */
   private readonly cleanups = new Map<string, Cleanup[]>();
 
-  constructor(protected override readonly parts: LogCommitParts) {
+  constructor(protected override readonly parts: KeyWritesParts) {
     super(parts);
   }
 
