@@ -25,19 +25,19 @@ import { later } from "../drive/key-memory.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { GroupSync } from "../files/group-sync.ts";
 import type { BucketGate } from "../log/bucket-gate.ts";
-import type { CommitLog } from "../log/commit-log.ts";
+import type { CommitLog, Placed, Recorded } from "../log/commit-log.ts";
 import type { LogHealth } from "../log/log-health.ts";
-import type { CommitRecord, StoredImage, StoredPrev } from "../log/log-record.ts";
+import type { CommitRecord, ImageOffsets, StoredImage, StoredPrev } from "../log/log-record.ts";
 import type { Doubt, Entry } from "../log/overlay.ts";
 import { readMeta } from "../xl-meta/xl-meta.ts";
 import { type Applied, decideCommit, decideHelp, decideRestore, mayFence, type Refusal } from "./commit-rules.ts";
+import type { CommitSink } from "./commit-sink.ts";
 import { tidyAfterRestore, tidyAfterSettle } from "./commit-tidy.ts";
 import { HeldKeys } from "./held-keys.ts";
-import { KeyReads, unfinished } from "./key-reads.ts";
-import { type CommitParts, PendingCommit, QuickCommit } from "./pending-commit.ts";
+import { KeyReads, type KeyReadsParts, unfinished } from "./key-reads.ts";
 
-export interface KeyWritesParts extends CommitParts {
-  readonly files: DriveFiles;
+export interface KeyWritesParts extends KeyReadsParts {
+  readonly changes: CommitSink | null;
   readonly log: CommitLog;
   readonly health: LogHealth;
   /** Why the tree takes no new xl.meta now; null = it does. */
@@ -451,6 +451,78 @@ export class KeyWrites extends KeyReads implements NearDrive {
     if (!image.ok) return image;
     const prev = await images.store(state.meta, overlay.get(nameOf(key))?.image ?? null);
     return prev.ok ? good({ image: image.value, prev: prev.value }) : prev;
+  }
+}
+
+interface CommitFacts {
+  readonly record: CommitRecord;
+  readonly applied: Applied;
+  /** The key had no xl.meta before. */
+  readonly wasAbsent: boolean;
+  /** Resolves when the data are in place; null = there is nothing to move. */
+  readonly arriving: Promise<DriveError | null> | null;
+}
+
+/**
+ * A commit that the drive has accepted and that is on its way into the log. When its record is durable, it is entered
+ * into the overlay and the key memory and told to the CommitSink, before anybody gets an answer.
+ */
+class PendingCommit {
+  constructor(
+    protected readonly parts: KeyWritesParts,
+    private readonly facts: CommitFacts,
+  ) {}
+
+  get record(): CommitRecord {
+    return this.facts.record;
+  }
+
+  absorb(placed: Placed, offsets: ImageOffsets): void {
+    const { record, applied, wasAbsent, arriving } = this.facts;
+    const { overlay, memory, images, changes } = this.parts;
+    const name = nameOf(record.key);
+    const known = overlay.get(name);
+    const { image: prev, needed } = images.ofPrev(record, placed, offsets.prev, known);
+    const entry: Entry = {
+      name,
+      key: record.key,
+      stamp: record.stamp,
+      image: images.of(record.image, placed, offsets.image),
+      placed: needed ?? placed,
+      doubt: {
+        sequence: placed.sequence,
+        prev: { image: prev, stamp: record.prevStamp },
+        newDirs: record.newDirs,
+        oldDirs: record.oldDirs,
+        replaces: record.heals,
+      },
+      isNew: known?.isNew ?? wasAbsent,
+      arriving,
+    };
+    overlay.set(entry, needed === undefined);
+    memory.accept(name, record.stamp);
+    changes?.changed(placed.sequence, record.key, applied.parsed, record.stamp);
+  }
+}
+
+/**
+ * A commit that waits only for its record. It holds the key's lock and the bucket's gate until the record is durable.
+ */
+class QuickCommit extends PendingCommit implements Recorded {
+  constructor(
+    parts: KeyWritesParts,
+    facts: CommitFacts,
+    private readonly held: { readonly lock: Disposable; readonly waiter: CommitWaiter },
+  ) {
+    super(parts, facts);
+  }
+
+  over(failure: DriveError | null): void {
+    const { lock, waiter } = this.held;
+    lock[Symbol.dispose]();
+    this.parts.gate.leave(this.record.key.bucket);
+    if (failure === null) this.parts.onCommit();
+    waiter.answered(failure === null ? ACCEPTED : bad(failure));
   }
 }
 

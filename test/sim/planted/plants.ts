@@ -45,7 +45,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "settled-early",
-    file: "src/storage/commit/pending-commit.ts",
+    file: LOG,
     find: `      doubt: {
         sequence: placed.sequence,
         prev: { image: prev, stamp: record.prevStamp },
@@ -188,7 +188,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a record lets go what it refers to",
-    file: "src/storage/commit/pending-commit.ts",
+    file: LOG,
     find: "placed: needed ?? placed,",
     replace: "placed,",
     by: "test/sim/commit-log-crash.test.ts",
