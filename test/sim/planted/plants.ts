@@ -431,8 +431,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "reads of data wait for a drive that hangs",
     file: "src/erasure/read/read-shards.ts",
-    find: "m === 0 ? await Promise.all(readings)",
-    replace: "m >= 0 ? await Promise.all(readings)",
+    find: "as ShardPlace).position);\n      const outcomes = m === 0 ?",
+    replace: "as ShardPlace).position);\n      const outcomes = m >= 0 ?",
     by: "test/sim/slow-reads.test.ts",
     test: "data that hang",
     isQuick: true,
