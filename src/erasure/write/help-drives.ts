@@ -16,7 +16,7 @@ import { readMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { type AnyVersion, decodeVersion, encodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { KeyReading } from "../read/judge-key.ts";
-import { shardSources } from "../read/stored-version.ts";
+import { shardSources } from "../read/open-version.ts";
 import { changeOf } from "../set/doubts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { MergedVersion } from "../set/quorum.ts";

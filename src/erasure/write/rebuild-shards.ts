@@ -3,9 +3,9 @@ import { decodeInline, encodeInline, HASH_BYTES, shardBytesOf } from "../../code
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, type Frame, letGo, type ShardWriter } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
+import type { ShardSources } from "../read/open-version.ts";
 import type { ShardLayout } from "../read/read-shards.ts";
 import { appendStrideOf } from "../read/shard-layout.ts";
-import type { ShardSources } from "../read/stored-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 
 /** The sources without the shards that are to be rebuilt, which may be damaged. */
