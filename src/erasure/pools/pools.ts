@@ -67,13 +67,12 @@ import { hasTaken, tellDrives, tellEnough } from "../set/tell-drives.ts";
 import { commitChange, writeOnRead } from "../write/commit-version.ts";
 import { otherPools } from "../write/other-pools.ts";
 import { readLocked, whenDecided } from "../write/when-decided.ts";
-import { type StagedShards, stageShards } from "../write/write-shards.ts";
+import { BLOCK_BYTES, type StagedShards, stageShards } from "../write/write-shards.ts";
 import { deleteMarkerChanges, patchAt, putStaged } from "../write/write-version.ts";
 import { Documents } from "./documents.ts";
 import { removePlainly } from "./plain-removal.ts";
 import { PoolChooser } from "./pool-choice.ts";
 import type { PoolsOptions } from "./pool-layout.ts";
-import { inlineFits, StagedHandle } from "./staged-handle.ts";
 import { Uploads } from "./uploads.ts";
 
 /** How long the removal of a bucket waits for its deletes to be settled. Milliseconds. */
@@ -297,7 +296,7 @@ export class Pools implements Store {
     const clientBytes = request.clientBytes?.() ?? request.sizeBytes ?? 0;
     const set = pinned?.set ?? (await this.setForWrite(path, clientBytes));
     const parity = pinned?.parity ?? set.parityFor(request.bucket, request.storageClass);
-    const shards = await stageShards(set, {
+    return await stageShards(set, {
       body: request.body,
       sizeBytes: request.sizeBytes,
       sizeIsMax: request.sizeIsMax === true,
@@ -314,7 +313,6 @@ export class Pools implements Store {
       isPart: pinned !== null,
       signal: request.signal,
     });
-    return new StagedHandle(shards);
   }
 
   async clearDamage(bucket: string, key: string, remains: Remains): Promise<boolean> {
@@ -382,7 +380,7 @@ export class Pools implements Store {
   private async apply(path: ObjectPath, located: LocatedKey | null, change: VersionChange): Promise<Committed> {
     const above = located === null ? await this.newestStamp(path) : highestOf(located);
     if (change.kind === "put") {
-      const staged = change.staged.handle as StagedShards;
+      const staged = change.staged as StagedShards;
       const reading = readingOf(located, staged.set);
       const stamp = await commitChange(
         staged.set,
@@ -510,6 +508,15 @@ interface VersionAsked {
   readonly bucket: string;
   readonly key: string;
   readonly versionId: string | undefined;
+}
+
+/** True if the shards are small enough for xl.meta; see docs/format.md §5.9. */
+function inlineFits(set: ErasureSet, inline: StageRequest["inline"], clientBytes: number, parity: number): boolean {
+  const k = set.size - parity;
+  const blocks = Math.floor(clientBytes / BLOCK_BYTES);
+  const shardBytes = blocks * Math.ceil(BLOCK_BYTES / k) + Math.ceil((clientBytes - blocks * BLOCK_BYTES) / k);
+  const limit = set.resources.inlineBytesMax;
+  return shardBytes <= (inline === "versioned" ? Math.floor(limit / 8) : limit);
 }
 
 /** The pools from which a version must be removed: all with a copy, the one that clients see last. */

@@ -223,7 +223,7 @@ export class Uploads {
 
   async putPart(ref: UploadRef, staged: Staged, part: Omit<UploadPart, "modTimeNs">): Promise<UploadPart> {
     const place = ref.handle as UploadPlace;
-    const shards = staged.handle as StagedShards;
+    const shards = staged as StagedShards;
     const record: UploadPart = { ...part, modTimeNs: place.set.resources.stamps.above(0n) };
     const meta = encodePartMeta({
       etag: part.etag,

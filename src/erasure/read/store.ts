@@ -66,8 +66,6 @@ export interface Staged extends AsyncDisposable {
   /** Bytes as stored. */
   readonly sizeBytes: number;
   readonly digests: StagedDigests;
-  /** Opaque to callers. */
-  readonly handle: unknown;
 }
 export type StagedDigests = DigestResult;
 

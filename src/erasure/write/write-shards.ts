@@ -20,6 +20,7 @@ import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, DriveError, type DriveOutcome, type ShardWriter } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
 import { appendStrideOf } from "../read/shard-layout.ts";
+import type { Staged } from "../read/store.ts";
 import type { DigestLane } from "../set/digest-lanes.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -32,28 +33,6 @@ const FIRST_BYTES = { usual: 64 * 1024, scarce: 128 * 1024 };
 const EMPTY = new Uint8Array(0);
 const DIGEST_INLINE_BYTES = 64 * 1024;
 const NOTHING_STAGED = good(undefined);
-
-export interface StagedShards {
-  readonly set: ErasureSet;
-  readonly op: string;
-  readonly dataDir: string;
-  readonly k: number;
-  readonly m: number;
-  /** dist[i] = 1-based shard number of the drive at position i. */
-  readonly dist: readonly number[];
-  /** Bytes as stored. */
-  readonly sizeBytes: number;
-  readonly clientBytes: number;
-  readonly digests: DigestResult;
-  /** The shards for xl.meta, by shard number - 1. Null: they are staged as files. */
-  readonly inline: readonly Uint8Array[] | null;
-  /** Lets the memory of `inline` be used for other objects. Only to be called when no drive reads it any more. */
-  readonly recycle: (() => void) | undefined;
-  /** Positions of the drives that hold their shard. */
-  readonly holders: ReadonlySet<number>;
-  /** Removes what is staged. Not to be called after a commit took it. */
-  discard(): Promise<void>;
-}
 
 export interface StageOptions {
   readonly body: ByteSource;
@@ -83,7 +62,7 @@ export async function stageShards(set: ErasureSet, options: StageOptions): Promi
   const digest = new Digest(set.resources.codec, options.digests);
   if (options.inlineAllowed || (options.sizeBytes === 0 && !options.isPart)) {
     const { sizeBytes, inline, recycle } = await readWhole(set, options, digest);
-    return stagedShards(set, op, options, { sizeBytes, digest, inline, recycle });
+    return new StagedShards(set, op, options, { sizeBytes, digest, inline, recycle });
   }
   const files = new ShardFiles(set, op, options);
   let sizeBytes = 0;
@@ -98,40 +77,55 @@ export async function stageShards(set: ErasureSet, options: StageOptions): Promi
     throw error;
   }
   if (sizeBytes === 0 && !options.isPart)
-    return stagedShards(set, op, options, { sizeBytes, digest, inline: emptyOnEach(set) });
-  return stagedShards(set, op, options, { sizeBytes, digest, inline: null }, files);
+    return new StagedShards(set, op, options, { sizeBytes, digest, inline: emptyOnEach(set) });
+  return new StagedShards(set, op, options, { sizeBytes, digest, inline: null }, files);
 }
 
-/** `files`: null = the shards stay in memory, and go into xl.meta. */
-function stagedShards(
-  set: ErasureSet,
-  op: string,
-  options: StageOptions,
-  content: Pick<StagedShards, "sizeBytes" | "inline"> & {
-    readonly digest: Digest;
-    readonly recycle?: (() => void) | undefined;
-  },
-  files: ShardFiles | null = null,
-): StagedShards {
-  return {
-    set,
-    op,
-    dataDir: options.dataDir,
-    k: set.size - options.parity,
-    m: options.parity,
-    dist: options.dist,
-    sizeBytes: content.sizeBytes,
-    clientBytes: options.clientBytes?.() ?? content.sizeBytes,
-    digests: content.digest.final(),
-    inline: content.inline,
-    recycle: content.recycle,
-    holders: files?.holders() ?? set.positions,
-    discard: files === null ? nothingToDiscard : () => files.discard(),
-  };
-}
+/** What is staged, as a commit needs it. The layers above see it as Staged. */
+export class StagedShards implements Staged {
+  readonly dataDir: string;
+  readonly k: number;
+  readonly m: number;
+  /** dist[i] = 1-based shard number of the drive at position i. */
+  readonly dist: readonly number[];
+  /** Bytes as stored. */
+  readonly sizeBytes: number;
+  readonly clientBytes: number;
+  readonly digests: DigestResult;
+  /** The shards for xl.meta, by shard number - 1. Null: they are staged as files. */
+  readonly inline: readonly Uint8Array[] | null;
+  /** Lets the memory of `inline` be used for other objects. Only to be called when no drive reads it any more. */
+  readonly recycle: (() => void) | undefined;
+  /** Positions of the drives that hold their shard. */
+  readonly holders: ReadonlySet<number>;
 
-function nothingToDiscard(): Promise<void> {
-  return Promise.resolve();
+  /** `files`: null = the shards stay in memory, and go into xl.meta. */
+  constructor(
+    readonly set: ErasureSet,
+    readonly op: string,
+    options: StageOptions,
+    content: Pick<StagedShards, "sizeBytes" | "inline"> & {
+      readonly digest: Digest;
+      readonly recycle?: (() => void) | undefined;
+    },
+    private readonly files: ShardFiles | null = null,
+  ) {
+    this.dataDir = options.dataDir;
+    this.k = set.size - options.parity;
+    this.m = options.parity;
+    this.dist = options.dist;
+    this.sizeBytes = content.sizeBytes;
+    this.clientBytes = options.clientBytes?.() ?? content.sizeBytes;
+    this.digests = content.digest.final();
+    this.inline = content.inline;
+    this.recycle = content.recycle;
+    this.holders = files?.holders() ?? set.positions;
+  }
+
+  /** Removes the staged files that no commit has taken. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.files?.discard() ?? Promise.resolve();
+  }
 }
 
 function emptyOnEach(set: ErasureSet): Uint8Array[] {
