@@ -8,7 +8,6 @@ import { Emitter } from "../../core/emitter.ts";
 import { processLocks } from "../../core/process-locks.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import {
-  type Change,
   type Drive,
   type DriveErrorCode,
   type DriveOutcome,
@@ -21,18 +20,7 @@ import { dataDirectoryName, storedAs } from "../../storage/drive/key-path.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { bucketUsage } from "../list/bucket-usage.ts";
 import { listPage } from "../list/list-page.ts";
-import type { KeyReading } from "../read/judge-key.ts";
-import {
-  combine,
-  type Found,
-  findVersion,
-  highestOf,
-  type LocatedKey,
-  locateKey,
-  type PlacedVersion,
-  type PoolReading,
-  placeOf,
-} from "../read/locate.ts";
+import { combine, type Found, findVersion, highestOf, type LocatedKey, locateKey, placeOf } from "../read/locate.ts";
 import { NO_DATA, openData, PinnedVersion } from "../read/open-version.ts";
 import { quickRead } from "../read/quick-read.ts";
 import type {
@@ -50,7 +38,6 @@ import type {
   UploadPart,
   UploadRef,
   UploadState,
-  VersionChange,
   VersionLookup,
   VersionReader,
 } from "../read/store.ts";
@@ -61,14 +48,13 @@ import type { BackgroundWork } from "../set/background-work.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { SetChooser } from "../set/placement.ts";
-import { deleteQuorum, type Merged, writeQuorum } from "../set/quorum.ts";
+import { deleteQuorum } from "../set/quorum.ts";
 import { ReadPin } from "../set/read-pin.ts";
 import { hasTaken, tellDrives, tellEnough } from "../set/tell-drives.ts";
-import { commitChange, writeOnRead } from "../write/commit-version.ts";
-import { otherPools } from "../write/other-pools.ts";
+import { changeOld, putDeleteMarker, putVersion } from "../write/change-version.ts";
+import { writeOnRead } from "../write/commit-version.ts";
 import { readLocked, whenDecided } from "../write/when-decided.ts";
-import { BLOCK_BYTES, type StagedShards, stageShards } from "../write/write-shards.ts";
-import { deleteMarkerChanges, patchAt, putStaged } from "../write/write-version.ts";
+import { BLOCK_BYTES, stageShards } from "../write/write-shards.ts";
 import { Documents } from "./documents.ts";
 import { removePlainly } from "./plain-removal.ts";
 import { PoolChooser } from "./pool-choice.ts";
@@ -361,7 +347,13 @@ export class Pools implements Store {
           );
     const current = located === null || found === undefined ? null : this.stored(located, found);
     const change = request.decide(current, this.lookupIn(located));
-    return change === null ? null : await this.apply(path, located, change);
+    if (change === null) return null;
+    const above = located === null ? await this.newestStamp(path) : highestOf(located);
+    const at = { key: path, located, above, background: this.background };
+    if (change.kind === "put") return await putVersion(at, change);
+    if (change.kind !== "delete-marker") return await changeOld(at, change);
+    const set = located?.versions[0]?.set ?? (await this.setForWrite(path, 0, true));
+    return await putDeleteMarker(at, set, change.versionId);
   }
 
   /** The lookup that `decide` gets: it finds every version that was located. */
@@ -375,83 +367,6 @@ export class Pools implements Store {
   /** The highest stamp of the key in any pool; 0 if there is one pool, whose drives order the writes. */
   async newestStamp(path: ObjectPath): Promise<Stamp> {
     return this.options.pools.length === 1 ? 0n : highestOf(await this.locate(path, true));
-  }
-
-  private async apply(path: ObjectPath, located: LocatedKey | null, change: VersionChange): Promise<Committed> {
-    const above = located === null ? await this.newestStamp(path) : highestOf(located);
-    if (change.kind === "put") {
-      const staged = change.staged as StagedShards;
-      const reading = readingOf(located, staged.set);
-      const stamp = await commitChange(
-        staged.set,
-        {
-          key: path,
-          quorum: writeQuorum(staged.k, staged.m),
-          removes: false,
-          changesAt: putStaged(staged, change),
-          reading,
-          above,
-          elsewhere: otherPools(located, staged.set),
-          takenByAll: staged.recycle,
-        },
-        this.background,
-      );
-      return { versionId: change.versionId, modTimeNs: change.modTimeNs ?? stamp };
-    }
-    const holders =
-      located?.versions.filter(
-        (v) => change.kind === "delete-marker" || v.merged.header.versionId === change.versionId,
-      ) ?? [];
-    if (change.kind === "delete-marker") {
-      const set = holders[0]?.set ?? (await this.setForWrite(path, 0, true));
-      const reading = readingOf(located, set);
-      const stamp = await commitChange(
-        set,
-        {
-          key: path,
-          quorum: deleteQuorum(set.size),
-          removes: false,
-          changesAt: deleteMarkerChanges(change.versionId, set.size),
-          reading,
-          above,
-        },
-        this.background,
-      );
-      return { versionId: change.versionId, modTimeNs: stamp };
-    }
-    return await this.changeOld(path, located, change, holders);
-  }
-
-  /** Changes or removes an existing version in the pools that hold it. */
-  private async changeOld(
-    path: ObjectPath,
-    located: LocatedKey | null,
-    change: Extract<VersionChange, { kind: "patch" | "delete-version" }>,
-    holders: readonly PlacedVersion[],
-  ): Promise<Committed> {
-    let stamp: Stamp = 0n;
-    const modTimeNs = holders[0]?.merged.header.modTime ?? 0n;
-    const changeAt = (at: Stamp): Change =>
-      change.kind === "patch"
-        ? patchAt(change, modTimeNs, at)
-        : { kind: "delete-version", versionId: change.versionId };
-    const targets =
-      change.kind === "patch"
-        ? holders.slice(0, 1)
-        : poolsToClear(located?.pools ?? [], change.versionId, holders[0]?.set ?? null);
-    for (const { set, reading } of targets)
-      stamp = await commitChange(
-        set,
-        {
-          key: path,
-          quorum: deleteQuorum(set.size),
-          removes: change.kind === "delete-version",
-          changesAt: (at) => new Array<Change>(set.size).fill(changeAt(at)),
-          reading,
-        },
-        this.background,
-      );
-    return { versionId: change.versionId, modTimeNs: holders[0]?.merged.header.modTime ?? stamp };
   }
 
   list(request: ListRequest): Promise<ListPage> {
@@ -517,35 +432,4 @@ function inlineFits(set: ErasureSet, inline: StageRequest["inline"], clientBytes
   const shardBytes = blocks * Math.ceil(BLOCK_BYTES / k) + Math.ceil((clientBytes - blocks * BLOCK_BYTES) / k);
   const limit = set.resources.inlineBytesMax;
   return shardBytes <= (inline === "versioned" ? Math.floor(limit / 8) : limit);
-}
-
-/** The pools from which a version must be removed: all with a copy, the one that clients see last. */
-function poolsToClear(
-  pools: readonly PoolReading[],
-  versionId: string,
-  shown: ErasureSet | null,
-): readonly PoolReading[] {
-  const targets: PoolReading[] = [];
-  let last: PoolReading | null = null;
-  for (const pool of pools) {
-    if (!mayHold(pool.reading.merged, versionId)) continue;
-    if (pool.set === shown) last = pool;
-    else targets.push(pool);
-  }
-  if (last !== null) targets.push(last);
-  return targets;
-}
-
-/** True if the pool holds the version, or may hold it on drives that did not answer. */
-function mayHold({ versions, undecided }: Merged, versionId: string): boolean {
-  return (
-    versions.some(({ header }) => header.versionId === versionId) ||
-    undecided.some((header) => header.versionId === versionId)
-  );
-}
-
-/** The reading of the key in the pool of this set; null = nothing was read. */
-function readingOf(located: LocatedKey | null, set: ErasureSet): KeyReading | null {
-  if (located !== null) for (const pool of located.pools) if (pool.set === set) return pool.reading;
-  return null;
 }

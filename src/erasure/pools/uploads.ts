@@ -37,11 +37,11 @@ import { namesInTime } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum, writeQuorum } from "../set/quorum.ts";
 import { tellEnough } from "../set/tell-drives.ts";
+import { putChanges } from "../write/change-version.ts";
 import { commitChange, writeOnRead } from "../write/commit-version.ts";
 import { Contest } from "../write/contest.ts";
 import { otherPools } from "../write/other-pools.ts";
 import type { StagedShards } from "../write/write-shards.ts";
-import { putChanges } from "../write/write-version.ts";
 import type { PoolsOptions, UploadHost } from "./pool-layout.ts";
 import { readPartRecord, type UploadPlace, type WholeHolders, wholeHolders } from "./upload-holders.ts";
 

@@ -257,7 +257,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a delete that misses a stale copy",
-    file: "src/erasure/pools/pools.ts",
+    file: "src/erasure/write/change-version.ts",
     find: "if (!mayHold(pool.reading.merged, versionId)) continue;",
     replace: "if (!pool.reading.merged.versions.some((v) => v.header.versionId === versionId)) continue;",
     by: "test/sim/quorum-loss.test.ts",
