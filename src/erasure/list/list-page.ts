@@ -13,10 +13,9 @@ import type { Drive, DriveOutcome, ObjectPath } from "../../storage/drive/drive.
 import { groupOf, type IndexEntry, type IndexPage } from "../../storage/drive/index-page.ts";
 import { type IndexedKey, olderVersions, parseIndexed } from "../../storage/index/index-row.ts";
 import type { VersionSummary } from "../../storage/xl-meta/version-summary.ts";
-import { locateKey, placeOf } from "../read/locate.ts";
+import { listedVersions, locateKey, placeOf } from "../read/locate.ts";
 import { fewOf } from "../read/read-version.ts";
 import type { ListedKey, ListPage, ListRequest } from "../read/store.ts";
-import { listedVersions } from "../read/stored-version.ts";
 import { isBeyondReading, isOfDamage, REMAINS } from "../repair/clear-damage.ts";
 import { askDrives } from "../set/ask-drives.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";

@@ -22,10 +22,9 @@ import {
 } from "../../storage/drive/key-path.ts";
 import type { VersionSummary } from "../../storage/xl-meta/version-summary.ts";
 import type { KeyReading } from "../read/judge-key.ts";
-import { combine } from "../read/locate.ts";
+import { combine, listedVersions } from "../read/locate.ts";
 import { readKey } from "../read/read-version.ts";
 import type { ListedKey, ListPage, ListRequest } from "../read/store.ts";
-import { listedVersions } from "../read/stored-version.ts";
 import { isBeyondReading, isOfDamage, REMAINS } from "../repair/clear-damage.ts";
 import { namesOnEnough } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";

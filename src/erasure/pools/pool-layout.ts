@@ -2,7 +2,6 @@
 import type { Locks } from "../../core/locks.ts";
 import type { ObjectPath, Stamp } from "../../storage/drive/drive.ts";
 import type { LocatedKey } from "../read/locate.ts";
-import type { StoredVersion, VersionLookup } from "../read/store.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { PlacementAlgorithm } from "../set/placement.ts";
@@ -26,11 +25,11 @@ export interface UploadHost {
   setsOf(key: ObjectPath): readonly ErasureSet[];
   /** Chooses the set for a new key. */
   placeNew(path: ObjectPath): Promise<ErasureSet>;
-  lookupIn(located: LocatedKey | null): VersionLookup;
   /**
    * The highest stamp that other pools have of the key. A write that reads nothing must be above it. Called under the
    * key's lock.
    */
   newestStamp(path: ObjectPath): Promise<Stamp>;
-  latestOf(path: ObjectPath): Promise<{ readonly located: LocatedKey; readonly current: StoredVersion | null }>;
+  /** Reads the key from every drive. Called under the key's lock. */
+  locateLocked(path: ObjectPath): Promise<LocatedKey>;
 }

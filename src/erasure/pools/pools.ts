@@ -20,7 +20,16 @@ import { dataDirectoryName, storedAs } from "../../storage/drive/key-path.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { bucketUsage } from "../list/bucket-usage.ts";
 import { listPage } from "../list/list-page.ts";
-import { combine, type Found, findVersion, highestOf, type LocatedKey, locateKey, placeOf } from "../read/locate.ts";
+import {
+  combine,
+  findVersion,
+  highestOf,
+  type LocatedKey,
+  locateKey,
+  placeOf,
+  storedIn,
+  versionIn,
+} from "../read/locate.ts";
 import { NO_DATA, openData, PinnedVersion } from "../read/open-version.ts";
 import { quickRead } from "../read/quick-read.ts";
 import type {
@@ -38,10 +47,8 @@ import type {
   UploadPart,
   UploadRef,
   UploadState,
-  VersionLookup,
   VersionReader,
 } from "../read/store.ts";
-import { storedVersion } from "../read/stored-version.ts";
 import { clearDamage } from "../repair/clear-damage.ts";
 import { askDrives } from "../set/ask-drives.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
@@ -227,9 +234,7 @@ export class Pools implements Store {
     const tried = quickRead(sets, path, versionId, false);
     const quick = tried instanceof Promise ? await tried : tried;
     if (quick !== null) return quick.version;
-    const located = await this.locate(path);
-    const found = findVersion(located, versionId);
-    return found === undefined ? null : this.stored(located, found);
+    return versionIn(await this.locate(path), versionId);
   }
 
   openVersion(bucket: string, key: string, versionId?: string): Promise<VersionReader | null> {
@@ -253,7 +258,7 @@ export class Pools implements Store {
         pin[Symbol.dispose]();
         return null;
       }
-      const version = this.stored(located, found);
+      const version = storedIn(located, found);
       const opening = version.isDeleteMarker ? NO_DATA : openData(found.set, found.reading, found.merged);
       const data = opening instanceof Promise ? await opening : opening;
       const held = data === null || data.files === null || pin.reach(found.set, data.files);
@@ -266,13 +271,6 @@ export class Pools implements Store {
       pin[Symbol.dispose]();
       throw error;
     }
-  }
-
-  private stored(located: LocatedKey, found: Found): StoredVersion {
-    return storedVersion(found.reading, found.merged, {
-      isLatest: found.isLatest,
-      versionCount: located.versions.length,
-    });
   }
 
   async stage(request: StageRequest): Promise<Staged> {
@@ -337,16 +335,9 @@ export class Pools implements Store {
     guess: LocatedKey | null,
   ): Promise<Committed | null> {
     request.signal.throwIfAborted();
-    const located = request.reads === "none" ? null : (guess ?? (await this.locate(path, true, true)));
-    const found =
-      located === null
-        ? undefined
-        : findVersion(
-            located,
-            request.reads === "latest" || request.reads === "none" ? undefined : request.reads.versionId,
-          );
-    const current = located === null || found === undefined ? null : this.stored(located, found);
-    const change = request.decide(current, this.lookupIn(located));
+    const located = request.reads === "none" ? null : (guess ?? (await this.locateLocked(path)));
+    const named = typeof request.reads === "string" ? undefined : request.reads.versionId;
+    const change = request.decide(versionIn(located, named), (versionId) => versionIn(located, versionId));
     if (change === null) return null;
     const above = located === null ? await this.newestStamp(path) : highestOf(located);
     const at = { key: path, located, above, background: this.background };
@@ -354,14 +345,6 @@ export class Pools implements Store {
     if (change.kind !== "delete-marker") return await changeOld(at, change);
     const set = located?.versions[0]?.set ?? (await this.setForWrite(path, 0, true));
     return await putDeleteMarker(at, set, change.versionId);
-  }
-
-  /** The lookup that `decide` gets: it finds every version that was located. */
-  lookupIn(located: LocatedKey | null): VersionLookup {
-    return (versionId) => {
-      const found = located === null ? undefined : findVersion(located, versionId);
-      return located === null || found === undefined ? null : this.stored(located, found);
-    };
   }
 
   /** The highest stamp of the key in any pool; 0 if there is one pool, whose drives order the writes. */
@@ -412,10 +395,8 @@ export class Pools implements Store {
   placeNew(path: ObjectPath): Promise<ErasureSet> {
     return this.setForWrite(path, 0);
   }
-  async latestOf(path: ObjectPath): Promise<{ readonly located: LocatedKey; readonly current: StoredVersion | null }> {
-    const located = await this.locate(path, true, true);
-    const found = findVersion(located, undefined);
-    return { located, current: found === undefined ? null : this.stored(located, found) };
+  locateLocked(path: ObjectPath): Promise<LocatedKey> {
+    return this.locate(path, true, true);
   }
 }
 

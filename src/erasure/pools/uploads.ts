@@ -29,9 +29,8 @@ import {
 import { encodePartMeta } from "../../storage/xl-meta/part-meta.ts";
 import { INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { decodeVersion, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import { findVersion, highestOf, locateKey, placeOf } from "../read/locate.ts";
+import { findVersion, highestOf, locateKey, placeOf, storedVersion, versionIn } from "../read/locate.ts";
 import type { Committed, Staged, Store, StoredVersion, UploadPart, UploadRef, UploadState } from "../read/store.ts";
-import { storedVersion } from "../read/stored-version.ts";
 import { hearDrives } from "../set/ask-drives.ts";
 import { namesInTime } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -329,9 +328,9 @@ export class Uploads {
     place: UploadPlace,
     holders: WholeHolders | null,
   ): Promise<Committed> {
-    const latest = request.readsLatest ? await this.pools.latestOf(object) : null;
-    request.check(latest?.current ?? null, this.pools.lookupIn(latest?.located ?? null));
-    const reading = latest?.located.pools.find((p) => p.set === place.set)?.reading ?? null;
+    const located = request.readsLatest ? await this.pools.locateLocked(object) : null;
+    request.check(versionIn(located, undefined), (versionId) => versionIn(located, versionId));
+    const reading = located?.pools.find((p) => p.set === place.set)?.reading ?? null;
     const version = {
       versionId: request.versionId,
       dataDir: place.dataDir,
@@ -351,7 +350,7 @@ export class Uploads {
       if (holders === null) return { kind: "inline", bytes: new Uint8Array(0) };
       return holders.positions.has(position) ? { kind: "upload", path: place.path, keepParts, ...sendings } : null;
     });
-    const above = latest === null ? await this.pools.newestStamp(object) : highestOf(latest.located);
+    const above = located === null ? await this.pools.newestStamp(object) : highestOf(located);
     const stamp = await commitChange(
       place.set,
       {
@@ -362,7 +361,7 @@ export class Uploads {
         changesAt,
         reading,
         above,
-        elsewhere: otherPools(latest?.located ?? null, place.set),
+        elsewhere: otherPools(located, place.set),
       },
       this.pools.background,
     );

@@ -1,18 +1,23 @@
 /**
- * Finds one key across all pools. Versions of a key, and stale copies of them, may lie in several pools, so every pool
- * is asked; of several copies with one version id the newest counts (docs/format.md §2.5). pools.ts decides where a new
- * version goes.
+ * Finds one key across all pools, and gives its versions as the layers above see them. Versions of a key, and stale
+ * copies of them, may lie in several pools, so every pool is asked; of several copies with one version id the newest
+ * counts (docs/format.md §2.5). pools.ts decides where a new version goes.
  */
 
+import { present } from "../../core/assert.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { ObjectPath, Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { formerPath, pathOf } from "../../storage/drive/key-path.ts";
-import { compareHeaders } from "../../storage/xl-meta/xl-meta-header.ts";
+import { summarize, type VersionSummary } from "../../storage/xl-meta/version-summary.ts";
+import { decodedVersion, type XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
+import { compareHeaders, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
+import type { AnyVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import type { MergedVersion } from "../set/quorum.ts";
+import { type MergedVersion, versionQuorum } from "../set/quorum.ts";
 import { isFree, type KeyReading, pickVersion } from "./judge-key.ts";
 import { readKey } from "./read-version.ts";
+import type { StoredPart, StoredVersion } from "./store.ts";
 
 export interface PoolReading {
   readonly set: ErasureSet;
@@ -121,4 +126,95 @@ export function placeOf(sets: SetsOfKeys, bucket: string, key: string): ObjectPa
 async function formerOr(sets: SetsOfKeys, former: ObjectPath, place: ObjectPath): Promise<ObjectPath> {
   const { versions } = await locateKey(sets.setsOf(former), former);
   return versions.length > 0 ? former : place;
+}
+
+// ---- versions as the layers above see them
+
+const NO_BYTES: ReadonlyMap<string, Uint8Array> = new Map();
+const NO_TEXTS: ReadonlyMap<string, string> = new Map();
+const INLINE_FLAG = 4;
+
+export interface VersionPlace {
+  readonly isLatest: boolean;
+  readonly versionCount: number;
+}
+
+/** The version with this id, or the latest one; null = there is none, or nothing was read. Throws as `findVersion`. */
+export function versionIn(located: LocatedKey | null, versionId: string | undefined): StoredVersion | null {
+  if (located === null) return null;
+  const found = findVersion(located, versionId);
+  return found === undefined ? null : storedIn(located, found);
+}
+
+export function storedIn(located: LocatedKey, { reading, merged, isLatest }: Found): StoredVersion {
+  return storedVersion(reading, merged, { isLatest, versionCount: located.versions.length });
+}
+
+export function storedVersion(reading: KeyReading, merged: MergedVersion, place: VersionPlace): StoredVersion {
+  return asStored(merged.header, decodedOn(reading, merged, merged.holders[0] as number), place);
+}
+
+/** Makes a StoredVersion of a decoded header and body. */
+export function asStored(header: XlHeader, body: AnyVersion, place: VersionPlace): StoredVersion {
+  const hasData = body.type !== 2;
+  return {
+    versionId: header.versionId,
+    modTimeNs: header.modTime,
+    isLatest: place.isLatest,
+    versionCount: place.versionCount,
+    isDeleteMarker: !hasData,
+    sizeBytes: hasData ? body.sizeBytes : 0,
+    parts: storedParts(body),
+    metaUsr: body.type === 1 ? body.metaUsr : body.type === 3 ? body.meta : NO_TEXTS,
+    metaSys: body.type === 3 ? NO_BYTES : body.metaSys,
+    dataDir: hasData ? body.dataDir : "",
+    dataShards: hasData ? body.dataShards : 0,
+    parityShards: hasData ? body.parityShards : 0,
+    isInline: body.type === 1 && (header.flags & INLINE_FLAG) !== 0,
+  };
+}
+
+export function storedParts(body: AnyVersion): StoredPart[] {
+  const parts: StoredPart[] = [];
+  if (body.type === 1)
+    for (let i = 0; i < body.partNumbers.length; i++) {
+      const sizeBytes = body.partSizes[i] ?? 0;
+      const actualBytes = body.partActualSizes[i] ?? sizeBytes;
+      parts.push({
+        number: body.partNumbers[i] as number,
+        sizeBytes,
+        actualBytes,
+        index: body.partIndices?.[i] ?? null,
+      });
+    }
+  else if (body.type === 3)
+    for (const { number, sizeBytes, actualBytes } of body.parts) parts.push({ number, sizeBytes, actualBytes });
+  return parts;
+}
+
+/** False if all drives answer, and too few of them have the version. */
+function mayBeReadable({ set, reading }: PoolReading, header: XlHeader): boolean {
+  const copies = reading.metas.filter((meta) => meta?.find(header.versionId)?.header.modTime === header.modTime);
+  return reading.states.includes(undefined) || copies.length >= versionQuorum(header, set.size, set.dataShards);
+}
+
+/** Summaries of the versions of a key for a listing, newest first. */
+export function listedVersions(located: LocatedKey, allVersions: boolean): readonly VersionSummary[] {
+  // Throws if an undecided version may yet be read: a client takes what a listing leaves out for deleted.
+  for (const pool of located.pools)
+    for (const header of pool.reading.merged.undecided)
+      if (mayBeReadable(pool, header)) findVersion(located, allVersions ? header.versionId : undefined);
+  return located.versions.map(({ reading, merged }) =>
+    summarize(decodedOn(reading, merged, merged.holders[0] as number)),
+  );
+}
+
+/** The version as the drive at this position has it. */
+export function versionOn(reading: KeyReading, merged: MergedVersion, position: number): XlVersion {
+  const meta = present(reading.metas[position], "the xl.meta of a holder");
+  return present(meta.find(merged.header.versionId), "the version of a holder");
+}
+
+function decodedOn(reading: KeyReading, merged: MergedVersion, position: number): AnyVersion {
+  return decodedVersion(versionOn(reading, merged, position));
 }

@@ -16,11 +16,10 @@ import type { ErasureSet } from "../set/erasure-set.ts";
 import type { MergedVersion } from "../set/quorum.ts";
 import type { HeldData } from "../set/read-pin.ts";
 import type { KeyReading } from "./judge-key.ts";
-import { combine, findVersion } from "./locate.ts";
+import { combine, findVersion, storedParts, versionOn } from "./locate.ts";
 import { type ShardLayout, type ShardPlace, streamShards } from "./read-shards.ts";
 import { readKeyInTime, readKeyPatiently } from "./read-version.ts";
 import type { StoredVersion, VersionReader } from "./store.ts";
-import { storedParts, versionOn } from "./stored-version.ts";
 
 export interface OpenedData {
   readonly inline: Uint8Array | null;
