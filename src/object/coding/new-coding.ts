@@ -9,7 +9,6 @@ import { defaultEncryption } from "../../bucket/encryption.ts";
 import { type ChecksumRecord, encodeChecksumRecords, isKnownToMinio } from "../../codec/checksum.ts";
 import type { ByteSource } from "../../core/byte-stream.ts";
 import type { Staged, StagedDigests, StageRequest } from "../../erasure/read/store.ts";
-import { isCompressed } from "../context/compression-rules.ts";
 import type { ObjectContext } from "../context/context.ts";
 import { ObjectError } from "../context/errors.ts";
 import {
@@ -21,6 +20,7 @@ import {
   sealEtag,
   sealSide,
 } from "../context/object-key.ts";
+import type { CompressionRules } from "../context/transforms.ts";
 import type { Encryption, EncryptionInfo } from "../context/types.ts";
 import { ACTUAL_SIZE_KEY, COMPRESSION_KEY, CRC_KEY, OWN_CRC_KEY } from "../context/version-info.ts";
 import { encryptionInfo } from "./content.ts";
@@ -30,6 +30,20 @@ const S2 = "klauspost/compress/s2";
 const NONCE_BYTES = 12;
 const NOTHING: ReadonlyMap<string, Uint8Array> = new Map();
 const COMPRESSED: ReadonlyMap<string, Uint8Array> = new Map([[COMPRESSION_KEY, Buffer.from(S2)]]);
+
+/** Objects of up to so many bytes are not compressed. */
+const SIZE_MIN = 4096;
+/** Extensions of formats that are compressed already. */
+const NEVER_EXTENSIONS = [".gz", ".bz2", ".rar", ".zip", ".7z", ".xz", ".mp4", ".mkv", ".mov", ".jpg", ".png", ".gif"];
+const NEVER_TYPES = [
+  "video/*",
+  "audio/*",
+  "application/zip",
+  "application/x-gzip",
+  "application/x-zip-compressed",
+  "application/x-compress",
+  "application/x-spoon",
+];
 
 /** How the content of a version or part is encoded. Dispose it to overwrite the object key. */
 export class Coding implements Disposable {
@@ -96,7 +110,7 @@ export interface NewContent {
 export function newCoding(ctx: ObjectContext, what: NewContent, isUpload = false): Coding | Promise<Coding> {
   const { transforms } = ctx;
   const encryption = what.encryption ?? defaultOf(ctx, what.bucket);
-  const compressed = isCompressed(transforms.compression, {
+  const compressed = shouldCompress(transforms.compression, {
     key: what.place.key,
     contentType: what.contentType,
     sizeBytes: isUpload ? Number.MAX_SAFE_INTEGER : what.sizeBytes,
@@ -149,6 +163,31 @@ function orderedBy(bucket: string, document: Uint8Array): ReturnType<typeof defa
       { cause },
     );
   }
+}
+
+/** Decides by size, extension and content type, as in MinIO's options. */
+function shouldCompress(
+  rules: CompressionRules | null,
+  object: {
+    readonly key: string;
+    readonly contentType: string;
+    readonly sizeBytes: number;
+    readonly isEncrypted: boolean;
+  },
+): boolean {
+  if (rules === null || object.sizeBytes <= SIZE_MIN || (object.isEncrypted && !rules.encrypted)) return false;
+  const key = object.key.toLowerCase();
+  const type = object.contentType.toLowerCase();
+  if (NEVER_EXTENSIONS.some((e) => key.endsWith(e)) || NEVER_TYPES.some((t) => matchesType(t, type))) return false;
+  if (rules.extensions.length === 0 && rules.types.length === 0) return true;
+  return (
+    rules.extensions.some((e) => key.endsWith(e.toLowerCase())) ||
+    rules.types.some((t) => matchesType(t.toLowerCase(), type))
+  );
+}
+
+function matchesType(pattern: string, type: string): boolean {
+  return pattern.endsWith("*") ? type.startsWith(pattern.slice(0, -1)) : type === pattern;
 }
 
 /** Whether the parts of an upload are compressed. */

@@ -11,7 +11,6 @@ import type { DigestLanes } from "../../erasure/set/digest-lanes.ts";
 import type { Kms } from "../../kms/kms.ts";
 import type { Disk } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
-import type { CompressionRules } from "./compression-rules.ts";
 import { KnownEtags } from "./known-etag.ts";
 import { KnownMembers } from "./zip-members.ts";
 
@@ -19,6 +18,15 @@ const READ_BYTES = 64 * 1024 * 1024;
 const WRITE_BYTES = 128 * 1024 * 1024;
 /** The eighth that one user leaves to others holds a stream of any format. */
 const UNPACK_BYTES = 72 * 1024 * 1024;
+
+export interface CompressionRules {
+  /** Extensions with their dot, in any case. If `types` is empty, too, all objects are compressed. */
+  readonly extensions: readonly string[];
+  /** Content types, either complete or like `text/*`. */
+  readonly types: readonly string[];
+  /** Whether encrypted objects are compressed, too. The compressed size reveals something about the content. */
+  readonly encrypted: boolean;
+}
 
 export interface Transforms {
   readonly codec: Codec;
