@@ -16,7 +16,6 @@ import { type DriveOutcome, letGo, type ObjectPath } from "../../storage/drive/d
 import { step } from "../../sys/disk.ts";
 import { KeptFile } from "../../sys/kept-file.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { strideOf } from "./shard-layout.ts";
 
 /** The most blocks that are read together. */
 const RUN_BLOCKS = 4;
@@ -343,6 +342,11 @@ class BlockRun {
   release(): void {
     this.block[Symbol.dispose]();
   }
+}
+
+/** Bytes from one slot of [hash][shard] to the next. Every slot is as well aligned as the block, up to 64 bytes. */
+function strideOf(shardBytes: number): number {
+  return Math.ceil((HASH_BYTES + shardBytes) / 64) * 64;
 }
 
 /** One block, read shard by shard. A shard that is bad, missing or slow is replaced by another. */

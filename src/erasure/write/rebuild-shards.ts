@@ -5,8 +5,8 @@ import { type Drive, type Frame, letGo, type ShardWriter } from "../../storage/d
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
 import type { ShardSources } from "../read/open-version.ts";
 import type { ShardLayout } from "../read/read-shards.ts";
-import { appendStrideOf } from "../read/shard-layout.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { appendStrideOf } from "./write-shards.ts";
 
 /** The sources without the shards that are to be rebuilt, which may be damaged. */
 export function withoutShards(sources: ShardSources, shards: readonly number[]): ShardSources {

@@ -19,7 +19,6 @@ import { good } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, DriveError, type DriveOutcome, type ShardWriter } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
-import { appendStrideOf } from "../read/shard-layout.ts";
 import type { Staged } from "../read/store.ts";
 import type { DigestLane } from "../set/digest-lanes.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
@@ -460,6 +459,14 @@ function noop(): void {
 }
 async function settled(work: Promise<void>): Promise<void> {
   await work.then(noop, noop);
+}
+
+/**
+ * Bytes from one slot to the next if shards are appended to files: whole pages, with room in front of the frame for the
+ * part of a page that the file ends with. See `Codec.diskMemory`.
+ */
+export function appendStrideOf(shardBytes: number): number {
+  return Math.ceil((PAGE_BYTES + HASH_BYTES + shardBytes) / PAGE_BYTES) * PAGE_BYTES;
 }
 
 /** One block of up to 1 MiB in n slots of [room for a part of a page][hash][shard]. */
