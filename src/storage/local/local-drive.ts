@@ -85,6 +85,8 @@ export class LocalDrive implements Drive {
   readonly id: string;
   readonly endpoint: string;
   readonly upkeep: LocalUpkeep;
+  /** True if the commit log lacks records, so that a missing key proves nothing. It is found when the drive opens. */
+  readonly hasGap: boolean;
   private readonly disk: Disk;
   private readonly groupSync: GroupSync;
   private readonly clock: Clock;
@@ -105,6 +107,7 @@ export class LocalDrive implements Drive {
   ) {
     this.id = options.id;
     this.endpoint = options.endpoint;
+    this.hasGap = log.hasGap;
     this.disk = options.disk;
     this.groupSync = options.groupSync;
     this.upkeep = new LocalUpkeep({
@@ -158,17 +161,13 @@ export class LocalDrive implements Drive {
 
   /** "suspect": the drive can be read, but takes no writes; `writeFailure` says why. */
   get state(): DriveState {
-    return this.log.log.failure === null ? "ok" : "suspect";
-  }
-  /** True if the commit log lacks records, so that a missing key proves nothing. */
-  get hasGap(): boolean {
-    return this.log.hasGap;
+    return this.log.health.failure === null ? "ok" : "suspect";
   }
   get near(): NearDrive {
     return this.log.commits;
   }
   get writeFailure(): DriveError | null {
-    return this.log.log.failure;
+    return this.log.health.failure;
   }
   /** The state of the commit log, for the metrics. */
   logStats(): LogStats {
@@ -225,7 +224,7 @@ export class LocalDrive implements Drive {
    * True if the drive takes no writes until it is opened again. For a damaged log: only after somebody has repaired it.
    */
   async wantsReopening(): Promise<boolean> {
-    return this.log.health.isOver && (!this.log.hasGap || (await this.log.isRepaired()));
+    return this.log.health.isOver && (!this.hasGap || (await this.log.isRepaired()));
   }
 
   /** Stops as if the process had been killed. Must be called only when no call is under way. */
