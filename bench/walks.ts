@@ -99,6 +99,7 @@ async function startServer(folder: string): Promise<void> {
 async function count(title: string, from: string, work: () => Promise<void>, until?: string): Promise<void> {
   awaited = from;
   await work();
+  await Bun.sleep(50); // the server goes on after its last byte
   const all = [...reached].map((place) => places[place] as Routine);
   const end = until === undefined ? all.length : all.findIndex(({ name }) => name === until);
   if (all[0]?.name !== from || end < 0) throw new Error(`${title} did not go its way`);
