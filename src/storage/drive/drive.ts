@@ -361,7 +361,7 @@ export interface DriveNode {
   /** Does `settle` on each of the drives. Answers when all have, with an error if one of them failed. */
   settle(drives: readonly Drive[], key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>>;
   /**
-   * Does NearDrive.copy on each of the drives. `fileBytes`: the size of each xl.meta; 0 = any, if it is the same for all.
+   * Does NearDrive.copy on each of the drives. `fileBytes`: the size of each xl.meta; 0 = any, the same for all.
    * Null: a drive declines or is slow, or its xl.meta has another size. The caller then uses `read`.
    */
   copyMetas(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Promise<DriveOutcome<MetaCopies | null>>;
