@@ -5,8 +5,10 @@ set -u
 cd "$(dirname "$0")/.."
 
 mkdir -p build
-output=$(mktemp build/test-output.XXXXXX)
-trap 'rm -f "$output"' EXIT
+run=$(mktemp -d "$PWD/build/test-run.XXXXXX")
+output=$run/output
+trap 'rm -rf "$run"' EXIT
+trap 'exit 130' INT TERM
 
 files=$(find "$@" \( -name '*.test.ts' -o -name '*.spec.ts' \) -not -path 'test/compat/*' 2>/dev/null | sort)
 case $1 in *.trial.ts) files=$* ;; esac # trials run only where they are named
@@ -20,6 +22,15 @@ fixtures=${SHERD_FIXTURES:-../shared/fixtures}
 if [ ! -d "$fixtures" ]; then
   echo "What MinIO wrote is not at $fixtures (SHERD_FIXTURES): tests that need it are skipped."
 fi
+
+# The tests in these folders start servers. Each run compiles its own, so that none is older than the sources.
+case $files in *test/cluster/* | *test/s3/* | *test/security/*)
+  if ! scripts/test-programs.sh "$run"; then
+    echo "0 passed, 1 failed, 0 skipped"
+    exit 1
+  fi
+  export SHERD_BIN="${SHERD_BIN:-$run/sherd}" CRASHING_BIN="$run/sherd-crashing"
+esac
 
 # Only a test that hangs takes ten minutes: a slow machine makes tests slow, not red.
 # Three files at a time (TESTS_AT_ONCE): most tests wait for processes and drives as long as they compute.

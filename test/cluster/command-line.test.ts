@@ -3,6 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { PROGRAM } from "./program.ts";
 import { SECRET, ServerProcess } from "./server-process.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-cli-"));
@@ -12,7 +13,7 @@ function run(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): { code: number; out: string; error: string } {
-  const ran = Bun.spawnSync([process.execPath, join(import.meta.dir, "../../src/main.ts"), ...args], {
+  const ran = Bun.spawnSync([...PROGRAM, ...args], {
     cwd: root,
     env: { ...process.env, ...env },
   });

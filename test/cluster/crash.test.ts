@@ -7,11 +7,11 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
+import { CRASHING_PROGRAM } from "./program.ts";
 import type { S3Client } from "./s3-client.ts";
 import { ServerProcess } from "./server-process.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-crash-"));
-const ENTRY = join(import.meta.dir, "crashing-server.ts");
 const STEPS_MAX = 400;
 /** Steps left out between two that are tried; 1 = every step is tried. */
 const STRIDE = Number(process.env["CRASH_STRIDE"] ?? "31");
@@ -156,7 +156,8 @@ for (const [index, [what, tried]] of Object.entries(CASES).entries()) {
 /** The number of the first step that the operation does not have. */
 async function killEverywhere(cwd: string, tried: Case, from: number): Promise<number> {
   for (let n = from; n < STEPS_MAX; n += STRIDE) {
-    await using server = await ServerProcess.start({ cwd, entry: ENTRY, env: { CRASH_BEFORE: String(n) } });
+    const env = { CRASH_BEFORE: String(n) };
+    await using server = await ServerProcess.start({ cwd, program: CRASHING_PROGRAM, env });
     const prepared = await tried.prepare(server.client);
     server.signal("SIGUSR2");
     await server.until((line) => line.event === "armed");

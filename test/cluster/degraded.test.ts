@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Load } from "./load.ts";
 import { MountedDrive, mountRefusal } from "./mounted-drive.ts";
+import { PROGRAM } from "./program.ts";
 import { ServerProcess } from "./server-process.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-degraded-"));
@@ -71,8 +72,7 @@ async function failAndComeBack(cwd: string, fault: Fault): Promise<void> {
 
 /** After `sherd heal` the drives that missed writes carry all of it: two replaced ones are rebuilt from them. */
 async function healed(cwd: string, load: Load): Promise<void> {
-  const main = join(import.meta.dir, "../../src/main.ts");
-  const heal = Bun.spawnSync([process.execPath, main, "heal", "--json", "./d{1...4}"], { cwd });
+  const heal = Bun.spawnSync([...PROGRAM, "heal", "--json", "./d{1...4}"], { cwd });
   expect([heal.exitCode, heal.stderr.toString()]).toEqual([0, ""]);
   for (const drive of ["d1", "d2"]) renameSync(join(cwd, drive), join(cwd, `${drive}-away`));
   for (const drive of ["d1", "d2"]) mkdirSync(join(cwd, drive));

@@ -4,6 +4,7 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { PROGRAM } from "./program.ts";
 import { ServerProcess } from "./server-process.ts";
 
 const cwd = mkdtempSync(join(tmpdir(), "sherd-flush-"));
@@ -26,8 +27,7 @@ test("after kill -9, drive flush brings every acknowledged object into the tree,
     }
     await server.kill();
   }
-  const main = join(import.meta.dir, "../../src/main.ts");
-  const flush = Bun.spawn([process.execPath, main, "drive", "flush", "./d{1...4}"], {
+  const flush = Bun.spawn([...PROGRAM, "drive", "flush", "./d{1...4}"], {
     cwd,
     stdout: "pipe",
     stderr: "pipe",

@@ -7,6 +7,7 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { PROGRAM } from "./program.ts";
 import { ServerProcess } from "./server-process.ts";
 
 const cwd = mkdtempSync(join(tmpdir(), "sherd-repair-"));
@@ -14,7 +15,7 @@ afterAll(() => rmSync(cwd, { recursive: true, force: true }));
 const SHERD = join(cwd, "d3/.minio.sys/sherd");
 
 async function sherd(...args: string[]): Promise<{ code: number; out: string; error: string }> {
-  const program = [process.execPath, join(import.meta.dir, "../../src/main.ts"), ...args];
+  const program = [...PROGRAM, ...args];
   const child = Bun.spawn(program, { cwd, stdout: "pipe", stderr: "pipe" });
   const [out, error] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text()]);
   return { code: await child.exited, out, error };
@@ -102,7 +103,7 @@ test("a repair waits for a server that is examining the drive", async () => {
   await holder.stdin.write("held");
   await holder.stdin.flush();
   await holder.stdout.getReader().read();
-  const program = [process.execPath, join(import.meta.dir, "../../src/main.ts"), "drive", "repair", "./busy"];
+  const program = [...PROGRAM, "drive", "repair", "./busy"];
   const child = Bun.spawn(program, { cwd, stdout: "pipe" });
   let out = "";
   for await (const bytes of child.stdout) {

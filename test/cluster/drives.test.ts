@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, 
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { PROGRAM } from "./program.ts";
 import type { S3Client } from "./s3-client.ts";
 import { ServerProcess } from "./server-process.ts";
 
@@ -69,10 +70,7 @@ test("sherd heal restores files that were removed from a drive while the server 
   const before = census(join(cwd, "d3"));
   for (const i of [0, 1, 2, 3]) rmSync(join(cwd, `d3/bucket/dir/${i}`), { recursive: true });
   expect(census(join(cwd, "d3")).length).toBeLessThan(before.length);
-  const healed = Bun.spawnSync(
-    [process.execPath, join(import.meta.dir, "../../src/main.ts"), "heal", "--json", "./d{1...4}"],
-    { cwd },
-  );
+  const healed = Bun.spawnSync([...PROGRAM, "heal", "--json", "./d{1...4}"], { cwd });
   expect([healed.exitCode, healed.stderr.toString()]).toEqual([0, ""]);
   // A read may have reported a key, which is then healed before it is counted.
   expect(healed.stdout.toString()).toContain('"failed":0');

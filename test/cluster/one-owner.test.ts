@@ -6,13 +6,14 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { PROGRAM } from "./program.ts";
 import { ServerProcess } from "./server-process.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-owner-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 async function sherd(cwd: string, ...args: string[]): Promise<{ code: number; out: string; error: string }> {
-  const program = [process.execPath, join(import.meta.dir, "../../src/main.ts"), ...args];
+  const program = [...PROGRAM, ...args];
   const child = Bun.spawn(program, { cwd, stdout: "pipe", stderr: "pipe" });
   const [out, error] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text()]);
   return { code: await child.exited, out, error };

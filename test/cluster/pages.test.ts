@@ -7,6 +7,7 @@ import { afterAll, expect, test } from "bun:test";
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { PROGRAM } from "./program.ts";
 
 const ROOT = join(import.meta.dir, "../..");
 const folder = mkdtempSync(join(tmpdir(), "sherd-pages-"));
@@ -63,8 +64,7 @@ function scriptOf(page: string): string {
     .map((block) => block.replaceAll(/https?:\/\/127\.0\.0\.1:9000/g, "$URL").replaceAll("/mnt/", "./mnt-"))
     .map((block) => block.replaceAll("dist/sherd ", "sherd "));
   const isStarted = /^(?:sherd server|make run)/m.test(blocks.join(""));
-  const binary = process.env["SHERD_BIN"];
-  const sherd = binary === undefined ? `"${process.execPath}" "${ROOT}/src/main.ts"` : `"${binary}"`;
+  const sherd = PROGRAM.map((word) => `"${word}"`).join(" ");
   const alias = LEFT_OUT.includes("mc") ? "" : "mc alias set sherd $URL minioadmin minioadmin";
   const first = page.includes("migrate") ? MINIO : isStarted ? "" : `make run; ${alias}`;
   return [`SHERD=(${sherd})`, PREAMBLE, first, ...blocks].join("\n");

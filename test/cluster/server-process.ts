@@ -1,15 +1,14 @@
 /**
- * ServerProcess: a real server process on real folders and a free port of loopback, for tests that kill it. It runs the
- * sources, or the executable SHERD_BIN. It ends the process, but does not remove the folders.
+ * ServerProcess: a real server process on real folders and a free port of loopback, for tests that kill it. It ends the
+ * process, but does not remove the folders.
  */
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { ENGINE_OPTIONS } from "../../src/sys/process-life.ts";
+import { PROGRAM } from "./program.ts";
 import { S3Client } from "./s3-client.ts";
 
 export const USER = "cluster-admin";
 export const SECRET = "cluster-admin-secret";
-const SOURCES = join(import.meta.dir, "../../src/main.ts");
 /** Nothing more is to be expected: far over what any machine needs. */
 const SILENT_MS = 300_000;
 /** Chosen here, so that a server does not start twice to choose it (sys/process-life.ts). */
@@ -28,8 +27,8 @@ export interface StartOptions {
   readonly flags?: readonly string[];
   /** undefined = without this one. */
   readonly env?: Readonly<Record<string, string | undefined>>;
-  /** Instead of src/main.ts: an entry point of a test. */
-  readonly entry?: string | undefined;
+  /** The command line before the word "server". The default is PROGRAM. */
+  readonly program?: readonly string[] | undefined;
   /** A command that the server is started through, and that becomes the server: `nsenter …`. */
   readonly through?: readonly string[];
 }
@@ -56,11 +55,8 @@ export class ServerProcess implements AsyncDisposable {
   }
 
   static spawn(options: StartOptions): ServerProcess {
-    const binary = process.env["SHERD_BIN"];
-    const program =
-      options.entry === undefined && binary !== undefined ? [binary] : [process.execPath, options.entry ?? SOURCES];
+    const program = [...(options.through ?? []), ...(options.program ?? PROGRAM)];
     const endpoints = options.endpoints ?? ["./d{1...4}"];
-    program.unshift(...(options.through ?? []));
     const child = Bun.spawn(
       [...program, "server", "--json", "--address", "127.0.0.1:0", ...(options.flags ?? []), ...endpoints],
       {

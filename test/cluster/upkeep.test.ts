@@ -15,6 +15,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { PROGRAM } from "./program.ts";
 import { SECRET, ServerProcess, USER } from "./server-process.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-upkeep-"));
@@ -114,9 +115,7 @@ test("old orphans and leftovers in tmp are removed, and young ones and all other
 });
 
 function sherd(cwd: string, args: readonly string[]): { readonly text: string; readonly code: number } {
-  const binary = process.env["SHERD_BIN"];
-  const program = binary === undefined ? [process.execPath, join(import.meta.dir, "../../src/main.ts")] : [binary];
-  const { stdout, exitCode } = Bun.spawnSync([...program, "quarantine", ...args, "./d{1...4}"], {
+  const { stdout, exitCode } = Bun.spawnSync([...PROGRAM, "quarantine", ...args, "./d{1...4}"], {
     cwd,
     env: { ...process.env, SHERD_ROOT_USER: USER, SHERD_ROOT_PASSWORD: SECRET },
   });

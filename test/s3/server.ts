@@ -8,6 +8,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ENGINE_OPTIONS } from "../../src/sys/process-life.ts";
+import { FROM_SOURCES, PROGRAM } from "../cluster/program.ts";
 import { exchange, type RawAnswer } from "./raw-http.ts";
 import { amzDate, type ChunkedForm, chunkedBody, type Keys, sha256, sign } from "./signer.ts";
 
@@ -56,9 +57,10 @@ export interface S3Server {
 
 export async function startServer(environment: Readonly<Record<string, string>> = {}): Promise<S3Server> {
   const root = mkdtempSync(join(tmpdir(), "sherd-s3-"));
-  const main = join(import.meta.dir, "../../src/main.ts");
+  // A preloaded file changes the sources while they are loaded, which it cannot do to an executable.
+  const program = environment["BUN_OPTIONS"] === undefined ? PROGRAM : FROM_SOURCES;
   const spawn = (address: string) =>
-    Bun.spawn([process.execPath, main, "server", "--json", "--address", address, "./d{1...4}"], {
+    Bun.spawn([...program, "server", "--json", "--address", address, "./d{1...4}"], {
       cwd: root,
       env: {
         ...process.env,

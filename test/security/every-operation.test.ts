@@ -22,7 +22,8 @@ beforeAll(async () => {
     BOUND: String(STEPS_MAX),
     BUN_OPTIONS: `--preload ${join(import.meta.dir, "count-steps.ts")}`,
   });
-  await s3.call("PUT", "/bucket");
+  const { headers } = await s3.call("PUT", "/bucket");
+  if (!(Number(headers.get("x-steps")) > 0)) throw new Error("the server does not count its steps");
   await s3.call("PUT", "/bucket/k", { body: "a,b\n" });
 });
 afterAll(() => s3.stop());

@@ -9,7 +9,7 @@ test(
   `a random node is killed each second for ${SECONDS} s, and now and then all at once: nothing is lost or undone`,
   async () => {
     // The executable starts faster than the sources.
-    await using trial = await Trial.start({ drivesEach: 1, options: () => ({ entry: undefined }) });
+    await using trial = await Trial.start({ drivesEach: 1, options: () => ({ program: undefined }) });
     const random = randomOf(process.pid);
     const traffic = trial.traffic(ALL, 6, 50);
     let kills = 0;

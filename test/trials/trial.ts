@@ -58,8 +58,8 @@ export class Trial implements AsyncDisposable {
 
   static async start(shape: NodesShape = {}): Promise<Trial> {
     const folder = mkdtempSync(join(tmpdir(), "sherd-trial-"));
-    const entry = join(import.meta.dir, "faulty-server.ts");
-    const options = (one: number) => ({ entry, env: { FAULTS: `${folder}/faults${one}` }, ...shape.options?.(one) });
+    const program = [process.execPath, join(import.meta.dir, "faulty-server.ts")];
+    const options = (one: number) => ({ program, env: { FAULTS: `${folder}/faults${one}` }, ...shape.options?.(one) });
     const trial = new Trial(await NodeProcesses.create(folder, { drivesEach: 4, ...shape, options }), folder);
     await using unready = new AsyncDisposableStack();
     unready.use(trial);

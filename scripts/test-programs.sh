@@ -1,0 +1,14 @@
+#!/bin/sh
+# Compiles the programs that tests start (test/cluster/program.ts) into the folder $1.
+# They hold their bytecode, so that several hundred starts do not each parse all sources again.
+set -eu
+cd "$(dirname "$0")/.."
+
+compile() { # ENTRY NAME
+  bun build --compile --minify-syntax --no-compile-autoload-dotenv --no-compile-autoload-bunfig \
+    --bytecode --format=esm --sourcemap --root src --outfile "$folder/$2" "$1" src/sys/sqlite-writer.ts > /dev/null
+}
+
+folder=$1
+compile src/main.ts sherd
+compile test/cluster/crashing-server.ts sherd-crashing
