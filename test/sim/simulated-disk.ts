@@ -202,10 +202,7 @@ export class SimulatedDisk implements SharedDisk {
   /** Changes one byte of a file behind everybody's back. */
   damage(path: string, offset: number): void {
     const { files, names } = this.locate(path);
-    const { bytes, durableBytes } = files.find(names);
-    const flipped = (bytes[offset] as number) ^ 1;
-    bytes[offset] = flipped;
-    if (offset < durableBytes.length) durableBytes[offset] = flipped;
+    files.damage(files.find(names), offset);
   }
   /** Cuts a file short behind everybody's back. */
   cut(path: string, bytes: number): void {
@@ -539,12 +536,12 @@ export class SimulatedDisk implements SharedDisk {
         region.set(tail.subarray(0, lead));
         const total = lead + bytes;
         const whole = total - (total % PAGE_BYTES);
-        if (whole > 0) files.write(node, region.slice(0, whole), offset);
+        if (whole > 0) files.write(node, region.subarray(0, whole), offset);
         tail.set(region.subarray(whole, total));
         return 0;
       }
       case Op.flush:
-        files.write(node, (a[0] as Uint8Array).slice(0, a[1] as number), a[2] as number);
+        files.write(node, (a[0] as Uint8Array).subarray(0, a[1] as number), a[2] as number);
         return 0;
       case Op.fstat:
         return node.bytes.length;

@@ -137,7 +137,7 @@ export class SimulatedFiles {
   // ---- bytes
 
   write(file: Node, bytes: Uint8Array, offset: number): void {
-    const copy = bytes.slice();
+    const copy = new Uint8Array(bytes);
     file.bytes = written(file.bytes, copy, offset);
     file.pending.push({ offset, bytes: copy });
     file.mtimeNs++;
@@ -147,9 +147,15 @@ export class SimulatedFiles {
   resize(file: Node, size: number): void {
     const next = new Uint8Array(size);
     next.set(file.bytes.subarray(0, size));
-    file.bytes = next;
-    file.durableBytes = next.slice();
+    file.bytes = shared(next);
+    file.durableBytes = next;
     file.pending = [];
+  }
+  /** Flips a bit of the content and of what is durable. Beyond the end it does nothing. */
+  damage(file: Node, offset: number): void {
+    const flipped = Uint8Array.of((file.bytes[offset] as number) ^ 1);
+    if (offset < file.bytes.length) file.bytes = written(file.bytes, flipped, offset);
+    if (offset < file.durableBytes.length) file.durableBytes = written(file.durableBytes, flipped, offset);
   }
   /** fsync: the bytes of a file, or the entries of a directory. */
   syncFile(file: Node): void {
@@ -204,8 +210,8 @@ export class SimulatedFiles {
     const copy = (node: Node, into: Node): void => {
       copies.set(node, into);
       if (!node.isDirectory) {
-        into.bytes = tornBytes(node, rng);
-        into.durableBytes = into.bytes.slice();
+        into.bytes = shared(tornBytes(node, rng));
+        into.durableBytes = into.bytes;
       }
       for (const [name, child] of entriesOf(node)) {
         const known = copies.get(child);
@@ -246,23 +252,29 @@ function applyTo(change: Change, entriesOf: (dir: Node) => Map<string, Node>): v
   }
 }
 
+/** Memory that several contents use, such as those of a file and of its copy after a crash. It is never changed. */
+const SHARED = new WeakSet<ArrayBufferLike>();
+
+function shared(bytes: Uint8Array): Uint8Array {
+  SHARED.add(bytes.buffer);
+  return bytes;
+}
+
+/** Returns `bytes` with the patch, in the same memory if that is not shared and has room. `patch` must not change. */
 function written(bytes: Uint8Array, patch: Uint8Array, offset: number): Uint8Array {
+  if (offset === 0 && patch.length >= bytes.length) return shared(patch);
   const size = Math.max(bytes.length, offset + patch.length);
-  let into = bytes;
-  if (size > bytes.length) {
-    into =
-      size <= bytes.buffer.byteLength && bytes.byteOffset === 0
-        ? new Uint8Array(bytes.buffer, 0, size)
-        : new Uint8Array(new ArrayBuffer(size * 2), 0, size);
-    if (into.buffer !== bytes.buffer) into.set(bytes);
-  }
+  const isInPlace = !SHARED.has(bytes.buffer) && size <= bytes.buffer.byteLength;
+  const memory = isInPlace ? bytes.buffer : new ArrayBuffer(size > bytes.length ? size * 2 : size);
+  const into = new Uint8Array(memory, 0, size);
+  if (!isInPlace) into.set(bytes);
   into.set(patch, offset);
   return into;
 }
 
 /** Each unsynced sector is there or not. */
 function tornBytes(file: Node, rng: Rng): Uint8Array {
-  let bytes: Uint8Array = file.durableBytes.slice();
+  let bytes = shared(file.durableBytes);
   const all = rng.next() < 0.25; // whole writes and none at all are what happens most
   const none = !all && rng.next() < 0.33;
   for (const write of file.pending) {
