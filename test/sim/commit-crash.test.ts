@@ -5,15 +5,15 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
 import { QuorumError } from "../../src/core/quorum-error.ts";
-import { realClock } from "../../src/sys/clock.ts";
 import { Errno } from "../../src/sys/disk.ts";
+import { forgetfulClock } from "./forgetful-clock.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import type { CrashOrder } from "./simulated-files.ts";
 import { DRIVES, deleteKey, getBytes, putBytes, simulatedStore } from "./simulated-store.ts";
 
 const codec = loadCodec();
-const clock = realClock();
+const clock = forgetfulClock();
 const KEY = "dir/key";
 const SMALL_OLD = Buffer.alloc(3000, "old");
 const SMALL_NEW = Buffer.alloc(3500, "new");
@@ -21,7 +21,9 @@ const LARGE_OLD = Buffer.alloc(700_000, "OLD!");
 const LARGE_NEW = Buffer.alloc(1_300_000, "NEW!");
 const STEPS_MAX = 400;
 
+/** A disk with the old object. The stores that were made before must not be used any more. */
 async function prepared(seed: number, old: Buffer | null): Promise<SimulatedDisk> {
+  clock.forget();
   const disk = SimulatedDisk.create(codec, seed, DRIVES);
   const { pools } = await simulatedStore(codec, disk, { clock, rng: seededRng(seed) });
   await pools.makeBucket("bucket");

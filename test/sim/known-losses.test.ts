@@ -8,8 +8,9 @@ import { loadCodec } from "../../src/codec/native.ts";
 import { type ByteSource, sourceOf } from "../../src/core/byte-stream.ts";
 import { QuorumError } from "../../src/core/quorum-error.ts";
 import { healKey } from "../../src/erasure/repair/heal-version.ts";
-import { type Clock, realClock } from "../../src/sys/clock.ts";
+import type { Clock } from "../../src/sys/clock.ts";
 import { Errno, Op, step } from "../../src/sys/disk.ts";
+import { forgetfulClock } from "./forgetful-clock.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import {
@@ -26,7 +27,7 @@ import {
 import { beginUpload, completeUpload, sendPart } from "./upload-steps.ts";
 
 const codec = loadCodec();
-const clock = realClock();
+const clock = forgetfulClock();
 const KEY = "dir/k";
 const PATH = { bucket: "bucket", path: KEY };
 const LOG = "/.minio.sys/sherd/log";
@@ -35,7 +36,9 @@ const TWO_POOLS: StoreShape = { pools: [mounts(4, "a"), mounts(4, "b")] };
 interface Made extends SimulatedStore {
   readonly disk: SimulatedDisk;
 }
+/** A store with a bucket. The stores that were made before must not be used any more. */
 async function made(seed: number, shape: StoreShape = {}): Promise<Made> {
+  clock.forget();
   const disk = SimulatedDisk.create(codec, seed, (shape.pools ?? [DRIVES]).flat());
   const store = await simulatedStore(codec, disk, { clock, rng: seededRng(seed) }, shape);
   await store.pools.makeBucket("bucket");

@@ -2,12 +2,14 @@
 import { expect, test } from "bun:test";
 import { inspectKey } from "../../src/erasure/repair/inspect-key.ts";
 import type { Drive } from "../../src/storage/drive/drive.ts";
-import { clock, codec } from "./kept-store.ts";
+import { forgetfulClock } from "./forgetful-clock.ts";
+import { codec } from "./kept-store.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, getBytes, type SimulatedStore, simulatedStore } from "./simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "./upload-steps.ts";
 
+const clock = forgetfulClock();
 const PARTS = [Buffer.alloc(3000, "one"), Buffer.alloc(2000, "two")] as const;
 const KEY = { bucket: "bucket", path: "k" };
 /** More steps than there are. */
@@ -43,6 +45,7 @@ test("at whatever step, and whatever of it outlives the loss", async () => {
   let stepsMade = 0;
   for (let steps = 0; steps < STEPS_MAX; steps++)
     for (let seed = 1; seed <= SEEDS; seed++) {
+      clock.forget();
       const { disk, ended } = await completing(seed, steps);
       await Promise.race([ended, disk.crashed]);
       if (disk.hasCrashed) stepsMade = steps;
