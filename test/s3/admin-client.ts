@@ -1,4 +1,5 @@
 /** A client of the admin API: signs as the SDK does (empty region), seals and opens payloads with its own secret. */
+import { randomBytes } from "node:crypto";
 import { loadCodec } from "../../src/codec/native.ts";
 import { PasswordEnvelope } from "../../src/iam/password-envelope.ts";
 import { realRng } from "../../src/sys/rng.ts";
@@ -6,6 +7,8 @@ import { type Answer, KEYS, type Options, type S3Server } from "./server.ts";
 import type { Keys } from "./signer.ts";
 
 const envelope = new PasswordEnvelope(loadCodec({ tier: -1 }), realRng());
+/** The algorithms of `iam/password-envelope.ts`. MinIO's client takes Argon2, or PBKDF2 if it is built for FIPS. */
+const ALGORITHMS = { argon2: 0, pbkdf2: 2 } as const;
 
 export interface AdminAnswer extends Answer {
   /** The answer's JSON, opened if it was sealed. */
@@ -16,6 +19,8 @@ export interface AdminAnswer extends Answer {
 export interface AdminOptions extends Options {
   /** Sent sealed. */
   readonly sealed?: unknown;
+  /** How the key for `sealed` is derived. The default is PBKDF2, since Argon2 takes 0.1 s on each side. */
+  readonly derivation?: keyof typeof ALGORITHMS;
   /** Sent as it is. */
   readonly plain?: unknown;
 }
@@ -32,10 +37,13 @@ export class AdminClient {
   }
 
   async call(method: string, path: string, options: AdminOptions = {}): Promise<AdminAnswer> {
-    const { sealed, plain, ...rest } = options;
+    const { sealed, derivation = "pbkdf2", plain, ...rest } = options;
     const text = (value: unknown): string => (typeof value === "string" ? value : JSON.stringify(value));
     let body: Uint8Array | string | undefined = plain === undefined ? rest.body : text(plain);
-    if (sealed !== undefined) body = await envelope.seal(this.keys.secret, Buffer.from(text(sealed)));
+    if (sealed !== undefined) {
+      const head = Buffer.concat([randomBytes(32), Buffer.of(ALGORITHMS[derivation]), randomBytes(8)]);
+      body = await envelope.sealWith(head, this.keys.secret, Buffer.from(text(sealed)));
+    }
     const answer = await this.server.call(method, `/minio/admin/v3/${path}`, {
       ...this.signed(),
       ...rest,

@@ -120,7 +120,7 @@ test.skipIf(!isThere).each(SCENARIO)("%s is answered as MinIO did", async (name)
         ? {}
         : request.encrypted_base64 === undefined
           ? { plain: request.plain }
-          : { sealed: request.plain };
+          : { sealed: request.plain, derivation: "argon2" as const };
     const mapped = query.replaceAll("minioadmin", root.keys.user);
     const options = { ...body, ...(mapped === "" ? {} : { query: mapped }) };
     const answer = path.startsWith("/minio/admin/v3/")
