@@ -78,11 +78,18 @@ const KINDS: readonly (readonly [string, Headers, Headers])[] = [
 const call = (method: string, path: string, headers: Headers = {}, body?: Uint8Array | string): Promise<Answer> =>
   s3.call(method, path, { headers, ...(body === undefined ? {} : { body }) });
 
-/** No drive holds these bytes. */
-function nowhereOnDrives(folder: string, bytes: Uint8Array): boolean {
-  for (const entry of readdirSync(join(root, folder), { recursive: true, withFileTypes: true }))
-    if (entry.isFile() && readFileSync(join(entry.parentPath, entry.name)).includes(bytes)) return false;
-  return true;
+function filesOnDrives(): string[] {
+  const entries = readdirSync(join(root, "tls"), { recursive: true, withFileTypes: true });
+  return entries.flatMap((entry) => (entry.isFile() ? [join(entry.parentPath, entry.name)] : []));
+}
+
+/**
+ * Returns a check that no drive holds bytes which are sent from now on. It leaves out the shards that are there already,
+ * since a shard is never written again.
+ */
+function watchDrives(): (bytes: Uint8Array) => boolean {
+  const earlier = new Set(filesOnDrives().filter((file) => /\/box\/.*\/part\.\d+$/.test(file)));
+  return (bytes) => filesOnDrives().every((file) => earlier.has(file) || !readFileSync(file).includes(bytes));
 }
 
 describe.each(KINDS)("%s", (name, write, read) => {
@@ -104,6 +111,7 @@ describe.each(KINDS)("%s", (name, write, read) => {
   ])("an object of %p bytes comes back, whole and in ranges", async (bytes) => {
     const content = pattern(bytes, 100 + KINDS.findIndex(([kind]) => kind === name));
     const key = path(`size-${bytes}`);
+    const isNowhere = watchDrives();
     const put = await call("PUT", key, write, content);
     expect(put.status).toBe(200);
     if (name === "SSE-S3") expect(put.headers.get("etag")).toBe(`"${md5(content)}"`);
@@ -124,7 +132,7 @@ describe.each(KINDS)("%s", (name, write, read) => {
         expect(range.status).toBe(206);
         expect(range.bytes.equals(content.subarray(first, first + length))).toBe(true);
       }
-    if (bytes >= 100) expect(nowhereOnDrives("tls", content.subarray(bytes - 64))).toBe(true);
+    if (bytes >= 100) expect(isNowhere(content.subarray(bytes - 64))).toBe(true);
   });
 
   test("multipart, its ranges over part borders, its parts and its copies", async () => {
@@ -230,6 +238,7 @@ describe.each(KINDS)("%s", (name, write, read) => {
   test("appended bytes are encrypted like the object", async () => {
     const key = path("appended");
     const [first, more] = [pattern(PACKAGE + 5, 1), pattern(2 * MIB + 7, 2)];
+    const isNowhere = watchDrives();
     expect((await call("PUT", key, write, first)).status).toBe(200);
     const at = { "x-amz-write-offset-bytes": String(first.length) };
     const other = name === "SSE-S3" ? { "x-amz-server-side-encryption": "aws:kms" } : KINDS[0]?.[1];
@@ -246,7 +255,7 @@ describe.each(KINDS)("%s", (name, write, read) => {
       expect(got.headers.get(header)).toBe(
         header.endsWith("-key-id") ? "arn:aws:kms:my-key" : (write[header] as string),
       );
-    expect(nowhereOnDrives("tls", more.subarray(more.length - 64))).toBe(true);
+    expect(isNowhere(more.subarray(more.length - 64))).toBe(true);
   });
 
   test("bytes changed on the drives are never sent", async () => {
