@@ -3,13 +3,14 @@
  * and memory that it holds. In the end the drive has every object.
  */
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { FreezableDrive } from "./mounted-drive.ts";
+import { FreezableDrive, MountedDrive, mountRefusal } from "./mounted-drive.ts";
 import { ServerProcess } from "./server-process.ts";
 
 const IMAGE_BYTES = 256 * 1024 * 1024;
+const OTHERS_BYTES = 2 * 1024 * 1024 * 1024;
 const OBJECTS = 30;
 const CLIENTS = 16;
 /** More than the rows of its key index that a drive keeps in memory. */
@@ -37,12 +38,17 @@ async function lateBytes(url: string): Promise<number> {
 }
 
 const ENDPOINTS = ["./d1", "./d2/drive", "./d3", "./d4"];
-const root = mkdtempSync(join(tmpdir(), "sherd-frozen-"));
-const drive = new FreezableDrive(join(root, "d2"), join(root, "image"), IMAGE_BYTES);
+const top = mkdtempSync(join(tmpdir(), "sherd-frozen-"));
+const root = join(top, "drives");
+/** The drives that do not hang are in memory, where their 150,000 files and folders are quickly made and removed. */
+const others = mountRefusal() === null ? new MountedDrive(root, OTHERS_BYTES) : null;
+mkdirSync(root, { recursive: true });
+const drive = new FreezableDrive(join(root, "d2"), join(top, "image"), IMAGE_BYTES);
 const why = drive.refusal === null ? "" : ` (skipped: ${drive.refusal})`;
 afterAll(() => {
   drive[Symbol.dispose]();
-  rmSync(root, { recursive: true, force: true });
+  others?.[Symbol.dispose]();
+  rmSync(top, { recursive: true, force: true });
 });
 
 function start(): Promise<ServerProcess> {
