@@ -40,7 +40,7 @@ async function lateBytes(url: string): Promise<number> {
 const ENDPOINTS = ["./d1", "./d2/drive", "./d3", "./d4"];
 const top = mkdtempSync(join(tmpdir(), "sherd-frozen-"));
 const root = join(top, "drives");
-/** The drives that do not hang are in memory, where their 150,000 files and folders are quickly made and removed. */
+/** The drives that do not hang are in memory, where their many files and folders are quickly made and removed. */
 const others = mountRefusal() === null ? new MountedDrive(root, OTHERS_BYTES) : null;
 mkdirSync(root, { recursive: true });
 const drive = new FreezableDrive(join(root, "d2"), join(top, "image"), IMAGE_BYTES);

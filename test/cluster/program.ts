@@ -1,6 +1,6 @@
 /**
  * The command lines that start sherd in tests. `scripts/test-summary.sh` compiles executables for each run, since they
- * start three times as fast as the sources. A plain `bun test` starts the sources.
+ * start in less than half the time of the sources. A plain `bun test` starts the sources.
  */
 import { join } from "node:path";
 

@@ -84,8 +84,8 @@ function filesOnDrives(): string[] {
 }
 
 /**
- * Returns a check that no drive holds bytes which are sent from now on. It leaves out the shards that are there already,
- * since a shard is never written again.
+ * Returns a check that no drive holds bytes which are sent from now on. It leaves out the shards that are there
+ * already, since a shard is never written again.
  */
 function watchDrives(): (bytes: Uint8Array) => boolean {
   const earlier = new Set(filesOnDrives().filter((file) => /\/box\/.*\/part\.\d+$/.test(file)));
