@@ -9,7 +9,7 @@ run: build ## a server on ./data{1...4}; NODES=4: four that are one store, on po
 	@NODES=$(NODES) scripts/run.sh
 
 test: setup ## all tests but the client suites; last line "N passed, N failed, N skipped"
-	@scripts/codec.sh && scripts/test-summary.sh test
+	@scripts/codec.sh && scripts/short-lived.sh scripts/test-summary.sh test
 
 unit: setup ## the quick tests, for each save: under a minute
 	@scripts/codec.sh && scripts/test-summary.sh test/unit test/contract test/tidy.test.ts

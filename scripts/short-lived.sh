@@ -1,0 +1,13 @@
+#!/bin/sh
+# Runs a command with options of Bun's engine for processes that end within seconds, as those of `make test` do.
+# Servers of tests inherit them, except for those that sherd chooses itself (src/sys/process-life.ts).
+set -eu
+
+# The optimizing compilers begin ten times later: most of what they compile would hardly run any more.
+export BUN_JSC_thresholdForOptimizeAfterWarmUp=10000 BUN_JSC_thresholdForOptimizeAfterLongWarmUp=10000
+export BUN_JSC_thresholdForOptimizeSoon=10000
+export BUN_JSC_thresholdForFTLOptimizeAfterWarmUp=1000000 BUN_JSC_thresholdForFTLOptimizeSoon=10000
+# Free pages stay with a process for five seconds, so that the kernel need not clear them again for each test.
+export MIMALLOC_PURGE_DELAY=5000
+
+exec "$@"
