@@ -100,6 +100,18 @@ test("large bodies under way wait a moment for a drive that hangs, the next ones
   }
 });
 
+test("bodies that have waited for memory do not give it to a drive that hangs meanwhile", async () => {
+  const store = await hung(1);
+  const { pools, clock, disk, set, position } = store;
+  const lift = disk.fail({ prefix: DRIVES[position] as string, effect: "hang" });
+  const body = LARGE.subarray(0, 1024 * 1024);
+  const count = set.resources.blocks.capacityBytes / body.length; // with their parity they need twice the memory
+  const puts = Promise.all(Array.from({ length: count }, (_, i) => putBytes(pools, `key-${i}`, body)));
+  const { ms } = await timed(clock, puts, 50);
+  expect(ms).toBeLessThanOrEqual(A_MOMENT_MS + AT_ONCE_MS);
+  await expectWholeAfter(lift, store, new Map([[`key-${count - 1}`, body]]));
+});
+
 test("a drive that hangs in the middle of a body is left out of it", async () => {
   for (const op of [Op.append, Op.flush, Op.open]) {
     for (let seed = 1; seed <= 4; seed++) {

@@ -238,10 +238,13 @@ class ShardFiles {
   }
   private readonly stragglers: Promise<void>[] = [];
 
-  /** Leaves out drives that hang, while more drives are left than the write quorum needs. */
+  /**
+   * Leaves out drives that hang, while more drives are left than the write quorum needs. Such a drive would keep each
+   * block that it is given, until none is left for other writes.
+   */
   private leaveOutHanging(): void {
     for (const [i, drive] of this.set.drives.entries())
-      if (drive !== null && this.alive > this.quorum && this.set.writePatience.isHanging(i))
+      if (drive !== null && !this.failed[i] && this.alive > this.quorum && this.set.writePatience.isHanging(i))
         this.fail(i, new DriveError("Faulty", `${drive.endpoint} hangs`));
   }
 
@@ -259,6 +262,7 @@ class ShardFiles {
 
   /** Writes the only block of a part in one step for each drive. It becomes durable with the commit. */
   async writeOnly(slotOf: (shard: number) => Uint8Array): Promise<void> {
+    this.leaveOutHanging();
     await this.each(
       async (drive, i) => await drive.stageWhole(this.op, this.options.dataDir, this.options.part, slotOf(i)),
     );
@@ -266,6 +270,7 @@ class ShardFiles {
 
   /** Appends a frame to every shard file. `regionOf`: the memory with the frame and `lead` bytes of room before it. */
   async append(regionOf: (position: number) => Uint8Array, lead: number): Promise<void> {
+    this.leaveOutHanging();
     if (!this.opened) {
       this.opened = true;
       await this.each(async (drive, i) => {
