@@ -143,7 +143,7 @@ test("the lag of the event loop is how late a timer fires", () => {
   const { clock, lag } = setUp();
   lag.start();
   clock.advance(500, 120);
-  clock.advance(500, 0);
+  clock.advance(380, 0); // until the next half second
   expect({ lastSeconds: lag.lastSeconds, maxSeconds: lag.maxSeconds }).toEqual({ lastSeconds: 0, maxSeconds: 0.12 });
   lag.stop();
   clock.advance(500, 300);
