@@ -35,20 +35,20 @@ function answersToWrite({ size, standardParity: m, resources }: ErasureSet): num
 }
 
 /** Reads a key from every drive, and waits for each however long it takes. */
-export async function readKeyPatiently(set: ErasureSet, key: ObjectPath): Promise<KeyReading> {
-  const states = silence(set);
-  const order = readOrder(set, key);
-  await answersOf(set, await ask(set, key, order, { into: states, how: plainRead }), states);
-  return agreed(set, key, order, states) ?? (await settled(set, judge(set, key, states), plainRead));
+export function readKeyPatiently(set: ErasureSet, key: ObjectPath): Promise<KeyReading> {
+  return readEach(set, key, judge);
 }
 
 /** As `readKeyPatiently`, but drives that differ are not reported, so that nothing is healed because of this read. */
-export async function readKeyUnreported(set: ErasureSet, key: ObjectPath): Promise<KeyReading> {
+export function readKeyUnreported(set: ErasureSet, key: ObjectPath): Promise<KeyReading> {
+  return readEach(set, key, (_, __, seen) => judgeKey(set, key, seen, distrusted(set, key, seen)).reading);
+}
+
+async function readEach(set: ErasureSet, key: ObjectPath, by: typeof judge): Promise<KeyReading> {
   const states = silence(set);
-  await answersOf(set, await ask(set, key, [...states.keys()], { into: states, how: plainRead }), states);
-  const quietly: typeof judge = (_, __, seen) => judgeKey(set, key, seen, distrusted(set, key, seen)).reading;
-  const reading = quietly(set, key, states);
-  return mayBeMoving(set, reading) ? await lookAgain(set, reading, plainRead, quietly) : reading;
+  const order = readOrder(set, key);
+  await answersOf(set, await ask(set, key, order, { into: states, how: plainRead }), states);
+  return agreed(set, key, order, states) ?? (await settled(set, by(set, key, states), plainRead, by));
 }
 
 /** The number of drives that are asked first: enough for a quorum. */
@@ -151,8 +151,8 @@ async function standingStill(set: ErasureSet, { key, states, how }: Asked): Prom
   }
 }
 
-function settled(set: ErasureSet, reading: KeyReading, how: Ask): Promise<KeyReading> | KeyReading {
-  return mayBeMoving(set, reading) ? lookAgain(set, reading, how) : reading;
+function settled(set: ErasureSet, reading: KeyReading, how: Ask, by = judge): Promise<KeyReading> | KeyReading {
+  return mayBeMoving(set, reading) ? lookAgain(set, reading, how, by) : reading;
 }
 
 /**
@@ -197,7 +197,7 @@ function isWitnessed(set: ErasureSet, key: ObjectPath, order: readonly number[],
  * Reads the key until two rounds of answers are the same. Answers taken while the key changes look like a version that
  * too few drives have, and only what shows twice is a trace of a failed write.
  */
-async function lookAgain(set: ErasureSet, first: KeyReading, how: Ask, by = judge): Promise<KeyReading> {
+async function lookAgain(set: ErasureSet, first: KeyReading, how: Ask, by: typeof judge): Promise<KeyReading> {
   let before = first;
   for (let look = 1; look <= LOOKS_MAX; look++) {
     const states = silence(set);

@@ -20,7 +20,7 @@ import { isReadable, XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { decodeVersion, encodeVersion, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { KeyReading } from "../read/judge-key.ts";
 import { shardSources } from "../read/open-version.ts";
-import { readKeyPatiently } from "../read/read-version.ts";
+import { readKeyUnreported } from "../read/read-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { MergedVersion } from "../set/quorum.ts";
 import { rebuildFiles, rebuildInline, withoutShards } from "../write/rebuild-shards.ts";
@@ -56,13 +56,30 @@ export async function healKey(set: ErasureSet, key: ObjectPath, locks: Locks, ho
       throw new QuorumError("ReadQuorum", `a write of ${key.bucket}/${key.path} is in doubt and cannot be decided yet`);
   }
   using _pin = set.pin(key);
-  const reading = await readKeyPatiently(set, key);
+  // A report now would let the heal queue do the same work at the same time.
+  const heal: Heal = { set, reading: await readKeyUnreported(set, key), locks, healed: [], bytes: 0 };
+  try {
+    return await healRead(heal, how);
+  } finally {
+    reportRest(heal);
+  }
+}
+
+/** Reports the key if a drive differs or cannot read its xl.meta, and was not healed. */
+function reportRest({ set, reading, healed }: Heal): void {
+  const { key, states, metas, merged } = reading;
+  const isWrong = (state: KeyState | undefined, i: number): boolean =>
+    merged.differing.includes(i) || (state !== undefined && metas[i] === null && !isReadable(state.meta));
+  if (states.some((state, i) => !healed.includes(i) && isWrong(state, i)) && !set.unsettled.has(nameOf(key)))
+    set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" });
+}
+
+async function healRead(heal: Heal, how: HealHow): Promise<HealOutcome> {
+  const { set, reading, healed } = heal;
   const isUndecided = reading.merged.undecided.length > 0 && set.drives.some((_, i) => isSilent(set, reading, i));
   const needy = await targetsOf(set, reading, how);
   // Healed without an undecided version, a drive whose xl.meta is unreadable would count as a witness against it.
   const targets = needy.filter(({ position }) => !isUndecided || isReadable(reading.states[position]?.meta ?? null));
-  const heal: Heal = { set, reading, locks, healed: [], bytes: 0 };
-  const { healed } = heal;
   const failures: DriveError[] = [];
   const groups = groupsOf(targets);
   for (const group of groups)
@@ -331,7 +348,7 @@ async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly 
     }
     // Nothing newer may be written while an operation is in doubt: the newer stamp would say that it is decided.
     if (await isInDoubt(set, key)) return null;
-    const after = await readKeyPatiently(set, key);
+    const after = await readKeyUnreported(set, key);
     if (idsOf(after) !== idsOf(before) || now.some(({ stamp }, i) => stamp !== targets[i]?.stamp)) return null;
     // A removal by another node leaves only a promise where it finds nothing. Others may be about to take it.
     const promised = now.reduce((most, state) => later(most, state.promised), 0n);

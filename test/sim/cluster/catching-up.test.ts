@@ -3,6 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import { healDrives } from "../../../src/background/drive-healer.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { Op } from "../../../src/sys/disk.ts";
 import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
@@ -70,6 +71,8 @@ test("the drives of a node catch up together: each shard is read once, and each 
   await all.time.finish(all.store(1).pools.makeBucket("empty"));
   await all.time.finish(new KeyClients(all).put({ node: 1, key: "k" }, 600_000));
   const reads = all.store(1).sets.flatMap(({ set }) => set.drives.map((drive) => spyOn(drive as Drive, "readFrames")));
+  const slowly = (): Promise<void> => all.node(2).clock.sleep(100); // longer than the heal queue waits
+  all.node(2).disk.fail({ prefix: "/n2d1/bucket/k", ops: [Op.readFrame], effect: slowly });
   await all.time.finish(all.node(4).start());
   await all.time.pass(20_000);
   expect(reads.flatMap(({ mock }) => mock.calls)).toHaveLength(12);
