@@ -106,6 +106,19 @@ test("every kind of read waits once for a drive that hangs, and all work when it
   }
 });
 
+test("reads that have waited for memory do not give it to a drive that hangs meanwhile", async () => {
+  const { pools, set, disk, clock } = await cold(1);
+  const body = LARGE.subarray(0, 1024 * 1024);
+  await timed(clock, putBytes(pools, "block", body));
+  const drive = DRIVES[set.distribution({ bucket: "bucket", path: "block" }).indexOf(1)] as string;
+  const lift = disk.fail({ prefix: drive, ops: [Op.readFrame, Op.readFrames], effect: "hang" });
+  const count = (2 * set.resources.readBlocks.capacityBytes) / body.length;
+  const reads = Array.from({ length: count }, async () => (await getBytes(pools, "block"))?.equals(body));
+  const { value, ms } = await timed(clock, Promise.all(reads), 10);
+  expect([new Set(value), ms <= 2 * ONCE_MS || ms]).toEqual([new Set([true]), true]);
+  lift();
+});
+
 /** A drive hangs: both its files and its key index. What ends that. */
 function hang({ disk, tables }: Slow, drive: string): () => void {
   const lift = disk.fail({ prefix: drive, effect: "hang" });

@@ -383,9 +383,14 @@ class ReadBlock {
   ): Promise<boolean> {
     const { k, m, places, key } = this.layout;
     const { slots } = this;
-    const candidates = [...places.keys()].filter((shard) => places[shard] !== null && shard < slots);
-    const hindrance = (shard: number): number =>
-      broken.has(shard) ? 2 : Number(set.patience.isHanging((places[shard] as ShardPlace).position));
+    const hasOthers = places.slice(slots).some((place) => place !== null);
+    const hangs = (shard: number): boolean => set.patience.isHanging((places[shard] as ShardPlace).position);
+    // A drive that hangs keeps each block that it is given, so it is asked only as the last resort.
+    const isLastResort = m === 0 || (isPatient && !hasOthers);
+    const candidates = [...places.keys()].filter(
+      (shard) => places[shard] !== null && shard < slots && (isLastResort || !hangs(shard)),
+    );
+    const hindrance = (shard: number): number => (broken.has(shard) ? 2 : Number(hangs(shard)));
     candidates.sort((a, b) => hindrance(a) - hindrance(b) || a - b);
     let have = 0;
     let count = 0;
@@ -407,8 +412,7 @@ class ReadBlock {
         }
       }
     }
-    const hasOthers = places.slice(slots).some((place) => place !== null);
-    if (isPatient && !hasOthers)
+    if (isLastResort)
       for (const { shard, reading } of this.slow) {
         if (count >= k) break;
         if (!(await reading).ok) continue;
