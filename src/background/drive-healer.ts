@@ -1,5 +1,5 @@
 /**
- * DriveHealer brings drives to a complete state: buckets, system objects and objects. It is used for replaced drives
+ * healDrives brings drives to a complete state: buckets, system objects and objects. It is used for replaced drives
  * and by `sherd heal`.
  *
  * It lists the keys of all drives of a set, not of a quorum, because an empty drive in the quorum could hide a key that
@@ -26,7 +26,7 @@ const LOOKS_AT_ONCE = 32;
 const TRIES = 4;
 const LOG_EVERY_MS = 10_000;
 
-/** The part of Pools that a DriveHealer uses. */
+/** The part of Pools that `healDrives` uses. */
 export interface HealStore {
   readonly allSets: readonly ErasureSet[];
   readonly locks: Locks;

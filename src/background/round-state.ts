@@ -1,5 +1,5 @@
 /**
- * RoundState is the position of a scanner's or scrub's round over one set. It is saved on the drives of the set, so
+ * RoundPosition: the place of a scanner's or scrub's round over one set. It is saved on the drives of the set, so
  * that the round continues after a restart. If the drives have different positions, the highest round counts, and
  * within it the latest save. Times are in ms since 1970.
  */

@@ -1,6 +1,7 @@
 /**
- * OrderedTables as SQLite files in WAL mode. A worker writes each table; this thread reads it through a read-only
- * connection. Reading 1,000 rows takes about 0.4 ms, finding a key 10 µs. Writing a row takes the worker 18 µs.
+ * SqliteTables: each OrderedTable is a SQLite file in WAL mode. A worker writes each table; this thread reads it
+ * through a read-only connection. Reading 1,000 rows takes about 0.4 ms, finding a key 10 µs. Writing a row takes the
+ * worker 18 µs.
  */
 
 import { Database, type Statement } from "bun:sqlite";
