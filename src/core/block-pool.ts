@@ -3,8 +3,8 @@
  * `capacityBytes`; a request larger than that is granted when nothing else is lent. Blocks are reused last-in
  * first-out, so that they stay in the processor's cache.
  *
- * A stray block is one that only hanging drives hold. Stray blocks do not count against the capacity, up to half of it,
- * so that a hanging drive does not stop requests that can do without it.
+ * A stray block is one that only hanging drives hold. Stray blocks do not count against the capacity, up to half of it.
+ * More of them make the pool smaller, down to a quarter. So hanging drives stop no request that can do without them.
  */
 import { assert } from "./assert.ts";
 import type { Client } from "./client-queue.ts";
@@ -13,8 +13,10 @@ import { Semaphore } from "./semaphore.ts";
 const GRAIN = 64 * 1024;
 /** Memory that an unused pool keeps for the next requests. */
 const IDLE_BYTES = 64 * 1024 * 1024;
-/** Limit for stray blocks, as a fraction of the capacity. */
-const STRAYS_MAX = 0.5;
+/** Stray blocks count against the capacity beyond this fraction of it. */
+const STRAYS_FREE = 0.5;
+/** The fraction of the capacity that stray blocks always leave to requests. */
+const LEFT_MIN = 0.25;
 /** The pool is scarce when more than this fraction of the capacity is lent. */
 const SCARCE = 0.5;
 
@@ -70,7 +72,6 @@ export class BlockPool implements Lender {
   private readonly free = new Map<number, Uint8Array[]>();
   private readonly budget: Semaphore;
   private keptBytes = 0;
-  /** Stray blocks, which the budget does not count. */
   private readonly strays = new Set<Block>();
   private bytesOfStrays = 0;
   private awaited: () => void = nobodyListens;
@@ -129,12 +130,12 @@ export class BlockPool implements Lender {
   }
 
   /**
-   * Replaces a block that hanging drives hold, so that the request can go on. Waits only if the limit for stray blocks
-   * is reached.
+   * Replaces a block that hanging drives hold, so that the request can go on. It never waits: requests that wait with a
+   * block in their hands may wait for each other.
    */
-  async replace(block: Block): Promise<Block> {
-    const size = block.bytes.length;
-    return this.countOut(block) ? this.lend(size, block.client) : await this.acquire(size, block.client);
+  replace(block: Block): Block {
+    this.countOut(block);
+    return this.lend(block.bytes.length, block.client);
   }
 
   private lend(size: number, client: Client | undefined): Block {
@@ -151,6 +152,7 @@ export class BlockPool implements Lender {
     const size = bytes.length;
     if (this.strays.delete(block)) {
       this.bytesOfStrays -= size;
+      this.budget.withhold(this.countedBytes);
       if (this.lentBytes + this.keptBytes + size > this.capacityBytes) {
         freeAtOnce(bytes);
         return;
@@ -165,19 +167,23 @@ export class BlockPool implements Lender {
 
   /** Called by Block when only hanging drives still hold it. */
   writeOff(block: Block): void {
-    if (!this.strays.has(block) && this.countOut(block)) this.budget.release(block.bytes.length, block.client);
+    if (this.strays.has(block)) return;
+    this.countOut(block);
+    this.budget.release(block.bytes.length, block.client);
   }
 
-  /**
-   * Makes the block a stray, whose units of the budget the caller then has. Returns false if it is one already, or if
-   * the limit is reached.
-   */
-  private countOut(block: Block): boolean {
-    const { length } = block.bytes;
-    if (this.strays.has(block) || this.bytesOfStrays + length > this.capacityBytes * STRAYS_MAX) return false;
+  /** Makes the block a stray. The caller then has its units of the budget. */
+  private countOut(block: Block): void {
+    assert(!this.strays.has(block), "a block becomes a stray once");
     this.strays.add(block);
-    this.bytesOfStrays += length;
-    return true;
+    this.bytesOfStrays += block.bytes.length;
+    this.budget.withhold(this.countedBytes);
+  }
+
+  /** Bytes of stray blocks that count against the capacity. */
+  private get countedBytes(): number {
+    const beyond = Math.max(0, this.bytesOfStrays - this.capacityBytes * STRAYS_FREE);
+    return Math.min(beyond, this.capacityBytes * (1 - LEFT_MIN));
   }
 
   /** Frees unused blocks of other sizes until a new one of `size` fits into the capacity. */
@@ -193,14 +199,14 @@ export class BlockPool implements Lender {
       }
   }
 
-  /** Bytes lent, without stray blocks. */
+  /** Bytes that count against the capacity. */
   get lentBytes(): number {
     return this.budget.inUse;
   }
 
-  /** Bytes of stray blocks. */
+  /** Bytes of stray blocks beside `lentBytes`. */
   get strayBytes(): number {
-    return this.bytesOfStrays;
+    return this.bytesOfStrays - this.countedBytes;
   }
 }
 

@@ -15,6 +15,7 @@ interface Waiting {
 
 export class Semaphore {
   private used = 0;
+  private withheld = 0;
   private readonly usedBy = new Map<string, number>();
   private readonly waiting = new ClientQueue<Waiting>();
 
@@ -47,6 +48,13 @@ export class Semaphore {
       if (left > 0) this.usedBy.set(client.user, left);
       else this.usedBy.delete(client.user);
     }
+    this.serve();
+  }
+
+  /** Sets the units that count as used without a holder. It does not wait, so the use may exceed the capacity. */
+  withhold(units: number): void {
+    this.used += units - this.withheld;
+    this.withheld = units;
     this.serve();
   }
 

@@ -422,7 +422,7 @@ class ReadBlock {
     if (broken.size > 0) set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "shard" });
     if (count < k && hasOthers) return false;
     if (count < k) throw this.tooFew(count);
-    if (this.isShared) await this.moveAway(set);
+    if (this.isShared) this.moveAway(set);
     await this.rebuild(set, have);
     return true;
   }
@@ -472,8 +472,8 @@ class ReadBlock {
   }
 
   /** Moves the shards to memory that no drive writes into. A drive that hangs may still fill its slot. */
-  private async moveAway(set: ErasureSet): Promise<void> {
-    const fresh = await set.resources.readBlocks.replace(this.block);
+  private moveAway(set: ErasureSet): void {
+    const fresh = set.resources.readBlocks.replace(this.block);
     fresh.bytes.set(this.block.bytes.subarray(0, fresh.bytes.length));
     this.release();
     this.block = fresh;

@@ -88,30 +88,39 @@ test("blocks held only by a hanging drive do not count against the capacity, up 
   expect({ lentBytes: pool.lentBytes, strayBytes: pool.strayBytes }).toEqual({ lentBytes: 0, strayBytes: 0 });
 });
 
-test("a replacement for a block that a drive holds is lent at once, up to a bound", async () => {
+test("a replacement for a block that a drive holds is lent at once, and new requests wait instead", async () => {
   const pool = new BlockPool(2 * MIB);
   const blocks = await lend(pool, 2, MIB);
   const { promise: until, resolve: letGo } = Promise.withResolvers<void>();
   for (const block of blocks) block.holdUntil(until);
-  const fresh = await pool.replace(blocks[0] as Block);
+  const fresh = pool.replace(blocks[0] as Block);
   expect({ bytesLength: fresh.bytes.length, lentBytes: pool.lentBytes, strayBytes: pool.strayBytes }).toEqual({
     bytesLength: MIB,
     lentBytes: 2 * MIB,
     strayBytes: MIB,
   });
-  let second: Block | null = null;
-  const waiting = pool.replace(blocks[1] as Block).then((block) => {
-    second = block;
-  });
-  await Promise.resolve();
-  expect(second).toBeNull();
-  giveBack([fresh]);
-  await waiting;
-  giveBack([...blocks, second as unknown as Block]);
+  const second = pool.replace(blocks[1] as Block);
+  giveBack([...blocks, fresh]);
+  expect(pool.tryAcquire(MIB)).toBeNull();
+  giveBack([second]);
   letGo();
   await until;
   await Promise.resolve();
   expect({ lentBytes: pool.lentBytes, strayBytes: pool.strayBytes }).toEqual({ lentBytes: 0, strayBytes: 0 });
+});
+
+test("a quarter of the capacity is left to a user, however many blocks hanging drives hold", async () => {
+  const pool = new BlockPool(8 * MIB);
+  const client = { user: "user", address: "address" };
+  const never = Promise.withResolvers<void>().promise;
+  const lent: number[] = [];
+  for (let drive = 0; drive < 5; drive++) {
+    const blocks = Array.from({ length: 8 }, () => pool.tryAcquire(MIB, client)).filter((block) => block !== null);
+    for (const block of blocks) block.holdUntil(never);
+    giveBack(blocks);
+    lent.push(blocks.length);
+  }
+  expect(lent).toEqual([7, 5, 2, 2, 2]);
 });
 
 test("one new block is made in a turn, and a block that was kept waits for none", async () => {
