@@ -70,3 +70,17 @@ test("writes go on while as many drives as there is parity begin to hang, one af
   }
   await expectAllBack(store, lifts);
 });
+
+test("a drive that tells its free space and still keeps blocks is given no more of them", async () => {
+  const store = await scene();
+  const { pools, clock, disk, holders, set } = store;
+  const lift = disk.fail({ prefix: holders[0] as string, ops: READS, effect: "hang" });
+  await timed(clock, getBytes(pools, "key"), 50);
+  const { strayBytes } = set.resources.readBlocks;
+  await clock.advance(2 * WAIT_MS.call);
+  const { ms } = await timed(clock, getBytes(pools, "key"));
+  expect([ms < WAIT_MS.read || ms, set.resources.readBlocks.strayBytes]).toEqual([true, strayBytes]);
+  await expectAllBack(store, [lift]);
+  await clock.advance(WAIT_MS.call);
+  expect(store.states).toEqual([`${holders[0]} faulty`, `${holders[0]} ok`]);
+});

@@ -80,6 +80,8 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   private isOut = false;
   private failures = 0;
   private inFlight = 0;
+  /** Calls that have missed their deadline and still use the caller's buffers. */
+  private overdue = 0;
   private readonly deadlineMs: number;
   private readonly watch: DeadlineWatch;
 
@@ -289,7 +291,10 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
       this.timeouts++;
       this.become("faulty");
       const error = new DriveError("Timeout", `${this.endpoint}: data did not pass in ${deadlineMs} ms`);
-      error.letsGo = running.then(() => undefined, this.broken);
+      this.overdue++;
+      error.letsGo = running.then(() => {
+        this.overdue--;
+      }, this.broken);
       resolve(bad(error));
     });
     running.then((outcome) => {
@@ -403,7 +408,8 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
       drive.space().then((outcome) => {
         if (this.drive !== drive || this.isOut) return;
         this.failures = 0;
-        if (outcome.ok) this.become("ok");
+        // A frozen file system tells its free space. Back in use, it would keep more buffers after each probe.
+        if (outcome.ok && this.overdue === 0) this.become("ok");
         else this.probeLater();
       }, this.broken);
     });
