@@ -104,12 +104,16 @@ export class LogImages {
     return disk.preadCached?.(segment.descriptor, into, offset, sizeBytes) ?? -1;
   }
 
-  /** Reads the bytes into memory that is large enough. The caller must check the entry afterwards, as for `read`. */
+  /**
+   * Reads the bytes into memory that is large enough. Returns their number; -1 = the segment ends before them. The
+   * caller must check the entry afterwards, as for `read`.
+   */
   async copy({ segment, offset, sizeBytes }: SegmentImage, into: Uint8Array): Promise<DriveOutcome<number>> {
     const { drive, disk } = this.parts;
     const read = step.pread(into.subarray(0, sizeBytes), offset);
-    const { error } = await disk.run([step.use(segment.descriptor), read], true);
-    return error === 0 ? good(sizeBytes) : bad(drive.error("read the commit log", error));
+    const { error, results } = await disk.run([step.use(segment.descriptor), read], true);
+    if (error !== 0) return bad(drive.error("read the commit log", error));
+    return good(results[1] === sizeBytes ? sizeBytes : -1);
   }
 
   /**

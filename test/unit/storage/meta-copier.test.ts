@@ -100,3 +100,10 @@ describe.each(["log", "tree"])("files in the %s", (place) => {
     expect(second.guard.state).toBe("suspect");
   });
 });
+
+test("a log that was cut short is declined, and not answered with what the memory held before", async () => {
+  const { disk, guard, meta } = await coldDrive("log", new Uint8Array(90_000).fill(1));
+  for (const name of disk.tree("/drive")) if (/segment-\d+$/.test(name)) disk.cut(`/drive/${name}`, 0);
+  const used = new Uint8Array(meta.length + 1).fill(7);
+  expect(must(await guard.copy(KEY, used))).toBeLessThan(0);
+});
