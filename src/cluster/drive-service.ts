@@ -50,6 +50,7 @@ const HELD_CALLS = 8_192;
  */
 const REFUSED_AT = 4;
 const SMALL_ANSWER_BYTES = 64 * 1024;
+const NOT_TAKEN = "the answers to earlier calls are not taken";
 
 const FIELDS_BYTES = 4096;
 /** Memory for larger fields is not kept. An xl.meta with the largest inline shard is smaller. */
@@ -248,6 +249,10 @@ export class DriveService implements LinkUser, CallAnswers {
     return this.link.writer.waitingBytes > this.heldMax;
   }
 
+  private isFarBehind(): boolean {
+    return this.link.writer.waitingBytes > REFUSED_AT * this.heldMax;
+  }
+
   private mayResume(): void {
     if (!this.isPaused || this.heldBytes > this.heldMax / 2 || this.calls.size > HELD_CALLS / 2 || this.isBehind())
       return;
@@ -265,9 +270,9 @@ export class DriveService implements LinkUser, CallAnswers {
 
   answer<T>(call: ServedCall, shape: Shape<T>, value: T): void {
     shape.write(this.fields, value);
-    if (this.fields.length > SMALL_ANSWER_BYTES && this.link.writer.waitingBytes > REFUSED_AT * this.heldMax) {
+    if (this.fields.length > SMALL_ANSWER_BYTES && this.isFarBehind()) {
       this.fields = new MsgpackWriter(FIELDS_BYTES);
-      this.refuse(call, new DriveError("Timeout", "the answers to earlier calls are not taken"));
+      this.refuse(call, new DriveError("Timeout", NOT_TAKEN));
       return;
     }
     this.send(FRAME.answer, call.id, 0);
@@ -281,6 +286,11 @@ export class DriveService implements LinkUser, CallAnswers {
   }
 
   answerWithBulk(call: ServedCall, bulk: Uint8Array): void {
+    if (this.isFarBehind()) {
+      this.options.room.give(bulk);
+      this.refuse(call, new DriveError("Timeout", NOT_TAKEN));
+      return;
+    }
     const head = { kind: FRAME.answer, id: call.id, number: 0, drive: 0, place: 0 };
     this.link.writer.send(head, null, bulk, () => this.options.room.give(bulk));
     if (this.isPaused) this.mayResume();

@@ -52,7 +52,7 @@ async function scene() {
     return copies === null ? null : Buffer.from(copies.files);
   };
   const settle = async (stamp: bigint): Promise<void> => must(await node.settle(drives, KEY, stamp));
-  return { second, own, commit, metas, copy, settle };
+  return { second, own, commit, metas, copy, settle, node, drives };
 }
 
 test.each([300, 90_000])("shards of %d bytes are committed, settled and copied back", async (size) => {
@@ -89,4 +89,20 @@ test.each([299, 301, 400])("nothing is copied if one file has another size (%d)"
 test("a stamp from the far future settles nothing", async () => {
   const { settle } = await scene();
   await expect(settle(2n ** 63n - 1n)).rejects.toMatchObject({ code: "Denied" });
+});
+
+test("calls that come in one piece do not fill the memory with copies", async () => {
+  const { commit, metas, settle, node, drives } = await scene();
+  await commit(10n, [130_000, 130_000]);
+  await settle(10n);
+  const fileBytes = (await metas())[0]?.length as number;
+  const wholeSet = Array.from({ length: 8 }, () => drives).flat();
+  const isCopied = async (): Promise<boolean> => {
+    const answer = await node.copyMetas(wholeSet, KEY, fileBytes);
+    using copies = answer.ok ? answer.value : null;
+    return copies !== null;
+  };
+  const copied = (await Promise.all(Array.from({ length: 200 }, isCopied))).filter(Boolean).length;
+  expect(copied * wholeSet.length * fileBytes).toBeLessThan(260 * 1024 * 1024);
+  expect(await isCopied()).toBe(true);
 });
