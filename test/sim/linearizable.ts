@@ -49,17 +49,20 @@ export function hasOrder<O extends Spanned, S>(
   after: (op: O, state: S) => S | null,
 ): boolean {
   const seen = new Set<string>();
-  const search = (done: bigint, state: S): boolean => {
-    const left = ops.filter((_, i) => ((done >> BigInt(i)) & 1n) === 0n);
-    const firstEnd = Math.min(...left.map((op) => op.end));
+  const done = new Uint8Array(ops.length);
+  const search = (name: bigint, state: S): boolean => {
+    let firstEnd = Number.POSITIVE_INFINITY;
+    for (let i = 0; i < ops.length; i++) if (done[i] === 0) firstEnd = Math.min(firstEnd, (ops[i] as O).end);
     if (firstEnd === Number.POSITIVE_INFINITY) return true;
-    const name = `${done} ${String(state)}`;
-    if (seen.has(name)) return false;
-    seen.add(name);
-    for (const [i, op] of ops.entries()) {
-      if (((done >> BigInt(i)) & 1n) === 1n || op.start > firstEnd) continue;
-      const next = after(op, state);
-      if (next !== null && search(done | (1n << BigInt(i)), next)) return true;
+    const { size } = seen;
+    if (seen.add(`${name} ${String(state)}`).size === size) return false;
+    for (let i = 0; i < ops.length; i++) {
+      const op = ops[i] as O;
+      const next = done[i] === 1 || op.start > firstEnd ? null : after(op, state);
+      if (next === null) continue;
+      done[i] = 1;
+      if (search(name | (1n << BigInt(i)), next)) return true;
+      done[i] = 0;
     }
     return false;
   };

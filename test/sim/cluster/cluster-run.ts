@@ -95,14 +95,16 @@ class Run {
         return;
       case "match": {
         const seen = await clients.get(at);
-        if (seen !== null) await clients.put(at, this.pick(SIZES), { isVersioned, over: seen.content });
+        if (seen === null) return;
+        if (!isVersioned && cluster.rng.next() < 0.4) await clients.removeIf(at, seen.content);
+        else await clients.put(at, this.pick(SIZES), { isVersioned, over: seen.content });
         return;
       }
       case "append":
         await clients.append(at, this.pick(SIZES), isVersioned);
         return;
       case "tag":
-        await clients.tag(at, Math.ceil(cluster.rng.next() * 1000));
+        await clients.tag(at, Math.ceil(cluster.rng.next() * 1000), this.pick(["tag", "note"] as const));
         return;
       case "remove":
         if (!isVersioned) await clients.remove(at);

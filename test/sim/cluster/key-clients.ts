@@ -15,6 +15,7 @@ import type { SimulatedCluster } from "./simulated-cluster.ts";
 const BUCKET: Content = 1_000_000;
 /** A client that was not answered for so long gives up. */
 const PATIENCE_MS = 90_000;
+const ENTRIES = { tag: "X-Amz-Tagging", note: "X-Amz-Meta-Note" } as const;
 
 class Refused extends Error {}
 
@@ -76,7 +77,8 @@ export class KeyClients {
         await reader.stream({ write }, first, sizeBytes - first);
       }
       const content = this.contents.of(Buffer.concat(chunks));
-      mine.seen = { content: content ?? NOBODYS, tag: Number(metaUsr.get("X-Amz-Tagging") ?? 0) };
+      const [tag, note] = [Number(metaUsr.get(ENTRIES.tag) ?? 0), Number(metaUsr.get(ENTRIES.note) ?? 0)];
+      mine.seen = { content: content ?? NOBODYS, tag, note };
     });
     return op.seen;
   }
@@ -114,11 +116,11 @@ export class KeyClients {
     });
   }
 
-  async tag(at: Doing, tag: number): Promise<void> {
-    await this.change(at, { kind: "tag", tag }, "latest", (current) =>
+  async tag(at: Doing, value: number, name: keyof typeof ENTRIES = "tag"): Promise<void> {
+    await this.change(at, { kind: "tag", name, value }, "latest", (current) =>
       current === null || current.isDeleteMarker
         ? null
-        : { kind: "patch", versionId: current.versionId, metaUsr: new Map([["X-Amz-Tagging", String(tag)]]) },
+        : { kind: "patch", versionId: current.versionId, metaUsr: new Map([[ENTRIES[name], String(value)]]) },
     );
   }
   async mark(at: Doing): Promise<void> {
@@ -129,20 +131,26 @@ export class KeyClients {
   async remove(at: Doing, id = "null", isPlain = id === "null"): Promise<void> {
     const decide = (current: StoredVersion | null): VersionChange | null =>
       current === null ? null : { kind: "delete-version", versionId: id };
-    await this.change(at, { kind: "remove", id }, { versionId: id }, decide, isPlain);
+    await this.change(at, { kind: "remove", id, over: null, isPlain }, { versionId: id }, decide, isPlain);
+  }
+  /** A DELETE with If-Match in a bucket without versions. */
+  async removeIf(at: Doing, over: Content): Promise<void> {
+    await this.change(at, { kind: "remove", id: "null", over, isPlain: false }, "latest", (current) =>
+      current !== null && this.contentOf(current) === over ? { kind: "delete-version", versionId: "null" } : null,
+    );
   }
 
   /** A bucket is there or not, as a key of its name that is put only where there is none. */
   async bucket({ node, key }: Doing, what: "make" | "remove" | "look"): Promise<void> {
     const actions = {
       make: { kind: "put", id: "null", content: BUCKET, over: 0 },
-      remove: { kind: "remove", id: "null" },
+      remove: { kind: "remove", id: "null", over: null, isPlain: false },
       look: { kind: "get", id: null },
     } as const;
     const catalog = this.cluster.node(node).process?.catalog;
     await this.perform({ node, key }, actions[what], async (_, mine) => {
       if (what === "look") {
-        mine.seen = (await catalog?.get(key)) != null ? { content: BUCKET, tag: 0 } : NOTHING;
+        mine.seen = (await catalog?.get(key)) != null ? { ...NOTHING, content: BUCKET } : NOTHING;
         return;
       }
       const changing = what === "make" ? catalog?.create(key) : catalog?.remove(key).then((end) => end === "gone");

@@ -12,9 +12,11 @@ export const NOBODYS: Content = -1;
 
 export interface Seen {
   readonly content: Content;
+  /** Two entries of the metadata. Each can be changed without the other. */
   readonly tag: number;
+  readonly note: number;
 }
-export const NOTHING: Seen = { content: 0, tag: 0 };
+export const NOTHING: Seen = { content: 0, tag: 0, note: 0 };
 
 export type Action =
   /** Of the latest version, or of one. */
@@ -22,9 +24,13 @@ export type Action =
   /** `over`: only over that content (If-Match, appends; 0 = If-None-Match). null = whatever is there. */
   | { readonly kind: "put"; readonly id: string; readonly content: Content; readonly over: Content | null }
   /** Metadata of the latest version. */
-  | { readonly kind: "tag"; readonly tag: number }
+  | { readonly kind: "tag"; readonly name: "tag" | "note"; readonly value: number }
   | { readonly kind: "mark"; readonly id: string }
-  | { readonly kind: "remove"; readonly id: string };
+  /**
+   * `over`: only if the version has that content. `isPlain`: a DELETE without conditions in a bucket without versions.
+   * S3 answers it alike whether the version was there or not. Every other removal tells that it took the version.
+   */
+  | { readonly kind: "remove"; readonly id: string; readonly over: Content | null; readonly isPlain: boolean };
 
 export interface KeyOperation {
   readonly node: number;
@@ -53,24 +59,25 @@ function after({ action, outcome, seen }: KeyOperation, state: State): State | n
   switch (action.kind) {
     case "get": {
       const found = action.id === null ? latest : (versions.find(({ id }) => id === action.id) ?? NOTHING);
-      return found.content === seen?.content && found.tag === seen.tag ? state : null;
+      return found.content === seen?.content && found.tag === seen.tag && found.note === seen.note ? state : null;
     }
     case "put": {
       const { id, content, over } = action;
       if (over !== null && (latest.content === over) !== isOk) return null;
       if (!isOk) return state;
-      return becomes([{ id, content, tag: 0 }, ...versions.filter((version) => version.id !== id)]);
+      return becomes([{ ...NOTHING, id, content }, ...versions.filter((version) => version.id !== id)]);
     }
     case "tag":
       if ((latest.content !== 0) !== isOk) return null;
-      return isOk ? becomes([{ ...(versions[0] as Version), tag: action.tag }, ...versions.slice(1)]) : state;
+      if (!isOk) return state;
+      return becomes([{ ...(versions[0] as Version), [action.name]: action.value }, ...versions.slice(1)]);
     case "mark":
-      return becomes([{ id: action.id, content: 0, tag: 0 }, ...versions]);
+      return becomes([{ ...NOTHING, id: action.id }, ...versions]);
     case "remove": {
-      const left = versions.filter(({ id }) => id !== action.id);
-      // S3 answers a removal alike, whether the version was there or not.
-      if (isOk) return becomes(left);
-      return left.length < versions.length ? null : state;
+      const found = versions.find(({ id }) => id === action.id);
+      const isThere = found !== undefined && found.content === (action.over ?? found.content);
+      if (isThere !== isOk && !(isOk && action.isPlain)) return null;
+      return isOk ? becomes(versions.filter((version) => version !== found)) : state;
     }
   }
 }
@@ -79,6 +86,8 @@ export function canBe(history: readonly KeyOperation[]): boolean {
   const told = history.filter(
     ({ outcome, action }) => outcome !== "failed" && !(action.kind === "get" && outcome === "unknown"),
   );
+  // The search is quicker if it tries operations with an unknown outcome last.
+  told.sort((a, b) => (a.end === b.end ? 0 : a.end - b.end));
   return hasOrder<KeyOperation, State>(told, "[]", after);
 }
 
@@ -88,7 +97,8 @@ export function describe(history: readonly KeyOperation[]): string {
     .map(({ node, start, end, action, outcome, seen, words }) => {
       const { kind, ...rest } = action;
       const what = JSON.stringify(rest).replaceAll('"', "");
-      const saw = seen === null ? "" : ` saw ${seen.content}${seen.tag === 0 ? "" : ` tag ${seen.tag}`}`;
+      const labels = seen === null || seen.tag + seen.note === 0 ? "" : ` tag ${seen.tag} note ${seen.note}`;
+      const saw = seen === null ? "" : ` saw ${seen.content}${labels}`;
       return `${start.toFixed(1)}-${end.toFixed(1)} ms node ${node}: ${kind} ${what} ${outcome}${saw}${words}`;
     })
     .join("\n");
