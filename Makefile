@@ -2,7 +2,7 @@
 export PATH := $(CURDIR)/.tools/bin:$(CURDIR)/node_modules/.bin:$(PATH)
 # What image and deb are for: amd64 or arm64. Each is built on both.
 ARCH ?= $(if $(filter aarch64 arm64,$(shell uname -m)),arm64,amd64)
-.PHONY: run unit test test-busy check build image deb release packages bench sim sim-cluster sim-planted fuzz fuzz-native native crash memory \
+.PHONY: run unit test test-busy check build image deb release packages bench model sim sim-cluster sim-planted fuzz fuzz-native native crash memory \
 	cluster compat s3-tests ci setup reference format clean
 
 run: build ## a server on ./data{1...4}; NODES=4: four that are one store, on ports 9000 to 9003
@@ -37,6 +37,9 @@ packages: setup ## image, Debian package and chart, each tried as a user would: 
 
 bench: build ## micro benchmarks, then load against a running server
 	@scripts/bench.sh $(ARGS)
+
+model: setup ## the model of the protocol: SEEDS=n runs so many (50000), FROM=n begins there, SEED=n tells one run, PLANT=name plants a bug
+	@SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) PLANT='$(PLANT)' bun test/model/main.ts
 
 sim: setup ## SEED=n replays one run, SEEDS=n runs so many
 	@scripts/codec.sh && SHERD_SIM_SEED=$(SEED) SHERD_SIM_SEEDS=$(SEEDS) scripts/test-summary.sh test/sim

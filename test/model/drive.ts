@@ -1,0 +1,171 @@
+/**
+ * One drive of the model, with one key (docs/protocol.md §1, §2). Each method is one durable step. The code has these
+ * rules in src/storage/commit/commit-rules.ts and src/storage/drive/key-memory.ts.
+ */
+import type { Plant } from "./plants.ts";
+
+export type Stamp = number;
+
+/** The entries of a version's metadata. Each can be changed without the other. */
+export interface Labels {
+  readonly tag: number;
+  readonly note: number;
+}
+
+/** A version as one drive has it. A drive that has a version has its shard. */
+export interface Version extends Labels {
+  readonly id: string;
+  /** The stamp of the put. */
+  readonly born: Stamp;
+  /** The stamp of the last change of metadata, or that of the put. */
+  readonly changed: Stamp;
+  /** 0 = a delete marker. */
+  readonly content: number;
+  /** Data shards; 0 for a delete marker. */
+  readonly k: number;
+}
+export type Versions = readonly Version[];
+
+export type Change =
+  | { readonly kind: "put"; readonly version: Version }
+  | { readonly kind: "remove"; readonly id: string }
+  | { readonly kind: "patch"; readonly id: string; readonly born: Stamp; readonly set: Partial<Version> }
+  | { readonly kind: "replace"; readonly versions: Versions };
+
+export interface Held {
+  readonly stamp: Stamp;
+  readonly versions: Versions;
+}
+/** What a drive shows. `prev` is null unless the operation `stamp` is in doubt. */
+export interface State extends Held {
+  readonly prev: Held | null;
+  readonly promised: Stamp;
+}
+
+export interface Terms {
+  readonly stamp: Stamp;
+  /** The stamp and the promise that the drive must still have. Null = no condition. */
+  readonly prior: Stamp | null;
+  readonly promised: Stamp | null;
+  readonly settles: readonly Stamp[];
+}
+export interface CommitAnswer {
+  readonly vote: "accepted" | "doubt" | "stale" | "prior" | "missing";
+  readonly highest: Stamp;
+}
+export interface Fenced {
+  readonly hasPromised: boolean;
+  readonly state: State;
+}
+
+/** The code remembers sixteen. With fewer, short runs get beyond them. */
+const ACCEPTED_MAX = 4;
+
+/** Null: the version that the change names is not there. */
+function applied(versions: Versions, change: Change): Versions | null {
+  if (change.kind === "replace") return change.versions;
+  if (change.kind === "put") return [change.version, ...versions.filter(({ id }) => id !== change.version.id)];
+  const found = versions.find(({ id }) => id === change.id);
+  if (found === undefined) return null;
+  if (change.kind === "remove") return versions.filter((version) => version !== found);
+  if (found.born !== change.born) return null;
+  return versions.map((version) => (version === found ? { ...found, ...change.set } : version));
+}
+
+export class Drive {
+  isAway = false;
+  private cur: Held = { stamp: 0, versions: [] };
+  private prev: Held | null = null;
+  private promised: Stamp = 0;
+  private fenced: Stamp = 0;
+  private last: Stamp = 0;
+  private accepted: Stamp[] = [];
+  /** The drive may have accepted stamps up to this one that are not in `accepted`. */
+  private forgotten: Stamp = 0;
+
+  constructor(private readonly plant: Plant | null) {}
+
+  read(): State {
+    return { stamp: this.cur.stamp, versions: this.cur.versions, prev: this.prev, promised: this.promised };
+  }
+
+  commit(change: Change, terms: Terms): CommitAnswer {
+    const highest = Math.max(this.promised, this.cur.stamp);
+    if (this.accepted.includes(terms.stamp)) return { vote: "accepted", highest };
+    if (terms.settles.includes(this.cur.stamp)) this.prev = null;
+    const refusal = this.refusal(terms, highest);
+    const versions = refusal === null ? applied(this.cur.versions, change) : null;
+    if (versions !== null) this.accept({ stamp: terms.stamp, versions });
+    else if (this.plant !== "refusal-not-kept") this.promised = Math.max(this.promised, terms.stamp);
+    return { vote: refusal ?? (versions === null ? "missing" : "accepted"), highest };
+  }
+
+  private refusal({ stamp, prior, promised }: Terms, highest: Stamp): CommitAnswer["vote"] | null {
+    if (this.prev !== null && this.plant !== "commit-over-doubt") return "doubt";
+    if (stamp <= highest) return "stale";
+    if (prior !== null && prior !== this.cur.stamp) return "prior";
+    return promised !== null && promised !== this.promised ? "prior" : null;
+  }
+
+  private accept(next: Held): void {
+    this.prev = this.cur;
+    this.cur = next;
+    this.accepted.push(next.stamp);
+    if (this.accepted.length > ACCEPTED_MAX) this.forgotten = Math.max(this.forgotten, this.accepted.shift() as Stamp);
+    this.last = Math.max(this.last, next.stamp);
+    this.promised = Math.max(this.promised, next.stamp);
+  }
+
+  settle(stamp: Stamp): true {
+    if (this.cur.stamp === stamp) this.prev = null;
+    return true;
+  }
+
+  fence(stamp: Stamp): Fenced {
+    const hasPromised = stamp > this.fenced && stamp > this.last;
+    if (hasPromised) {
+      this.fenced = stamp;
+      this.promised = Math.max(this.promised, stamp);
+    }
+    return { hasPromised, state: this.read() };
+  }
+
+  /** Takes back the operation `expect`. True: the drive does not have it, and has not kept it. */
+  restore(fence: Stamp, expect: Stamp): boolean {
+    if (this.plant !== "undo-overtakes-commit") this.promised = Math.max(this.promised, expect);
+    if (this.cur.stamp !== expect) return !this.accepted.includes(expect) && expect > this.forgotten;
+    if (this.prev === null || (fence < this.fenced && this.plant !== "undo-not-fenced")) return false;
+    this.cur = this.prev;
+    this.prev = null;
+    this.accepted = this.accepted.filter((stamp) => stamp !== expect);
+    return true;
+  }
+
+  /** True: the drive has the operation now. */
+  help(fence: Stamp, stamp: Stamp, change: Change): boolean {
+    if (this.cur.stamp === stamp) return true;
+    const newest = this.plant === "help-passes-removal" ? this.last : this.promised;
+    if ((this.fenced !== fence || newest > fence) && this.plant !== "help-late") return false;
+    if (this.cur.stamp > stamp || this.prev !== null) return false;
+    const versions = applied(this.cur.versions, change);
+    if (versions !== null) this.accept({ stamp, versions });
+    return versions !== null;
+  }
+
+  /**
+   * The key leaves the drive's memory, by a restart or because other keys were used. One floor for all keys remains,
+   * which other keys may have raised to `others`. `isApplied`: the log has no record of the key any more, so that its
+   * stamp is the time of its newest version.
+   */
+  forget(others: Stamp, isApplied: boolean): void {
+    const floor = Math.max(others, this.promised, this.last);
+    this.promised = floor;
+    this.last = floor;
+    this.accepted = [];
+    this.fenced = this.plant === "fence-forgotten" ? 0 : floor;
+    this.forgotten = this.plant === "forgotten-is-gone" ? 0 : floor;
+    if (!isApplied || this.prev !== null) return;
+    const { versions } = this.cur;
+    this.cur = { versions, stamp: Math.max(0, ...versions.map(({ born }) => born)) };
+  }
+}

@@ -1,0 +1,205 @@
+/**
+ * What the answers of drives prove (docs/protocol.md §3.3). Pure functions. The code has them in
+ * src/erasure/set/doubts.ts, src/erasure/set/quorum.ts and src/erasure/read/judge-key.ts.
+ */
+import type { Stamp, State, Version, Versions } from "./drive.ts";
+import type { Answers, World } from "./world.ts";
+
+type Setting = Pick<World, "shape" | "plant">;
+
+/** W of what needs no shards. */
+export function majority(size: number): number {
+  return Math.floor(size / 2) + 1;
+}
+/** So many drives meet every write. */
+export function half(size: number): number {
+  return size - Math.floor(size / 2);
+}
+export function quorumOf({ k }: Pick<Version, "k">, size: number): number {
+  return Math.max(k, majority(size));
+}
+export function copiesOf({ k }: Version, size: number): number {
+  return k === 0 ? half(size) : k;
+}
+
+export function count<T>(of: readonly T[], isCounted: (one: T, position: number) => boolean): number {
+  return of.filter(isCounted).length;
+}
+export function isSame(a: Version, b: Version): boolean {
+  return a.born === b.born && a.changed === b.changed && a.tag === b.tag && a.note === b.note;
+}
+export function areSame(a: Versions, b: Versions): boolean {
+  return a.length === b.length && a.every((one) => b.some((other) => isSame(one, other)));
+}
+export function highestOf(states: Answers<State>): Stamp {
+  return Math.max(0, ...states.map((state) => Math.max(state?.stamp ?? 0, state?.promised ?? 0)));
+}
+
+// ---- operations in doubt
+
+/** What the operation in doubt has changed. No drive knows more of it than this. */
+export function changeOf({ versions, prev }: State): { readonly put: Versions; readonly removed: readonly string[] } {
+  const before = prev?.versions ?? [];
+  const put = versions.filter((one) => !before.some((old) => isSame(old, one)));
+  const removed = before.filter((old) => !versions.some(({ id }) => id === old.id)).map(({ id }) => id);
+  return { put, removed: put.length > 0 ? [] : removed };
+}
+
+function brought({ versions, prev }: State): Versions {
+  return versions.filter((one) => !prev?.versions.some(({ born }) => born === one.born));
+}
+export function doubtQuorum({ shape: { size }, plant }: Setting, doubt: State): number {
+  if (plant === "one-quorum") return majority(size);
+  return Math.max(majority(size), ...brought(doubt).map((version) => quorumOf(version, size)));
+}
+export function doubtCopies({ shape: { size } }: Setting, doubt: State): number {
+  return Math.max(1, ...brought(doubt).map((version) => copiesOf(version, size)));
+}
+
+/** The versions of a drive, settled or in doubt. */
+export function allOf({ versions, prev }: State): Versions {
+  return prev === null ? versions : [...prev.versions, ...versions];
+}
+
+/** "absent": the operation is a removal, and the drive lacks the version. It may have taken the removal. */
+export function evidenceOf({ plant }: Setting, state: State, doubt: State): "settled" | "taken" | "absent" | "not" {
+  const { stamp } = doubt;
+  if (state.stamp === stamp) return state.prev === null ? "settled" : "taken";
+  if (state.prev?.stamp === stamp) return "settled";
+  const { put, removed } = changeOf(doubt);
+  const own = plant === "rival-is-evidence" ? state.versions : (state.prev ?? state).versions;
+  const follows = (held: Version, version: Version): boolean =>
+    held.born === version.born ? isSame(held, version) || held.changed > version.changed : held.born > stamp;
+  const isOutlived = (version: Version): boolean =>
+    own.some((held) => held.id === version.id && follows(held, version));
+  if (put.length > 0 && put.every(isOutlived)) return "settled";
+  if (allOf(state).some(({ id }) => removed.includes(id))) return "not";
+  return removed.length > 0 && state.promised >= stamp ? "absent" : "not";
+}
+
+/** True if the drive lacks what a removal names, and has a put in doubt. That put may rest on the version. */
+export function hasRival(state: State, removed: readonly string[]): boolean {
+  const { prev } = state;
+  if (prev === null || removed.length === 0 || prev.versions.some(({ id }) => removed.includes(id))) return false;
+  return changeOf(state).put.length > 0;
+}
+
+/** The stamps of the operations in doubt that do not count. Null: only a silent drive can tell. */
+function judgeDoubts(setting: Setting, states: Answers<State>): ReadonlySet<Stamp> | null {
+  let known = states.filter((state) => state !== undefined);
+  const silent = states.length - known.length;
+  const doubts = new Map(known.filter(({ prev }) => prev !== null).map((state) => [state.stamp, state]));
+  const rolledBack = new Set<Stamp>();
+  for (const doubt of [...doubts.values()].sort((a, b) => b.stamp - a.stamp)) {
+    const evidence = known.map((state) => evidenceOf(setting, state, doubt));
+    const absent = count(evidence, (found) => found === "absent");
+    const holders = count(evidence, (found) => found === "taken");
+    const quorum = doubtQuorum(setting, doubt);
+    if (holders >= quorum || evidence.includes("settled") || setting.plant === "doubt-as-settled") continue;
+    if (holders + absent >= quorum && setting.plant === "reader-counts-absence") continue;
+    if (holders + absent + silent >= quorum) return null;
+    rolledBack.add(doubt.stamp);
+    known = known.map((state) => (state.stamp === doubt.stamp ? { ...state, ...state.prev, prev: null } : state));
+  }
+  return rolledBack;
+}
+
+// ---- versions
+
+export interface Reading {
+  readonly states: Answers<State>;
+  /** What each drive has, without the operations in doubt that do not count. */
+  readonly views: Answers<Versions>;
+  readonly rolledBack: ReadonlySet<Stamp>;
+  /** The committed versions, newest first. */
+  readonly versions: Versions;
+  /** Versions that may be committed, with silent drives. */
+  readonly undecided: Versions;
+  /** A drive has a version that does not count, and that is newer than the one with its id that does. */
+  readonly hasTraces: boolean;
+  /** One drive was read, and stands for all. */
+  readonly isGuess?: boolean;
+}
+
+/** The reading if at least `few` drives have answered, all have the same, and nothing is in doubt. */
+export function agreeing(states: Answers<State>, few: number): Reading | null {
+  const known = states.filter((state) => state !== undefined);
+  const [first] = known;
+  if (first === undefined || known.length < few || first.versions.some(({ k }) => k > few)) return null;
+  if (known.some(({ prev, versions }) => prev !== null || !areSame(versions, first.versions))) return null;
+  const views = states.map((state) => state?.versions);
+  const versions = first.versions.toSorted((a, b) => b.born - a.born);
+  return { states, views, rolledBack: new Set(), versions, undecided: [], hasTraces: false };
+}
+
+/** Of the copies of one version, the one whose metadata count. */
+function lastChanged({ plant }: Setting, copies: Versions): Version {
+  const rank = (one: Version): number => count(copies, (other) => isSame(one, other));
+  const byTime = plant === "old-metadata-win" ? 0 : 1;
+  return copies.toSorted((a, b) => byTime * (b.changed - a.changed) || rank(b) - rank(a))[0] as Version;
+}
+
+/** "doubt": an operation must be resolved first. "too few": the drives that answer cannot tell. */
+export function judgeKey(setting: Setting, states: Answers<State>): Reading | "doubt" | "too few" {
+  const { size } = setting.shape;
+  const rolledBack = judgeDoubts(setting, states);
+  if (rolledBack === null) return "doubt";
+  const views = states.map((state) => (state && rolledBack.has(state.stamp) ? (state.prev ?? state) : state)?.versions);
+  const silent = count(views, (view) => view === undefined);
+  const groups = Map.groupBy(
+    views.flatMap((view) => view ?? []),
+    ({ born }) => born,
+  );
+  const counted = new Map<string, Version>();
+  const dropped: Version[] = [];
+  const undecided: Version[] = [];
+  for (const copies of groups.values()) {
+    const version = lastChanged(setting, copies);
+    if (copies.length < copiesOf(version, size) && setting.plant !== "one-copy-counts") {
+      dropped.push(version);
+      if (copies.length + silent >= quorumOf(version, size)) undecided.push(version);
+    } else if (version.born > (counted.get(version.id)?.born ?? 0)) counted.set(version.id, version);
+  }
+  if (counted.size === 0 && silent >= (setting.plant === "read-no-quorum" ? size : half(size))) return "too few";
+  const versions = [...counted.values()].sort((a, b) => b.born - a.born);
+  const hasTraces = dropped.some(({ id, born }) => born > (counted.get(id)?.born ?? 0));
+  return { states, views, rolledBack, versions, undecided, hasTraces };
+}
+
+/** The version with this id, or the latest one. */
+export function pickVersion({ versions, undecided }: Reading, id: string | null): Version | undefined | "undecided" {
+  const isAsked = (version: Version): boolean => id === null || version.id === id;
+  const found = versions.find(isAsked);
+  return undecided.some((version) => isAsked(version) && version.born > (found?.born ?? 0)) ? "undecided" : found;
+}
+
+export function hasCopy(view: Versions | undefined, version: Version): boolean {
+  return view?.some(({ born }) => born === version.born) === true;
+}
+
+/** True if the answers may be from before and after a change. */
+export function mayBeMoving({ shape: { size }, plant }: Setting, reading: Reading): boolean {
+  const { states, views, versions, hasTraces } = reading;
+  if (plant === "no-second-look") return false;
+  if (hasTraces) return true;
+  const newest = Math.max(...states.map((state) => state?.stamp ?? 0));
+  const shown = count(states, (state) => state?.stamp === newest);
+  if (2 * shown < size) return true;
+  if (plant === "few-copies-suffice") return false;
+  const isHeld = (view: Versions | undefined, version: Version): boolean =>
+    view?.some((held) => isSame(held, version)) === true;
+  return versions.some((version) => count(views, (view) => isHeld(view, version)) < majority(size));
+}
+
+/**
+ * True if no removal that the reading has missed can count by the drives that lack its version. Half of the drives
+ * have the version and have promised as much as those, so that they would have shown such a removal, or refuse it.
+ */
+export function isLevel({ states, views, versions }: Reading): boolean {
+  return versions.every((version) => {
+    const promised = highestOf(states.filter((_, position) => !hasCopy(views[position], version)));
+    const isGuard = (state: State | undefined, position: number): boolean =>
+      hasCopy(views[position], version) && highestOf([state]) >= promised;
+    return count(states, isGuard) >= half(states.length);
+  });
+}

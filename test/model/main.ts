@@ -1,0 +1,24 @@
+/** `make model`: runs the model with one seed after the other, and ends at the first that fails. See README.md. */
+import { isPlant } from "./plants.ts";
+import { runModel } from "./run.ts";
+
+const SEEDS_DEFAULT = 50_000;
+
+const named = process.env["PLANT"] ?? "";
+if (named !== "" && !isPlant(named)) throw new Error(`there is no plant ${named}`);
+const plant = isPlant(named) ? named : null;
+const only = Number(process.env["SEED"] ?? "");
+const from = only || Number(process.env["FROM"] ?? "") || 1;
+const seeds = only > 0 ? 1 : Number(process.env["SEEDS"] ?? "") || SEEDS_DEFAULT;
+
+let requests = 0;
+for (let seed = from; seed < from + seeds; seed++) {
+  const { problem, history, story } = runModel(seed, plant, only > 0);
+  requests += history.length;
+  if (only > 0) console.log(story.join("\n"));
+  if (problem === null) continue;
+  console.log(`seed ${seed}: ${problem}`);
+  process.exit(plant === null ? 1 : 0);
+}
+console.log(`${seeds} seeds from ${from}, ${requests} requests: ${plant === null ? "no violation" : "NOT CAUGHT"}`);
+process.exit(plant === null ? 0 : 1);

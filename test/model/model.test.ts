@@ -1,0 +1,29 @@
+/** The short run of the model. `make model` runs many more seeds. */
+import { expect, test } from "bun:test";
+import { CAUGHT_BY, type Plant } from "./plants.ts";
+import { runModel } from "./run.ts";
+
+const SEEDS = 500;
+
+test("what clients see is linearizable, and a healer ends every doubt", () => {
+  const outcomes = new Set<string>();
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const { problem, history } = runModel(seed);
+    expect([seed, problem]).toEqual([seed, null]);
+    for (const { action, outcome } of history) outcomes.add(`${action.kind} ${outcome}`);
+  }
+  for (const kind of ["put", "tag", "remove"])
+    for (const outcome of ["ok", "refused", "failed", "unknown"]) expect(outcomes).toContain(`${kind} ${outcome}`);
+});
+
+test.each(Object.entries(CAUGHT_BY))(
+  "the planted bug %s is caught by seed %d, which passes without it",
+  (plant, seed) => {
+    expect(runModel(seed, plant as Plant).problem).toStartWith("not linearizable");
+    expect(runModel(seed).problem).toBeNull();
+  },
+);
+
+test("the same seed gives the same run", () => {
+  expect(runModel(7, null, true)).toEqual(runModel(7, null, true));
+});

@@ -1,0 +1,58 @@
+/**
+ * Bugs that can be planted in the model. Each takes one rule away, at the place that names it. That the model catches
+ * them shows that its runs reach the rule, and that the rule is needed.
+ */
+
+/** For each bug, a seed whose run is not linearizable with it. */
+export const CAUGHT_BY = {
+  "commit-over-doubt": 90_750,
+  "doubt-as-settled": 14_587,
+  "few-copies-suffice": 62_669,
+  "forgotten-is-gone": 124,
+  "help-any": 14_587,
+  "help-late": 126,
+  "help-passes-removal": 126,
+  "help-patches-the-holder": 82_288,
+  "help-without-holder": 90_750,
+  "looks-by-stamps": 136,
+  "no-second-look": 17,
+  "old-metadata-win": 14_587,
+  "one-copy-counts": 90_750,
+  "one-quorum": 35,
+  "patch-on-old-metadata": 2_059,
+  "prior-as-blind": 8_300,
+  "prior-as-seen": 8_300,
+  "promises-not-covered": 946,
+  "question-undoes-help": 45_218,
+  "read-no-quorum": 43,
+  "reader-counts-absence": 18_718,
+  "refusal-is-proof": 342,
+  "refusal-not-kept": 126,
+  "removal-takes-credit": 181,
+  "removal-takes-two": 130,
+  "resolver-undoes-unsure": 58,
+  "retry-unclean": 16_706,
+  "rival-is-evidence": 1_073,
+  "settled-once": 68,
+  "undo-not-fenced": 45_218,
+  "unread-is-asked": 10_465,
+  "write-overtakes-removal": 17_665,
+  "writer-undoes-unsure": 242,
+} as const;
+
+/** No seed is known to catch these. Their rules rest on reasoning, and most have a test in test/sim/cluster. */
+const NOT_CAUGHT = [
+  "absence-is-against",
+  "fence-forgotten",
+  "heal-overtakes-removal",
+  "help-by-stamps",
+  "removal-passes-rival",
+  "undo-overtakes-commit",
+  "writer-helps-from-few",
+] as const;
+
+export type Plant = keyof typeof CAUGHT_BY | (typeof NOT_CAUGHT)[number];
+
+export function isPlant(name: string): name is Plant {
+  return name in CAUGHT_BY || NOT_CAUGHT.some((known) => known === name);
+}

@@ -1,0 +1,60 @@
+/** How a coordinator reads the key (docs/protocol.md §3.3, §3.6). The code is src/erasure/read/read-version.ts. */
+import type { State } from "./drive.ts";
+import { agreeing, half, judgeKey, mayBeMoving, type Reading } from "./judge.ts";
+import { resolve } from "./resolve.ts";
+import type { Answers, Coordinator, Steps } from "./world.ts";
+
+const LOOKS_MAX = 4;
+const TRIES = 2;
+
+export function look(by: Coordinator, isAsked = (_position: number) => true): Steps<Answers<State>> {
+  return by.ask("read", (position) => (isAsked(position) ? (drive) => drive.read() : null));
+}
+
+/** `isQuick`: a few drives are asked first. Null: the answer is 503. */
+export function* readKey(by: Coordinator, isQuick: boolean): Steps<Reading | null> {
+  for (let tries = 0; tries < TRIES; tries++) {
+    const found = yield* isQuick ? readFew(by) : verdict(by, yield* look(by));
+    if (found === "too few") return null;
+    if (found !== "doubt") return found;
+    yield* by.pause(30);
+    yield* resolve(by);
+  }
+  return null;
+}
+
+function* readFew(by: Coordinator): Steps<ReturnType<typeof judgeKey>> {
+  const { size, classes } = by.world.shape;
+  const few = Math.max(classes[0], half(size));
+  const from = Math.floor(by.world.next() * size);
+  const isFirst = (position: number): boolean => (position + from) % size < few;
+  const first = yield* look(by, isFirst);
+  const quick = agreeing(first, few);
+  if (quick !== null && quick.versions.length > 0) return quick;
+  const rest = yield* look(by, (position) => !isFirst(position));
+  return yield* verdict(
+    by,
+    first.map((state, position) => state ?? rest[position]),
+  );
+}
+
+function isUnchanged({ world }: Coordinator, one: State | undefined, other: State | undefined): boolean {
+  if (one?.stamp !== other?.stamp) return false;
+  return world.plant === "looks-by-stamps" || (one?.prev === null) === (other?.prev === null);
+}
+
+/** Judges the answers. While they may be from before and after a change, it looks until two looks agree. */
+function* verdict(by: Coordinator, first: Answers<State>): Steps<ReturnType<typeof judgeKey>> {
+  let found = agreeing(first, first.length);
+  if (found !== null) return found;
+  let [before, states]: [Answers<State> | null, Answers<State>] = [null, first];
+  for (let looks = 0; looks <= LOOKS_MAX; looks++) {
+    const judged = judgeKey(by.world, states);
+    if (typeof judged === "string") return judged;
+    found = judged;
+    const isStill = before?.every((state, position) => isUnchanged(by, state, states[position])) === true;
+    if (isStill || !mayBeMoving(by.world, found)) return found;
+    [before, states] = [states, yield* look(by)];
+  }
+  return "too few";
+}

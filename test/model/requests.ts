@@ -1,0 +1,89 @@
+/**
+ * The requests of clients: what is read for each, and which change follows. The code is src/erasure/pools/pools.ts and
+ * src/erasure/pools/plain-removal.ts.
+ */
+import { type Action, type KeyOperation, NOTHING } from "../sim/cluster/key-history.ts";
+import type { Stamp, Version } from "./drive.ts";
+import { agreeing, majority, pickVersion, quorumOf, type Reading } from "./judge.ts";
+import { look, readKey } from "./read.ts";
+import { patchBetween } from "./resolve.ts";
+import type { Coordinator, Steps } from "./world.ts";
+import { commitChange, type Plan } from "./write.ts";
+
+export type Told = Pick<KeyOperation, "outcome" | "seen">;
+type Outcome = Told["outcome"];
+type Write = Exclude<Action, { kind: "get" }>;
+
+const READINGS_MAX = 3;
+
+export function* perform(by: Coordinator, action: Action): Steps<Told> {
+  if (action.kind !== "get") return { outcome: yield* change(by, action), seen: null };
+  const reading = yield* readKey(by, true);
+  const found = reading === null ? "undecided" : pickVersion(reading, action.id);
+  if (found === "undecided") return { outcome: "failed", seen: null };
+  return {
+    outcome: "ok",
+    seen: found === undefined ? NOTHING : { content: found.content, tag: found.tag, note: found.note },
+  };
+}
+
+function* change(by: Coordinator, action: Write): Steps<Outcome> {
+  if (action.kind === "remove" && action.isPlain) return yield* removePlainly(by, action);
+  if (action.kind !== "put" || action.over !== null) return yield* writeOnRead(by, action);
+  const ending = yield* commitChange(by, planOf(by, action, null, undefined) as Plan);
+  return ending === "committed" ? "ok" : ending === "unknown" ? ending : "failed";
+}
+
+/** `only`: no other version may be changed. */
+function* writeOnRead(by: Coordinator, action: Write, only?: Version): Steps<Outcome> {
+  for (let readings = 0; readings < READINGS_MAX; readings++) {
+    const reading = yield* readKey(by, false);
+    if (reading === null) return "failed";
+    const current = pickVersion(reading, action.kind === "remove" ? action.id : null);
+    if (current === "undecided" || (only !== undefined && (current ?? only).born !== only.born)) return "failed";
+    const plan = planOf(by, action, reading, current);
+    if (plan === null) return "refused";
+    const ending = yield* commitChange(by, plan);
+    if (ending !== "overtaken") return ending === "committed" ? "ok" : ending;
+  }
+  return "failed";
+}
+
+/** A DELETE takes what one drive has for what all have (ADR 0054). */
+function* removePlainly(by: Coordinator, action: Extract<Action, { kind: "remove" }>): Steps<Outcome> {
+  const { size } = by.world.shape;
+  const own = Math.floor(by.world.next() * size);
+  const state = (yield* look(by, (position) => position === own))[own];
+  const guess = agreeing(new Array(size).fill(state), size);
+  const [only, other] = guess?.versions ?? [];
+  if (guess === null || only?.id !== action.id || other !== undefined) return yield* writeOnRead(by, action);
+  const ending = yield* commitChange(by, planOf(by, action, { ...guess, isGuess: true }, only) as Plan);
+  if (ending === "committed") return "ok";
+  if (ending !== "unknown" || by.world.plant === "removal-takes-two") return yield* writeOnRead(by, action);
+  const outcome = yield* writeOnRead(by, action, only);
+  return outcome === "ok" || outcome === "refused" ? "ok" : "unknown";
+}
+
+/** Null: the condition does not hold, or there is nothing to change. */
+function planOf(by: Coordinator, action: Write, reading: Reading | null, current: Version | undefined): Plan | null {
+  const { size, classes } = by.world.shape;
+  const usual = { quorum: majority(size), removes: null, isPlain: false, reading };
+  if (action.kind === "remove") {
+    const { id, isPlain } = action;
+    if (current === undefined || (action.over ?? current.content) !== current.content) return null;
+    return { ...usual, removes: id, isPlain, changeAt: () => ({ kind: "remove", id }) };
+  }
+  if (action.kind === "tag") {
+    if (current === undefined || current.content === 0) return null;
+    const from = (position: number): Version => {
+      const own = reading?.views[position]?.find(({ born }) => born === current.born);
+      return by.world.plant === "patch-on-old-metadata" ? current : (own ?? current);
+    };
+    const next = { ...current, [action.name]: action.value };
+    return { ...usual, changeAt: (changed, position) => patchBetween(from(position), { ...next, changed }) };
+  }
+  if (action.kind === "put" && action.over !== null && action.over !== (current?.content ?? 0)) return null;
+  const [content, k] = action.kind === "put" ? [action.content, by.world.pick(classes)] : [0, 0];
+  const versionAt = (born: Stamp): Version => ({ id: action.id, born, changed: born, content, k, tag: 0, note: 0 });
+  return { ...usual, quorum: quorumOf({ k }, size), changeAt: (stamp) => ({ kind: "put", version: versionAt(stamp) }) };
+}

@@ -1,0 +1,106 @@
+/**
+ * How a coordinator decides the newest operation in doubt (docs/protocol.md §3.4). The code is
+ * src/erasure/write/resolve-doubt.ts and src/erasure/write/help-drives.ts.
+ */
+import type { Change, Fenced, Held, Stamp, State, Version } from "./drive.ts";
+import { changeOf, count, doubtCopies, doubtQuorum, evidenceOf, hasRival, highestOf } from "./judge.ts";
+import type { Answers, Coordinator, Steps } from "./world.ts";
+
+export function fenceAll(by: Coordinator, fence: Stamp): Steps<Answers<Fenced>> {
+  return by.ask(`fence ${fence}`, () => (drive) => drive.fence(fence));
+}
+
+export function settleAll(by: Coordinator, stamp: Stamp, removed: readonly string[]): void {
+  for (const id of removed) by.world.removals.push({ id, stamp });
+  by.send(`settle ${stamp}`, () => (drive) => drive.settle(stamp));
+}
+
+/** Returns the stamp of the operation if it is settled, "clear" if nothing is in doubt, else "open". */
+export function* resolve(by: Coordinator): Steps<Stamp | "clear" | "open"> {
+  const { world } = by;
+  const states = yield* by.ask("read", () => (drive) => drive.read());
+  const doubts = states.filter((state): state is State => state?.prev != null).sort((a, b) => b.stamp - a.stamp);
+  const [newest] = doubts;
+  if (newest === undefined) return "clear";
+  const isRivalled = (state: State, of: State): boolean =>
+    world.plant !== "removal-passes-rival" && hasRival(state, changeOf(of).removed);
+  const doubt = doubts.find((state) => isRivalled(state, newest)) ?? newest;
+  const fence = by.stampAbove(highestOf(states));
+  const answers = yield* fenceAll(by, fence);
+  const evidence = answers.map((answer) => answer && evidenceOf(world, answer.state, doubt));
+  const promised = evidence.map((found, position) =>
+    answers[position]?.hasPromised === true && !isRivalled(answers[position].state, doubt) ? found : undefined,
+  );
+  const holders = count(promised, (found) => found === "taken" || found === "absent");
+  const without = [...promised.keys()].filter((position) => promised[position] === "not");
+  const quorum = doubtQuorum(world, doubt);
+  let isCommitted = evidence.includes("settled") || holders >= quorum;
+  if (!isCommitted && without.length > (world.plant === "resolver-undoes-unsure" ? 0 : answers.length - quorum)) {
+    yield* by.ask(`restore ${doubt.stamp}`, (position) =>
+      answers[position]?.hasPromised === true && answers[position].state.stamp !== doubt.stamp
+        ? null
+        : (drive) => drive.restore(fence, doubt.stamp),
+    );
+    return "open";
+  }
+  // Drives that lack the version are no holders to help from: the writer may have taken its removal back.
+  const isHeld = promised.includes("taken") || world.plant === "help-without-holder";
+  if (!isCommitted && isHeld && holders >= doubtCopies(world, doubt)) {
+    const able = without.filter((position) => mayBeHelped(by, answers[position], doubt));
+    const changeFor = (position: number): Change | null =>
+      derivedChange(by, doubt, (answers[position] as Fenced).state);
+    isCommitted = yield* help(by, { fence, stamp: doubt.stamp, able, wanted: quorum - holders, changeFor });
+  }
+  if (!isCommitted) return "open";
+  settleAll(by, doubt.stamp, changeOf(doubt).removed);
+  return doubt.stamp;
+}
+
+/** True if the drive has promised, and has nothing newer than the holder had before the operation. */
+export function mayBeHelped({ world }: Coordinator, answer: Fenced | undefined, holder: State): boolean {
+  if (answer?.hasPromised !== true) return false;
+  const lastChange = ({ stamp, versions }: Held): Stamp =>
+    world.plant === "help-by-stamps" ? stamp : Math.max(stamp, ...versions.map(({ changed }) => changed));
+  return world.plant === "help-any" || lastChange(answer.state) <= lastChange(holder.prev as Held);
+}
+
+interface Helping {
+  readonly fence: Stamp;
+  readonly stamp: Stamp;
+  readonly able: readonly number[];
+  readonly wanted: number;
+  changeFor(position: number): Change | null;
+}
+
+/** Gives the operation to one drive after the other. True: as many as are wanted have taken it. */
+function* help(by: Coordinator, { fence, stamp, able, wanted, changeFor }: Helping): Steps<boolean> {
+  if (able.length < wanted) return false;
+  let taken = 0;
+  for (const position of able) {
+    const change = changeFor(position);
+    if (change === null) return false;
+    const answers = yield* by.ask(`help ${stamp}`, (asked) =>
+      asked === position ? (drive) => drive.help(fence, stamp, change) : null,
+    );
+    if (answers[position] === true && ++taken === wanted) return true;
+  }
+  return false;
+}
+
+/** The change that gives a drive what the operation gave its holder. Null: it changed several versions. */
+function derivedChange({ world }: Coordinator, doubt: State, helped: State): Change | null {
+  const { put, removed } = changeOf(doubt);
+  const [version] = put;
+  if (put.length + removed.length !== 1) return null;
+  if (version === undefined) return { kind: "remove", id: removed[0] as string };
+  const before = doubt.prev?.versions.find(({ born }) => born === version.born);
+  if (before === undefined) return { kind: "put", version };
+  const own = helped.versions.find(({ born }) => born === version.born);
+  return patchBetween(world.plant === "help-patches-the-holder" ? before : (own ?? before), version);
+}
+
+/** Names only what differs. */
+export function patchBetween(from: Version, { id, born, changed, tag, note }: Version): Change {
+  const set = { changed, ...(tag === from.tag ? {} : { tag }), ...(note === from.note ? {} : { note }) };
+  return { kind: "patch", id, born, set };
+}

@@ -1,0 +1,176 @@
+/** One run of the model by its seed: clients, healers and faults, and the verdict on what the clients were told. */
+import { type Action, canBe, describe, type KeyOperation } from "../sim/cluster/key-history.ts";
+import { heal } from "./heal.ts";
+import { count } from "./judge.ts";
+import type { Plant } from "./plants.ts";
+import { perform } from "./requests.ts";
+import { Coordinator, type Shape, type Steps, World } from "./world.ts";
+
+const SHAPES: readonly Shape[] = [
+  { size: 4, classes: [2] },
+  { size: 3, classes: [2] },
+  { size: 4, classes: [3, 2] },
+  { size: 5, classes: [3] },
+  { size: 4, classes: [2] },
+  { size: 6, classes: [3, 4] },
+  { size: 2, classes: [1] },
+  { size: 3, classes: [2] },
+  { size: 6, classes: [4, 5] },
+];
+const KINDS = ["get", "get", "put", "put on a condition", "tag", "remove", "remove plainly", "mark", "heal"] as const;
+type Kind = (typeof KINDS)[number];
+/** Writes whose outcome is not known. With more, the search for an order can take minutes. */
+const OPEN_WRITES_MAX = 5;
+
+export interface Verdict {
+  /** Null: the run is as it should be. */
+  readonly problem: string | null;
+  readonly history: readonly KeyOperation[];
+  /** Every message that arrived, if the run was to be told. */
+  readonly story: readonly string[];
+}
+
+class Run {
+  readonly history: KeyOperation[] = [];
+  /** Each run prefers some kinds of request, so that rare meetings of them become common. */
+  private readonly kinds: readonly Kind[];
+  private readonly faults: Record<"death" | "cut" | "lag" | "skewMs", number>;
+  /** The chance that a put makes a version with a new id. */
+  private readonly versioning: number;
+  private readonly ids = ["null"];
+  private numbers = 0;
+  private coordinators = 0;
+
+  constructor(private readonly world: World) {
+    this.kinds = ["get", ...Array.from({ length: 4 }, () => world.pick(KINDS))];
+    this.versioning = world.pick([0, 0, 0.3, 1]);
+    const [death, cut, lag] = [world.pick([0, 0, 0.2]), world.pick([0, 0.2, 0.5]), world.pick([0.1, 0.3, 0.5])];
+    this.faults = { death, cut, lag, skewMs: world.pick([0, 20, 500]) };
+  }
+
+  private newId(): string {
+    this.ids.push(`v${this.ids.length}`);
+    return this.ids.at(-1) as string;
+  }
+
+  /** Something that a drive has, so that conditions often hold. */
+  private someVersion(): { readonly id: string; readonly content: number } {
+    return this.world.pick(this.world.drives).read().versions[0] ?? { id: "null", content: 0 };
+  }
+
+  private actionOf(kind: Exclude<Kind, "heal">): Action {
+    const { world } = this;
+    switch (kind) {
+      case "get":
+        return { kind, id: world.chance(0.6) ? null : world.pick(this.ids) };
+      case "put":
+      case "put on a condition": {
+        const id = world.chance(this.versioning) ? this.newId() : "null";
+        return { kind: "put", id, content: ++this.numbers, over: kind === "put" ? null : this.someVersion().content };
+      }
+      case "tag":
+        return { kind, name: world.pick(["tag", "note"] as const), value: ++this.numbers };
+      case "remove": {
+        const { id, content } = this.someVersion();
+        return { kind, id, isPlain: false, over: world.chance(0.5) ? content : null };
+      }
+      case "remove plainly":
+        return { kind: "remove", id: "null", isPlain: true, over: null };
+      case "mark":
+        return this.versioning === 0 ? { kind: "get", id: null } : { kind, id: this.newId() };
+    }
+  }
+
+  private troubled(): Coordinator {
+    const { world, faults } = this;
+    const by = new Coordinator(world, `c${++this.coordinators}`, world.next() * faults.skewMs);
+    const { size } = world.shape;
+    for (let n = 1; 2 * n <= size; n++) if (world.chance(faults.cut)) by.cutOff.add(Math.floor(world.next() * size));
+    by.stalling = faults.lag;
+    if (world.chance(0.5)) world.after(world.next() * 300, () => by.cutOff.clear());
+    return by;
+  }
+
+  private *request(by: Coordinator, action: Action): Steps<void> {
+    const { world } = this;
+    const begun = { node: this.coordinators, action, start: world.now, end: Infinity };
+    const op: KeyOperation = { ...begun, outcome: "unknown", seen: null, words: "" };
+    this.history.push(op);
+    world.tell(() => `${by.name} begins ${JSON.stringify(action)}`);
+    Object.assign(op, yield* perform(by, action));
+    if (op.outcome !== "unknown") op.end = world.now;
+    world.tell(() => `${by.name} ends ${op.outcome} ${JSON.stringify(op.seen ?? "")}`);
+  }
+
+  /** Makes one request after the other, each through another coordinator, which may die. */
+  client(left: number, gapMs: number, first?: Kind): void {
+    const { world } = this;
+    if (left === 0) return;
+    const by = this.troubled();
+    const open = count(this.history, ({ action, outcome }) => action.kind !== "get" && outcome === "unknown");
+    const kind = first ?? world.pick(open < OPEN_WRITES_MAX ? this.kinds : (["get", "heal"] as const));
+    const goOn = (): void => {
+      if (by.isDead) return;
+      by.isDead = true;
+      world.after(world.next() * gapMs, () => this.client(left - 1, gapMs));
+    };
+    if (world.chance(this.faults.death)) world.after(world.next() * world.pick([10, 100]), goOn);
+    by.start(then(kind === "heal" ? heal(by) : this.request(by, this.actionOf(kind)), goOn));
+  }
+
+  /** Drives go away for a while, and forget what they have only in memory. */
+  troubleDrives(): void {
+    const { world } = this;
+    for (let n = world.pick([0, 0, 1, 3]); n > 0; n--) {
+      const drive = world.pick(world.drives);
+      const atMs = world.next() * 300;
+      world.after(atMs, () => Object.assign(drive, { isAway: true }));
+      world.after(atMs + world.next() * 400, () => Object.assign(drive, { isAway: false }));
+    }
+    // No drive forgets a message before its double arrives: nodes send nothing twice on their own.
+    for (let n = world.network.doubling > 0 ? 0 : world.pick([0, 3, 12]); n > 0; n--)
+      world.after(world.next() * 500, () => {
+        const drive = world.pick(world.drives);
+        drive.forget(world.chance(0.5) ? 0 : world.stampAbove(0, 0), world.chance(0.7));
+        world.tell(() => `drive ${world.drives.indexOf(drive)} forgets`);
+      });
+  }
+
+  /** Without faults, a healer ends every doubt, and every version can be read. Returns what stands against that. */
+  recover(): string | null {
+    const { world } = this;
+    const calmly = (work: (by: Coordinator) => Steps<void>): void => {
+      const by = new Coordinator(world, `c${++this.coordinators}`);
+      by.start(work(by));
+      world.run();
+    };
+    world.network = { loss: 0, doubling: 0, delay: 0 };
+    calmly((by) => this.request(by, { kind: "get", id: null }));
+    const isInDoubt = (): boolean => world.drives.some((drive) => drive.read().prev !== null);
+    for (let round = 0; round === 0 || (round < 3 && isInDoubt()); round++) calmly(heal);
+    const before = this.history.length;
+    for (const id of [null, ...this.ids]) calmly((by) => this.request(by, { kind: "get", id }));
+    if (isInDoubt()) return "a doubt is left";
+    return this.history.slice(before).some(({ outcome }) => outcome !== "ok") ? "the key cannot be read" : null;
+  }
+}
+
+function* then(steps: Steps<void>, next: () => void): Steps<void> {
+  yield* steps;
+  next();
+}
+
+export function runModel(seed: number, plant: Plant | null = null, isTold = false): Verdict {
+  const world = new World(seed, SHAPES[seed % SHAPES.length] as Shape, plant, isTold);
+  const run = new Run(world);
+  const gapMs = world.pick([2, 20, 100]);
+  run.client(1, gapMs, "put");
+  if (world.chance(0.7)) world.run();
+  for (let n = world.pick([3, 4, 5]); n > 0; n--) world.after(world.next() * gapMs, () => run.client(3, gapMs));
+  run.troubleDrives();
+  world.run();
+  const left = run.recover();
+  const { history } = run;
+  const problem = canBe(history) ? left : "not linearizable";
+  return { problem: problem && `${problem}:\n${describe(history)}`, history, story: world.story };
+}

@@ -1,0 +1,187 @@
+/**
+ * The world of the model: time, chance, the drives of one set, and a network that loses, delays and doubles messages.
+ * A coordinator is a generator that yields whenever it waits, so that a seed decides everything.
+ */
+import { seededRng } from "../sim/seeded.ts";
+import { Drive, type Stamp, type State, type Versions } from "./drive.ts";
+import type { Plant } from "./plants.ts";
+
+/** Work that waits. What it yields is given the function that lets it go on. */
+export type Steps<T> = Generator<(resume: () => void) => void, T, void>;
+/** By drive; undefined = no answer. */
+export type Answers<T> = readonly (T | undefined)[];
+
+export interface Shape {
+  readonly size: number;
+  /** Data shards of the storage classes, the usual one first. */
+  readonly classes: readonly [number, ...number[]];
+}
+
+/** The low digits of a stamp, which make it unique. */
+const STAMPS_A_MS = 10_000;
+
+export class World {
+  now = 0;
+  readonly drives: readonly Drive[];
+  readonly story: string[] = [];
+  /** Chances for each message. Every run has its own mix. */
+  network: { readonly loss: number; readonly doubling: number; readonly delay: number };
+  /** Removals that were acknowledged or settled: what the debts of drives can name. */
+  readonly removals: { readonly id: string; readonly stamp: Stamp }[] = [];
+  /** An answer that takes longer is not waited for. The message may still arrive. */
+  readonly timeoutMs: number;
+  readonly next: () => number;
+  /** The latest first. */
+  private readonly events: { readonly at: number; readonly run: () => void }[] = [];
+  private stamps = 0;
+
+  constructor(
+    seed: number,
+    readonly shape: Shape,
+    readonly plant: Plant | null,
+    private readonly isTold: boolean,
+  ) {
+    this.next = seededRng(seed).next;
+    this.drives = Array.from({ length: shape.size }, () => new Drive(plant));
+    const [loss, doubling] = [this.pick([0, 0, 0, 0.1]), this.pick([0, 0, 0, 0.2])];
+    this.network = { loss, doubling, delay: this.pick([0.03, 0.1, 0.2]) };
+    this.timeoutMs = this.pick([60, 250, 600]);
+  }
+
+  chance(of: number): boolean {
+    return this.next() < of;
+  }
+  pick<T>(of: readonly T[]): T {
+    return of[Math.floor(this.next() * of.length)] as T;
+  }
+
+  /** A stamp that nobody else gets, above `floor`, by a clock that is so far ahead. */
+  stampAbove(floor: Stamp, aheadMs: number): Stamp {
+    const ms = Math.max(Math.floor(this.now + aheadMs), Math.floor(floor / STAMPS_A_MS) + 1);
+    return ms * STAMPS_A_MS + (this.stamps++ % STAMPS_A_MS);
+  }
+
+  after(ms: number, run: () => void): void {
+    const { events } = this;
+    const event = { at: this.now + ms, run };
+    let place = events.length;
+    for (; place > 0 && (events[place - 1] as typeof event).at <= event.at; place--)
+      events[place] = events[place - 1] as typeof event;
+    events[place] = event;
+  }
+
+  /** Lets time pass until nothing is left to happen. */
+  run(): void {
+    for (let event = this.events.pop(); event !== undefined; event = this.events.pop()) {
+      this.now = event.at;
+      event.run();
+    }
+  }
+
+  tell(words: () => string): void {
+    if (this.isTold) this.story.push(`${this.now.toFixed(1).padStart(7)} ${words()}`);
+  }
+
+  travelMs(): number {
+    return this.chance(this.network.delay) ? 4 * 60 ** this.next() : 0.2 + this.next();
+  }
+}
+
+/** What a drive is asked, by its position. Null: it is not asked. */
+export type Call<T> = (position: number) => ((drive: Drive) => T) | null;
+
+/** One request on some node. It shares no memory with others, and takes no lock. */
+export class Coordinator {
+  isDead = false;
+  /** Drives that this coordinator does not reach. */
+  readonly cutOff = new Set<number>();
+  /** The chance that a call is held back on its way to many drives. */
+  stalling = 0;
+
+  constructor(
+    readonly world: World,
+    readonly name: string,
+    private readonly aheadMs = 0,
+  ) {}
+
+  start(steps: Steps<void>): void {
+    const resume = (): void => {
+      if (!this.isDead) steps.next().value?.(resume);
+    };
+    resume();
+  }
+
+  stampAbove(floor: Stamp): Stamp {
+    return this.world.stampAbove(floor, this.aheadMs);
+  }
+
+  *pause(limitMs: number): Steps<void> {
+    yield (resume) => this.world.after(this.world.next() * limitMs, resume);
+  }
+
+  /** Asks the drives, and waits for all answers, for the timeout, or until `isEnough`. */
+  *ask<T>(what: string, call: Call<T>, isEnough?: (answers: Answers<T>) => boolean): Steps<Answers<T>> {
+    const answers = new Array<T | undefined>(this.world.shape.size).fill(undefined);
+    yield (resume) => {
+      const heard: boolean[] = [];
+      let isOver = false;
+      const end = (): void => {
+        if (isOver) return;
+        isOver = true;
+        resume();
+      };
+      let open = this.send(what, call, (position, answer) => {
+        if (isOver || position in heard) return;
+        heard[position] = true;
+        answers[position] = answer;
+        if (--open === 0 || isEnough?.(answers) === true) end();
+      });
+      this.world.after(open === 0 ? 0 : this.world.timeoutMs, end);
+    };
+    return answers;
+  }
+
+  /** Sends without waiting. Returns how many drives were asked. */
+  send<T>(what: string, call: Call<T>, heard?: (position: number, answer: T | undefined) => void): number {
+    const { world } = this;
+    const { loss, doubling } = world.network;
+    const stallMs = world.chance(this.stalling) ? 10 * 25 ** world.next() : 0;
+    let asked = 0;
+    for (const [position, drive] of world.drives.entries()) {
+      const step = call(position);
+      if (step === null) continue;
+      asked++;
+      const arrive = (): void => {
+        if (drive.isAway || this.cutOff.has(position)) {
+          if (heard !== undefined) world.after(world.travelMs(), () => heard(position, undefined));
+          return;
+        }
+        const answer = step(drive);
+        world.tell(() => `  ${this.name} → ${position} ${what}: ${wordsFor(answer)}  ${describeState(drive.read())}`);
+        if (heard !== undefined && !world.chance(loss)) world.after(world.travelMs(), () => heard(position, answer));
+      };
+      for (let copies = world.chance(doubling) ? 2 : 1; copies > 0; copies--)
+        if (!world.chance(loss))
+          world.after(world.travelMs() + (stallMs > 0 && world.chance(0.6) ? stallMs : 0), arrive);
+    }
+    return asked;
+  }
+}
+
+function wordsFor(answer: unknown): string {
+  if (typeof answer !== "object") return String(answer);
+  const { vote, hasPromised } = answer as { vote?: string; hasPromised?: boolean };
+  return String(vote ?? hasPromised ?? "");
+}
+
+export function describeVersions(versions: Versions): string {
+  const each = versions.map(
+    ({ id, content, tag, note }) => `${id}=${content}${tag + note > 0 ? `/${tag}/${note}` : ""}`,
+  );
+  return `{${each.sort().join(" ")}}`;
+}
+
+function describeState({ stamp, versions, prev, promised }: State): string {
+  const doubt = prev === null ? "" : ` in doubt over ${prev.stamp} ${describeVersions(prev.versions)}`;
+  return `${stamp} ${describeVersions(versions)}${doubt}, promised ${promised}`;
+}

@@ -1,0 +1,255 @@
+/**
+ * How a coordinator commits one change (docs/protocol.md §3.1, §3.6). The code is src/erasure/write/commit-version.ts
+ * and src/erasure/write/fate.ts.
+ */
+import type { Change, CommitAnswer, Fenced, Stamp, Terms, Version } from "./drive.ts";
+import { allOf, count, half, hasCopy, highestOf, isLevel, type Reading } from "./judge.ts";
+import { look } from "./read.ts";
+import { fenceAll, mayBeHelped, resolve, settleAll } from "./resolve.ts";
+import type { Answers, Coordinator, Steps } from "./world.ts";
+
+const TRIES = 2;
+const FATE_LOOKS = 2;
+
+export interface Plan {
+  readonly quorum: number;
+  /** The id of the version that the change removes, if it does. */
+  readonly removes: string | null;
+  /** The client is told the same whether this removal took the version or another one did. */
+  readonly isPlain: boolean;
+  /** What the change rests on; null = nothing. */
+  readonly reading: Reading | null;
+  changeAt(stamp: Stamp, position: number): Change;
+}
+
+/** "overtaken": it has no effect, and the key is to be read again. "failed": it has no effect. */
+export type Ending = "committed" | "overtaken" | "failed" | "unknown";
+type Fate = "committed" | "gone" | "unknown";
+/** "untouched": the drive was not asked. */
+type Vote = "accepted" | "missing" | "refused" | "untouched" | "unknown";
+
+interface Attempt {
+  readonly plan: Plan;
+  readonly stamp: Stamp;
+  readonly votes: readonly Vote[];
+}
+
+function mayHold(vote: Vote | undefined): boolean {
+  return vote === "accepted" || vote === "unknown";
+}
+
+export function* commitChange(by: Coordinator, plan: Plan): Steps<Ending> {
+  const { reading } = plan;
+  const doubts = reading?.states.flatMap((state) => (state?.prev == null ? [] : [state.stamp])) ?? [];
+  const settles = doubts.filter((stamp) => reading?.rolledBack.has(stamp) === false);
+  let floor = highestOf(reading?.states ?? []);
+  if (reading !== null && !isLevel(reading) && by.world.plant !== "write-overtakes-removal") {
+    yield* fenceAll(by, by.stampAbove(floor));
+    return "overtaken";
+  }
+  for (let tries = 0; tries < TRIES; tries++) {
+    const stamp = by.stampAbove(floor);
+    const { votes, answers } = yield* askAll(by, plan, stamp, [...settles]);
+    const fate = yield* endOf(by, { plan, stamp, votes });
+    if (fate === "committed") settleAll(by, stamp, plan.removes === null ? [] : [plan.removes]);
+    if (fate !== "gone") return fate;
+    const decided = answers.some((answer) => answer?.vote === "doubt") ? yield* resolve(by) : "clear";
+    if (typeof decided === "number") settles.push(decided);
+    if (answers.some((answer) => answer?.vote === "prior")) return "overtaken";
+    floor = Math.max(floor, ...answers.map((answer) => answer?.highest ?? 0));
+    yield* by.pause(20);
+  }
+  return "failed";
+}
+
+/** The condition under which the drive takes the change. Null: it is not asked. */
+function conditionFor(by: Coordinator, { reading }: Plan, position: number): Pick<Terms, "prior" | "promised"> | null {
+  const { plant } = by.world;
+  const state = reading?.states[position];
+  if (reading === null || plant === "prior-as-blind") return { prior: null, promised: null };
+  if (state === undefined) return plant === "unread-is-asked" ? { prior: null, promised: null } : null;
+  const isBehind = reading.rolledBack.has(state.stamp) && plant !== "prior-as-seen";
+  const isKnown = reading.isGuess !== true && plant !== "promises-not-covered";
+  return { prior: (isBehind ? (state.prev ?? state) : state).stamp, promised: isKnown ? state.promised : null };
+}
+
+function* askAll(
+  by: Coordinator,
+  plan: Plan,
+  stamp: Stamp,
+  settles: readonly Stamp[],
+): Steps<{ readonly votes: readonly Vote[]; readonly answers: Answers<CommitAnswer> }> {
+  const conditions = by.world.drives.map((_, position) => conditionFor(by, plan, position));
+  const voteOf = (answer: CommitAnswer | undefined, position: number): Vote => {
+    if (answer === undefined) return conditions[position] === null ? "untouched" : "unknown";
+    return answer.vote === "accepted" || (answer.vote === "missing" && plan.removes !== null) ? answer.vote : "refused";
+  };
+  const answers = yield* by.ask(
+    `commit ${stamp}`,
+    (position) => {
+      const condition = conditions[position] ?? null;
+      return condition && ((drive) => drive.commit(plan.changeAt(stamp, position), { stamp, settles, ...condition }));
+    },
+    (some) => count(some.map(voteOf), isDone) >= plan.quorum,
+  );
+  return { votes: answers.map(voteOf), answers };
+}
+
+function isDone(vote: Vote | undefined): boolean {
+  return vote === "accepted" || vote === "missing";
+}
+
+function* endOf(by: Coordinator, attempt: Attempt): Steps<Fate> {
+  const { plant } = by.world;
+  const { plan, stamp, votes } = attempt;
+  if (count(votes, isDone) >= plan.quorum) return "committed";
+  const isRefused = count(votes, (vote) => vote === "refused" || vote === "untouched") > votes.length - plan.quorum;
+  if (isRefused || plant === "writer-undoes-unsure") {
+    const back = yield* by.ask(`restore ${stamp}`, (position) =>
+      mayHold(votes[position]) ? (drive) => drive.restore(stamp, stamp) : null,
+    );
+    if (votes.every((vote, position) => !mayHold(vote) || back[position] === true)) return "gone";
+  }
+  return plant === "retry-unclean" ? "gone" : yield* fateOf(by, attempt);
+}
+
+// ---- the fate of a write that could not be taken back
+
+interface Witness {
+  readonly vote: Vote | undefined;
+  readonly fenced: Fenced | undefined;
+  /** Undefined: the drive cannot tell, or may still be given the write. */
+  readonly has: boolean | undefined;
+  readonly isInDoubt: boolean;
+  /** The write is a removal, and the drive still has the version. Undefined: it did not answer. */
+  readonly keeps: boolean | undefined;
+}
+
+function* hear(by: Coordinator, { plan, stamp, votes }: Attempt, fence: Stamp): Steps<readonly Witness[]> {
+  const fences = yield* fenceAll(by, fence);
+  const terms = { stamp, prior: null, promised: null, settles: [] };
+  const isShown = (position: number): boolean => fences[position]?.state.stamp === stamp;
+  const isClosed = fences.map(
+    (fenced) => fenced !== undefined && (fenced.hasPromised || (fenced.state.prev ?? fenced.state).stamp > stamp),
+  );
+  const again = yield* by.ask(`commit ${stamp} again`, (position) =>
+    isClosed[position] && !isShown(position) ? (drive) => drive.commit(plan.changeAt(stamp, position), terms) : null,
+  );
+  const has = again.map(
+    (answer, position) => (isClosed[position] && isShown(position)) || (answer && answer.vote === "accepted"),
+  );
+  // A drive that has forgotten the write refuses it too. Only a restore tells the difference.
+  // It names no fence: if it came late, it would undo the help that is given under that fence.
+  const authority = by.world.plant === "question-undoes-help" ? fence : stamp;
+  const isSure = yield* by.ask(`restore ${stamp}`, (position) =>
+    has[position] === false ? (drive) => drive.restore(authority, stamp) : null,
+  );
+  return fences.map((fenced, position) => ({
+    vote: votes[position],
+    fenced,
+    has:
+      has[position] === true || isSure[position] === true || by.world.plant === "refusal-is-proof"
+        ? has[position]
+        : undefined,
+    isInDoubt: isShown(position) && fenced?.state.prev !== null,
+    keeps:
+      fenced && !isShown(position) && allOf(fenced.state).some(({ id, born }) => id === plan.removes && born < stamp),
+  }));
+}
+
+function* fateOf(by: Coordinator, attempt: Attempt): Steps<Fate> {
+  const { plan, stamp } = attempt;
+  for (let looks = 0; looks < FATE_LOOKS; looks++) {
+    yield* by.pause(20);
+    const fence = by.stampAbove(Math.max(stamp, highestOf(yield* look(by))));
+    const witnesses = yield* hear(by, attempt, fence);
+    const found = (plan.removes === null ? judgeWrite : judgeRemoval)(by, plan, witnesses);
+    if (found === "committed") return found;
+    if (found === "short" && (yield* isGone(by, attempt, fence, witnesses))) return "gone";
+    if (found === "open" && (yield* finish(by, attempt, fence, witnesses))) return "committed";
+  }
+  return "unknown";
+}
+
+/** "short": the write never had its quorum, and may be taken back. */
+type Finding = "committed" | "short" | "open";
+
+function isSettled({ has, isInDoubt }: Witness): boolean {
+  return has === true && !isInDoubt;
+}
+
+function judgeWrite({ world }: Coordinator, { quorum }: Plan, witnesses: readonly Witness[]): Finding {
+  const holders = count(witnesses, ({ has }) => has === true);
+  const isProof = holders >= half(witnesses.length) || world.plant === "settled-once";
+  if (holders >= quorum || (isProof && witnesses.some(isSettled))) return "committed";
+  return count(witnesses, ({ has }) => has === false) > witnesses.length - quorum ? "short" : "open";
+}
+
+/** Drives that lack the version count for every removal of it. So that a removal counts does not say who took it. */
+function judgeRemoval({ world }: Coordinator, plan: Plan, witnesses: readonly Witness[]): Finding {
+  const { quorum, removes } = plan;
+  const isNamed = ({ id }: Version): boolean => id === removes;
+  if (count(witnesses, ({ has, vote }) => has === true || vote === "missing") >= quorum) return "committed";
+  const isRid = ({ has, fenced }: Witness): boolean =>
+    has === true ||
+    (fenced?.hasPromised === true && fenced.state.prev === null && !fenced.state.versions.some(isNamed));
+  const isLeft = witnesses.some(isSettled) && count(witnesses, ({ keeps }) => keeps === false) >= quorum;
+  const counts = isLeft || (witnesses.some(({ has }) => has === true) && count(witnesses, isRid) >= quorum);
+  if (counts && (plan.isPlain || world.plant === "removal-takes-credit")) return "committed";
+  const isAgainst = (witness: Witness, position: number): boolean => {
+    const state = witness.fenced?.state;
+    if (witness.has !== false || state === undefined) return false;
+    return (
+      (state.prev ?? state).versions.some(isNamed) || hadVersion(plan, position) || world.plant === "absence-is-against"
+    );
+  };
+  return count(witnesses, isAgainst) > witnesses.length - quorum ? "short" : "open";
+}
+
+/** True if the drive had the version to remove when it was read. */
+function hadVersion({ reading, removes }: Plan, position: number): boolean {
+  const version = reading?.versions.find(({ id }) => id === removes);
+  return version !== undefined && reading?.isGuess !== true && hasCopy(reading?.views[position], version);
+}
+
+/** Takes back a write that too few drives have. True: it has no effect, and never will have one. */
+function* isGone(
+  by: Coordinator,
+  { plan, stamp }: Attempt,
+  fence: Stamp,
+  witnesses: readonly Witness[],
+): Steps<boolean> {
+  const mayKeep = ({ vote, has }: Witness): boolean => mayHold(vote) && has !== false;
+  const back = yield* by.ask(`restore ${stamp}`, (position) =>
+    mayKeep(witnesses[position] as Witness) ? (drive) => drive.restore(fence, stamp) : null,
+  );
+  const keepers = witnesses.filter((witness, position) => mayKeep(witness) && back[position] !== true);
+  if (keepers.length === 0) return true;
+  if (keepers.some(({ fenced, isInDoubt }) => fenced === undefined || isInDoubt)) return false;
+  const isRefuser = ({ vote, has }: Witness, position: number): boolean =>
+    vote === "refused" && has === false && (plan.removes === null || hadVersion(plan, position));
+  return (
+    count(witnesses, (witness, position) => witness.keeps === true || isRefuser(witness, position)) >
+    witnesses.length - plan.quorum
+  );
+}
+
+/** The writer has every shard, so it can help drives to a write of which too few shards are left for a resolver. */
+function* finish(
+  by: Coordinator,
+  { plan, stamp }: Attempt,
+  fence: Stamp,
+  witnesses: readonly Witness[],
+): Steps<boolean> {
+  const holders = witnesses.filter(({ fenced, isInDoubt }) => isInDoubt && fenced?.hasPromised === true);
+  const holder = holders[0]?.fenced?.state;
+  if (holder === undefined) return false;
+  if (holders.length < half(witnesses.length) && by.world.plant !== "writer-helps-from-few") return false;
+  const able = witnesses.map(({ has, fenced }) => has === false && mayBeHelped(by, fenced, holder));
+  const wanted = plan.quorum - holders.length;
+  if (count(able, (isAble) => isAble) < wanted) return false;
+  const taken = yield* by.ask(`help ${stamp}`, (position) =>
+    able[position] === true ? (drive) => drive.help(fence, stamp, plan.changeAt(stamp, position)) : null,
+  );
+  return count(taken, (hasTaken) => hasTaken === true) >= wanted;
+}
