@@ -300,6 +300,17 @@ for (const maker of DRIVE_MAKERS) {
       expect(must(await drive.help(KEY, 40n, 20n, put(20n, "new")))).toBe(true); // it has it
     });
 
+    on("a restore that comes before its commit refuses that commit, also after a restart", async (drive, reopen) => {
+      expect(must(await drive.restore(KEY, 20n, 20n))).toBe(true);
+      expect(await commit(await reopen(), put(20n, "late"), 20n)).toBe("stale");
+    });
+
+    on("help is refused after a removal that found nothing", async (drive) => {
+      must(await drive.fence(KEY, 30n));
+      expect(await commit(drive, remove("null"), 40n)).toBe("missing");
+      expect(must(await drive.help(KEY, 30n, 20n, put(20n, "removed")))).toBe(false);
+    });
+
     on("help is refused when something was accepted since the fence, even if that is restored again", async (drive) => {
       must(await drive.fence(KEY, 30n));
       await commit(drive, put(35n, "later"), 35n);

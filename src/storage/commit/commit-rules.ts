@@ -49,15 +49,18 @@ export function decideRestore(
   return state.prev === null || asked.stamp < fenced ? "refused" : "restore";
 }
 
-/** HELP: gives the drive the operation `stamp` under the fence `fence`. "there": the drive has it already. */
+/**
+ * HELP: gives the drive the operation `stamp` under the fence `fence`. "there": the drive has it already. A promise
+ * above the fence refuses it, because a removal that found nothing leaves no more than that.
+ */
 export function decideHelp(
   state: KeyState,
-  { fenced, last }: Memory,
+  { fenced, promised }: Memory,
   asked: { readonly fence: Stamp; readonly stamp: Stamp; readonly change: Change },
 ): Applied | "there" | "refused" | "missing" | "damaged" {
   const { fence, stamp, change } = asked;
   if (state.stamp === stamp) return "there";
-  if (fenced !== fence || state.stamp > stamp || last > fence || state.prev !== null) return "refused";
+  if (fenced !== fence || state.stamp > stamp || promised > fence || state.prev !== null) return "refused";
   return decideChange(state.meta, change, true);
 }
 

@@ -181,12 +181,16 @@ export class KeyWrites extends KeyReads implements NearDrive {
     state: KeyState,
     reason: Refusal,
   ): Promise<DriveOutcome<CommitAnswer>> {
-    const { log, memory } = this.parts;
     const answer = good({ accepted: false, reason, stamp: later(state.promised, state.stamp) } as const);
-    if (stamp <= state.promised) return answer;
-    memory.promise(nameOf(key), stamp);
-    const failed = await log.appendUrgent({ type: "promise", key, stamp });
+    const failed = await this.promise(key, stamp, state);
     return failed === null ? answer : bad(failed);
+  }
+
+  private async promise(key: ObjectPath, stamp: Stamp, state: KeyState): Promise<DriveError | null> {
+    const { log, memory } = this.parts;
+    if (stamp <= state.promised) return null;
+    memory.promise(nameOf(key), stamp);
+    return await log.appendUrgent({ type: "promise", key, stamp });
   }
 
   settle(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
@@ -302,9 +306,13 @@ export class KeyWrites extends KeyReads implements NearDrive {
     const current = await this.wait(key, "restore");
     if (!current.ok) return current;
     const decision = decideRestore(current.value, memory.of(name), { stamp, expect });
+    if (decision === "gone") {
+      const unkept = await this.promise(key, expect, current.value); // the commit may still be on its way
+      return unkept === null ? good(true) : bad(unkept);
+    }
     const entry = overlay.get(name);
     const doubt = entry?.doubt ?? null;
-    if (decision !== "restore" || entry === undefined || doubt === null) return good(decision === "gone");
+    if (decision === "refused" || entry === undefined || doubt === null) return good(false);
     const meta = current.value.prev?.meta ?? null;
     const failed = await log.appendUrgent({ type: "restore", key, stamp, expect }, ({ sequence }) => {
       const { image, stamp: before } = doubt.prev;

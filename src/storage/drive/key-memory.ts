@@ -1,7 +1,8 @@
 /**
  * KeyMemory: the stamps that a drive remembers for each key beside its xl.meta (docs/protocol.md §1). Keys that were
- * not used for long are forgotten. For them one floor is kept: all of them may have promised and accepted up to it. The
- * memory is volatile; the commit log restores it after a restart, and the checkpoint note restores the floor.
+ * not used for long are forgotten. For them one floor is kept: all of them may have promised, fenced and accepted up
+ * to it. The memory is volatile; the commit log restores it after a restart, and the checkpoint note restores the
+ * floor.
  */
 import { Generations } from "../../core/generations.ts";
 import type { Stamp } from "./drive.ts";
@@ -16,7 +17,7 @@ export interface Memory {
   last: Stamp;
   /** Stamps that were accepted before `stamp`, the oldest first; null = none. */
   earlier: Stamp[] | null;
-  /** The newest stamp that was accepted and is not in `earlier` any more. */
+  /** Stamps up to this one may have been accepted although they are not in `earlier`. */
   forgotten: Stamp;
 }
 
@@ -58,10 +59,10 @@ export class KeyMemory {
     const fresh: Memory = {
       stamp: 0n,
       promised: this.floor,
-      fenced: 0n,
+      fenced: this.floor,
       last: this.floor,
       earlier: null,
-      forgotten: 0n,
+      forgotten: this.floor,
     };
     this.keys.set(name, fresh);
     return fresh;

@@ -135,7 +135,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "late-help",
     file: RULES,
-    find: "|| last > fence || state.prev",
+    find: "|| promised > fence || state.prev",
     replace: "|| state.prev",
     by: "test/contract/protocol.test.ts",
     test: "",

@@ -66,7 +66,7 @@ test.each<[keyof typeof STATES, keyof typeof CHANGES, bigint, bigint | null, boo
 
 const memory = (fenced: bigint, last: bigint): Memory => ({
   stamp: 0n,
-  promised: 0n,
+  promised: fenced > last ? fenced : last,
   fenced,
   last,
   earlier: null,
