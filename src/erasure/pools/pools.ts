@@ -342,7 +342,7 @@ export class Pools implements Store {
     const above = located === null ? await this.newestStamp(path) : highestOf(located);
     const at = { key: path, located, above, background: this.background };
     if (change.kind === "put") return await putVersion(at, change);
-    if (change.kind !== "delete-marker") return await changeOld(at, change);
+    if (change.kind !== "delete-marker") return await changeOld(at, change, request.isPlainRemoval === true);
     const set = located?.versions[0]?.set ?? (await this.setForWrite(path, 0, true));
     return await putDeleteMarker(at, set, change.versionId);
   }

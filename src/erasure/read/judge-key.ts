@@ -34,6 +34,8 @@ export interface SetShape {
   readonly dataShards: number;
   /** Positions of drives that came empty and are being rebuilt: what such a drive lacks proves nothing. */
   readonly rebuilding: ReadonlySet<number>;
+  /** Whether other nodes write to the set. */
+  readonly isShared?: boolean;
 }
 /** An operation is in doubt, and the drives that answered cannot tell whether it counts. */
 export class InDoubt extends QuorumError {
@@ -131,7 +133,7 @@ export function judgeKey(
   states: readonly (KeyState | undefined)[],
   behind: ReadonlySet<number> | null,
 ): Judged {
-  const verdict = judgeDoubts(states, (state) => doubtQuorum(state, set.size, set.dataShards));
+  const verdict = judgeDoubts(states, (state) => doubtQuorum(state, set.size, set.dataShards), set.isShared);
   if (verdict.kind === "unknown") throw new InDoubt(key, verdict.stamp);
   const metas: (XlMeta | null | undefined)[] = [];
   const views: View[] = [];

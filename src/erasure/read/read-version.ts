@@ -158,7 +158,8 @@ function settled(set: ErasureSet, reading: KeyReading, how: Ask, by = judge): Pr
 /**
  * True if the answers may be from before and after a change. Where several nodes write, that is so if fewer drives than
  * meet every write show the newest change: an answer without it may also be from before a change that it followed.
- * It is also so if half of the drives show it, and the other half a version that it may have removed.
+ * It is also so if no more than half of the drives show a version with its metadata. The others may have removed it. Or
+ * the write was refused, and was settled after a newer one that these answers do not show.
  */
 function mayBeMoving(set: ErasureSet, { merged, states }: KeyReading): boolean {
   if (merged.hasTraces || !set.resources.stamps.isShared) return merged.hasTraces;
@@ -169,8 +170,8 @@ function mayBeMoving(set: ErasureSet, { merged, states }: KeyReading): boolean {
     shown = state.stamp === newest ? shown + 1 : 1;
     newest = state.stamp;
   }
-  if (2 * shown !== set.size) return 2 * shown < set.size;
-  return merged.versions.some(({ copies }) => copies.every((position) => states[position]?.stamp !== newest));
+  if (2 * shown < set.size) return true;
+  return merged.versions.some(({ holders }) => holders.length < deleteQuorum(set.size));
 }
 
 /** A write that was settled between two answers may have reached drives that answered earlier. */

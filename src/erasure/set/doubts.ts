@@ -5,6 +5,7 @@
  * Stamps prove what a drive took, but a drive forgets those of settled operations. Then its versions are the evidence.
  */
 import type { KeyState, Stamp } from "../../storage/drive/drive.ts";
+import { later } from "../../storage/drive/key-memory.ts";
 import { changedAt } from "../../storage/xl-meta/version-stamp.ts";
 import { versionsIn } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
@@ -46,10 +47,10 @@ function versionsOf(meta: Uint8Array | null): readonly XlVersion[] {
 
 /**
  * What a drive's state tells of an operation. "settled": the drive took it and knows that it counts. "taken": the drive
- * took it, or lacks what it removed. "not": neither. "untold": the drive lacks keys that it should have, so that it
- * cannot tell.
+ * took it. "absent": the operation is a removal, and the drive lacks the version and has promised the stamp. "not":
+ * none of these. "untold": the drive lacks keys that it should have, so that it cannot tell.
  */
-export type Evidence = "settled" | "taken" | "not" | "untold";
+export type Evidence = "settled" | "taken" | "absent" | "not" | "untold";
 
 export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
   const { stamp } = doubt;
@@ -62,7 +63,32 @@ export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
   if ([...own, ...versionsOf(state.meta)].some(({ header }) => removed.includes(header.versionId))) return "not";
   if (state.lacksKeys === true) return "untold";
   // A drive that has not promised may still be given the version.
-  return removed.length > 0 && state.promised >= stamp ? "taken" : "not";
+  return removed.length > 0 && state.promised >= stamp ? "absent" : "not";
+}
+
+/**
+ * True if the drive lacks the version that the removal `doubt` names, and has a put in doubt. That put may rest on the
+ * version, so it must be decided before the drive counts for the removal or against it.
+ */
+export function hasRival(state: KeyState, doubt: KeyState): boolean {
+  const { removed } = changeOf(doubt);
+  if (state.prev === null || removed.length === 0 || removed.some((id) => hasVersion(settledOf(state), id)))
+    return false;
+  return changeOf(state).put.length > 0;
+}
+
+export function hasVersion(meta: Uint8Array | null, versionId: string): boolean {
+  return versionsOf(meta).some(({ header }) => header.versionId === versionId);
+}
+
+/** True if the drive has nothing newer than `holder` had before the operation that it has in doubt. */
+export function mayBeHelped(state: KeyState, holder: KeyState): boolean {
+  return holder.prev !== null && lastChange(state) <= lastChange(holder.prev);
+}
+
+/** A drive that has forgotten the stamp of a change of metadata still has it in the version. */
+function lastChange({ stamp, meta }: Pick<KeyState, "stamp" | "meta">): Stamp {
+  return versionsOf(meta).reduce((most, version) => later(most, changedAt(version)), stamp);
 }
 
 /** True if the drive has a version with this id that is older than the stamp, settled or in doubt. */
@@ -72,7 +98,7 @@ export function keepsVersion(state: KeyState, versionId: string, stamp: Stamp): 
 }
 
 /** The part of a drive's state that is not in doubt. */
-function settledOf(state: KeyState): Uint8Array | null {
+export function settledOf(state: KeyState): Uint8Array | null {
   return state.prev === null ? state.meta : state.prev.meta;
 }
 
@@ -109,10 +135,14 @@ export type DoubtVerdict =
  * Decides, newest first, which operations in doubt count. One that W drives took, or that a drive has settled, counts.
  * One that can no longer reach W is to be rolled back, and the state before it is judged next. If silent drives could
  * still complete W, the verdict is "unknown". `quorumOf`: W of the operation in doubt.
+ *
+ * `isShared`: other nodes write. A drive that lacks a version may then still take a write that rests on it, so that
+ * only a resolver's fence makes it count for a removal.
  */
 export function judgeDoubts(
   states: readonly (KeyState | undefined)[],
   quorumOf: (state: KeyState) => number,
+  isShared = false,
 ): DoubtVerdict {
   let known = states.filter((s) => s !== undefined);
   const silent = states.length - known.length;
@@ -120,8 +150,8 @@ export function judgeDoubts(
   const rollBack = new Set<Stamp>();
   for (const [stamp, doubt] of [...doubtful].sort(([a], [b]) => (a > b ? -1 : 1))) {
     const evidence = known.map((state) => evidenceOf(state, doubt));
-    const holders = evidence.filter((found) => found === "taken").length;
-    const untold = evidence.filter((found) => found === "untold").length;
+    const holders = evidence.filter((found) => found === "taken" || (found === "absent" && !isShared)).length;
+    const untold = evidence.filter((found) => found === "untold" || (found === "absent" && isShared)).length;
     const quorum = quorumOf(doubt);
     if (holders >= quorum || evidence.includes("settled")) continue;
     if (holders + untold + silent >= quorum) return { kind: "unknown", stamp };

@@ -133,6 +133,10 @@ export class ErasureSet {
   get clock(): Clock {
     return this.resources.clock;
   }
+  /** Whether other nodes write to this set. */
+  get isShared(): boolean {
+    return this.resources.stamps.isShared;
+  }
   /** Data shards of the standard class. */
   get dataShards(): number {
     return this.size - this.standardParity;

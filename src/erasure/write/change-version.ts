@@ -6,7 +6,6 @@
 
 import type { Change, DataSource, ObjectPath, Stamp } from "../../storage/drive/drive.ts";
 import { PutTemplate } from "../../storage/drive/put-template.ts";
-import { STAMP_KEY, stampEntry } from "../../storage/xl-meta/version-stamp.ts";
 import { headerOf, INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { encodeDeleteMarker, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { KeyReading } from "../read/judge-key.ts";
@@ -17,6 +16,7 @@ import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum, type Merged, writeQuorum } from "../set/quorum.ts";
 import { commitChange } from "./commit-version.ts";
 import { otherPools } from "./other-pools.ts";
+import { patchChanges } from "./patch-changes.ts";
 import type { CommitPlan } from "./settle-write.ts";
 import { BLOCK_BYTES, type StagedShards } from "./write-shards.ts";
 
@@ -72,28 +72,30 @@ export async function putDeleteMarker(
 export async function changeOld(
   { key, located, background }: LockedKey,
   change: Extract<VersionChange, { kind: "patch" | "delete-version" }>,
+  isPlainRemoval: boolean,
 ): Promise<Committed> {
   const { versionId } = change;
   const holders = located?.versions.filter(({ merged }) => merged.header.versionId === versionId) ?? [];
-  const modTimeNs = holders[0]?.merged.header.modTime;
-  const changeAt = (at: Stamp): Change =>
-    change.kind === "patch" ? patchAt(change, modTimeNs ?? 0n, at) : { kind: "delete-version", versionId };
+  const [shown] = holders;
+  const removal: Change = { kind: "delete-version", versionId };
   const targets =
-    change.kind === "patch"
-      ? holders.slice(0, 1)
-      : poolsToClear(located?.pools ?? [], versionId, holders[0]?.set ?? null);
+    change.kind === "patch" ? holders.slice(0, 1) : poolsToClear(located?.pools ?? [], versionId, shown?.set ?? null);
   let stamp: Stamp = 0n;
   for (const { set, reading } of targets) {
     const plan: CommitPlan = {
       key,
       quorum: deleteQuorum(set.size),
       removes: change.kind === "delete-version",
-      changesAt: (at) => new Array<Change>(set.size).fill(changeAt(at)),
+      isPlainRemoval,
+      changesAt:
+        change.kind === "patch" && shown !== undefined
+          ? patchChanges(change, shown.merged, reading)
+          : () => new Array<Change>(set.size).fill(removal),
       reading,
     };
     stamp = await commitChange(set, plan, background);
   }
-  return { versionId, modTimeNs: modTimeNs ?? stamp };
+  return { versionId, modTimeNs: shown?.merged.header.modTime ?? stamp };
 }
 
 /** The pools from which a version must be removed: all with a copy, the one that clients see last. */
@@ -221,14 +223,4 @@ function deleteMarkerChanges(versionId: string, drives: number): ChangesAt {
     } as const;
     return new Array<Change>(drives).fill(put);
   };
-}
-
-/** A change of metadata. It names its stamp, because it keeps the version's time. */
-function patchAt(
-  { versionId, metaUsr, metaSys }: Extract<VersionChange, { kind: "patch" }>,
-  modTimeNs: bigint,
-  stamp: Stamp,
-): Change {
-  const system = new Map<string, Uint8Array | null>(metaSys ?? []).set(STAMP_KEY, stampEntry(stamp));
-  return { kind: "patch", versionId, modTimeNs, metaUsr: metaUsr ?? new Map(), metaSys: system };
 }

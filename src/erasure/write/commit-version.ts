@@ -25,19 +25,11 @@ import type { BackgroundWork } from "../set/background-work.ts";
 import { CommitRound, NOT_ASKED, type RoundAnswer } from "../set/commit-round.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet, Unsettled } from "../set/erasure-set.ts";
-import { type CommitVote, judgeCommit } from "../set/quorum.ts";
+import { type CommitVote, judgeCommit, type MergedVersion } from "../set/quorum.ts";
 import { Contest } from "./contest.ts";
-import { type Asking, type Fate, fateOf, mayBeCounted } from "./fate.ts";
+import { type Asking, type Fate, fateOf, removedIn } from "./fate.ts";
 import { keepUnchanged } from "./other-pools.ts";
-import {
-  type Changes,
-  type CommitPlan,
-  oweMissed,
-  settle,
-  settleDecided,
-  settleWithLate,
-  voteOf,
-} from "./settle-write.ts";
+import { type CommitPlan, oweMissed, settle, settleDecided, settleWithLate, voteOf } from "./settle-write.ts";
 
 const NONE: ReadonlySet<number> = new Set();
 const NO_STAMPS: readonly Stamp[] = [];
@@ -88,6 +80,8 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
   const name = nameOf(key);
   let contest: Contest | null = null;
   let floor = later(plan.reading?.highest ?? 0n, plan.above ?? 0n);
+  if (set.isShared && plan.reading !== null && plan.reading.merged.differing.length > 0)
+    await demandLevel(set, plan.reading, floor);
   try {
     for (;;) {
       const stamp = set.resources.stamps.above(floor);
@@ -118,9 +112,7 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
         return stamp;
       }
       contest ??= new Contest(set, key);
-      const isOpen = contest.isShared && mayBeCounted(asking, votes);
-      let fate: Fate =
-        !isOpen && verdict === "refused" && (await takeBack(set, key, stamp, votes)) ? "gone" : "unknown";
+      let fate: Fate = verdict === "refused" && (await takeBack(set, key, stamp, votes)) ? "gone" : "unknown";
       if (fate === "unknown" && contest.isShared) fate = await fateOf(set, asking, votes, contest);
       if (fate === "committed") {
         oweMissed(set, { plan, name, stamp, votes, changes: asking.changes, isFirstTry: false }, anew);
@@ -148,16 +140,37 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
   }
 }
 
+/**
+ * A removal leaves only a promise on a drive that lacks its version. Such a drive could count for the removal and then
+ * for a write that rests on the version. So half of the drives must have the version and have promised as much: they
+ * have shown that removal, or refuse it. Otherwise the drives are fenced, and the key must be read again.
+ */
+async function demandLevel(set: ErasureSet, { key, states, merged }: KeyReading, floor: Stamp): Promise<void> {
+  const fence = set.resources.stamps.above(floor);
+  const half = set.size - Math.floor(set.size / 2);
+  const promises = states.map((state) => (state === undefined ? 0n : later(state.promised, state.stamp)));
+  const isLevel = ({ copies }: MergedVersion): boolean => {
+    // A drive that has promised what no stamp can exceed takes no write.
+    const most = promises.filter((promised, i) => !copies.includes(i) && promised < fence).reduce(later, 0n);
+    return copies.filter((i) => (promises[i] as Stamp) >= most).length >= Math.min(half, copies.length);
+  };
+  if (merged.versions.every(isLevel)) return;
+  const fenced = await set.each((drive, i) =>
+    states[i] === undefined ? Promise.resolve(good(null)) : drive.fence(key, fence),
+  );
+  const failures = fenced.flatMap((answer, i) => (answer.ok || states[i] === undefined ? [] : [answer.error]));
+  const { words, detail } = reasonsOf(failures);
+  const error = new QuorumError("WriteQuorum", `the drives differ in ${nameOf(key)}${words}`, detail);
+  const hasPromised = (i: number): boolean => fenced[i]?.ok === true;
+  const mayLevel = merged.versions.every((one) => isLevel(one) || one.copies.filter(hasPromised).length >= half);
+  throw mayLevel ? new Overtaken(key, error) : error;
+}
+
 async function demandUnchanged(pools: readonly PoolReading[], stamp: Stamp, background: BackgroundWork): Promise<void> {
   const kept = await Promise.all(pools.map((pool) => keepUnchanged(pool, stamp, background)));
   const changed = pools[kept.indexOf(false)];
   if (changed === undefined) return;
   throw new Overtaken(changed.reading.key, new QuorumError("WriteQuorum", "the key was changed in another pool"));
-}
-
-function removedIn(changes: Changes): readonly string[] {
-  const change = changes.find((found) => found !== null);
-  return change?.kind === "delete-version" ? [change.versionId] : [];
 }
 
 function failureOf(

@@ -4,13 +4,13 @@
  * whether it has the write.
  *
  * That a few drives have the write settled does not prove that it counts. Resolvers also settle a refused write when a
- * later one has replaced its version, because they cannot tell the difference.
+ * later one has replaced or removed its version, because they cannot tell the difference.
  */
 import { good } from "../../core/fan-out.ts";
-import type { CommitTerms, DriveOutcome, FenceAnswer, Stamp } from "../../storage/drive/drive.ts";
+import type { CommitTerms, Drive, FenceAnswer, Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
-import { keepsVersion } from "../set/doubts.ts";
+import { hasVersion, keepsVersion, mayBeHelped, settledOf } from "../set/doubts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { type CommitVote, deleteQuorum } from "../set/quorum.ts";
 import type { Contest } from "./contest.ts";
@@ -18,6 +18,8 @@ import { type Changes, type CommitPlan, mayHold } from "./settle-write.ts";
 
 /** How often the drives are asked, unless rivals are in the way. */
 const LOOKS = 5;
+/** How often they are asked for a write that its node could finish. The pauses between the further looks grow. */
+const FINISHING_LOOKS = 14;
 /** A refusal proves something for so many ms. Later its drive may have been replaced and rebuilt. */
 const REFUSAL_MS = 10_000;
 
@@ -38,40 +40,21 @@ interface Witness {
   readonly vote: CommitVote | undefined;
   /** Null: the drive did not answer the fence. */
   readonly fenced: FenceAnswer | null;
-  /** Null: the drive did not tell, or may still be given the write. */
+  /** Null: the drive cannot tell, or may still be given the write. */
   readonly has: boolean | null;
   readonly isInDoubt: boolean;
   /** The write is a removal, and the drive still has the version. */
   readonly keeps: boolean;
 }
 
-/**
- * True if readers may count a removal that was refused: for them a drive without the version has done its part,
- * whatever it has answered. Such a removal must not be taken back without a fence.
- */
-export function mayBeCounted(asking: Asking, votes: readonly CommitVote[]): boolean {
-  // After a guess nobody knows what the drives that refused it have.
-  const isGuess = asking.plan.reading?.isGuess === true;
-  const done = votes.filter((vote, i) => mayHold(vote) || isGuess || hadNothingToRemove(asking, i));
-  return asking.plan.removes && votes.some(mayHold) && done.length >= asking.plan.quorum;
+/** What the drives say under one fence. */
+interface Hearing {
+  readonly fence: Stamp;
+  readonly witnesses: readonly Witness[];
 }
 
-/** True if the write is a removal, and the drive did not have the version when it was read. */
-function hadNothingToRemove({ plan: { reading }, changes }: Asking, position: number): boolean {
-  const change = changes[position];
-  const state = reading?.states[position];
-  if (change?.kind !== "delete-version" || state === undefined || state.lacksKeys === true) return false;
-  const version = reading?.merged.versions.find(({ header }) => header.versionId === change.versionId);
-  return isReadable(state.meta) && version?.copies.includes(position) === false;
-}
-
-/** True if the drive has promised, and counts for a removal although it has not taken it. */
-function isRidOfVersion(asking: Asking, { fenced, keeps }: Witness, position: number): boolean {
-  if (fenced?.promised !== true || keeps) return false;
-  if (asking.plan.reading?.isGuess !== true) return hadNothingToRemove(asking, position);
-  const { meta, prev, lacksKeys } = fenced.state;
-  return meta === null && prev === null && lacksKeys !== true;
-}
+/** "short": the write never had its quorum, and may be taken back. */
+type Finding = "committed" | "short" | "open";
 
 /** `votes`: the answers to the write itself. */
 export async function fateOf(
@@ -80,61 +63,129 @@ export async function fateOf(
   votes: readonly CommitVote[],
   contest: Contest,
 ): Promise<Fate> {
-  const { quorum, removes } = asking.plan;
+  const [removed] = removedIn(asking.changes);
   let isRivalled = false;
   for (let look = 0; look < LOOKS || (isRivalled && (await contest.mayTryAgain())); look++) {
     await contest.pause();
-    const { fence, witnesses } = await hear(set, asking, votes);
-    const holders = witnesses.filter(({ has }) => has === true);
-    // No write passes half of the drives without deciding this one first. A removal is proven by what is left.
-    const isProof = removes
-      ? witnesses.filter(({ fenced, keeps }) => fenced !== null && !keeps).length >= quorum
-      : holders.length > set.size - deleteQuorum(set.size);
-    if (holders.length >= quorum || (isProof && holders.some(({ isInDoubt }) => !isInDoubt))) return "committed";
-    const isWithout = (witness: Witness, i: number): boolean =>
-      witness.has === true || isRidOfVersion(asking, witness, i);
-    if (holders.length > 0 && witnesses.filter(isWithout).length >= quorum) return "committed";
-    const isShort = witnesses.filter(({ has }) => has === false).length > set.size - quorum;
-    if (isShort && (await isGone(set, asking, fence, witnesses))) return "gone";
+    const hearing = await hear(set, asking, votes);
+    const { witnesses } = hearing;
+    const found = removed === undefined ? judgeWrite(asking, witnesses) : judgeRemoval(asking, removed, witnesses);
+    if (found === "committed") return found;
+    if (found === "short" && (await isGone(set, asking, hearing))) return "gone";
+    if (found === "open" && (await finish(set, asking, hearing))) return "committed";
+    const answered = count(witnesses, ({ fenced }) => fenced !== null);
+    const mayFinish = answered >= asking.plan.quorum && isHalf(witnesses, ({ isInDoubt }) => isInDoubt);
     isRivalled =
-      witnesses.every(({ fenced }) => fenced !== null) &&
+      (answered === set.size || (mayFinish && look < FINISHING_LOOKS)) &&
       witnesses.some(({ fenced, isInDoubt }) => isInDoubt || fenced?.promised === false);
   }
   return "unknown";
 }
 
+/** The id of the version that the changes remove, if they do. */
+export function removedIn(changes: Changes): readonly string[] {
+  const change = changes.find((found) => found !== null);
+  return change?.kind === "delete-version" ? [change.versionId] : [];
+}
+
+function count(witnesses: readonly Witness[], isCounted: (witness: Witness, position: number) => boolean): number {
+  return witnesses.filter(isCounted).length;
+}
+
+/** No write passes half of the drives without deciding what these have in doubt. */
+function isHalf(witnesses: readonly Witness[], isCounted: (witness: Witness) => boolean): boolean {
+  return count(witnesses, isCounted) > witnesses.length - deleteQuorum(witnesses.length);
+}
+
+function isHolder({ has }: Witness): boolean {
+  return has === true;
+}
+function hasSettled({ has, isInDoubt }: Witness): boolean {
+  return has === true && !isInDoubt;
+}
+
+function judgeWrite({ plan: { quorum } }: Asking, witnesses: readonly Witness[]): Finding {
+  if (count(witnesses, isHolder) >= quorum) return "committed";
+  if (isHalf(witnesses, isHolder) && witnesses.some(hasSettled)) return "committed";
+  return count(witnesses, ({ has }) => has === false) > witnesses.length - quorum ? "short" : "open";
+}
+
+/**
+ * Drives that lack the version count for every removal of it. So only a quorum of its own shows that this removal took
+ * the version. For a plain removal it is enough that the version is gone.
+ */
+function judgeRemoval(asking: Asking, versionId: string, witnesses: readonly Witness[]): Finding {
+  const { quorum, isPlainRemoval = false } = asking.plan;
+  if (count(witnesses, ({ has, vote }) => has === true || vote === "missing") >= quorum) return "committed";
+  if (isPlainRemoval && isVersionGone(quorum, versionId, witnesses)) return "committed";
+  const isAgainst = ({ has, fenced }: Witness, position: number): boolean =>
+    has === false &&
+    fenced !== null &&
+    (hasVersion(settledOf(fenced.state), versionId) || hadVersion(asking, position));
+  return count(witnesses, isAgainst) > witnesses.length - quorum ? "short" : "open";
+}
+
+function isVersionGone(quorum: number, versionId: string, witnesses: readonly Witness[]): boolean {
+  const left = count(witnesses, ({ fenced, keeps }) => fenced !== null && !keeps);
+  if (witnesses.some(hasSettled) && left >= quorum) return true;
+  const isRid = ({ has, fenced }: Witness): boolean => {
+    if (has === true || fenced?.promised !== true) return has === true;
+    const { meta, prev, lacksKeys } = fenced.state;
+    return prev === null && lacksKeys !== true && isReadable(meta) && !hasVersion(meta, versionId);
+  };
+  return witnesses.some(isHolder) && count(witnesses, isRid) >= quorum;
+}
+
+/** True if the write is a removal, and the drive had the version when it was read. */
+function hadVersion({ plan: { reading }, changes }: Asking, position: number): boolean {
+  const [removed] = removedIn(changes);
+  const version = reading?.merged.versions.find(({ header }) => header.versionId === removed);
+  return reading?.isGuess !== true && version?.copies.includes(position) === true;
+}
+
 /** Fences the drives, and asks those that nobody can give the write any more whether they have it. */
-async function hear(
-  set: ErasureSet,
-  { plan: { key }, changes, terms }: Asking,
-  votes: readonly CommitVote[],
-): Promise<{ readonly fence: Stamp; readonly witnesses: readonly Witness[] }> {
+async function hear(set: ErasureSet, asking: Asking, votes: readonly CommitVote[]): Promise<Hearing> {
+  const { plan, changes, terms } = asking;
   let highest = terms.stamp;
-  for (const state of await set.each((drive) => drive.read(key)))
+  for (const state of await set.each((drive) => drive.read(plan.key)))
     if (state.ok) highest = later(highest, later(state.value.promised, state.value.stamp));
   const fence = set.resources.stamps.above(highest);
-  const fences = await set.each((drive) => drive.fence(key, fence));
-  const answers = await set.each((drive, i) => {
-    const change = changes[i] ?? null;
-    if (change === null || !isClosedTo(fences[i], terms.stamp)) return Promise.resolve(good(null));
-    return drive.commit(key, change, terms);
+  const fences = await set.each((drive) => drive.fence(plan.key, fence));
+  const answers = await set.each(async (drive, position) => {
+    const fenced = fences[position];
+    if (fenced?.ok !== true || !isClosedTo(fenced.value, terms.stamp)) return good(null);
+    return good(fenced.value.state.stamp === terms.stamp || (await hasWrite(drive, position, asking)));
   });
+  const [removed] = removedIn(changes);
   const witnesses = answers.map((answer, i): Witness => {
     const fenced = fences[i]?.ok === true ? fences[i].value : null;
-    const has = answer.ok && answer.value !== null ? answer.value.accepted : null;
-    const isInDoubt = fenced !== null && fenced.state.prev !== null && fenced.state.stamp === terms.stamp;
-    const change = changes[i];
-    const isKept = fenced !== null && change?.kind === "delete-version" && !isInDoubt;
-    const keeps = isKept && keepsVersion(fenced.state, change.versionId, terms.stamp);
-    return { vote: votes[i], fenced, has, isInDoubt, keeps };
+    const isShown = fenced?.state.stamp === terms.stamp;
+    const told = answer.ok ? answer.value : null;
+    // A drive that came back empty may have had the write.
+    const isLost = told === false && fenced?.state.lacksKeys === true && mayHold(votes[i]);
+    const has = isLost ? null : told;
+    const keeps =
+      fenced !== null && !isShown && removed !== undefined && keepsVersion(fenced.state, removed, terms.stamp);
+    return { vote: votes[i], fenced, has, isInDoubt: isShown && fenced.state.prev !== null, keeps };
   });
   return { fence, witnesses };
 }
 
+/** Null: the drive cannot tell. */
+async function hasWrite(drive: Drive, position: number, asking: Asking): Promise<boolean | null> {
+  const { plan, changes, terms } = asking;
+  const change = changes[position] ?? null;
+  const again = change === null ? null : await drive.commit(plan.key, change, terms);
+  if (again?.ok !== true) return null;
+  if (again.value.accepted) return true;
+  // A drive that has forgotten the write refuses it too. A restore tells the difference. It does not name the fence:
+  // if it came late, it would undo the help that is given under that fence.
+  const isWithout = await drive.restore(plan.key, terms.stamp, terms.stamp);
+  return isWithout.ok && isWithout.value ? false : null;
+}
+
 /** True if nobody can give the write to the drive any more: it has promised, or has settled a newer one. */
-function isClosedTo(answer: DriveOutcome<FenceAnswer> | undefined, stamp: Stamp): boolean {
-  if (answer?.ok !== true) return false;
-  const { promised, state } = answer.value;
+function isClosedTo({ promised, state }: FenceAnswer, stamp: Stamp): boolean {
   return promised || (state.prev ?? state).stamp > stamp;
 }
 
@@ -143,20 +194,43 @@ function isClosedTo(answer: DriveOutcome<FenceAnswer> | undefined, stamp: Stamp)
  * may count a drive that came back empty for it. It is also gone if it is in doubt nowhere, and so many drives that
  * refused it, or that keep the version which it removes, show that it never had its quorum.
  */
-async function isGone(set: ErasureSet, asking: Asking, fence: Stamp, witnesses: readonly Witness[]): Promise<boolean> {
+async function isGone(set: ErasureSet, asking: Asking, { fence, witnesses }: Hearing): Promise<boolean> {
   const { plan, terms, askedMs } = asking;
-  const isRefuser = ({ vote, has, fenced }: Witness): boolean =>
-    vote === "refused" && has === false && fenced?.state.lacksKeys !== true;
-  const answers = await set.each((drive, i) => {
-    const witness = witnesses[i] as Witness;
-    const isAsked = mayHold(witness.vote) || isRefuser(witness);
-    return isAsked ? drive.restore(plan.key, fence, terms.stamp) : Promise.resolve(good(true));
-  });
-  const confirms = (i: number): boolean => answers[i]?.ok === true && answers[i].value;
-  const keepers = witnesses.filter(({ vote }, i) => mayHold(vote) && !confirms(i));
+  const mayKeep = ({ vote, has }: Witness): boolean => mayHold(vote) && has !== false;
+  const answers = await set.each((drive, i) =>
+    mayKeep(witnesses[i] as Witness) ? drive.restore(plan.key, fence, terms.stamp) : Promise.resolve(good(true)),
+  );
+  const keepers = witnesses.filter((witness, i) => mayKeep(witness) && !(answers[i]?.ok === true && answers[i].value));
   if (keepers.length === 0) return true;
   if (keepers.some(({ fenced, isInDoubt }) => fenced === null || isInDoubt)) return false;
-  if (plan.removes) return witnesses.filter(({ keeps }) => keeps).length > set.size - plan.quorum;
-  const refusers = witnesses.filter((witness, i) => isRefuser(witness) && confirms(i));
-  return refusers.length > set.size - plan.quorum && set.clock.elapsedMs() - askedMs < REFUSAL_MS;
+  const isRecent = set.clock.elapsedMs() - askedMs < REFUSAL_MS;
+  const isRefuser = ({ vote, has, fenced }: Witness, position: number): boolean =>
+    vote === "refused" &&
+    has === false &&
+    fenced?.state.lacksKeys !== true &&
+    (!plan.removes || hadVersion(asking, position));
+  return count(witnesses, (one, i) => one.keeps || (isRecent && isRefuser(one, i))) > set.size - plan.quorum;
+}
+
+/**
+ * Helps drives to a write that half of the drives have in doubt. A resolver may find too few shards for that, but the
+ * writer has all of them. True: the quorum has the write.
+ */
+async function finish(set: ErasureSet, { plan, changes, terms }: Asking, hearing: Hearing): Promise<boolean> {
+  const { fence, witnesses } = hearing;
+  const isFencedHolder = ({ fenced, isInDoubt }: Witness): boolean => isInDoubt && fenced?.promised === true;
+  const holder = witnesses.find(isFencedHolder)?.fenced?.state;
+  if (holder === undefined || !isHalf(witnesses, isFencedHolder)) return false;
+  const given = witnesses.map(({ has, fenced }, position) =>
+    has === false && fenced?.promised === true && mayBeHelped(fenced.state, holder)
+      ? (changes[position] ?? null)
+      : null,
+  );
+  const wanted = plan.quorum - count(witnesses, isFencedHolder);
+  if (given.filter((change) => change !== null).length < wanted) return false;
+  const answers = await set.each((drive, position) => {
+    const change = given[position] ?? null;
+    return change === null ? Promise.resolve(good(false)) : drive.help(plan.key, fence, terms.stamp, change);
+  });
+  return answers.filter((answer) => answer.ok && answer.value).length >= wanted;
 }

@@ -14,12 +14,13 @@ import {
 } from "../../storage/drive/drive.ts";
 import { readMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
-import { type AnyVersion, decodeVersion, encodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
+import { decodeVersion, encodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { KeyReading } from "../read/judge-key.ts";
 import { shardSources } from "../read/open-version.ts";
 import { changeOf } from "../set/doubts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { MergedVersion } from "../set/quorum.ts";
+import { patchBetween } from "./patch-changes.ts";
 import { rebuildFiles, rebuildInline } from "./rebuild-shards.ts";
 
 export interface Helping {
@@ -76,7 +77,11 @@ async function changeFor(
   const { versionId, modTime } = version.header;
   const body = decodeVersion(version.body);
   const before = versionIn(doubt.prev?.meta ?? null, versionId);
-  if (before?.header.modTime === modTime) return patchBetween(versionId, decodeVersion(before.body), body);
+  if (before?.header.modTime === modTime) {
+    const answer = answers[position];
+    const held = versionIn(answer?.ok === true ? answer.value.state.meta : null, versionId);
+    return patchBetween(held?.header.modTime === modTime ? held : before, version);
+  }
   const data = { kind: "none" } as const;
   if (body.type !== 1) return { kind: "put", body: version.body, versionId, dataDir: "", data };
   const shard = (body.distribution[position] ?? 1) - 1;
@@ -115,31 +120,4 @@ function holdersOf(
   const merged = { versions: [], undecided: [], differing: [], hasTraces: false };
   const reading = { key, states, metas, merged, highest: 0n, rolledBack: new Set<Stamp>(), partial: false };
   return [reading, { header: version.header, holders, copies: holders }];
-}
-
-/** What turns the metadata of one version into those of the other. */
-function patchBetween(versionId: string, from: AnyVersion, to: AnyVersion): Change | null {
-  if (from.type === 3 || to.type === 3) return null;
-  const usr = (one: AnyVersion): ReadonlyMap<string, string> => (one.type === 1 ? one.metaUsr : new Map());
-  return {
-    kind: "patch",
-    versionId,
-    modTimeNs: to.modTime,
-    metaUsr: differences(usr(from), usr(to)),
-    metaSys: differences(from.metaSys, to.metaSys),
-  };
-}
-
-/** Name → value for what is new or other in `to`, null for what it lacks. */
-function differences<T extends string | Uint8Array>(
-  from: ReadonlyMap<string, T>,
-  to: ReadonlyMap<string, T>,
-): ReadonlyMap<string, T | null> {
-  const found = new Map<string, T | null>();
-  for (const name of from.keys()) if (!to.has(name)) found.set(name, null);
-  for (const [name, value] of to) {
-    const old = from.get(name);
-    if (old === undefined || !Buffer.from(old as string).equals(Buffer.from(value as string))) found.set(name, value);
-  }
-  return found;
 }

@@ -15,7 +15,7 @@ import {
   type Stamp,
 } from "../../storage/drive/drive.ts";
 import type { Committed } from "../set/damage.ts";
-import { doubtCopies, doubtQuorum, evidenceOf, removedBy } from "../set/doubts.ts";
+import { doubtCopies, doubtQuorum, evidenceOf, hasRival, mayBeHelped, removedBy } from "../set/doubts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { type Helping, helpDrives } from "./help-drives.ts";
 
@@ -51,10 +51,7 @@ export async function decideNewest(
   const seen = await set.each((drive) => drive.read(key));
   for (const [position, answer] of seen.entries()) if (answer.ok) set.learn(position, answer.value);
   const states = seen.map((o) => (o.ok ? o.value : undefined));
-  const newest = states.reduce<(typeof states)[number]>(
-    (top, s) => (s !== undefined && s.prev !== null && (top === undefined || s.stamp > top.stamp) ? s : top),
-    undefined,
-  );
+  const newest = nextDoubt(states);
   if (newest === undefined) return { kind: "clear", stamp: 0n, removed: [] };
   const { stamp } = newest;
   const removed = removedBy(newest);
@@ -78,6 +75,13 @@ export async function decideNewest(
   return { kind: back.every((o, i) => set.drives[i] === null || (o.ok && o.value)) ? kind : "waiting", stamp, removed };
 }
 
+/** The state of a drive with the newest operation in doubt. If that is a removal, its rivals come first. */
+function nextDoubt(states: readonly (KeyState | undefined)[]): KeyState | undefined {
+  const doubts = states.filter((state): state is KeyState => state !== undefined && state.prev !== null);
+  const [newest] = doubts.sort((a, b) => Number(b.stamp - a.stamp));
+  return newest === undefined ? undefined : (doubts.find((state) => hasRival(state, newest)) ?? newest);
+}
+
 interface Votes {
   readonly kind: "settled" | "restored" | "waiting";
   /** How many drives have the operation, and how many need it. */
@@ -99,8 +103,9 @@ function judge(set: ErasureSet, answers: readonly DriveOutcome<FenceAnswer>[], d
     set.learn(position, state);
     const evidence = evidenceOf(state, doubt);
     if (evidence === "settled") return as(evidence);
+    if (hasRival(state, doubt)) continue;
     if (evidence === "untold") lost++;
-    else if (evidence === "taken") holders += promised ? 1 : 0;
+    else if (evidence === "taken" || evidence === "absent") holders += promised ? 1 : 0;
     else if (promised) without.push(position);
   }
   if (holders >= quorum) return as("settled");
@@ -122,8 +127,9 @@ async function helped(
 ): Promise<boolean> {
   const { answers, doubt } = helping;
   if (holders < doubtCopies(doubt, set.size, set.dataShards)) return false;
-  const before = doubt.prev?.stamp ?? 0n;
-  const able = without.filter((i) => answers[i]?.ok === true && answers[i].value.state.stamp <= before);
+  // Drives that lack a version count as holders of its removal, also after its writer has taken that back.
+  if (!answers.some((one) => one.ok && one.value.promised && one.value.state.stamp === doubt.stamp)) return false;
+  const able = without.filter((i) => answers[i]?.ok === true && mayBeHelped(answers[i].value.state, doubt));
   if (holders + able.length < quorum) return false;
   return holders + (await helpDrives(set, helping, able, quorum - holders)) >= quorum;
 }

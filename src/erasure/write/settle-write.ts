@@ -22,6 +22,8 @@ export interface CommitPlan {
   readonly quorum: number;
   /** The change removes a version: a drive that does not have it has done its part. */
   readonly removes: boolean;
+  /** The client is told the same whether this removal took the version or another one did. */
+  readonly isPlainRemoval?: boolean;
   /** The commit waits for every drive that does not hang, because the next step asks every drive for the result. */
   readonly wantsAll?: boolean;
   /** The change for each drive, by position. Null: the drive failed while data were staged, and cannot take it. */

@@ -16,6 +16,8 @@ export const PATH = { bucket: "bucket", path: key };
 type Effect = (deliver: () => Promise<unknown>, ended: Promise<void>) => Promise<unknown>;
 export const REFUSED: Effect = () => Promise.resolve(bad(new DriveError("Faulty", "away")));
 export const DELAYED: Effect = (deliver, ended) => ended.then(deliver);
+/** The drive never gets the call. The caller gets a timeout in the end. */
+export const LOST: Effect = (_, ended) => ended.then(() => bad(new DriveError("Timeout", "no answer")));
 /** The drive gets the call at once. The caller gets a timeout in the end. */
 export const UNANSWERED: Effect = (deliver, ended) =>
   Promise.all([deliver(), ended]).then(() => bad(new DriveError("Timeout", "no answer")));
@@ -78,6 +80,14 @@ export class Race {
     const end = this.disturb(node, "all", without, REFUSED);
     await this.all.time.finish(this.clients.get({ node, key }, { id }));
     await end();
+  }
+
+  /** Stops and starts a node, so that its drive forgets the stamps of the key. */
+  async restart(node: number): Promise<void> {
+    await this.all.time.finish(this.all.store(node).flush());
+    await this.all.time.finish(this.all.node(node).stop());
+    await this.all.time.finish(this.all.node(node).start());
+    await this.all.time.pass(2_000);
   }
 
   /** `outcomes`: of all operations in the order of their beginning, and for a read the content that it saw. */

@@ -9,7 +9,7 @@ import type { CommitRequest } from "../../../src/erasure/read/store.ts";
 import { resolveDoubt } from "../../../src/erasure/write/resolve-doubt.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { NO_SIGNAL } from "../simulated-store.ts";
-import { DELAYED, key, PATH, Race, REFUSED, UNANSWERED } from "./race.ts";
+import { DELAYED, key, LOST, PATH, Race, REFUSED, UNANSWERED } from "./race.ts";
 
 test("a drive that missed a removal does not bring the key back", async () => {
   const at = await Race.start();
@@ -287,13 +287,11 @@ test("a removal that readers have counted is not taken back because a drive with
   const stamp = at.set(3).resources.stamps.above(0n);
   for (const drive of at.set(3).drives.slice(2)) await at.run((drive as Drive).fence(PATH, stamp));
   await at.get(3);
-  at.disturb(1, "restore", [1, 2], (deliver) => {
-    // No second try hides it.
-    for (const call of ["read", "commit"] as const) at.disturb(1, call, [1, 2, 3, 4], DELAYED);
-    return deliver();
-  });
+  // No second try hides it from the next read.
+  const again = at.disturb(1, "read", [1, 2, 3, 4], DELAYED);
   await commit();
   await at.get(3);
+  await again();
   at.expect("ok ok 0 0");
 });
 
@@ -348,4 +346,61 @@ test("a drive that is still to get a version has not taken its removal", async (
   await put();
   await at.get(3);
   at.expect("ok unknown 1 1");
+});
+
+test("a write that its drives have forgotten is not said to have failed", async () => {
+  const at = await Race.start();
+  at.disturb(1, "commit", [1], REFUSED);
+  const timeout = at.disturb(1, "commit", [2, 3, 4], UNANSWERED);
+  await at.put(1);
+  await at.get(2);
+  await at.put(2);
+  for (const node of [2, 3, 4]) await at.restart(node);
+  await timeout();
+  await at.get(3);
+  at.expect("ok unknown 2 ok 3");
+});
+
+test("a removal that arrives after it was taken back has no effect", async () => {
+  const at = await Race.start({ nodes: 3, parity: 1 });
+  const held: (() => Promise<unknown>)[] = [];
+  at.disturb(1, "commit", [2, 3], REFUSED);
+  at.disturb(1, "commit", [1], (deliver) => {
+    held.push(deliver);
+    return LOST(deliver, Promise.resolve());
+  });
+  await at.run(at.clients.removeIf({ node: 1, key }, 1));
+  for (const deliver of held) await at.run(deliver());
+  await at.get(2, [3]);
+  at.expect("ok failed 1");
+});
+
+test.each([900, 60_000])(
+  "with no drive to spare, a write of %d bytes that met the doubt of another one is finished by its node",
+  async (size) => {
+    const at = await Race.start({ parity: 1 });
+    for (const node of [1, 3]) at.disturb(node, "all", [4], REFUSED);
+    for (const call of ["read", "fence", "restore"] as const) at.disturb(2, call, [4], REFUSED);
+    const settle = at.disturb(1, "settle", [3], DELAYED);
+    await at.put(1);
+    const timeout = at.disturb(2, "commit", [4], LOST);
+    await at.run(at.clients.put({ node: 2, key }, size));
+    await settle();
+    await timeout();
+    await at.get(3);
+    at.expect("ok ok ok 3");
+  },
+);
+
+test("with no drive to spare, of two writes at once the one that has half of the drives is finished", async () => {
+  const at = await Race.start({ parity: 1 });
+  for (const node of [1, 2, 3]) at.disturb(node, "all", [4], REFUSED);
+  const timeouts = [1, 2].map((node) => at.disturb(node, "commit", [4], LOST));
+  const commit = at.disturb(1, "commit", [3], DELAYED);
+  await at.put(1);
+  await at.put(2);
+  await commit();
+  await Promise.all(timeouts.map((timeout) => timeout()));
+  await at.get(3);
+  at.expect("ok ok unknown 2");
 });

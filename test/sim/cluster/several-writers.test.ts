@@ -203,7 +203,7 @@ describe("a key is removed by one node while another one heals the drive that la
     const at = await missedByOne();
     const { all, clients, healing } = at;
     all.network.cut(3, 1); // the first drive misses the removal
-    all.node(2).clock.aheadMs = 1_000;
+    all.node(2).clock.aheadMs = 10_000; // the heal gets a stamp above that of the removal
     const target = healing.drives[3] as Drive;
     const commit = target.commit.bind(target);
     const commitLate = async (...given: Parameters<Drive["commit"]>): ReturnType<Drive["commit"]> => {

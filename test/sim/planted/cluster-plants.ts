@@ -6,9 +6,12 @@ const COMMIT = "src/erasure/write/commit-version.ts";
 const RESOLVE = "src/erasure/write/resolve-doubt.ts";
 const DOUBTS = "src/erasure/set/doubts.ts";
 const QUORUM = "src/erasure/set/quorum.ts";
+const FATE = "src/erasure/write/fate.ts";
 const HEAL = "src/erasure/repair/heal-version.ts";
 const CATALOG = "src/bucket/catalog.ts";
 const RACES = "test/sim/cluster/races.test.ts";
+const REMOVALS = "test/sim/cluster/removal-races.test.ts";
+const METADATA = "test/sim/cluster/metadata-races.test.ts";
 const WRITERS = "test/sim/cluster/several-writers.test.ts";
 const BUCKETS = "test/sim/cluster/buckets.test.ts";
 const LOCKS = "test/sim/cluster/locks.test.ts";
@@ -32,12 +35,116 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     test: "does not go on to remove a newer version",
   },
   {
-    name: "nodes: a removal on a guess is taken back after it was seen",
-    file: "src/erasure/write/fate.ts",
-    find: "mayHold(vote) || isGuess || ",
-    replace: "mayHold(vote) || ",
+    name: "nodes: a removal takes the credit for another one",
+    file: FATE,
+    find: "isPlainRemoval && isVersionGone",
+    replace: "isVersionGone",
+    by: REMOVALS,
+    test: "only one is told",
+  },
+  {
+    name: "nodes: a reader counts a drive without the version for its removal",
+    file: "src/erasure/read/judge-key.ts",
+    find: ", set.isShared);",
+    replace: ");",
+    by: REMOVALS,
+    test: "rival in doubt",
+  },
+  {
+    name: "nodes: a removal is decided before its rival",
+    file: DOUBTS,
+    find: "return changeOf(state).put.length > 0;",
+    replace: "return false;",
+    by: REMOVALS,
+    test: "rival in doubt",
+  },
+  {
+    name: "nodes: a write overtakes a removal",
+    file: COMMIT,
+    find: "if (merged.versions.every(isLevel)) return;",
+    replace: "return;",
+    by: REMOVALS,
+    test: "do not both count",
+  },
+  {
+    name: "nodes: help without a holder",
+    file: RESOLVE,
+    find: "one.value.promised && one.value.state.stamp === doubt.stamp",
+    replace: "true",
+    by: REMOVALS,
+    test: "saw it before",
+  },
+  {
+    name: "nodes: help overtakes a removal",
+    file: RULES,
+    find: "{ fenced, promised }: Memory",
+    replace: "{ fenced, last: promised }: Memory",
+    by: REMOVALS,
+    test: "late help",
+  },
+  {
+    name: "nodes: half of the drives need no second look",
+    file: "src/erasure/read/read-version.ts",
+    find: "holders.length < deleteQuorum(set.size)",
+    replace: "holders.length < 0",
+    by: METADATA,
+    test: "refused metadata",
+  },
+  {
+    name: "nodes: metadata are changed over those that a drive has missed",
+    file: "src/erasure/write/patch-changes.ts",
+    find: "first === null ? patch : joined(first, patch)",
+    replace: "patch",
+    by: METADATA,
+    test: "does not undo",
+  },
+  {
+    name: "nodes: help brings only the last change of metadata",
+    file: "src/erasure/write/help-drives.ts",
+    find: "held?.header.modTime === modTime ? held : before",
+    replace: "before",
+    by: METADATA,
+    test: "get the earlier one",
+  },
+  {
+    name: "nodes: help goes by stamps that drives forget",
+    file: DOUBTS,
+    find: "later(most, changedAt(version))",
+    replace: "most",
+    by: METADATA,
+    test: "has forgotten",
+  },
+  {
+    name: "nodes: a forgotten write is gone",
+    file: "src/storage/drive/key-memory.ts",
+    find: "forgotten: this.floor,",
+    replace: "forgotten: 0n,",
     by: RACES,
-    test: "that readers have counted",
+    test: "have forgotten",
+  },
+  {
+    name: "nodes: a refusal shows that the drive never had the write",
+    file: FATE,
+    find: "isWithout.ok && isWithout.value ? false : null",
+    replace: "false",
+    by: RACES,
+    test: "have forgotten",
+  },
+  {
+    name: "nodes: a restore overtakes its commit",
+    file: "src/storage/commit/key-writes.ts",
+    find: "await this.promise(key, expect, current.value)",
+    replace: "null",
+    by: RACES,
+    test: "arrives after",
+  },
+  {
+    name: "nodes: a writer does not finish its write",
+    file: FATE,
+    find: 'found === "open" && ',
+    replace: "false && ",
+    by: RACES,
+    test: "no drive to spare",
   },
   {
     name: "nodes: stale-counts (old metadata win)",
@@ -153,9 +260,9 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: settled on one drive counts as committed",
-    file: "src/erasure/write/fate.ts",
-    find: "holders.length > set.size - deleteQuorum(set.size)",
-    replace: "true",
+    file: FATE,
+    find: "isHalf(witnesses, isHolder) && ",
+    replace: "",
     by: RACES,
     test: "below its rival",
   },
@@ -178,7 +285,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: help-any",
     file: RESOLVE,
-    find: " && answers[i].value.state.stamp <= before",
+    find: " && mayBeHelped(answers[i].value.state, doubt)",
     replace: "",
     by: RACES,
     test: "something newer",
@@ -186,8 +293,8 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: help-late",
     file: RULES,
-    find: "fenced !== fence || ",
-    replace: "",
+    find: "fenced !== fence || state.stamp > stamp || promised > fence",
+    replace: "state.stamp > stamp",
     by: RACES,
     test: "help that comes after",
   },

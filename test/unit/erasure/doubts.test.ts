@@ -93,7 +93,7 @@ describe("evidenceOf", () => {
     ["a newer version of the same id", putIt, held(metaOf(put(30n, "new")), 0n), "settled"],
     ["the version before", putIt, held(old, 0n), "not"],
     ["nothing, and a later stamp", putIt, held(null, 30n), "not"],
-    ["nothing, of a removal", removed, { ...held(null, 0n), promised: removed.stamp }, "taken"],
+    ["nothing, of a removal", removed, { ...held(null, 0n), promised: removed.stamp }, "absent"],
     ["nothing and no promise, of a removal", removed, held(null, 0n), "not"],
     ["nothing, of a removal, by a drive that lacks keys", removed, { ...held(null, 0n), lacksKeys: true }, "untold"],
     ["nothing, by a drive that lacks keys", putIt, { ...held(null, 0n), lacksKeys: true }, "untold"],

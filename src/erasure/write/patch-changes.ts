@@ -1,0 +1,70 @@
+/** What each drive applies to change the metadata of a version (docs/protocol.md §3.1). */
+import type { Change, Stamp } from "../../storage/drive/drive.ts";
+import { STAMP_KEY, stampEntry } from "../../storage/xl-meta/version-stamp.ts";
+import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
+import { INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
+import { type AnyVersion, decodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
+import type { KeyReading } from "../read/judge-key.ts";
+import type { VersionChange } from "../read/store.ts";
+import type { MergedVersion } from "../set/quorum.ts";
+
+type Patch = Extract<Change, { kind: "patch" }>;
+
+/**
+ * A change of the metadata of `version`. It names its stamp, because it keeps the version's time. A drive that has
+ * missed earlier changes gets these too: the stamp makes all of its metadata the ones that count.
+ */
+export function patchChanges(
+  { versionId, metaUsr, metaSys }: Extract<VersionChange, { kind: "patch" }>,
+  { header, holders, copies }: MergedVersion,
+  { metas, states }: KeyReading,
+): (stamp: Stamp) => readonly Change[] {
+  const counted = metas[holders[0] as number]?.find(versionId);
+  const missed = states.map((_, position) => {
+    const own = copies.includes(position) && !holders.includes(position) ? metas[position]?.find(versionId) : undefined;
+    return own === undefined || counted === undefined ? null : patchBetween(own, counted);
+  });
+  return (stamp) => {
+    const patch: Patch = {
+      kind: "patch",
+      versionId,
+      modTimeNs: header.modTime,
+      metaUsr: metaUsr ?? new Map(),
+      metaSys: new Map<string, Uint8Array | null>(metaSys ?? []).set(STAMP_KEY, stampEntry(stamp)),
+    };
+    return missed.map((first) => (first === null ? patch : joined(first, patch)));
+  };
+}
+
+function joined(first: Patch, second: Patch): Patch {
+  return {
+    ...second,
+    metaUsr: new Map([...first.metaUsr, ...second.metaUsr]),
+    metaSys: new Map([...first.metaSys, ...second.metaSys]),
+  };
+}
+
+/** What turns the metadata of one copy of a version into those of another. Null: it has the legacy format. */
+export function patchBetween(own: XlVersion, other: XlVersion): Patch | null {
+  const [from, to] = [decodeVersion(own.body), decodeVersion(other.body)];
+  if (from.type === 3 || to.type === 3) return null;
+  const usr = (one: AnyVersion): ReadonlyMap<string, string> => (one.type === 1 ? one.metaUsr : new Map());
+  const metaSys = differences(from.metaSys, to.metaSys);
+  metaSys.delete(INLINE_DATA_KEY); // it says where this drive has its shard
+  const { versionId, modTime: modTimeNs } = other.header;
+  return { kind: "patch", versionId, modTimeNs, metaUsr: differences(usr(from), usr(to)), metaSys };
+}
+
+/** Name → value for what is new or other in `to`, null for what it lacks. */
+function differences<T extends string | Uint8Array>(
+  from: ReadonlyMap<string, T>,
+  to: ReadonlyMap<string, T>,
+): Map<string, T | null> {
+  const found = new Map<string, T | null>();
+  for (const name of from.keys()) if (!to.has(name)) found.set(name, null);
+  for (const [name, value] of to) {
+    const old = from.get(name);
+    if (old === undefined || !Buffer.from(old as string).equals(Buffer.from(value as string))) found.set(name, value);
+  }
+  return found;
+}

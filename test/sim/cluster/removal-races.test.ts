@@ -1,0 +1,110 @@
+/**
+ * Removals that meet other requests (docs/protocol.md §3.6). A drive that lacks a version counts for its removal and
+ * keeps nothing of it but a promise. Each test is the order of calls that breaks without one rule about that.
+ */
+import { expect, test } from "bun:test";
+import { resolveDoubt } from "../../../src/erasure/write/resolve-doubt.ts";
+import { DELAYED, key, PATH, Race, REFUSED } from "./race.ts";
+
+/** Three drives. The first two have the content 1. */
+async function missedByThird(): Promise<Race> {
+  const at = await Race.start({ nodes: 3, parity: 1, isEmpty: true });
+  const missed = at.disturb(3, "commit", [3], REFUSED);
+  await at.put(3);
+  await missed();
+  return at;
+}
+
+test.each([
+  ["on a condition", (at: Race, node: number) => at.clients.removeIf({ node, key }, 1)],
+  ["by its id", (at: Race, node: number) => at.clients.remove({ node, key }, "null", false)],
+])("of two removals of one version %s, only one is told that it took it", async (_, remove) => {
+  const at = await Race.start();
+  const commit = at.disturb(1, "commit", [2, 3, 4], DELAYED);
+  await at.run(remove(at, 1));
+  await at.run(remove(at, 2));
+  await at.run(resolveDoubt(at.set(3), PATH));
+  await commit();
+  await at.get(3);
+  at.expect("ok refused ok 0");
+});
+
+test("a removal is not acknowledged by a drive that lacked the version and has taken an overwrite", async () => {
+  const at = await missedByThird();
+  const commit = at.disturb(1, "commit", [2, 3], DELAYED);
+  await at.run(at.clients.removeIf({ node: 1, key }, 1));
+  await at.put(2, { over: 1 });
+  await commit();
+  await at.get(3);
+  at.expect("ok refused ok 2");
+});
+
+test("a removal and a write on one condition do not both count a drive that lacks the version", async () => {
+  const at = await missedByThird();
+  at.disturb(1, "commit", [2], REFUSED);
+  const removal = at.disturb(1, "commit", [1], DELAYED);
+  await at.run(at.clients.removeIf({ node: 1, key }, 1));
+  const write = at.disturb(2, "commit", [1, 2, 3], DELAYED);
+  await at.put(2, { over: 1 });
+  await removal();
+  await write();
+  await at.get(3);
+  at.expect("ok ok refused 0");
+});
+
+test("a drive that lacks a version does not count for its removal while it has a rival in doubt", async () => {
+  const at = await missedByThird();
+  at.all.node(1).clock.aheadMs = 10_000;
+  at.disturb(1, "commit", [2], DELAYED);
+  const removal = at.disturb(1, "commit", [1, 3], DELAYED);
+  await at.run(at.clients.removeIf({ node: 1, key }, 1));
+  const write = at.disturb(2, "commit", [1, 2], DELAYED);
+  await at.put(2, { over: 1, isVersioned: true });
+  await removal();
+  // A resolver leaves the second drive open for the write.
+  at.disturb(3, "fence", [2], REFUSED);
+  await at.get(3);
+  await write();
+  await at.get(3);
+  at.expect("ok unknown ok failed 2");
+});
+
+test("late help does not bring a version to a drive that has counted for its removal", async () => {
+  const at = await Race.start({ isEmpty: true });
+  at.disturb(1, "commit", [3, 4], DELAYED);
+  await at.put(1);
+  at.disturb(3, "all", [3], REFUSED);
+  const help = at.disturb(3, "help", [4], DELAYED);
+  await at.run(resolveDoubt(at.set(3), PATH));
+  await at.get(2, [4]);
+  at.disturb(4, "commit", [1], REFUSED);
+  await at.run(at.clients.remove({ node: 4, key }));
+  await help();
+  await at.get(2);
+  at.expect("unknown 1 ok 0");
+});
+
+test("a removal that was taken back is not finished by a resolver that saw it before", async () => {
+  const at = await missedByThird();
+  at.disturb(1, "commit", [2, 3], REFUSED);
+  const restore = at.disturb(1, "restore", [1], DELAYED);
+  await at.run(at.clients.removeIf({ node: 1, key }, 1));
+  at.disturb(2, "all", [2], REFUSED);
+  const fence = at.disturb(2, "fence", [1, 3], DELAYED);
+  await at.run(resolveDoubt(at.set(2), PATH));
+  await restore();
+  await fence();
+  await at.get(3);
+  at.expect("ok failed 1");
+});
+
+test("a drive that lacks the key and has promised the last stamp keeps no write on a condition from succeeding", async () => {
+  const at = await missedByThird();
+  const fenced = await at.all.time.finish(
+    at.set(3).each((drive, i) => drive.fence(PATH, i === 2 ? 2n ** 63n - 1n : 1n)),
+  );
+  expect(fenced[2]).toMatchObject({ value: { promised: true } });
+  await at.put(2, { over: 1 });
+  await at.get(1);
+  at.expect("ok ok 2");
+});
