@@ -40,10 +40,7 @@ test.skipIf(!Namespaces.arePossible)(
       await trial.goesOn(traffic);
       for (const number of ALL) spaces.deafen(number, deaf[number - 1] ?? []);
       const lasting = Bun.sleep(size(15_000, 0));
-      // Each writer has a key of its own. With no drive to spare, a write that meets the unsettled one of another node
-      // at the moment of the cut stays in doubt until the cut ends (docs/cluster.md).
-      for (const [n, number] of writers.entries())
-        await trial.put(number, n === 0 ? path : `${path}-${number}`, "900 meanwhile");
+      for (const number of writers) await trial.put(number, path, "900 meanwhile");
       for (const number of ALL.filter((one) => !writers.includes(one))) {
         const answers = [trial.client(number).get(path), trial.client(number).put(`${path}-refused`, "")];
         for (const { status } of await Promise.all(answers)) expect(status, `${name}: node ${number}`).toBe(503);
