@@ -18,7 +18,7 @@ import { untilBeat } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./call-shapes.ts";
 import { readChange, terms } from "./commit-shapes.ts";
-import { BULK_BYTES_MAX, WINDOW_BYTES } from "./data-calls.ts";
+import { BULK_BYTES_MAX, DATA_CALL, WINDOW_BYTES } from "./data-calls.ts";
 import { errorNumber, writeError } from "./drive-error-shape.ts";
 import { FRAME, type Frame, type FrameHead } from "./frame.ts";
 import { FrameLink, type LinkOptions, type LinkUser } from "./frame-link.ts";
@@ -188,6 +188,10 @@ export class DriveService implements LinkUser, CallAnswers {
       this.begin(call);
       if (args.some((arg) => typeof arg === "bigint" && !isInRange(arg, this.options.clock))) refuseStamp(call);
       else call.follow(this.pass(drive, row, args));
+    } else if (frame.number === DATA_CALL.readFrames && this.heldBytes > REFUSED_AT * this.heldMax) {
+      // A pause does not stop the calls of a piece that has arrived, and each of them would take its memory at once.
+      this.begin(call);
+      call.answered(bad(new DriveError("Timeout", "more is asked for than the windows of the drives allow")));
     } else this.files.serve(drive, frame, call, () => this.begin(call));
   }
 

@@ -1,5 +1,7 @@
 /** Calls for several drives of one node, and commits with bulk, between a real client and a real service. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { CallClient } from "../../../src/cluster/call-client.ts";
+import { askedFrames, BULK_BYTES_MAX, DATA_CALL } from "../../../src/cluster/data-calls.ts";
 import { DriveService } from "../../../src/cluster/drive-service.ts";
 import { RemoteNode } from "../../../src/cluster/remote-node.ts";
 import { SpareBuffers } from "../../../src/core/spare-buffers.ts";
@@ -105,4 +107,25 @@ test("calls that come in one piece do not fill the memory with copies", async ()
   const copied = (await Promise.all(Array.from({ length: 200 }, isCopied))).filter(Boolean).length;
   expect(copied * wholeSet.length * fileBytes).toBeLessThan(260 * 1024 * 1024);
   expect(await isCopied()).toBe(true);
+});
+
+test("reads that come in one piece, beyond the windows of their drives, are refused", async () => {
+  const drive = await ownDrive("one", () => false);
+  const reads = spyOn(drive, "readFrames");
+  const [dialled, accepted] = MemoryConnection.pair();
+  new DriveService(accepted, { clock, room: new SpareBuffers(), self: { drives: [drive] } });
+  const client = new CallClient(dialled, { clock, room: new SpareBuffers() });
+  must(await client.hello);
+  const asked = { file: { ...KEY, dataDir: "data", part: 1 }, lengths: [BULK_BYTES_MAX], offsets: [0] };
+  const read = () =>
+    client.call({
+      number: DATA_CALL.readFrames,
+      name: "readFrames",
+      isTimed: true,
+      write: (to) => askedFrames.write(to, asked),
+      read: () => undefined,
+    });
+  await Promise.all(Array.from({ length: 40 }, read));
+  expect(reads.mock.calls.length * BULK_BYTES_MAX).toBeLessThan(260 * 1024 * 1024);
+  expect(await read()).toMatchObject({ error: { code: "NotFound" } });
 });
