@@ -10,12 +10,21 @@ export type Refusal = Extract<CommitAnswer, { accepted: false }>["reason"];
 
 /** COMMIT: returns the new xl.meta if the drive takes the change, else the reason why not. */
 export function decideCommit(state: KeyState, change: Change, terms: CommitTerms): Applied | Refusal | "damaged" {
+  return refusalOf(state, terms) ?? decideChange(state.meta, change, terms.overDamage === true);
+}
+
+/** `decideCommit` for the removal of a key's only version, whose data are inline. It needs no xl.meta. */
+export function decideInlineRemoval(state: Omit<KeyState, "meta">, terms: CommitTerms): Applied | Refusal {
+  return refusalOf(state, terms) ?? REMOVED_INLINE;
+}
+
+function refusalOf(state: Omit<KeyState, "meta">, terms: CommitTerms): Refusal | null {
   const { stamp, prior, promised = null } = terms;
   if (state.prev !== null) return "doubt";
   if (stamp <= later(state.promised, state.stamp)) return "stale";
   if (prior !== null && prior !== state.stamp) return "prior";
   if (promised !== null && promised !== state.promised) return "prior";
-  return decideChange(state.meta, change, terms.overDamage === true);
+  return null;
 }
 
 /**
@@ -81,6 +90,7 @@ export interface Applied {
 
 const NO_DIRECTORIES: readonly string[] = [];
 const GONE = { meta: null, lone: null, parsed: "absent" } as const;
+const REMOVED_INLINE: Applied = { ...GONE, freedDirs: NO_DIRECTORIES, isAnew: false };
 
 /**
  * Applies a change to the drive's own xl.meta. Null: the version that a delete or a patch names does not exist. A file

@@ -117,6 +117,16 @@ export class KeyReads {
     return meta === undefined ? this.stateNow(key, name, entry) : this.shown(name, entry, meta, null);
   }
 
+  /**
+   * The state of a key with an empty `meta`, if the log has the key settled with only this version, inline. Removing
+   * the version needs no read then. Else null.
+   */
+  protected stateOfInline(name: string, versionId: string): KeyState | null {
+    const entry = this.parts.overlay.get(name);
+    if (entry?.image?.kind !== "segment" || entry.doubt !== null || entry.arriving !== null) return null;
+    return entry.image.inlineVersion === versionId ? this.shown(name, entry, UNREAD, null) : null;
+  }
+
   private stateNow(key: ObjectPath, name: string, entry: Entry | undefined): KeyState | null {
     const { images, files } = this.parts;
     if (entry !== undefined && entry.arriving !== null) return null;
@@ -193,6 +203,7 @@ export class KeyReads {
 }
 
 const NOTHING = good(null);
+const UNREAD = new Uint8Array(0);
 
 /**
  * The error for a commit whose record is durable and whose data are not in place. It must not say that nothing has

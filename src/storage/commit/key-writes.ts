@@ -30,7 +30,15 @@ import type { LogHealth } from "../log/log-health.ts";
 import type { CommitRecord, ImageOffsets, StoredImage, StoredPrev } from "../log/log-record.ts";
 import type { Doubt, Entry } from "../log/overlay.ts";
 import { readMeta } from "../xl-meta/xl-meta.ts";
-import { type Applied, decideCommit, decideHelp, decideRestore, mayFence, type Refusal } from "./commit-rules.ts";
+import {
+  type Applied,
+  decideCommit,
+  decideHelp,
+  decideInlineRemoval,
+  decideRestore,
+  mayFence,
+  type Refusal,
+} from "./commit-rules.ts";
 import type { CommitSink } from "./commit-sink.ts";
 import { tidyAfterRestore, tidyAfterSettle } from "./commit-tidy.ts";
 import { HeldKeys } from "./held-keys.ts";
@@ -109,9 +117,11 @@ export class KeyWrites extends KeyReads implements NearDrive {
   ): QuickCommit | null {
     const name = nameOf(key);
     if (this.isRepeated(name, terms)) return null;
-    const state = this.readToChange(key, name);
-    const applied = state === null ? null : decideCommit(state, change, terms);
-    if (state === null || applied === null || typeof applied === "string" || this.full(applied) !== null) return null;
+    const unread = change.kind === "delete-version" ? this.stateOfInline(name, change.versionId) : null;
+    const state = unread ?? this.readToChange(key, name);
+    if (state === null) return null;
+    const applied = unread === null ? decideCommit(state, change, terms) : decideInlineRemoval(unread, terms);
+    if (typeof applied === "string" || this.full(applied) !== null) return null;
     const stored = this.imagesNow(key, applied, state);
     if (stored === null) return null;
     const record = commitRecord(key, change, { state, stamp: terms.stamp, stored, applied, newDirs: NO_DIRECTORIES });

@@ -106,6 +106,8 @@ export interface LoneVersion {
   writeTo(target: Uint8Array, at: number): void;
   /** The decoded xl.meta without inline data, for the CommitSink. */
   readonly parsed: XlMeta;
+  /** The id of the version if its data are inline, else null. */
+  readonly inlineVersion: string | null;
 }
 export type Change =
   | PutChange

@@ -109,6 +109,9 @@ class TemplatePut implements PutChange, LoneVersion {
   get parsed(): XlMeta {
     return this.template.parsed;
   }
+  get inlineVersion(): string | null {
+    return this.inline.length > 0 && this.header.isInline ? this.versionId : null;
+  }
   get length(): number {
     return this.file.head.length + this.inline.length;
   }

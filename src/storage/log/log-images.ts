@@ -64,7 +64,8 @@ export class LogImages {
       return { kind: "file", name: stored.name };
     }
     const { segment, offset } = placed;
-    return { kind: "segment", segment, offset: offset + at, sizeBytes: stored.bytes.length };
+    const inlineVersion = stored.kind === "made" ? stored.bytes.inlineVersion : null;
+    return { kind: "segment", segment, offset: offset + at, sizeBytes: stored.bytes.length, inlineVersion };
   }
 
   /**

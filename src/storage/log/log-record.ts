@@ -28,7 +28,7 @@ const ESCAPED_BYTES_MAX = 32;
 export type StoredImage =
   | { readonly kind: "bytes"; readonly bytes: Uint8Array }
   /** Encoded directly into the record when that is written. */
-  | { readonly kind: "made"; readonly bytes: Pick<LoneVersion, "length" | "writeTo"> }
+  | { readonly kind: "made"; readonly bytes: Omit<LoneVersion, "parsed"> }
   | { readonly kind: "file"; readonly name: string };
 /**
  * The state that a commit replaced. "before": the state that the log had of the key before this record, or the tree's

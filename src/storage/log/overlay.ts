@@ -16,6 +16,8 @@ export interface SegmentImage {
   readonly segment: Segment;
   readonly offset: number;
   readonly sizeBytes: number;
+  /** The id of the only version, if it is known to have its data inline. Else null. */
+  readonly inlineVersion: string | null;
 }
 export type Image =
   | SegmentImage

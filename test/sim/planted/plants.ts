@@ -306,9 +306,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a commit in one turn that nothing is held against",
     file: LOG,
-    find: "const applied = state === null ? null : decideCommit(state, change, terms);",
-    replace:
-      "const applied = state === null ? null : decideCommit({ ...state, prev: null, promised: 0n }, change, terms);",
+    find: "unread === null ? decideCommit(state, change, terms) :",
+    replace: "unread === null ? decideCommit({ ...state, prev: null, promised: 0n }, change, terms) :",
     by: "test/contract/protocol.test.ts",
     test: "",
     isQuick: true,
