@@ -10,7 +10,7 @@
 import { good } from "../../core/fan-out.ts";
 import { compareKeys, endOfPrefix } from "../../core/key-order.ts";
 import type { Drive, DriveOutcome, ObjectPath } from "../../storage/drive/drive.ts";
-import { groupOf, type IndexEntry, type IndexPage } from "../../storage/drive/index-page.ts";
+import { groupOf, type IndexEntry, type IndexListRequest, type IndexPage } from "../../storage/drive/index-page.ts";
 import { type IndexedKey, olderVersions, parseIndexed } from "../../storage/index/index-row.ts";
 import type { VersionSummary } from "../../storage/xl-meta/version-summary.ts";
 import { listedVersions, locateKey, placeOf } from "../read/locate.ts";
@@ -26,15 +26,6 @@ const READS_AT_ONCE = 32;
 /** The most attempts for a page if one drive after the other hangs. */
 const TRIES_MAX = 4;
 
-interface IndexedListing {
-  readonly bucket: string;
-  readonly prefix: string;
-  readonly delimiter: string;
-  readonly after: string;
-  readonly inclusive: boolean;
-  readonly limit: number;
-  readonly allVersions: boolean;
-}
 interface SetItem {
   /** The key or common prefix, by which items are ordered. */
   readonly sort: string;
@@ -220,7 +211,7 @@ class IndexedPage {
 class IndexedKeys {
   private constructor(private readonly sets: readonly SetListing[]) {}
 
-  static async open(sets: readonly ErasureSet[], request: IndexedListing): Promise<IndexedKeys> {
+  static async open(sets: readonly ErasureSet[], request: IndexListRequest): Promise<IndexedKeys> {
     return new IndexedKeys(await Promise.all(sets.map((set) => SetListing.open(set, request))));
   }
 
@@ -262,7 +253,7 @@ class SetListing {
   ) {}
 
   /** Asks the drives for their first entries. Throws NoIndex when too few have an index. */
-  static async open(set: ErasureSet, request: IndexedListing): Promise<SetListing> {
+  static async open(set: ErasureSet, request: IndexListRequest): Promise<SetListing> {
     const needed = fewOf(set);
     const chosen = await askDrives(set, {
       needed,
@@ -346,7 +337,7 @@ class DriveEntries {
 
   constructor(
     readonly drive: Drive,
-    private readonly request: IndexedListing,
+    private readonly request: IndexListRequest,
   ) {
     this.next = { after: request.after, inclusive: request.inclusive };
   }

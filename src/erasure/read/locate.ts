@@ -132,7 +132,6 @@ async function formerOr(sets: SetsOfKeys, former: ObjectPath, place: ObjectPath)
 
 const NO_BYTES: ReadonlyMap<string, Uint8Array> = new Map();
 const NO_TEXTS: ReadonlyMap<string, string> = new Map();
-const INLINE_FLAG = 4;
 
 export interface VersionPlace {
   readonly isLatest: boolean;
@@ -170,7 +169,7 @@ export function asStored(header: XlHeader, body: AnyVersion, place: VersionPlace
     dataDir: hasData ? body.dataDir : "",
     dataShards: hasData ? body.dataShards : 0,
     parityShards: hasData ? body.parityShards : 0,
-    isInline: body.type === 1 && (header.flags & INLINE_FLAG) !== 0,
+    isInline: body.type === 1 && header.isInline,
   };
 }
 
