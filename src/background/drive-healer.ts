@@ -181,7 +181,7 @@ class HealRun {
       const { healed, bytes } = await healKey(set, { bucket, path }, this.store.locks, { deep: this.options.deep });
       this.add({ keys: 1, healed: healed.length > 0 ? 1 : 0, bytes, bucket, key: path });
     } catch (error) {
-      if (error instanceof QuorumError && set.resources.stamps.isShared && tries < TRIES)
+      if (error instanceof QuorumError && set.isShared && tries < TRIES)
         return await this.healOne(set, bucket, path, tries + 1);
       this.add({ keys: 1 });
       this.fail(bucket, path, error);

@@ -112,7 +112,7 @@ export class Pools implements Store {
   }
 
   get isShared(): boolean {
-    return (this.allSets[0] as ErasureSet).resources.stamps.isShared;
+    return (this.allSets[0] as ErasureSet).isShared;
   }
   get background(): BackgroundWork {
     return this.options.background;

@@ -344,7 +344,7 @@ export class Uploads {
     };
     const keepParts = request.parts.map((p) => p.number);
     // Another node may send a part until the drive takes the upload.
-    const isNamed = holders?.hasSeveral === true || place.set.resources.stamps.isShared;
+    const isNamed = holders?.hasSeveral === true || place.set.isShared;
     const sendings = isNamed ? { sendings: request.parts.map((p) => p.modTimeNs) } : {};
     const changesAt = putChanges(version, (position) => {
       if (holders === null) return { kind: "inline", bytes: new Uint8Array(0) };

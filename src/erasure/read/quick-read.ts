@@ -51,7 +51,7 @@ export function quickRead(
   const { glance } = set.resources.codec;
   const few = fewOf(set);
   if (few > glance.slots.length) return null;
-  if (set.resources.stamps.isShared) return readWithOthers(set, key, versionId, withContent);
+  if (set.isShared) return readWithOthers(set, key, versionId, withContent);
   return takeFiles(set, key, few, glance) ? judged(glance, few, versionId, withContent) : null;
 }
 

@@ -30,8 +30,8 @@ export function readKeyInTime(set: ErasureSet, key: ObjectPath): Promise<KeyRead
 }
 
 /** Where several nodes write, only a drive that has answered is asked to take a change of what was read. */
-function answersToWrite({ size, standardParity: m, resources }: ErasureSet): number {
-  return resources.stamps.isShared ? Math.max(deleteQuorum(size), writeQuorum(size - m, m)) : 0;
+function answersToWrite({ size, standardParity: m, isShared }: ErasureSet): number {
+  return isShared ? Math.max(deleteQuorum(size), writeQuorum(size - m, m)) : 0;
 }
 
 /** Reads a key from every drive, and waits for each however long it takes. */
@@ -162,7 +162,7 @@ function settled(set: ErasureSet, reading: KeyReading, how: Ask, by = judge): Pr
  * the write was refused, and was settled after a newer one that these answers do not show.
  */
 function mayBeMoving(set: ErasureSet, { merged, states }: KeyReading): boolean {
-  if (merged.hasTraces || !set.resources.stamps.isShared) return merged.hasTraces;
+  if (merged.hasTraces || !set.isShared) return merged.hasTraces;
   let newest = 0n;
   let shown = 0;
   for (const state of states) {
@@ -254,7 +254,7 @@ function distrusted(
   states: readonly (KeyState | undefined)[],
 ): ReadonlySet<number> | null {
   const behind = behindOf(set, key);
-  if (behind === null || !set.resources.stamps.isShared) return behind;
+  if (behind === null || !set.isShared) return behind;
   const isAllSeen = states.every((state) => state !== undefined && isReadable(state.meta));
   return isAllSeen ? (set.debt?.unaccounted() ?? null) : behind;
 }

@@ -353,7 +353,7 @@ async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly 
     // A removal by another node leaves only a promise where it finds nothing. Others may be about to take it.
     const promised = now.reduce((most, state) => later(most, state.promised), 0n);
     const isLevel = after.states.every((state) => state === undefined || state.promised >= promised);
-    if (isLevel || !set.resources.stamps.isShared) return now;
+    if (isLevel || !set.isShared) return now;
     const fence = set.resources.stamps.above(later(after.highest, promised));
     await set.each((one) => one.fence(key, fence));
   }

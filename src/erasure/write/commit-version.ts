@@ -89,7 +89,7 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
       const known = set.unsettled.get(name);
       const settles = committedStamps(plan.reading, known?.stamp);
       const at: CommitTerms = { stamp, prior: null, settles, overDamage: false };
-      const askedMs = set.resources.stamps.isShared ? set.clock.elapsedMs() : 0;
+      const askedMs = set.isShared ? set.clock.elapsedMs() : 0;
       const asking = { plan, changes: plan.changesAt(stamp), terms: at, askedMs };
       const round = askAll(set, asking, known);
       const first = await round.over;
@@ -200,7 +200,7 @@ function askAll(set: ErasureSet, asking: Asking, known: Unsettled | undefined): 
   const { key, quorum: enough, removes, wantsAll: isPatient = false } = asking.plan;
   const round = new CommitRound(set, key, { enough, removes, isPatient });
   // Of several nodes, another one may have written since the write that this node knows of.
-  const own = set.resources.stamps.isShared ? undefined : known;
+  const own = set.isShared ? undefined : known;
   for (let i = 0; i < set.size; i++) ask(round, set, asking, i, priorOf(asking.plan.reading, i, own));
   return round;
 }
@@ -226,7 +226,7 @@ function ask(round: CommitRound, set: ErasureSet, asking: Asking, position: numb
  * enough.
  */
 function promisedAt(set: ErasureSet, { plan }: Asking, position: number): Stamp | null {
-  const isKnown = set.resources.stamps.isShared && plan.reading?.isGuess !== true;
+  const isKnown = set.isShared && plan.reading?.isGuess !== true;
   return isKnown ? (plan.reading?.states[position]?.promised ?? null) : null;
 }
 
@@ -235,7 +235,7 @@ function promisedAt(set: ErasureSet, { plan }: Asking, position: number): Stamp 
  * something newer.
  */
 function isUnread(set: ErasureSet, reading: KeyReading | null, position: number): boolean {
-  return reading !== null && reading.states[position] === undefined && set.resources.stamps.isShared;
+  return reading !== null && reading.states[position] === undefined && set.isShared;
 }
 
 /** True if a drive was left out only because it answered the reading too late. */

@@ -35,7 +35,7 @@ export class Contest {
 
   /** Whether other nodes write to this set. */
   get isShared(): boolean {
-    return this.set.resources.stamps.isShared;
+    return this.set.isShared;
   }
 
   /** Waits for the key's lock between nodes, if the key is contended. `leave` releases it. */

@@ -16,7 +16,7 @@ const PAUSE_MS = 32;
 
 /** What was read in the pools beside that of `set`. Undefined: nothing was, or no other node writes. */
 export function otherPools(located: LocatedKey | null, set: ErasureSet): readonly PoolReading[] | undefined {
-  if (located === null || located.pools.length === 1 || !set.resources.stamps.isShared) return undefined;
+  if (located === null || located.pools.length === 1 || !set.isShared) return undefined;
   return located.pools.filter((pool) => pool.set !== set);
 }
 

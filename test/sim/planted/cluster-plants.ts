@@ -173,7 +173,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: no-second-look",
     file: "src/erasure/read/read-version.ts",
-    find: "if (merged.hasTraces || !set.resources.stamps.isShared) return merged.hasTraces;",
+    find: "if (merged.hasTraces || !set.isShared) return merged.hasTraces;",
     replace: "return false;",
     by: RACES,
     test: "before and after",
