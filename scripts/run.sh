@@ -20,10 +20,10 @@ trap : INT # the terminal sends it to the servers, too
 dist/sherd server --address "127.0.0.1:$first" "$@" &
 servers=$!
 for node in $(seq 2 "$NODES"); do # the others tell warnings only, each behind its name
-  rm -f "build/node$node.log"
-  mkfifo "build/node$node.log"
-  sed -u "s/^/node$node: /" "build/node$node.log" >&2 &
-  dist/sherd server --address "127.0.0.1:$((first + node - 1))" --quiet "$@" > "build/node$node.log" 2>&1 &
+  rm -f "build/node$node.pipe"
+  mkfifo "build/node$node.pipe"
+  sed -u "s/^/node$node: /" "build/node$node.pipe" >&2 &
+  dist/sherd server --address "127.0.0.1:$((first + node - 1))" --quiet "$@" > "build/node$node.pipe" 2>&1 &
   servers="$servers $!"
 done
 for server in $servers; do
