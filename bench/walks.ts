@@ -7,6 +7,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { ENGINE_OPTIONS } from "../src/sys/process-life.ts";
 import { maskSource } from "../test/tidy/source-text.ts";
 import { type Call, Client, Payload } from "./macro/load.ts";
 
@@ -88,7 +89,7 @@ async function startServer(folder: string): Promise<void> {
     SHERD_ROOT_USER: CREDENTIALS.accessKey,
     SHERD_ROOT_PASSWORD: CREDENTIALS.secretKey,
     SHERD_ALLOW_ROOT_DRIVE: "on",
-    BUN_JSC_heapGrowthMaxIncrease: "0.75", // without an option of the engine the server replaces its process
+    ...ENGINE_OPTIONS, // without them the server replaces its process
   });
   const started = import(join(sources, "main.ts"));
   while ((await fetch(`http://${ADDRESS}/minio/health/ready`).catch(() => null))?.ok !== true)

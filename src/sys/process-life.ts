@@ -60,10 +60,10 @@ export const ENGINE_OPTIONS = {
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "2000",
 };
 
-/** Restarts the process with the engine's options, unless one of them is already set. */
+/** Restarts the process with the engine's options. An option that is set already keeps its value. */
 export function withEngineOptions(program: Program): void {
-  if (Object.keys(ENGINE_OPTIONS).some((name) => program.env[name] !== undefined)) return;
-  replaceProcess(program, { ...program.env, ...ENGINE_OPTIONS });
+  const unset = Object.entries(ENGINE_OPTIONS).filter(([name]) => program.env[name] === undefined);
+  if (unset.length > 0) replaceProcess(program, { ...program.env, ...Object.fromEntries(unset) });
 }
 
 /** Replaces the process by a new run. Returns if the platform does not support that. */
