@@ -53,3 +53,8 @@ test("it stays while it is in doubt, and for another id, another prior, or an ol
   const tries = [await remove(20n, {}, OTHER_ID), await remove(20n, { prior: 9n }), await remove(15n)];
   expect(tries).toEqual([false, false, false]);
 });
+
+test("a version with data in files does not count as inline, so that its removal frees them", () => {
+  const version = decodeVersion((put(10n, "tag") as PutChange).body) as ObjectVersion;
+  expect(new PutTemplate(version).changeFor(1, { kind: "staged", op: "op" }).alone?.inlineVersion).toBeNull();
+});
