@@ -4,8 +4,7 @@
  *
  * It lists the keys of all drives of a set, not of a quorum, because an empty drive in the quorum could hide a key that
  * another drive lacks as well. Each key is healed under its own lock (`heal-version.ts`). A key that fails is counted
- * and logged, and the walk goes on. Uploads in progress are left out: they can be read and completed from the other
- * drives.
+ * and logged, and the walk goes on.
  */
 
 import type { Locks } from "../core/locks.ts";
@@ -17,7 +16,7 @@ import { lookAt, walkSet } from "../erasure/repair/walk-set.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Log } from "../observe/log.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
-import { SYSTEM_BUCKET, SYSTEM_PATHS } from "../storage/drive/paths.ts";
+import { HEALED_SYSTEM_FOLDERS, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import type { Clock } from "../sys/clock.ts";
 
 const KEYS_AT_ONCE = 4;
@@ -67,7 +66,7 @@ export async function healDrives(store: HealStore, options: HealDrivesOptions): 
   for (const set of options.sets ?? store.allSets) {
     // System objects first: without its metadata, a bucket would lack its settings.
     await run.healKnown(set, { bucket: SYSTEM_BUCKET, path: POOL_META_PATH });
-    for (const folder of [SYSTEM_PATHS.config, SYSTEM_PATHS.buckets]) await run.walk(set, SYSTEM_BUCKET, folder);
+    for (const folder of HEALED_SYSTEM_FOLDERS) await run.walk(set, SYSTEM_BUCKET, folder);
     for (const bucket of buckets) {
       await run.makeBucket(set, bucket);
       await run.walk(set, bucket, "");

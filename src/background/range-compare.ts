@@ -12,7 +12,7 @@ import { walkSet } from "../erasure/repair/walk-set.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { IndexRangeAnswer, IndexRangeAsked } from "../storage/drive/drive-upkeep.ts";
 import { encodeKey } from "../storage/drive/key-path.ts";
-import { SYSTEM_BUCKET, SYSTEM_PATHS } from "../storage/drive/paths.ts";
+import { HEALED_SYSTEM_FOLDERS, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 
 const RANGE_KEYS = 1_000;
 /** Looks that hashing one range on every drive counts for. It takes milliseconds of the JavaScript thread. */
@@ -60,8 +60,7 @@ class Comparison {
   async run(): Promise<Compared> {
     const there = this.present();
     const mayWalk = this.options.indexed !== true;
-    if (mayWalk)
-      for (const folder of [SYSTEM_PATHS.config, SYSTEM_PATHS.buckets]) await this.walk(SYSTEM_BUCKET, folder);
+    if (mayWalk) for (const folder of HEALED_SYSTEM_FOLDERS) await this.walk(SYSTEM_BUCKET, folder);
     for (const bucket of this.options.buckets)
       if (!(await this.byRanges(bucket)) && mayWalk) await this.walk(bucket, "");
     const still = new Set(this.present());

@@ -10,6 +10,7 @@ import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { ObjectError } from "./context/errors.ts";
 import { checkBucketName } from "./context/names.ts";
 import type { BucketInfo } from "./context/types.ts";
+import { belongsTo } from "./context/upload-owner.ts";
 
 export async function listBuckets(ctx: ObjectContext): Promise<readonly BucketInfo[]> {
   return (await ctx.buckets.list()).map(({ name, createdNs }) => ({ name, createdNs }));
@@ -48,15 +49,16 @@ export async function headBucket(ctx: ObjectContext, name: string): Promise<Buck
 }
 
 export async function deleteBucket(ctx: ObjectContext, name: string): Promise<void> {
-  const { versioning } = await bucketOf(ctx, name);
+  const bucket = await bucketOf(ctx, name);
   const outcome = await ctx.buckets.remove(name);
   if (outcome === "not-empty") {
     const notEmpty = "The bucket you tried to delete is not empty";
-    const all = versioning.status === "" ? "" : ". You must delete all versions in the bucket.";
+    const all = bucket.versioning.status === "" ? "" : ". You must delete all versions in the bucket.";
     throw new ObjectError("BucketNotEmpty", notEmpty + all, { bucket: name });
   }
   if (outcome === "missing")
     throw new ObjectError("NoSuchBucket", "The specified bucket does not exist", { bucket: name });
+  await ctx.store.abortUploads(name, (upload) => belongsTo(bucket, upload));
 }
 
 export async function getVersioning(ctx: ObjectContext, name: string): Promise<Versioning> {

@@ -25,6 +25,7 @@ import { etagForConditions } from "./context/known-etag.ts";
 import { checkKey } from "./context/names.ts";
 import { encryptionKind } from "./context/object-key.ts";
 import type { Checksum, ChecksumType, CompleteUploadRequest, PutObjectResult } from "./context/types.ts";
+import { BUCKET_CREATED_KEY } from "./context/upload-owner.ts";
 import { ACTUAL_SIZE_KEY } from "./context/version-info.ts";
 import { openObject } from "./get-object.ts";
 import { CHECKSUM_KEY, CHECKSUM_TYPE_KEY, OWN_CHECKSUM_KEY, uploadChecksum, uploadOf } from "./multipart.ts";
@@ -95,7 +96,9 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
   if (declared !== null) demandChecksum(request, record);
   const metaUsr = new Map([...state.metaUsr].filter(([name]) => name !== CHECKSUM_KEY && name !== CHECKSUM_TYPE_KEY));
   metaUsr.set("etag", etag);
-  const metaSys = new Map([...state.metaSys].filter(([name]) => name !== OWN_CHECKSUM_KEY));
+  const metaSys = new Map(
+    [...state.metaSys].filter(([name]) => name !== OWN_CHECKSUM_KEY && name !== BUCKET_CREATED_KEY),
+  );
   metaSys.set(ACTUAL_SIZE_KEY, new TextEncoder().encode(String(sizeBytes)));
   using coding = await completionCoding(ctx, state, request.customerKey);
   for (const [name, value] of coding?.crcEntry(ctx, record) ?? []) metaSys.set(name, value);

@@ -8,6 +8,7 @@ import type { UploadState } from "../erasure/read/store.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { ObjectError } from "./context/errors.ts";
 import type { ListUploadsRequest, ListUploadsResult, UploadInfo } from "./context/types.ts";
+import { belongsTo } from "./context/upload-owner.ts";
 import { uploadChecksum } from "./multipart.ts";
 
 /** The place of an upload or a common prefix in a listing. A common prefix has the id "". */
@@ -28,11 +29,12 @@ export async function listUploads(
   pause: () => Promise<void>,
 ): Promise<ListUploadsResult> {
   const { bucket, prefix, keyMarker, uploadIdMarker, maxUploads } = request;
-  await bucketOf(ctx, bucket);
+  const owner = await bucketOf(ctx, bucket);
   if (maxUploads === 0) return pageOf([], false);
   const marker = await markerOf(ctx, request);
   let kept: Entry[] = [];
   for await (const state of ctx.store.listUploads(bucket, prefix, pause)) {
+    if (!belongsTo(owner, state)) continue;
     const { key, uploadId } = state.ref;
     if (marker !== null && uploadId === uploadIdMarker && key !== keyMarker) throw invalidMarker(uploadIdMarker);
     const entry = entryOf(state, request);

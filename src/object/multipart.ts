@@ -33,6 +33,7 @@ import type {
   UploadPartCopyResult,
   UploadPartRequest,
 } from "./context/types.ts";
+import { belongsTo, ownerEntry } from "./context/upload-owner.ts";
 import { userMetadata } from "./context/version-info.ts";
 import { openSource } from "./copy-object.ts";
 import { lockOfNewVersion } from "./object-lock.ts";
@@ -80,7 +81,7 @@ export async function createUpload(ctx: ObjectContext, request: CreateUploadRequ
     versionId,
     storageClass: request.storageClass,
     metaUsr,
-    metaSys: new Map([...internal, ...coding.metaSys]),
+    metaSys: new Map([...internal, ...coding.metaSys, ownerEntry(bucket)]),
   });
   const abort = abortOf(bucket.lifecycle, request.key, Number(state.initiatedNs / 1_000_000n));
   const { encryption } = coding;
@@ -111,9 +112,9 @@ export async function uploadOf(
   target: ObjectTarget & { readonly uploadId: string },
 ): Promise<UploadState> {
   checkKey(target.key);
-  await bucketOf(ctx, target.bucket);
+  const bucket = await bucketOf(ctx, target.bucket);
   const state = await ctx.store.openUpload(target.bucket, target.key, target.uploadId);
-  if (state === null) throw noSuchUpload(target);
+  if (state === null || !belongsTo(bucket, state)) throw noSuchUpload(target);
   return state;
 }
 

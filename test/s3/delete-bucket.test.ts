@@ -1,7 +1,16 @@
 /** DeleteBucket over HTTP. Source: docs/s3.md §1.3. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { readdirSync } from "node:fs";
 import { connect } from "node:net";
-import { enableVersioning, requestOf, type S3Server, startServer } from "./server.ts";
+import {
+  beginUpload,
+  completeDocument,
+  enableVersioning,
+  requestOf,
+  type S3Server,
+  startServer,
+  texts,
+} from "./server.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
@@ -57,4 +66,26 @@ test("a new bucket of the same name has no settings of the old one", async () =>
   await s3.call("DELETE", "/again");
   await s3.call("PUT", "/again");
   expect((await s3.call("GET", "/again", { query: "versioning" })).text).not.toContain("Enabled");
+});
+
+const partFiles = (): number =>
+  readdirSync(`${s3.root}/d1/.minio.sys/multipart`, { recursive: true }).filter((name) => /part\.1$/.test(`${name}`))
+    .length;
+
+test("uploads end with their bucket, and those of other buckets stay", async () => {
+  const ids: string[] = [];
+  for (const bucket of ["ending", "staying"]) {
+    await s3.call("PUT", `/${bucket}`);
+    ids.push(await beginUpload(s3, `/${bucket}/k`));
+    await s3.call("PUT", `/${bucket}/k`, { query: `partNumber=1&uploadId=${ids.at(-1)}`, body: "secret" });
+  }
+  const before = partFiles();
+  expect((await s3.call("DELETE", "/ending")).status).toBe(204);
+  await s3.call("PUT", "/ending");
+  expect(texts((await s3.call("GET", "/ending", { query: "uploads" })).text, "UploadId")).toEqual([]);
+  const body = completeDocument([{ number: 1, etag: "5ebe2294ecd0e0f08eab7690d2a6ee69" }]);
+  expect((await s3.call("POST", "/ending/k", { query: `uploadId=${ids[0]}`, body })).code).toBe("NoSuchUpload");
+  while (partFiles() === before) await s3.call("GET", "/"); // a slow sweep goes on in the background
+  expect(partFiles()).toBe(before - 1);
+  expect((await s3.call("POST", "/staying/k", { query: `uploadId=${ids[1]}`, body })).status).toBe(200);
 });

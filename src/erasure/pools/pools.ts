@@ -390,6 +390,9 @@ export class Pools implements Store {
   abortUpload(ref: UploadRef): Promise<void> {
     return this.uploads.abort(ref);
   }
+  abortUploads(bucket: string, isDoomed: (upload: UploadState) => boolean): Promise<void> {
+    return this.uploads.abortAll(bucket, isDoomed);
+  }
 
   /** Chooses the set for a new key. Called by uploads.ts. */
   placeNew(path: ObjectPath): Promise<ErasureSet> {

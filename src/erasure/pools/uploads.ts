@@ -9,13 +9,7 @@
  */
 import { present } from "../../core/assert.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
-import {
-  type DriveOutcome,
-  nameOf,
-  type ObjectPath,
-  type PartNumbers,
-  type PartSendings,
-} from "../../storage/drive/drive.ts";
+import { type DriveOutcome, nameOf, type ObjectPath, type PartNumbers } from "../../storage/drive/drive.ts";
 import { dataDirectoryName } from "../../storage/drive/key-path.ts";
 import {
   decodeUploadId,
@@ -31,6 +25,8 @@ import { INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { decodeVersion, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import { findVersion, highestOf, locateKey, placeOf, storedVersion, versionIn } from "../read/locate.ts";
 import type { Committed, Staged, Store, StoredVersion, UploadPart, UploadRef, UploadState } from "../read/store.ts";
+import { UPLOAD_ENDED } from "../repair/heal-upload.ts";
+import { agreedParts, type Told, type UploadPlace } from "../repair/upload-parts.ts";
 import { hearDrives } from "../set/ask-drives.ts";
 import { namesInTime } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -42,7 +38,7 @@ import { Contest } from "../write/contest.ts";
 import { otherPools } from "../write/other-pools.ts";
 import type { StagedShards } from "../write/write-shards.ts";
 import type { PoolsOptions, UploadHost } from "./pool-layout.ts";
-import { readPartRecord, type UploadPlace, type WholeHolders, wholeHolders } from "./upload-holders.ts";
+import { type WholeHolders, wholeHolders } from "./upload-holders.ts";
 
 const BUCKET_KEY = "x-minio-internal-sherd-upload-bucket";
 const KEY_KEY = "x-minio-internal-sherd-upload-key";
@@ -50,6 +46,14 @@ const TEXT = new TextEncoder();
 const ENDED_MAX = 4096;
 /** Of its text. The name of an upload's directory begins with its UUID. */
 const UUID_LENGTH = 36;
+/** Names the sweep in BackgroundWork. No bucket has this name. */
+const SWEEP = "/uploads";
+const SWEEP_WAIT_MS = 2000;
+
+interface Named {
+  readonly bucket: string;
+  readonly key: string;
+}
 
 export interface StagePlace extends UploadPlace {
   /** The part number of the staged file, always 1. `putPart` gives the part its real number. */
@@ -59,6 +63,9 @@ export interface StagePlace extends UploadPlace {
 export class Uploads {
   /** Paths of uploads that ended lately. A drive that is slow or away may still show them. */
   private readonly ended = new Set<string>();
+  /** Bucket -> tests for the uploads that the next sweep aborts. */
+  private doomed = new Map<string, readonly ((upload: UploadState) => boolean)[]>();
+  private isSweeping = false;
 
   constructor(
     private readonly pools: UploadHost,
@@ -187,37 +194,67 @@ export class Uploads {
     };
   }
 
-  async *list(bucket: string, prefix: string, pause: () => Promise<void>): AsyncGenerator<UploadState> {
-    const exact = uploadParent(bucket, prefix);
+  list(bucket: string, prefix: string, pause: () => Promise<void>): AsyncIterable<UploadState> {
+    const isWanted = (found: Named): boolean => found.bucket === bucket && found.key.startsWith(prefix);
+    return this.scan(isWanted, { bucket, key: prefix }, pause);
+  }
+
+  /** Reads every upload of the store. `guess`: a name to try for MinIO's uploads, which do not record theirs. */
+  private async *scan(
+    isWanted: (found: Named) => boolean,
+    guess: Named | null,
+    pause: () => Promise<void>,
+  ): AsyncGenerator<UploadState> {
+    const exact = guess === null ? null : uploadParent(guess.bucket, guess.key);
     for (const set of this.pools.allSets) {
       if (this.options.pools[set.poolIndex]?.isSuspended === true) continue;
       for (const parent of await namesInTime(set, SYSTEM_BUCKET, "multipart")) {
         for (const uploadDir of await namesInTime(set, SYSTEM_BUCKET, `multipart/${parent}`)) {
           await pause();
-          const state = await this.listed(set, { bucket, prefix, parent, uploadDir, isExact: parent === exact });
+          const path = `multipart/${parent}/${uploadDir}`;
+          const named = (await this.nameOf(set, path)) ?? (parent === exact ? guess : null);
+          if (named === null || !isWanted(named)) continue;
+          const uploadId = encodeUploadId(this.options.deploymentId, uploadDir);
+          const state = await this.readUpload(set, { ...named, uploadId, path });
           if (state !== null) yield state;
         }
       }
     }
   }
 
-  private async listed(
-    set: ErasureSet,
-    at: { bucket: string; prefix: string; parent: string; uploadDir: string; isExact: boolean },
-  ): Promise<UploadState | null> {
-    const path = `multipart/${at.parent}/${at.uploadDir}`;
+  /** Null: there is no such upload, or it does not record its name. */
+  private async nameOf(set: ErasureSet, path: string): Promise<Named | null> {
     if (this.ended.has(path)) return null;
-    const located = await locateKey([set], systemKey(path));
-    const found = findVersion(located, undefined);
+    const found = findVersion(await locateKey([set], systemKey(path)), undefined);
     if (found === undefined) return null;
     const { metaSys } = storedVersion(found.reading, found.merged, { isLatest: true, versionCount: 1 });
-    const text = (name: string): string | undefined =>
-      metaSys.has(name) ? Buffer.from(metaSys.get(name) as Uint8Array).toString() : undefined;
-    const bucket = text(BUCKET_KEY) ?? (at.isExact ? at.bucket : undefined);
-    const key = text(KEY_KEY) ?? (at.isExact ? at.prefix : undefined);
-    if (bucket !== at.bucket || key === undefined || !key.startsWith(at.prefix)) return null;
-    const uploadId = encodeUploadId(this.options.deploymentId, at.uploadDir);
-    return await this.readUpload(set, { bucket, key, uploadId, path });
+    const [bucket, key] = [metaSys.get(BUCKET_KEY), metaSys.get(KEY_KEY)];
+    if (bucket === undefined || key === undefined) return null;
+    return { bucket: Buffer.from(bucket).toString(), key: Buffer.from(key).toString() };
+  }
+
+  /** See Store.abortUploads. Requests that come during a scan share the next one. */
+  async abortAll(bucket: string, isDoomed: (upload: UploadState) => boolean): Promise<void> {
+    const { background, allSets } = this.pools;
+    this.doomed.set(bucket, [...(this.doomed.get(bucket) ?? []), isDoomed]);
+    if (!this.isSweeping) background.track(this.sweep(), SWEEP);
+    await background.finished(SWEEP, SWEEP_WAIT_MS, (allSets[0] as ErasureSet).clock);
+  }
+
+  private async sweep(): Promise<void> {
+    const { clock } = this.pools.allSets[0] as ErasureSet;
+    this.isSweeping = true;
+    try {
+      while (this.doomed.size > 0) {
+        const batch = this.doomed;
+        this.doomed = new Map();
+        const isWanted = ({ bucket }: Named): boolean => batch.has(bucket);
+        for await (const upload of this.scan(isWanted, null, () => clock.yieldNow()))
+          if (batch.get(upload.ref.bucket)?.some((isDoomed) => isDoomed(upload))) await this.abort(upload.ref);
+      }
+    } finally {
+      this.isSweeping = false;
+    }
   }
 
   async putPart(ref: UploadRef, staged: Staged, part: Omit<UploadPart, "modTimeNs">): Promise<UploadPart> {
@@ -235,12 +272,13 @@ export class Uploads {
     });
     using _ = await this.pools.locks.acquire(`${SYSTEM_BUCKET}/${place.path}`);
     this.demandOpen(place);
-    await tellEnough(place.set, `part ${part.number}`, {
+    const holders = await tellEnough(place.set, `part ${part.number}`, {
       positions: [...shards.holders],
       needed: writeQuorum(place.k, place.parity),
       tell: (drive) =>
         drive.putPart({ op: shards.op, uploadPath: place.path, dataDir: place.dataDir, part: part.number, meta }),
     });
+    noteMissed(place, holders, []);
     return record;
   }
 
@@ -375,12 +413,14 @@ export class Uploads {
     this.markEnded(place.path);
   }
 
-  private async remove({ set, path }: UploadPlace): Promise<void> {
-    await tellEnough(set, "remove the upload", {
+  private async remove(place: UploadPlace): Promise<void> {
+    const { set, path } = place;
+    const done = await tellEnough(set, "remove the upload", {
       positions: set.present(),
       needed: deleteQuorum(set.size),
       tell: (drive) => drive.removeUpload(path),
     });
+    noteMissed(place, done, [UPLOAD_ENDED]);
   }
 }
 
@@ -394,44 +434,12 @@ function systemKey(path: string): ObjectPath {
   return { bucket: SYSTEM_BUCKET, path };
 }
 
-/** The parts of an upload on one drive. */
-type Told = ReadonlyMap<number, PartSendings>;
-
 /**
- * The newest sending of each part that enough drives have. `told`: what each drive that answered has. Null: silent
- * drives may have a newer one that was acknowledged.
+ * Records a hint for every drive that is not in `done`, so that `healKey` brings it up to date. The stamp is taken now:
+ * a heal that is already running clears the hints up to the stamp that it saw, and may not have seen this change.
  */
-function agreedParts(
-  set: ErasureSet,
-  need: { readonly read: number; readonly write: number },
-  told: readonly Told[],
-): readonly UploadPart[] | null {
-  const votes = new Map<string, { readonly part: UploadPart; count: number }>();
-  for (const parts of told)
-    for (const { inPlace, aside } of parts.values())
-      for (const bytes of inPlace === null ? aside : [inPlace, ...aside]) {
-        const part = readRecord(bytes);
-        if (part === null) continue;
-        const name = `${part.number} ${part.etag} ${part.modTimeNs}`;
-        const vote = votes.get(name);
-        if (vote === undefined) votes.set(name, { part, count: 1 });
-        else vote.count++;
-      }
-  const silent = set.size - told.length;
-  if (silent > set.size - need.read) return null;
-  const newest = new Map<number, UploadPart>();
-  const sorted = [...votes.values()].sort((a, b) => (a.part.modTimeNs > b.part.modTimeNs ? -1 : 1));
-  for (const { part, count } of sorted) {
-    if (newest.has(part.number)) continue;
-    if (count >= need.read) newest.set(part.number, part);
-    else if (count + silent >= need.write) return null;
-  }
-  return [...newest.values()].sort((a, b) => a.number - b.number);
-}
-
-function readRecord(bytes: Uint8Array): UploadPart | null {
-  const record = readPartRecord(bytes);
-  if (record === null) return null;
-  const { etag, number, sizeBytes, actualBytes, modTime: modTimeNs, checksums } = record;
-  return { number, etag, sizeBytes, actualBytes, modTimeNs, checksums };
+function noteMissed({ set, path }: UploadPlace, done: readonly number[], removed: readonly string[]): void {
+  const missed = [...set.positions].filter((position) => !done.includes(position));
+  if (missed.length > 0)
+    set.debt?.owe({ key: systemKey(path), stamp: set.resources.stamps.above(0n), removed }, missed);
 }

@@ -311,4 +311,9 @@ export interface Store {
     readonly signal: Cancellation;
   }): Promise<Committed>;
   abortUpload(ref: UploadRef): Promise<void>;
+  /**
+   * Aborts the uploads of a bucket that `isDoomed` picks. Every upload of the store is read for that, so it goes on in
+   * the background after two seconds. Never throws: what it misses is removed as a stale upload.
+   */
+  abortUploads(bucket: string, isDoomed: (upload: UploadState) => boolean): Promise<void>;
 }

@@ -12,7 +12,6 @@
  * that was last in its place, but for example an older copy. No note says what it missed, so it is compared.
  */
 import { type Drive, type DriveOutcome, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
-import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { Committed, DebtSink } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -70,8 +69,6 @@ export class DebtBook implements DebtSink {
   }
 
   owe({ key, stamp, removed }: Committed, positions: readonly number[]): void {
-    // An upload is short-lived, and the other drives can read it.
-    if (key.bucket === SYSTEM_BUCKET && key.path.startsWith("multipart/")) return;
     const sinceMs = this.set.resources.clock.nowMs();
     for (const position of positions)
       for (const id of removed.length === 0 ? [""] : removed)

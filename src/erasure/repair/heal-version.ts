@@ -16,31 +16,19 @@ import {
   type Stamp,
 } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
+import { isUploadKey } from "../../storage/drive/paths.ts";
 import { isReadable, XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { decodeVersion, encodeVersion, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { KeyReading } from "../read/judge-key.ts";
 import { shardSources } from "../read/open-version.ts";
 import { readKeyUnreported } from "../read/read-version.ts";
+import type { HealOutcome } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { MergedVersion } from "../set/quorum.ts";
 import { rebuildFiles, rebuildInline, withoutShards } from "../write/rebuild-shards.ts";
 import { isInDoubt, resolveDoubt } from "../write/resolve-doubt.ts";
 import { goneVersions } from "./gone-versions.ts";
-
-export interface HealOutcome {
-  /** Positions of the drives that were given something. */
-  readonly healed: readonly number[];
-  /**
-   * Positions of the drives that still lack something: the key changed, its lock was lost, or their xl.meta cannot be
-   * read and a silent drive may know more.
-   */
-  readonly lacking: readonly number[];
-  /** A version may be committed, and only a drive that is silent can tell. What the others lack of it is not known. */
-  readonly isUndecided: boolean;
-  /** Positions of the drives that did not answer. */
-  readonly silent: readonly number[];
-  readonly bytes: number;
-}
+import { healUpload } from "./heal-upload.ts";
 
 export interface HealHow {
   /** True: every shard is read and verified. False: only its presence and size are checked. */
@@ -49,7 +37,13 @@ export interface HealHow {
   readonly pace?: (bytes: number) => Promise<void>;
 }
 
-export async function healKey(set: ErasureSet, key: ObjectPath, locks: Locks, how: HealHow): Promise<HealOutcome> {
+/** Heals an object, a system document, or an open upload with its parts. */
+export function healKey(set: ErasureSet, key: ObjectPath, locks: Locks, how: HealHow): Promise<HealOutcome> {
+  const healMeta = (): Promise<HealOutcome> => healVersions(set, key, locks, how);
+  return isUploadKey(key) ? healUpload(set, key, healMeta) : healMeta();
+}
+
+async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how: HealHow): Promise<HealOutcome> {
   if (await isInDoubt(set, key)) {
     using _ = await locks.acquire(nameOf(key));
     if ((await resolveDoubt(set, key)) === "waiting")

@@ -6,7 +6,7 @@
 import { FormatError } from "../../core/format-error.ts";
 import type { Locks } from "../../core/locks.ts";
 import { type Drive, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
-import { SYSTEM_BUCKET, uploadInitiatedNs } from "../../storage/drive/paths.ts";
+import { isUploadKey, SYSTEM_BUCKET, uploadInitiatedNs } from "../../storage/drive/paths.ts";
 import { decodePartMeta } from "../../storage/xl-meta/part-meta.ts";
 import { isUuidText } from "../../storage/xl-meta/uuid.ts";
 import { XlMeta } from "../../storage/xl-meta/xl-meta.ts";
@@ -37,6 +37,7 @@ export async function removeOrphans(
   looks: Looks,
   how: { readonly locks: Locks; readonly untouchedSinceNs: bigint },
 ): Promise<number> {
+  if (isUploadKey(key)) return 0; // an upload's xl.meta need not name the directory of its parts
   const suspects = unnamedDirectories(set, looks);
   if (suspects.length === 0) return 0;
   const old: (typeof suspects)[number][] = [];

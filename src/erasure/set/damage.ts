@@ -37,3 +37,19 @@ export interface DebtSink {
    */
   removed(position: number, key: ObjectPath): ReadonlyMap<string, Stamp> | null;
 }
+
+/** What a heal of one key has done. */
+export interface HealOutcome {
+  /** Positions of the drives that were given something. */
+  readonly healed: readonly number[];
+  /**
+   * Positions of the drives that still lack something: the key changed, its lock was lost, or their xl.meta cannot be
+   * read and a silent drive may know more.
+   */
+  readonly lacking: readonly number[];
+  /** A version may be committed, and only a drive that is silent can tell. What the others lack of it is not known. */
+  readonly isUndecided: boolean;
+  /** Positions of the drives that did not answer. */
+  readonly silent: readonly number[];
+  readonly bytes: number;
+}

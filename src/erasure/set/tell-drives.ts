@@ -43,12 +43,16 @@ export function hasTaken(outcome: DriveOutcome<unknown>, fine: readonly DriveErr
   return outcome.ok || fine.includes(outcome.error.code);
 }
 
-/** Calls tellDrives, and throws QuorumError if too few drives took the step. `what` begins the message. */
-export async function tellEnough<T>(set: ErasureSet, what: string, telling: Telling<T>): Promise<void> {
+/**
+ * Calls tellDrives, and returns the positions of the drives that took the step. Throws QuorumError if they are too few.
+ * `what` begins the message.
+ */
+export async function tellEnough<T>(set: ErasureSet, what: string, telling: Telling<T>): Promise<readonly number[]> {
   const { needed, fine = [] } = telling;
   const outcomes = await tellDrives(set, telling);
-  const done = outcomes.filter((outcome) => hasTaken(outcome, fine)).length;
-  if (done >= needed) return;
+  const taken = telling.positions.filter((_, i) => hasTaken(outcomes[i] as DriveOutcome<T>, fine));
+  const done = taken.length;
+  if (done >= needed) return taken;
   const reasons = reasonsOf(outcomes.flatMap((outcome) => (outcome.ok ? [] : [outcome.error])));
   const words = `${what}: ${done} of ${needed} needed drives${reasons.words}`;
   throw new QuorumError("WriteQuorum", words, { done, needed, ...reasons.detail });

@@ -186,7 +186,7 @@ export class DriveLog {
     return synced === 0 ? null : files.error("sync", synced);
   }
 
-  /** True if a record names data that `op` staged. A replay may have to move them to their place. */
+  /** True if a record in doubt names data of `op`, an operation or the path of an upload. They may still be moved. */
   awaits(op: string): boolean {
     for (const { doubt } of this.overlay.doubts())
       if (doubt?.newDirs.some(({ from }) => from.includes(op)) === true) return true;

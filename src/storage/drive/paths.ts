@@ -21,6 +21,9 @@ export const SYSTEM_PATHS = {
   sherd: "sherd",
 } as const;
 
+/** The folders of SYSTEM_BUCKET whose keys a rebuild or a comparison must heal, besides the buckets. */
+export const HEALED_SYSTEM_FOLDERS = [SYSTEM_PATHS.config, SYSTEM_PATHS.buckets, SYSTEM_PATHS.multipart] as const;
+
 const BUCKET_NAME = /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/;
 /** Names that older MinIO servers accepted. Such buckets are listed, but cannot be created. */
 const OLD_BUCKET_NAME = /^[A-Za-z0-9][A-Za-z0-9._:-]{1,61}[A-Za-z0-9]$/;
@@ -61,6 +64,11 @@ export function uploadDirName(uuid: string, initiatedNs: bigint): string {
 /** Path of an upload below SYSTEM_BUCKET. */
 export function uploadPath(bucket: string, key: string, uploadDir: string): string {
   return `${SYSTEM_PATHS.multipart}/${uploadParent(bucket, key)}/${uploadDir}`;
+}
+
+/** True if the key is an upload's directory, or lies elsewhere in the folder of uploads. */
+export function isUploadKey(key: { readonly bucket: string; readonly path: string }): boolean {
+  return key.bucket === SYSTEM_BUCKET && key.path.startsWith(`${SYSTEM_PATHS.multipart}/`);
 }
 
 /**

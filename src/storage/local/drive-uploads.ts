@@ -102,6 +102,9 @@ export class DriveUploads {
     const known = await log.commits.read({ bucket: SYSTEM_BUCKET, path: request.uploadPath });
     if (!known.ok) return known;
     if (known.value.meta === null) return files.outcome(`put part into ${request.uploadPath}`, Errno.ENOENT);
+    // A Complete in doubt has taken the data directory. If it is rolled back and finds a new directory in that place,
+    // all parts of the upload on this drive go to the trash.
+    if (log.awaits(request.uploadPath)) return files.outcome(`put part into ${request.uploadPath}`, Errno.ENOENT);
     const directory = `${upload}/${request.dataDir}`;
     const before = await files.readSmall(`${target}.meta`);
     if (!before.ok) return before;

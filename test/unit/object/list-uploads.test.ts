@@ -12,7 +12,7 @@ const UPLOADS = Array.from({ length: COUNT }, (_, i) => {
 });
 
 const ctx = {
-  buckets: { get: () => Promise.resolve({}) },
+  buckets: { get: () => Promise.resolve({ storedCreated: 0n }) },
   store: {
     openUpload: (_: string, __: string, id: string) => Promise.resolve(UPLOADS.find(({ ref }) => ref.uploadId === id)),
     async *listUploads(_: string, __: string, pause: () => Promise<void>) {

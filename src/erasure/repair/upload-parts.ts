@@ -1,0 +1,170 @@
+/**
+ * The parts of an open upload across the drives of its set: which sending of each part counts, which drives have it,
+ * and how a missing shard is rebuilt. Used by listings of parts, by CompleteMultipartUpload and by heals.
+ */
+import { present } from "../../core/assert.ts";
+import { FormatError } from "../../core/format-error.ts";
+import { QuorumError } from "../../core/quorum-error.ts";
+import type { Drive, DriveOutcome, ObjectPath, PartSendings, ShardWriter } from "../../storage/drive/drive.ts";
+import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
+import { decodePartMeta, type PartRecord } from "../../storage/xl-meta/part-meta.ts";
+import type { ShardLayout, ShardPlace } from "../read/read-shards.ts";
+import type { UploadPart } from "../read/store.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+import { rebuildPart } from "../write/rebuild-shards.ts";
+import { BLOCK_BYTES } from "../write/write-shards.ts";
+
+/** Where an upload lies. It is the `handle` of UploadRef. */
+export interface UploadPlace {
+  readonly set: ErasureSet;
+  readonly path: string;
+  readonly dataDir: string;
+  readonly k: number;
+  readonly parity: number;
+  /** dist[i] = 1-based shard number of the drive at position i. */
+  readonly dist: readonly number[];
+}
+/** The listed sendings that a drive has, by part number. */
+export type Held = ReadonlyMap<number, { readonly meta: Uint8Array; readonly isInPlace: boolean }>;
+
+/** The parts of an upload on one drive. */
+export type Told = ReadonlyMap<number, PartSendings>;
+
+/**
+ * The newest sending of each part that enough drives have. `told`: what each drive that answered has. Null: silent
+ * drives may have a newer one that was acknowledged.
+ */
+export function agreedParts(
+  set: ErasureSet,
+  need: { readonly read: number; readonly write: number },
+  told: readonly Told[],
+): readonly UploadPart[] | null {
+  const votes = new Map<string, { readonly part: UploadPart; count: number }>();
+  for (const parts of told)
+    for (const { inPlace, aside } of parts.values())
+      for (const bytes of inPlace === null ? aside : [inPlace, ...aside]) {
+        const part = readRecord(bytes);
+        if (part === null) continue;
+        const name = `${part.number} ${part.etag} ${part.modTimeNs}`;
+        const vote = votes.get(name);
+        if (vote === undefined) votes.set(name, { part, count: 1 });
+        else vote.count++;
+      }
+  const silent = set.size - told.length;
+  if (silent > set.size - need.read) return null;
+  const newest = new Map<number, UploadPart>();
+  const sorted = [...votes.values()].sort((a, b) => (a.part.modTimeNs > b.part.modTimeNs ? -1 : 1));
+  for (const { part, count } of sorted) {
+    if (newest.has(part.number)) continue;
+    if (count >= need.read) newest.set(part.number, part);
+    else if (count + silent >= need.write) return null;
+  }
+  return [...newest.values()].sort((a, b) => a.number - b.number);
+}
+
+function readRecord(bytes: Uint8Array): UploadPart | null {
+  const record = readPartRecord(bytes);
+  if (record === null) return null;
+  const { etag, number, sizeBytes, actualBytes, modTime: modTimeNs, checksums } = record;
+  return { number, etag, sizeBytes, actualBytes, modTimeNs, checksums };
+}
+
+/** Decodes the record of a part. Null: it is damaged on this drive, and the other drives have it. */
+function readPartRecord(bytes: Uint8Array): PartRecord | null {
+  try {
+    return decodePartMeta(bytes);
+  } catch (error) {
+    if (error instanceof FormatError) return null;
+    throw error;
+  }
+}
+
+/** The wanted sendings that a drive has; null = the drive did not answer. */
+export function heldOf(
+  outcome: DriveOutcome<ReadonlyMap<number, PartSendings>>,
+  wanted: ReadonlyMap<number, UploadPart>,
+): Held | null {
+  if (!outcome.ok) return null;
+  const held = new Map<number, { meta: Uint8Array; isInPlace: boolean }>();
+  for (const [number, { inPlace, aside }] of outcome.value) {
+    const part = wanted.get(number);
+    // Time and size identify a sending: it has the same time on all drives. The ETag does not: two sendings may share
+    // it and differ in their bytes, and for an encrypted part the listed ETag is not the one in the record.
+    const isWanted = (meta: Uint8Array): boolean => {
+      const record = part === undefined ? null : readPartRecord(meta);
+      return record !== null && record.modTime === part?.modTimeNs && record.sizeBytes === part.sizeBytes;
+    };
+    const meta = [...(inPlace === null ? [] : [inPlace]), ...aside].find(isWanted);
+    if (meta !== undefined) held.set(number, { meta, isInPlace: meta === inPlace });
+  }
+  return held;
+}
+
+/**
+ * Rebuilds one part for the drives at `targets`, from one reading of the other drives. `held`: what each drive has, by
+ * position. Returns the bytes that each target was given. Throws the DriveError of the first target that fails, and
+ * QuorumError if fewer than k drives can supply the part.
+ */
+export async function restorePart(
+  place: UploadPlace,
+  part: UploadPart,
+  { held, targets }: { readonly held: readonly (Held | null)[]; readonly targets: readonly number[] },
+): Promise<number> {
+  const { set, path, dataDir, dist } = place;
+  const sources = [...held.keys()].filter((i) => held[i]?.get(part.number)?.isInPlace === true);
+  const meta = held[sources[0] ?? -1]?.get(part.number)?.meta;
+  if (meta === undefined || sources.length < place.k)
+    throw new QuorumError("ReadQuorum", `${sources.length} of ${place.k} needed drives have part ${part.number}`);
+  const op = set.resources.rng.uuid();
+  const drives = targets.map((position) => driveAt(set, position));
+  const open: { readonly writer: ShardWriter; readonly shard: number }[] = [];
+  try {
+    for (const [i, drive] of drives.entries()) {
+      const shard = present(dist[targets[i] as number], "a shard") - 1;
+      open.push({ writer: must(await drive.stage(op, dataDir, 1)), shard });
+    }
+    const bytes = await rebuildPart(set, layoutOf(place, sources), part, open);
+    for (const closed of await Promise.all(open.splice(0).map(({ writer }) => writer.close()))) must(closed);
+    await verifyUnchanged(place, part, sources);
+    const request = { op, uploadPath: path, dataDir, part: part.number, meta };
+    for (const put of await Promise.all(drives.map((drive) => drive.putPart(request)))) must(put);
+    return bytes;
+  } finally {
+    await Promise.all(open.map(({ writer }) => writer.abort()));
+    await Promise.all(drives.map((drive) => drive.unstage(op)));
+  }
+}
+
+/**
+ * A client may send the part again during the rebuild. Shards of two sendings pass their own hashes and would decode to
+ * garbage, so the result counts only if every source still has the same sending in place.
+ */
+async function verifyUnchanged(place: UploadPlace, part: UploadPart, sources: readonly number[]): Promise<void> {
+  const only = { first: part.number, last: part.number };
+  const wanted = new Map([[part.number, part]]);
+  const isUnchanged = async (position: number): Promise<boolean> => {
+    const read = await place.set.drives[position]?.readParts(place.path, place.dataDir, only);
+    return read !== undefined && heldOf(read, wanted)?.get(part.number)?.isInPlace === true;
+  };
+  if ((await Promise.all(sources.map(isUnchanged))).includes(false))
+    throw new QuorumError("ReadQuorum", `part ${part.number} changed, or a drive failed, while it was rebuilt`);
+}
+
+function driveAt(set: ErasureSet, position: number): Drive {
+  const drive = set.drives[position];
+  if (drive == null) throw set.noDrive(position);
+  return drive;
+}
+
+function layoutOf(place: UploadPlace, holders: readonly number[]): ShardLayout {
+  const { k, parity: m, dataDir, dist } = place;
+  const key: ObjectPath = { bucket: SYSTEM_BUCKET, path: place.path };
+  const places = new Array<ShardPlace | null>(k + m).fill(null);
+  for (const position of holders) places[(dist[position] as number) - 1] = { position, dataDir };
+  return { key, k, m, blockBytes: BLOCK_BYTES, places, parts: [] };
+}
+
+function must<T>(outcome: DriveOutcome<T>): T {
+  if (!outcome.ok) throw outcome.error;
+  return outcome.value;
+}
