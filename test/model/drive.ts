@@ -28,7 +28,7 @@ export type Versions = readonly Version[];
 
 export type Change =
   | { readonly kind: "put"; readonly version: Version }
-  | { readonly kind: "remove"; readonly id: string }
+  | { readonly kind: "remove"; readonly ids: readonly string[] }
   | { readonly kind: "patch"; readonly id: string; readonly born: Stamp; readonly set: Partial<Version> }
   | { readonly kind: "replace"; readonly versions: Versions };
 
@@ -61,19 +61,23 @@ export interface Fenced {
 /** The code remembers sixteen. With fewer, short runs get beyond them. */
 const ACCEPTED_MAX = 4;
 
-/** Null: the version that the change names is not there. */
+/** Null: no version that the change names is there. */
 function applied(versions: Versions, change: Change): Versions | null {
   if (change.kind === "replace") return change.versions;
   if (change.kind === "put") return [change.version, ...versions.filter(({ id }) => id !== change.version.id)];
+  if (change.kind === "remove") {
+    const left = versions.filter(({ id }) => !change.ids.includes(id));
+    return left.length === versions.length ? null : left;
+  }
   const found = versions.find(({ id }) => id === change.id);
-  if (found === undefined) return null;
-  if (change.kind === "remove") return versions.filter((version) => version !== found);
-  if (found.born !== change.born) return null;
+  if (found?.born !== change.born) return null;
   return versions.map((version) => (version === found ? { ...found, ...change.set } : version));
 }
 
 export class Drive {
   isAway = false;
+  /** Every commit that arrived. Only the verdict on a run reads it. */
+  readonly asked: { readonly stamp: Stamp; readonly change: Change }[] = [];
   private cur: Held = { stamp: 0, versions: [] };
   private prev: Held | null = null;
   private promised: Stamp = 0;
@@ -91,9 +95,10 @@ export class Drive {
 
   commit(change: Change, terms: Terms): CommitAnswer {
     const highest = Math.max(this.promised, this.cur.stamp);
+    this.asked.push({ stamp: terms.stamp, change });
     if (this.accepted.includes(terms.stamp)) return { vote: "accepted", highest };
     if (terms.settles.includes(this.cur.stamp)) this.prev = null;
-    const refusal = this.refusal(terms, highest);
+    const refusal = this.refusal(terms, highest) ?? (this.hasOnlySome(change) ? "prior" : null);
     const versions = refusal === null ? applied(this.cur.versions, change) : null;
     if (versions !== null) this.accept({ stamp: terms.stamp, versions });
     else if (this.plant !== "refusal-not-kept") this.promised = Math.max(this.promised, terms.stamp);
@@ -105,6 +110,16 @@ export class Drive {
     if (stamp <= highest) return "stale";
     if (prior !== null && prior !== this.cur.stamp) return "prior";
     return promised !== null && promised !== this.promised ? "prior" : null;
+  }
+
+  /**
+   * A resolver learns what a removal names from what one holder lost. If a drive removed only some of the versions, the
+   * others would stay on the drives that are helped from it.
+   */
+  private hasOnlySome(change: Change): boolean {
+    if (change.kind !== "remove" || this.plant === "removal-of-some") return false;
+    const held = this.cur.versions.filter(({ id }) => change.ids.includes(id)).length;
+    return held > 0 && held < change.ids.length;
   }
 
   private accept(next: Held): void {
@@ -146,7 +161,7 @@ export class Drive {
     if (this.cur.stamp === stamp) return true;
     const newest = this.plant === "help-passes-removal" ? this.last : this.promised;
     if ((this.fenced !== fence || newest > fence) && this.plant !== "help-late") return false;
-    if (this.cur.stamp > stamp || this.prev !== null) return false;
+    if (this.cur.stamp > stamp || this.prev !== null || this.hasOnlySome(change)) return false;
     const versions = applied(this.cur.versions, change);
     if (versions !== null) this.accept({ stamp, versions });
     return versions !== null;

@@ -1,7 +1,7 @@
 /** The short run of the model. `make model` runs many more seeds. */
 import { expect, test } from "bun:test";
 import { CAUGHT_BY, type Plant } from "./plants.ts";
-import { runModel } from "./run.ts";
+import { FIRST_SEED, runModel } from "./run.ts";
 
 const SEEDS = 500;
 
@@ -14,6 +14,10 @@ test("what clients see is linearizable, and a healer ends every doubt", () => {
   }
   for (const kind of ["put", "tag", "remove"])
     for (const outcome of ["ok", "refused", "failed", "unknown"]) expect(outcomes).toContain(`${kind} ${outcome}`);
+});
+
+test.each(Object.entries(FIRST_SEED))("the same holds with %s", (_, first) => {
+  for (let seed = first; seed < first + SEEDS / 4; seed++) expect([seed, runModel(seed).problem]).toEqual([seed, null]);
 });
 
 test.each(Object.entries(CAUGHT_BY))(

@@ -7,8 +7,11 @@
 export const CAUGHT_BY = {
   "commit-over-doubt": 90_750,
   "doubt-as-settled": 14_587,
+  "fence-without-version": 1_001_881,
+  "few-are-helped": 1_000_360,
   "few-copies-suffice": 62_669,
   "forgotten-is-gone": 124,
+  "half-fence": 1_000_187,
   "help-any": 14_587,
   "help-late": 126,
   "help-passes-removal": 126,
@@ -28,6 +31,7 @@ export const CAUGHT_BY = {
   "reader-counts-absence": 18_718,
   "refusal-is-proof": 342,
   "refusal-not-kept": 126,
+  "removal-of-some": 2_000_613,
   "removal-takes-credit": 181,
   "removal-takes-two": 130,
   "resolver-undoes-unsure": 58,
@@ -43,6 +47,7 @@ export const CAUGHT_BY = {
 /** No seed is known to catch these. Their rules rest on reasoning, and most have a test in test/sim/cluster. */
 const NOT_CAUGHT = [
   "absence-is-against",
+  "fence-by-stamps",
   "fence-forgotten",
   "heal-overtakes-removal",
   "help-by-stamps",

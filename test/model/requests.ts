@@ -41,7 +41,9 @@ function* writeOnRead(by: Coordinator, action: Write, only?: Version): Steps<Out
     if (reading === null) return "failed";
     const current = pickVersion(reading, action.kind === "remove" ? action.id : null);
     if (current === "undecided" || (only !== undefined && (current ?? only).born !== only.born)) return "failed";
-    const plan = planOf(by, action, reading, current);
+    const others = action.kind === "remove" ? (action.also ?? []).map((id) => pickVersion(reading, id)) : [];
+    if (others.includes("undecided")) return "failed";
+    const plan = others.includes(undefined) ? null : planOf(by, action, reading, current);
     if (plan === null) return "refused";
     const ending = yield* commitChange(by, plan);
     if (ending !== "overtaken") return ending === "committed" ? "ok" : ending;
@@ -69,9 +71,10 @@ function planOf(by: Coordinator, action: Write, reading: Reading | null, current
   const { size, classes } = by.world.shape;
   const usual = { quorum: majority(size), removes: null, isPlain: false, reading };
   if (action.kind === "remove") {
-    const { id, isPlain } = action;
+    const { id, also = [], isPlain } = action;
+    const ids = [id, ...also];
     if (current === undefined || (action.over ?? current.content) !== current.content) return null;
-    return { ...usual, removes: id, isPlain, changeAt: () => ({ kind: "remove", id }) };
+    return { ...usual, removes: ids, isPlain, changeAt: () => ({ kind: "remove", ids }) };
   }
   if (action.kind === "tag") {
     if (current === undefined || current.content === 0) return null;

@@ -3,7 +3,7 @@
  * src/erasure/write/resolve-doubt.ts and src/erasure/write/help-drives.ts.
  */
 import type { Change, Fenced, Held, Stamp, State, Version } from "./drive.ts";
-import { changeOf, count, doubtCopies, doubtQuorum, evidenceOf, hasRival, highestOf } from "./judge.ts";
+import { changeOf, count, doubtCopies, doubtQuorum, evidenceOf, half, hasRival, highestOf } from "./judge.ts";
 import type { Answers, Coordinator, Steps } from "./world.ts";
 
 export function fenceAll(by: Coordinator, fence: Stamp): Steps<Answers<Fenced>> {
@@ -45,7 +45,10 @@ export function* resolve(by: Coordinator): Steps<Stamp | "clear" | "open"> {
   }
   // Drives that lack the version are no holders to help from: the writer may have taken its removal back.
   const isHeld = promised.includes("taken") || world.plant === "help-without-holder";
-  if (!isCommitted && isHeld && holders >= doubtCopies(world, doubt)) {
+  // A write to another pool has fenced a majority. What only the remaining drives have must not be finished after it.
+  const mayBeFencedOut = world.shape.hasOtherPools === true && world.plant !== "few-are-helped";
+  const needed = Math.max(doubtCopies(world, doubt), mayBeFencedOut ? half(answers.length) : 1);
+  if (!isCommitted && isHeld && holders >= needed) {
     const able = without.filter((position) => mayBeHelped(by, answers[position], doubt));
     const changeFor = (position: number): Change | null =>
       derivedChange(by, doubt, (answers[position] as Fenced).state);
@@ -87,12 +90,12 @@ function* help(by: Coordinator, { fence, stamp, able, wanted, changeFor }: Helpi
   return false;
 }
 
-/** The change that gives a drive what the operation gave its holder. Null: it changed several versions. */
+/** The change that gives a drive what the operation gave its holder. Null: it brought several versions. */
 function derivedChange({ world }: Coordinator, doubt: State, helped: State): Change | null {
   const { put, removed } = changeOf(doubt);
   const [version] = put;
-  if (put.length + removed.length !== 1) return null;
-  if (version === undefined) return { kind: "remove", id: removed[0] as string };
+  if (version === undefined) return removed.length === 0 ? null : { kind: "remove", ids: removed };
+  if (put.length > 1) return null;
   const before = doubt.prev?.versions.find(({ born }) => born === version.born);
   if (before === undefined) return { kind: "put", version };
   const own = helped.versions.find(({ born }) => born === version.born);

@@ -2,6 +2,7 @@
 import { type Action, canBe, describe, type KeyOperation } from "../sim/cluster/key-history.ts";
 import { heal } from "./heal.ts";
 import { count } from "./judge.ts";
+import { FencedSet } from "./other-pool.ts";
 import type { Plant } from "./plants.ts";
 import { perform } from "./requests.ts";
 import { Coordinator, type Shape, type Steps, World } from "./world.ts";
@@ -18,7 +19,9 @@ const SHAPES: readonly Shape[] = [
   { size: 6, classes: [4, 5] },
 ];
 const KINDS = ["get", "get", "put", "put on a condition", "tag", "remove", "remove plainly", "mark", "heal"] as const;
-type Kind = (typeof KINDS)[number];
+type Kind = (typeof KINDS)[number] | "fence";
+/** Runs from these seeds on are of stores with several pools, and have removals of several versions. */
+export const FIRST_SEED = { pools: 1_000_001, batches: 2_000_001 } as const;
 /** Writes whose outcome is not known. With more, the search for an order can take minutes. */
 const OPEN_WRITES_MAX = 5;
 
@@ -40,10 +43,16 @@ class Run {
   private readonly ids = ["null"];
   private numbers = 0;
   private coordinators = 0;
+  readonly fenced = new FencedSet();
 
   constructor(private readonly world: World) {
     this.kinds = ["get", ...Array.from({ length: 4 }, () => world.pick(KINDS))];
     this.versioning = world.pick([0, 0, 0.3, 1]);
+    if (world.shape.hasOtherPools === true) this.kinds = ["fence", "fence", "remove", ...this.kinds.slice(2)];
+    if (world.shape.hasBatches === true) {
+      this.kinds = ["put", "put", "remove", "remove", ...this.kinds.slice(0, 3)];
+      this.versioning = 1;
+    }
     const [death, cut, lag] = [world.pick([0, 0, 0.2]), world.pick([0, 0.2, 0.5]), world.pick([0.1, 0.3, 0.5])];
     this.faults = { death, cut, lag, skewMs: world.pick([0, 20, 500]) };
   }
@@ -58,7 +67,7 @@ class Run {
     return this.world.pick(this.world.drives).read().versions[0] ?? { id: "null", content: 0 };
   }
 
-  private actionOf(kind: Exclude<Kind, "heal">): Action {
+  private actionOf(kind: Exclude<Kind, "heal" | "fence">): Action {
     const { world } = this;
     switch (kind) {
       case "get":
@@ -72,6 +81,16 @@ class Run {
         return { kind, name: world.pick(["tag", "note"] as const), value: ++this.numbers };
       case "remove": {
         const { id, content } = this.someVersion();
+        if (world.shape.hasBatches === true) {
+          const ids = new Set(world.drives.flatMap((drive) => drive.read().versions.map((version) => version.id)));
+          return {
+            kind,
+            id,
+            also: [...ids].filter((one) => one !== id && world.chance(0.6)),
+            isPlain: false,
+            over: null,
+          };
+        }
         return { kind, id, isPlain: false, over: world.chance(0.5) ? content : null };
       }
       case "remove plainly":
@@ -115,7 +134,8 @@ class Run {
       world.after(world.next() * gapMs, () => this.client(left - 1, gapMs));
     };
     if (world.chance(this.faults.death)) world.after(world.next() * world.pick([10, 100]), goOn);
-    by.start(then(kind === "heal" ? heal(by) : this.request(by, this.actionOf(kind)), goOn));
+    if (kind === "fence") by.start(then(this.fenced.fence(by), goOn));
+    else by.start(then(kind === "heal" ? heal(by) : this.request(by, this.actionOf(kind)), goOn));
   }
 
   /** Drives go away for a while, and forget what they have only in memory. */
@@ -150,6 +170,7 @@ class Run {
     for (let round = 0; round === 0 || (round < 3 && isInDoubt()); round++) calmly(heal);
     const before = this.history.length;
     for (const id of [null, ...this.ids]) calmly((by) => this.request(by, { kind: "get", id }));
+    if (world.shape.hasOtherPools === true) calmly((by) => this.fenced.verify(by));
     if (isInDoubt()) return "a doubt is left";
     return this.history.slice(before).some(({ outcome }) => outcome !== "ok") ? "the key cannot be read" : null;
   }
@@ -161,16 +182,23 @@ function* then(steps: Steps<void>, next: () => void): Steps<void> {
 }
 
 export function runModel(seed: number, plant: Plant | null = null, isTold = false): Verdict {
-  const world = new World(seed, SHAPES[seed % SHAPES.length] as Shape, plant, isTold);
+  const hasBatches = seed >= FIRST_SEED.batches;
+  const hasOtherPools = hasBatches ? seed % 4 === 0 : seed >= FIRST_SEED.pools;
+  const shape = { ...(SHAPES[seed % SHAPES.length] as Shape), hasOtherPools, hasBatches };
+  const world = new World(seed, shape, plant, isTold);
   const run = new Run(world);
   const gapMs = world.pick([2, 20, 100]);
   run.client(1, gapMs, "put");
+  for (let more = hasBatches ? 2 : 0; more > 0; more--) {
+    world.run();
+    run.client(1, gapMs, "put");
+  }
   if (world.chance(0.7)) world.run();
   for (let n = world.pick([3, 4, 5]); n > 0; n--) world.after(world.next() * gapMs, () => run.client(3, gapMs));
   run.troubleDrives();
   world.run();
   const left = run.recover();
   const { history } = run;
-  const problem = canBe(history) ? left : "not linearizable";
+  const problem = canBe(history) ? (run.fenced.problem ?? left) : "not linearizable";
   return { problem: problem && `${problem}:\n${describe(history)}`, history, story: world.story };
 }

@@ -15,6 +15,10 @@ export interface Shape {
   readonly size: number;
   /** Data shards of the storage classes, the usual one first. */
   readonly classes: readonly [number, ...number[]];
+  /** Writes to other pools fence this set. */
+  readonly hasOtherPools?: boolean;
+  /** A removal may name several versions. */
+  readonly hasBatches?: boolean;
 }
 
 /** The low digits of a stamp, which make it unique. */

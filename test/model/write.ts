@@ -13,8 +13,8 @@ const FATE_LOOKS = 2;
 
 export interface Plan {
   readonly quorum: number;
-  /** The id of the version that the change removes, if it does. */
-  readonly removes: string | null;
+  /** The ids of the versions that the change removes, if it does. */
+  readonly removes: readonly string[] | null;
   /** The client is told the same whether this removal took the version or another one did. */
   readonly isPlain: boolean;
   /** What the change rests on; null = nothing. */
@@ -51,7 +51,7 @@ export function* commitChange(by: Coordinator, plan: Plan): Steps<Ending> {
     const stamp = by.stampAbove(floor);
     const { votes, answers } = yield* askAll(by, plan, stamp, [...settles]);
     const fate = yield* endOf(by, { plan, stamp, votes });
-    if (fate === "committed") settleAll(by, stamp, plan.removes === null ? [] : [plan.removes]);
+    if (fate === "committed") settleAll(by, stamp, plan.removes ?? []);
     if (fate !== "gone") return fate;
     const decided = answers.some((answer) => answer?.vote === "doubt") ? yield* resolve(by) : "clear";
     if (typeof decided === "number") settles.push(decided);
@@ -153,7 +153,9 @@ function* hear(by: Coordinator, { plan, stamp, votes }: Attempt, fence: Stamp): 
         : undefined,
     isInDoubt: isShown(position) && fenced?.state.prev !== null,
     keeps:
-      fenced && !isShown(position) && allOf(fenced.state).some(({ id, born }) => id === plan.removes && born < stamp),
+      fenced &&
+      !isShown(position) &&
+      allOf(fenced.state).some(({ id, born }) => plan.removes?.includes(id) && born < stamp),
   }));
 }
 
@@ -188,7 +190,7 @@ function judgeWrite({ world }: Coordinator, { quorum }: Plan, witnesses: readonl
 /** Drives that lack the version count for every removal of it. So that a removal counts does not say who took it. */
 function judgeRemoval({ world }: Coordinator, plan: Plan, witnesses: readonly Witness[]): Finding {
   const { quorum, removes } = plan;
-  const isNamed = ({ id }: Version): boolean => id === removes;
+  const isNamed = ({ id }: Version): boolean => removes?.includes(id) === true;
   if (count(witnesses, ({ has, vote }) => has === true || vote === "missing") >= quorum) return "committed";
   const isRid = ({ has, fenced }: Witness): boolean =>
     has === true ||
@@ -206,10 +208,11 @@ function judgeRemoval({ world }: Coordinator, plan: Plan, witnesses: readonly Wi
   return count(witnesses, isAgainst) > witnesses.length - quorum ? "short" : "open";
 }
 
-/** True if the drive had the version to remove when it was read. */
+/** True if the drive had every version to remove when it was read. */
 function hadVersion({ reading, removes }: Plan, position: number): boolean {
-  const version = reading?.versions.find(({ id }) => id === removes);
-  return version !== undefined && reading?.isGuess !== true && hasCopy(reading?.views[position], version);
+  if (reading === null || reading.isGuess === true) return false;
+  const had = reading.versions.filter((one) => removes?.includes(one.id) && hasCopy(reading.views[position], one));
+  return had.length === removes?.length;
 }
 
 /** Takes back a write that too few drives have. True: it has no effect, and never will have one. */

@@ -29,8 +29,15 @@ export type Action =
   /**
    * `over`: only if the version has that content. `isPlain`: a DELETE without conditions in a bucket without versions.
    * S3 answers it alike whether the version was there or not. Every other removal tells that it took the version.
+   * `also`: further versions that go in the same step, and only if all are there.
    */
-  | { readonly kind: "remove"; readonly id: string; readonly over: Content | null; readonly isPlain: boolean };
+  | {
+      readonly kind: "remove";
+      readonly id: string;
+      readonly also?: readonly string[];
+      readonly over: Content | null;
+      readonly isPlain: boolean;
+    };
 
 export interface KeyOperation {
   readonly node: number;
@@ -75,9 +82,14 @@ function after({ action, outcome, seen }: KeyOperation, state: State): State | n
       return becomes([{ ...NOTHING, id: action.id }, ...versions]);
     case "remove": {
       const found = versions.find(({ id }) => id === action.id);
-      const isThere = found !== undefined && found.content === (action.over ?? found.content);
+      const { also = [] } = action;
+      const isNamed = ({ id }: Version): boolean => id === action.id || also.includes(id);
+      // Each version is an entry of its own to the client, so an unanswered request may take those that rivals left.
+      if (outcome === "unknown" && also.length > 0) return becomes(versions.filter((version) => !isNamed(version)));
+      const areAllThere = also.every((id) => versions.some((version) => version.id === id));
+      const isThere = areAllThere && found !== undefined && found.content === (action.over ?? found.content);
       if (isThere !== isOk && !(isOk && action.isPlain)) return null;
-      return isOk ? becomes(versions.filter((version) => version !== found)) : state;
+      return isOk ? becomes(versions.filter((version) => !isNamed(version))) : state;
     }
   }
 }
