@@ -117,7 +117,11 @@ export async function assembleStore(
   const { clock, log, disk } = ground;
   const background = new BackgroundWork((error) => log.error("background work failed", { message: messageOf(error) }));
   const healQueue = new HealQueue(ground.clockOf?.("repair") ?? clock, log);
-  const resources = resourcesOf(ground, settings, { damage: ground.damage ?? healQueue, background });
+  const resources = resourcesOf(ground, settings, {
+    damage: ground.damage ?? healQueue,
+    background,
+    hasSeveralPools: layouts.length > 1,
+  });
   const syncs = new GroupSyncs(disk);
   const means: DriveMeans = { ...ground, syncs, warn: (message) => log.warn("drive", { message }) };
   const returns = new Emitter();
@@ -190,7 +194,7 @@ async function tellDoubts(closed: readonly LocalDrive[], log: Log): Promise<void
 function resourcesOf(
   ground: Ground,
   settings: StoreSettings,
-  by: Pick<SetResources, "damage" | "background">,
+  by: Pick<SetResources, "damage" | "background" | "hasSeveralPools">,
 ): SetResources {
   const { codec, disk, clock, rng, log } = ground;
   const blocks = new BlockPool(settings.writeBytesMax, (bytes) => codec.diskMemory(bytes), ground.nextTurn);

@@ -65,6 +65,8 @@ export interface SetResources {
    * `optimize=availability`.
    */
   readonly parityGrows?: boolean;
+  /** Whether the store has more than one pool, so that writes to other pools fence keys in this set. */
+  readonly hasSeveralPools: boolean;
 }
 
 /** A write that is acknowledged and not yet settled on every drive. */

@@ -127,6 +127,8 @@ async function helped(
 ): Promise<boolean> {
   const { answers, doubt } = helping;
   if (holders < doubtCopies(doubt, set.size, set.dataShards)) return false;
+  // A write to another pool may have fenced a majority without seeing this operation, and rests on its absence.
+  if (set.resources.hasSeveralPools && 2 * holders < set.size) return false;
   // Drives that lack a version count as holders of its removal, also after its writer has taken that back.
   if (!answers.some((one) => one.ok && one.value.promised && one.value.state.stamp === doubt.stamp)) return false;
   const able = without.filter((i) => answers[i]?.ok === true && mayBeHelped(answers[i].value.state, doubt));
