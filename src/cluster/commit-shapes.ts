@@ -25,10 +25,11 @@ const partNumbers = list(count);
 const userChanges = mapOf(text, nullable(text));
 const systemChanges = mapOf(text, nullable(bytes));
 const directories = list(names.name);
+const versionIds = list(names.versionId);
 const sendings = optional(list(nanoseconds));
 
 const DATA = { inline: 0, none: 1, staged: 2, upload: 3 } as const;
-const CHANGE = { put: 0, "delete-version": 1, patch: 2, replace: 3 } as const;
+const CHANGE = { put: 0, "delete-version": 1, patch: 2, replace: 3, "delete-versions": 4 } as const;
 
 function writeData(to: MsgpackWriter, data: DataSource): void {
   to.uint(DATA[data.kind]);
@@ -75,6 +76,10 @@ export const change: Shape<Change> = shape(
       directories.write(to, value.dataDirs);
       return;
     }
+    if (value.kind === "delete-versions") {
+      versionIds.write(to, value.versionIds);
+      return;
+    }
     to.str(value.versionId);
     if (value.kind === "put") {
       to.str(value.dataDir);
@@ -93,6 +98,7 @@ export function readChange(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8A
   const kind = from.uint();
   if (kind === CHANGE.put) return readPut(from, puts, bulk);
   if (kind === CHANGE["delete-version"]) return { kind: "delete-version", versionId: names.versionId.read(from) };
+  if (kind === CHANGE["delete-versions"]) return { kind: "delete-versions", versionIds: versionIds.read(from) };
   if (kind === CHANGE.patch) {
     const versionId = names.versionId.read(from);
     const modTimeNs = from.int64();

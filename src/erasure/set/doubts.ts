@@ -60,7 +60,8 @@ export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
   // Another operation in doubt may be taken back, so what it has changed is no evidence for this one.
   const own = versionsOf(settledOf(state));
   if (put.length > 0 && put.every((version) => own.some((held) => isOrFollows(held, version, stamp)))) return "settled";
-  if ([...own, ...versionsOf(state.meta)].some(({ header }) => removed.includes(header.versionId))) return "not";
+  const ids = new Set(removed);
+  if (hasVersion(settledOf(state), ids) || hasVersion(state.meta, ids)) return "not";
   if (state.lacksKeys === true) return "untold";
   // A drive that has not promised may still be given the version.
   return removed.length > 0 && state.promised >= stamp ? "absent" : "not";
@@ -72,13 +73,13 @@ export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
  */
 export function hasRival(state: KeyState, doubt: KeyState): boolean {
   const { removed } = changeOf(doubt);
-  if (state.prev === null || removed.length === 0 || removed.some((id) => hasVersion(settledOf(state), id)))
-    return false;
+  if (state.prev === null || removed.length === 0 || hasVersion(settledOf(state), new Set(removed))) return false;
   return changeOf(state).put.length > 0;
 }
 
-export function hasVersion(meta: Uint8Array | null, versionId: string): boolean {
-  return versionsOf(meta).some(({ header }) => header.versionId === versionId);
+/** True if the file has any of these versions. */
+export function hasVersion(meta: Uint8Array | null, versionIds: ReadonlySet<string>): boolean {
+  return versionsOf(meta).some(({ header }) => versionIds.has(header.versionId));
 }
 
 /** True if the drive has nothing newer than `holder` had before the operation that it has in doubt. */
@@ -91,10 +92,10 @@ function lastChange({ stamp, meta }: Pick<KeyState, "stamp" | "meta">): Stamp {
   return versionsOf(meta).reduce((most, version) => later(most, changedAt(version)), stamp);
 }
 
-/** True if the drive has a version with this id that is older than the stamp, settled or in doubt. */
-export function keepsVersion(state: KeyState, versionId: string, stamp: Stamp): boolean {
+/** True if the drive has a version with one of these ids that is older than the stamp, settled or in doubt. */
+export function keepsVersion(state: KeyState, versionIds: ReadonlySet<string>, stamp: Stamp): boolean {
   const held = [...versionsOf(settledOf(state)), ...versionsOf(state.meta)];
-  return held.some(({ header }) => header.versionId === versionId && header.modTime < stamp);
+  return held.some(({ header }) => versionIds.has(header.versionId) && header.modTime < stamp);
 }
 
 /** The part of a drive's state that is not in doubt. */

@@ -27,15 +27,23 @@ import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet, Unsettled } from "../set/erasure-set.ts";
 import { type CommitVote, judgeCommit, type MergedVersion } from "../set/quorum.ts";
 import { Contest } from "./contest.ts";
-import { type Asking, type Fate, fateOf, removedIn } from "./fate.ts";
+import { type Asking, type Fate, fateOf } from "./fate.ts";
 import { keepUnchanged } from "./other-pools.ts";
-import { type CommitPlan, oweMissed, settle, settleDecided, settleWithLate, voteOf } from "./settle-write.ts";
+import {
+  type CommitPlan,
+  oweMissed,
+  removedIn,
+  settle,
+  settleDecided,
+  settleWithLate,
+  voteOf,
+} from "./settle-write.ts";
 
 const NONE: ReadonlySet<number> = new Set();
 const NO_STAMPS: readonly Stamp[] = [];
 
 /** The key has changed since it was read, or was read on too few drives. Nothing of the write is left. */
-class Overtaken extends QuorumError {
+export class Overtaken extends QuorumError {
   constructor(
     readonly key: ObjectPath,
     { code, message, detail }: QuorumError,

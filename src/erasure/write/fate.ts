@@ -14,7 +14,7 @@ import { hasVersion, keepsVersion, mayBeHelped, settledOf } from "../set/doubts.
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { type CommitVote, deleteQuorum } from "../set/quorum.ts";
 import type { Contest } from "./contest.ts";
-import { type Changes, type CommitPlan, mayHold } from "./settle-write.ts";
+import { type Changes, type CommitPlan, mayHold, removedIn } from "./settle-write.ts";
 
 /** How often the drives are asked, unless rivals are in the way. */
 const LOOKS = 5;
@@ -63,13 +63,13 @@ export async function fateOf(
   votes: readonly CommitVote[],
   contest: Contest,
 ): Promise<Fate> {
-  const [removed] = removedIn(asking.changes);
+  const removed = new Set(removedIn(asking.changes));
   let isRivalled = false;
   for (let look = 0; look < LOOKS || (isRivalled && (await contest.mayTryAgain())); look++) {
     await contest.pause();
     const hearing = await hear(set, asking, votes);
     const { witnesses } = hearing;
-    const found = removed === undefined ? judgeWrite(asking, witnesses) : judgeRemoval(asking, removed, witnesses);
+    const found = removed.size === 0 ? judgeWrite(asking, witnesses) : judgeRemoval(asking, removed, witnesses);
     if (found === "committed") return found;
     if (found === "short" && (await isGone(set, asking, hearing))) return "gone";
     if (found === "open" && (await finish(set, asking, hearing))) return "committed";
@@ -80,12 +80,6 @@ export async function fateOf(
       witnesses.some(({ fenced, isInDoubt }) => isInDoubt || fenced?.promised === false);
   }
   return "unknown";
-}
-
-/** The id of the version that the changes remove, if they do. */
-export function removedIn(changes: Changes): readonly string[] {
-  const change = changes.find((found) => found !== null);
-  return change?.kind === "delete-version" ? [change.versionId] : [];
 }
 
 function count(witnesses: readonly Witness[], isCounted: (witness: Witness, position: number) => boolean): number {
@@ -114,33 +108,37 @@ function judgeWrite({ plan: { quorum } }: Asking, witnesses: readonly Witness[])
  * Drives that lack the version count for every removal of it. So only a quorum of its own shows that this removal took
  * the version. For a plain removal it is enough that the version is gone.
  */
-function judgeRemoval(asking: Asking, versionId: string, witnesses: readonly Witness[]): Finding {
+function judgeRemoval(asking: Asking, versionIds: ReadonlySet<string>, witnesses: readonly Witness[]): Finding {
   const { quorum, isPlainRemoval = false } = asking.plan;
   if (count(witnesses, ({ has, vote }) => has === true || vote === "missing") >= quorum) return "committed";
-  if (isPlainRemoval && isVersionGone(quorum, versionId, witnesses)) return "committed";
+  if (isPlainRemoval && isVersionGone(quorum, versionIds, witnesses)) return "committed";
   const isAgainst = ({ has, fenced }: Witness, position: number): boolean =>
     has === false &&
     fenced !== null &&
-    (hasVersion(settledOf(fenced.state), versionId) || hadVersion(asking, position));
+    (hasVersion(settledOf(fenced.state), versionIds) || hadVersion(asking, position));
   return count(witnesses, isAgainst) > witnesses.length - quorum ? "short" : "open";
 }
 
-function isVersionGone(quorum: number, versionId: string, witnesses: readonly Witness[]): boolean {
+function isVersionGone(quorum: number, versionIds: ReadonlySet<string>, witnesses: readonly Witness[]): boolean {
   const left = count(witnesses, ({ fenced, keeps }) => fenced !== null && !keeps);
   if (witnesses.some(hasSettled) && left >= quorum) return true;
   const isRid = ({ has, fenced }: Witness): boolean => {
     if (has === true || fenced?.promised !== true) return has === true;
     const { meta, prev, lacksKeys } = fenced.state;
-    return prev === null && lacksKeys !== true && isReadable(meta) && !hasVersion(meta, versionId);
+    return prev === null && lacksKeys !== true && isReadable(meta) && !hasVersion(meta, versionIds);
   };
   return witnesses.some(isHolder) && count(witnesses, isRid) >= quorum;
 }
 
-/** True if the write is a removal, and the drive had the version when it was read. */
+/**
+ * True if the write is a removal, and the drive had all its versions when it was read. A drive that lacked one would
+ * count for the removal as soon as rivals have taken the others.
+ */
 function hadVersion({ plan: { reading }, changes }: Asking, position: number): boolean {
-  const [removed] = removedIn(changes);
-  const version = reading?.merged.versions.find(({ header }) => header.versionId === removed);
-  return reading?.isGuess !== true && version?.copies.includes(position) === true;
+  if (reading === null || reading.isGuess === true) return false;
+  const ids = new Set(removedIn(changes));
+  const had = reading.merged.versions.filter((one) => ids.has(one.header.versionId) && one.copies.includes(position));
+  return ids.size > 0 && had.length === ids.size;
 }
 
 /** Fences the drives, and asks those that nobody can give the write any more whether they have it. */
@@ -156,7 +154,7 @@ async function hear(set: ErasureSet, asking: Asking, votes: readonly CommitVote[
     if (fenced?.ok !== true || !isClosedTo(fenced.value, terms.stamp)) return good(null);
     return good(fenced.value.state.stamp === terms.stamp || (await hasWrite(drive, position, asking)));
   });
-  const [removed] = removedIn(changes);
+  const removed = new Set(removedIn(changes));
   const witnesses = answers.map((answer, i): Witness => {
     const fenced = fences[i]?.ok === true ? fences[i].value : null;
     const isShown = fenced?.state.stamp === terms.stamp;
@@ -164,8 +162,7 @@ async function hear(set: ErasureSet, asking: Asking, votes: readonly CommitVote[
     // A drive that came back empty may have had the write.
     const isLost = told === false && fenced?.state.lacksKeys === true && mayHold(votes[i]);
     const has = isLost ? null : told;
-    const keeps =
-      fenced !== null && !isShown && removed !== undefined && keepsVersion(fenced.state, removed, terms.stamp);
+    const keeps = fenced !== null && !isShown && keepsVersion(fenced.state, removed, terms.stamp);
     return { vote: votes[i], fenced, has, isInDoubt: isShown && fenced.state.prev !== null, keeps };
   });
   return { fence, witnesses };

@@ -34,7 +34,7 @@ export interface Helping {
 
 /**
  * Gives the operation to the drives at these positions, until `wanted` have taken it. Returns how many have. None does
- * if the operation changed several versions, or if too few shards are left.
+ * if the operation brought several versions, or if too few shards are left.
  */
 export async function helpDrives(
   set: ErasureSet,
@@ -72,6 +72,7 @@ async function changeFor(
 ): Promise<Change | null> {
   const { put, removed } = changeOf(doubt);
   const [version] = put;
+  if (removed.length > 1) return { kind: "delete-versions", versionIds: removed };
   if (put.length + removed.length !== 1) return null;
   if (version === undefined) return { kind: "delete-version", versionId: removed[0] as string };
   const { versionId, modTime } = version.header;

@@ -78,9 +78,14 @@ export function oweMissed(set: ErasureSet, done: Acknowledged, anew: ReadonlySet
 
 /** Notes a debt. Only a delete has to name versions: a put that is healed later replaces the same versions again. */
 function owe(set: ErasureSet, { plan, stamp, changes }: Acknowledged, missed: readonly number[]): void {
+  set.debt?.owe({ key: plan.key, stamp, removed: removedIn(changes) }, missed);
+}
+
+/** The ids of the versions that the changes remove, if they do. */
+export function removedIn(changes: Changes): readonly string[] {
   const change = changes.find((found) => found !== null);
-  const removed = change?.kind === "delete-version" ? [change.versionId] : [];
-  set.debt?.owe({ key: plan.key, stamp, removed }, missed);
+  if (change?.kind === "delete-versions") return change.versionIds;
+  return change?.kind === "delete-version" ? [change.versionId] : [];
 }
 
 /** Decides an earlier write that is in doubt and blocks this one. True if it no longer blocks. */

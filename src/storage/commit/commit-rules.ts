@@ -31,10 +31,25 @@ function refusalOf(state: Omit<KeyState, "meta">, terms: CommitTerms): Refusal |
  * "missing": the version to change does not exist. "damaged": the xl.meta cannot be decoded, so nobody knows whether
  * the version exists, or what else a put would replace. Only `overDamage` lets a put replace such a file (ADR 0018).
  */
-function decideChange(meta: Uint8Array | null, change: Change, overDamage: boolean): Applied | "missing" | "damaged" {
+function decideChange(
+  meta: Uint8Array | null,
+  change: Change,
+  overDamage: boolean,
+): Applied | "missing" | "prior" | "damaged" {
+  if (change.kind === "delete-versions" && hasOnlySome(meta, change.versionIds)) return "prior";
   const applied = applyChange(meta, change);
   if (applied === null) return isReadable(meta) ? "missing" : "damaged";
   return applied.isAnew && !overDamage ? "damaged" : applied;
+}
+
+/**
+ * A resolver learns what a removal names from what one holder lost. If a drive removed only some of the versions, the
+ * others would stay on the drives that are helped from it.
+ */
+function hasOnlySome(meta: Uint8Array | null, versionIds: readonly string[]): boolean {
+  const named = new Set(versionIds);
+  const held = versionsIn(meta)?.versions.filter(({ header }) => named.has(header.versionId)).length ?? 0;
+  return held > 0 && held < named.size;
 }
 
 /** FENCE: true if the drive may promise to refuse everything that is not above `stamp`. */
@@ -66,7 +81,7 @@ export function decideHelp(
   state: KeyState,
   { fenced, promised }: Memory,
   asked: { readonly fence: Stamp; readonly stamp: Stamp; readonly change: Change },
-): Applied | "there" | "refused" | "missing" | "damaged" {
+): Applied | "there" | "refused" | "missing" | "prior" | "damaged" {
   const { fence, stamp, change } = asked;
   if (state.stamp === stamp) return "there";
   if (fenced !== fence || state.stamp > stamp || promised > fence || state.prev !== null) return "refused";
@@ -119,6 +134,13 @@ export function applyChange(current: Uint8Array | null, change: Change): Applied
       const freed = meta.dataDirFreedBy(change.versionId);
       meta.removeVersion(change.versionId); // another version is left
       return { ...encoded(meta), freedDirs: freed === "" ? [] : [freed], isAnew: false };
+    }
+    case "delete-versions": {
+      const before = meta.dataDirs();
+      if (meta.removeVersions(new Set(change.versionIds)) === 0) return null;
+      const kept = meta.dataDirs();
+      const freedDirs = [...before].filter((dir) => !kept.has(dir));
+      return { ...(meta.versions.length === 0 ? GONE : encoded(meta)), freedDirs, isAnew: false };
     }
     case "patch": {
       if (meta.find(change.versionId)?.header.modTime !== change.modTimeNs) return null;

@@ -112,6 +112,8 @@ export interface LoneVersion {
 export type Change =
   | PutChange
   | { readonly kind: "delete-version"; readonly versionId: string }
+  /** Distinct ids. A drive that has only some of these versions refuses the change as "prior". */
+  | { readonly kind: "delete-versions"; readonly versionIds: readonly string[] }
   | {
       readonly kind: "patch";
       readonly versionId: string;

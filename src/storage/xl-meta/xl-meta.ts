@@ -116,6 +116,16 @@ export class XlMeta {
     return this.#versions.splice(at, 1)[0];
   }
 
+  /** Removes these versions and their inline data in one pass. Returns how many there were. */
+  removeVersions(versionIds: ReadonlySet<string>): number {
+    const versions = this.#versions;
+    let kept = 0;
+    for (const version of versions)
+      if (versionIds.has(version.header.versionId)) this.#inline.delete(version.header.versionId);
+      else versions[kept++] = version;
+    return versions.splice(kept).length;
+  }
+
   /**
    * Merges metadata into a version; null removes a key. Data, inline data and unknown keys stay. Returns the version
    * before the change, or undefined if the id does not exist. Delete markers take only `metaSys`, legacy versions only

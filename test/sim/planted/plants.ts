@@ -267,7 +267,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a stale drive counts as one that took a delete",
     file: "src/erasure/set/doubts.ts",
-    find: "[...own, ...versionsOf(state.meta)].some(({ header }) => removed.includes(header.versionId))",
+    find: "hasVersion(settledOf(state), ids) || hasVersion(state.meta, ids)",
     replace:
       "versionsOf(doubt.prev?.meta ?? null).some((one) => versionsOf(state.meta).some((v) => isOrFollows(v, one, stamp)))",
     by: "test/unit/erasure/doubts.test.ts",
