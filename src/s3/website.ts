@@ -11,8 +11,8 @@ import { ObjectError } from "../object/context/errors.ts";
 import { REDIRECT_LOCATION_KEY } from "../object/context/version-info.ts";
 import { openObject } from "../object/get-object.ts";
 import type { HeaderList, HttpRequest, HttpResponder } from "../sys/http.ts";
+import { headerValue } from "../sys/http-response.ts";
 import type { Call } from "./call/call.ts";
-import { contentHeader } from "./call/headers.ts";
 import { getObject, headObject } from "./operations/object-operations.ts";
 import { errorCodeOf, errorStatusOf } from "./wire/error-reply.ts";
 import { S3_ERRORS } from "./wire/errors.ts";
@@ -128,6 +128,6 @@ async function errorPage(visit: Visit, key: string, status: number): Promise<voi
   };
   if (opened.inline === null) await opened.stream(sink, 0, sizeBytes);
   const page = opened.inline ?? Buffer.concat(chunks);
-  const type = contentHeader(metadata.get("content-type") ?? "text/html");
+  const type = headerValue(metadata.get("content-type") ?? "text/html");
   await visit.response.send(status, [["Content-Type", type], ...visit.commonHeaders], page);
 }

@@ -20,6 +20,7 @@ const USUAL_TARGET_BYTES = 1024;
 /** Bytes that are discarded behind the last response before the socket is closed. */
 const LINGER_BYTES_MAX = 256 * 1024;
 const CONTINUE = Buffer.from(`${statusLine(100)}\r\n`);
+const UNAVAILABLE = Buffer.from(`${statusLine(503)}Retry-After: 1\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`);
 
 export interface ConnectionRules extends BodyRules {
   readonly intake: Intake;
@@ -49,6 +50,8 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
   readonly inbox: Inbox;
   isLast = false;
   isClosed = false;
+  /** True from the start, because the first request may still be in the kernel's buffer when the connection is shed. */
+  owesStatusLine = true;
   onDrain: (() => void) | null = null;
   private state: "reading" | "queued" | "serving" | "lingering" | "over" = "reading";
   private kind: InputKind = "first request";
@@ -106,7 +109,9 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
     this.owner.closed(this);
   }
 
+  /** A request that has no response yet gets status 503, as far as the socket takes it at once. */
   close(): void {
+    if (this.owesStatusLine) this.socket.write(UNAVAILABLE);
     this.socket.close();
     this.closed();
   }
@@ -163,6 +168,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
         inbox.resume();
         return;
       }
+      this.owesStatusLine = true;
       // Any step may be the last one, after which a handler goes through the whole head.
       const headBytes = this.parser?.headBytes ?? 0;
       const cost = COST.request + Math.max(0, headBytes - USUAL_HEAD_BYTES) * COST.parsedByte;
@@ -258,6 +264,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
   /** Reads no more requests. Returns the bytes that were received and not read. */
   private endHttp(): Uint8Array[] {
     this.state = "over";
+    this.owesStatusLine = false;
     this.setDeadline(null);
     this.parser?.close();
     this.parser = null;
@@ -273,6 +280,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
   }
 
   private late(): void {
+    if (this.deadline === this.rules.idle && this.state === "reading") this.owesStatusLine = false; // nothing was asked
     if (this.deadline === this.rules.headTime) this.refuse(408);
     else this.close();
   }

@@ -45,6 +45,15 @@ const SENT = Promise.resolve();
 const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 const NOT_IN_HEADER_VALUE = /[^\t -~\u0080-\u00ff]/;
 
+/**
+ * Encodes text as a header value: UTF-8 with one character for each byte. Control characters become spaces, so that no
+ * value can end its line.
+ */
+export function headerValue(text: string): string {
+  if (/^[ -~]*$/.test(text)) return text;
+  return Buffer.from(text.replace(/[^\t -~\u0080-\uffff]/g, " "), "utf8").toString("latin1");
+}
+
 /** Thrown by the sink of `HttpResponder.stream`. The writer must then release all memory that it holds. */
 export class GaveWay extends Error {}
 
@@ -67,6 +76,8 @@ export interface AnswerCarrier {
   /** Whether the connection is closed after this response. */
   isLast: boolean;
   readonly isClosed: boolean;
+  /** True until the first byte of the response is written to the socket. */
+  owesStatusLine: boolean;
   /** Is called once, when all that was written has left or the connection is closed. */
   onDrain: (() => void) | null;
   /** Says that the whole response was written. */
@@ -109,8 +120,8 @@ export class Responder implements HttpResponder, ByteSink {
   headSent = false;
   bytesSent = 0;
   firstByteMs = Number.NaN;
-  /** The head, until it leaves with the first bytes of the body. */
   private isOnProbation = false;
+  /** The head, until it leaves with the first bytes of the body. */
   private unsentHead = "";
   /** Length of the body that follows the head, or null if the head names none. */
   private bodyBytes: number | null = null;
@@ -138,8 +149,10 @@ export class Responder implements HttpResponder, ByteSink {
   send(status: number, headers: HeaderList, body: Uint8Array | string): Promise<void> {
     const bytes = typeof body === "string" ? Buffer.from(body) : body;
     this.start(status, headers, bytes.length);
-    if (this.bodyBytes === 0 || this.carrier.isClosed) return this.endWith(null);
-    return bytes.length <= JOINED_BYTES_MAX ? this.endWith(bytes) : this.sendLarge(bytes);
+    if (this.bodyBytes === 0 || this.carrier.isClosed) this.endWith(null);
+    else if (bytes.length <= JOINED_BYTES_MAX) this.endWith(bytes);
+    else return this.sendLarge(bytes);
+    return SENT;
   }
 
   /** Sends a whole body from where it lies. */
@@ -158,16 +171,13 @@ export class Responder implements HttpResponder, ByteSink {
     await this.end();
   }
 
-  /** Throws if a header has characters that would end its line. Nothing has been sent then. */
   start(status: number, headers: HeaderList, length: number | null): ByteSink {
     const { carrier, request } = this;
     if (this.headSent) throw new Error("a request was answered twice");
     let text = statusLine(status);
-    for (const [name, value] of headers) {
-      if (!HEADER_NAME.test(name) || NOT_IN_HEADER_VALUE.test(value))
-        throw new Error(`the header ${JSON.stringify(name)} cannot be sent`);
-      text += `${name}: ${value}\r\n`;
-    }
+    for (const [name, value] of headers)
+      if (HEADER_NAME.test(name))
+        text += `${name}: ${NOT_IN_HEADER_VALUE.test(value) ? headerValue(value) : value}\r\n`;
     const hasContent = status !== 204 && status !== 304;
     this.bodyBytes = hasContent && request.head.method !== "HEAD" ? length : 0;
     this.isChunked = this.bodyBytes === null && !request.head.isHttp10;
@@ -175,7 +185,6 @@ export class Responder implements HttpResponder, ByteSink {
     if (this.isChunked) text += "Transfer-Encoding: chunked\r\n";
     if (request.endsConnection) carrier.isLast = true;
     this.unsentHead = text + this.rules.standardHeaders.text(carrier.isLast);
-    this.headSent = true;
     if ((this.bodyBytes ?? 0) >= PROBATION.fromBodyBytes) this.limitUnsent(PROBATION.unsentBytes);
     return this;
   }
@@ -203,27 +212,29 @@ export class Responder implements HttpResponder, ByteSink {
 
   end(): Promise<void> {
     if (this.bodyBytes !== null && this.bytesSent !== this.bodyBytes) this.destroy();
-    return this.endWith(null);
+    this.endWith(null);
+    return SENT;
   }
 
   /** Completes the response. A response of one piece leaves together with the others of its turn (ADR 0025). */
-  private endWith(body: Uint8Array | null): Promise<void> {
-    if (this.isOver) return SENT;
+  private endWith(body: Uint8Array | null): void {
+    if (this.isOver) return;
     const { carrier } = this;
+    this.headSent = true;
     this.leftBefore = carrier.isClosed;
-    if (carrier.isClosed) return SENT;
+    if (carrier.isClosed) return;
     if (this.isOnProbation) this.limitUnsent(0);
     const isWhole = this.bytesSent === 0;
     if (isWhole) this.firstByteMs = this.rules.elapsedMs();
     this.bytesSent += body?.length ?? 0;
     const rest = joined(this.unsentHead, body, this.isChunked ? "0\r\n\r\n" : "");
     const send = (): void => {
+      carrier.owesStatusLine = false;
       if (rest.length > 0) carrier.socket.write(rest);
       carrier.finish();
     };
     if (isWhole) this.rules.answers.add(send);
     else send();
-    return SENT;
   }
 
   get client(): Client {
@@ -234,11 +245,17 @@ export class Responder implements HttpResponder, ByteSink {
     return this.leftBefore ?? this.carrier.isClosed;
   }
 
-  /** Breaks the connection, unless the response is complete. `clientLeft` keeps the value that it had before. */
+  /** Has no effect on a complete response. `clientLeft` keeps the value that it had before. */
   destroy(): void {
     if (this.isOver) return;
-    this.leftBefore = this.carrier.isClosed;
-    this.carrier.close();
+    if (this.headSent) {
+      this.leftBefore = this.carrier.isClosed;
+      this.carrier.close();
+      return;
+    }
+    // Load balancers take a connection that closes without a status line for a dead node.
+    this.start(500, [], 0);
+    this.endWith(null);
   }
 
   /** Writes a part of the body after `start`. */
@@ -295,6 +312,8 @@ export class Responder implements HttpResponder, ByteSink {
     if (this.bytesSent === 0) this.firstByteMs = this.rules.elapsedMs();
     this.bytesSent += bytes.length;
     this.unsentHead = "";
+    this.headSent = true;
+    carrier.owesStatusLine = false;
     if (this.isChunked) socket.write(joined(`${unsentHead}${bytes.length.toString(16)}\r\n`, bytes, "\r\n"));
     else if (unsentHead === "") socket.write(bytes);
     else if (bytes.length <= JOINED_BYTES_MAX) socket.write(joined(unsentHead, bytes, ""));

@@ -1,7 +1,8 @@
 /**
  * The HTTP/1.1 server (ADR 0047). It keeps the raw URL for signatures, sends exact Content-Lengths, applies back
  * pressure in both directions, and sends `100 Continue` only when a body is first read. A response that cannot be
- * completed breaks its connection. Sizes are in bytes, times in milliseconds.
+ * completed breaks its connection, but no request ends without a status line. Sizes are in bytes, times in
+ * milliseconds.
  */
 
 import type { ByteSink, ByteSource } from "../core/byte-stream.ts";
@@ -79,8 +80,9 @@ export interface HttpResponder {
    */
   send(status: number, headers: HeaderList, body: Uint8Array | string): Promise<void>;
   /**
-   * Sends status and headers. The body is written to the returned sink, followed by `end`. `length` is its exact size,
-   * or null if it is unknown.
+   * Sets status and headers. The body is written to the returned sink, followed by `end`. `length` is its exact size,
+   * or null if it is unknown. The head leaves with the first bytes of the body; until then another response can replace
+   * it. Headers with invalid names are left out, and values that are not Latin-1 text are sent as UTF-8.
    */
   start(status: number, headers: HeaderList, length: number | null): ByteSink;
   /**
@@ -89,8 +91,9 @@ export interface HttpResponder {
    */
   stream(send: (sink: ByteSink, from: number) => Promise<void>): Promise<void>;
   end(): Promise<void>;
-  /** Breaks the connection, because the response cannot be completed. */
+  /** Gives up the response: breaks the connection if the head has left, and sends status 500 otherwise. */
   destroy(): void;
+  /** Whether the head has left, so that the status can no longer change. */
   readonly headSent: boolean;
   /** Bytes of the body that were written. */
   readonly bytesSent: number;

@@ -7,6 +7,7 @@ import { checksumAlgorithmOf } from "../../codec/checksum.ts";
 import type { ChecksumName, ChecksumType, Conditions, NewMetadata, VersionInfo } from "../../object/context/types.ts";
 import { REDIRECT_LOCATION_KEY } from "../../object/context/version-info.ts";
 import type { Header } from "../../sys/http.ts";
+import { headerValue } from "../../sys/http-response.ts";
 import { decodeTags, tagsOfHeader, utf8OrLatin1 } from "../wire/header-text.ts";
 import { parseQuery } from "../wire/query.ts";
 import { WireError } from "../wire/wire-error.ts";
@@ -155,15 +156,6 @@ function decodeRfc2047(text: string): string {
       .replace(/=([0-9A-F]{2})/gi, (__, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));
     return Buffer.from(raw, "latin1").toString("utf8");
   });
-}
-/**
- * Encodes a header of the content. UTF-8 stays raw. Control characters become spaces, because other servers may have
- * stored values with line breaks.
- */
-export function contentHeader(text: string): string {
-  if (/^[\u0020-\u007e]*$/.test(text)) return text;
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: the expression finds control characters
-  return Buffer.from(text.replace(/[\u0000-\u0008\u000a-\u001f\u007f]/g, " "), "utf8").toString("latin1");
 }
 /** Encodes user metadata. As in MinIO, text that is not ASCII is Q-encoded (RFC 2047). */
 export function toWire(text: string): string {
@@ -360,7 +352,7 @@ export function objectHeaders(info: VersionInfo): Header[] {
     const value = info.metadata.get(name) as string;
     const lower = name.toLowerCase();
     const content = SHOWN.get(lower);
-    if (content !== undefined) headers.push([content, contentHeader(value)]);
+    if (content !== undefined) headers.push([content, headerValue(value)]);
     else if (isShown(lower)) headers.push([lower, toWire(value)]);
   }
   if (info.encryption !== null) headers.push(...Object.entries(encryptionHeaders(info.encryption)));

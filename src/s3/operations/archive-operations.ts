@@ -52,9 +52,8 @@ export async function serveMember(
     return null;
   }
   await using content = await openMember(call.objects, stored, member);
-  let chunk = await content.next(); // before the head, so that damage can be answered
   const sink = call.response.start(200, headers, member.sizeBytes);
-  for (; chunk !== null; chunk = await content.next()) await sink.write(chunk);
+  for (let chunk = await content.next(); chunk !== null; chunk = await content.next()) await sink.write(chunk);
   await call.response.end();
   return null;
 }

@@ -21,6 +21,7 @@ import { openObject } from "../../object/get-object.ts";
 import { hasObjectLock } from "../../object/object-lock.ts";
 import { putObject as put } from "../../object/put-object.ts";
 import type { Header, HeaderList } from "../../sys/http.ts";
+import { headerValue } from "../../sys/http-response.ts";
 import { askedArchive } from "../call/archive-key.ts";
 import { type Call, pausesOf, type Reply, reply, xmlReply } from "../call/call.ts";
 import { customerKeyFrom, encryptionFrom, encryptionHeaders, readingKeyFrom } from "../call/encryption-headers.ts";
@@ -466,7 +467,7 @@ export function validatorHeaders(info: VersionInfo): [string, string][] {
   if (id !== null) headers.push(["x-amz-version-id", id]);
   for (const name of ["cache-control", "expires"]) {
     const value = info.metadata.get(name);
-    if (value !== undefined) headers.push([name === "expires" ? "Expires" : "Cache-Control", value]);
+    if (value !== undefined) headers.push([name === "expires" ? "Expires" : "Cache-Control", headerValue(value)]);
   }
   return headers;
 }

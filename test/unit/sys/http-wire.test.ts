@@ -81,21 +81,3 @@ test.each([2, 4])("a body of 3 bytes whose head says %d breaks the connection", 
   await using server = bareServer(streaming(length));
   expect(statuses(await talk(server, `GET / ${HEAD}\r\n${LAST}`)).length).toBeLessThan(2);
 });
-
-test.each([
-  ["a", "b\r\nc: d"],
-  ["a\r\nc", "d"],
-  ["a", "b\u010d\u010ac: d"],
-])("the header %j: %j is not sent", async (name, value) => {
-  await using server = bareServer(({ response }) => response.send(200, [[name, value]], ""));
-  expect(await talk(server, LAST)).toBe("");
-  expect(server.failures).toHaveLength(1);
-});
-
-test.each([false, true])("a handler that fails (after its head: %p) leaves no whole answer", async (hasHead) => {
-  await using server = bareServer(({ response }) => {
-    if (hasHead) response.start(200, [], 3);
-    return Promise.reject(new Error("no shard can be read"));
-  });
-  expect(await talk(server, "GET / HTTP/1.1\r\nHost: h\r\n\r\n")).toMatch(/^$|content-length: 3/i);
-});
