@@ -4,6 +4,7 @@
  */
 import { resolve } from "node:path";
 import { IdentitySettingError } from "./admin/identity-environment.ts";
+import { ClusterError } from "./cluster/cluster.ts";
 import { loadCodec, TIER_NAMES } from "./codec/native.ts";
 import { measureCodec } from "./codec/speed.ts";
 import { parseCommandLine } from "./config/command-line.ts";
@@ -123,7 +124,7 @@ async function serve(command: OnDrives): Promise<void> {
     });
   const supervisor = supervisorOf(process.env["NOTIFY_SOCKET"] ?? "", outside.log);
   supervisor?.starting();
-  const server = await startServer(options, endpoints, { ...outside, stop: waiting.signal });
+  const server = await startServer(options, endpoints, { ...outside, stop: waiting.signal }).catch(restartIfMistaken);
   process.on("SIGHUP", () => server.lookAtCertificates());
   supervisor?.serving(server.url);
   if (options.json) process.stdout.write(`${JSON.stringify({ event: "listening", address: server.url })}\n`);
@@ -141,6 +142,12 @@ async function serve(command: OnDrives): Promise<void> {
   if (!finished) outside.log.warn("some requests did not finish in time");
   if (why === "restart") startAgain(process);
   exitFlushed(why === "drive taken" ? 1 : 0);
+}
+
+/** A node that took itself for the wrong host has opened nothing that is worth keeping. */
+function restartIfMistaken(error: unknown): never {
+  if (error instanceof ClusterError && error.code === "WrongHost") startAgain(process);
+  throw error;
 }
 
 /** Returns the supervisor for systemd's Type=notify, or null if the process has none. */

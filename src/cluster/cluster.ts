@@ -1,6 +1,7 @@
 /**
  * Cluster: this node among the hosts of the arguments. It takes connections of the others, keeps one to each of them,
- * and finds out which host it is itself: the one that answers with its own random number.
+ * and finds out which host it is itself: the one that answers with its own random number. Names can be stale, so
+ * it asks again until its drives confirm that (ADR 0069).
  */
 import { OperatingError } from "../core/errors.ts";
 import type { Peer, Peers } from "../core/peers.ts";
@@ -8,16 +9,18 @@ import type { Log } from "../observe/log.ts";
 import type { OtherNodeFacts } from "../observe/node-families.ts";
 import type { Drive } from "../storage/drive/drive.ts";
 import { CommonTime } from "./clock-difference.ts";
+import { DialBack } from "./dial-back.ts";
 import { type Hello, NO_FACTS, type NodeFacts } from "./hello.ts";
 import { NodeListener, type PeerOptions } from "./node-connections.ts";
 import { differences, refusalOf } from "./node-facts.ts";
 import { PeerAnswers } from "./peer-answers.ts";
 import { type Judgement, PeerNode } from "./peer-node.ts";
+import { RefusalLog } from "./refusal-log.ts";
 
 /** After this node has met itself, the hosts that do not answer are waited for so long: they may be its names too. */
 const NAMES_MS = 1_000;
 
-export class ClusterError extends OperatingError<"NoSuchNode"> {}
+export class ClusterError extends OperatingError<"NoSuchNode" | "WrongHost"> {}
 
 export interface ClusterHost {
   readonly name: string;
@@ -25,12 +28,14 @@ export interface ClusterHost {
   readonly port: number;
 }
 
-export interface ClusterOptions extends PeerOptions {
+export interface ClusterOptions extends Omit<PeerOptions, "refused"> {
   readonly hosts: readonly ClusterHost[];
   /** Authorities (PEM) for the certificates of the nodes, which may be renewed; null = they do not speak TLS. */
   readonly authorities: () => readonly string[] | null;
   /** The name of this node among the hosts; null = it finds itself. */
   readonly ownName: string | null;
+  /** The name of the host that has the drive with this endpoint. */
+  readonly hostOfDrive: (endpoint: string) => string;
   readonly facts: Pick<NodeFacts, "pools" | "settings" | "version">;
   readonly log: Log;
   /** Another node is there, or has drives now that it did not have before. */
@@ -40,11 +45,16 @@ export interface ClusterOptions extends PeerOptions {
 export class Cluster implements Peers {
   readonly listener: NodeListener;
   readonly time: CommonTime;
+  readonly refusals: RefusalLog;
+  /** By host: a further name of this node that was logged. */
+  private readonly furtherNames = new Set<string>();
+  private readonly mistake = Promise.withResolvers<string>();
   private readonly nodes: readonly PeerNode[];
   private readonly answers = new PeerAnswers();
   private readonly drives: Drive[] = [];
   private readonly self: { readonly drives: readonly Drive[]; readonly answers: PeerAnswers; facts: NodeFacts };
-  private readonly met = Promise.withResolvers<void>();
+  /** Resolves at the next attempt to dial that ends. */
+  private dialled = Promise.withResolvers<void>();
   /** By host: settings that differ from those of this node. */
   private readonly reported = new Map<string, string>();
   private found: readonly PeerNode[] = [];
@@ -52,13 +62,18 @@ export class Cluster implements Peers {
   private number = -1;
 
   constructor(private readonly options: ClusterOptions) {
-    const { hosts, authorities, ownName, facts, rng } = options;
+    const { hosts, authorities, ownName, facts, rng, clock, log } = options;
     this.self = {
       drives: this.drives,
       answers: this.answers,
       facts: { ...NO_FACTS, ...facts, start: rng.uuid(), startedMs: options.clock.nowMs() },
     };
-    this.listener = new NodeListener(this.self, options);
+    this.refusals = new RefusalLog(clock, log);
+    const refused = (address: string, why: string): void => this.refusals.add(address, why);
+    const dialBack = new DialBack(options.processKey.id, clock, () => {
+      for (const node of this.nodes) node.dialNow();
+    });
+    this.listener = new NodeListener(this.self, { ...options, refused, isHost: (id) => dialBack.isHost(id) });
     this.time = new CommonTime(options.clock);
     this.nodes = hosts.map(
       ({ name, host, port }) =>
@@ -68,7 +83,11 @@ export class Cluster implements Peers {
           time: this.time,
           target: () => ({ host, port, authorities: authorities() }),
           ownName: () => this.name,
+          refused,
+          reached: (id) => dialBack.reached(name, id),
           judge: (told) => this.judge(told, name),
+          isInDoubt: () => !this.isConfirmed(name),
+          dialled: () => this.reconsider(),
         }),
     );
     if (ownName === null) return;
@@ -79,27 +98,41 @@ export class Cluster implements Peers {
         `--node ${ownName} is not among the hosts of the drives: ${hosts.map(({ name }) => name).join(", ")}`,
       );
     own.isSelf = true;
-    this.met.resolve();
   }
 
-  /** Dials all hosts. Resolves when it is known which of them are this node. */
-  async start(): Promise<void> {
-    const { clock } = this.options;
+  /**
+   * Dials all hosts. Resolves when it is known which of them are this node. `canBeOneNode` says whether one node can be
+   * all of these hosts; if not, one of the names is stale, and the hosts are dialled until that is over.
+   */
+  async start(canBeOneNode: (names: readonly string[]) => boolean = () => true): Promise<void> {
+    const { clock, log } = this.options;
     for (const node of this.nodes) if (!node.isSelf) node.start();
-    await this.met.promise;
-    const others = this.nodes.filter(({ isSelf }) => !isSelf);
-    const late = Promise.withResolvers<void>();
-    const cancel = clock.after(NAMES_MS, late.resolve);
-    await Promise.race([Promise.all(others.map(({ tried }) => tried)), late.promise]);
-    cancel();
-    this.found = this.nodes.filter(({ isSelf }) => isSelf);
+    const own = (): readonly PeerNode[] => this.nodes.filter(({ isSelf }) => isSelf);
+    const isSettled = (): boolean => own().length > 0 && canBeOneNode(own().map(({ name }) => name));
+    do {
+      while (!isSettled()) await this.dialled.promise;
+      const others = this.nodes.filter(({ isSelf }) => !isSelf);
+      const late = Promise.withResolvers<void>();
+      const cancel = clock.after(NAMES_MS, late.resolve);
+      await Promise.race([Promise.all(others.map(({ tried }) => tried)), late.promise]);
+      cancel();
+    } while (!isSettled());
+    this.found = own();
     this.number = this.nodes.indexOf(this.found[0] as PeerNode);
-    this.options.log.info("this node", { names: this.found.map(({ name }) => name).join(" ") });
+    this.self.facts = { ...this.self.facts, hosts: this.found.map((node) => this.nodes.indexOf(node)) };
+    this.listener.greet();
+    log.info("this node", { names: this.found.map(({ name }) => name).join(" ") });
   }
 
   stop(): void {
     for (const node of this.nodes) node.stop();
     this.listener.close();
+    this.refusals.stop();
+  }
+
+  /** Resolves, with the reason, when this node turns out not to be the host that it took itself for. */
+  get mistaken(): Promise<string> {
+    return this.mistake.promise;
   }
 
   /** As the operator named this node; "" = it has not met itself yet. */
@@ -125,6 +158,11 @@ export class Cluster implements Peers {
   belongsTo(deployment: string): void {
     this.self.facts = { ...this.self.facts, deployment };
     this.listener.greet();
+    // Nodes that connected before the drives were read could not be compared with them.
+    for (const { remote } of this.nodes) {
+      const refusal = refusalOf(this.self.facts, remote.facts);
+      if (refusal !== null) remote.close(refusal);
+    }
   }
 
   // ---- Peers
@@ -139,15 +177,40 @@ export class Cluster implements Peers {
 
   private judge({ facts }: Hello, name: string): Judgement {
     const own = this.self.facts;
-    if (facts.start === own.start) {
-      if (this.found.length > 0)
-        this.options.log.error("node", { message: `${name} is this node too: its drives are used after a restart` });
-      this.met.resolve();
-      return { isSelf: true, refusal: null };
-    }
-    const refusal = refusalOf(own, facts);
+    if (facts.start === own.start) return { isSelf: true, refusal: null };
+    const refusal = refusalOf(own, facts) ?? this.wrongHost(facts, name);
     if (refusal === null) this.compare(facts, name);
     return { isSelf: false, refusal };
+  }
+
+  /** A stale name or a relay can lead to a true node that is not the one that was dialled. */
+  private wrongHost({ hosts }: NodeFacts, name: string): string | null {
+    if (this.isSelf(name)) {
+      if (!this.isConfirmed(name)) this.mistake.resolve(`it took itself for ${name}, where another node answers now`);
+      return "another node answers under the name of this one";
+    }
+    if (hosts.length === 0 || hosts.includes(this.nodes.indexOf(this.node(name)))) return null;
+    return `the node that answers there takes itself for ${hosts.map((number) => this.nodes[number]?.name).join(", ")}`;
+  }
+
+  /** A drive is used only at the place that its format names. So one that is in use shows which host this is. */
+  private isConfirmed(name: string): boolean {
+    return this.drives.some(({ endpoint, state }) => state !== "faulty" && this.options.hostOfDrive(endpoint) === name);
+  }
+
+  private reconsider(): void {
+    this.dialled.resolve();
+    this.dialled = Promise.withResolvers();
+    const reached = this.nodes.filter(({ isSelf }) => isSelf).map(({ name }) => name);
+    if (this.found.length === 0 || reached.length === 0) return;
+    const lost = this.found.find(({ name, isSelf }) => !isSelf && !this.isConfirmed(name));
+    if (lost !== undefined)
+      this.mistake.resolve(`it took itself for ${lost.name}, and is reached as ${reached[0]} now`);
+    for (const name of reached.filter((one) => !this.isSelf(one) && !this.furtherNames.has(one))) {
+      this.furtherNames.add(name);
+      const message = `${name} leads to this node too: if that is meant, its drives are used after a restart`;
+      this.options.log.error("node", { message });
+    }
   }
 
   private compare(facts: NodeFacts, name: string): void {

@@ -6,7 +6,7 @@ import type { DriveState } from "../storage/drive/drive.ts";
 import { DRIVE_STATES } from "./drive-error-shape.ts";
 import { count, list, mapOf, oneOf, record, type Shape, text } from "./shape.ts";
 
-export const PROTOCOL_VERSION = 3;
+export const PROTOCOL_VERSION = 4;
 
 export interface ToldDrive {
   readonly id: string;
@@ -30,6 +30,8 @@ export interface NodeFacts {
   readonly version: string;
   /** By the node's own clock. */
   readonly startedMs: number;
+  /** The numbers of the hosts that the node takes itself for, from 0. Empty while it does not know. */
+  readonly hosts: readonly number[];
 }
 export const NO_FACTS: NodeFacts = {
   start: "",
@@ -38,6 +40,7 @@ export const NO_FACTS: NodeFacts = {
   settings: new Map(),
   version: "",
   startedMs: 0,
+  hosts: [],
 };
 
 export interface Hello {
@@ -66,5 +69,6 @@ export const hello: Shape<Hello> = record<Hello>({
     settings: mapOf(text, text),
     version: text,
     startedMs: count,
+    hosts: list(count),
   }),
 });

@@ -9,35 +9,55 @@ import type { Rng } from "../sys/rng.ts";
 import type { SocketConnection } from "../sys/socket-connection.ts";
 import { DriveService, type ServedSelf } from "./drive-service.ts";
 import type { LinkOptions } from "./frame-link.ts";
-import { type ClusterKeys, proved } from "./proof.ts";
+import { type Credentials, FIRST_BYTE, type ProvedPeer, proved } from "./proof.ts";
 import type { RemoteNode } from "./remote-node.ts";
 
-const PROTOCOL = "sherd-rpc";
 const DIAL_MS = 5_000;
+const FORGED = "bytes were changed on the way";
+const NO_HOST =
+  "it knows root's password, but this node does not reach it at any host of the drives. " +
+  "If it is a node, check its name and the firewall";
 
-export interface PeerOptions extends LinkOptions {
-  readonly keys: ClusterKeys;
+export interface PeerOptions extends LinkOptions, Credentials {
   readonly rng: Rng;
+  /** Called for each connection that is closed because its other end is not, or is no longer, a node. */
+  readonly refused: (address: string, why: string) => void;
+}
+
+export interface ListenerOptions extends PeerOptions {
+  /** Resolves to whether the process with this key answers at a host of the drives. */
+  readonly isHost: (id: string) => Promise<boolean>;
 }
 
 /** What the server of a node takes connections of other nodes with. */
 export class NodeListener implements Upgrade {
-  readonly protocol = PROTOCOL;
+  readonly firstByte = FIRST_BYTE;
   private readonly services = new Set<DriveService>();
 
   constructor(
     private readonly self: ServedSelf,
-    private readonly options: PeerOptions,
+    private readonly options: ListenerOptions,
   ) {}
 
-  accept(connection: SocketConnection, exempt: () => void): void {
-    proved(connection, { ...this.options, role: "acceptor", binding: connection.binding }).then((link) => {
-      if (link === null) return;
+  accept(socket: SocketConnection, exempt: () => void): void {
+    this.admit(socket).then((peer) => {
+      if (!peer.ok) {
+        this.options.refused(socket.remoteAddress, peer.error.message);
+        return;
+      }
       exempt();
       const ended = (): unknown => this.services.delete(service);
-      const service = new DriveService(link, { ...this.options, self: this.self, ended });
+      const service = new DriveService(peer.value.connection, { ...this.options, self: this.self, ended });
       this.services.add(service);
     }, broken);
+  }
+
+  /** Root's password alone makes nobody a node: a node can remove locked versions, and root must not. */
+  private async admit(socket: SocketConnection): Promise<Outcome<ProvedPeer>> {
+    const peer = await handshake(socket, "acceptor", this.options);
+    if (!peer.ok || !peer.value.key.isOfRoot || (await this.options.isHost(peer.value.id))) return peer;
+    socket.close();
+    return bad(new Error(NO_HOST));
   }
 
   /** Tells all connected nodes what this one is now. */
@@ -54,21 +74,35 @@ export class NodeListener implements Upgrade {
   }
 }
 
+export interface DialOptions extends PeerOptions {
+  /** Is told the key of the process that answers, before that process has admitted this one. */
+  readonly reached?: (id: string) => void;
+}
+
 /** Connects a node that has no connection now. */
-export async function dialNode(node: RemoteNode, target: UpgradeTarget, options: PeerOptions): Promise<Outcome<void>> {
-  const after = (giveUp: () => void): (() => void) => options.clock.after(DIAL_MS, giveUp);
-  const [calls, data] = await Promise.all([dialUpgrade(target, PROTOCOL, after), dialUpgrade(target, PROTOCOL, after)]);
-  if (!calls.ok || !data.ok) {
-    for (const dialled of [calls, data]) if (dialled.ok) dialled.value.close();
-    return calls.ok ? (data as Outcome<void>) : calls;
-  }
-  const links = await Promise.all(
-    [calls.value, data.value].map((socket) => proved(socket, { ...options, role: "dialler", binding: socket.binding })),
-  );
-  const [first, second] = links;
-  if (first != null && second != null) return await node.attach(first, second);
-  for (const link of links) link?.close();
-  return bad(new DriveError("Denied", `${target.host}:${target.port} does not have the same cluster secret`));
+export async function dialNode(node: RemoteNode, target: UpgradeTarget, options: DialOptions): Promise<Outcome<void>> {
+  const [calls, data] = await Promise.all([dialProved(target, options), dialProved(target, options)]);
+  if (calls.ok && data.ok) return await node.attach(calls.value.connection, data.value.connection);
+  for (const dialled of [calls, data]) if (dialled.ok) dialled.value.connection.close();
+  return calls.ok ? (data as Outcome<void>) : calls;
+}
+
+async function dialProved(target: UpgradeTarget, options: DialOptions): Promise<Outcome<ProvedPeer>> {
+  const socket = await dialUpgrade(target, (giveUp) => options.clock.after(DIAL_MS, giveUp));
+  if (!socket.ok) return socket;
+  const peer = await handshake(socket.value, "dialler", options);
+  if (!peer.ok) return bad(new DriveError("Denied", `${target.host}:${target.port}: ${peer.error.message}`));
+  options.reached?.(peer.value.id);
+  return peer;
+}
+
+function handshake(
+  socket: SocketConnection,
+  role: "dialler" | "acceptor",
+  options: PeerOptions,
+): Promise<Outcome<ProvedPeer>> {
+  const forged = (): void => options.refused(socket.remoteAddress, FORGED);
+  return proved(socket, { ...options, role, binding: socket.binding, forged });
 }
 
 function broken(error: unknown): never {

@@ -1,6 +1,6 @@
 /**
  * PeerNode: a host of the arguments. It is dialled until it answers, and again whenever the connection is lost. A host
- * that turns out to be this node is not dialled any more.
+ * that turns out to be this node is dialled again as long as that is in doubt: its name may have been stale.
  */
 import { bad, type Outcome } from "../core/fan-out.ts";
 import type { Peer, PeerTopic } from "../core/peers.ts";
@@ -9,11 +9,12 @@ import { DriveError } from "../storage/drive/drive.ts";
 import type { UpgradeTarget } from "../sys/http-upgrade.ts";
 import { ClockDifference, type CommonTime } from "./clock-difference.ts";
 import type { Hello, Pulse } from "./hello.ts";
-import { dialNode, type PeerOptions } from "./node-connections.ts";
+import { type DialOptions, dialNode } from "./node-connections.ts";
 import { RemoteNode } from "./remote-node.ts";
 
 /** The pause is doubled after each attempt that fails. */
 const REDIAL_MS = { min: 200, max: 1_000 } as const;
+const RECHECK_MS = 2_000;
 
 /** What a node thinks of another one that answers. */
 export interface Judgement {
@@ -23,7 +24,7 @@ export interface Judgement {
   readonly refusal: string | null;
 }
 
-export interface PeerNodeOptions extends PeerOptions {
+export interface PeerNodeOptions extends DialOptions {
   /** The host as the arguments name it. */
   readonly name: string;
   readonly target: () => UpgradeTarget;
@@ -32,13 +33,19 @@ export interface PeerNodeOptions extends PeerOptions {
   /** The name of this node; "" = not known yet. */
   readonly ownName: () => string;
   readonly judge: (told: Hello, name: string) => Judgement;
+  /** Whether a host that led to this node has to be dialled again. */
+  readonly isInDoubt: () => boolean;
+  /** Called after each attempt to dial. */
+  readonly dialled: () => void;
   /** The node is there, or has drives now that it did not have before. */
   readonly connected: () => void;
 }
 
 export class PeerNode implements Peer {
   readonly remote: RemoteNode;
+  /** The last attempt to dial led to this node. */
   isSelf = false;
+  private metSelf = false;
   readonly clock = new ClockDifference();
   private readonly first = Promise.withResolvers<void>();
   private isStopped = false;
@@ -49,8 +56,9 @@ export class PeerNode implements Peer {
   constructor(private readonly options: PeerNodeOptions) {
     const judge = (told: Hello): string | null => {
       const { isSelf, refusal } = options.judge(told, options.name);
-      this.isSelf ||= isSelf;
-      if (!isSelf && refusal === null && this.isConnected) queueMicrotask(options.connected);
+      this.metSelf ||= isSelf;
+      const hasMoreDrives = told.drives.length > this.remote.drives.length;
+      if (!isSelf && refusal === null && this.isConnected && hasMoreDrives) queueMicrotask(options.connected);
       return isSelf ? "it is this node" : refusal;
     };
     const felt = (pulse: Pulse, askedMs: number): void => this.compareClocks(pulse, askedMs);
@@ -83,13 +91,26 @@ export class PeerNode implements Peer {
     this.wake();
   }
 
+  /** Ends the backoff of a host that has no connection. */
+  dialNow(): void {
+    if (!this.isSelf) this.wake();
+  }
+
   private async keepConnected(): Promise<void> {
     const { target, log, connected } = this.options;
     while (!this.isStopped) {
+      this.metSelf = false;
       const dialled = await dialNode(this.remote, target(), this.options);
       if (this.isStopped) this.remote.close();
+      this.isSelf = this.metSelf;
       this.first.resolve();
-      if (this.isStopped || this.isSelf) return;
+      if (this.isStopped) return;
+      this.options.dialled();
+      if (this.isSelf) {
+        do await this.pause(RECHECK_MS);
+        while (!this.isStopped && !this.options.isInDoubt());
+        continue;
+      }
       if (dialled.ok) {
         log.info("node connected", { node: this.name });
         this.reported = "";
@@ -101,15 +122,15 @@ export class PeerNode implements Peer {
         this.options.time.forget(this.name);
         this.report(reason);
       } else if (this.pauseMs === REDIAL_MS.max) this.report(dialled.error.message);
-      await this.pause();
+      await this.pause(this.pauseMs);
       this.pauseMs = Math.min(REDIAL_MS.max, 2 * this.pauseMs);
     }
   }
 
-  private pause(): Promise<void> {
+  private pause(ms: number): Promise<void> {
     if (this.isStopped) return Promise.resolve();
     return new Promise((resolve) => {
-      const cancel = this.options.clock.after(this.pauseMs, resolve);
+      const cancel = this.options.clock.after(ms, resolve);
       this.wake = () => {
         cancel();
         resolve();

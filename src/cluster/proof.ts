@@ -1,70 +1,233 @@
 /**
- * Proof: what happens on a connection before the first frame. Each side shows that it knows a secret of the cluster,
- * for this connection alone. Who dials shows it first; before that the other side says nothing but a random number, and
- * takes so many bytes and no more. Under TLS the proof is bound to the connection, so that nobody can stand in between.
- *   dialler: 8 bytes of greeting, its number   acceptor: its number
- *   dialler: a proof for each of two secrets    acceptor: its own, with the secret that both know
+ * The handshake of a connection between nodes (ADR 0068). Each side proves that it knows a secret of the cluster, and
+ * that it has the private key of its process. The dialler proves first, so a stranger who dials learns nothing to guess
+ * the secret from. The proofs cover all that was said before, and under TLS the session's exported secret. Without TLS
+ * the connection is then encrypted with keys that only these two processes can derive.
+ *   1 dialler:  greeting, nonce
+ *   2 acceptor: greeting, nonce, public key, has AES
+ *   3 dialler:  public key, has AES, a proof for each of two secrets, a proof of its private key
+ *   4 acceptor: one proof of the common secret and of its private key
  */
-import { createHmac, scrypt, timingSafeEqual } from "node:crypto";
+import { createECDH, createHmac, type ECDH, scrypt, timingSafeEqual } from "node:crypto";
+import { bad, good, type Outcome } from "../core/fan-out.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Connection, ConnectionEnd } from "../sys/connection.ts";
 import type { Rng } from "../sys/rng.ts";
+import { type RecordCiphers, SealedConnection } from "./sealed-connection.ts";
 
-const GREETING = new TextEncoder().encode("sherd\0\0\x01");
+/** No HTTP request begins with this byte, so no HTTP proxy passes a handshake on. */
+export const FIRST_BYTE = 0xf5;
+/** Its last byte is the version of the handshake. */
+const GREETING = new Uint8Array([FIRST_BYTE, ...new TextEncoder().encode("sherd\0\x02")]);
 const BYTES = 32;
+/** A compressed point of P-256, and one byte that says whether AES is fast there. */
+const OFFER_BYTES = 33 + 1;
 const SECRETS_MAX = 2;
 const PROOF_MS = 5_000;
 /** Each guess of a password from what was overheard costs 64 MiB and a tenth of a second. */
 const HARD = { N: 65_536, r: 8, p: 1, maxmem: 128 * 1024 * 1024 } as const;
 
-/** One or two keys: while a secret is changed, the new one and the old. */
-export type ClusterKeys = readonly [Uint8Array, Uint8Array?];
+const OTHER_PROTOCOL = "it does not speak this protocol: it is a proxy, a single server or another version of sherd";
+const OTHER_SECRET = "it does not have the same cluster secret";
 
-export function clusterKey(secret: string): Promise<Uint8Array> {
+export interface ClusterKey {
+  readonly bytes: Uint8Array;
+  /** Made of root's credentials, which not only the nodes know. */
+  readonly isOfRoot: boolean;
+}
+/** One or two keys: while a secret is changed, the new one and the old. */
+export type ClusterKeys = readonly [ClusterKey, ClusterKey?];
+
+export function clusterKey(secret: string, isOfRoot = false): Promise<ClusterKey> {
   return new Promise((resolve, reject) => {
-    scrypt(secret, "sherd cluster", BYTES, HARD, (error, key) => (error == null ? resolve(key) : reject(error)));
+    scrypt(secret, "sherd cluster", BYTES, HARD, (error, bytes) =>
+      error == null ? resolve({ bytes, isOfRoot }) : reject(error),
+    );
   });
 }
 
-export interface ProofOptions {
+/** The key pair of one run of a node. It is never stored, so recorded traffic stays secret when a password leaks. */
+export class ProcessKey {
+  private readonly pair: ECDH = createECDH("prime256v1");
+  readonly publicKey: Uint8Array;
+
+  constructor(rng: Rng) {
+    this.pair.setPrivateKey(rng.fill(new Uint8Array(BYTES)).fill(1, 0, 1)); // above zero, below the order of the group
+    this.publicKey = this.pair.getPublicKey(null, "compressed");
+  }
+
+  /** The public key as text. */
+  get id(): string {
+    return Buffer.from(this.publicKey).toString("hex");
+  }
+
+  /** Returns null if `publicKey` is no point of the curve. */
+  secretWith(publicKey: Uint8Array): Uint8Array | null {
+    try {
+      return this.pair.computeSecret(publicKey);
+    } catch {
+      return null;
+    }
+  }
+}
+
+export interface Credentials {
   readonly keys: ClusterKeys;
+  readonly processKey: ProcessKey;
+  readonly ciphers: RecordCiphers;
+}
+
+export interface ProofOptions extends Credentials {
   readonly role: "dialler" | "acceptor";
   /** Known to both ends of this connection alone; empty without TLS. */
   readonly binding: Uint8Array;
   readonly clock: Clock;
   readonly rng: Rng;
+  /** Called when bytes arrive later that the peer did not send. The connection is closed then. */
+  readonly forged: () => void;
 }
 
-/** The connection when the other side has proved that it belongs to the cluster; null = it has not, and is cut off. */
-export function proved(connection: Connection, options: ProofOptions): Promise<Connection | null> {
-  return new Promise((resolve) => {
-    const proof = new Proof(connection, options, resolve);
-    connection.start(proof);
-    proof.begin();
+export interface ProvedPeer {
+  /** Paused until it is started. */
+  readonly connection: Connection;
+  /** The `id` of the peer's ProcessKey. */
+  readonly id: string;
+  /** The secret that both know. */
+  readonly key: ClusterKey;
+}
+
+/** Runs the handshake. If it fails, the connection is closed, and the error says what is wrong with the peer. */
+export async function proved(connection: Connection, options: ProofOptions): Promise<Outcome<ProvedPeer>> {
+  const wire = new HandshakeWire(connection);
+  const cancel = options.clock.after(PROOF_MS, () => wire.abort());
+  const agreed = await (options.role === "dialler" ? dial(wire, options) : accept(wire, options));
+  cancel();
+  if (typeof agreed === "string") {
+    connection.close();
+    return bad(new Error(agreed));
+  }
+  const id = Buffer.from(publicKeyIn(agreed.offer)).toString("hex");
+  return good({ connection: options.binding.length > 0 ? wire : sealed(wire, agreed, options), id, key: agreed.key });
+}
+
+interface Agreement {
+  readonly key: ClusterKey;
+  /** What the peer offered. */
+  readonly offer: Uint8Array;
+  /** Both nonces, both offers and the binding. */
+  readonly transcript: Uint8Array;
+  /** Of the two process keys. */
+  readonly shared: Uint8Array;
+}
+
+/** Returns why it failed as text. */
+async function dial(wire: HandshakeWire, options: ProofOptions): Promise<Agreement | string> {
+  const nonce = options.rng.fill(new Uint8Array(BYTES));
+  wire.write(Buffer.concat([GREETING, nonce]));
+  const greeting = await wire.read(GREETING.length);
+  if (greeting === null) return "it does not answer";
+  const answer = isSame(greeting, GREETING) ? await wire.read(BYTES + OFFER_BYTES) : null;
+  if (answer === null) return OTHER_PROTOCOL;
+  const offer = answer.subarray(BYTES);
+  const shared = options.processKey.secretWith(publicKeyIn(offer));
+  if (shared === null) return OTHER_PROTOCOL;
+
+  const own = offerOf(options);
+  const transcript = Buffer.concat([GREETING, nonce, answer, own, options.binding]);
+  const [first, second = first] = options.keys;
+  const proofs = [first.bytes, second.bytes, shared].map((key) => mac(key, "dialler", transcript));
+  wire.write(Buffer.concat([own, ...proofs]));
+  const proof = await wire.read(BYTES);
+  const key = [first, second].find(({ bytes }) => isSame(proof, mac(bytes, "acceptor", transcript, shared)));
+  return key === undefined ? OTHER_SECRET : { key, offer, transcript, shared };
+}
+
+/** Returns why it failed as text. */
+async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agreement | string> {
+  const opening = await wire.read(GREETING.length + BYTES);
+  if (opening === null || wire.hasMore || !isSame(opening.subarray(0, GREETING.length), GREETING))
+    return OTHER_PROTOCOL;
+  const answer = Buffer.concat([options.rng.fill(new Uint8Array(BYTES)), offerOf(options)]);
+  wire.write(Buffer.concat([GREETING, answer]));
+  const message = await wire.read(OFFER_BYTES + (SECRETS_MAX + 1) * BYTES);
+  if (message === null || wire.hasMore) return "it shows no proof";
+
+  const offer = message.subarray(0, OFFER_BYTES);
+  const proofAt = (i: number): Uint8Array => message.subarray(OFFER_BYTES + i * BYTES, OFFER_BYTES + (i + 1) * BYTES);
+  const transcript = Buffer.concat([opening, answer, offer, options.binding]);
+  // The dialler's order decides, as it does on the dialler's side.
+  const [key] = [proofAt(0), proofAt(1)].flatMap((proof) =>
+    options.keys.filter((known) => known !== undefined && isSame(proof, mac(known.bytes, "dialler", transcript))),
+  );
+  if (key === undefined) return OTHER_SECRET;
+  // Only now, so that a stranger cannot make this node compute on the curve.
+  const shared = options.processKey.secretWith(publicKeyIn(offer));
+  if (shared === null || !isSame(proofAt(SECRETS_MAX), mac(shared, "dialler", transcript)))
+    return "it shows the public key of another process";
+  wire.write(mac(key.bytes, "acceptor", transcript, shared));
+  return { key, offer, transcript, shared };
+}
+
+function sealed(wire: Connection, { key, offer, transcript, shared }: Agreement, options: ProofOptions): Connection {
+  const { role, ciphers, forged } = options;
+  const keyFrom = (sender: string): Uint8Array => mac(key.bytes, `records of the ${sender}`, transcript, shared);
+  return new SealedConnection(wire, {
+    ciphers,
+    isAes: ciphers.hasAes && offer.at(-1) === 1,
+    sendKey: keyFrom(role),
+    receiveKey: keyFrom(role === "dialler" ? "acceptor" : "dialler"),
+    forged,
   });
 }
 
-class Proof implements Connection, ConnectionEnd {
-  private end: ConnectionEnd | null = null;
-  private stage: "number" | "proof" | "proved" | "over" = "number";
-  private isClosed = false;
-  private readonly own: Uint8Array;
-  /** Both numbers, the dialler's first. */
-  private numbers: Uint8Array = new Uint8Array(0);
-  private gathered: Uint8Array = new Uint8Array(0);
-  private readonly stop: () => void;
+function offerOf({ processKey, ciphers }: Credentials): Uint8Array {
+  return new Uint8Array([...processKey.publicKey, Number(ciphers.hasAes)]);
+}
 
-  constructor(
-    private readonly connection: Connection,
-    private readonly options: ProofOptions,
-    private readonly settle: (proved: Connection | null) => void,
-  ) {
-    this.own = options.rng.fill(new Uint8Array(BYTES));
-    this.stop = options.clock.after(PROOF_MS, () => this.fail());
+function publicKeyIn(offer: Uint8Array): Uint8Array {
+  return offer.subarray(0, -1);
+}
+
+function mac(key: Uint8Array, label: string, ...parts: readonly Uint8Array[]): Uint8Array {
+  return createHmac("sha256", key).update(`${label}\0`).update(Buffer.concat(parts)).digest();
+}
+
+function isSame(a: Uint8Array | null, b: Uint8Array): boolean {
+  return a?.length === b.length && timingSafeEqual(a, b);
+}
+
+/**
+ * Reads the messages of a handshake, and is an ordinary Connection afterwards. While nobody reads, the connection is
+ * paused, which bounds what a stranger can make this node keep.
+ */
+class HandshakeWire implements Connection, ConnectionEnd {
+  private end: ConnectionEnd | null = null;
+  private isClosed = false;
+  private gathered: Uint8Array = new Uint8Array(0);
+  private wake: () => void = () => undefined;
+
+  constructor(private readonly connection: Connection) {
+    connection.start(this);
   }
 
-  begin(): void {
-    if (this.options.role === "dialler") this.connection.write(joined(GREETING, this.own));
+  /** Returns null if the connection ends before so many bytes have come. */
+  async read(bytes: number): Promise<Uint8Array | null> {
+    while (this.gathered.length < bytes && !this.isClosed)
+      await new Promise<void>((resolve) => {
+        this.wake = resolve;
+        this.connection.resume();
+      });
+    if (this.gathered.length < bytes) return null;
+    const message = this.gathered.subarray(0, bytes);
+    this.gathered = this.gathered.subarray(bytes);
+    return message;
+  }
+  get hasMore(): boolean {
+    return this.gathered.length > 0;
+  }
+  abort(): void {
+    this.connection.close();
+    this.closed();
   }
 
   // ---- ConnectionEnd
@@ -74,91 +237,20 @@ class Proof implements Connection, ConnectionEnd {
       this.end.received(bytes);
       return;
     }
-    const isDialler = this.options.role === "dialler";
-    // Who dials has to wait for each answer; frames may come right behind the acceptor's proof.
-    if (!isDialler && this.gathered.length + bytes.length > this.wantedBytes) this.fail();
-    if (this.stage === "over") return;
-    this.gathered = joined(this.gathered, bytes);
-    while (this.isAsked && this.gathered.length >= this.wantedBytes) {
-      const part = this.gathered.subarray(0, this.wantedBytes);
-      this.gathered = this.gathered.subarray(part.length);
-      if (isDialler) this.dial(part);
-      else this.accept(part);
-    }
+    this.gathered = Buffer.concat([this.gathered, bytes]);
+    this.connection.pause();
+    this.wake();
   }
   drained(): void {
     this.end?.drained();
   }
   closed(): void {
     this.isClosed = true;
-    if (this.end === null) this.fail();
-    else this.end.closed();
+    this.wake();
+    this.end?.closed();
   }
 
-  // ---- the conversation
-
-  private get isAsked(): boolean {
-    return this.stage === "number" || this.stage === "proof";
-  }
-  private get wantedBytes(): number {
-    if (this.options.role === "dialler") return BYTES;
-    return this.stage === "number" ? GREETING.length + BYTES : SECRETS_MAX * BYTES;
-  }
-
-  private dial(part: Uint8Array): void {
-    const [first, second = first] = this.options.keys;
-    if (this.stage === "number") {
-      this.numbers = joined(this.own, part);
-      this.stage = "proof";
-      this.connection.write(joined(this.proofOf(first, "dialler"), this.proofOf(second, "dialler")));
-    } else if ([first, second].some((key) => isSame(part, this.proofOf(key, "acceptor")))) this.succeed();
-    else this.fail();
-  }
-
-  private accept(part: Uint8Array): void {
-    if (this.stage === "number") {
-      if (!isSame(part.subarray(0, GREETING.length), GREETING)) {
-        this.fail();
-        return;
-      }
-      this.numbers = joined(part.subarray(GREETING.length), this.own);
-      this.stage = "proof";
-      this.connection.write(this.own);
-      return;
-    }
-    const shown = [part.subarray(0, BYTES), part.subarray(BYTES)];
-    const key = this.options.keys.find(
-      (known) => known !== undefined && shown.some((proof) => isSame(proof, this.proofOf(known, "dialler"))),
-    );
-    if (key === undefined) {
-      this.fail();
-      return;
-    }
-    this.connection.write(this.proofOf(key, "acceptor"));
-    this.succeed();
-  }
-
-  /** Nobody can use it for another role, another connection, or a second time. */
-  private proofOf(key: Uint8Array, role: "dialler" | "acceptor"): Uint8Array {
-    const hmac = createHmac("sha256", key);
-    return hmac.update(role).update(this.numbers).update(this.options.binding).digest();
-  }
-
-  private succeed(): void {
-    this.stage = "proved";
-    this.stop();
-    this.connection.pause(); // until somebody takes the frames
-    this.settle(this);
-  }
-  private fail(): void {
-    if (!this.isAsked) return;
-    this.stage = "over";
-    this.stop();
-    this.connection.close();
-    this.settle(null);
-  }
-
-  // ---- Connection, for who uses it afterwards
+  // ---- Connection
 
   start(end: ConnectionEnd): void {
     queueMicrotask(() => {
@@ -167,8 +259,8 @@ class Proof implements Connection, ConnectionEnd {
         end.closed();
         return;
       }
-      if (this.gathered.length > 0) end.received(this.gathered);
       this.connection.resume();
+      if (this.hasMore) end.received(this.gathered);
     });
   }
   get unsentBytes(): number {
@@ -189,12 +281,4 @@ class Proof implements Connection, ConnectionEnd {
   close(): void {
     this.connection.close();
   }
-}
-
-function joined(...parts: readonly Uint8Array[]): Uint8Array {
-  return new Uint8Array(Buffer.concat(parts));
-}
-
-function isSame(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && timingSafeEqual(a, b);
 }

@@ -38,6 +38,10 @@ const SYMBOLS = {
   sherd_aead_open: { args: [P, P, U, P, U, P], returns: i32 },
   sherd_dare_seal: { args: [P, P, U, P, u32, u32], returns: i32 },
   sherd_dare_open: { args: [P, P, U, P, u32, u32], returns: i32 },
+  sherd_record_init: { args: [P, u32, P], returns: VOID },
+  sherd_record_seal: { args: [P, P, u32, P], returns: VOID },
+  sherd_record_open: { args: [P, P, u32], returns: i32 },
+  sherd_has_aes: { args: [], returns: i32 },
   sherd_s2_decode: { args: [P, U, P, U, u32], returns: FFIType.i64_fast },
   sherd_s2_check: { args: [P, U, u32], returns: i32 },
   sherd_s2_room: { args: [U], returns: U },
@@ -93,6 +97,10 @@ export interface CodecSymbols {
   sherd_aead_open(stream: number, aad: number, aadBytes: number, data: number, bytes: number, out: number): number;
   sherd_dare_seal(stream: number, data: number, bytes: number, out: number, first: number, last: number): number;
   sherd_dare_open(stream: number, data: number, bytes: number, out: number, first: number, last: number): number;
+  sherd_record_init(state: number, cipher: number, key: number): void;
+  sherd_record_seal(state: number, data: number, bytes: number, out: number): void;
+  sherd_record_open(state: number, sealed: number, bytes: number): number;
+  sherd_has_aes(): number;
   sherd_s2_decode(block: number, bytes: number, out: number, room: number, crc: number): Int;
   sherd_s2_check(data: number, bytes: number, crc: number): number;
   sherd_s2_room(bytes: number): Int;

@@ -2,6 +2,7 @@
  * Entrance: when the server begins to listen. A node that is alone does when its store is open. Nodes of a cluster find
  * each other on the same port, and so listen before.
  */
+import type { Codec } from "../codec/native.ts";
 import type { ServerOptions } from "../config/options.ts";
 import type { Emitter } from "../core/emitter.ts";
 import type { HttpHandler, HttpServerOptions, RunningServer } from "../sys/http.ts";
@@ -15,6 +16,7 @@ type Listening = Pick<HttpServerOptions, "handlerAt" | "clientAuthorities" | "up
 
 export interface EntranceMeans extends Outside {
   readonly certificates: CertificateFolder | null;
+  readonly codec: Codec;
   readonly listen: (by: Listening) => RunningServer;
   /** Emits when drives of other nodes may answer again. */
   readonly returns: Emitter;
@@ -34,10 +36,7 @@ export async function entranceOf(
 ): Promise<Entrance> {
   const authorities = means.certificates?.authorities ?? null;
   const door = new FrontDoor(() => neighbours?.cluster.refusesWrites() ?? null);
-  const waits = (why: string): void => {
-    door.reason = why;
-  };
-  const neighbours = await neighboursOf(options, endpoints, { ...means, waits, connected: () => means.returns.emit() });
+  const neighbours = await neighboursOf(options, endpoints, { ...means, connected: () => means.returns.emit() });
   if (neighbours === null)
     return {
       neighbours,

@@ -1,7 +1,9 @@
 /** Builds the Neighbours of a node from its options. */
 
 import type { NodeFacts } from "../cluster/hello.ts";
-import { type ClusterKeys, clusterKey } from "../cluster/proof.ts";
+import { type ClusterKeys, clusterKey, ProcessKey } from "../cluster/proof.ts";
+import type { Codec } from "../codec/native.ts";
+import { NativeRecordCiphers } from "../codec/record-cipher.ts";
 import { EndpointsError, layoutPools, type PoolLayout } from "../config/endpoints.ts";
 import { nodeEndpoints } from "../config/node-endpoints.ts";
 import type { ServerOptions } from "../config/options.ts";
@@ -14,8 +16,7 @@ import type { Outside } from "./open-store.ts";
 
 export interface NeighboursMeans extends Outside {
   readonly certificates: CertificateFolder | null;
-  /** Is told what the start waits for. */
-  readonly waits: (why: string) => void;
+  readonly codec: Codec;
   /** Another node is there, or has drives now that it did not have before. */
   readonly connected: () => void;
 }
@@ -47,6 +48,9 @@ export async function neighboursOf(
     hosts: nodes.hosts,
     ownName: options.node,
     keys: await keysOf(options),
+    processKey: new ProcessKey(means.rng),
+    ciphers: new NativeRecordCiphers(means.codec),
+    hostOfDrive: (endpoint) => nodes.hostOf(endpoint).name,
     room: new SpareBuffers(),
     facts: factsOf(options, layouts),
     authorities: () => certificates?.authoritiesOfServers ?? null,
@@ -54,8 +58,10 @@ export async function neighboursOf(
 }
 
 async function keysOf({ clusterSecret, rootUser, rootPassword }: ServerOptions): Promise<ClusterKeys> {
-  const [secret, old] = clusterSecret ?? [`${rootUser}:${rootPassword}`];
-  return old === undefined ? [await clusterKey(secret)] : [await clusterKey(secret), await clusterKey(old)];
+  const ofRoot = `${rootUser}:${rootPassword}`;
+  const [secret, old] = clusterSecret ?? [ofRoot];
+  const first = await clusterKey(secret, secret === ofRoot);
+  return old === undefined ? [first] : [first, await clusterKey(old, old === ofRoot)];
 }
 
 function factsOf(

@@ -1,15 +1,14 @@
 /**
  * FrontDoor: what a node of a cluster answers to clients. It listens before its store is there, because the nodes find
- * each other on the same port. Until then every request gets 503 with the reason, and so do writes while the node must
- * not take any.
+ * each other on the same port. Until then every request gets 503, and so do writes while the node must not take any.
  */
 import type { HttpExchange, HttpHandler } from "../sys/http.ts";
 
 const READS: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS"]);
+/** Anybody gets this answer, so it names no hosts and no drives. */
+const STARTING = "the node is starting: its log says what it waits for";
 
 export class FrontDoor {
-  /** Why the store is not there yet. */
-  reason = "the node starts";
   private handler: HttpHandler | null = null;
 
   /** `refusesWrites`: why the node takes no writes now; null = it does. */
@@ -23,7 +22,7 @@ export class FrontDoor {
     const { method, rawPath } = exchange.request;
     if (this.handler === null) {
       if (rawPath === "/minio/health/live") await exchange.response.send(200, [], "");
-      else await refuse(exchange, this.reason);
+      else await refuse(exchange, STARTING);
       return;
     }
     const why = READS.has(method) ? null : this.refusesWrites();

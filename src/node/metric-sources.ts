@@ -59,6 +59,7 @@ export function metricSources(
     blocks: () => ({ writes: store.resources.blocks, reads: store.resources.readBlocks }),
     commitLogs: () => store.drives().map((drive) => ({ endpoint: drive.endpoint, ...drive.logStats() })),
     otherNodes: () => neighbours?.cluster.otherNodes() ?? [],
+    refusedNodeConnections: () => neighbours?.cluster.refusals.total ?? 0,
     groupSyncs: () =>
       store.syncs
         .all()

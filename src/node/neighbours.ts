@@ -3,7 +3,7 @@
  * passes on questions about the formats of the others, and waits until enough of them are there.
  */
 import type { NodesSeen } from "../admin/server-list.ts";
-import { Cluster, type ClusterOptions } from "../cluster/cluster.ts";
+import { Cluster, ClusterError, type ClusterOptions } from "../cluster/cluster.ts";
 import { answerAboutFormats, type DrivePlace, PlaceElsewhere } from "../cluster/format-questions.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
 import type { NodeEndpoints } from "../config/node-endpoints.ts";
@@ -28,8 +28,6 @@ export interface NeighboursOptions extends ClusterOptions {
   readonly endpoints: NodeEndpoints;
   /** Ends all waiting. */
   readonly stop?: AbortSignal;
-  /** Is told what the start waits for. */
-  readonly waits: (why: string) => void;
 }
 
 export class Neighbours implements OtherNodes, NodesSeen {
@@ -38,9 +36,14 @@ export class Neighbours implements OtherNodes, NodesSeen {
   private told = "";
   private waitsFor = "";
   private sinceMs = 0;
+  private mistake: string | null = null;
 
   constructor(private readonly options: NeighboursOptions) {
     this.cluster = new Cluster(options);
+    this.cluster.mistaken.then((message) => {
+      options.log.warn("node restarts under another name", { message });
+      this.mistake = message;
+    }, undefined);
     this.places = new Map(
       options.layouts.flatMap(({ endpoints }, pool) =>
         endpoints.map((endpoint, position) => [endpoint, { pool, position }]),
@@ -51,13 +54,26 @@ export class Neighbours implements OtherNodes, NodesSeen {
   /** Resolves when it is known which drives are folders of this machine. */
   async find(): Promise<void> {
     let isFound = false;
-    const finding = this.cluster.start().then(() => {
+    let why = "no host of the drives is this node. If it cannot reach itself there, --node says which one it is";
+    const canBeOneNode = (names: readonly string[]): boolean => {
+      const twice = this.folderTwice(names);
+      if (twice !== null) why = `${names.join(" and ")} lead to this node, and name the same folder ${twice}`;
+      return twice === null;
+    };
+    const finding = this.cluster.start(canBeOneNode).then(() => {
       isFound = true;
     });
     while (!isFound) {
-      this.tell("no host of the drives is this node. If it cannot reach itself there, --node says which one it is");
+      this.tell(why);
       await this.unlessStopped(Promise.race([finding, this.options.clock.sleep(LOOK_MS.format)]));
     }
+  }
+
+  /** Returns a folder that several of these hosts name, or null. */
+  private folderTwice(names: readonly string[]): string | null {
+    const { hostOf, pathOf } = this.options.endpoints;
+    const paths = [...this.places.keys()].filter((endpoint) => names.includes(hostOf(endpoint).name)).map(pathOf);
+    return paths.find((path, i) => paths.indexOf(path) !== i) ?? null;
   }
 
   isOwn(endpoint: string): boolean {
@@ -151,8 +167,7 @@ export class Neighbours implements OtherNodes, NodesSeen {
   }
 
   private tell(why: string): void {
-    const { clock, log, waits } = this.options;
-    waits(why);
+    const { clock, log } = this.options;
     if (why !== this.waitsFor) this.sinceMs = clock.elapsedMs();
     this.waitsFor = why;
     if (why === this.told || clock.elapsedMs() - this.sinceMs < TOLD_MS) return;
@@ -161,6 +176,7 @@ export class Neighbours implements OtherNodes, NodesSeen {
   }
 
   private async unlessStopped(work: Promise<void>): Promise<void> {
+    if (this.mistake !== null) throw new ClusterError("WrongHost", this.mistake);
     const { stop } = this.options;
     const stopped = Promise.withResolvers<never>();
     const end = (): void => stopped.reject(new OwnerError("Stopped", "stopped while waiting for other nodes"));

@@ -60,8 +60,8 @@ function objectContext(
 export interface RunningSherd {
   readonly url: string;
   /**
-   * Resolves when an administrator asks for a restart or a stop, or when another process has taken a drive in spite of
-   * its lock.
+   * Resolves when an administrator asks for a restart or a stop, when the node took itself for the wrong host, or when
+   * another process has taken a drive in spite of its lock.
    */
   readonly asked: Promise<"restart" | "stop" | "drive taken">;
   /** Finishes the requests in flight and stops. Returns whether all of them finished before the drain timeout. */
@@ -94,6 +94,7 @@ export async function startServer(
   const { neighbours, open } = await entranceOf(options, endpoints, {
     ...outside,
     certificates,
+    codec,
     returns,
     listen: (by) =>
       listen(options, { ...by, tls: certificates, calls: codec, sendBulk, work, slowClients, clock, log }),
@@ -120,6 +121,7 @@ export async function startServer(
 
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const asked = Promise.withResolvers<"restart" | "stop">();
+  neighbours?.cluster.mistaken.then(() => asked.resolve("restart"), undefined);
   const parts = { store, care, neighbours, objects, identities, metrics };
   const front = { ...parts, options, outside, scheme, asked: asked.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);

@@ -97,6 +97,7 @@ export interface MetricSources {
   blocks(): Readonly<Record<"writes" | "reads", BlockMemory>>;
   commitLogs(): readonly LogFacts[];
   otherNodes(): readonly OtherNodeFacts[];
+  refusedNodeConnections(): number;
   groupSyncs(): { readonly syncs: number; readonly served: number };
 }
 export interface MetricsOptions {
@@ -158,7 +159,7 @@ export class Metrics {
         const { sources } = this.options;
         const [buckets, used] = await Promise.all([sources.bucketCount(), sources.bucketUsage()]);
         clusterFamilies(families, drives, { health: sources.health(), buckets });
-        nodeFamilies(families, sources.otherNodes());
+        nodeFamilies(families, sources.otherNodes(), sources.refusedNodeConnections());
         if (used.length === buckets) clusterUsageFamilies(families, used);
       }
     }

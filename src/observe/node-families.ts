@@ -11,7 +11,7 @@ export interface OtherNodeFacts {
   readonly isUnlike: boolean;
 }
 
-export function nodeFamilies({ gauge }: Families, others: readonly OtherNodeFacts[]): void {
+export function nodeFamilies({ gauge, counter }: Families, others: readonly OtherNodeFacts[], refused: number): void {
   const online = others.filter(({ isConnected }) => isConnected).length;
   gauge("minio_cluster_nodes_online_total", "Nodes that answer", [[{}, 1 + online]]);
   gauge("minio_cluster_nodes_offline_total", "Nodes that do not answer", [[{}, others.length - online]]);
@@ -31,5 +31,10 @@ export function nodeFamilies({ gauge }: Families, others: readonly OtherNodeFact
     "sherd_node_settings_differ",
     "1 = the other node has other settings, which the log names",
     each(({ isUnlike }) => Number(isUnlike)),
+  );
+  counter(
+    "sherd_node_connections_refused_total",
+    "Connections that did not prove to be of a node, or whose bytes were changed on the way",
+    [[{}, refused]],
   );
 }

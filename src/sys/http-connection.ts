@@ -192,6 +192,11 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
   private parse(): void {
     const { inbox, rules } = this;
     const bytes = inbox.first as Uint8Array;
+    if (this.parser === null && this.kind === "first request" && rules.upgrade !== undefined)
+      if (bytes[0] === rules.upgrade.firstByte) {
+        this.upgrade(rules.upgrade);
+        return;
+      }
     this.parser ??= new HeadParser(rules.headerBytesMax);
     const head = this.parser.push(bytes.length > HEAD_STEP_BYTES ? bytes.subarray(0, HEAD_STEP_BYTES) : bytes);
     if (typeof head === "number") {
@@ -201,8 +206,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
     inbox.skip(this.parser.usedBytes, this.parser.headBytes);
     if (head === null) {
       if (this.deadline !== rules.headTime) this.setDeadline(rules.headTime);
-    } else if (head.upgrade !== undefined && head.upgrade === rules.upgrade?.protocol) this.upgrade(rules.upgrade);
-    else if (head.target.length > USUAL_TARGET_BYTES) this.serveInTurn(head);
+    } else if (head.target.length > USUAL_TARGET_BYTES) this.serveInTurn(head);
     else this.serve(head);
   }
 
@@ -239,7 +243,6 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
 
   private upgrade(upgrade: Upgrade): void {
     const connection = new SocketConnection(this.socket, this.endHttp(), () => this.closed());
-    connection.write(Buffer.from(`${statusLine(101)}Connection: Upgrade\r\nUpgrade: ${upgrade.protocol}\r\n\r\n`));
     upgrade.accept(connection, () => this.owner.exempted(this));
   }
 

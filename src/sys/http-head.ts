@@ -23,8 +23,6 @@ export interface RequestHead {
   readonly keepsAlive: boolean;
   /** Whether the client waits for `100 Continue` before it sends the body. */
   readonly expectsContinue: boolean;
-  /** The protocol that the client wants to change to. */
-  readonly upgrade: string | undefined;
 }
 
 /** The status with which a request is refused before any handler sees it. */
@@ -98,7 +96,7 @@ export class HeadParser {
     }
   }
 
-  private judge([major, minor, raw, number, url, , , isUpgrade, keepsAlive]: Completion): RequestHead | HeadRefusal {
+  private judge([major, minor, raw, number, url, , , , keepsAlive]: Completion): RequestHead | HeadRefusal {
     this.add(raw ?? [], url ?? "");
     const { headers } = this;
     const method = methods[number];
@@ -118,7 +116,6 @@ export class HeadParser {
       isHttp10,
       keepsAlive: keepsAlive && !isHttp10,
       expectsContinue: expectation !== undefined,
-      upgrade: isUpgrade ? headers.get("upgrade") : undefined,
     };
   }
 }

@@ -141,7 +141,7 @@ export interface HttpServerOptions extends ListenerOptions {
   readonly sendBulk?: BulkSender | undefined;
   /** Called when a client is disconnected because others need what it holds. */
   readonly cutOff?: (client: Client, why: string) => void;
-  /** Takes connections that change to another protocol. Default: none do. */
+  /** Takes connections that speak another protocol. Default: none do. */
   readonly upgrade?: Upgrade | undefined;
   /** Makes the handler once the port is known. It is called before the first request. */
   readonly handlerAt: (port: number) => HttpHandler;

@@ -49,12 +49,15 @@ export function startAgain(program: Program): never {
  *
  * The allocator gives free pages back to the kernel after a tenth of a second, and a busy server then takes them again.
  * A thread that touches new pages ahead of the JavaScript thread costs more than it saves that thread.
+ *
+ * Bun keeps resolved names for 30 seconds. A node that has moved is found sooner (ADR 0069).
  */
 export const ENGINE_OPTIONS = {
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
   BUN_JSC_thresholdForFTLOptimizeSoon: "10000",
   BUN_JSC_heapGrowthMaxIncrease: "0.75",
   BUN_GC_TIMER_INTERVAL: "30000",
+  BUN_CONFIG_DNS_TIME_TO_LIVE_SECONDS: "5",
   BUN_JSC_useWarmUpMarkedBlocks: "0",
   MIMALLOC_PURGE_DELAY: "1000",
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "2000",

@@ -1,4 +1,4 @@
-/** SocketConnection: a Connection between nodes, over a Socket that no longer speaks HTTP. */
+/** SocketConnection: a Connection between nodes, over a Socket that does not speak HTTP. */
 import type { Connection, ConnectionEnd } from "./connection.ts";
 import { freeReceived, type Socket } from "./socket.ts";
 
@@ -9,7 +9,7 @@ export class SocketConnection implements Connection {
   private end: ConnectionEnd | null = null;
   private isClosed = false;
 
-  /** `early` holds the bytes that were received behind the last HTTP header. `ended` is called at the close. */
+  /** `early` holds the bytes that were received before. `ended` is called at the close. */
   constructor(
     private readonly socket: Socket,
     private readonly early: Uint8Array[],
@@ -31,6 +31,10 @@ export class SocketConnection implements Connection {
         this.end?.closed();
       },
     };
+  }
+
+  get remoteAddress(): string {
+    return this.socket.remoteAddress;
   }
 
   /** A secret of the two ends of a TLS connection. Empty without TLS. */

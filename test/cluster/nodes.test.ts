@@ -53,11 +53,11 @@ test("four nodes: one dies and returns, all stop and start, one has another secr
     new RegExp(`^minio_${name}_total\\S* (.*)`, "m").exec(metrics)?.[1];
   expect(["node_drive_online", "node_drive_offline", "cluster_drive_offline"].map(total)).toEqual(["1", "0", "1"]);
 
-  // With another secret it is nobody's node, and says so to its clients.
+  // With another secret it is nobody's node.
   nodes.spawn(3, { env: { SHERD_CLUSTER_SECRET: "another secret" } });
   expect(await nodes.said(3, "node not connected", "does not have the same cluster secret")).not.toBeNull();
   const alone = await nodes.client(3).get("/bucket/small");
-  expect([alone.status, alone.text]).toEqual([503, expect.stringContaining("drives agree on a format")]);
+  expect([alone.status, alone.text]).toEqual([503, expect.stringContaining("the node is starting")]);
   expect(await nodes.node(3).stop()).toBe(0);
 
   await nodes.start(3);
@@ -74,7 +74,7 @@ test("four nodes: one dies and returns, all stop and start, one has another secr
   for (const number of [4, 2]) nodes.spawn(number);
   expect(await nodes.said(2, "the start waits", "too few drives are there to read")).not.toBeNull();
   const early = await nodes.client(2).put("/bucket/early", "");
-  expect([early.status, early.text]).toEqual([503, expect.stringContaining("/d1, ")]);
+  expect([early.status, early.text]).toEqual([503, expect.stringContaining("the node is starting")]);
   await nodes.start(1);
   expect(await nodes.said(4, "listening", "")).not.toBeNull();
   expect((await nodes.client(4).get("/bucket/missed")).text).toBe("missed");

@@ -3,16 +3,17 @@
 import { dialNode } from "../../src/cluster/node-connections.ts";
 import { clusterKey } from "../../src/cluster/proof.ts";
 import { RemoteNode } from "../../src/cluster/remote-node.ts";
-import { SpareBuffers } from "../../src/core/spare-buffers.ts";
 import type { Drive } from "../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
 import { decodeVersion } from "../../src/storage/xl-meta/xl-meta-version.ts";
-import { realClock } from "../../src/sys/clock.ts";
-import { realRng } from "../../src/sys/rng.ts";
 import type { NodeProcesses } from "../cluster/node-processes.ts";
 import { SECRET, USER } from "../cluster/server-process.ts";
+import { peerOptions } from "../unit/cluster/peer-options.ts";
 
-const keys = [await clusterKey(`${USER}:${SECRET}`)] as const;
+const CENSUS_SECRET = "the secret of the census";
+/** Among themselves the nodes use the default secret. The second one lets in the census, which is no host. */
+export const CLUSTER_SECRETS = `${USER}:${SECRET},${CENSUS_SECRET}`;
+const keys = [await clusterKey(CENSUS_SECRET)] as const;
 
 /** By path (`/bucket/key`): what each drive of these nodes holds, in words. "" = nothing; "!" marks a defect. */
 export async function census(
@@ -20,7 +21,7 @@ export async function census(
   numbers: readonly number[],
   paths: Iterable<string>,
 ): Promise<ReadonlyMap<string, readonly string[]>> {
-  const options = { clock: realClock(), rng: realRng(), room: new SpareBuffers(), keys };
+  const options = peerOptions(keys);
   using open = new DisposableStack();
   const drives: Drive[] = [];
   for (const number of numbers) {

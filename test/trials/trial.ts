@@ -9,7 +9,7 @@ import { basename, join } from "node:path";
 import { NodeProcesses, type NodesShape } from "../cluster/node-processes.ts";
 import type { Answer, CallOptions, S3Client } from "../cluster/s3-client.ts";
 import { bytesOf, Traffic } from "../cluster/traffic.ts";
-import { census } from "./census.ts";
+import { CLUSTER_SECRETS, census } from "./census.ts";
 import type { Faults } from "./faulty-server.ts";
 
 export const IS_SHORT = (process.env["SHORT"] ?? "") !== "";
@@ -59,7 +59,11 @@ export class Trial implements AsyncDisposable {
   static async start(shape: NodesShape = {}): Promise<Trial> {
     const folder = mkdtempSync(join(tmpdir(), "sherd-trial-"));
     const program = [process.execPath, join(import.meta.dir, "faulty-server.ts")];
-    const options = (one: number) => ({ program, env: { FAULTS: `${folder}/faults${one}` }, ...shape.options?.(one) });
+    const options = (one: number) => {
+      const given = shape.options?.(one);
+      const env = { FAULTS: `${folder}/faults${one}`, SHERD_CLUSTER_SECRET: CLUSTER_SECRETS, ...given?.env };
+      return { program, ...given, env };
+    };
     const trial = new Trial(await NodeProcesses.create(folder, { drivesEach: 4, ...shape, options }), folder);
     await using unready = new AsyncDisposableStack();
     unready.use(trial);

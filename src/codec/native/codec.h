@@ -86,6 +86,18 @@ SHERD_API int32_t sherd_dare_seal(const void *stream, const uint8_t *in, uint64_
 SHERD_API int32_t sherd_dare_open(void *stream, const uint8_t *in, uint64_t bytes, uint8_t *out, uint32_t first,
                                   uint32_t is_last);
 
+/* records.c — one direction of a connection between nodes. A state takes SHERD_RECORD_STATE_BYTES, and must not
+   move. `cipher` is one of those above, `key` has 32 bytes. */
+#define SHERD_RECORD_STATE_BYTES 1024
+SHERD_API void sherd_record_init(void *state, uint32_t cipher, const uint8_t *key);
+/* Writes the next record: 4 bytes of length, `bytes` bytes of ciphertext, 16 bytes of tag. */
+SHERD_API void sherd_record_seal(void *state, const uint8_t *in, uint32_t bytes, uint8_t *out);
+/* Returns 1 if `bytes` bytes of ciphertext and the tag behind them are the next record. Only then it decrypts them,
+   in place. */
+SHERD_API int32_t sherd_record_open(void *state, uint8_t *sealed, uint32_t bytes);
+/* Returns 1 if AES-GCM runs on instructions that the CPU has for it. */
+SHERD_API int32_t sherd_has_aes(void);
+
 /* s2.c — S2 blocks of at most 4 MiB. `crc` is the CRC-32C of the plain bytes, masked as in Snappy's framing format. */
 /* Returns the plain size, or -1 for a block that is damaged, longer than `room`, or has another CRC. */
 SHERD_API int64_t sherd_s2_decode(const uint8_t *in, uint64_t bytes, uint8_t *out, uint64_t room, uint32_t crc);

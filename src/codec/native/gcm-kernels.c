@@ -131,6 +131,81 @@ TARGET_END
 
 static const struct gcm_kernel aesni = {stream_aesni, hash_pclmul};
 
+TARGET_BEGIN("avx2,aes,pclmul,vaes,vpclmulqdq")
+
+/* For CPUs that have VAES without AVX-512. Each vector has two blocks; eight vectors run at a time. */
+static void stream_vaes256(const struct aes_key *key, const uint8_t nonce[AEAD_NONCE_BYTES], uint32_t counter,
+                           const uint8_t *in, uint8_t *out, size_t bytes) {
+    uint8_t first[16] = {0};
+    memcpy(first, nonce, AEAD_NONCE_BYTES);
+    const __m128i *round = (const __m128i *)key->round;
+    const __m256i base = _mm256_broadcastsi128_si256(_mm_xor_si128(_mm_loadu_si128((const __m128i *)first), round[0]));
+    const __m256i big =
+        _mm256_broadcastsi128_si256(_mm_set_epi8(12, 13, 14, 15, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1));
+    __m256i numbers = _mm256_add_epi32(_mm256_set1_epi32((int)counter), _mm256_set_epi32(1, 1, 1, 1, 0, 0, 0, 0));
+    for (; bytes >= 256; bytes -= 256, in += 256, out += 256, counter += 16) {
+        __m256i x[8];
+        UNROLL for (int i = 0; i < 8; i++) {
+            x[i] = _mm256_xor_si256(base, _mm256_shuffle_epi8(numbers, big));
+            numbers = _mm256_add_epi32(numbers, _mm256_set1_epi32(2));
+        }
+        UNROLL for (int r = 1; r < AES_ROUNDS; r++) {
+            const __m256i next = _mm256_broadcastsi128_si256(round[r]);
+            UNROLL for (int i = 0; i < 8; i++) x[i] = _mm256_aesenc_epi128(x[i], next);
+        }
+        const __m256i last = _mm256_broadcastsi128_si256(round[AES_ROUNDS]);
+        UNROLL for (int i = 0; i < 8; i++) {
+            x[i] = _mm256_xor_si256(_mm256_aesenclast_epi128(x[i], last), _mm256_loadu_si256((const __m256i *)in + i));
+        }
+        UNROLL for (int i = 0; i < 8; i++) _mm256_storeu_si256((__m256i *)out + i, x[i]);
+    }
+    _mm256_zeroupper(); /* the kernel for the tail has SSE instructions */
+    if (bytes) stream_aesni(key, nonce, counter, in, out, bytes);
+}
+
+/* Reduces once for sixteen blocks, and multiplies three times for each vector (Karatsuba). */
+static void hash_vpclmul256(const struct ghash_key *key, uint64_t state[2], const uint8_t *data, size_t blocks) {
+    if (blocks < 16) {
+        hash_pclmul(key, state, data, blocks);
+        return;
+    }
+    const __m256i turn =
+        _mm256_broadcastsi128_si256(_mm_set_epi8(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15));
+    __m256i power[8], folded[8];
+    for (int i = 0; i < 8; i++) { /* the highest power meets the first block */
+        power[i] = _mm256_permute4x64_epi64(_mm256_loadu_si256((const __m256i *)key->power[14 - 2 * i]), 0x4e);
+        folded[i] = _mm256_xor_si256(power[i], _mm256_shuffle_epi32(power[i], 0x4e));
+    }
+    __m128i sum = _mm_loadu_si128((const __m128i *)state);
+    const __m128i reduction = _mm_set1_epi64x((long long)UINT64_C(0xc200000000000000));
+    for (; blocks >= 16; blocks -= 16, data += 256) {
+        __m256i low = _mm256_setzero_si256(), high = low, middle = low;
+        UNROLL for (int i = 7; i >= 0; i--) { /* the vector that waits for the previous sum comes last */
+            __m256i x = _mm256_shuffle_epi8(_mm256_loadu_si256((const __m256i *)data + i), turn);
+            if (i == 0) x = _mm256_xor_si256(x, _mm256_set_m128i(_mm_setzero_si128(), sum));
+            low = _mm256_xor_si256(low, _mm256_clmulepi64_epi128(x, power[i], 0x00));
+            high = _mm256_xor_si256(high, _mm256_clmulepi64_epi128(x, power[i], 0x11));
+            x = _mm256_xor_si256(x, _mm256_shuffle_epi32(x, 0x4e));
+            middle = _mm256_xor_si256(middle, _mm256_clmulepi64_epi128(x, folded[i], 0x00));
+        }
+        middle = _mm256_xor_si256(middle, _mm256_xor_si256(low, high));
+        low = _mm256_xor_si256(low, _mm256_bslli_epi128(middle, 8));
+        high = _mm256_xor_si256(high, _mm256_bsrli_epi128(middle, 8));
+        __m128i l = _mm_xor_si128(_mm256_castsi256_si128(low), _mm256_extracti128_si256(low, 1));
+        const __m128i h = _mm_xor_si128(_mm256_castsi256_si128(high), _mm256_extracti128_si256(high, 1));
+        UNROLL for (int i = 0; i < 2; i++) {
+            l = _mm_xor_si128(_mm_shuffle_epi32(l, 0x4e), _mm_clmulepi64_si128(l, reduction, 0x00));
+        }
+        sum = _mm_xor_si128(l, h);
+    }
+    _mm_storeu_si128((__m128i *)state, sum);
+    _mm256_zeroupper();
+    hash_pclmul(key, state, data, blocks);
+}
+TARGET_END
+
+static const struct gcm_kernel vaes256 = {stream_vaes256, hash_vpclmul256};
+
 #define WIDE "avx2,avx512f,avx512vl,avx512bw,avx512dq,aes,pclmul,vaes,vpclmulqdq"
 TARGET_BEGIN(WIDE)
 
@@ -213,8 +288,9 @@ static const struct gcm_kernel *choose(enum sherd_tier tier) {
     uint32_t eax, ebx, ecx, edx;
     if (tier < TIER_AVX2 || !__get_cpuid(1, &eax, &ebx, &ecx, &edx)) return &portable;
     if ((ecx & (HAS_AES | HAS_PCLMUL)) != (HAS_AES | HAS_PCLMUL)) return &portable;
-    if (tier < TIER_AVX512_GFNI || !__get_cpuid_count(7, 0, &eax, &ebx, &ecx, &edx)) return &aesni;
-    return (ecx & (HAS_VAES | HAS_VPCLMUL)) == (HAS_VAES | HAS_VPCLMUL) ? &vaes : &aesni;
+    if (!__get_cpuid_count(7, 0, &eax, &ebx, &ecx, &edx)) return &aesni;
+    if ((ecx & (HAS_VAES | HAS_VPCLMUL)) != (HAS_VAES | HAS_VPCLMUL)) return &aesni;
+    return tier < TIER_AVX512_GFNI ? &vaes256 : &vaes;
 }
 
 #else

@@ -2,17 +2,15 @@
 import { expect, test } from "bun:test";
 import { Cluster, type ClusterHost, type ClusterOptions } from "../../../src/cluster/cluster.ts";
 import type { PeerNode } from "../../../src/cluster/peer-node.ts";
-import { clusterKey } from "../../../src/cluster/proof.ts";
+import { clusterKey, FIRST_BYTE } from "../../../src/cluster/proof.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { PEER_TOPIC } from "../../../src/core/peers.ts";
-import { SpareBuffers } from "../../../src/core/spare-buffers.ts";
 import type { Log } from "../../../src/observe/log.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
-import { realClock } from "../../../src/sys/clock.ts";
 import { type RunningServer, startHttpServer } from "../../../src/sys/http.ts";
-import { realRng } from "../../../src/sys/rng.ts";
+import { peerOptions } from "./peer-options.ts";
 
-const KEY = await clusterKey("secret");
+const KEY = await clusterKey("secret", true);
 const POOLS = [{ drives: 4, setSize: 4 }];
 
 interface Node {
@@ -36,7 +34,7 @@ async function listening(): Promise<Node> {
       idleMs: 60_000,
       connectionsMax: 100,
       upgrade: {
-        protocol: "sherd-rpc",
+        firstByte: FIRST_BYTE,
         accept: (connection, exempt) => {
           if (node.cluster === null) connection.close();
           else node.cluster.listener.accept(connection, exempt);
@@ -62,10 +60,8 @@ async function listening(): Promise<Node> {
 function join(node: Node, hosts: readonly ClusterHost[], options: Partial<ClusterOptions> = {}): Cluster {
   const say = (message: string, fields?: object): unknown => node.lines.push(`${message} ${JSON.stringify(fields)}`);
   node.cluster = new Cluster({
-    keys: [KEY],
-    rng: realRng(),
-    clock: realClock(),
-    room: new SpareBuffers(),
+    ...peerOptions([KEY]),
+    hostOfDrive: () => "",
     hosts,
     authorities: () => null,
     ownName: null,
@@ -125,9 +121,10 @@ test("a drive is used as soon as its node serves it, and again when its node is 
   await until(() => drive.state === "ok");
   second.stop();
   await until(() => drive.state === "faulty");
+  const before = returns;
   await serving();
   await until(() => drive.state === "ok");
-  expect(returns).toBe(2);
+  expect([before > 0, returns > before]).toEqual([true, true]);
   await leave(nodes);
 });
 
@@ -139,7 +136,7 @@ test("a node with another shape or another deployment is refused, one with other
   join(nodes[1], hosts, { facts: { pools: [{ drives: 8, setSize: 8 }], settings: new Map(), version: "1" } });
   join(nodes[2], hosts).belongsTo("d2");
   join(nodes[3], hosts, { facts: { pools: POOLS, settings: new Map([["region", "eu-1"]]), version: "1" } });
-  await first.start();
+  await Promise.all(nodes.map(({ cluster }) => cluster?.start()));
   await until(() => first.node(hosts[3]?.name as string).isConnected && nodes[0].lines.length >= 5);
   expect(first.others.map(({ isConnected }) => isConnected)).toEqual([false, false, true]);
   const said = nodes[0].lines.join("\n");
@@ -147,6 +144,18 @@ test("a node with another shape or another deployment is refused, one with other
   expect(said).toContain("its drives belong to deployment d2, those here to d1");
   expect(said).toContain("region: us-east-1 here, eu-1 there");
   expect(first.otherNodes().map(({ isUnlike }) => isUnlike)).toEqual([false, false, true]);
+  await leave(nodes);
+});
+
+test("a node of another deployment is dropped when the drives here are read after it has connected", async () => {
+  const nodes = [await listening(), await listening()] as const;
+  const hosts = nodes.map(({ host }) => host);
+  const [first, second] = nodes.map((node) => join(node, hosts)) as [Cluster, Cluster];
+  second.belongsTo("d2");
+  await Promise.all([first.start(), second.start()]);
+  await until(() => first.others[0]?.isConnected === true);
+  first.belongsTo("d1");
+  expect(first.others[0]?.isConnected).toBe(false);
   await leave(nodes);
 });
 

@@ -13,16 +13,16 @@ async function ask(door: FrontDoor, method: string, rawPath: string): Promise<st
   return answer;
 }
 
-test("a node says what it waits for, and takes no writes while its clock is wrong", async () => {
+test("a node says that it starts, and takes no writes while its clock is wrong", async () => {
   let why: string | null = null;
   const door = new FrontDoor(() => why);
-  door.reason = "a < b";
+  const starting = "503 the node is starting: its log says what it waits for";
   expect([
     await ask(door, "GET", "/bucket/key"),
     await ask(door, "HEAD", "/bucket/key"),
     await ask(door, "GET", "/minio/health/live"),
     await ask(door, "GET", "/minio/health/ready"),
-  ]).toEqual(["503 a &lt; b", "503 ", "200 ", "503 a &lt; b"]);
+  ]).toEqual([starting, "503 ", "200 ", starting]);
   door.open(({ response }) => response.send(200, [], "served"));
   why = "the clock is ahead";
   expect([await ask(door, "GET", "/"), await ask(door, "PUT", "/"), await ask(door, "DELETE", "/")]).toEqual([

@@ -5,19 +5,19 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { dialNode, NodeListener, type PeerOptions } from "../../../src/cluster/node-connections.ts";
-import { type ClusterKeys, clusterKey, proved } from "../../../src/cluster/proof.ts";
+import { dialNode, type ListenerOptions, NodeListener } from "../../../src/cluster/node-connections.ts";
+import { type ClusterKeys, clusterKey, FIRST_BYTE, proved } from "../../../src/cluster/proof.ts";
 import { RemoteNode } from "../../../src/cluster/remote-node.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { good } from "../../../src/core/fan-out.ts";
-import { SpareBuffers } from "../../../src/core/spare-buffers.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { type Clock, realClock } from "../../../src/sys/clock.ts";
 import { type RunningServer, startHttpServer } from "../../../src/sys/http.ts";
-import { realRng } from "../../../src/sys/rng.ts";
 import { CertificateFolder } from "../../../src/sys/tls.ts";
 import { must } from "../../contract/drive-makers.ts";
+import { Relay } from "../../security/relay.ts";
 import { MemoryConnection } from "./memory-connection.ts";
+import { peerOptions } from "./peer-options.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "sherd-nodes-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -33,10 +33,6 @@ expect(made.exitCode).toBe(0);
 
 const [NEW, OLD, OTHER] = await Promise.all([clusterKey("new"), clusterKey("old"), clusterKey("other")]);
 const KEYS: ClusterKeys = [NEW];
-
-function optionsWith(keys: ClusterKeys, clock: Clock = realClock()): PeerOptions {
-  return { keys, clock, rng: realRng(), room: new SpareBuffers() };
-}
 
 const drive = {
   id: "id",
@@ -56,7 +52,7 @@ interface Served {
   readonly target: { readonly host: string; readonly port: number; readonly authorities: readonly string[] | null };
 }
 
-async function served(isTls: boolean, options: PeerOptions): Promise<Served> {
+async function served(isTls: boolean, options: ListenerOptions): Promise<Served> {
   const listener = new NodeListener({ drives: [drive] }, options);
   const tls = isTls ? ((await CertificateFolder.open(folder))?.folder ?? null) : null;
   const server = startHttpServer({
@@ -88,8 +84,8 @@ async function served(isTls: boolean, options: PeerOptions): Promise<Served> {
 
 describe.each([false, true])("with TLS: %p", (isTls) => {
   test("a node that knows the secret uses the drives; when the server stops, they are away", async () => {
-    const { server, listener, target } = await served(isTls, optionsWith(KEYS));
-    const options = optionsWith(KEYS);
+    const { server, listener, target } = await served(isTls, peerOptions(KEYS));
+    const options = peerOptions(KEYS);
     const node = new RemoteNode(options);
     const dialled = await dialNode(node, target, options);
     expect([dialled.ok, listener.connections]).toEqual([true, 2]);
@@ -106,10 +102,10 @@ describe.each([false, true])("with TLS: %p", (isTls) => {
   });
 
   test("another secret is refused; while one is changed, either will do", async () => {
-    const { server, target } = await served(isTls, optionsWith([NEW, OLD]));
+    const { server, target } = await served(isTls, peerOptions([NEW, OLD]));
     const outcomes: boolean[] = [];
     for (const keys of [[OTHER], [OLD], [OTHER, NEW], [NEW]] as readonly ClusterKeys[]) {
-      const options = optionsWith(keys);
+      const options = peerOptions(keys);
       const node = new RemoteNode(options);
       outcomes.push((await dialNode(node, target, options)).ok);
       node.close();
@@ -119,85 +115,62 @@ describe.each([false, true])("with TLS: %p", (isTls) => {
   });
 });
 
-const ASK = "GET / HTTP/1.1\r\nHost: h\r\nConnection: Upgrade\r\nUpgrade: sherd-rpc\r\n\r\n";
-
-/** Sends each piece when so many bytes have come; how many came until it was cut off. */
-async function knock(port: number, sends: (received: Buffer) => Uint8Array | null): Promise<Buffer> {
-  const socket: Socket = connect(port, "127.0.0.1", () => socket.write(ASK));
+/** Sends the next piece at first, and whenever bytes have come. Returns all that came until it was cut off. */
+async function knock(port: number, pieces: Uint8Array[]): Promise<Buffer> {
+  const sendNext = (): void => {
+    const piece = pieces.shift();
+    if (piece !== undefined) socket.write(piece);
+  };
+  const socket: Socket = connect(port, "127.0.0.1", sendNext);
   let received = Buffer.alloc(0);
   socket.on("error", () => socket.destroy());
   socket.on("data", (bytes: Buffer) => {
     received = Buffer.concat([received, bytes]);
-    const answer = sends(received);
-    if (answer !== null) socket.write(answer);
+    sendNext();
   });
   await new Promise((resolve) => socket.on("close", resolve)); // reset or ended
-  return received.subarray(received.indexOf("\r\n\r\n") + 4);
+  return received;
 }
 
-const GREETING = Buffer.concat([Buffer.from("sherd\0\0\x01"), Buffer.alloc(32, 5)]);
+const GREETING = Buffer.concat([Buffer.from("\xf5sherd\0\x02", "latin1"), Buffer.alloc(32, 5)]);
 
 test("who floods the port, or greets wrong, is cut off without a word", async () => {
-  const { server, listener } = await served(false, optionsWith(KEYS));
-  let isFirst = true;
-  const once = (bytes: Uint8Array) => (): Uint8Array | null => {
-    const now = isFirst ? bytes : null;
-    isFirst = false;
-    return now;
-  };
-  for (const bytes of [Buffer.alloc(8 * 1024 * 1024, 1), Buffer.alloc(40, 1), Buffer.concat([GREETING, GREETING])]) {
-    isFirst = true;
-    expect((await knock(server.port, once(bytes))).length).toBe(0);
-  }
+  const { server, listener } = await served(false, peerOptions(KEYS));
+  const wrong = [Buffer.alloc(8 * 1024 * 1024, FIRST_BYTE), Buffer.alloc(40, FIRST_BYTE)];
+  for (const bytes of [...wrong, Buffer.concat([GREETING, GREETING])])
+    expect((await knock(server.port, [bytes])).length).toBe(0);
   expect(listener.connections).toBe(0);
   await server.stop(1_000);
 });
 
 test("a proof that was overheard is worth nothing on another connection", async () => {
-  const { server, listener, target } = await served(false, optionsWith(KEYS));
-  // Somebody who passes on what a node says, and keeps it.
-  const said: Buffer[] = [];
-  const proxy = Bun.listen<{ to: Socket }>({
-    hostname: "127.0.0.1",
-    port: 0,
-    socket: {
-      open(socket) {
-        const to = connect(target.port, target.host);
-        to.on("data", (bytes) => socket.write(bytes));
-        to.on("error", () => to.destroy());
-        socket.data = { to };
-      },
-      data(socket, bytes) {
-        said.push(Buffer.from(bytes));
-        socket.data.to.write(bytes);
-      },
-      close: (socket) => {
-        socket.data.to.destroy();
-      },
-    },
-  });
-  const options = optionsWith(KEYS);
+  const { server, listener, target } = await served(false, peerOptions(KEYS));
+  using proxy = await Relay.open(target);
+  const options = peerOptions(KEYS);
   const node = new RemoteNode(options);
   expect((await dialNode(node, { ...target, port: proxy.port }, options)).ok).toBe(true);
   node.close();
-  const greeting = said.find((bytes) => bytes.length === 40) as Buffer;
-  const proof = said.find((bytes) => bytes.length === 64) as Buffer;
-  let step = 0;
-  const heard = await knock(server.port, () => [greeting, proof][step++] ?? null);
-  expect(heard.length).toBe(32); // a number, and no proof
+  const [greeting, proof] = [40, 130].map((length) => proxy.seen.find((bytes) => bytes.length === length));
+  const heard = await knock(server.port, [greeting, proof] as Buffer[]);
+  expect(heard.length).toBe(74); // greeting, nonce and public key, and no proof
   while (listener.connections > 0) await new Promise((resolve) => setImmediate(resolve));
-  proxy.stop(true);
   await server.stop(1_000);
 });
 
 test("a proof is worth nothing where somebody stands in between who speaks TLS with both", async () => {
   const outcomes = async (bindings: readonly [number, number]): Promise<boolean[]> => {
+    const forged = (): void => undefined;
     const [dialled, accepted] = MemoryConnection.pair();
     const links = await Promise.all([
-      proved(dialled, { ...optionsWith(KEYS), role: "dialler", binding: new Uint8Array(32).fill(bindings[0]) }),
-      proved(accepted, { ...optionsWith(KEYS), role: "acceptor", binding: new Uint8Array(32).fill(bindings[1]) }),
+      proved(dialled, { ...peerOptions(KEYS), forged, role: "dialler", binding: new Uint8Array(32).fill(bindings[0]) }),
+      proved(accepted, {
+        ...peerOptions(KEYS),
+        forged,
+        role: "acceptor",
+        binding: new Uint8Array(32).fill(bindings[1]),
+      }),
     ]);
-    return links.map((link) => link !== null);
+    return links.map((link) => link.ok);
   };
   expect([await outcomes([1, 1]), await outcomes([1, 2])]).toEqual([
     [true, true],
@@ -205,16 +178,33 @@ test("a proof is worth nothing where somebody stands in between who speaks TLS w
   ]);
 });
 
-test("who upgrades and says nothing is cut off after a while", async () => {
+test("the key of a process cannot be borrowed, and a machine without AES is understood", async () => {
+  const host = peerOptions([await clusterKey("root", true)]);
+  const isHost = (id: string): Promise<boolean> => Promise.resolve(id === host.processKey.id);
+  const { server, target } = await served(false, { ...peerOptions(host.keys), isHost });
+  const borrower = peerOptions(host.keys);
+  Object.assign(borrower.processKey, { publicKey: host.processKey.publicKey });
+  const ciphers = { hasAes: false, create: host.ciphers.create.bind(host.ciphers) };
+  const outcomes: boolean[] = [];
+  for (const options of [host, { ...host, ciphers }, peerOptions(host.keys), borrower]) {
+    const node = new RemoteNode(options);
+    outcomes.push((await dialNode(node, target, options)).ok);
+    node.close();
+  }
+  expect(outcomes).toEqual([true, true, false, false]);
+  await server.stop(1_000);
+});
+
+test("who begins a handshake and says no more is cut off after a while", async () => {
   const clock = realClock();
   const hasty: Clock = { ...clock, after: (ms, run) => clock.after(ms / 100, run) };
-  const { server } = await served(false, optionsWith(KEYS, hasty));
-  expect((await knock(server.port, () => null)).length).toBe(0);
+  const { server } = await served(false, peerOptions(KEYS, hasty));
+  expect((await knock(server.port, [Buffer.of(FIRST_BYTE)])).length).toBe(0);
   await server.stop(1_000);
 });
 
 test("a request that offers HTTP/2 stays a request", async () => {
-  const { server } = await served(false, optionsWith(KEYS));
+  const { server } = await served(false, peerOptions(KEYS));
   const socket = connect(server.port, "127.0.0.1");
   socket.write("PUT / HTTP/1.1\r\nHost: h\r\nConnection: Upgrade, HTTP2-Settings, close\r\nUpgrade: h2c\r\n");
   socket.write("HTTP2-Settings: AAMAAABkAAQCAAAAAAIAAAAA\r\nContent-Length: 5\r\n\r\nhello");

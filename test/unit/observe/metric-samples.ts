@@ -92,6 +92,7 @@ export const SOURCES: MetricSources = {
       isWritable: false,
     },
   ],
+  refusedNodeConnections: () => 0,
   otherNodes: () => [
     { name: "n2:9000", isConnected: true, clockAheadMs: -700, isUnlike: true },
     { name: "n3:9000", isConnected: false, clockAheadMs: null, isUnlike: false },
