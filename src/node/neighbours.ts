@@ -32,6 +32,8 @@ export interface NeighboursOptions extends ClusterOptions {
 
 export class Neighbours implements OtherNodes, NodesSeen {
   readonly cluster: Cluster;
+  /** Resolves when this node turns out to be another host than it thought. A start under way throws ClusterError. */
+  readonly mistaken: Promise<"restart">;
   private readonly places: ReadonlyMap<string, DrivePlace>;
   private told = "";
   private waitsFor = "";
@@ -40,10 +42,11 @@ export class Neighbours implements OtherNodes, NodesSeen {
 
   constructor(private readonly options: NeighboursOptions) {
     this.cluster = new Cluster(options);
-    this.cluster.mistaken.then((message) => {
+    this.mistaken = this.cluster.mistaken.then((message) => {
       options.log.warn("node restarts under another name", { message });
       this.mistake = message;
-    }, undefined);
+      return "restart";
+    });
     this.places = new Map(
       options.layouts.flatMap(({ endpoints }, pool) =>
         endpoints.map((endpoint, position) => [endpoint, { pool, position }]),

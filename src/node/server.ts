@@ -57,6 +57,16 @@ function objectContext(
   };
 }
 
+async function masterKeysOf(
+  options: ServerOptions,
+  codec: OpenedStore["codec"],
+  { clock, rng }: Outside,
+): Promise<{ readonly kms: Kms | null; readonly counted: CountedKms | null }> {
+  const master = await openKms(options, { codec, rng });
+  const counted = master === null ? null : new CountedKms(master);
+  return { kms: withCache(counted, clock), counted };
+}
+
 export interface RunningSherd {
   readonly url: string;
   /**
@@ -84,9 +94,7 @@ export async function startServer(
   judgeIdentityEnvironment(options.identityEnvironment);
   const certificates = await certificatesOf(options, outside);
   const { codec, native } = startCodec(options, outside);
-  const master = await openKms(options, { codec, rng });
-  const counted = master === null ? null : new CountedKms(master);
-  const kms = withCache(counted, clock);
+  const { kms, counted } = await masterKeysOf(options, codec, outside);
 
   const slowClients = new SlowClients([]);
   const sendBulk = threadSender(codec, native);
@@ -121,7 +129,6 @@ export async function startServer(
 
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const asked = Promise.withResolvers<"restart" | "stop">();
-  neighbours?.cluster.mistaken.then(() => asked.resolve("restart"), undefined);
   const parts = { store, care, neighbours, objects, identities, metrics };
   const front = { ...parts, options, outside, scheme, asked: asked.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
@@ -132,7 +139,7 @@ export async function startServer(
 
   return {
     url: `${scheme}://${reachableHost(options.address)}:${http.port}`,
-    asked: Promise.race([asked.promise, driveTaken(store, log)]),
+    asked: Promise.race([asked.promise, driveTaken(store, log), neighbours?.mistaken ?? asked.promise]),
     lookAtCertificates: () => watch?.lookNow(),
     async stop() {
       const finished = await http.stop(options.drainTimeoutMs);
