@@ -1,5 +1,5 @@
 /** Admin API: the documents of buckets as a zip archive, `<bucket>/<file>`. Source: docs/admin.md §3.4. */
-import type { Bucket } from "../bucket/catalog.ts";
+import type { ListedBucket } from "../bucket/catalog.ts";
 import type { BucketDocument } from "../bucket/metadata-format.ts";
 import { taggingOf } from "../bucket/tagging.ts";
 import { openTargets } from "../object/coding/sealed-targets.ts";
@@ -20,10 +20,14 @@ const FILES: readonly (readonly [file: string, document: BucketDocument])[] = [
 
 /** Exports the documents. As in MinIO, the archive contains the secret keys of remote targets and must be kept safe. */
 export async function exportBucketMetadata(call: AdminCall): Promise<AdminReply> {
-  const buckets: readonly Bucket[] =
-    call.optional("bucket") === "" ? await call.context.buckets.list() : [await bucketNamed(call)];
+  const buckets = call.optional("bucket") === "" ? call.context.buckets.list() : [await namedBucket(call)];
   const files = new Map<string, Uint8Array>();
-  for (const { name, metadata } of buckets) {
+  for await (const { name, settings } of buckets) {
+    if (settings === null) {
+      files.set(`${name}/UNREADABLE`, new TextEncoder().encode("The settings of this bucket could not be read.\n"));
+      continue;
+    }
+    const { metadata } = settings;
     const { documents, own } = metadata;
     const add = (file: string, content: Uint8Array | undefined): void => {
       if (content !== undefined && content.length > 0) files.set(`${name}/${file}`, content);
@@ -35,4 +39,9 @@ export async function exportBucketMetadata(call: AdminCall): Promise<AdminReply>
     add("tagging.xml", taggingOf(metadata));
   }
   return { status: 200, headers: [["Content-Type", "application/zip"]], body: zipped(files) };
+}
+
+async function namedBucket(call: AdminCall): Promise<Pick<ListedBucket, "name" | "settings">> {
+  const settings = await bucketNamed(call);
+  return { name: settings.name, settings };
 }

@@ -4,6 +4,7 @@
  */
 
 import { healStatus } from "../background/heal-status.ts";
+import type { Bucket } from "../bucket/catalog.ts";
 import { quotaOf } from "../bucket/quota.ts";
 import { formatRfc3339, GO_ZERO_TIME } from "../core/go-time.ts";
 import { spacesOf } from "../erasure/pools/set-space.ts";
@@ -277,27 +278,19 @@ export async function dataUsageInfo(call: AdminCall): Promise<AdminReply> {
 export async function accountInfo(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
   const buckets: JsonObject[] = [];
-  for (const bucket of await context.buckets.list()) {
+  for await (const bucket of context.buckets.list()) {
     const mayBucket = (action: string): boolean => call.mayDo({ action, resource: `arn:aws:s3:::${bucket.name}` });
     const read = mayBucket("s3:ListBucket") || mayBucket("s3:GetBucketLocation");
     const write = call.mayDo({ action: "s3:PutObject", resource: `arn:aws:s3:::${bucket.name}/` });
     if (!read && !write) continue;
     const usage = await context.pools.usage(bucket.name);
-    const { documents } = bucket.metadata;
     buckets.push({
       name: bucket.name,
       size: usage?.bytes ?? 0,
       objects: usage?.objects ?? 0,
       objectHistogram: usage === null ? null : sizesOf(usage),
       objectsVersionsHistogram: usage === null ? null : Object.fromEntries(usage.versionCounts),
-      details: {
-        versioning: bucket.versioning.status === "Enabled",
-        versioningSuspended: bucket.versioning.status === "Suspended",
-        locking: documents.objectLock.length > 0,
-        replication: documents.replication.length > 0,
-        tags: null,
-        quota: quotaOf(documents.quota),
-      },
+      details: bucket.settings === null ? null : detailsOf(bucket.settings),
       prefixUsage: null,
       created: formatRfc3339(bucket.createdNs),
       access: { read, write },
@@ -309,6 +302,17 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply> {
     Policy: effectivePolicy(call),
     Buckets: buckets.length === 0 ? null : buckets,
   });
+}
+
+function detailsOf({ versioning, metadata: { documents } }: Bucket): JsonObject {
+  return {
+    versioning: versioning.status === "Enabled",
+    versioningSuspended: versioning.status === "Suspended",
+    locking: documents.objectLock.length > 0,
+    replication: documents.replication.length > 0,
+    tags: null,
+    quota: quotaOf(documents.quota),
+  };
 }
 
 function effectivePolicy(call: AdminCall): JsonObject {

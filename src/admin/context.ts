@@ -2,7 +2,7 @@
 
 import type { HealReports } from "../background/heal-report.ts";
 import type { HealSequences } from "../background/heal-sequences.ts";
-import type { BucketCatalog } from "../bucket/catalog.ts";
+import type { Buckets } from "../bucket/catalog.ts";
 import type { NodeLocks } from "../core/locks.ts";
 import type { Peers } from "../core/peers.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
@@ -20,7 +20,7 @@ export interface AdminContext {
   readonly iam: IamStore;
   readonly envelope: PasswordEnvelope;
   readonly config: ConfigStore;
-  readonly buckets: BucketCatalog;
+  readonly buckets: Buckets;
   readonly pools: Pools;
   readonly objects: ObjectContext;
   readonly clock: Clock;

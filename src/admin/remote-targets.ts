@@ -62,9 +62,9 @@ function shown(target: Target): JsonObject {
 export async function listRemoteTargets(call: AdminCall): Promise<AdminReply> {
   const type = call.optional("type");
   const isOne = call.optional("bucket") !== "";
-  const buckets = isOne ? [await bucketNamed(call)] : await call.context.buckets.list();
+  const buckets = isOne ? [{ settings: await bucketNamed(call) }] : call.context.buckets.list();
   const found: Target[] = [];
-  for (const bucket of buckets) found.push(...(await targetsOf(call, bucket)));
+  for await (const { settings } of buckets) if (settings !== null) found.push(...(await targetsOf(call, settings)));
   if (isOne && found.length === 0) throw notFound();
   return jsonReply(found.filter((target) => type === "" || target["type"] === type).map(shown));
 }

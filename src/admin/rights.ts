@@ -92,7 +92,10 @@ export async function demandToActAs(call: AdminCall, holder: Holder): Promise<vo
 /** Requires the rights in those statements of all bucket policies for which `isMeant` is true. */
 async function demandGivenByBuckets(call: AdminCall, isMeant: (statement: Statement) => boolean): Promise<void> {
   if (mayBringAbout(call.principal, ALL)) return;
-  for (const { metadata } of await call.context.buckets.list()) {
+  for await (const { name } of call.context.buckets.list()) {
+    // Throws if the settings cannot be read: an unknown policy may give anything.
+    const metadata = (await call.context.buckets.get(name))?.metadata;
+    if (metadata === undefined) continue;
     const document = metadata.own.get("ownPolicy") ?? metadata.documents.policy;
     demandRight(call, document.length === 0 ? [] : statementsOf(document).filter(isMeant));
   }

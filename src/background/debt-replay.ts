@@ -215,8 +215,11 @@ export class DebtReplay {
     if (!own.ok) return;
     const names = new Set((await this.options.listBuckets()).map(({ name }) => name));
     const before = BigInt(this.options.clock.nowMs() - STRAY_BUCKET_MS) * 1_000_000n;
-    for (const { name, createdNs } of own.value)
-      if (!names.has(name) && isBucketDirectory(name) && createdNs < before) await drive.removeBucket(name);
+    for (const { name } of own.value) {
+      if (names.has(name) || !isBucketDirectory(name)) continue;
+      const time = await drive.statBucket(name);
+      if (time.ok && time.value !== null && time.value < before) await drive.removeBucket(name);
+    }
   }
 
   private async compare(set: ErasureSet, book: DebtBook, signal: AbortSignal): Promise<void> {

@@ -1,15 +1,25 @@
 /**
- * BucketCatalog reads and changes buckets and their metadata files. It caches them for FRESH_MS. A bucket exists if its
- * metadata file does, and its directories follow the file. Old buckets of MinIO have directories only: they exist too,
- * with the defaults. Each change starts from what is on the drives. Source: docs/format.md §7.2.
+ * BucketCatalog reads and changes buckets and their metadata files. A bucket exists if its metadata file does, and its
+ * directories follow the file. Old buckets of MinIO have directories only: they exist too, with the defaults. Each
+ * change starts from what is on the drives. Source: docs/format.md §7.2.
+ *
+ * Settings are read again after FRESH_MS. If that fails, the cached ones stay in use as long as the change register
+ * proves that no change of them was acknowledged since (ADR 0070). Settings are never guessed: without cached ones a
+ * lookup throws UnreadableBucket.
  */
 
+import { FormatError } from "../core/format-error.ts";
 import { GO_ZERO_TIME } from "../core/go-time.ts";
+import { messageOf } from "../core/message-of.ts";
+import { Pace } from "../core/pace.ts";
 import { processLocks } from "../core/process-locks.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
 import type { Store } from "../erasure/read/store.ts";
+import { isOfDamage } from "../erasure/repair/clear-damage.ts";
+import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
+import { BucketCache, type CacheEntry } from "./bucket-cache.ts";
 import { type CorsRule, parseStoredCors } from "./cors.ts";
 import { DocumentError } from "./document-error.ts";
 import type { LifecycleRule } from "./lifecycle.ts";
@@ -29,7 +39,14 @@ import { decodeOwnDocuments, encodeOwnDocuments, ownDocumentsPath } from "./own-
 import { parseStoredVersioning, type Versioning } from "./versioning.ts";
 
 const FRESH_MS = 2_000;
-const CACHED_MAX = 10_000;
+/**
+ * Listings use cached settings up to this age. Only a change that was never acknowledged can be missing from them,
+ * because its node died before it wrote the change register.
+ */
+const LISTED_MS = 10 * 60_000;
+const CACHE_BYTES_DEFAULT = 128 * 1024 * 1024;
+const READS_AT_ONCE = 16;
+const WARN_EVERY_MS = 60_000;
 /** Other requests may be in the way of a removal so often. */
 const REMOVE_ATTEMPTS = 4;
 /** Among several nodes, drives may first have to be given removals that they missed. */
@@ -47,67 +64,178 @@ export interface Bucket {
   /** Null if the bucket has no CORS rules. */
   readonly cors: readonly CorsRule[] | null;
   readonly lifecycle: readonly LifecycleRule[];
-}
-interface Entry {
-  readonly loading: Promise<Bucket | null>;
-  /** Null until `loading` has resolved. */
-  bucket: Bucket | null;
-  readonly untilMs: number;
+  /** Set if these are not the bucket's settings, which cannot be read for this reason (object/context/rescue.ts). */
+  readonly unreadable?: UnreadableBucket;
 }
 
+export interface ListedBucket {
+  readonly name: string;
+  readonly createdNs: bigint;
+  /** Null if the settings cannot be read. `createdNs` is the time of the bucket's directory then. */
+  readonly settings: Bucket | null;
+}
+
+/** The settings of a bucket cannot be read: too few drives of their set answer, or the file is damaged. */
+export class UnreadableBucket extends QuorumError {
+  /** True if waiting for drives will not help. */
+  readonly isDamaged: boolean;
+
+  constructor(
+    readonly bucket: string,
+    cause: QuorumError | FormatError,
+  ) {
+    const isQuorum = cause instanceof QuorumError;
+    const message = `the settings of the bucket ${bucket} cannot be read: ${cause.message}`;
+    super("ReadQuorum", message, { drives: isQuorum ? cause.detail["drives"] : undefined });
+    this.isDamaged = !isQuorum || isOfDamage(cause);
+  }
+}
+
+export interface CatalogOptions {
+  readonly log?: Log;
+  readonly cacheBytes?: number;
+  /** Whether changed buckets are read at once, so that their settings are in memory when their set is lost. */
+  readonly readsAhead?: boolean;
+}
+
+/** What operations on objects and buckets use of the catalog. */
+export type Buckets = Omit<BucketCatalog, never>;
+
 export class BucketCatalog {
-  private readonly cache = new Map<string, Entry>();
+  private readonly cache: BucketCache<Bucket>;
   /** Saves removals of this process from overtaking each other. */
   private readonly removing = processLocks();
+  /** Buckets that are still to be read ahead; null stands for all. */
+  private readonly unread = new Set<string | null>();
+  private readingAhead: Promise<void> | null = null;
+  private isStopped = false;
+  private nextWarningMs = 0;
 
   constructor(
     private readonly store: Store,
     private readonly clock: Clock,
     private readonly register: ChangeRegister,
+    private readonly options: CatalogOptions = {},
   ) {
+    this.cache = new BucketCache(options.cacheBytes ?? CACHE_BYTES_DEFAULT);
     register.listen((paths) => this.forget(paths));
+    this.readAhead(null);
+  }
+
+  /** Ends the reading in the background. */
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    await this.readingAhead;
   }
 
   /** Forgets the buckets of changed documents; null = all. */
   private forget(paths: readonly string[] | null): void {
-    if (paths === null) this.cache.clear();
-    for (const path of paths ?? []) this.cache.delete(path.split("/")[1] as string);
+    if (paths === null) {
+      this.cache.clear();
+      this.readAhead(null);
+    }
+    for (const path of paths ?? []) {
+      const [folder, name = ""] = path.split("/");
+      if (folder !== "buckets") continue;
+      this.cache.delete(name);
+      this.readAhead(name);
+    }
   }
 
   /** Lets all nodes know that the bucket has changed. */
   private async announce(name: string): Promise<void> {
-    this.cache.delete(name);
+    this.forget([documentPath(name)]);
     await this.register.announce([documentPath(name)]);
+  }
+
+  private readAhead(name: string | null): void {
+    if (this.options.readsAhead !== true) return;
+    this.unread.add(name);
+    this.readingAhead ??= this.readUnread();
+  }
+
+  private async readUnread(): Promise<void> {
+    for (const name of this.unread) {
+      this.unread.delete(name);
+      try {
+        if (name !== null) await this.get(name);
+        else for await (const _ of this.list()) if (this.isStopped) break;
+      } catch (error) {
+        this.warn(name ?? "", error);
+      }
+      if (this.isStopped) return;
+    }
+    this.readingAhead = null;
   }
 
   /** Returns a cached bucket without waiting. Null means that `get` has to be called. */
   known(name: string): Bucket | null {
     const entry = this.cache.get(name);
-    return entry !== undefined && entry.untilMs > this.clock.elapsedMs() ? entry.bucket : null;
+    if (entry === undefined || entry.loading !== null) return null;
+    return this.clock.elapsedMs() - entry.triedMs < FRESH_MS ? entry.bucket : null;
   }
 
-  /** Returns null if the bucket does not exist. */
+  /** Returns null if the bucket does not exist. Throws UnreadableBucket. */
   async get(name: string): Promise<Bucket | null> {
-    const now = this.clock.elapsedMs();
-    const known = this.cache.get(name);
-    if (known !== undefined && known.untilMs > now) return await known.loading;
-    const entry: Entry = { loading: this.load(name, known?.bucket), bucket: null, untilMs: now + FRESH_MS };
-    if (this.cache.size >= CACHED_MAX) this.cache.delete(this.cache.keys().next().value as string);
-    this.cache.set(name, entry);
+    const known = this.known(name);
+    if (known !== null) return known;
+    const entry = this.cache.entryOf(name);
+    entry.loading ??= this.refresh(name, entry);
+    return await entry.loading;
+  }
+
+  private async refresh(name: string, entry: CacheEntry<Bucket>): Promise<Bucket | null> {
+    const beganMs = this.clock.elapsedMs();
+    // A change that is announced during the read removes the entry: neither it nor the read may be cached then.
+    const isCurrent = (): boolean => this.cache.get(name) === entry;
     try {
-      entry.bucket = await entry.loading;
-      if (entry.bucket === null) this.cache.delete(name);
-      return entry.bucket;
+      const bucket = await this.load(name, entry.bucket);
+      Object.assign(entry, { bucket, readMs: beganMs, triedMs: beganMs });
+      if (bucket !== null && isCurrent()) this.cache.filled(name, entry, documentBytes(bucket));
+      return bucket;
     } catch (error) {
-      this.cache.delete(name);
-      throw error;
+      if (!(error instanceof UnreadableBucket)) throw error;
+      this.warn(name, error);
+      if (entry.bucket === null || !isCurrent() || !this.register.isGood) throw error;
+      entry.triedMs = this.clock.elapsedMs();
+      return entry.bucket;
+    } finally {
+      entry.loading = null;
+      if (entry.bucket === null && isCurrent()) this.cache.delete(name);
     }
   }
 
-  async list(): Promise<readonly Bucket[]> {
-    const names = await this.store.listBuckets();
-    const found = await Promise.all(names.map(({ name }) => this.get(name)));
-    return found.filter((b) => b !== null);
+  private warn(bucket: string, error: unknown): void {
+    if (this.clock.elapsedMs() < this.nextWarningMs) return;
+    this.nextWarningMs = this.clock.elapsedMs() + WARN_EVERY_MS;
+    this.options.log?.warn("bucket settings cannot be read", { bucket, message: messageOf(error) });
+  }
+
+  /**
+   * Yields the buckets whose names are wanted, sorted by name. Settings are read a few at a time as the caller goes on,
+   * and only those that are not cached. Throws QuorumError if no set can list the buckets.
+   */
+  async *list(isWanted: (name: string) => boolean = () => true): AsyncGenerator<ListedBucket> {
+    const names = (await this.store.listBuckets()).map(({ name }) => name).filter(isWanted);
+    const pace = new Pace(this.clock);
+    for (let at = 0; at < names.length; at += READS_AT_ONCE) {
+      await pace.pause();
+      const some = await Promise.all(names.slice(at, at + READS_AT_ONCE).map((name) => this.listed(name)));
+      for (const bucket of some) if (bucket !== null) yield bucket;
+    }
+  }
+
+  private async listed(name: string): Promise<ListedBucket | null> {
+    const entry = this.cache.get(name);
+    const isRecent = entry !== undefined && this.register.isGood && this.clock.elapsedMs() - entry.readMs < LISTED_MS;
+    try {
+      const settings = (isRecent ? entry.bucket : null) ?? (await this.get(name));
+      return settings === null ? null : { name, createdNs: settings.createdNs, settings };
+    } catch (error) {
+      if (!(error instanceof UnreadableBucket)) throw error;
+      const createdNs = await this.store.statBucket(name);
+      return createdNs === null ? null : { name, createdNs, settings: null };
+    }
   }
 
   // ---- making and removing: the metadata file decides, whoever else makes or removes the bucket at the same time
@@ -125,10 +253,10 @@ export class BucketCatalog {
     if (own.size > 0) metadata = namingOwnDocuments(metadata);
     const bytes = encodeBucketMetadata(metadata);
     const made = await this.store.changeDocument(documentPath(name), async (current) =>
-      current === null && !(await this.store.bucketExists(name)) ? bytes : current,
+      current === null && (await this.store.statBucket(name)) === null ? bytes : current,
     );
     if (made === null) {
-      if (!(await this.store.bucketExists(name))) await this.keep(name); // its creation was cut short
+      if ((await this.store.statBucket(name)) === null) await this.keep(name); // its creation was cut short
       return false;
     }
     if (own.size > 0) await this.store.writeDocument(ownDocumentsPath(name), encodeOwnDocuments(own, now));
@@ -139,6 +267,7 @@ export class BucketCatalog {
 
   async remove(name: string): Promise<"gone" | "missing" | "not-empty"> {
     using _ = await this.removing.acquire(name);
+    if (await this.isDamaged(name)) return await this.removeDamaged(name);
     const attempts = this.store.isShared ? REMOVE_ATTEMPTS_SHARED : REMOVE_ATTEMPTS;
     for (let attempt = 1; attempt <= attempts; attempt++) {
       if (attempt > 1) await this.clock.sleep(REMOVE_PAUSE_MS * 2 ** (attempt - 2));
@@ -159,6 +288,32 @@ export class BucketCatalog {
       return "gone";
     }
     return "not-empty"; // something that no listing shows, or somebody writes all the time
+  }
+
+  /**
+   * Removes an empty bucket whose settings are damaged. The settings go last: directories without them would pass for
+   * an old bucket of MinIO, without policy and object lock.
+   */
+  private async removeDamaged(name: string): Promise<"gone" | "not-empty"> {
+    const discardOwn = await this.store.prepareDiscard(ownDocumentsPath(name));
+    const discardMetadata = await this.store.prepareDiscard(documentPath(name));
+    // Another node may have removed the bucket and made it again, whose files must stay.
+    if (!(await this.isDamaged(name))) return "not-empty";
+    if ((await this.store.removeBucket(name, this.clock.nowNs())) !== "gone") return "not-empty";
+    await discardOwn();
+    await discardMetadata();
+    await this.announce(name);
+    return "gone";
+  }
+
+  private async isDamaged(name: string): Promise<boolean> {
+    try {
+      await this.load(name);
+      return false;
+    } catch (error) {
+      if (error instanceof UnreadableBucket && error.isDamaged) return true;
+      throw error;
+    }
   }
 
   /**
@@ -262,7 +417,11 @@ export class BucketCatalog {
   // ---- reading
 
   private async load(name: string, before: Bucket | null = null): Promise<Bucket | null> {
-    return await this.bucketIn(name, await this.store.readDocument(documentPath(name)), before);
+    try {
+      return await this.bucketIn(name, await this.store.readDocument(documentPath(name)), before);
+    } catch (error) {
+      throw error instanceof QuorumError || error instanceof FormatError ? new UnreadableBucket(name, error) : error;
+    }
   }
 
   /**
@@ -276,9 +435,9 @@ export class BucketCatalog {
   ): Promise<Bucket | null> {
     const stored = bytes === null ? null : decodeBucketMetadata(bytes);
     const hasTime = stored !== null && stored.created !== GO_ZERO_TIME;
-    const listed = hasTime ? undefined : (await this.store.listBuckets()).find((bucket) => bucket.name === name);
-    if (stored === null && listed === undefined) return null;
-    const createdNs = hasTime ? stored.created : (listed?.createdNs ?? 0n);
+    const directoryNs = hasTime ? null : await this.store.statBucket(name);
+    if (stored === null && directoryNs === null) return null;
+    const createdNs = hasTime ? stored.created : (directoryNs ?? 0n);
     const metadata = stored ?? newBucketMetadata(name, createdNs);
     const storedCreated = stored?.created ?? GO_ZERO_TIME;
     const ownBytes = await this.readOwnDocuments(name, metadata);
@@ -303,6 +462,10 @@ export class BucketCatalog {
       return null;
     }
   }
+}
+
+function documentBytes({ metadata }: Bucket): number {
+  return [...Object.values(metadata.documents), ...metadata.own.values()].reduce((sum, one) => sum + one.length, 0);
 }
 
 function documentPath(bucket: string): string {

@@ -80,7 +80,8 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   },
   makeBucket: { number: 11, args: [name, optional(nanoseconds)], answer: nothing },
   removeBucket: { number: 12, args: [name, optional(nanoseconds)], answer: nothing },
-  listBuckets: { number: 13, args: [], answer: list(record({ name: text, createdNs: nanoseconds })) },
+  listBuckets: { number: 14, args: [], answer: list(record({ name: text })) },
+  statBucket: { number: 15, args: [name], answer: nullable(nanoseconds) },
 
   unstage: { number: 20, args: [name], answer: nothing },
   shardSize: {

@@ -16,7 +16,7 @@ import { NO_PEERS, type Peers } from "../core/peers.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import { SlowSenders } from "../core/slow-senders.ts";
 import { SpareBuffers } from "../core/spare-buffers.ts";
-import { ChangeRegister } from "../erasure/pools/change-register.ts";
+import { ChangeRegister, registerPaths } from "../erasure/pools/change-register.ts";
 import type { Pool } from "../erasure/pools/pool-layout.ts";
 import { awayPools } from "../erasure/pools/pool-meta.ts";
 import { Pools } from "../erasure/pools/pools.ts";
@@ -143,7 +143,7 @@ export async function assembleStore(
     Array.from({ length: peers.place.count }, (_, node) => node);
   if (pools.isShared)
     for (const set of pools.allSets) set.contended = new ContendedKeys(nodeLocks, nodesOf(set), clock);
-  const register = new ChangeRegister({ documents: pools, peers, clock, log });
+  const register = new ChangeRegister({ documents: pools, peers, clock, log, paths: registerPaths(pools) });
   await register.start();
   return {
     pools,

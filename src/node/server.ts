@@ -39,13 +39,13 @@ function objectContext(
   options: ServerOptions,
   store: OpenedStore,
   kms: Kms | null,
-  { clock, rng }: Outside,
+  { clock, rng, log }: Outside,
 ): ObjectContext {
   const { codec, native, resources } = store;
   const means = { codec, jobs: native, rng: resources.rng, lanes: resources.digests, senders: resources.senders, kms };
   return {
     store: store.pools,
-    buckets: new BucketCatalog(store.pools, clock, store.register),
+    buckets: new BucketCatalog(store.pools, clock, store.register, { log, readsAhead: store.pools.allSets.length > 1 }),
     codec,
     clock,
     rng,
@@ -144,7 +144,7 @@ export async function startServer(
     async stop() {
       const finished = await http.stop(options.drainTimeoutMs);
       watch?.stop();
-      await identities.iam.stop();
+      await Promise.all([identities.iam.stop(), objects.buckets.stop()]);
       await care.stop();
       work.stop();
       await store.close();

@@ -12,10 +12,6 @@ import { checkBucketName } from "./context/names.ts";
 import type { BucketInfo } from "./context/types.ts";
 import { belongsTo } from "./context/upload-owner.ts";
 
-export async function listBuckets(ctx: ObjectContext): Promise<readonly BucketInfo[]> {
-  return (await ctx.buckets.list()).map(({ name, createdNs }) => ({ name, createdNs }));
-}
-
 /** Creates a bucket. `options.own` has the initial documents that MinIO does not know (bucket/access-settings.ts). */
 export async function createBucket(
   ctx: ObjectContext,

@@ -52,6 +52,7 @@ async function remove(
     const change = await write.commit({ versionId: named }, removal);
     return { versionId: named, isDeleteMarker: change?.before?.isDeleteMarker === true };
   }
+  if (bucket.unreadable !== undefined) throw bucket.unreadable; // the effect depends on the bucket's versioning
   if (mode === "unversioned" || key.endsWith("/")) {
     if (hasWriteConditions(conditions)) await write.commit("latest", removal);
     else await write.commit({ versionId: NULL_VERSION }, removal, !hasObjectLock(bucket));

@@ -118,6 +118,7 @@ function op(name: string, method: string, target: Target, run: Operation["run"],
     action: `s3:${name}`,
     rights: byAction,
     needsBucket: target !== "service",
+    rescue: null,
     hasSource: false,
     makesVersion: false,
     readsObject: false,
@@ -168,7 +169,11 @@ export const OPERATIONS: readonly Operation[] = [
     tellsRegion: true,
   }),
 
-  op("GetBucketLocation", "GET", "bucket", getBucketLocation, { query: ["location"], tellsRegion: true }),
+  op("GetBucketLocation", "GET", "bucket", getBucketLocation, {
+    rescue: "read",
+    query: ["location"],
+    tellsRegion: true,
+  }),
   op("GetBucketVersioning", "GET", "bucket", getBucketVersioning, { query: ["versioning"] }),
   op("PutBucketVersioning", "PUT", "bucket", putBucketVersioning, { query: ["versioning"] }),
   op("GetBucketPolicyStatus", "GET", "bucket", getBucketPolicyStatus, { query: ["policyStatus"] }),
@@ -240,21 +245,27 @@ export const OPERATIONS: readonly Operation[] = [
     action: "s3:ListBucketMultipartUploads",
   }),
   op("ListObjectVersions", "GET", "bucket", listObjectVersions, {
+    rescue: "read",
     query: ["versions"],
     action: "s3:ListBucketVersions",
     rights: orElse("s3:ListBucket"),
   }),
-  op("ListObjectsV2", "GET", "bucket", listObjectsV2, { query: ["list-type=2"], action: "s3:ListBucket" }),
+  op("ListObjectsV2", "GET", "bucket", listObjectsV2, {
+    rescue: "read",
+    query: ["list-type=2"],
+    action: "s3:ListBucket",
+  }),
   op("DeleteObjects", "POST", "bucket", deleteObjects, {
+    rescue: "delete",
     query: ["delete"],
     action: "s3:DeleteObject",
     rights: toDeleteSome,
   }),
   op("PostObject", "POST", "bucket", postObject, { action: "s3:PutObject", isForm: true, makesVersion: true }),
-  op("HeadBucket", "HEAD", "bucket", headBucket, { rights: orElse("s3:ListBucket") }),
-  op("ListObjects", "GET", "bucket", listObjectsV1, { action: "s3:ListBucket" }),
+  op("HeadBucket", "HEAD", "bucket", headBucket, { rescue: "read", rights: orElse("s3:ListBucket") }),
+  op("ListObjects", "GET", "bucket", listObjectsV1, { rescue: "read", action: "s3:ListBucket" }),
   op("CreateBucket", "PUT", "bucket", createBucket, { rights: toCreateBucket, needsBucket: false }),
-  op("DeleteBucket", "DELETE", "bucket", deleteBucket, { rights: toDeleteBucket }),
+  op("DeleteBucket", "DELETE", "bucket", deleteBucket, { rescue: "delete", rights: toDeleteBucket }),
 
   ...["GET", "PUT", "POST", "DELETE"].map((method) =>
     op("ObjectTorrent", method, "object", notImplemented, { query: ["torrent"] }),
@@ -300,8 +311,13 @@ export const OPERATIONS: readonly Operation[] = [
   op("PutObjectLegalHold", "PUT", "object", putObjectLegalHold, { query: ["legal-hold"], rights: toHold }),
   op("GetObjectLambda", "GET", "object", notImplemented, { query: ["lambdaArn"] }),
   ...["PUT", "GET"].map((method) => op("RenameObject", method, "object", notImplemented, { query: ["renameObject"] })),
-  op("HeadObject", "HEAD", "object", headObject, { action: "s3:GetObject", rights: toRead, readsObject: true }),
-  op("GetObject", "GET", "object", getObject, { rights: toRead, readsObject: true }),
+  op("HeadObject", "HEAD", "object", headObject, {
+    rescue: "read",
+    action: "s3:GetObject",
+    rights: toRead,
+    readsObject: true,
+  }),
+  op("GetObject", "GET", "object", getObject, { rescue: "read", rights: toRead, readsObject: true }),
   op("CopyObject", "PUT", "object", copyObject, {
     header: "x-amz-copy-source",
     action: "s3:PutObject",
@@ -321,7 +337,7 @@ export const OPERATIONS: readonly Operation[] = [
     streams: true,
   }),
   op("PutObject", "PUT", "object", putObject, { makesVersion: true, streams: true }),
-  op("DeleteObject", "DELETE", "object", deleteObject, { rights: toDelete }),
+  op("DeleteObject", "DELETE", "object", deleteObject, { rescue: "delete", rights: toDelete }),
 ];
 
 /** The rows grouped by target and method, so that a request is compared with few of them. */

@@ -2,11 +2,12 @@
  * Serves S3 requests: finds the operation, authenticates, authorizes, runs the handler, and turns errors into S3's
  * answers. Request ids, log lines and metrics are in observe/served-request.ts, because other protocols need them, too.
  */
-import type { Bucket } from "../bucket/catalog.ts";
+import { type Bucket, UnreadableBucket } from "../bucket/catalog.ts";
 import type { CorsRule } from "../bucket/cors.ts";
-import { bucketOf, knownBucket } from "../object/context/context.ts";
+import { bucketOf, knownBucket, type ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
 import { isBucketName } from "../object/context/names.ts";
+import { rescueContext } from "../object/context/rescue.ts";
 import type { VersionInfo } from "../object/context/types.ts";
 import type { Rejection } from "../observe/request-counters.ts";
 import { type Refusal, ServedRequest, type ServingMeans, type Surface } from "../observe/served-request.ts";
@@ -162,8 +163,11 @@ class S3Surface implements Surface {
     demandStreamingFits(operation, identity);
     if (operation === null) throw noOperation(found, request.method, target, query);
     const facts = { response, place: this.place, query, identity, form, requestId: served.id, commonHeaders };
-    const call = new RequestCall(options, form?.request ?? request, facts);
-    if (!isAdmitted(operation, call)) await admit(operation, call);
+    let call = new RequestCall(options, form?.request ?? request, facts);
+    if (!isAdmitted(operation, call)) {
+      const objects = await admit(operation, call);
+      if (objects !== call.objects) call = new RequestCall({ ...options, objects }, request, facts);
+    }
     this.handled = call;
     const answer = await operation.run(call);
     if (answer === null) return 200; // the handler has sent the answer
@@ -250,10 +254,19 @@ function isAdmitted(operation: Operation, call: Call): boolean {
   return isAuthorized(operation, call) && (!operation.needsBucket || knownBucket(call.objects, call.bucket) !== null);
 }
 
-/** Throws unless the caller is authorized and the bucket exists. Runs before the body is read. */
-async function admit(operation: Operation, call: Call): Promise<void> {
+/**
+ * Throws unless the caller is authorized and the bucket exists. Runs before the body is read. Returns the context for
+ * the handler: a special one if root rescues the objects of a bucket whose settings cannot be read.
+ */
+async function admit(operation: Operation, call: Call): Promise<ObjectContext> {
   await authorize(operation, call);
-  if (operation.needsBucket) await bucketOf(call.objects, call.bucket);
+  try {
+    if (operation.needsBucket) await bucketOf(call.objects, call.bucket);
+    return call.objects;
+  } catch (error) {
+    if (!(error instanceof UnreadableBucket) || !call.access.mayEverything) throw error;
+    return await rescueContext(call.objects, error, operation.rescue);
+  }
 }
 
 function visitOf(

@@ -385,7 +385,8 @@ for (const maker of DRIVE_MAKERS) {
       must(await drive.makeBucket("another"));
       const listed = must(await drive.listBuckets());
       expect(listed.map((b) => b.name).sort()).toEqual(["another", "bucket"]);
-      expect(listed.every((b) => b.createdNs > 0n)).toBe(true);
+      expect(must(await drive.statBucket("another"))).toBeGreaterThan(0n);
+      expect(must(await drive.statBucket("absent"))).toBeNull();
       expect(codeOf(await drive.removeBucket("another"))).toBe("ok");
       expect(codeOf(await drive.removeBucket("another"))).toBe("NotFound");
       expect(must(await drive.listBuckets()).map((b) => b.name)).toEqual(["bucket"]);

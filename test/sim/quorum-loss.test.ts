@@ -303,7 +303,7 @@ test("a bucket that gets an object during its removal stays whole on every drive
     const removed = await pools.removeBucket("bucket");
     const written = await writing;
     await pools.background.idle();
-    const exists = await pools.bucketExists("bucket");
+    const exists = (await pools.statBucket("bucket")) !== null;
     if (written === "done") {
       expect({ turns, removed, exists }).toEqual({
         turns,
@@ -392,7 +392,7 @@ test("a reader that never ends does not prevent the removal of an empty bucket",
   await using reader = await pools.openVersion("bucket", "k");
   await deleteKey(pools, "k");
   expect(await pools.removeBucket("bucket")).toBe("gone");
-  expect(await pools.bucketExists("bucket")).toBe(false);
+  expect(await pools.statBucket("bucket")).toBeNull();
   const reading = reader?.stream({ write: () => Promise.resolve() }, 0, BIG.length);
   expect(await outcomeOf(Promise.resolve(reading))).toBe("ReadQuorum");
 });

@@ -5,14 +5,20 @@
  *
  * What a node remembers of documents is good for GOOD_MS, counted from the beginning of its last look that succeeded.
  * So a node that is cut off knows it by itself. A node without peers does none of this.
+ *
+ * With several sets the register has up to COPIES_MAX copies, each on another set and with its own count. A change is
+ * written to a majority and a node reads at least half, so the two meet and a lost set stops neither (ADR 0070).
  */
 import { messageOf } from "../../core/message-of.ts";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import type { Log } from "../../observe/log.ts";
+import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { type Clock, untilBeat } from "../../sys/clock.ts";
 import type { Store } from "../read/store.ts";
+import type { Pools } from "./pools.ts";
 
 const PATH = "config/.sherd-changes";
+const COPIES_MAX = 3;
 const PATHS_MAX = 100;
 const LOOK_MS = 2_000;
 const GOOD_MS = 5_000;
@@ -35,15 +41,45 @@ export interface RegisterOptions {
   readonly peers: Peers;
   readonly clock: Clock;
   readonly log: Log;
+  /** The documents that hold the copies (`registerPaths`). Default: one. */
+  readonly paths?: readonly string[];
+}
+
+/** Paths for the copies of the register, such that no two lie on the same set of a pool that has several. */
+export function registerPaths(pools: Pick<Pools, "options" | "setsOf">): readonly string[] {
+  const setCounts = pools.options.pools.map(({ sets }) => sets.length);
+  const several = setCounts.filter((count) => count > 1);
+  const wanted = several.length === 0 ? 1 : Math.min(COPIES_MAX, ...several);
+  const setsOf = (path: string) => pools.setsOf({ bucket: SYSTEM_BUCKET, path });
+  const sharesSet = (a: string, b: string): boolean =>
+    setsOf(a).some((set, pool) => setCounts[pool] !== 1 && set === setsOf(b)[pool]);
+  const paths = [PATH];
+  for (let n = 1; paths.length < wanted; n++)
+    if (!paths.some((path) => sharesSet(path, `${PATH}-${n}`))) paths.push(`${PATH}-${n}`);
+  return paths;
+}
+
+interface Copy {
+  readonly path: string;
+  /** Changes that this node has taken in. Null: it has not looked yet. */
+  taken: number | null;
+  /** Changed documents that are not in this copy yet. */
+  readonly unnoted: Set<string>;
+}
+
+/** What one look did with one copy. */
+interface Visit {
+  /** Null: the copy could not be read. */
+  readonly found: Changes | null;
+  /** How many changes were written to it. Null: they could not be written. */
+  readonly added: number | null;
+  readonly error?: unknown;
 }
 
 export class ChangeRegister {
   private readonly readers: ChangeReader[] = [];
-  /** Changes that this node has taken in. Null: it has not looked yet. */
-  private taken: number | null = null;
+  private readonly copies: readonly Copy[];
   private goodUntilMs = 0;
-  /** Changed documents that are not in the register yet. */
-  private readonly unnoted = new Set<string>();
   private readonly looks = new SharedRuns(() => this.lookNow());
   private lookingByItself: Promise<void> = Promise.resolve();
   private cancelTimer: (() => void) | null = null;
@@ -53,6 +89,7 @@ export class ChangeRegister {
 
   constructor(private readonly options: RegisterOptions) {
     this.isAlone = options.peers.others.length === 0;
+    this.copies = (options.paths ?? [PATH]).map((path) => ({ path, taken: null, unnoted: new Set() }));
   }
 
   /** False: others may have changed documents, and this node cannot know. */
@@ -69,8 +106,8 @@ export class ChangeRegister {
   async start(): Promise<void> {
     if (this.isAlone) return;
     this.options.peers.answer(PEER_TOPIC.changes, async () => {
-      await this.look();
-      return NOTHING;
+      const { takenIn } = await this.looks.join();
+      return Uint8Array.from(takenIn, Number);
     });
     await this.lookByItself();
   }
@@ -110,37 +147,56 @@ export class ChangeRegister {
    */
   async announce(paths: Iterable<string>): Promise<void> {
     if (this.isAlone) return;
-    for (const path of paths) this.unnoted.add(path);
-    if (this.unnoted.size === 0) return;
-    await this.looks.join();
-    // A node that does not answer learns it when it looks by itself.
-    await Promise.all(this.options.peers.others.map((peer) => peer.ask(PEER_TOPIC.changes, NOTHING)));
+    const changed = [...paths];
+    if (changed.length === 0) return;
+    // More than PATHS_MAX changes make every node read all documents again, so the rest need not be remembered.
+    for (const { unnoted } of this.copies) for (const path of changed) if (unnoted.size <= PATHS_MAX) unnoted.add(path);
+    const { visits } = await this.looks.join();
+    const written = [...visits.keys()].filter((copy) => visits[copy]?.added !== null);
+    const failure = visits.find(({ added }) => added === null)?.error;
+    if (written.length === 0) throw failure;
+    // A node that does not answer learns it when it looks by itself, if a majority of the copies has it.
+    const answers = await Promise.all(this.options.peers.others.map((peer) => peer.ask(PEER_TOPIC.changes, NOTHING)));
+    const allKnow = answers.every((answer) => answer.ok && written.some((copy) => answer.value[copy] === 1));
+    if (2 * written.length <= visits.length && !allKnow) throw failure;
   }
 
-  /** Reads the register, notes there what is not noted yet, and takes in what others have changed. */
-  private async lookNow(): Promise<void> {
+  /**
+   * Reads the register, notes there what is not noted yet, and takes in what others have changed. `takenIn`: for each
+   * copy, whether this node now knows all that it records.
+   */
+  private async lookNow(): Promise<{ readonly visits: readonly Visit[]; readonly takenIn: readonly boolean[] }> {
     const beganMs = this.options.clock.elapsedMs();
-    const added = [...this.unnoted];
-    this.unnoted.clear();
-    let found: Changes = NO_CHANGES;
+    const visits = await Promise.all(this.copies.map((copy) => this.visit(copy)));
+    const missed = this.copies.map((copy, i) => missedIn(visits[i]?.found ?? null, copy.taken));
+    // From now on memories are filled. What a copy records when it is first read may be newer than they are.
+    for (const copy of this.copies) copy.taken ??= 0;
+    const read = visits.filter(({ found }) => found !== null).length;
+    if (2 * read < visits.length) throw visits.find(({ found }) => found === null)?.error;
+    const changed = missed.includes(null) ? null : [...new Set(missed.flatMap((paths) => paths ?? []))];
+    if (changed?.length !== 0 && !(await this.takeIn(changed))) return { visits, takenIn: [] };
+    for (const [i, { found, added }] of visits.entries())
+      if (found !== null) (this.copies[i] as Copy).taken = found.count + (added ?? 0);
+    this.goodUntilMs = beganMs + GOOD_MS;
+    this.isTold = false;
+    return { visits, takenIn: visits.map(({ found }) => found !== null) };
+  }
+
+  private async visit({ path, unnoted }: Copy): Promise<Visit> {
+    const added = [...unnoted];
+    unnoted.clear();
+    let found: Changes | null = null;
     try {
-      await this.options.documents.changeDocument(PATH, (bytes) => {
+      await this.options.documents.changeDocument(path, (bytes) => {
         found = decoded(bytes);
         if (added.length === 0) return bytes;
         return encoded({ count: found.count + added.length, paths: [...found.paths, ...added].slice(-PATHS_MAX) });
       });
+      return { found, added: added.length };
     } catch (error) {
-      for (const path of added) this.unnoted.add(path);
-      throw error;
+      for (const one of added) if (unnoted.size <= PATHS_MAX) unnoted.add(one);
+      return { found, added: null, error };
     }
-    const { count, paths } = found;
-    const missed = count - (this.taken ?? count);
-    // There are fewer than before if the register was removed or damaged.
-    const changed = missed < 0 || missed > paths.length ? null : paths.slice(paths.length - missed);
-    if (missed !== 0 && !(await this.takeIn(changed))) return;
-    this.taken = count + added.length;
-    this.goodUntilMs = beganMs + GOOD_MS;
-    this.isTold = false;
   }
 
   /** False: a memory is out of date, for example because a document is damaged. The next look tries again. */
@@ -155,21 +211,29 @@ export class ChangeRegister {
   }
 }
 
+/** The documents that have changed since `taken` changes; null = any may have. */
+function missedIn(found: Changes | null, taken: number | null): readonly string[] | null {
+  if (found === null || taken === null) return [];
+  const missed = found.count - taken;
+  // There are fewer than before if the register was removed or damaged.
+  return missed < 0 || missed > found.paths.length ? null : found.paths.slice(found.paths.length - missed);
+}
+
 /** Runs the same work again and again, one run after the other. Who comes before a run begins shares it. */
-class SharedRuns {
-  private last: Promise<void> = Promise.resolve();
-  private next: Promise<void> | null = null;
+class SharedRuns<T> {
+  private last: Promise<unknown> = Promise.resolve();
+  private next: Promise<T> | null = null;
 
-  constructor(private readonly work: () => Promise<void>) {}
+  constructor(private readonly work: () => Promise<T>) {}
 
-  join(): Promise<void> {
+  join(): Promise<T> {
     if (this.next !== null) return this.next;
-    const begin = (): Promise<void> => {
+    const begin = (): Promise<T> => {
       this.next = null;
       return this.work();
     };
-    this.last = this.last.then(begin, begin);
-    this.next = this.last;
+    this.next = this.last.then(begin, begin);
+    this.last = this.next;
     return this.next;
   }
 }

@@ -19,6 +19,7 @@ import type {
   StoredVersion,
   VersionChange,
 } from "../read/store.ts";
+import { isOfDamage } from "../repair/clear-damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 
 const NO_SIGNAL = new AbortController().signal;
@@ -27,7 +28,7 @@ const DOCUMENTS_A_PAGE = 1000;
 /** Other nodes may change a document so often while it is changed here. */
 const TRIES = 50;
 
-interface DocumentHost extends Pick<Store, "openVersion" | "stage" | "commit"> {
+interface DocumentHost extends Pick<Store, "openVersion" | "readVersion" | "stage" | "commit" | "clearDamage"> {
   readonly allSets: readonly ErasureSet[];
   setsOf(key: ObjectPath): readonly ErasureSet[];
 }
@@ -78,6 +79,18 @@ export class Documents {
 
   async remove(path: string): Promise<void> {
     await this.commit(path, "latest", removalOf);
+  }
+
+  /** See Store.prepareDiscard. */
+  async prepareDiscard(path: string): Promise<() => Promise<void>> {
+    const seen = await this.host.readVersion(SYSTEM_BUCKET, path).catch((error: unknown) => {
+      if (isOfDamage(error)) return null;
+      throw error;
+    });
+    return async () => {
+      await this.host.clearDamage(SYSTEM_BUCKET, path, "set aside");
+      await this.commit(path, "latest", (now) => (now?.modTimeNs === seen?.modTimeNs ? removalOf(now) : null));
+    };
   }
 
   /** Changes a document; see Store.changeDocument. */

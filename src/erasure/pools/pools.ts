@@ -50,7 +50,6 @@ import type {
   VersionReader,
 } from "../read/store.ts";
 import { clearDamage } from "../repair/clear-damage.ts";
-import { askDrives } from "../set/ask-drives.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -62,6 +61,7 @@ import { changeOld, putDeleteMarker, putVersion } from "../write/change-version.
 import { writeOnRead } from "../write/commit-version.ts";
 import { readLocked, whenDecided } from "../write/when-decided.ts";
 import { BLOCK_BYTES, stageShards } from "../write/write-shards.ts";
+import { bucketDirectoryTime, listBucketDirectories } from "./bucket-directories.ts";
 import { Documents } from "./documents.ts";
 import { removePlainly } from "./plain-removal.ts";
 import { PoolChooser } from "./pool-choice.ts";
@@ -167,36 +167,12 @@ export class Pools implements Store {
     return "gone";
   }
 
-  async bucketExists(bucket: string): Promise<boolean> {
-    return (await this.listBuckets()).some((b) => b.name === bucket);
+  statBucket(bucket: string): Promise<bigint | null> {
+    return bucketDirectoryTime(this.options.pools[0]?.sets ?? NO_SETS, bucket);
   }
 
-  async listBuckets(): Promise<readonly { name: string; createdNs: bigint }[]> {
-    const votes = new Map<string, { count: number; createdNs: bigint }>();
-    const set = this.allSets[0] as ErasureSet; // every bucket is on every set
-    const need = Math.max(1, Math.ceil(set.size / 2));
-    const listed = await askDrives(set, {
-      needed: need,
-      ofAll: true,
-      ask: (drive) => drive.listBuckets(),
-      told: (outcome) => (outcome.ok ? outcome.value : null),
-    });
-    for (const buckets of listed)
-      for (const { name, createdNs } of buckets) {
-        const vote = votes.get(name);
-        votes.set(name, {
-          count: (vote?.count ?? 0) + 1,
-          createdNs: vote === undefined || createdNs < vote.createdNs ? createdNs : vote.createdNs,
-        });
-      }
-    const answers = listed.length;
-    if (answers < need)
-      throw new QuorumError("ReadQuorum", `${answers} of ${need} needed drives list the buckets`, {
-        answers,
-        needed: need,
-      });
-    const found = [...votes].filter(([, v]) => v.count >= need).map(([name, v]) => ({ name, createdNs: v.createdNs }));
-    return found.sort((a, b) => (a.name < b.name ? -1 : 1));
+  listBuckets(): Promise<readonly { name: string }[]> {
+    return listBucketDirectories(this.options.pools[0]?.sets ?? NO_SETS);
   }
 
   // ---- system objects: documents.ts
@@ -209,6 +185,9 @@ export class Pools implements Store {
   }
   removeDocument(path: string): Promise<void> {
     return this.documents.remove(path);
+  }
+  prepareDiscard(path: string): Promise<() => Promise<void>> {
+    return this.documents.prepareDiscard(path);
   }
   changeDocument(path: string, change: DocumentChange): Promise<Committed | null> {
     return this.documents.change(path, change);

@@ -240,15 +240,21 @@ export interface Store {
    * a version or a delete marker. "in-use": drives hold something of it that does not count, or not yet.
    */
   removeBucket(bucket: string, stamp?: Stamp): Promise<"gone" | "not-empty" | "in-use">;
-  bucketExists(bucket: string): Promise<boolean>;
-  /** Sorted by name. `createdNs`: the time of the bucket's directory, for buckets whose .metadata.bin has none. */
-  listBuckets(): Promise<readonly { readonly name: string; readonly createdNs: bigint }[]>;
+  /** The time of a bucket's directory in ns since 1970; null = it has none. */
+  statBucket(bucket: string): Promise<bigint | null>;
+  /** The buckets that have a directory, sorted by name. */
+  listBuckets(): Promise<readonly { readonly name: string }[]>;
 
   // ---- small system objects, path below .minio.sys (e.g. "buckets/b/.metadata.bin")
   readDocument(path: string): Promise<Uint8Array | null>;
   /** Replaces the document, whatever it is. */
   writeDocument(path: string, bytes: Uint8Array): Promise<void>;
   removeDocument(path: string): Promise<void>;
+  /**
+   * Looks at a document that may be damaged, and returns a function that removes it unless it was written since. What
+   * cannot be decoded goes into the quarantine.
+   */
+  prepareDiscard(path: string): Promise<() => Promise<void>>;
   /**
    * Changes a document, unless another change of it came first: then `change` is called again with what that one left.
    * Any number of nodes may change a document at once. Returns null if `change` changed nothing.

@@ -1,7 +1,7 @@
 /**
  * ObjectContext has what all operations of the object layer need. The server has one, built in node/server.ts.
  */
-import type { Bucket, BucketCatalog } from "../../bucket/catalog.ts";
+import type { Bucket, Buckets } from "../../bucket/catalog.ts";
 import type { Codec } from "../../codec/native.ts";
 import type { Locks } from "../../core/locks.ts";
 import type { Store } from "../../erasure/read/store.ts";
@@ -15,7 +15,7 @@ import type { ChecksumName } from "./types.ts";
 
 export interface ObjectContext {
   readonly store: Store;
-  readonly buckets: BucketCatalog;
+  readonly buckets: Buckets;
   readonly codec: Codec;
   readonly clock: Clock;
   readonly rng: Rng;

@@ -37,6 +37,8 @@ export interface Wanted {
   readonly isForOwner?: boolean;
   /** Replaces the query's `prefix` in conditions. */
   readonly prefix?: string;
+  /** The bucket's settings, if the caller has them already. */
+  readonly settings?: Bucket;
 }
 
 /** What is needed to judge any of the actions on one resource. */
@@ -74,7 +76,7 @@ export class Access {
     const { principal } = this;
     if (this.mayEverything) return true;
     const isThere = wanted.bucket !== "" && wanted.isNew !== true;
-    const bucket = isThere ? await this.facts.bucket(wanted.bucket) : null;
+    const bucket = isThere ? (wanted.settings ?? (await this.facts.bucket(wanted.bucket))) : null;
     if (isThere && bucket === null && principal.kind === "anonymous")
       throw new ObjectError("NoSuchBucket", "The specified bucket does not exist", { bucket: wanted.bucket });
     const subject = await this.subjectOf(wanted, bucket);
@@ -128,15 +130,10 @@ export class Access {
     const bucket = await this.facts.bucket(name);
     return bucket === null ? null : this.settings(bucket).owner;
   }
-  /** Returns the caller's own buckets if users are accounts, otherwise all. */
-  async ownBuckets<B extends { readonly name: string }>(all: readonly B[]): Promise<readonly B[]> {
-    if (!this.hasAccounts || this.principal.canonicalId === ROOT_ACCOUNT_ID) return all;
-    const own: B[] = [];
-    for (const item of all) {
-      const bucket = await this.facts.bucket(item.name);
-      if (bucket !== null && this.settings(bucket).owner === this.principal.canonicalId) own.push(item);
-    }
-    return own;
+  /** Whether ListBuckets counts a bucket as the caller's own. Null: its settings, and so its owner, are unknown. */
+  ownsBucket(bucket: Bucket | null): boolean {
+    if (!this.hasAccounts || this.principal.canonicalId === ROOT_ACCOUNT_ID) return true;
+    return bucket !== null && this.settings(bucket).owner === this.principal.canonicalId;
   }
   settings(bucket: Bucket): AccessSettings {
     return this.facts.settings(bucket);

@@ -2,6 +2,7 @@
  * Defines a row of the operation table (operations.ts): which requests mean the operation, what it needs, and its
  * handler.
  */
+import type { Rescue } from "../../object/context/rescue.ts";
 import type { Wanted } from "../auth/access.ts";
 import type { Call, Reply } from "./call.ts";
 
@@ -46,4 +47,6 @@ export interface OperationFacts {
   readonly isForm: boolean;
   /** Whether clients use the operation to find the region. Then signatures for any region are accepted. */
   readonly tellsRegion: boolean;
+  /** How root can use the operation while the bucket's settings cannot be read; null = it is refused. */
+  readonly rescue: Rescue | null;
 }

@@ -9,7 +9,6 @@ import {
   bucketTagging,
   createBucket as create,
   headBucket as head,
-  listBuckets as list,
   deleteBucket as remove,
   setBucketDocument,
   setBucketTagging,
@@ -50,8 +49,8 @@ export async function listBuckets(call: Call): Promise<Reply> {
     throw new WireError("InvalidArgument", `Argument value ${wanted.slice(0, 64)} is not a valid AWS Region`, {
       argumentName: "bucket-region",
     });
-  const visible = wanted === "" || wanted === region ? await visibleBuckets(call, await list(call.objects)) : [];
-  const all = visible.filter((b) => b.name.startsWith(prefix) && b.name > after);
+  const isWanted = (name: string): boolean => name.startsWith(prefix) && name > after;
+  const all = wanted === "" || wanted === region ? await visibleBuckets(call, isWanted, max + 1) : [];
   const isAsked = ["prefix", "max-buckets", "continuation-token", "bucket-region"].some((name) => call.query.has(name));
   const page = all.slice(0, max);
   const buckets = page.map(

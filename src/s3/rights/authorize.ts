@@ -4,7 +4,7 @@
  * those whose permissions depend on the body, check the rest themselves by the other functions of this file. Source:
  * docs/s3.md §1.2 to §1.4.
  */
-import { Pace } from "../../core/pace.ts";
+import type { ListedBucket } from "../../bucket/catalog.ts";
 import { isUnrestricted } from "../../iam/principal.ts";
 import { denied, type Wanted } from "../auth/access.ts";
 import type { Call } from "../call/call.ts";
@@ -147,25 +147,34 @@ export async function demandTagging(call: Call, tags: readonly (readonly [string
 }
 
 /**
- * Returns all buckets if the caller may use ListAllMyBuckets, otherwise those that it may list or locate. If users are
- * accounts, only the caller's own buckets are considered. Throws AccessDenied if the caller may see none.
+ * Returns the first `limit` wanted buckets that the caller may see: all if it may use ListAllMyBuckets, otherwise those
+ * that it may list or locate. If users are accounts, only the caller's own buckets are considered. Throws AccessDenied
+ * if the caller may see no bucket at all.
  */
-export async function visibleBuckets<B extends { readonly name: string }>(
-  { access, objects }: Call,
-  every: readonly B[],
-): Promise<readonly B[]> {
-  const all = await access.ownBuckets(every);
-  if (await access.may({ anyOf: ["s3:ListAllMyBuckets"], bucket: "", key: "" })) return all;
-  const seen: B[] = [];
-  const pace = new Pace(objects.clock);
-  for (const bucket of all) {
-    await pace.pause();
-    for (const action of ["s3:ListBucket", "s3:GetBucketLocation"])
-      if (seen.at(-1) !== bucket && (await access.may({ anyOf: [action], bucket: bucket.name, key: "" })))
-        seen.push(bucket);
+export async function visibleBuckets(
+  call: Call,
+  isWanted: (name: string) => boolean,
+  limit: number,
+): Promise<readonly ListedBucket[]> {
+  const { access, objects } = call;
+  const seesAll = await access.may({ anyOf: ["s3:ListAllMyBuckets"], bucket: "", key: "" });
+  const seen: ListedBucket[] = [];
+  for await (const bucket of objects.buckets.list(isWanted)) {
+    if (!access.ownsBucket(bucket.settings) || !(seesAll || (await maySee(call, bucket)))) continue;
+    if (seen.push(bucket) === limit) break;
   }
-  if (seen.length === 0) throw denied();
-  return seen;
+  if (seesAll || seen.length > 0) return seen;
+  for await (const bucket of objects.buckets.list((name) => !isWanted(name)))
+    if (access.ownsBucket(bucket.settings) && (await maySee(call, bucket))) return seen;
+  throw denied();
+}
+
+/** False if the bucket's settings cannot be read, because its policy may deny it. */
+async function maySee({ access }: Call, { name, settings }: ListedBucket): Promise<boolean> {
+  if (settings === null) return false;
+  for (const action of ["s3:ListBucket", "s3:GetBucketLocation"])
+    if (await access.may({ anyOf: [action], bucket: name, key: "", settings })) return true;
+  return false;
 }
 
 export function bypassAsked(call: Call): boolean {

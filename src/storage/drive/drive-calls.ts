@@ -26,6 +26,7 @@ export const DRIVE_CALLS = {
   makeBucket: "timed",
   removeBucket: "unhurried", // walks the bucket
   listBuckets: "timed",
+  statBucket: "timed",
 
   stage: "opens",
   stageWhole: "held",

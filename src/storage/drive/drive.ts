@@ -232,7 +232,9 @@ export interface BucketCalls {
    * newer stamp.
    */
   removeBucket(bucket: string, stamp?: Stamp): Promise<DriveOutcome<void>>;
-  listBuckets(): Promise<DriveOutcome<readonly { readonly name: string; readonly createdNs: bigint }[]>>;
+  listBuckets(): Promise<DriveOutcome<readonly { readonly name: string }[]>>;
+  /** The modification time of a bucket's directory; null = the drive has no such bucket. */
+  statBucket(bucket: string): Promise<DriveOutcome<bigint | null>>;
 }
 
 /** The data of objects. New data are staged first; a commit makes them part of an object. */

@@ -307,7 +307,7 @@ export class LocalDrive implements Drive {
     return (await this.disk.run([step.rmdir(directory)], true)).error;
   }
 
-  async listBuckets(): Promise<DriveOutcome<readonly { name: string; createdNs: bigint }[]>> {
+  async listBuckets(): Promise<DriveOutcome<readonly { name: string }[]>> {
     const entries = await this.files.readDirectory(this.files.root);
     if (!entries.ok) return entries;
     if (!entries.value.some((e) => e.name === SYSTEM_BUCKET)) {
@@ -316,13 +316,16 @@ export class LocalDrive implements Drive {
     }
     // Other programs create folders here too, for example lost+found. A folder counts as a bucket if its name can be
     // one, even if it was made by hand.
-    const names = entries.value.filter((e) => e.isDirectory && isBucketDirectory(e.name)).map((e) => e.name);
-    const stats = names.map(() => new BigUint64Array(new ArrayBuffer(1024)));
-    const steps = names.map((name, i) =>
-      step.stat(this.files.bucketDirectory(name), new Uint8Array((stats[i] as BigUint64Array).buffer), Ignore.any),
-    );
-    for (let at = 0; at < steps.length; at += 64) await this.disk.run(steps.slice(at, at + 64), true);
-    return good(names.map((name, i) => ({ name, createdNs: stats[i]?.[1] ?? 0n })));
+    return good(entries.value.filter((e) => e.isDirectory && isBucketDirectory(e.name)).map(({ name }) => ({ name })));
+  }
+
+  async statBucket(bucket: string): Promise<DriveOutcome<bigint | null>> {
+    if (!isBucketDirectory(bucket)) return good(null);
+    const facts = new BigUint64Array(new ArrayBuffer(1024));
+    const stat = step.stat(`${this.files.bucketDirectory(bucket)}/.`, new Uint8Array(facts.buffer));
+    const { error } = await this.disk.run([stat], true);
+    if (error === Errno.ENOENT || error === Errno.ENOTDIR) return await this.files.absent();
+    return error === 0 ? good(facts[1] ?? 0n) : bad(this.files.error(`stat bucket ${bucket}`, error));
   }
 
   // ---- staging

@@ -12,7 +12,8 @@ const SILENT = { info: () => undefined, warn: () => undefined, error: () => unde
 function catalogOf(name: string, files: ReadonlyMap<string, Uint8Array> = new Map()) {
   const clock = { ms: 0, yields: 0 };
   const store = {
-    listBuckets: () => Promise.resolve([{ name, createdNs: 1n }]),
+    listBuckets: () => Promise.resolve([{ name }]),
+    statBucket: (asked: string) => Promise.resolve(asked === name ? 1n : null),
     readDocument: (path: string) => Promise.resolve(files.get(path) ?? null),
     changeDocument: async (_: string, change: DocumentChange) => {
       await change(null, 0n);

@@ -47,7 +47,8 @@ export const EVERY_CALL: Samples = {
   space: { args: [], answer: { totalBytes: 2 ** 50, freeBytes: 5, usedBytes: 6, freeInodes: 7, totalInodes: 8 } },
   makeBucket: { args: ["bucket"], answer: undefined },
   removeBucket: { args: ["bucket"], answer: undefined },
-  listBuckets: { args: [], answer: [{ name: "bucket", createdNs: STAMP }] },
+  listBuckets: { args: [], answer: [{ name: "bucket" }] },
+  statBucket: { args: ["bucket"], answer: STAMP },
   unstage: { args: ["op"], answer: undefined },
   shardSize: { args: [{ ...KEY, dataDir: D1, part: 1 }], answer: 2 ** 40 },
   list: {

@@ -1,0 +1,48 @@
+/**
+ * Finds the directories of buckets. Every bucket has one on every set, so any set with a read quorum can answer, and a
+ * lost set hides no bucket. Callers pass the sets of the first pool: a pool that was added later gets the directories
+ * only over time.
+ */
+import { QuorumError } from "../../core/quorum-error.ts";
+import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
+import { askDrives } from "../set/ask-drives.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+import { isOnline } from "../set/health.ts";
+
+/** The buckets, sorted by name. Throws QuorumError if no set has a read quorum. */
+export async function listBucketDirectories(sets: readonly ErasureSet[]): Promise<readonly { name: string }[]> {
+  const { answers, needed } = await askOneSet(sets, (drive) => drive.listBuckets());
+  const votes = new Map<string, number>();
+  for (const buckets of answers) for (const { name } of buckets) votes.set(name, (votes.get(name) ?? 0) + 1);
+  const names = [...votes.keys()].filter((name) => (votes.get(name) as number) >= needed);
+  return names.sort().map((name) => ({ name }));
+}
+
+/**
+ * The earliest modification time of a bucket's directories, in ns since 1970; null = there is no such bucket. Throws
+ * QuorumError if no set has a read quorum.
+ */
+export async function bucketDirectoryTime(sets: readonly ErasureSet[], bucket: string): Promise<bigint | null> {
+  const { answers, needed } = await askOneSet(sets, (drive) => drive.statBucket(bucket));
+  const times = answers.filter((time) => time !== null);
+  return times.length < needed ? null : (times.sort((a, b) => Number(a - b))[0] ?? null);
+}
+
+/** Asks the healthiest set, and the next one while fewer than half of a set's drives answer. */
+async function askOneSet<T>(
+  sets: readonly ErasureSet[],
+  ask: (drive: Drive) => Promise<DriveOutcome<T>>,
+): Promise<{ readonly answers: readonly T[]; readonly needed: number }> {
+  const needed = Math.ceil((sets[0] as ErasureSet).size / 2);
+  let most = 0;
+  for (const set of [...sets].sort((a, b) => usableDrives(b) - usableDrives(a))) {
+    const answers = await askDrives(set, { needed, ofAll: true, ask, told: (one) => (one.ok ? one : null) });
+    if (answers.length >= needed) return { answers: answers.map(({ value }) => value), needed };
+    most = Math.max(most, answers.length);
+  }
+  throw new QuorumError("ReadQuorum", `${most} of ${needed} needed drives list the buckets`, { answers: most, needed });
+}
+
+function usableDrives({ drives, rebuilding }: ErasureSet): number {
+  return drives.filter((drive, position) => isOnline(drive) && !rebuilding.has(position)).length;
+}

@@ -1,0 +1,55 @@
+/**
+ * Lets root get at the objects of a bucket whose settings cannot be read (ADR 0070). Only operations whose effect does
+ * not depend on the settings qualify: no bucket policy binds root, and retention and legal hold are stored with each
+ * version. So root can read, and if the settings are damaged for good, also delete named versions and the bucket.
+ */
+import type { Bucket, Buckets, UnreadableBucket } from "../../bucket/catalog.ts";
+import { newBucketMetadata } from "../../bucket/metadata-format.ts";
+import { NEVER_VERSIONED } from "../../bucket/versioning.ts";
+import { GO_ZERO_TIME } from "../../core/go-time.ts";
+import type { ObjectContext } from "./context.ts";
+
+export type Rescue = "read" | "delete";
+
+/** Returns a context in which a placeholder stands for the bucket. Throws `unreadable` if the operation cannot run. */
+export async function rescueContext(
+  ctx: ObjectContext,
+  unreadable: UnreadableBucket,
+  rescue: Rescue | null,
+): Promise<ObjectContext> {
+  if (rescue === null || (rescue === "delete" && !unreadable.isDamaged)) throw unreadable;
+  const name = unreadable.bucket;
+  const directoryNs = await ctx.store.statBucket(name);
+  // Without directories the bucket was being removed, and that removal must be able to finish.
+  if (directoryNs === null && rescue === "read") throw unreadable;
+  const createdNs = directoryNs ?? 0n;
+  const placeholder: Bucket = {
+    name,
+    createdNs,
+    versioning: { ...NEVER_VERSIONED, status: "Enabled" }, // so that answers name their versions
+    metadata: newBucketMetadata(name, createdNs),
+    storedCreated: GO_ZERO_TIME,
+    cors: null,
+    lifecycle: [],
+    unreadable,
+  };
+  return { ...ctx, buckets: withPlaceholder(ctx.buckets, placeholder, unreadable) };
+}
+
+function withPlaceholder(catalog: Buckets, placeholder: Bucket, unreadable: UnreadableBucket): Buckets {
+  const refuse = (): never => {
+    throw unreadable;
+  };
+  return {
+    known: (name) => (name === placeholder.name ? placeholder : null),
+    get: (name) => (name === placeholder.name ? Promise.resolve(placeholder) : catalog.get(name)),
+    remove: (name) => catalog.remove(name),
+    list: refuse,
+    create: refuse,
+    keep: refuse,
+    setDocument: refuse,
+    changeDocuments: refuse,
+    setOwnDocuments: refuse,
+    stop: refuse,
+  };
+}

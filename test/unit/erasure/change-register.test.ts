@@ -1,0 +1,77 @@
+/** The copies of the change register: a node trusts its memory only while it cannot miss an acknowledged change. */
+import { expect, test } from "bun:test";
+import { bad, good } from "../../../src/core/fan-out.ts";
+import type { Peers } from "../../../src/core/peers.ts";
+import { QuorumError } from "../../../src/core/quorum-error.ts";
+import { ChangeRegister } from "../../../src/erasure/pools/change-register.ts";
+import type { DocumentChange } from "../../../src/erasure/read/store.ts";
+import type { Clock } from "../../../src/sys/clock.ts";
+
+const SILENT = { info: () => undefined, warn: () => undefined, error: () => undefined, debug: () => undefined };
+
+/** Two nodes. Each has its own list of the copies that it cannot reach. */
+async function twoNodes(paths: readonly string[]) {
+  const files = new Map<string, Uint8Array>();
+  const world = { ms: 0, isCut: false };
+  const clock = { elapsedMs: () => world.ms, nowMs: () => world.ms, after: () => () => undefined };
+  const answerers: Parameters<Peers["answer"]>[1][] = [];
+  const nodeAt = async (number: number) => {
+    const lost = new Set<string>();
+    const changeDocument = async (path: string, change: DocumentChange) => {
+      if (lost.has(path)) throw new QuorumError("ReadQuorum", "the set is lost");
+      const next = await change(files.get(path) ?? null, 0n);
+      if (next !== null) files.set(path, next);
+      return null;
+    };
+    const ask = async (_: number, question: Uint8Array) =>
+      world.isCut ? bad(new Error("cut off")) : good((await answerers[1 - number]?.(question, "")) as Uint8Array);
+    const peers: Peers = {
+      place: { number, count: 2 },
+      others: [{ name: "peer", isConnected: true, ask }],
+      answer: (_, answerer) => answerers.push(answerer),
+    };
+    const deps = { documents: { changeDocument }, peers, clock: clock as Partial<Clock> as Clock, log: SILENT };
+    const register = new ChangeRegister({ ...deps, paths });
+    const heard: (readonly string[] | null)[] = [];
+    register.listen((changed) => void heard.push(changed));
+    await register.start();
+    return { register, lost, heard };
+  };
+  return { world, one: await nodeAt(0), two: await nodeAt(1) };
+}
+
+test.each(["a", "b"])("with copy %s of two lost, memories stay good and changes reach the peer", async (copy) => {
+  const { world, one, two } = await twoNodes(["a", "b"]);
+  for (const node of [one, two]) node.lost.add(copy);
+  world.ms = 60_000;
+  await one.register.announce(["user"]);
+  expect(two.heard).toEqual([["user"]]);
+  expect([one.register.isGood, two.register.isGood]).toEqual([true, true]);
+});
+
+test("a change is not acknowledged while a peer may go on with the other copy alone", async () => {
+  const { world, one, two } = await twoNodes(["a", "b"]);
+  one.lost.add("b");
+  two.lost.add("a");
+  await expect(one.register.announce(["user"])).rejects.toThrow("the set is lost");
+  world.isCut = true;
+  await expect(one.register.announce(["user"])).rejects.toThrow("the set is lost");
+  one.lost.clear();
+  await one.register.look();
+  await two.register.look();
+  expect(two.heard).toEqual([["user"]]);
+});
+
+test("of three copies two suffice without the peer, and one does not", async () => {
+  const { world, one, two } = await twoNodes(["a", "b", "c"]);
+  world.isCut = true;
+  one.lost.add("a");
+  two.lost.add("b").add("c");
+  await one.register.announce(["user"]);
+  world.ms = 60_000;
+  await expect(two.register.look()).rejects.toThrow("the set is lost");
+  expect(two.register.isGood).toBe(false);
+  two.lost.delete("c");
+  await two.register.look();
+  expect(two.heard).toEqual([["user"]]);
+});
