@@ -17,7 +17,7 @@ export interface Target {
   readonly signsPayload: boolean;
 }
 export interface Call {
-  readonly method: "GET" | "PUT" | "HEAD" | "DELETE";
+  readonly method: "GET" | "PUT" | "HEAD" | "DELETE" | "POST";
   /** `/bucket/key`, of characters that need no escape. */
   readonly path: string;
   /** Sorted, escaped: `a=1&b=2`. */

@@ -13,6 +13,8 @@ export interface Usage {
   readonly cpuSeconds: number;
   readonly residentBytes: number;
   readonly peakBytes: number;
+  /** Resident memory that no file backs: what a cgroup cannot reclaim. */
+  readonly anonymousBytes: number;
 }
 
 export function usageOf(pid: number): Usage {
@@ -25,6 +27,7 @@ export function usageOf(pid: number): Usage {
     cpuSeconds: (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND,
     residentBytes: kilobytes("VmRSS"),
     peakBytes: kilobytes("VmHWM"),
+    anonymousBytes: kilobytes("RssAnon"),
   };
 }
 
@@ -60,6 +63,7 @@ export async function serve(
   binary: string,
   drives: readonly string[],
   credentials: { readonly user: string; readonly password: string },
+  environment: Readonly<Record<string, string>> = {},
 ): Promise<StartedServer> {
   const address = `127.0.0.1:${await freePort()}`;
   const { user, password } = credentials;
@@ -76,7 +80,7 @@ export async function serve(
   const child = Bun.spawn(
     [binary.includes("/") ? resolve(binary) : binary, "server", "--quiet", "--address", address, ...drives],
     {
-      env: { ...Bun.env, ...names },
+      env: { ...Bun.env, ...names, ...environment },
       stdout: "ignore",
       stderr: "inherit",
     },
