@@ -7,10 +7,10 @@ import type { Locks } from "../core/locks.ts";
 import type { BackgroundWork } from "../erasure/set/background-work.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { Contest } from "../erasure/write/contest.ts";
+import { RoundWorker } from "../jobs/worker.ts";
 import type { Log } from "../observe/log.ts";
 import { nameOf, type ObjectPath, type Stamp } from "../storage/drive/drive.ts";
 import type { Clock } from "../sys/clock.ts";
-import { RoundWorker } from "./worker.ts";
 
 const EVERY_MS = 5_000;
 

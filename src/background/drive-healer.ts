@@ -1,209 +1,159 @@
 /**
- * healDrives brings drives to a complete state: buckets, system objects and objects. It is used for replaced drives
- * and by `sherd heal`.
- *
- * It lists the keys of all drives of a set, not of a quorum, because an empty drive in the quorum could hide a key that
- * another drive lacks as well. Each key is healed under its own lock (`heal-version.ts`). A key that fails is counted
- * and logged, and the walk goes on.
+ * DriveHeal brings the drives of a set to a complete state: buckets, system objects and objects. The rebuild of a
+ * replaced drive is built on it, and `sherd heal` runs it once over all sets (`healDrives`).
  */
-
 import type { Locks } from "../core/locks.ts";
 import { messageOf } from "../core/message-of.ts";
-import { QuorumError } from "../core/quorum-error.ts";
-import { POOL_META_PATH } from "../erasure/pools/pool-meta.ts";
-import { healKey } from "../erasure/repair/heal-version.ts";
-import { lookAt, walkSet } from "../erasure/repair/walk-set.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
-import type { Log } from "../observe/log.ts";
+import { isOnline } from "../erasure/set/health.ts";
+import type { Entry, Pass } from "../jobs/job.ts";
+import { type PassJob, runOnce } from "../jobs/job-run.ts";
+import { walkKeys } from "../jobs/walk-keys.ts";
+import { createLog, type Log } from "../observe/log.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
-import { HEALED_SYSTEM_FOLDERS, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import type { Clock } from "../sys/clock.ts";
+import { type RepairDeps, type Repaired, repairKey } from "./repair-key.ts";
 
 const KEYS_AT_ONCE = 4;
-const LOOKS_AT_ONCE = 32;
-/** Another node may replace the shards that a heal reads, and one key that fails makes a rebuild begin again. */
-const TRIES = 4;
+const READ_AHEAD = 32;
 const LOG_EVERY_MS = 10_000;
 
-/** The part of Pools that `healDrives` uses. */
+/** The part of Pools that heals use. */
 export interface HealStore {
   readonly allSets: readonly ErasureSet[];
   readonly locks: Locks;
   listBuckets(): Promise<readonly { readonly name: string }[]>;
 }
 
-export interface HealProgress {
-  /** Numbers of keys that were examined, healed and failed, and bytes written. */
-  readonly keys: number;
-  readonly healed: number;
-  readonly failed: number;
-  readonly bytes: number;
+export class HealProgress {
+  /** Numbers of keys that were examined, healed and failed, of keys with a lost version, and bytes written. */
+  keys = 0;
+  healed = 0;
+  failed = 0;
+  lost = 0;
+  bytes = 0;
   /** Buckets that were made on a drive that lacked them. */
-  readonly bucketsMade: number;
+  bucketsMade = 0;
   /** The key examined last. */
-  readonly bucket: string;
-  readonly key: string;
+  bucket = "";
+  key = "";
+}
+
+export class DriveHeal implements PassJob {
+  progress = new HealProgress();
+
+  constructor(
+    readonly set: ErasureSet,
+    protected readonly deps: RepairDeps & { readonly deep: boolean },
+    readonly concurrency = KEYS_AT_ONCE,
+  ) {}
+
+  entries(pass: Pass): AsyncIterable<Entry> {
+    return walkKeys(this.set, pass, { buckets: true, readAhead: READ_AHEAD });
+  }
+
+  async visit({ key }: Entry): Promise<void> {
+    if (key.path === "") await this.makeBucket(key.bucket);
+    else await this.heal(key);
+  }
+
+  protected async heal(key: ObjectPath): Promise<Repaired> {
+    const { progress, deps } = this;
+    try {
+      const repaired = await repairKey(this.set, key, deps, { deep: deps.deep });
+      if (repaired.healed.length > 0) progress.healed++;
+      if (repaired.lost.length > 0) progress.lost++;
+      progress.bytes += repaired.bytes;
+      return repaired;
+    } finally {
+      Object.assign(progress, { keys: progress.keys + 1, bucket: key.bucket, key: key.path });
+    }
+  }
+
+  private async makeBucket(bucket: string): Promise<void> {
+    const outcomes = await this.set.each((drive) => drive.makeBucket(bucket));
+    this.progress.bucketsMade += outcomes.filter(({ ok }) => ok).length;
+    for (const [position, made] of outcomes.entries())
+      if (!made.ok && made.error.code !== "Exists" && this.needsBuckets(position)) throw made.error;
+  }
+
+  /** Whether it is a failure if the drive at this position does not take a bucket. */
+  protected needsBuckets(position: number): boolean {
+    return isOnline(this.set.drives[position] ?? null);
+  }
+}
+
+/** Writes the log lines of a rebuild: its start, its progress every 10 s, and its end. */
+export class RebuildLog {
+  private readonly startedMs: number;
+  private loggedMs: number;
+
+  /** `fields`: added to every line. */
+  constructor(
+    private readonly log: Log,
+    private readonly clock: Clock,
+    private readonly fields: Readonly<Record<string, string | number>>,
+  ) {
+    this.startedMs = this.loggedMs = clock.elapsedMs();
+    log.info("rebuild started", fields);
+  }
+
+  progress(progress: HealProgress): void {
+    if (this.clock.elapsedMs() - this.loggedMs < LOG_EVERY_MS) return;
+    this.loggedMs = this.clock.elapsedMs();
+    this.log.info("rebuild progress", { ...this.fields, ...progress, seconds: this.seconds });
+  }
+
+  end({ keys, healed, failed, lost, bytes, bucketsMade }: HealProgress): void {
+    const facts = { ...this.fields, keys, healed, failed, lost, bytes, bucketsMade, seconds: this.seconds };
+    if (failed === 0) this.log.info("rebuild finished", facts);
+    else this.log.warn("rebuild finished, some keys failed", facts);
+  }
+
+  private get seconds(): number {
+    return Math.round((this.clock.elapsedMs() - this.startedMs) / 1000);
+  }
 }
 
 export interface HealDrivesOptions {
   /** Whether to read and verify every shard, instead of only checking that it exists. */
   readonly deep: boolean;
   readonly signal: AbortSignal;
-  /** The sets to heal. Default: all. */
-  readonly sets?: readonly ErasureSet[];
   readonly keysAtOnce?: number;
+  /** Default: nothing is logged. */
+  readonly log?: Log;
   /** Called after each key. */
   readonly onProgress?: (progress: HealProgress) => void;
+  /** Called for a key that failed, and with an empty bucket for a set that could not be walked to its end. */
   readonly onFailure?: (bucket: string, path: string, error: unknown) => void;
 }
 
-/**
- * Heals the drives. Throws if no drive of a set can list a bucket, or on abort. Failures of single keys are counted.
- */
+/** Heals all sets at the same time. Failures are counted and stop nothing else. Throws on abort. */
 export async function healDrives(store: HealStore, options: HealDrivesOptions): Promise<HealProgress> {
-  const run = new HealRun(store, options);
-  const buckets = (await store.listBuckets()).map((b) => b.name);
-  for (const set of options.sets ?? store.allSets) {
-    // System objects first: without its metadata, a bucket would lack its settings.
-    await run.healKnown(set, { bucket: SYSTEM_BUCKET, path: POOL_META_PATH });
-    for (const folder of HEALED_SYSTEM_FOLDERS) await run.walk(set, SYSTEM_BUCKET, folder);
-    for (const bucket of buckets) {
-      await run.makeBucket(set, bucket);
-      await run.walk(set, bucket, "");
-    }
-  }
-  return run.progress;
-}
-
-/**
- * Runs `healDrives` and logs its start, its progress every 10 s, each key that failed, and its end. `isShown`: the
- * caller shows the progress, and the log does not.
- */
-export async function healDrivesLogged(
-  store: HealStore,
-  options: HealDrivesOptions & {
-    readonly log: Log;
-    readonly clock: Clock;
-    readonly what: string;
-    readonly isShown?: boolean;
-  },
-): Promise<HealProgress> {
-  const { log, clock, what, isShown = false } = options;
-  const startedMs = clock.elapsedMs();
-  let toldMs = startedMs;
-  log.info("rebuild started", { what });
-  const done = await healDrives(store, {
-    ...options,
-    onProgress(progress) {
-      options.onProgress?.(progress);
-      if (isShown || clock.elapsedMs() - toldMs < LOG_EVERY_MS) return;
-      toldMs = clock.elapsedMs();
-      log.info("rebuild progress", { what, ...progress, seconds: Math.round((toldMs - startedMs) / 1000) });
-    },
-    onFailure(bucket, path, error) {
-      options.onFailure?.(bucket, path, error);
-      log.warn("rebuild of a key failed", {
-        what,
-        bucket,
-        key: path,
-        message: messageOf(error),
-      });
-    },
-  });
-  const { keys, healed, failed, bytes, bucketsMade } = done;
-  const seconds = Math.round((clock.elapsedMs() - startedMs) / 1000);
-  const facts = { what, keys, healed, failed, bytes, bucketsMade, seconds };
-  if (failed === 0) log.info("rebuild finished", facts);
-  else log.warn("rebuild finished, some keys failed", facts);
-  return done;
-}
-
-/** The state of one run of `healDrives`. */
-class HealRun {
-  progress: HealProgress = { keys: 0, healed: 0, failed: 0, bytes: 0, bucketsMade: 0, bucket: "", key: "" };
-
-  constructor(
-    private readonly store: HealStore,
-    private readonly options: HealDrivesOptions,
-  ) {}
-
-  async makeBucket(set: ErasureSet, bucket: string): Promise<void> {
-    const outcomes = await set.each((drive) => drive.makeBucket(bucket));
-    for (const [position, outcome] of outcomes.entries()) {
-      if (outcome.ok) this.add({ bucketsMade: 1 });
-      else if (outcome.error.code !== "Exists" && set.drives[position] !== null) this.fail(bucket, "", outcome.error);
-    }
-  }
-
-  /** Heals every key below a directory. Keys that were examined together are healed together. */
-  async walk(set: ErasureSet, bucket: string, directory: string): Promise<void> {
-    const { signal } = this.options;
-    const pace = (): Promise<void> => {
-      signal.throwIfAborted();
-      return Promise.resolve();
+  const { deep, signal } = options;
+  const progress = new HealProgress();
+  const onFailure = ({ bucket, path }: ObjectPath, error: unknown): void => {
+    progress.failed++;
+    options.log?.warn("rebuild of a key failed", { bucket, key: path, message: messageOf(error) });
+    options.onFailure?.(bucket, path, error);
+  };
+  const healSet = async (set: ErasureSet): Promise<void> => {
+    const log = options.log ?? createLog({ json: true, quiet: true, clock: set.clock, write: () => undefined });
+    const heal = new DriveHeal(set, { locks: store.locks, log, deep }, options.keysAtOnce);
+    heal.progress = progress;
+    const job: PassJob = {
+      set,
+      concurrency: heal.concurrency,
+      entries: (pass) => heal.entries(pass),
+      visit: (entry) => heal.visit(entry).finally(() => options.onProgress?.({ ...progress })),
     };
-    let found: string[] = [];
-    for await (const { key, isObject } of walkSet(set, {
-      bucket,
-      directory,
-      after: "",
-      pace,
-      looksAtOnce: LOOKS_AT_ONCE,
-    })) {
-      if (isObject) found.push(key.path);
-      if (found.length < LOOKS_AT_ONCE) continue;
-      await this.healAll(set, bucket, found);
-      found = [];
-    }
-    await this.healAll(set, bucket, found);
-  }
-
-  /** Heals a key if any drive has it. If none has, too few drives may be left to prove that it does not exist. */
-  async healKnown(set: ErasureSet, key: ObjectPath): Promise<void> {
-    if ((await lookAt(set, key)).some((look) => look?.hasMeta === true))
-      await this.healAll(set, key.bucket, [key.path]);
-  }
-
-  async healAll(set: ErasureSet, bucket: string, paths: readonly string[]): Promise<void> {
-    let next = 0;
-    const worker = async (): Promise<void> => {
-      while (next < paths.length && !this.options.signal.aborted)
-        await this.healOne(set, bucket, paths[next++] as string);
-    };
-    const workers = Math.min(paths.length, Math.max(1, this.options.keysAtOnce ?? KEYS_AT_ONCE));
-    await Promise.all(Array.from({ length: workers }, worker));
-    this.options.signal.throwIfAborted();
-  }
-
-  private async healOne(set: ErasureSet, bucket: string, path: string, tries = 1): Promise<void> {
     try {
-      const { healed, bytes } = await healKey(set, { bucket, path }, this.store.locks, { deep: this.options.deep });
-      this.add({ keys: 1, healed: healed.length > 0 ? 1 : 0, bytes, bucket, key: path });
+      await runOnce(job, { signal, onFailure });
     } catch (error) {
-      if (error instanceof QuorumError && set.isShared && tries < TRIES)
-        return await this.healOne(set, bucket, path, tries + 1);
-      this.add({ keys: 1 });
-      this.fail(bucket, path, error);
+      if (!signal.aborted) onFailure({ bucket: "", path: "" }, error);
     }
-  }
-
-  private fail(bucket: string, path: string, error: unknown): void {
-    this.add({ failed: 1, bucket, key: path });
-    this.options.onFailure?.(bucket, path, error);
-  }
-
-  private add(more: Partial<HealProgress>): void {
-    const sum = (name: "keys" | "healed" | "failed" | "bytes" | "bucketsMade"): number =>
-      this.progress[name] + (more[name] ?? 0);
-    this.progress = {
-      keys: sum("keys"),
-      healed: sum("healed"),
-      failed: sum("failed"),
-      bytes: sum("bytes"),
-      bucketsMade: sum("bucketsMade"),
-      bucket: more.bucket ?? this.progress.bucket,
-      key: more.key ?? this.progress.key,
-    };
-    this.options.onProgress?.(this.progress);
-  }
+  };
+  await Promise.all(store.allSets.map(healSet));
+  signal.throwIfAborted();
+  return progress;
 }

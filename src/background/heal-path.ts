@@ -4,14 +4,17 @@
  */
 import { messageOf } from "../core/message-of.ts";
 import { POOL_META_PATH } from "../erasure/pools/pool-meta.ts";
-import { healKey } from "../erasure/repair/heal-version.ts";
 import { type CopyState, type VersionCopies, versionCopies } from "../erasure/repair/version-copies.ts";
 import { lookAt, walkSet } from "../erasure/repair/walk-set.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import type { Entry } from "../jobs/job.ts";
+import { runOnce } from "../jobs/job-run.ts";
+import type { Log } from "../observe/log.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
 import { decodeKey, ESCAPED, encodeKey, isEscaped, keptAs, pathOf } from "../storage/drive/key-path.ts";
 import { SYSTEM_BUCKET, SYSTEM_PATHS } from "../storage/drive/paths.ts";
 import type { HealStore } from "./drive-healer.ts";
+import { repairKey } from "./repair-key.ts";
 
 const KEYS_AT_ONCE = 8;
 
@@ -46,28 +49,37 @@ export interface HealItem {
 
 const NO_VERSION = { versionId: "", detail: "", dataShards: 0, sizeBytes: 0 };
 
-/** Throws if the bucket does not exist, if no drive lists a directory, and on abort. A failed key has a `detail`. */
-export async function* healPath(store: HealStore, order: HealOrder, signal: AbortSignal): AsyncGenerator<HealItem> {
+/** Takes one result. The heal waits for it. */
+export type Emit = (item: HealItem) => Promise<void>;
+
+/** Throws if the bucket does not exist, and on abort. A key or a set that fails is an item with a `detail`. */
+export async function healPath(store: HealStore, order: HealOrder, deps: PathHealDeps): Promise<void> {
   const known = (await store.listBuckets()).map(({ name }) => name);
-  const run = new PathHeal(store, order, signal);
+  const run = new PathHeal(store, order, deps);
   if (order.bucket === "" || order.bucket === SYSTEM_BUCKET) {
-    yield* run.keys(SYSTEM_BUCKET, POOL_META_PATH);
-    yield* run.keys(SYSTEM_BUCKET, `${SYSTEM_PATHS.config}/`);
-    if (order.bucket === SYSTEM_BUCKET) yield* run.keys(SYSTEM_BUCKET, `${SYSTEM_PATHS.buckets}/`);
+    await run.keys(SYSTEM_BUCKET, POOL_META_PATH);
+    await run.keys(SYSTEM_BUCKET, `${SYSTEM_PATHS.config}/`);
+    if (order.bucket === SYSTEM_BUCKET) await run.keys(SYSTEM_BUCKET, `${SYSTEM_PATHS.buckets}/`);
   } else if (!known.includes(order.bucket)) throw new Error(`the bucket ${order.bucket} does not exist`);
   for (const bucket of known) {
     if (order.bucket !== "" && order.bucket !== bucket) continue;
-    yield await run.bucket(bucket);
-    if (order.prefix === "") yield* run.keys(SYSTEM_BUCKET, `${SYSTEM_PATHS.buckets}/${bucket}/`);
-    yield* run.keys(bucket, order.prefix);
+    await deps.emit(await run.bucket(bucket));
+    if (order.prefix === "") await run.keys(SYSTEM_BUCKET, `${SYSTEM_PATHS.buckets}/${bucket}/`);
+    await run.keys(bucket, order.prefix);
   }
+}
+
+interface PathHealDeps {
+  readonly signal: AbortSignal;
+  readonly log: Log;
+  readonly emit: Emit;
 }
 
 class PathHeal {
   constructor(
     private readonly store: HealStore,
     private readonly order: HealOrder,
-    private readonly signal: AbortSignal,
+    private readonly deps: PathHealDeps,
   ) {}
 
   async bucket(bucket: string): Promise<HealItem> {
@@ -88,26 +100,36 @@ class PathHeal {
     return { ...NO_VERSION, type: "bucket", bucket, key: "", sets: numbers, before, after };
   }
 
-  async *keys(bucket: string, prefix: string): AsyncGenerator<HealItem> {
+  /** One set after the other, and in each the order of the walk, so that the operator gets a sorted report. */
+  async keys(bucket: string, prefix: string): Promise<void> {
+    const { signal, emit } = this.deps;
     for (const set of this.order.sets) {
-      const healing: Promise<readonly HealItem[]>[] = [];
+      let emitted: Promise<unknown> = Promise.resolve();
+      const visit = async ({ key }: Entry): Promise<void> => {
+        emitted = Promise.all([this.heal(set, key), emitted]).then(async ([items]) => {
+          for (const item of items) await emit(item);
+        });
+        await emitted;
+      };
+      const job = { set, concurrency: KEYS_AT_ONCE, entries: () => this.find(set, bucket, prefix), visit };
       try {
-        for await (const key of this.find(set, bucket, prefix))
-          if (healing.push(this.heal(set, key)) === KEYS_AT_ONCE) yield* (await healing.shift()) ?? [];
-        for (const items of healing) yield* await items;
-      } finally {
-        await Promise.all(healing);
+        await runOnce(job, { signal, onFailure: () => undefined }); // `heal` turns failures into items
+      } catch (error) {
+        signal.throwIfAborted();
+        const states = set.drives.map(() => "offline");
+        const place = { type: "bucket", bucket, key: prefix, sets: [this.store.allSets.indexOf(set)] };
+        await emit({ ...NO_VERSION, ...place, detail: messageOf(error), before: states, after: states });
       }
     }
   }
 
-  private async *find(set: ErasureSet, bucket: string, prefix: string): AsyncGenerator<ObjectPath> {
+  private async *find(set: ErasureSet, bucket: string, prefix: string): AsyncGenerator<Entry> {
     const isRecursive = this.order.isRecursive || bucket === SYSTEM_BUCKET;
     const isWanted = (key: string): boolean =>
       key.startsWith(prefix) && (isRecursive || !key.slice(prefix.length, -1).includes("/"));
     // The key `a/` lies beside the directory `a`, where no walk of that directory meets it.
     const own = pathOf(bucket, prefix);
-    if (prefix !== "" && (await lookAt(set, own)).some((look) => look?.hasMeta === true)) yield own;
+    if (prefix !== "" && (await lookAt(set, own)).some((look) => look?.hasMeta === true)) yield { key: own };
     const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
     // A folder such as `../` is no path on a drive. All keys in it are escaped.
     const directories = isEscaped(encodeKey(`${folder}x`)) ? [] : [folder.slice(0, -1)];
@@ -117,12 +139,12 @@ class PathHeal {
         directory === ESCAPED || (!isEscaped(keptAs({ bucket, path }).path) && isWanted(path));
       const walk = { bucket, directory, after: "", pace: this.pace, looksAtOnce: KEYS_AT_ONCE, enters };
       for await (const { key, isObject } of walkSet(set, walk))
-        if (isObject && key.path !== own.path && isWanted(decodeKey(key.path))) yield key;
+        if (isObject && key.path !== own.path && isWanted(decodeKey(key.path))) yield { key };
     }
   }
 
   private readonly pace = (): Promise<void> => {
-    this.signal.throwIfAborted();
+    this.deps.signal.throwIfAborted();
     return Promise.resolve();
   };
 
@@ -143,7 +165,10 @@ class PathHeal {
         if (!isDeep) before = await versionCopies(set, key, { deep: true, pace });
         // A deep look calls a shard missing only if a shallow one does.
         const how = { deep: has(before, "corrupt"), pace };
-        failure = await healKey(set, key, this.store.locks, how).then(() => "", messageOf);
+        failure = await repairKey(set, key, { locks: this.store.locks, log: this.deps.log }, how).then(
+          () => "",
+          messageOf,
+        );
         after = await versionCopies(set, key, how);
       }
     } catch (error) {

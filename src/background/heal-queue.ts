@@ -9,9 +9,9 @@
 import { Emitter } from "../core/emitter.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { DamageReport, DamageSink } from "../erasure/set/damage.ts";
+import { ToldCauses } from "../jobs/told-causes.ts";
 import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
-import { ToldCauses } from "./told-causes.ts";
 
 const BYTES_MAX = 8 * 1024 * 1024;
 /** Memory for an entry without its name. */

@@ -12,7 +12,6 @@ import type { Clock } from "../sys/clock.ts";
 import type { HealQueue } from "./heal-queue.ts";
 import { type HealWork, NO_WORK } from "./heal-work.ts";
 import type { KeptSet } from "./kept-set.ts";
-import type { Rebuild } from "./rebuild.ts";
 import type { Upkeep } from "./upkeep.ts";
 
 /** Hashes of keys that all nodes together send at a time, and the most answers that are asked of a node. */
@@ -82,7 +81,6 @@ export interface HealReportsOptions {
   readonly sets: readonly KeptSet[];
   readonly queue: HealQueue;
   readonly upkeep: Upkeep;
-  readonly rebuild: Rebuild;
   readonly isReady: () => boolean;
   readonly peers: Peers;
   readonly clock: Clock;
@@ -139,12 +137,14 @@ export class HealReports {
       isReady: isReady(),
       drives: drives.filter((drive) => drive.isAway || isBehind(drive)),
       damaged: queue.length + queue.givenUp.size,
-      scanned: upkeep.scanner.totals.objects,
+      scanned: upkeep.scanned.objects,
     };
   }
 
   private drivesOf({ set, book, bays }: KeptSet, number: number): DriveReport[] {
-    const { upkeep, rebuild, clock } = this.options;
+    const { upkeep, clock } = this.options;
+    const rebuild = upkeep.rebuild.on(set);
+    const isRebuilding = rebuild?.isRunning === true && rebuild.job.repeats === 0;
     return book.facts().map(({ position, keys, oldestMs, isIncomplete }) => {
       const drive = set.drives[position] ?? null;
       const needsRebuild = bays[position]?.distant === null && bays[position].lacksKeys;
@@ -156,8 +156,8 @@ export class HealReports {
         owedForMs: oldestMs === null ? 0 : clock.nowMs() - oldestMs,
         needsComparison: isIncomplete,
         needsRebuild,
-        isBusy: needsRebuild ? rebuild.isAtFirstAttempt : isIncomplete && upkeep.replay.isComparing,
-        work: needsRebuild ? rebuild.workOn(set) : upkeep.replay.workOn(drive),
+        isBusy: needsRebuild ? isRebuilding : isIncomplete && upkeep.comparison.on(set)?.isRunning === true,
+        work: (needsRebuild ? rebuild?.job.work : upkeep.replay.on(set)?.job.workOn(drive)) ?? NO_WORK,
       };
     });
   }

@@ -177,16 +177,17 @@ class Sequence {
     const { store, log } = this.options;
     const { signal } = this.stopping;
     const counts = { items: 0, healed: 0, failed: 0 };
+    const emit = async (item: HealItem): Promise<void> => {
+      signal.throwIfAborted();
+      counts.items++;
+      if (item.detail !== "") counts.failed++;
+      else if (item.after.some((state, i) => state === "ok" && item.before[i] !== "ok")) counts.healed++;
+      this.items.push(item);
+      this.bytes += Buffer.byteLength(JSON.stringify(item));
+      if (this.bytes >= ITEMS_BYTES_MAX) await this.fetched.promise;
+    };
     try {
-      for await (const item of healPath(store, order, signal)) {
-        signal.throwIfAborted();
-        counts.items++;
-        if (item.detail !== "") counts.failed++;
-        else if (item.after.some((state, i) => state === "ok" && item.before[i] !== "ok")) counts.healed++;
-        this.items.push(item);
-        this.bytes += Buffer.byteLength(JSON.stringify(item));
-        if (this.bytes >= ITEMS_BYTES_MAX) await this.fetched.promise;
-      }
+      await healPath(store, order, { signal, log, emit });
       if (!signal.aborted) this.summary = "finished";
     } catch (error) {
       this.stop(messageOf(error));

@@ -4,11 +4,11 @@
  * requests also before (ADR 0051).
  */
 import { type ClusterHealth, clusterHealth, isOnline } from "../erasure/set/health.ts";
+import { RoundWorker } from "../jobs/worker.ts";
 import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
 import { type DriveReport, type HealReports, isBehind, type Survey } from "./heal-report.ts";
 import type { KeptSet } from "./kept-set.ts";
-import { RoundWorker } from "./worker.ts";
 
 const LOOK_MS = 500;
 /** A node that is connected and gives no report is waited for so long. It may be starting, or of an older version. */

@@ -1,112 +1,155 @@
 /**
- * Rebuild fills empty drives, one set after the other, at the start and whenever an empty drive appears. When a drive
- * is complete it votes like the others, also after a restart. The rebuild is repeated if the drive failed to answer in
- * the meantime, or if keys could not be rebuilt yet.
+ * RebuildJob fills the empty drives that this node has in a set. It walks the set once, also across restarts; keys that
+ * fail are retried alone. A drive is complete, and votes like the others, when no failed key is left. A lost version is
+ * no failure: waiting would not bring it back.
  */
-
-import type { ErasureSet } from "../erasure/set/erasure-set.ts";
-import type { Log } from "../observe/log.ts";
+import { QuorumError } from "../core/quorum-error.ts";
+import { isOnline } from "../erasure/set/health.ts";
+import { backoffMs } from "../jobs/failed-keys.ts";
+import type { Entry, Job, Pass } from "../jobs/job.ts";
+import type { JobKind } from "../jobs/runner.ts";
+import { hasPassed, type JobStatus } from "../jobs/status.ts";
 import type { DriveBay } from "../storage/bay/drive-bay.ts";
 import { SYSTEM_BUCKET } from "../storage/drive/paths.ts";
-import type { Clock } from "../sys/clock.ts";
-import { type HealProgress, type HealStore, healDrivesLogged } from "./drive-healer.ts";
-import { type HealWork, NO_WORK, WorkCounter } from "./heal-work.ts";
+import { REBUILD_ID_NOTE } from "../storage/repair/rebuild-mark.ts";
+import { DriveHeal, HealProgress, RebuildLog } from "./drive-healer.ts";
+import { type HealWork, NO_WORK } from "./heal-work.ts";
 import type { KeptSet } from "./kept-set.ts";
-import { RoundWorker } from "./worker.ts";
+import type { RepairDeps } from "./repair-key.ts";
 
-const RETRY_MS = 60_000;
+/** Not throttled: redundancy goes before latency. */
+export const REBUILD: JobKind = { name: "rebuild", scope: "node", pollMs: 60_000, speed: null };
 
-export interface RebuildOptions {
-  readonly store: HealStore;
-  readonly sets: readonly KeptSet[];
-  readonly clock: Clock;
-  readonly log: Log;
+/** A drive that is being filled. */
+interface Target {
+  readonly bay: DriveBay;
+  readonly position: number;
+  /** The opened drive. It changes when the disk is taken out, even if the same one comes back. */
+  readonly drive: DriveBay["drive"];
+  /** Random, and kept on the drive, so that a cursor is never applied to another empty disk in the same place. */
+  readonly id: string;
 }
 
-export class Rebuild {
-  private readonly worker: RoundWorker;
-  /** Progress of the current walk, or null. */
-  progress: HealProgress | null = null;
-  /** True during a walk that does not repeat a failed one. */
-  isAtFirstAttempt = false;
-  /** The last walk of each set that is not complete. System documents are not counted. */
-  private readonly work = new Map<ErasureSet, WorkCounter>();
+export class RebuildJob extends DriveHeal implements Job {
+  readonly failureEvent = "rebuild of a key failed";
+  /** Walks that were repeated because more keys failed than can be listed. */
+  repeats = 0;
+  private targets: readonly Target[] = [];
+  /** Null while no rebuild is under way. */
+  private lines: RebuildLog | null = null;
+  private startedMs = 0;
+  /** Keys that count neither as objects nor towards the speed: system documents, and those of an earlier process. */
+  private documents = 0;
+  private doneBefore = 0;
 
-  constructor(private readonly options: RebuildOptions) {
-    const { clock, log } = options;
-    const round = (signal: AbortSignal): Promise<void> => this.round(signal);
-    this.worker = new RoundWorker({ name: "rebuild", clock, log, everyMs: RETRY_MS, round });
-  }
-
-  start(): void {
-    this.worker.start();
-  }
-  /** Starts a round now. Called when an empty drive appears. */
-  wake(): void {
-    this.worker.wake();
-  }
-  stop(): Promise<void> {
-    return this.worker.stop();
+  constructor(
+    private readonly kept: KeptSet,
+    deps: RepairDeps,
+  ) {
+    super(kept.set, { ...deps, deep: false });
   }
 
-  workOn(set: ErasureSet): HealWork {
-    return this.work.get(set)?.at(this.options.clock.elapsedMs()) ?? NO_WORK;
+  get isActive(): boolean {
+    return this.lines !== null;
+  }
+  get work(): HealWork {
+    if (!this.isActive) return NO_WORK;
+    const { keys, failed, bytes, bucket, key } = this.progress;
+    const now = keys - this.documents;
+    const done = this.doneBefore + now;
+    // The time of an earlier process is not known; the present speed stands for it.
+    const ms = Math.round((this.set.clock.elapsedMs() - this.startedMs) * (now > 0 ? done / now : 1));
+    const each = Math.round(bytes / Math.max(1, this.targets.length));
+    return { ms, done, failed, bytes: each, retries: this.repeats, bucket, key };
   }
 
-  private async round(signal: AbortSignal): Promise<void> {
-    for (const one of this.options.sets) {
-      const before = one.bays.filter(({ isReplaced }) => isReplaced).map((bay) => new Sitting(bay));
-      if (before.some(({ isThere }) => isThere)) await this.rebuild(one, before, signal);
+  async due(status: JobStatus, isForced: boolean): Promise<string | null> {
+    this.targets = await this.findTargets();
+    const id = this.id;
+    if (id === "") return null;
+    if (status.id !== id || status.endedMs === null) return id;
+    const mayRepeat = isForced || hasPassed(backoffMs(this.repeats + 4), status.endedMs, this.set.clock.nowMs());
+    if (status.dropped === 0 || !mayRepeat) return null;
+    this.repeats++;
+    return id;
+  }
+
+  begin({ status }: Pass): void {
+    const { poolIndex: pool, setIndex: set, clock } = this.set;
+    this.progress = new HealProgress();
+    this.lines = new RebuildLog(this.deps.log, clock, { what: "replaced drive", pool, set });
+    this.startedMs = clock.elapsedMs();
+    this.documents = 0;
+    this.doneBefore = status.keys;
+  }
+
+  override async *entries(pass: Pass): AsyncGenerator<Entry> {
+    for await (const entry of super.entries(pass)) {
+      this.requireTargets();
+      this.progress.failed = pass.status.failed.length + pass.status.dropped;
+      this.lines?.progress(this.progress);
+      yield entry;
     }
   }
 
-  private async rebuild(one: KeptSet, sittings: readonly Sitting[], signal: AbortSignal): Promise<void> {
-    const { store, log, clock } = this.options;
-    const work = new WorkCounter(clock.elapsedMs());
-    work.retries = (this.work.get(one.set)?.retries ?? -1) + 1;
-    this.work.set(one.set, work);
-    this.isAtFirstAttempt = work.retries === 0;
-    let documents = 0;
-    try {
-      const { failed } = await healDrivesLogged(store, {
-        deep: false,
-        signal,
-        sets: [one.set],
-        log,
-        clock,
-        what: "replaced drive",
-        onProgress: (progress) => {
-          this.progress = progress;
-          const { keys, bucket, key } = progress;
-          if (bucket === SYSTEM_BUCKET) documents = keys;
-          const bytes = Math.round(progress.bytes / sittings.length);
-          Object.assign(work, { done: keys - documents, failed: progress.failed, bytes, bucket, key });
-        },
-      });
-      const whole = sittings.filter((sitting) => failed === 0 && sitting.wasThere);
-      await one.markWhole(whole.map(({ bay }) => bay));
-      if (whole.length === sittings.length) this.work.delete(one.set);
-    } finally {
-      this.isAtFirstAttempt = false;
-      this.progress = null;
+  override async visit(entry: Entry): Promise<void> {
+    const { key } = entry;
+    if (key.path === "") return await super.visit(entry);
+    if (key.bucket === SYSTEM_BUCKET) this.documents++;
+    const troubles = this.troubles;
+    const { lacking, isUndecided } = await this.heal(key);
+    // A heal leaves out a drive that does not answer, and says nothing of it.
+    if (this.troubles !== troubles) throw new Error("a call to the drive that is rebuilt failed");
+    if (isUndecided) throw new QuorumError("ReadQuorum", "a drive that is offline is needed to judge a version");
+    // The key changed during its heal, and may do so each time. As a missed write it keeps only this key from voting.
+    const behind = this.targets.flatMap(({ position }) => (lacking.includes(position) ? [position] : []));
+    if (behind.length > 0) this.kept.book.owe({ key, stamp: this.set.clock.nowNs(), removed: [] }, behind);
+  }
+
+  end({ status }: Pass): void {
+    this.progress.failed = status.failed.length + status.dropped;
+    if (this.progress.failed > 0) this.lines?.end(this.progress);
+  }
+
+  async idle(status: JobStatus): Promise<void> {
+    this.progress.failed = status.failed.length + status.dropped;
+    if (this.id === "" || status.id !== this.id || status.endedMs === null || this.progress.failed > 0) return;
+    await this.kept.book.flush();
+    this.requireTargets();
+    await this.kept.markWhole(this.targets.map(({ bay }) => bay));
+    this.lines?.end(this.progress);
+    this.lines = null;
+    this.repeats = 0;
+  }
+
+  protected override needsBuckets(position: number): boolean {
+    return this.targets.some((target) => target.position === position);
+  }
+
+  private get id(): string {
+    return this.targets.map(({ id }) => id).join();
+  }
+  private get troubles(): number {
+    return this.targets.reduce((sum, { bay }) => sum + bay.guard.troubles, 0);
+  }
+
+  private requireTargets(): void {
+    const gone = this.targets.find(({ bay, drive }) => bay.drive !== drive || !isOnline(bay.guard));
+    if (gone !== undefined) throw new Error(`${gone.bay.endpoint} went offline during its rebuild`);
+  }
+
+  /** The drives to rebuild that are online. One that cannot take its id is left for later. */
+  private async findTargets(): Promise<readonly Target[]> {
+    const targets: Target[] = [];
+    for (const [position, bay] of this.kept.bays.entries()) {
+      const { drive, guard } = bay;
+      if (!bay.isReplaced || drive === null || !isOnline(guard)) continue;
+      const note = await guard.upkeep.readNote(REBUILD_ID_NOTE);
+      const known = note.ok && note.value !== null ? Buffer.from(note.value).toString() : null;
+      const id = known ?? this.set.resources.rng.uuid();
+      if (known !== null || (await guard.upkeep.writeNote(REBUILD_ID_NOTE, Buffer.from(id), false)).ok)
+        targets.push({ bay, position, drive, id });
     }
-  }
-}
-
-/** Remembers a drive and its errors at the start of a rebuild, to tell whether it took part without interruption. */
-class Sitting {
-  private readonly drive: DriveBay["drive"];
-  private readonly troubles: number;
-
-  constructor(readonly bay: DriveBay) {
-    this.drive = bay.drive;
-    this.troubles = bay.guard.troubles;
-  }
-  get isThere(): boolean {
-    return this.drive !== null && this.bay.guard.state !== "faulty";
-  }
-  /** Whether the same drive is still there and no call to it failed. */
-  get wasThere(): boolean {
-    return this.isThere && this.bay.drive === this.drive && this.bay.guard.troubles === this.troubles;
+    return targets;
   }
 }

@@ -1,141 +1,115 @@
-/** Upkeep builds, starts and stops debt replay, scanner and scrub, and sets their speeds. */
-import type { Locks } from "../core/locks.ts";
+/** Upkeep: the table of background jobs of a node. A new job is one file, and one row here (ADR 0060). */
 import type { DebtFacts } from "../erasure/repair/debt-book.ts";
 import { countQuarantine } from "../erasure/repair/quarantine-version.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
-import type { Log } from "../observe/log.ts";
-import type { UpkeepFacts } from "../observe/upkeep-families.ts";
-import type { Clock } from "../sys/clock.ts";
-import { DebtReplay } from "./debt-replay.ts";
-import type { HealQueue } from "./heal-queue.ts";
+import type { Job } from "../jobs/job.ts";
+import { type JobKind, JobRunner, type RunnerDeps } from "../jobs/runner.ts";
+import { estimatedEndMs } from "../jobs/status.ts";
+import type { JobFacts, RoundFacts, UpkeepFacts } from "../observe/upkeep-families.ts";
+import { COMPARISON, ComparisonJob } from "./comparison.ts";
+import { REPLAY, ReplayJob } from "./debt-replay.ts";
 import type { KeptSet } from "./kept-set.ts";
 import type { LeftDebts } from "./left-debts.ts";
-import { doneMs } from "./round-state.ts";
-import { Scanner } from "./scanner.ts";
-import { Scrub } from "./scrub.ts";
-import type { SetRound } from "./set-round.ts";
-import { type ClientLoadFacts, Throttle } from "./throttle.ts";
+import { REBUILD, RebuildJob } from "./rebuild.ts";
+import type { RepairDeps } from "./repair-key.ts";
+import { noScannerTotals, ScanJob, type ScannerTotals, type ScanSettings, scanKind } from "./scanner.ts";
+import { ScrubJob, type ScrubSettings, scrubKind } from "./scrub.ts";
 
-/** Looks at directories or keys per second, by the names of MinIO's scanner speeds. */
-const SCAN_LOOKS = { fastest: 1_000_000, fast: 4_000, default: 500, slow: 100, slowest: 20 } as const;
-const COMPARE_LOOKS = 2_000;
-const SCRUB_LOOKS = 2_000;
-const UNMETERED = 2 ** 40;
+export interface UpkeepSettings extends ScanSettings, ScrubSettings {}
 
-export interface UpkeepSettings {
-  readonly scanSpeed: keyof typeof SCAN_LOOKS;
-  readonly scanIntervalMs: number;
-  readonly scanGraceMs: number;
-  /** Period of the scrub. 0 turns it off. */
-  readonly scrubDays: number;
-  /** Speed of the scrub for one set. Null derives it from `scrubDays`. */
-  readonly scrubBytesPerSecond: number | null;
-  readonly staleUploadMs: number;
-}
-
-export interface UpkeepOptions {
-  readonly sets: readonly Pick<KeptSet, "set" | "book">[];
-  /** A signal that aborts when this node stops caring for the set. Null: it does not care for it now. */
-  readonly cares: (set: ErasureSet) => AbortSignal | null;
-  readonly locks: Locks;
-  readonly listBuckets: () => Promise<readonly { readonly name: string }[]>;
-  readonly clock: Clock;
-  /** A view of `clock` whose long turns are reported under the name of the job. */
-  readonly clockOf: (job: string) => Clock;
-  readonly log: Log;
-  readonly load: ClientLoadFacts;
-  /** Returns how late the JavaScript thread is, in seconds. */
-  readonly lateness: () => number;
+export interface UpkeepOptions extends RunnerDeps, RepairDeps {
+  readonly sets: readonly KeptSet[];
   readonly settings: UpkeepSettings;
-  readonly queue: HealQueue;
+  /** Absent: no other node writes to the drives. */
   readonly left?: LeftDebts;
 }
 
 export class Upkeep {
-  private readonly ending = new AbortController();
-  readonly replay: DebtReplay;
-  readonly scanner: Scanner;
-  private readonly scrub: Scrub | null;
+  readonly replay: JobRunner<ReplayJob>;
+  readonly comparison: JobRunner<ComparisonJob>;
+  readonly rebuild: JobRunner<RebuildJob>;
+  readonly scanner: JobRunner<ScanJob>;
+  /** Null: it is turned off. */
+  readonly scrub: JobRunner<ScrubJob> | null;
+  private readonly runners: JobRunner<Job>[] = [];
 
   constructor(private readonly options: UpkeepOptions) {
-    const { sets, cares, locks, listBuckets, clockOf, log, settings, queue } = options;
-    const clocks = { replay: clockOf("replay"), scan: clockOf("scan"), scrub: clockOf("scrub") };
-    const compared = this.throttle(clocks.replay, this.ending.signal, () => COMPARE_LOOKS);
-    const pace = (looks: number): Promise<void> => compared.take(looks, 0);
-    this.replay = new DebtReplay({ sets, locks, listBuckets, clock: clocks.replay, log, pace, left: options.left });
-    this.scanner = new Scanner({
-      sets,
-      cares,
-      locks,
-      listBuckets,
-      clock: clocks.scan,
-      log,
-      throttle: (signal) => this.throttle(clocks.scan, signal, () => SCAN_LOOKS[settings.scanSpeed]),
-      restMs: settings.scanIntervalMs,
-      graceMs: settings.scanGraceMs,
-      staleUploadMs: settings.staleUploadMs,
+    const { settings, log } = options;
+    this.replay = this.add(
+      REPLAY,
+      ({ set, book }) => new ReplayJob(set, book, { ...options, onIdle: () => this.comparison.on(set)?.wake() }),
+    );
+    this.comparison = this.add(COMPARISON, ({ set, book }) => {
+      const isReplaying = (): boolean => this.replay.on(set)?.isRunning === true;
+      return new ComparisonJob(set, book, { ...options, isReplaying });
     });
-    const throttle = (signal: AbortSignal, bytes: () => number): Throttle =>
-      this.throttle(clocks.scrub, signal, () => SCRUB_LOOKS, bytes);
-    queue.overflows.listen(() => this.scanner.wake());
-    const { scrubDays: days, scrubBytesPerSecond: bytesPerSecond } = settings;
-    const scrubbed = sets.map(({ set }) => set);
-    const scrubbing = { sets: scrubbed, cares, listBuckets, clock: clocks.scrub, log, days, bytesPerSecond, throttle };
-    this.scrub = days > 0 ? new Scrub(scrubbing) : null;
+    this.rebuild = this.add(REBUILD, (kept) => new RebuildJob(kept, options));
+    this.scanner = this.add(scanKind(settings), ({ set, book }) => new ScanJob(set, book, settings, options));
+    this.scrub =
+      settings.scrubDays > 0 ? this.add(scrubKind(settings), ({ set }) => new ScrubJob(set, settings, log)) : null;
+  }
+
+  private add<J extends Job>(kind: JobKind, jobOf: (set: KeptSet) => J): JobRunner<J> {
+    const runner = new JobRunner(kind, this.options.sets.map(jobOf), this.options);
+    this.runners.push(runner);
+    return runner;
   }
 
   start(): void {
-    this.replay.start();
-    this.scanner.start();
-    this.scrub?.start();
+    for (const runner of this.runners) runner.start();
   }
-
-  /** Called when this node begins to care for a set. */
-  resume(): void {
-    this.scanner.resume();
-    this.scrub?.resume();
-  }
-
   async stop(): Promise<void> {
-    this.ending.abort(new Error("the server stops"));
-    await Promise.all([this.replay.stop(), this.scanner.stop(), this.scrub?.stop()]);
+    await Promise.all(this.runners.map((runner) => runner.stop()));
   }
 
-  private throttle(
-    clock: Clock,
-    signal: AbortSignal,
-    looks: () => number,
-    bytes: () => number = () => UNMETERED,
-  ): Throttle {
-    const { load, lateness } = this.options;
-    return new Throttle({ clock, signal, load, lateness, looksPerSecond: looks, bytesPerSecond: bytes });
+  /** Called when this node has gained the lease of a set. */
+  leaseGained(): void {
+    for (const runner of this.runners) if (runner.kind.scope === "leased") runner.wake();
+  }
+  /** Called when a drive answers again: suspended jobs go on, and repairs end their backoff. */
+  driveReturned(): void {
+    for (const runner of this.runners) runner.wake(runner.kind.scope === "leased" ? undefined : "forced");
+  }
+
+  get scanned(): ScannerTotals {
+    return sumOf(noScannerTotals(), this.scanner);
+  }
+
+  /** The sum of the rebuilds that are under way. */
+  get rebuilt(): { readonly keys: number; readonly healed: number; readonly bytes: number } {
+    const jobs = this.rebuild.jobs.filter(({ isActive }) => isActive).map(({ progress }) => ({ totals: progress }));
+    return sumOf({ keys: 0, healed: 0, bytes: 0 }, { jobs });
   }
 
   /** Collects the facts for the metrics. The argument has those that only all nodes together know. */
   async facts({ belowFull, secondsLeft }: Pick<UpkeepFacts, "belowFull" | "secondsLeft">): Promise<UpkeepFacts> {
-    const { sets, clock } = this.options;
-    const { replay, scanner, scrub } = this;
-    const nowMs = clock.nowMs();
+    const { sets } = this.options;
+    const { replay, comparison, scanner, scrub } = this;
     const quarantined = await Promise.all(sets.map(({ set }) => countQuarantine(set)));
+    const comparisons = comparison.jobs.reduce((sum, job) => sum + job.comparisons, 0);
     return {
       debts: sets.flatMap(({ set, book }) => book.facts().map((facts) => debtOf(set, facts))),
       belowFull,
       secondsLeft,
-      replay: { settled: replay.settledKeys, failed: replay.failedKeys, comparisons: replay.comparisons },
-      scan: { ...scanner.totals, sets: progressOf(scanner.rounds, nowMs) },
+      jobs: this.runners.flatMap(factsOf),
+      replay: { ...sumOf({ settled: 0, failed: 0 }, replay), comparisons },
+      scan: { ...this.scanned, sets: progressOf(scanner) },
       scrub:
         scrub === null
           ? null
-          : {
-              objects: scrub.objects,
-              bytes: scrub.bytes,
-              damaged: scrub.damaged,
-              rounds: scrub.finished,
-              sets: progressOf(scrub.rounds, nowMs),
-            },
+          : { ...sumOf({ objects: 0, bytes: 0, damaged: 0, rounds: 0 }, scrub), sets: progressOf(scrub) },
       quarantined: quarantined.reduce((sum, count) => sum + count, 0),
     };
   }
+}
+
+/** Adds the totals of all sets to `sum`. */
+function sumOf<K extends string>(
+  sum: Record<K, number>,
+  { jobs }: { readonly jobs: readonly { readonly totals: Record<NoInfer<K>, number> }[] },
+): Record<K, number> {
+  for (const { totals } of jobs) for (const name of Object.keys(sum) as K[]) sum[name] += totals[name];
+  return sum;
 }
 
 function debtOf(set: ErasureSet, facts: DebtFacts): UpkeepFacts["debts"][number] {
@@ -144,15 +118,29 @@ function debtOf(set: ErasureSet, facts: DebtFacts): UpkeepFacts["debts"][number]
   return { endpoint, bytes, keys, oldestMs, isIncomplete, lateBytes: set.lateness.of(position) };
 }
 
-/** Converts the rounds for the metrics. Fields of a round that has not been loaded are null. */
-function progressOf(rounds: readonly SetRound[], nowMs: number): UpkeepFacts["scan"]["sets"] {
-  return rounds.map(({ set, at }) => ({
+function factsOf({ kind, loops }: JobRunner<Job>): JobFacts[] {
+  return loops.map(({ job: { set }, status, isRunning, error }) => ({
+    job: kind.name,
     pool: set.poolIndex,
     set: set.setIndex,
-    round: at?.round ?? null,
-    keys: at?.keys ?? null,
-    startedMs: at?.startedMs ?? null,
-    endedMs: at?.endedMs ?? at?.lastEndedMs ?? null,
-    doneMs: at === null ? null : doneMs(at, nowMs),
+    isRunning,
+    isSuspended: error !== "",
+    failedKeys: status === null ? 0 : status.failed.length + status.dropped,
   }));
+}
+
+/** Converts the rounds for the metrics. Fields of a round that has not been loaded are null. */
+function progressOf({ loops }: JobRunner<Job>): RoundFacts[] {
+  return loops.map(({ job: { set }, status }) => {
+    const at = status?.round === 0 ? null : status;
+    return {
+      pool: set.poolIndex,
+      set: set.setIndex,
+      round: at?.round ?? null,
+      keys: at?.keys ?? null,
+      startedMs: at?.startedMs ?? null,
+      endedMs: at?.endedMs ?? at?.lastEndedMs ?? null,
+      doneMs: at === null ? null : estimatedEndMs(at, set.clock.nowMs()),
+    };
+  });
 }

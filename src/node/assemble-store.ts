@@ -5,6 +5,7 @@
 
 import { HealQueue } from "../background/heal-queue.ts";
 import { KeptSet } from "../background/kept-set.ts";
+import { repairKey } from "../background/repair-key.ts";
 import { QuorumLocks } from "../cluster/quorum-locks.ts";
 import type { Codec } from "../codec/native.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
@@ -21,7 +22,6 @@ import type { Pool } from "../erasure/pools/pool-layout.ts";
 import { awayPools } from "../erasure/pools/pool-meta.ts";
 import { Pools } from "../erasure/pools/pools.ts";
 import { knownPools, suspendedPools } from "../erasure/pools/suspended-pools.ts";
-import { healKey } from "../erasure/repair/heal-version.ts";
 import { BackgroundWork } from "../erasure/set/background-work.ts";
 import type { DamageReport, DamageSink } from "../erasure/set/damage.ts";
 import { DigestLanes } from "../erasure/set/digest-lanes.ts";
@@ -132,7 +132,7 @@ export async function assembleStore(
     refusesNew: ground.refusesNew === true,
   });
   const { pools, sets } = await openPools(seen, { ground, settings, resources, means, background, returns });
-  healQueue.start(healerOf(pools));
+  healQueue.start(healerOf(pools, log));
   const bays = sets.flatMap((one) => one.bays);
   const drives = (): LocalDrive[] => bays.flatMap(({ drive }) => (drive === null ? [] : [drive]));
   for (const drive of drives()) background.track(drive.sweep().then(() => undefined));
@@ -312,11 +312,12 @@ function argumentsOf(seen: readonly SeenLayout[]): string[] {
 }
 
 /** Heals the key of a damage report. The function returns how many drives were repaired. */
-function healerOf(pools: Pools): (damage: DamageReport) => Promise<number> {
+function healerOf(pools: Pools, log: Log): (damage: DamageReport) => Promise<number> {
   return async (damage) => {
     let healed = 0;
     for (const set of pools.setsOf(damage))
-      healed += (await healKey(set, damage, pools.locks, { deep: damage.why === "shard" })).healed.length;
+      healed += (await repairKey(set, damage, { locks: pools.locks, log }, { deep: damage.why === "shard" })).healed
+        .length;
     return healed;
   };
 }

@@ -11,7 +11,6 @@ import { HealReports } from "../background/heal-report.ts";
 import { HealSequences } from "../background/heal-sequences.ts";
 import { LeftDebts } from "../background/left-debts.ts";
 import { Readiness } from "../background/readiness.ts";
-import { Rebuild } from "../background/rebuild.ts";
 import { Upkeep, type UpkeepSettings } from "../background/upkeep.ts";
 import { JsonTopic } from "../core/json-topic.ts";
 import { PEER_TOPIC } from "../core/peers.ts";
@@ -37,7 +36,6 @@ export class Care {
   readonly load = new ClientLoad();
   readonly lag: EventLoopLag;
   readonly upkeep: Upkeep;
-  readonly rebuild: Rebuild;
   readonly share: CareShare;
   readonly reports: HealReports;
   readonly readiness: Readiness;
@@ -50,36 +48,33 @@ export class Care {
     const { pools, sets, background, returns, peers, healQueue: queue } = store;
     const { locks } = pools;
     this.lag = new EventLoopLag(clock);
-    this.rebuild = new Rebuild({ store: pools, sets, clock: clockOf("rebuild"), log });
-    this.drives = new DriveWatch({ sets, locks, background, clock, log, rebuild: () => this.rebuild.wake() });
+    this.drives = new DriveWatch({ sets, locks, background, clock, log, rebuild: () => this.upkeep.rebuild.wake() });
     this.share = new CareShare({ sets: pools.allSets, nodesOf: store.nodesOf, locks: store.nodeLocks, peers, clock });
     this.upkeep = new Upkeep({
       sets,
-      cares: (set) => this.share.of(set),
+      lease: (set) => this.share.of(set),
       locks,
-      listBuckets: () => pools.listBuckets(),
-      clock,
       clockOf,
       log,
       load: this.load,
       left: new LeftDebts(peers, clock),
       lateness: () => this.lag.lastSeconds,
       settings,
-      queue,
     });
-    const { upkeep, rebuild } = this;
+    const { upkeep } = this;
     const isReady = (): boolean => this.readiness.isReady;
-    this.reports = new HealReports({ pools, sets, queue, upkeep, rebuild, isReady, peers, clock });
+    this.reports = new HealReports({ pools, sets, queue, upkeep, isReady, peers, clock });
     this.readiness = new Readiness({ sets, reports: this.reports, isShared: pools.isShared, clock, log });
     this.heals = new HealSequences({ store: pools, peers, clock, rng: store.resources.rng, log });
-    this.share.gains.listen(() => this.upkeep.resume());
-    returns.listen(() => this.upkeep.replay.wake());
+    this.share.gains.listen(() => upkeep.leaseGained());
+    queue.overflows.listen(() => upkeep.scanner.wake("forced"));
+    returns.listen(() => upkeep.driveReturned());
     PAY_DEBTS.answer(peers, () => {
-      upkeep.replay.wake();
+      upkeep.replay.wake("forced");
       return {};
     });
     pools.leftovers.listen(() => {
-      upkeep.replay.wake();
+      upkeep.replay.wake("forced");
       background.track(PAY_DEBTS.askAll(peers.others, {}, clock).then(() => undefined));
     });
     const doubts = new DoubtSweep({ sets: pools.allSets, locks, background, clock: clockOf("doubts"), log });
@@ -90,7 +85,6 @@ export class Care {
     this.lag.start();
     this.share.start();
     this.upkeep.start();
-    this.rebuild.start();
     this.drives.start();
     this.doubts?.start();
     this.readiness.start();
@@ -101,7 +95,6 @@ export class Care {
     await this.readiness.stop();
     await this.heals.stop();
     await this.doubts?.stop();
-    await this.rebuild.stop();
     await this.upkeep.stop();
     this.share.stop();
     this.lag.stop();

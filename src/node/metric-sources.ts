@@ -15,7 +15,7 @@ import type { OpenedStore } from "./open-store.ts";
 
 export function metricSources(
   store: OpenedStore,
-  { upkeep, rebuild, reports }: Care,
+  { upkeep, reports }: Care,
   neighbours: Neighbours | null,
   kms: CountedKms | null,
 ): ConstructorParameters<typeof Metrics>[0]["sources"] {
@@ -54,7 +54,7 @@ export function metricSources(
         .filter(({ distant }) => distant === null)
         .map(({ guard }) => ({ endpoint: guard.endpoint, ...guard.stats() })),
     upkeep: async () => await upkeep.facts(await healStatus(pools, reports)),
-    rebuild: () => rebuild.progress,
+    rebuild: () => upkeep.rebuilt,
     nativePool: () => store.native.stats(),
     blocks: () => ({ writes: store.resources.blocks, reads: store.resources.readBlocks }),
     commitLogs: () => store.drives().map((drive) => ({ endpoint: drive.endpoint, ...drive.logStats() })),

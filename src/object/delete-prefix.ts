@@ -3,6 +3,7 @@
  * page by page; if it fails, the pages before are deleted. Callers must refuse it for buckets with object lock. Source:
  * docs/s3.md §4.7, §4.11.
  */
+import { mapLimit } from "../core/map-limit.ts";
 import { Pace } from "../core/pace.ts";
 import type { ListedKey } from "../erasure/read/store.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
@@ -60,15 +61,9 @@ async function removeAll(ctx: ObjectContext, request: DeletePrefixRequest, keys:
       request.by.signal.throwIfAborted();
       await request.demand(key, versionId);
     }
-  let next = 0;
-  const lanes = Array.from({ length: Math.min(DELETES_AT_ONCE, keys.length) }, async () => {
-    while (next < keys.length) {
-      const { key, versions } = keys[next] as ListedKey;
-      next += 1;
-      for (const { versionId } of versions) await removeVersion(ctx, request, key, versionId);
-    }
+  await mapLimit(keys, DELETES_AT_ONCE, async ({ key, versions }) => {
+    for (const { versionId } of versions) await removeVersion(ctx, request, key, versionId);
   });
-  await Promise.all(lanes);
 }
 
 async function removeVersion(

@@ -15,7 +15,17 @@ export interface RoundFacts {
   /** Estimated end of the current round. */
   readonly doneMs: number | null;
 }
+/** One background job on one set, as this node runs it. */
+export interface JobFacts {
+  readonly job: string;
+  readonly pool: number;
+  readonly set: number;
+  readonly isRunning: boolean;
+  readonly isSuspended: boolean;
+  readonly failedKeys: number;
+}
 export interface UpkeepFacts {
+  readonly jobs: readonly JobFacts[];
   readonly debts: readonly {
     readonly endpoint: string;
     readonly bytes: number;
@@ -104,8 +114,29 @@ export function upkeepFamilies({ gauge, counter }: Families, facts: UpkeepFacts,
     [{}, facts.replay.comparisons],
   ]);
   gauge("sherd_quarantine_versions", "Versions that too few drives have, set aside", [[{}, facts.quarantined]]);
+  jobFamilies(gauge, facts.jobs);
   scanFamilies({ gauge, counter }, facts.scan);
   if (facts.scrub !== null) scrubFamilies({ gauge, counter }, facts.scrub);
+}
+
+function jobFamilies(gauge: Families["gauge"], jobs: readonly JobFacts[]): void {
+  const each = (of: (job: JobFacts) => number | boolean): Row[] =>
+    jobs.map((one) => [{ name: one.job, pool: String(one.pool), set: String(one.set) }, Number(of(one))]);
+  gauge(
+    "sherd_job_running",
+    "1 = this node makes a pass of the background job over the set",
+    each((j) => j.isRunning),
+  );
+  gauge(
+    "sherd_job_suspended",
+    "1 = the job cannot go on, mostly for lack of a quorum",
+    each((j) => j.isSuspended),
+  );
+  gauge(
+    "sherd_job_failed_keys",
+    "Keys on which the job failed and which it will retry",
+    each((j) => j.failedKeys),
+  );
 }
 
 function scanFamilies({ gauge, counter }: Families, scan: UpkeepFacts["scan"]): void {

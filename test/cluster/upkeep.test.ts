@@ -72,7 +72,7 @@ test("a running server repairs a flipped bit, a lost data directory and a lost k
   rmSync(join(lost, ".."), { recursive: true });
   rmSync(join(cwd, "d3/bucket/small"), { recursive: true });
   await using server = await ServerProcess.start({ cwd, env: EAGER });
-  expect(await server.until((line) => line.event === "scrub found damage")).toMatchObject({ key: "big" });
+  expect(await server.until((line) => line.event === "scrub found damage" && line["key"] === "big")).not.toBeNull();
   for (const key of ["big", "dir/big"])
     expect([key, await server.until((line) => line.event === "healed" && line["key"] === key)]).not.toEqual([
       key,

@@ -96,11 +96,9 @@ test("a drive that lost an xl.meta is no witness against its versions until it h
   await store.replay.round(signal);
   expect({ size: await sizeOf(store, V1), owes: store.book.owes(1) }).toEqual({ size: "ReadQuorum", owes: true });
   drives[3] = away;
-  store.replay.wake();
   await store.replay.round(signal);
   expect({ size: await sizeOf(store, V1), keysOwed: keysOwed(store) }).toEqual({ size: FIRST.length, keysOwed: 0 });
   expect(await unlike(store, ["k"])).toEqual([]);
-  await store.replay.stop();
   await store.book.close();
 });
 

@@ -1,5 +1,6 @@
 /** Drives that go away and return under writes: they are given what they missed, and nothing else is needed. */
 import { expect, test } from "bun:test";
+import type { ComparisonJob } from "../../src/background/comparison.ts";
 import { Errno } from "../../src/sys/disk.ts";
 import { codec, type KeptStore as Kept, keysOwed, keptStore as open, signal, unlike } from "./kept-store.ts";
 import { seededRng } from "./seeded.ts";
@@ -83,7 +84,7 @@ test("after a crash all drives are compared, since the latest notes may be lost"
     keysOwed: null,
   });
   await again.replay.round(signal);
-  expect({ comparesAll: again.book.comparesAll, comparisons: again.replay.comparisons }).toEqual({
+  expect({ comparesAll: again.book.comparesAll, comparisons: again.upkeep.comparison.jobs[0]?.comparisons }).toEqual({
     comparesAll: false,
     comparisons: 1,
   });
@@ -116,15 +117,18 @@ test("a drive owed more notes than the bound is compared instead", async () => {
 
 test("writes that a drive misses during its comparison stay owed", async () => {
   const disk = SimulatedDisk.create(codec, 11, DRIVES);
-  const late = { looks: 0, lift: (): void => undefined };
-  const pace = async (): Promise<void> => {
-    if (++late.looks !== 8) return;
-    late.lift = disk.fail({ prefix: "/d1", effect: Errno.EROFS });
-    await putBytes(store.pools, "k0", Buffer.alloc(5000, "late")); // k0 was compared already
+  const store = await open(disk, 11, { bytesMax: 200 });
+  const comparison = store.upkeep.comparison.jobs[0] as ComparisonJob;
+  const visit = comparison.visit.bind(comparison);
+  comparison.visit = async (entry, pass) => {
+    await visit(entry, pass);
+    if (entry.key.path !== "k0") return;
+    const lift = disk.fail({ prefix: "/d1", effect: Errno.EROFS });
+    await putBytes(store.pools, "k0", Buffer.alloc(5000, "late"));
     await store.pools.background.idle();
-    late.lift();
+    lift();
   };
-  const store: Kept = await open(disk, 11, { bytesMax: 200, pace });
+  Object.assign(comparison, { concurrency: 1 });
   await store.pools.makeBucket("bucket");
   const lift = disk.fail({ prefix: "/d1", effect: Errno.EROFS });
   for (let i = 0; i < 12; i++) await putBytes(store.pools, `k${i}`, Buffer.alloc(4000, "new"));

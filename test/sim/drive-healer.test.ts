@@ -3,12 +3,11 @@ import { afterEach, expect, test } from "bun:test";
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type HealProgress, healDrives, healDrivesLogged } from "../../src/background/drive-healer.ts";
+import { type HealProgress, healDrives } from "../../src/background/drive-healer.ts";
 import { loadCodec } from "../../src/codec/native.ts";
 import { NativePool } from "../../src/codec/pool.ts";
 import { sourceOf } from "../../src/core/byte-stream.ts";
 import type { Pools } from "../../src/erasure/pools/pools.ts";
-import { createLog } from "../../src/observe/log.ts";
 import { LOG_DEFAULTS } from "../../src/storage/commit/drive-log.ts";
 import { isMarkedForRebuild, markRebuild, unmarkRebuild } from "../../src/storage/repair/rebuild-mark.ts";
 import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
@@ -167,13 +166,10 @@ test("a replaced, empty drive is found at start and rebuilt whole, system object
   rmSync(paths[0] as string, { recursive: true });
   const { store, replaced } = await open(paths);
   expect(replaced).toEqual([0]);
-  const lines: string[] = [];
-  const log = createLog({ json: true, quiet: false, clock: realClock(), write: (line) => lines.push(line) });
-  const done = await healDrivesLogged(store, { deep: false, signal, log, clock: realClock(), what: "d1" });
+  const done = await healDrives(store, { deep: false, signal });
   expect(done).toMatchObject({ healed: 8, failed: 0, bucketsMade: 2 });
   await flushed();
   expect(paths.map(census)).toEqual(before);
-  expect(lines.map((line) => JSON.parse(line).event)).toEqual(["rebuild started", "rebuild finished"]);
   await open(paths);
   await flushed();
   expect(paths.map(census)).toEqual(before); // a restart takes nothing of it back
@@ -218,7 +214,7 @@ test("a key is found that only drives outside a listing's quorum have", async ()
   expect(statSync(join(paths[0] as string, "bkt/big/xl.meta")).isFile()).toBe(true);
 });
 
-test("a key with too few shards fails alone and is reported", async () => {
+test("a key with too few shards is counted as lost, and the others are healed", async () => {
   const paths = freshDrives();
   const store = await filled(paths);
   for (const path of paths.slice(0, 3)) {
@@ -226,14 +222,7 @@ test("a key with too few shards fails alone and is reported", async () => {
       if (entry.isDirectory()) rmSync(join(path, "bkt/big", entry.name), { recursive: true });
   }
   rmSync(join(paths[0] as string, "bkt/small"), { recursive: true });
-  const failures: string[] = [];
-  const done = await healDrives(store, {
-    deep: false,
-    signal,
-    onFailure: (bucket, path) => failures.push(`${bucket}/${path}`),
-  });
-  expect(done).toMatchObject({ healed: 1, failed: 1 });
-  expect(failures).toEqual(["bkt/big"]);
+  expect(await healDrives(store, { deep: false, signal })).toMatchObject({ healed: 1, failed: 0, lost: 1 });
 });
 
 test("an aborted walk stops", async () => {

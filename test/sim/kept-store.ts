@@ -1,5 +1,5 @@
 /** A simulated store with a book of debts and its replay, as a server has them, and looks at what drives lack. */
-import { DebtReplay } from "../../src/background/debt-replay.ts";
+import { Upkeep, type UpkeepOptions, type UpkeepSettings } from "../../src/background/upkeep.ts";
 import { loadCodec } from "../../src/codec/native.ts";
 import type { DebtBook } from "../../src/erasure/repair/debt-book.ts";
 import { inspectKey } from "../../src/erasure/repair/inspect-key.ts";
@@ -17,7 +17,9 @@ export const quietLog = createLog({ json: true, quiet: true, clock, write: () =>
 
 export interface KeptStore extends SimulatedStore {
   readonly book: DebtBook;
-  readonly replay: DebtReplay;
+  readonly upkeep: Upkeep;
+  /** Replays missed writes, and then compares the drives if that is needed. */
+  readonly replay: { round(signal: AbortSignal): Promise<void> };
 }
 export interface KeptOptions {
   /** The most bytes that the debt book may keep. */
@@ -25,8 +27,6 @@ export interface KeptOptions {
   readonly index?: IndexOptions;
   readonly without?: readonly number[];
   readonly clock?: Clock;
-  /** Before each look of a comparison. */
-  readonly pace?: () => Promise<void>;
 }
 
 export async function keptStore(disk: SimulatedDisk, seed: number, options: KeptOptions = {}): Promise<KeptStore> {
@@ -35,15 +35,33 @@ export async function keptStore(disk: SimulatedDisk, seed: number, options: Kept
   const shape = { without, ...(bytesMax === undefined ? {} : { debtBytesMax: bytesMax }) };
   const store = await simulatedStore(codec, disk, outside, shape);
   const { book } = store.kept;
-  const replay = new DebtReplay({
-    sets: [{ set: store.set, book }],
+  const upkeep = upkeepOf(store);
+  const round = async (end: AbortSignal): Promise<void> => {
+    upkeep.replay.wake("forced");
+    await upkeep.replay.round(end);
+    await upkeep.comparison.round(end);
+  };
+  return { ...store, book, upkeep, replay: { round } };
+}
+
+/** The background jobs of a server without clients. They are not started. */
+export function upkeepOf(
+  store: SimulatedStore,
+  settings: Partial<UpkeepSettings> = {},
+  deps: Partial<UpkeepOptions> = {},
+): Upkeep {
+  const scan = { scanSpeed: "fastest", scanIntervalMs: 0, scanGraceMs: 0, staleUploadMs: 2 ** 52 } as const;
+  return new Upkeep({
+    sets: store.keptSets,
     locks: store.pools.locks,
-    listBuckets: () => store.pools.listBuckets(),
-    clock: outside.clock,
     log: quietLog,
-    pace: options.pace ?? (() => Promise.resolve()),
+    lease: () => signal,
+    clockOf: () => store.set.clock,
+    load: { inFlight: 0, begun: 0 },
+    lateness: () => 0,
+    settings: { ...scan, scrubDays: 30, scrubBytesPerSecond: 2 ** 40, ...settings },
+    ...deps,
   });
-  return { ...store, book, replay };
 }
 
 /** Keys that some drive lacks, or has more of than the others. */

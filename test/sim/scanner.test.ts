@@ -2,16 +2,15 @@
 import { expect, test } from "bun:test";
 import { HealQueue } from "../../src/background/heal-queue.ts";
 import { quarantineText } from "../../src/background/quarantine-report.ts";
-import { Scanner } from "../../src/background/scanner.ts";
-import { Scrub } from "../../src/background/scrub.ts";
-import { Throttle } from "../../src/background/throttle.ts";
+import type { ScannerTotals } from "../../src/background/scanner.ts";
+import type { Upkeep } from "../../src/background/upkeep.ts";
 import { good } from "../../src/core/fan-out.ts";
 import { healKey } from "../../src/erasure/repair/heal-version.ts";
 import { restoreQuarantined } from "../../src/erasure/repair/quarantine-version.ts";
 import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
 import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
 import { Errno, Ignore, step } from "../../src/sys/disk.ts";
-import { clock, codec, type KeptStore, keptStore, quietLog, signal, unlike } from "./kept-store.ts";
+import { clock, codec, type KeptStore, keptStore, quietLog, signal, unlike, upkeepOf } from "./kept-store.ts";
 import { listQuarantine } from "./listed-quarantine.ts";
 import { MemoryTables } from "./memory-tables.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
@@ -21,21 +20,15 @@ const FOR_EVER = 2 ** 52;
 const UUID = "77777777-7777-4777-8777-777777777777";
 const BIG = Buffer.alloc(700_000, "big ");
 
-const throttle = (): Throttle =>
-  new Throttle({
-    clock,
-    signal,
-    bytesPerSecond: () => 2 ** 40,
-    looksPerSecond: () => 2 ** 40,
-    load: { inFlight: 0, begun: 0 },
-    lateness: () => 0,
-  });
-
+interface Scanner {
+  readonly totals: ScannerTotals;
+  round(signal: AbortSignal): Promise<void>;
+}
 interface Scanned extends KeptStore {
   readonly disk: SimulatedDisk;
   readonly tables: MemoryTables;
   readonly queue: HealQueue;
-  readonly scrub: Scrub;
+  readonly scrub: NonNullable<Upkeep["scrub"]>;
   scanner(graceMs?: number, staleUploadMs?: number): Scanner;
   /** One round, and the repairs that it asked for. */
   scan(graceMs?: number): Promise<Scanner["totals"]>;
@@ -54,17 +47,10 @@ async function scanned(seed: number): Promise<Scanned> {
     const how = { deep: damage.why === "shard" };
     return (await healKey(store.set, damage, store.pools.locks, how)).healed.length;
   });
-  const common = { listBuckets: () => store.pools.listBuckets(), clock, log: quietLog, throttle };
-  const scanner = (graceMs = 0, staleUploadMs = FOR_EVER): Scanner =>
-    new Scanner({
-      cares: () => new AbortController().signal,
-      ...common,
-      sets: [{ set: store.set, book: store.book }],
-      locks: store.pools.locks,
-      restMs: 0,
-      graceMs,
-      staleUploadMs,
-    });
+  const scanner = (scanGraceMs = 0, staleUploadMs = FOR_EVER): Scanner => {
+    const runner = upkeepOf(store, { scanGraceMs, staleUploadMs }).scanner;
+    return { totals: runner.jobs[0]?.totals as ScannerTotals, round: (end) => runner.round(end) };
+  };
   const scan = async (graceMs = 0): Promise<Scanner["totals"]> => {
     store.damage.length = 0;
     const one = scanner(graceMs);
@@ -73,13 +59,7 @@ async function scanned(seed: number): Promise<Scanned> {
     await queue.idle();
     return one.totals;
   };
-  const scrub = new Scrub({
-    ...common,
-    cares: () => new AbortController().signal,
-    sets: [store.set],
-    days: 30,
-    bytesPerSecond: null,
-  });
+  const scrub = store.upkeep.scrub as Scanned["scrub"];
   return { ...store, disk, tables, queue, scrub, scanner, scan };
 }
 
@@ -136,7 +116,7 @@ test("the scrub finds a flipped bit, which the scanner does not, and it is heale
   await disk.run([step.unlink(path), step.writeFile(path, content)]);
   expect((await store.scan()).damaged).toBe(0);
   await store.scrub.round(signal);
-  expect({ damaged: store.scrub.damaged, objects: store.scrub.objects }).toEqual({ damaged: 1, objects: 5 });
+  expect(store.scrub.jobs[0]?.totals).toMatchObject({ damaged: 1, objects: 5 });
   for (const damage of store.damage) store.queue.report(damage);
   await store.queue.idle();
   expect(await unlike(store, KEYS)).toEqual([]);

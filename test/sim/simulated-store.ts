@@ -49,6 +49,7 @@ export interface StoreShape {
 export interface SimulatedStore extends Pick<AssembledStore, "pools" | "background" | "close"> {
   /** The set of the first pool. */
   readonly kept: KeptSet;
+  readonly keptSets: readonly KeptSet[];
   readonly set: ErasureSet;
   readonly sets: readonly ErasureSet[];
   /** The drives of all pools as they were opened. */
@@ -111,6 +112,7 @@ export async function simulatedStore(
     background: store.background,
     close: () => store.close(),
     kept: first,
+    keptSets: store.sets,
     set: first.set,
     sets: store.sets.map(({ set }) => set),
     drives: store.sets.flatMap(({ bays }) => bays.map(({ drive }) => drive)),

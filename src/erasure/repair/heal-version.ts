@@ -35,6 +35,8 @@ export interface HealHow {
   readonly deep: boolean;
   /** Called before bytes are read for verification, to limit the pace. */
   readonly pace?: (bytes: number) => Promise<void>;
+  /** Ids of versions that are left as they are, because they are lost. */
+  readonly except?: ReadonlySet<string>;
 }
 
 /** Heals an object, a system document, or an open upload with its parts. */
@@ -170,6 +172,7 @@ export async function lackingVersions(
 ): Promise<MergedVersion[]> {
   const lacking: MergedVersion[] = [];
   for (const version of reading.merged.versions) {
+    if (how.except?.has(version.header.versionId) === true) continue;
     if (!version.holders.includes(position)) lacking.push(version);
     else if (version.header.type === 1 && (await dataState(set, reading, version, { position, how })) !== "ok")
       lacking.push(version);

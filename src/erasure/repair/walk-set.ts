@@ -37,6 +37,8 @@ export interface WalkOptions {
   readonly looksAtOnce?: number;
   /** Whether to visit a path, and what is below it. Default: all. */
   readonly enters?: (path: string) => boolean;
+  /** Called for a directory that no drive lists, which is then skipped. Default: the walk throws. */
+  readonly onUnlisted?: () => void;
 }
 
 /** Yields each directory once. Throws QuorumError when no drive lists a directory. */
@@ -54,7 +56,12 @@ async function* below(
   const base = at.directory === "" ? "" : `${at.directory}/`;
   const { bucket, looksAtOnce = 1 } = options;
   const [first, ...rest] = at.done;
-  const names = (await namesOnAll(set, bucket, at.directory)).filter((name) => options.enters?.(base + name) ?? true);
+  const listed = await namesOnAll(set, bucket, at.directory).catch((error: unknown) => {
+    if (options.onUnlisted === undefined) throw error;
+    options.onUnlisted();
+    return [];
+  });
+  const names = listed.filter((name) => options.enters?.(base + name) ?? true);
   const left = first === undefined ? names : names.filter((name) => compareKeys(name, first) >= 0);
   for (let next = 0; next < left.length; next += looksAtOnce) {
     const keys = left.slice(next, next + looksAtOnce).map((name) => ({ bucket, path: base + name }));

@@ -2,8 +2,8 @@
  * `sherd heal`: gives the drives the writes that they missed, then verifies and heals every key. Exits with 1 if a key
  * could not be healed.
  */
-import { DebtReplay } from "../../background/debt-replay.ts";
-import { healDrivesLogged } from "../../background/drive-healer.ts";
+import { type HealProgress, healDrives, RebuildLog } from "../../background/drive-healer.ts";
+import { Upkeep } from "../../background/upkeep.ts";
 import { usageOfBuckets } from "../../erasure/list/bucket-usage.ts";
 import { openStore } from "../open-store.ts";
 import { type RunCommand, refuseNodes } from "./command.ts";
@@ -14,21 +14,24 @@ export const heal: RunCommand = async ({ options, endpoints }, outside) => {
   const store = await openStore(options, endpoints, outside);
   const { pools, sets } = store;
   const { signal } = new AbortController();
-  const owed = { sets, locks: pools.locks, listBuckets: () => pools.listBuckets(), clock, log };
-  await new DebtReplay({ ...owed, pace: () => clock.yieldNow() }).round(signal);
+  const alone = { lease: () => signal, load: { inFlight: 0, begun: 0 }, lateness: () => 0, clockOf: () => clock };
+  const { replay, comparison } = new Upkeep({ ...alone, sets, locks: pools.locks, log, settings: options });
+  // A set that fails here fails in the walk below too, which reports it.
+  for (const runner of [replay, comparison]) await Promise.allSettled([runner.round(signal)]);
   // The indexes of the drives know how many objects there are, if they are complete.
   const usage = await usageOfBuckets(pools);
   const isCounted = usage.length > 0 && usage.length === (await pools.listBuckets()).length;
   const total = isCounted ? usage.reduce((sum, { objects }) => sum + objects, 0) : null;
   progress.restart();
-  const isShown = !options.json;
-  const onProgress = ({ keys }: { readonly keys: number }): void => {
-    if (isShown) progress.show({ done: keys, total, unit: "objects" });
+  const lines = new RebuildLog(log, clock, { what: "all drives" });
+  const onProgress = (at: HealProgress): void => {
+    if (options.json) lines.progress(at);
+    else progress.show({ done: at.keys, total, unit: "objects" });
   };
-  const what = "all drives";
-  const { failed } = await healDrivesLogged(pools, { deep: true, signal, log, clock, what, onProgress, isShown });
+  const done = await healDrives(pools, { deep: true, signal, log, onProgress });
   progress.end();
-  if (failed === 0) for (const set of sets) await set.markWhole();
+  lines.end(done);
+  if (done.failed === 0) for (const set of sets) await set.markWhole();
   await store.close();
-  return failed === 0 ? 0 : 1;
+  return done.failed + done.lost === 0 ? 0 : 1;
 };

@@ -2,6 +2,7 @@
  * Decrypts the ETags of objects with SSE-S3 in listings. The key index has only the encrypted ETag. Decrypting it needs
  * the version's metadata and the KMS, so that results are cached.
  */
+import { mapLimit } from "../../core/map-limit.ts";
 import type { ObjectContext } from "../context/context.ts";
 import { ObjectError } from "../context/errors.ts";
 import { openEtag } from "../context/known-etag.ts";
@@ -19,14 +20,10 @@ export async function withShownEtags(
   const sealed = [...objects.keys()].filter((i) => isSealedEtag((objects[i] as ListedObject).version.etag));
   if (sealed.length === 0) return objects;
   const out = [...objects];
-  const lanes = Array.from({ length: Math.min(LOOKUPS_AT_ONCE, sealed.length) }, async (_, lane) => {
-    for (let at = lane; at < sealed.length; at += LOOKUPS_AT_ONCE) {
-      const i = sealed[at] as number;
-      const object = objects[i] as ListedObject;
-      out[i] = { ...object, version: { ...object.version, etag: await shownOf(ctx, bucket, object) } };
-    }
+  await mapLimit(sealed, LOOKUPS_AT_ONCE, async (i) => {
+    const object = objects[i] as ListedObject;
+    out[i] = { ...object, version: { ...object.version, etag: await shownOf(ctx, bucket, object) } };
   });
-  await Promise.all(lanes);
   return out;
 }
 

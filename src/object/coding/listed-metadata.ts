@@ -2,6 +2,7 @@
  * Reads metadata of listed objects that the key index does not have, from the versions on the drives. The number of
  * concurrent reads is limited.
  */
+import { mapLimit } from "../../core/map-limit.ts";
 import type { StoredVersion } from "../../erasure/read/store.ts";
 import type { ObjectContext } from "../context/context.ts";
 import type { EncryptionInfo, ListedObject } from "../context/types.ts";
@@ -29,20 +30,11 @@ export async function listedMetadataOf(
   objects: readonly ListedObject[],
   isWanted: (object: ListedObject) => Promise<boolean>,
 ): Promise<readonly (ListedMetadata | null)[]> {
-  const found: (ListedMetadata | null)[] = objects.map(() => null);
-  let next = 0;
-  const lanes = Array.from({ length: Math.min(READS_AT_ONCE, objects.length) }, async () => {
-    while (next < objects.length) {
-      const i = next;
-      next += 1;
-      const object = objects[i] as ListedObject;
-      if (object.version.isDeleteMarker || !(await isWanted(object))) continue;
-      const version = await ctx.store.readVersion(bucket, object.key, object.version.versionId);
-      found[i] = version === null ? null : shown(version);
-    }
+  return await mapLimit(objects, READS_AT_ONCE, async (object) => {
+    if (object.version.isDeleteMarker || !(await isWanted(object))) return null;
+    const version = await ctx.store.readVersion(bucket, object.key, object.version.versionId);
+    return version === null ? null : shown(version);
   });
-  await Promise.all(lanes);
-  return found;
 }
 
 function shown({ metaUsr, metaSys, dataShards, parityShards }: StoredVersion): ListedMetadata {

@@ -11,6 +11,12 @@ import { SYSTEM_BUCKET, SYSTEM_PATHS } from "../drive/paths.ts";
 export class RebuildMarkError extends OperatingError<"CannotMark"> {}
 
 const TEXT = "this drive is being rebuilt; removing this file does not speed it up\n";
+/** The note that names one rebuild of the drive. A new mark removes it, so that the rebuild starts again. */
+export const REBUILD_ID_NOTE = "rebuild-id";
+
+function idPathOf(root: string): string {
+  return `${root}/${SYSTEM_BUCKET}/${SYSTEM_PATHS.sherd}/${REBUILD_ID_NOTE}`;
+}
 
 function pathOf(root: string): string {
   return `${root}/${SYSTEM_BUCKET}/${SYSTEM_PATHS.sherd}/rebuild`;
@@ -20,6 +26,7 @@ function pathOf(root: string): string {
 export async function markRebuild(disk: Disk, root: string): Promise<void> {
   const { error } = await disk.run([
     step.mkdirPath(pathOf(root).slice(0, -"/rebuild".length), root),
+    step.unlink(idPathOf(root), Ignore.enoent),
     step.writeFile(pathOf(root), new TextEncoder().encode(TEXT), { sync: true }),
     step.syncfs(root),
   ]);
@@ -40,7 +47,11 @@ export async function isMarkedForRebuild(disk: Disk, root: string): Promise<bool
 }
 
 export async function unmarkRebuild(disk: Disk, root: string): Promise<void> {
-  const { error } = await disk.run([step.unlink(pathOf(root), Ignore.enoent), step.syncfs(root)]);
+  const { error } = await disk.run([
+    step.unlink(pathOf(root), Ignore.enoent),
+    step.unlink(idPathOf(root), Ignore.enoent),
+    step.syncfs(root),
+  ]);
   if (error !== 0)
     throw new RebuildMarkError(
       "CannotMark",

@@ -80,8 +80,8 @@ test("every node counts a missed key once, whichever nodes wrote it, and tells p
     expect(await at.status(node)).toMatchObject({ belowFull: 16, drives: [{ position: 3, done: 0, total: 24 }] });
   at.all.network.delayMs = 20;
   const doneBy = (node: number): number =>
-    at.care(node).upkeep.replay.workOn(at.all.store(node).sets[0]?.set.drives[3] ?? null).done;
-  await at.all.time.run(() => doneBy(1) >= 4 && doneBy(2) > 0, 20_000);
+    at.care(node).upkeep.replay.jobs[0]?.workOn(at.all.store(node).sets[0]?.set.drives[3] ?? null).done ?? 0;
+  await at.all.time.run(() => doneBy(1) >= 4, 20_000);
   at.all.network.delayMs = 0.5;
   const { secondsLeft, drives } = await at.status(3);
   expect(drives[0]?.done).toBeWithin(2, 24);
@@ -124,7 +124,7 @@ test("after a loss of power, half of the nodes are ready without waiting for the
   at.all.network.delayMs = 50;
   await at.start(1, 2, 3);
   await at.all.time.pass(1_500);
-  expect(at.care(1).upkeep.replay.comparisons).toBe(0);
+  expect(at.care(1).upkeep.comparison.jobs[0]?.comparisons).toBe(0);
   expect([1, 2, 3].filter((node) => at.care(node).readiness.isReady).length).toBeGreaterThanOrEqual(2);
   at.all.network.delayMs = 0.5;
   await at.start(4);

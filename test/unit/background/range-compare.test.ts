@@ -1,8 +1,7 @@
 /** Anti-entropy by key indexes: what the hash of a range covers, and that equal ranges need no look at any key. */
 import { expect, test } from "bun:test";
-import { compareSet, RANGE_LOOKS } from "../../../src/background/range-compare.ts";
+import { RANGE_OPERATIONS, RangeComparison } from "../../../src/background/range-compare.ts";
 import { good } from "../../../src/core/fan-out.ts";
-import { processLocks } from "../../../src/core/process-locks.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { DriveOutcome } from "../../../src/storage/drive/drive.ts";
 import type { IndexRangeAnswer, IndexRangeAsked } from "../../../src/storage/drive/drive-upkeep.ts";
@@ -17,18 +16,13 @@ test("a range of a thousand keys counts for many looks, because it takes as much
   const each = (work: (drive: unknown) => Promise<unknown>): Promise<unknown[]> => Promise.all(drives.map(work));
   const set = { drives, each } as unknown as ErasureSet;
   const looks: number[] = [];
-  const compared = await compareSet(set, {
-    locks: processLocks(),
-    signal: new AbortController().signal,
-    buckets: ["bucket"],
-    pace: (count) => {
-      looks.push(count);
-      return Promise.resolve();
-    },
-    onFailure: () => undefined,
-    indexed: true,
-  });
-  expect(compared).toMatchObject({ ranges: 3, different: 0, keysHealed: 0 });
-  expect(looks).toEqual([RANGE_LOOKS, RANGE_LOOKS, RANGE_LOOKS]);
-  expect(RANGE_LOOKS).toBeGreaterThanOrEqual(10);
+  const pace = (count: number): Promise<void> => {
+    looks.push(count);
+    return Promise.resolve();
+  };
+  const comparison = new RangeComparison(set, { pace });
+  expect(await Array.fromAsync(comparison.differences("bucket"))).toEqual([]);
+  expect(comparison).toMatchObject({ ranges: 3, different: 0 });
+  expect(looks).toEqual([RANGE_OPERATIONS, RANGE_OPERATIONS, RANGE_OPERATIONS]);
+  expect(RANGE_OPERATIONS).toBeGreaterThanOrEqual(10);
 });

@@ -11,7 +11,8 @@ export interface WorkerOptions {
   readonly name: string;
   readonly clock: Clock;
   readonly log: Log;
-  readonly everyMs: number;
+  /** The pause after a round. */
+  readonly everyMs: number | (() => number);
   readonly round: (signal: AbortSignal) => Promise<void>;
 }
 
@@ -22,10 +23,6 @@ export class RoundWorker {
   private wakeUp: (() => void) | null = null;
 
   constructor(private readonly options: WorkerOptions) {}
-
-  get signal(): AbortSignal {
-    return this.stopping.signal;
-  }
 
   start(): void {
     this.running ??= this.run();
@@ -62,7 +59,8 @@ export class RoundWorker {
   private async rest(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.wakeUp = resolve;
-    const stopTimer = this.options.clock.after(this.options.everyMs, resolve);
+    const { clock, everyMs } = this.options;
+    const stopTimer = clock.after(typeof everyMs === "number" ? everyMs : everyMs(), resolve);
     await promise;
     stopTimer();
     this.wakeUp = null;

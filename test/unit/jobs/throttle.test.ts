@@ -1,6 +1,6 @@
 /** The budget of background work: paced, a tenth of it beside clients, none on a late thread. */
 import { expect, test } from "bun:test";
-import { Throttle } from "../../../src/background/throttle.ts";
+import { Throttle } from "../../../src/jobs/throttle.ts";
 import { SimulatedClock } from "../../sim/seeded.ts";
 
 function throttled() {
@@ -10,9 +10,7 @@ function throttled() {
   const ending = new AbortController();
   const throttle = new Throttle({
     clock,
-    signal: ending.signal,
-    bytesPerSecond: () => 1_000_000,
-    looksPerSecond: () => 100,
+    speed: () => ({ bytesPerSecond: 1_000_000, operationsPerSecond: 100 }),
     load,
     lateness: () => late.seconds,
   });
@@ -21,7 +19,7 @@ function throttled() {
     const run = { count: 0, isOver: false };
     const work = async (): Promise<void> => {
       while (!run.isOver) {
-        await throttle.take(1, 0);
+        await throttle.take(1, 0, ending.signal);
         run.count++;
       }
     };
@@ -54,12 +52,12 @@ test("a request that begins and ends between two looks counts for a second", asy
 
 test("the wait grows with the number of bytes, and the signal ends it", async () => {
   const { clock, ending, throttle } = throttled();
-  await throttle.take(0, 1_000_000);
+  await throttle.take(0, 1_000_000, ending.signal);
   const began = clock.elapsedMs();
-  const paid = throttle.take(0, 3_000_000).then(() => clock.elapsedMs());
+  const paid = throttle.take(0, 3_000_000, ending.signal).then(() => clock.elapsedMs());
   await clock.advance(10_000);
   expect((await paid) - began).toBeCloseTo(3_000, -2);
-  const waiting = throttle.take(0, 100_000_000);
+  const waiting = throttle.take(0, 100_000_000, ending.signal);
   ending.abort(new Error("stop"));
   const refused = expect(waiting).rejects.toThrow("stop");
   await clock.advance(1);
@@ -67,9 +65,9 @@ test("the wait grows with the number of bytes, and the signal ends it", async ()
 });
 
 test("every look waits while the thread is late", async () => {
-  const { clock, late, throttle } = throttled();
+  const { clock, late, ending, throttle } = throttled();
   late.seconds = 1;
-  const took = throttle.take(1, 0).then(() => clock.elapsedMs());
+  const took = throttle.take(1, 0, ending.signal).then(() => clock.elapsedMs());
   await clock.advance(5_000);
   expect(await took).toBeGreaterThan(200);
 });

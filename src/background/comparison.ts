@@ -1,0 +1,134 @@
+/**
+ * ComparisonJob compares the drives of a set and heals what differs, when it is not known what a drive has missed:
+ * after a crash, a long outage, or a time under MinIO. Buckets are compared by their key indexes, or walked while a
+ * drive has no complete index. System documents are not indexed and are always walked.
+ */
+import type { DebtBook } from "../erasure/repair/debt-book.ts";
+import { inspectKey } from "../erasure/repair/inspect-key.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import { isOnline } from "../erasure/set/health.ts";
+import type { Entry, Job, Pass } from "../jobs/job.ts";
+import type { JobKind } from "../jobs/runner.ts";
+import { bucketsOfSet } from "../jobs/set-buckets.ts";
+import { requireQuorum, walkBucket } from "../jobs/walk-keys.ts";
+import { type Drive, DriveError, type ObjectPath } from "../storage/drive/drive.ts";
+import { isBucketDirectory, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
+import { makeBuckets } from "./debt-replay.ts";
+import type { LeftDebts } from "./left-debts.ts";
+import { RangeComparison } from "./range-compare.ts";
+import { type RepairDeps, repairKey } from "./repair-key.ts";
+
+export const COMPARISON: JobKind = {
+  name: "compare",
+  scope: "node",
+  pollMs: 5_000,
+  speed: { operationsPerSecond: 2_000, bytesPerSecond: 2 ** 40 },
+};
+/** A walk checks after so many keys whether the indexes are complete by now. They are built much faster. */
+const INDEX_CHECK_KEYS = 10_000;
+const READ_AHEAD = 8;
+
+export interface ComparisonDeps extends RepairDeps {
+  /** Absent: no other node writes to the drives. */
+  readonly left?: LeftDebts | undefined;
+  /** True while missed writes are replayed on the set. The comparison would heal the same keys a second time. */
+  readonly isReplaying: () => boolean;
+}
+
+export class ComparisonJob implements Job {
+  readonly concurrency = 4;
+  readonly failureEvent = "a key in which drives differ cannot be healed";
+  /** Comparisons that have ended since the start of the process. */
+  comparisons = 0;
+  /** Positions of the drives that have been online since the pass began. */
+  private positions: readonly number[] = [];
+  private ranges: RangeComparison | null = null;
+
+  constructor(
+    readonly set: ErasureSet,
+    private readonly book: DebtBook,
+    private readonly deps: ComparisonDeps,
+  ) {}
+
+  /** A comparison is never resumed: the keys before its cursor may differ again after what interrupted it. */
+  due({ round }: Pass["status"]): string | null {
+    const { set, book, deps } = this;
+    const isNeeded = this.online().some((i) => book.needsComparison(i)) || deps.left?.needsComparison(set) === true;
+    if (!isNeeded || deps.isReplaying()) return null;
+    requireQuorum(set);
+    return String(round + 1);
+  }
+
+  async begin(): Promise<void> {
+    this.deps.log.info("comparing the drives of a set", { pool: this.set.poolIndex, set: this.set.setIndex });
+    await this.book.flush(); // frees the space of dropped notes for new ones
+    this.book.comparisonBegins();
+    this.positions = this.online();
+  }
+
+  async *entries(pass: Pass): AsyncGenerator<Entry> {
+    const pace: Pass["pace"] = (operations) => {
+      this.dropOffline();
+      return pass.pace(operations);
+    };
+    const watched = { signal: pass.signal, status: pass.status, pace };
+    const ranges = new RangeComparison(this.set, watched);
+    this.ranges = ranges;
+    const buckets = await bucketsOfSet(this.set);
+    const certain = buckets.filter(({ isCertain }) => isCertain).map(({ name }) => name);
+    for (const position of this.positions) await makeBuckets(this.set.drives[position] as Drive, certain);
+    yield* walkBucket(this.set, watched, { bucket: SYSTEM_BUCKET, path: "" });
+    for (const { name } of buckets) if (isBucketDirectory(name)) yield* this.entriesOf(name, ranges, watched);
+    requireQuorum(this.set);
+  }
+
+  private async *entriesOf(bucket: string, ranges: RangeComparison, pass: Pass): AsyncGenerator<Entry> {
+    if (yield* ranges.differences(bucket)) return;
+    let walked = 0;
+    for await (const entry of walkBucket(this.set, pass, { bucket, path: "" }, { readAhead: READ_AHEAD })) {
+      yield entry;
+      if (++walked % INDEX_CHECK_KEYS === 0 && (await ranges.isIndexed(bucket)) && (yield* ranges.differences(bucket)))
+        return;
+    }
+  }
+
+  /** What a drive still lacks afterwards becomes a missed write, so that the drive counts as behind until it has it. */
+  async visit({ key }: Entry, { status }: Pass): Promise<void> {
+    try {
+      const { healed, lacking } = await repairKey(this.set, key, this.deps, { deep: false });
+      if (healed.length > 0) status.found++;
+      this.owe(key, lacking);
+    } catch (error) {
+      if (error instanceof DriveError) this.owe(key, (await inspectKey(this.set, key, { deep: false })).lacking);
+      throw error;
+    }
+  }
+
+  async end({ status }: Pass): Promise<void> {
+    const { set, book, deps } = this;
+    this.dropOffline();
+    this.comparisons++;
+    book.compared(this.positions);
+    deps.left?.compared(set);
+    await book.flush();
+    deps.log.info("drives of a set compared", {
+      pool: set.poolIndex,
+      set: set.setIndex,
+      ranges: this.ranges?.ranges ?? 0,
+      different: this.ranges?.different ?? 0,
+      keysHealed: status.found,
+      keysFailed: status.failed.length + status.dropped,
+      drives: this.positions.length,
+    });
+  }
+
+  private owe(key: ObjectPath, positions: readonly number[]): void {
+    if (positions.length > 0) this.book.owe({ key, stamp: this.set.clock.nowNs(), removed: [] }, positions);
+  }
+  private online(): readonly number[] {
+    return this.set.present().filter((position) => isOnline(this.set.drives[position] ?? null));
+  }
+  private dropOffline(): void {
+    this.positions = this.positions.filter((position) => isOnline(this.set.drives[position] ?? null));
+  }
+}

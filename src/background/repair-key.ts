@@ -1,0 +1,51 @@
+/** repairKey: the heal that all background work uses. A lost version does not fail it, nor the key's other versions. */
+import type { Locks } from "../core/locks.ts";
+import { QuorumError } from "../core/quorum-error.ts";
+import { findLost, type LostVersion } from "../erasure/repair/find-lost.ts";
+import { type HealHow, healKey } from "../erasure/repair/heal-version.ts";
+import type { HealOutcome } from "../erasure/set/damage.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import { isOnline } from "../erasure/set/health.ts";
+import type { Log } from "../observe/log.ts";
+import type { ObjectPath } from "../storage/drive/drive.ts";
+import { isUploadKey } from "../storage/drive/paths.ts";
+
+const NOTHING_TO_HEAL: HealOutcome = { healed: [], lacking: [], silent: [], isUndecided: false, bytes: 0 };
+
+export interface RepairDeps {
+  readonly locks: Locks;
+  readonly log: Log;
+}
+export interface Repaired extends HealOutcome {
+  readonly lost: readonly LostVersion[];
+}
+
+/** Throws DriveError or QuorumError if a later attempt may succeed. */
+export async function repairKey(set: ErasureSet, key: ObjectPath, deps: RepairDeps, how: HealHow): Promise<Repaired> {
+  try {
+    return { ...(await healKey(set, key, deps.locks, how)), lost: [] };
+  } catch (error) {
+    if (error instanceof QuorumError && isUploadKey(key)) return await repairUploadAgain(set, key, deps);
+    const lost = error instanceof QuorumError ? await findLost(set, key) : null;
+    if (lost === null) throw error;
+    const hasNoVerdict = lost.length === 0 ? await isOnNoDrive(set, key) : lost[0]?.versionId === "";
+    if (hasNoVerdict) return { ...NOTHING_TO_HEAL, lost };
+    // If nothing is lost, another node may have replaced the shards that the first attempt read.
+    const except = new Set(lost.map(({ versionId }) => versionId));
+    return { ...(await healKey(set, key, deps.locks, { ...how, except })), lost };
+  }
+}
+
+/** A part that lacks shards while all drives are online is lost. Its client can send it again, so it is no failure. */
+async function repairUploadAgain(set: ErasureSet, key: ObjectPath, { locks }: RepairDeps): Promise<Repaired> {
+  try {
+    return { ...(await healKey(set, key, locks, { deep: false })), lost: [] };
+  } catch (error) {
+    if (error instanceof QuorumError && set.drives.every(isOnline)) return { ...NOTHING_TO_HEAL, lost: [] };
+    throw error;
+  }
+}
+
+async function isOnNoDrive(set: ErasureSet, key: ObjectPath): Promise<boolean> {
+  return (await set.each((drive) => drive.read(key))).every((read) => read.ok && read.value.meta === null);
+}

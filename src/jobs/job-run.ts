@@ -1,0 +1,132 @@
+/**
+ * JobRun: one stretch of work of a job on its set. It visits entries concurrently, keeps the cursor behind the oldest
+ * visit in flight, retries failed keys when their backoff has passed, and saves the status at checkpoints.
+ */
+import { forEachLimit } from "../core/map-limit.ts";
+import { messageOf } from "../core/message-of.ts";
+import type { ObjectPath } from "../storage/drive/drive.ts";
+import type { Clock } from "../sys/clock.ts";
+import { forgetFailure, noteFailure, untilRetry } from "./failed-keys.ts";
+import type { Deadline, Entry, Job, Pass } from "./job.ts";
+import { emptyStatus, type JobStatus, nextPass, saveStatus } from "./status.ts";
+import { floorOf, NO_FLOOR, type Throttle } from "./throttle.ts";
+import { walkKeys } from "./walk-keys.ts";
+
+const CHECKPOINT_MS = 30_000;
+
+/** The part of a Job that a single pass needs. */
+export type PassJob = Omit<Job, "due" | "idle">;
+
+export interface JobRunDeps {
+  readonly signal: AbortSignal;
+  /** Null: full speed. */
+  readonly throttle: Throttle | null;
+  /** The note in which the status is saved. Null: it stays in memory. */
+  readonly note: string | null;
+  readonly onFailure: (key: ObjectPath, error: unknown) => void;
+}
+
+/** Makes one pass at full speed and saves nothing, for work that an operator waits for. */
+export async function runOnce(job: PassJob, deps: Pick<JobRunDeps, "signal" | "onFailure">): Promise<JobStatus> {
+  const status = nextPass(emptyStatus(), "", job.set.clock.nowMs());
+  await new JobRun(job, status, { ...deps, throttle: null, note: null }).finishPass();
+  return status;
+}
+
+export class JobRun implements Pass {
+  readonly signal: AbortSignal;
+  private readonly clock: Clock;
+  private deadline: Deadline | null = null;
+  private checkpointMs: number;
+  private isAtCheckpoint = false;
+
+  constructor(
+    private readonly job: PassJob,
+    readonly status: JobStatus,
+    private readonly deps: JobRunDeps,
+  ) {
+    this.signal = deps.signal;
+    this.clock = job.set.clock;
+    this.checkpointMs = this.clock.elapsedMs();
+  }
+
+  async pace(operations: number, bytes = 0): Promise<void> {
+    const { signal, status, deadline } = this;
+    signal.throwIfAborted();
+    const floor = deadline === null ? NO_FLOOR : floorOf(deadline, status, this.clock.nowMs());
+    await this.deps.throttle?.take(operations, bytes, signal, floor);
+    status.operations += operations;
+    status.bytes += bytes;
+  }
+
+  /** Goes on from the cursor to the end. Throws on abort and if the entries cannot be listed; the cursor is saved. */
+  async finishPass(): Promise<void> {
+    const { job, status } = this;
+    try {
+      this.deadline = (await job.deadline?.()) ?? null;
+      await job.begin?.(this);
+      await this.visitAll(job.entries?.(this) ?? walkKeys(job.set, this));
+      await job.end?.(this);
+      Object.assign(status, { bucket: "", path: "", endedMs: this.clock.nowMs() });
+    } finally {
+      await this.save();
+    }
+  }
+
+  /** Visits the failed keys whose backoff has passed. */
+  async retry(): Promise<void> {
+    const nowMs = this.clock.nowMs();
+    const due = this.status.failed.filter((failed) => untilRetry(failed, nowMs) === 0);
+    if (due.length === 0) return;
+    await forEachLimit(due, this.job.concurrency, async ({ bucket, path }) => {
+      await this.pace(1);
+      await this.visit({ key: { bucket, path } });
+    });
+    await this.save();
+  }
+
+  private async visitAll(entries: Iterable<Entry> | AsyncIterable<Entry>): Promise<void> {
+    const { status } = this;
+    /** For each visit in flight, oldest first: the entry before it. */
+    const running = new Map<Entry, ObjectPath>();
+    let newest: ObjectPath = { bucket: status.bucket, path: status.path };
+    await forEachLimit(entries, this.job.concurrency, async (entry) => {
+      running.set(entry, newest);
+      newest = entry.key;
+      await this.visit(entry);
+      running.delete(entry);
+      const { bucket, path } = running.values().next().value ?? newest;
+      status.bucket = bucket;
+      status.path = path;
+      if (entry.isObject !== false) status.keys++;
+      if (!this.isAtCheckpoint && this.clock.elapsedMs() - this.checkpointMs >= CHECKPOINT_MS) await this.checkpoint();
+    });
+    this.signal.throwIfAborted();
+  }
+
+  private async visit(entry: Entry): Promise<void> {
+    this.signal.throwIfAborted();
+    try {
+      await this.job.visit(entry, this);
+      forgetFailure(this.status, entry.key);
+    } catch (error) {
+      this.signal.throwIfAborted();
+      // Without a saved status nobody would retry the key.
+      if (this.deps.note !== null) noteFailure(this.status, entry.key, messageOf(error), this.clock.nowMs());
+      this.deps.onFailure(entry.key, error);
+    }
+  }
+
+  private async checkpoint(): Promise<void> {
+    this.isAtCheckpoint = true;
+    await this.save();
+    await this.retry();
+    this.deadline = (await this.job.deadline?.()) ?? null;
+    this.checkpointMs = this.clock.elapsedMs();
+    this.isAtCheckpoint = false;
+  }
+
+  private async save(): Promise<void> {
+    if (this.deps.note !== null) await saveStatus(this.job.set, this.deps.note, this.status);
+  }
+}

@@ -1,0 +1,70 @@
+/**
+ * What a background job supplies to the runner (ADR 0060). A Job object works on one erasure set. It says when a pass
+ * is due and what to do with a key; the runner does the rest.
+ */
+import type { DriveLook } from "../erasure/repair/walk-set.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import type { ObjectPath } from "../storage/drive/drive.ts";
+import type { JobStatus } from "./status.ts";
+
+/** One unit of work. A retry of a failed entry has only the key. */
+export interface Entry {
+  /** An empty path stands for the bucket itself. */
+  readonly key: ObjectPath;
+  /** False: a bucket or a directory without an object. */
+  readonly isObject?: boolean;
+  /** What the walk saw on each drive, by position. */
+  readonly looks?: readonly (DriveLook | null)[];
+}
+
+/** What the runner gives a job while it works. */
+export interface Pass {
+  /** Aborts when the server stops or the lease is lost. */
+  readonly signal: AbortSignal;
+  /** The job adds to `found` and keeps `firstSeen`. The other fields belong to the runner. */
+  readonly status: JobStatus;
+  /** Waits until so many more operations and bytes are allowed, and counts the bytes. Throws on abort. */
+  pace(operations: number, bytes?: number): Promise<void>;
+}
+
+/** Rates on an idle node. The sets that run at the same time share them. */
+export interface Speed {
+  readonly operationsPerSecond: number;
+  readonly bytesPerSecond: number;
+}
+
+/** A pass with a deadline runs as fast as the deadline needs, whatever its Speed and the load of clients. */
+export interface Deadline {
+  /** Counted from the start of the pass. */
+  readonly withinMs: number;
+  /** The bytes that the whole pass will announce to `pace`. */
+  readonly bytes: number;
+  /** An operator's limit, which goes before the deadline. */
+  readonly bytesPerSecondMax: number;
+}
+
+export interface Job {
+  readonly set: ErasureSet;
+  /** Entries that are visited at the same time. */
+  readonly concurrency: number;
+  /** The log event for an entry that failed. Absent: the job reports failures itself. */
+  readonly failureEvent?: string;
+
+  /**
+   * The id of the pass that should run now; null = none. An unfinished pass with the same id goes on at its cursor,
+   * otherwise a new one starts. `isForced`: the caller of `wake` asked for a pass ahead of its time.
+   */
+  due(status: JobStatus, isForced: boolean): string | null | Promise<string | null>;
+  /** Called before a pass starts or goes on. */
+  begin?(pass: Pass): Promise<void> | void;
+  /** The entries after the cursor in `pass.status`. Default: every object of the set. An error suspends the pass. */
+  entries?(pass: Pass): Iterable<Entry> | AsyncIterable<Entry>;
+  /** Must be idempotent. If it throws, the key is retried with backoff and the pass goes on. */
+  visit(entry: Entry, pass: Pass): Promise<void>;
+  /** Called after the last entry. If it throws, it is called again before the pass counts as ended. */
+  end?(pass: Pass): Promise<void> | void;
+  /** Called whenever the runner has done what is due: a pass, retries, or nothing. */
+  idle?(status: JobStatus): Promise<void> | void;
+  /** Asked again at each checkpoint, because the set may grow. */
+  deadline?(): Promise<Deadline>;
+}

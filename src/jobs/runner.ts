@@ -1,0 +1,197 @@
+/**
+ * JobRunner runs one kind of job on every erasure set (ADR 0060). It owns the lease, the status record, the throttle
+ * and the schedule. Each set has a loop of its own, so that a set that is slow or has no quorum delays no other.
+ */
+import { messageOf } from "../core/message-of.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import type { Log } from "../observe/log.ts";
+import type { ObjectPath } from "../storage/drive/drive.ts";
+import type { Clock } from "../sys/clock.ts";
+import { backoffMs, untilRetry } from "./failed-keys.ts";
+import type { Job, Speed } from "./job.ts";
+import { JobRun } from "./job-run.ts";
+import { emptyStatus, type JobStatus, loadStatus, nextPass } from "./status.ts";
+import { type ClientLoadFacts, Throttle } from "./throttle.ts";
+import { ToldCauses } from "./told-causes.ts";
+import { RoundWorker } from "./worker.ts";
+
+const NEVER = new AbortController().signal;
+
+/** What is the same for a job on all sets. */
+export interface JobKind {
+  /** Names the job in logs and metrics, and the folder of its status. */
+  readonly name: string;
+  /**
+   * "leased": the node that holds the set's lease runs it, and another goes on from its status. "node": every node runs
+   * it, with a status of its own. "memory": as "node", but the job has its own durable list of work; the status is not
+   * saved and failed keys are not retried.
+   */
+  readonly scope: "leased" | "node" | "memory";
+  /** How often `Job.due` is asked. */
+  readonly pollMs: number;
+  /** Null: full speed. */
+  readonly speed: Speed | null;
+}
+
+export interface RunnerDeps {
+  /** A signal that aborts when this node loses the set's lease. Null: it does not hold the lease now. */
+  readonly lease: (set: ErasureSet) => AbortSignal | null;
+  /** A view of the clock whose long turns are reported under the name of the job. */
+  readonly clockOf: (job: string) => Clock;
+  readonly log: Log;
+  readonly load: ClientLoadFacts;
+  /** Returns how late the JavaScript thread is, in seconds. */
+  readonly lateness: () => number;
+}
+
+export class JobRunner<J extends Job> {
+  readonly loops: readonly SetLoop<J>[];
+
+  constructor(
+    readonly kind: JobKind,
+    readonly jobs: readonly J[],
+    deps: RunnerDeps,
+  ) {
+    const share = (): number => 1 / Math.max(1, this.loops?.filter(({ isRunning }) => isRunning).length ?? 1);
+    this.loops = jobs.map((job) => new SetLoop(kind, job, deps, share));
+  }
+
+  on(set: ErasureSet): SetLoop<J> | undefined {
+    return this.loops.find(({ job }) => job.set === set);
+  }
+  start(): void {
+    for (const loop of this.loops) loop.start();
+  }
+  /** See `SetLoop.wake`. */
+  wake(how?: "forced"): void {
+    for (const loop of this.loops) loop.wake(how);
+  }
+  async stop(): Promise<void> {
+    await Promise.all(this.loops.map((loop) => loop.stop()));
+  }
+
+  /** Does what is due on every set, without the loops. Throws the first error, when all sets have ended. */
+  async round(signal: AbortSignal): Promise<void> {
+    for (const outcome of await Promise.allSettled(this.loops.map((loop) => loop.round(signal))))
+      if (outcome.status === "rejected") throw outcome.reason;
+  }
+}
+
+/** A job on one set. */
+export class SetLoop<J extends Job> {
+  /** Null until it is loaded, and while another node has the lease. */
+  status: JobStatus | null = null;
+  /** True during a pass. */
+  isRunning = false;
+  /** Why the job cannot go on; "" = it can. */
+  error = "";
+  private errors = 0;
+  private isForced = false;
+  private lease: AbortSignal | null = null;
+  private readonly clock: Clock;
+  private readonly worker: RoundWorker;
+  private readonly throttle: Throttle | null;
+  private readonly causes: ToldCauses;
+  private readonly note: string | null;
+
+  /** `share`: the part of the job's speed that this set may use now. */
+  constructor(
+    private readonly kind: JobKind,
+    readonly job: J,
+    private readonly deps: RunnerDeps,
+    share: () => number,
+  ) {
+    const { name, scope, speed } = kind;
+    const clock = deps.clockOf(name);
+    this.clock = clock;
+    this.causes = new ToldCauses(clock);
+    const everyMs = (): number => this.pauseMs();
+    this.worker = new RoundWorker({ name, clock, log: deps.log, everyMs, round: (signal) => this.logged(signal) });
+    this.throttle = speed === null ? null : new Throttle({ ...deps, clock, speed: () => scaled(speed, share()) });
+    const folder = scope === "leased" ? name : `${name}-${job.set.resources.stamps.node}`;
+    this.note = scope === "memory" ? null : `${folder}/position.json`;
+  }
+
+  start(): void {
+    this.worker.start();
+  }
+  /** Asks the job at once whether a pass is due. "forced": also ends all backoffs, and tells `Job.due` so. */
+  wake(how?: "forced"): void {
+    this.isForced ||= how === "forced";
+    this.worker.wake();
+  }
+  stop(): Promise<void> {
+    return this.worker.stop();
+  }
+
+  /** Runs the pass and the retries that are due, if this node may. */
+  async round(stop: AbortSignal): Promise<void> {
+    const lease = this.kind.scope === "leased" ? this.deps.lease(this.job.set) : NEVER;
+    if (this.lease?.aborted === true) this.status = null; // another node may have moved the cursor
+    this.lease = lease;
+    if (lease === null) return;
+    try {
+      await this.work(lease === NEVER ? stop : AbortSignal.any([lease, stop]));
+    } catch (error) {
+      if (!lease.aborted || stop.aborted) throw error;
+    }
+  }
+
+  private async work(signal: AbortSignal): Promise<void> {
+    const { job, note, throttle } = this;
+    this.status ??= note === null ? emptyStatus() : await loadStatus(job.set, note);
+    const { isForced } = this;
+    this.isForced = false;
+    if (isForced) for (const failed of this.status.failed) failed.retryMs = 0;
+    const id = await job.due(this.status, isForced);
+    const isResumed = this.status.round > 0 && this.status.endedMs === null && this.status.id === id;
+    if (id !== null && !isResumed) this.status = nextPass(this.status, id, this.clock.nowMs());
+    const onFailure = (key: ObjectPath, error: unknown): void => this.failed(key, error);
+    const run = new JobRun(job, this.status, { signal, throttle, note, onFailure });
+    if (id !== null) {
+      this.isRunning = true;
+      await run.finishPass().finally(() => {
+        this.isRunning = false;
+      });
+    }
+    await run.retry();
+    await job.idle?.(this.status);
+  }
+
+  /** A round whose error is logged once, however often it is repeated. */
+  private async logged(signal: AbortSignal): Promise<void> {
+    try {
+      await this.round(signal);
+      this.error = "";
+      this.errors = 0;
+    } catch (error) {
+      if (signal.aborted) return;
+      const message = messageOf(error);
+      if (message !== this.error) this.deps.log.warn("a background job is suspended", { ...this.place, message });
+      this.error = message;
+      this.errors++;
+    }
+  }
+
+  private pauseMs(): number {
+    const { pollMs } = this.kind;
+    if (this.errors > 0) return Math.min(pollMs, backoffMs(this.errors));
+    const nowMs = this.clock.nowMs();
+    const failed = this.lease?.aborted === false ? (this.status?.failed ?? []) : [];
+    return Math.min(pollMs, ...failed.map((key) => untilRetry(key, nowMs)));
+  }
+
+  private failed({ bucket, path }: ObjectPath, error: unknown): void {
+    const { failureEvent } = this.job;
+    if (failureEvent !== undefined && this.causes.isNews(failureEvent))
+      this.deps.log.warn(failureEvent, { ...this.place, bucket, key: path, message: messageOf(error) });
+  }
+
+  private get place(): { readonly job: string; readonly pool: number; readonly set: number } {
+    return { job: this.kind.name, pool: this.job.set.poolIndex, set: this.job.set.setIndex };
+  }
+}
+
+function scaled({ operationsPerSecond, bytesPerSecond }: Speed, share: number): Speed {
+  return { operationsPerSecond: operationsPerSecond * share, bytesPerSecond: bytesPerSecond * share };
+}

@@ -1,0 +1,29 @@
+/** The buckets of one erasure set, so that work on a set does not depend on any other set. */
+import { compareKeys } from "../core/key-order.ts";
+import { QuorumError } from "../core/quorum-error.ts";
+import { askDrives } from "../erasure/set/ask-drives.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+
+export interface SetBucket {
+  readonly name: string;
+  /** False: it exists only if drives that are offline or being rebuilt had it too. */
+  readonly isCertain: boolean;
+}
+
+/** Every bucket that exists or may exist, in key order. Throws QuorumError if fewer than half of the drives answer. */
+export async function bucketsOfSet(set: ErasureSet): Promise<readonly SetBucket[]> {
+  const needed = Math.ceil(set.size / 2);
+  const listed = await askDrives(set, {
+    needed,
+    ofAll: true,
+    ask: (drive) => drive.listBuckets(),
+    told: (outcome) => (outcome.ok ? outcome.value : null),
+  });
+  const answers = listed.length;
+  if (answers < needed)
+    throw new QuorumError("ReadQuorum", `${answers} of ${needed} needed drives list the buckets`, { answers, needed });
+  return [...Map.groupBy(listed.flat(), ({ name }) => name)]
+    .filter(([, votes]) => votes.length + set.size - answers >= needed)
+    .map(([name, votes]) => ({ name, isCertain: votes.length >= needed }))
+    .sort((a, b) => compareKeys(a.name, b.name));
+}

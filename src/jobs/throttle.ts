@@ -1,0 +1,89 @@
+/**
+ * Throttle paces one job on one set, in operations and bytes per second. While clients are served, and for a second
+ * afterwards, the job gets a tenth of its speed. While the JavaScript thread is late, each step rests LATE_REST_MS.
+ * Neither takes the job below the speed that its deadline needs.
+ */
+import { TokenBucket } from "../core/token-bucket.ts";
+import type { Clock } from "../sys/clock.ts";
+import type { Deadline, Speed } from "./job.ts";
+import type { JobStatus } from "./status.ts";
+
+const LATE_SECONDS = 0.05;
+const LATE_REST_MS = 250;
+const BUSY_SHARE = 0.1;
+const BUSY_MS = 1_000;
+/** A pass aims at this share of its deadline. The rest is for restarts, outages and wrong estimates. */
+const AIM = 0.8;
+/** A pass that is behind runs at most this many times its even speed, so that it does not take the drives over. */
+const CATCH_UP_MAX = 4;
+
+/** Numbers of clients' requests: in flight, and started so far. */
+export interface ClientLoadFacts {
+  readonly inFlight: number;
+  readonly begun: number;
+}
+export interface ThrottleOptions {
+  readonly clock: Clock;
+  readonly speed: () => Speed;
+  readonly load: ClientLoadFacts;
+  /** Returns how late the JavaScript thread is, in seconds. */
+  readonly lateness: () => number;
+}
+
+/** The least speed that meets a deadline. */
+export interface Floor extends Speed {
+  readonly isBehind: boolean;
+}
+export const NO_FLOOR: Floor = { operationsPerSecond: 0, bytesPerSecond: 0, isBehind: false };
+
+/** The operations of a pass are estimated from the previous pass, or else from the bytes that are left. */
+export function floorOf({ withinMs, bytes, bytesPerSecondMax }: Deadline, status: JobStatus, nowMs: number): Floor {
+  const seconds = (AIM * withinMs) / 1000;
+  const spent = Math.max(0, nowMs - status.startedMs) / 1000;
+  const rate = (total: number, done: number): number => {
+    const even = total / seconds;
+    return spent >= seconds
+      ? CATCH_UP_MAX * even
+      : Math.min(CATCH_UP_MAX * even, Math.max(even, (total - done) / (seconds - spent)));
+  };
+  const extrapolated = status.bytes > 0 ? (status.operations * bytes) / status.bytes : 0;
+  // Operations must not be what holds the pass up: they are spread unevenly, and their number is a guess.
+  const operations = 2 * Math.max(status.lastOperations, extrapolated);
+  return {
+    operationsPerSecond: rate(operations, status.operations),
+    bytesPerSecond: Math.min(bytesPerSecondMax, rate(bytes, status.bytes)),
+    isBehind: status.bytes < (bytes * spent) / seconds,
+  };
+}
+
+export class Throttle {
+  private readonly bytes: TokenBucket;
+  private readonly operations: TokenBucket;
+  private begun = 0;
+  private busyUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(private readonly options: ThrottleOptions) {
+    const now = options.clock.elapsedMs();
+    const { bytesPerSecond, operationsPerSecond } = options.speed();
+    this.bytes = new TokenBucket(bytesPerSecond, now);
+    this.operations = new TokenBucket(operationsPerSecond, now);
+  }
+
+  /** Waits until the work may be done. Called before it. Throws the signal's reason when it aborts. */
+  async take(operations: number, bytes: number, signal: AbortSignal, floor = NO_FLOOR): Promise<void> {
+    const { clock, load, lateness } = this.options;
+    signal.throwIfAborted();
+    if (lateness() > LATE_SECONDS && !floor.isBehind) await clock.sleep(LATE_REST_MS, signal);
+    const now = clock.elapsedMs();
+    if (load.inFlight > 0 || load.begun !== this.begun) this.busyUntilMs = now + BUSY_MS;
+    this.begun = load.begun;
+    const share = now < this.busyUntilMs ? BUSY_SHARE : 1;
+    const speed = this.options.speed();
+    const rate = (of: keyof Speed): number => Math.max(floor[of], speed[of] * share);
+    const ms = Math.max(
+      operations > 0 ? this.operations.spend(operations, rate("operationsPerSecond"), now) : 0,
+      bytes > 0 ? this.bytes.spend(bytes, rate("bytesPerSecond"), now) : 0,
+    );
+    if (ms > 0) await clock.sleep(ms, signal);
+  }
+}

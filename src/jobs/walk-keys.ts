@@ -1,0 +1,81 @@
+/**
+ * walkKeys: the entries of one erasure set after a cursor: system documents and open uploads, then the buckets. It
+ * lists the union of all drives, because an empty drive in a quorum could hide a key that another drive lacks too.
+ */
+import { compareKeys } from "../core/key-order.ts";
+import { QuorumError } from "../core/quorum-error.ts";
+import { POOL_META_PATH } from "../erasure/pools/pool-meta.ts";
+import { walkSet } from "../erasure/repair/walk-set.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import { isOnline } from "../erasure/set/health.ts";
+import { HEALED_SYSTEM_FOLDERS, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
+import type { Entry, Pass } from "./job.ts";
+import { bucketsOfSet } from "./set-buckets.ts";
+
+/** What is erasure-coded in the system bucket. Its other files belong to one drive. */
+const SYSTEM_ROOTS: readonly string[] = [...HEALED_SYSTEM_FOLDERS, POOL_META_PATH];
+
+export interface WalkKeysOptions {
+  /** Also yield each bucket, before its keys. */
+  readonly buckets?: boolean;
+  /** Also yield directories without an object. */
+  readonly directories?: boolean;
+  /** Directories that are read ahead. Default: 1, so that `Entry.looks` is fresh. */
+  readonly readAhead?: number;
+  readonly afterBucket?: (bucket: string) => Promise<void>;
+}
+
+/** Throws QuorumError when the set has no quorum, and on abort. */
+export async function* walkKeys(set: ErasureSet, pass: Pass, options: WalkKeysOptions = {}): AsyncGenerator<Entry> {
+  const { bucket: atBucket, path: atPath } = pass.status;
+  const buckets = await bucketsOfSet(set);
+  const isInBuckets = atBucket !== "" && atBucket !== SYSTEM_BUCKET;
+  if (!isInBuckets) yield* walkBucket(set, pass, { bucket: SYSTEM_BUCKET, path: atPath }, options);
+  for (const { name: bucket, isCertain } of buckets) {
+    if (isInBuckets && compareKeys(bucket, atBucket) < 0) continue;
+    if (options.buckets === true && isCertain) yield { key: { bucket, path: "" }, isObject: false };
+    yield* walkBucket(set, pass, { bucket, path: bucket === atBucket ? atPath : "" }, options);
+    await options.afterBucket?.(bucket);
+  }
+}
+
+/** The entries of one bucket after `after.path`. */
+export async function* walkBucket(
+  set: ErasureSet,
+  pass: Pass,
+  { bucket, path: after }: Entry["key"],
+  { directories = false, readAhead = 1 }: WalkKeysOptions = {},
+): AsyncGenerator<Entry> {
+  const visits = walkSet(set, {
+    bucket,
+    directory: "",
+    after,
+    pace: () => pass.pace(1),
+    looksAtOnce: readAhead,
+    enters: (path) => bucket !== SYSTEM_BUCKET || SYSTEM_ROOTS.includes(path.split("/", 1)[0] as string),
+    // A directory that no drive can list must not keep the pass from the ones behind it.
+    onUnlisted: () => {
+      requireQuorum(set);
+      pass.status.found++;
+    },
+  });
+  for await (const visit of visits) {
+    requireQuorum(set);
+    if (visit.isObject || directories) yield visit;
+  }
+  requireQuorum(set);
+}
+
+/**
+ * Throws QuorumError unless the set can be read. Checked after each listing: while only an empty drive answers, a
+ * bucket looks empty, and the cursor would pass keys that were never seen.
+ */
+export function requireQuorum(set: ErasureSet): void {
+  const online = set.present().filter((position) => isOnline(set.drives[position] ?? null));
+  const complete = online.filter((position) => !set.rebuilding.has(position)).length;
+  if (online.length >= set.dataShards && 2 * complete >= set.size) return;
+  throw new QuorumError(
+    "ReadQuorum",
+    `no read quorum: ${online.length} of ${set.size} drives are online, ${complete} of them complete`,
+  );
+}

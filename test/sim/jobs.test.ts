@@ -1,0 +1,211 @@
+/** Background jobs on several sets and pools, in virtual time: deadlines, independence of sets, cursors and retries. */
+import { expect, spyOn, test } from "bun:test";
+import type { RebuildJob } from "../../src/background/rebuild.ts";
+import type { Upkeep } from "../../src/background/upkeep.ts";
+import { good } from "../../src/core/fan-out.ts";
+import { inspectKey } from "../../src/erasure/repair/inspect-key.ts";
+import type { ErasureSet } from "../../src/erasure/set/erasure-set.ts";
+import { FAILED_KEYS_MAX } from "../../src/jobs/failed-keys.ts";
+import type { Entry, Job } from "../../src/jobs/job.ts";
+import { JobRunner } from "../../src/jobs/runner.ts";
+import type { Drive } from "../../src/storage/drive/drive.ts";
+import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
+import { quietLog, signal, upkeepOf } from "./kept-store.ts";
+import { getBytes, putBytes } from "./simulated-store.ts";
+import { BIG, SHAPES, TimedStore } from "./timed-store.ts";
+
+const DAY_MS = 86_400_000;
+const BUSY = { load: { inFlight: 1, begun: 0 } };
+const KEYS = Array.from({ length: 12 }, (_, i) => `k${String(i).padStart(2, "0")}`);
+
+function runnerOf(at: TimedStore, jobs: readonly Job[], lateness = 0): JobRunner<Job> {
+  const speed = { operationsPerSecond: 2_000, bytesPerSecond: 262_144 };
+  const deps = { ...BUSY, lease: () => signal, clockOf: () => at.clock, log: quietLog, lateness: () => lateness };
+  return new JobRunner({ name: "test", scope: "leased", pollMs: DAY_MS, speed }, jobs, deps);
+}
+/** A job with one pass over made-up keys. */
+function jobOver(set: ErasureSet, count: number, visit: Job["visit"]): Job {
+  const all = Array.from({ length: count }, (_, i) => ({ key: { bucket: "b", path: String(i).padStart(4, "0") } }));
+  return {
+    set,
+    concurrency: 4,
+    due: ({ endedMs }) => (endedMs === null ? "" : null),
+    entries: ({ status }) => all.filter(({ key }) => key.path > status.path),
+    visit,
+  };
+}
+function rebuildOf(upkeep: Upkeep, set = 0): RebuildJob {
+  return upkeep.rebuild.jobs[set] as RebuildJob;
+}
+
+test.each([0, 1])("four sets of 1 PB meet a deadline of 30 days under load, %i s late", async (lateness) => {
+  const at = await TimedStore.open(SHAPES["two pools of two sets"]);
+  const deadline = { withinMs: 30 * DAY_MS, bytes: 1e15, bytesPerSecondMax: Number.POSITIVE_INFINITY };
+  const jobs = at.store.sets.map((set) => ({
+    ...jobOver(set, 40, (_, pass) => pass.pace(1, 1e15 / 40)),
+    deadline: () => Promise.resolve(deadline),
+  }));
+  await at.time.finish(runnerOf(at, jobs, lateness).round(signal), 30 * DAY_MS);
+  expect(at.time.now / DAY_MS).toBeWithin(20, 28);
+});
+
+test.each(["two sets", "two pools"] as const)("the scrub of %s keeps its period under load", async (shape) => {
+  const at = await TimedStore.open(SHAPES[shape]);
+  for (const key of KEYS) await at.run(putBytes(at.store.pools, key, BIG));
+  for (const set of at.store.sets) {
+    const usedBytes = ((await at.keysIn(set, KEYS)).length * BIG.length) / 2;
+    for (const drive of set.drives)
+      Object.assign(drive as Drive, { space: () => Promise.resolve(good({ usedBytes })) });
+  }
+  // At the speed that a small set has under load, a pass would take minutes.
+  const { scrub } = upkeepOf(at.store, { scrubDays: 20_000 / DAY_MS, scrubBytesPerSecond: null }, BUSY);
+  scrub?.start();
+  await at.time.pass(20_000);
+  expect(scrub?.jobs.map(({ totals }) => totals.rounds)).toEqual([1, 1]);
+  expect(scrub?.jobs.reduce((sum, { totals }) => sum + totals.bytes, 0)).toBeGreaterThanOrEqual(
+    2 * KEYS.length * BIG.length,
+  );
+  await at.time.pass(40_000);
+  for (const { totals } of scrub?.jobs ?? []) expect(totals.rounds).toBeGreaterThanOrEqual(2);
+  await at.run(scrub?.stop());
+});
+
+test.each(["two sets", "two pools"] as const)(
+  "of %s, the first has no quorum and the second is kept up",
+  async (shape) => {
+    const at = await TimedStore.open(SHAPES[shape]);
+    for (const key of KEYS) await at.run(putBytes(at.store.pools, key, Buffer.alloc(900)));
+    const keys = await at.keysIn(at.store.sets[1] as ErasureSet, KEYS);
+    expect(keys).not.toEqual([]);
+    await at.restart(["/d5"]);
+    const [first, second] = at.store.keptSets;
+    for (const bay of first?.bays.slice(0, 3) ?? []) bay.guard.takeOut();
+    second?.book.owe({ key: { bucket: "bucket", path: keys[0] as string }, stamp: 1n, removed: [] }, [1]);
+    const upkeep = upkeepOf(at.store, { scanIntervalMs: DAY_MS });
+    upkeep.start();
+    await at.time.pass(1_000);
+    expect([second?.set.rebuilding.size, second?.book.owes(1)]).toEqual([0, false]);
+    for (const path of keys)
+      expect(
+        (await at.run(inspectKey(second?.set as ErasureSet, { bucket: "bucket", path }, { deep: true }))).lacking,
+      ).toEqual([]);
+    for (const runner of [upkeep.scanner, upkeep.scrub]) {
+      expect(runner?.jobs.map(({ totals }) => totals.rounds)).toEqual([0, 1]);
+      expect(runner?.loops.map(({ error }) => error !== "")).toEqual([true, false]);
+    }
+    await at.run(upkeep.stop());
+  },
+);
+
+test("a lost version holds up neither a rebuild, nor a replay, nor the other versions of its key", async () => {
+  const at = await TimedStore.open(SHAPES["one set"]);
+  const [lost, kept] = ["11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"];
+  await at.run(putBytes(at.store.pools, "k", BIG, lost));
+  await at.removeShards("k", ["/d1", "/d2"]);
+  await at.run(putBytes(at.store.pools, "k", BIG, kept));
+  await at.restart(["/d3"]);
+  const key = { bucket: "bucket", path: "k" };
+  at.store.kept.book.owe({ key, stamp: 1n, removed: [] }, [2]);
+  const upkeep = upkeepOf(at.store);
+  await at.run(upkeep.rebuild.round(signal));
+  await at.run(upkeep.replay.round(signal));
+  expect([at.store.set.rebuilding.size, at.store.kept.book.owes(2)]).toEqual([0, false]);
+  expect(rebuildOf(upkeep).progress).toMatchObject({ lost: 1, failed: 0 });
+  const state = await at.run(at.store.set.drives[2]?.read(key));
+  expect(state?.ok === true && XlMeta.decode(state.value.meta as Uint8Array).find(kept)).toBeDefined();
+  at.store.kept.bays[0]?.guard.takeOut();
+  expect(await at.run(getBytes(at.store.pools, "absent"))).toBeNull();
+});
+
+test("an object that an offline drive can save keeps the rebuild open, and is retried alone after a restart", async () => {
+  const at = await TimedStore.open(SHAPES["one set"]);
+  for (const key of KEYS) await at.run(putBytes(at.store.pools, key, key === "k05" ? BIG : Buffer.alloc(900)));
+  await at.removeShards("k05", ["/d1"]);
+  await at.restart(["/d3"]);
+  at.store.kept.bays[1]?.guard.takeOut();
+  const first = upkeepOf(at.store);
+  await at.run(first.rebuild.round(signal));
+  expect(first.rebuild.loops[0]?.status?.failed).toMatchObject([{ path: "k05", attempts: 1 }]);
+  expect(at.store.set.rebuilding.size).toBe(1);
+  await at.restart();
+  await at.time.pass(5_000);
+  const second = upkeepOf(at.store);
+  await at.run(second.rebuild.round(signal));
+  expect([rebuildOf(second).progress.keys, at.store.set.rebuilding.size]).toEqual([1, 0]);
+  expect((await at.run(inspectKey(at.store.set, { bucket: "bucket", path: "k05" }, { deep: true }))).lacking).toEqual(
+    [],
+  );
+});
+
+test.each(["the same drive", "another empty drive"])("an interrupted rebuild, continued on %s", async (which) => {
+  const at = await TimedStore.open(SHAPES["one set"]);
+  for (const key of KEYS) await at.run(putBytes(at.store.pools, key, Buffer.alloc(900)));
+  await at.restart(["/d3"]);
+  const first = upkeepOf(at.store);
+  const stop = new AbortController();
+  const visit = rebuildOf(first).visit.bind(rebuildOf(first));
+  rebuildOf(first).visit = async (entry: Entry) => {
+    if (entry.key.path === "k09") stop.abort(new Error("stopped"));
+    await visit(entry);
+  };
+  expect(await at.run(first.rebuild.round(stop.signal).catch(String))).toContain("stopped");
+  await at.restart(which === "the same drive" ? [] : ["/d3"]);
+  const second = upkeepOf(at.store);
+  const visits = spyOn(rebuildOf(second), "visit");
+  await at.run(second.rebuild.round(signal));
+  expect(visits.mock.calls.some(([{ key }]) => key.path === "k00")).toBe(which !== "the same drive");
+  expect(at.store.set.rebuilding.size).toBe(0);
+  for (const path of KEYS)
+    expect((await at.run(inspectKey(at.store.set, { bucket: "bucket", path }, { deep: true }))).lacking).toEqual([]);
+});
+
+test("a rebuild does not end while the other drives are offline and the buckets look empty", async () => {
+  const at = await TimedStore.open(SHAPES["one set"]);
+  await at.run(putBytes(at.store.pools, "k", Buffer.alloc(900)));
+  await at.restart(["/d4"]);
+  const upkeep = upkeepOf(at.store);
+  const entries = rebuildOf(upkeep).entries.bind(rebuildOf(upkeep));
+  rebuildOf(upkeep).entries = async function* (pass) {
+    for await (const entry of entries(pass)) {
+      if (entry.key.path === "") for (const bay of at.store.kept.bays.slice(0, 3)) bay.guard.takeOut();
+      yield entry;
+    }
+  };
+  expect(await at.run(upkeep.rebuild.round(signal).catch(String))).toContain("no read quorum");
+  expect(at.store.set.rebuilding.size).toBe(1);
+});
+
+test("the cursor stays behind a slow visit, so that a restart skips nothing", async () => {
+  const at = await TimedStore.open(SHAPES["one set"]);
+  const slow = jobOver(at.store.set, 20, ({ key }, pass) =>
+    at.clock.sleep(key.path === "0005" ? DAY_MS : 10, pass.signal),
+  );
+  const first = runnerOf(at, [slow]);
+  first.start();
+  await at.time.pass(1_000);
+  await at.run(first.stop());
+  const seen: string[] = [];
+  const noting = jobOver(at.store.set, 20, ({ key }) => Promise.resolve(void seen.push(key.path)));
+  await at.run(runnerOf(at, [noting]).round(signal));
+  expect([seen[0], seen.length]).toEqual(["0005", 15]);
+});
+
+test("a failed key is retried with a backoff that doubles, and the list of failed keys is bounded", async () => {
+  const at = await TimedStore.open(SHAPES["two sets"]);
+  const [one, other] = at.store.sets as [ErasureSet, ErasureSet];
+  const seconds: number[] = [];
+  const flaky = jobOver(one, 1, () =>
+    seconds.push(Math.round(at.time.now / 1000)) < 5 ? Promise.reject(new Error("no")) : Promise.resolve(),
+  );
+  const runner = runnerOf(at, [flaky, jobOver(other, 300, () => Promise.reject(new Error("never")))]);
+  runner.start();
+  await at.time.pass(1_000);
+  expect(runner.loops[1]?.status).toMatchObject({
+    failed: { length: FAILED_KEYS_MAX },
+    dropped: 300 - FAILED_KEYS_MAX,
+  });
+  await at.run(runner.loops[1]?.stop());
+  await at.time.pass(200_000);
+  expect([seconds, runner.loops[0]?.status?.failed]).toEqual([[0, 5, 15, 35, 75], []]);
+  await at.run(runner.stop());
+});
