@@ -24,16 +24,24 @@ import { expiryOfNew, expiryOfVersion } from "./context/expiry.ts";
 import { etagForConditions } from "./context/known-etag.ts";
 import { checkKey } from "./context/names.ts";
 import { encryptionKind } from "./context/object-key.ts";
-import type { Checksum, ChecksumType, CompleteUploadRequest, PutObjectResult } from "./context/types.ts";
+import type { Checksum, ChecksumType, CompleteUploadRequest, PutObjectResult, VersionInfo } from "./context/types.ts";
 import { BUCKET_CREATED_KEY } from "./context/upload-owner.ts";
-import { ACTUAL_SIZE_KEY } from "./context/version-info.ts";
+import { ACTUAL_SIZE_KEY, actualSize } from "./context/version-info.ts";
 import { openObject } from "./get-object.ts";
-import { CHECKSUM_KEY, CHECKSUM_TYPE_KEY, OWN_CHECKSUM_KEY, uploadChecksum, uploadOf } from "./multipart.ts";
+import {
+  CHECKSUM_KEY,
+  CHECKSUM_TYPE_KEY,
+  noSuchUpload,
+  OWN_CHECKSUM_KEY,
+  uploadChecksum,
+  uploadOf,
+} from "./multipart.ts";
 import { demandReplaceable, readsForWrite } from "./object-lock.ts";
 import { demandConditions, NULL_VERSION, OBJECT_BYTES_MAX } from "./put-object.ts";
 import { beginWrite } from "./write-version.ts";
 
 const PART_BYTES_MIN = 5 * 1024 * 1024;
+const HEX = /^(?:[0-9a-f]{2})+$/;
 
 interface DeclaredChecksum {
   readonly algorithm: ChecksumName;
@@ -50,21 +58,44 @@ export async function completeUpload(ctx: ObjectContext, request: CompleteUpload
     const { key, uploadId } = request;
     const version = await ctx.store.completedVersion(bucket.name, key, uploadId);
     if (version === null) throw error;
+    if (!isMadeOf(version, request)) throw noSuchUpload(request);
     return await answerAgain(ctx, bucket, request, version);
   }
+}
+
+/** Whether the request lists exactly the parts of the version. Any other one is not a retry, and its upload is gone. */
+function isMadeOf(version: StoredVersion, { parts, objectSizeBytes }: CompleteUploadRequest): boolean {
+  return (
+    parts.length === version.parts.length &&
+    parts.every(({ partNumber, etag }, i) => partNumber === version.parts[i]?.number && HEX.test(etag)) &&
+    multipartEtag(parts) === version.metaUsr.get("etag") &&
+    (objectSizeBytes === null || objectSizeBytes === actualSize(version))
+  );
+}
+
+/** Whether the request states a checksum that the object, or one of its parts, does not have. */
+function hasOtherChecksums({ checksum, partChecksums }: VersionInfo, request: CompleteUploadRequest): boolean {
+  const differs = (given: CompleteUploadRequest["checksum"], stored: string | undefined): boolean =>
+    stored !== undefined && given?.algorithm === checksum?.algorithm && given?.value.replace(/-\d+$/, "") !== stored;
+  return (
+    differs(request.checksum, checksum?.value) ||
+    request.parts.some((part, i) => differs(part.checksum, partChecksums[i]))
+  );
 }
 
 /** The answer of the request that made the version. Without the client's key it has no checksum of SSE-C objects. */
 async function answerAgain(
   ctx: ObjectContext,
   bucket: Bucket,
-  { key, customerKey }: CompleteUploadRequest,
+  request: CompleteUploadRequest,
   version: StoredVersion,
 ): Promise<PutObjectResult> {
+  const { key, customerKey } = request;
   const { versionId, modTimeNs, metaSys } = version;
   const isClosed = encryptionKind(metaSys) === "SSE-C" && customerKey === undefined;
   const asked = { bucket: bucket.name, key, versionId, customerKey, conditions: {}, withoutContent: true };
   await using opened = isClosed ? null : await openObject(ctx, asked);
+  if (opened !== null && hasOtherChecksums(opened.info, request)) throw noSuchUpload(request);
   return {
     etag: version.metaUsr.get("etag") ?? "",
     versionId: versionId === NULL_VERSION ? null : versionId,
@@ -210,7 +241,7 @@ function demandPartChecksum(
     );
 }
 
-function multipartEtag(parts: readonly UploadPart[]): string {
+function multipartEtag(parts: readonly { readonly etag: string }[]): string {
   const hash = createHash("md5");
   for (const part of parts) hash.update(Buffer.from(part.etag, "hex"));
   return `${hash.digest("hex")}-${parts.length}`;

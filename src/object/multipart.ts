@@ -118,7 +118,7 @@ export async function uploadOf(
   return state;
 }
 
-function noSuchUpload({ uploadId }: { readonly uploadId: string }): ObjectError {
+export function noSuchUpload({ uploadId }: { readonly uploadId: string }): ObjectError {
   return new ObjectError(
     "NoSuchUpload",
     "The specified multipart upload does not exist. The upload ID may be invalid, or the upload may have been aborted or completed.",

@@ -232,3 +232,19 @@ test("a request with only one of uploadId and partNumber does not touch the obje
   expect((await s3.call("DELETE", "/bucket/half", { query: "partNumber=1" })).status).toBe(501);
   expect((await s3.call("GET", "/bucket/half")).text).toBe("safe");
 });
+
+test("only the same Complete is answered again", async () => {
+  const id = await beginUpload(s3, "/bucket/once");
+  const part = { number: 1, etag: (await upload("/bucket/once", id, 1, "x")).headers.get("etag") ?? "" };
+  expect((await complete("/bucket/once", id, [part])).status).toBe(200);
+  const others = [
+    await complete("/bucket/once", id, [{ ...part, number: 7 }]),
+    await complete("/bucket/once", id, [{ ...part, etag: md5("y").toString("hex") }]),
+    await complete("/bucket/once", id, [part, { ...part, number: 2 }]),
+    await complete("/bucket/once", id, []),
+    await complete("/bucket/once", id, [part], { "x-amz-mp-object-size": "2" }),
+    await complete("/bucket/once", id, [part], { "x-amz-checksum-crc64nvme": "AAAAAAAAAAA=" }),
+  ];
+  expect(others.map(({ code }) => code)).toEqual(others.map(() => "NoSuchUpload"));
+  expect((await complete("/bucket/once", id, [part], { "if-none-match": "*" })).status).toBe(200);
+});
