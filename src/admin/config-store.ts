@@ -17,6 +17,7 @@ import {
 } from "./config-text.ts";
 import { checkedValue, demandComplete } from "./config-values.ts";
 import { AdminError } from "./errors.ts";
+import { ignoredConfiguration } from "./ignored-settings.ts";
 
 const PATH = "config/config.json";
 const HISTORY = "config/history/";
@@ -45,6 +46,12 @@ export class ConfigStore {
   /** Returns the effective values of every target. The default target is always among them. */
   async effective(subSystem: string): Promise<ReadonlyMap<string, ReadonlyMap<string, string>>> {
     return this.effectiveOf(await this.load(), subSystem);
+  }
+
+  /** Names the stored settings that have no effect here. */
+  async ignored(): Promise<readonly string[]> {
+    const bytes = await this.options.documents.read(PATH);
+    return bytes === null ? [] : ignoredConfiguration(parsedDocument(bytes));
   }
 
   private effectiveOf(all: Stored, subSystem: string): ReadonlyMap<string, ReadonlyMap<string, string>> {

@@ -14,6 +14,7 @@ import type { Kms } from "../kms/kms.ts";
 import { ObjectError } from "../object/context/errors.ts";
 import { isBucketName } from "../object/context/names.ts";
 import { openObjectKey } from "../object/context/object-key.ts";
+import { IGNORED_DOCUMENTS, ignoredBucketSettings, ignoredConfiguration } from "./ignored-settings.ts";
 import { adviseIdentities } from "./takeover-identities.ts";
 import { type Sample, sampleOf } from "./takeover-sample.ts";
 
@@ -37,11 +38,12 @@ export interface Advice {
   readonly obstacles: readonly string[];
 }
 
-const WITHOUT_EFFECT = {
-  replication: "replication",
-  targets: "targets of replication",
-  notification: "notifications",
-} as const;
+/** Ignored settings without which the server would let in other people than MinIO did. */
+const OBSTACLES: ReadonlyMap<string, string> = new Map([
+  ["policy_plugin", "a policy plug-in decides who may do what (policy_plugin); without it more would be allowed"],
+  ["policy_opa", "an OPA server decides who may do what (policy_opa); without it more would be allowed"],
+  ["etcd", "users and policies are kept in etcd, where this release does not read them"],
+]);
 
 /** The newest release of MinIO whose drives were tried. */
 const TRIED_MS = Date.parse("2025-10-16T00:00:00Z");
@@ -51,6 +53,8 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
   const obstacles: string[] = [];
   const { files, sets, seal, rootUser, poolArguments } = takeover;
   const config = await configurationOf(takeover, obstacles);
+  for (const [path, words] of IGNORED_DOCUMENTS)
+    if (sets.flat().some((drive) => files.names(`${drive}/.minio.sys/${path}`).includes("xl.meta"))) config.push(words);
   if (config.length > 0) notes.push(`stored and without effect here: ${config.join(", ")}`);
   const away = awayPools(poolsOf(takeover), poolArguments);
   if (away.length > 0)
@@ -136,21 +140,9 @@ async function configurationOf({ codec, files, sets, seal }: Takeover, obstacles
     obstacles.push(`users and settings cannot be read: ${why}${more}`);
     return [];
   }
-  const enabled = Object.entries((config ?? {}) as Readonly<Record<string, unknown>>).flatMap(([name, targets]) =>
-    isEnabled(targets) ? [name] : [],
-  );
-  if (enabled.includes("policy_plugin"))
-    obstacles.push("a policy plug-in decides who may do what (policy_plugin); without it more would be allowed");
-  return enabled.filter((name) => /^(?:notify|logger|audit|lambda|callhome|subnet|identity_plugin)/.test(name));
-}
-
-/** Whether a sub-system is enabled. MinIO stores a list of keys and values for each target. */
-function isEnabled(targets: unknown): boolean {
-  const text = JSON.stringify(targets ?? null);
-  return (
-    /"key":"enable","value":"on"|"key":"(?:endpoint|url)","value":"[^"]/.test(text) &&
-    !/"key":"enable","value":"off"/.test(text)
-  );
+  const ignored = ignoredConfiguration(config);
+  for (const [name, why] of OBSTACLES) if (ignored.includes(name)) obstacles.push(why);
+  return ignored.filter((name) => !OBSTACLES.has(name));
 }
 
 function documentOf(
@@ -178,23 +170,8 @@ function bucketsOf({ files, sets }: Takeover): string[] {
   return [...new Set(found)].sort();
 }
 
-function unusedSettings(takeover: Takeover, bucket: string): string[] {
+function unusedSettings(takeover: Takeover, bucket: string): readonly string[] {
+  const names = takeover.sets.flat().flatMap((drive) => takeover.files.names(`${drive}/.minio.sys/buckets/${bucket}`));
   const document = documentOf(takeover, `buckets/${bucket}/.metadata.bin`);
-  if (document === null) return [];
-  const { documents } = decodeBucketMetadata(document);
-  const unused = Object.entries(WITHOUT_EFFECT).flatMap(([name, words]) =>
-    isEmpty(documents[name as keyof typeof WITHOUT_EFFECT]) ? [] : [words],
-  );
-  return new TextDecoder().decode(documents.lifecycle).includes("Transition>") ? [...unused, "moves to tiers"] : unused;
-}
-
-/** Whether the setting is empty: an XML document without content, or an empty list of targets. */
-function isEmpty(document: Uint8Array): boolean {
-  const text = new TextDecoder().decode(document).trim();
-  return (
-    text === "" ||
-    text === "null" ||
-    /^\{"Targets":(?:null|\[\])\}$/i.test(text) ||
-    /^<(\w+)[^>]*(?:\/>|><\/\1>)$/.test(text)
-  );
+  return ignoredBucketSettings(document === null ? null : decodeBucketMetadata(document), names);
 }

@@ -35,6 +35,7 @@ import {
   type OwnDocuments,
   withDocument,
 } from "./metadata-format.ts";
+import { withLegacyLock } from "./object-lock.ts";
 import { decodeOwnDocuments, encodeOwnDocuments, ownDocumentsPath } from "./own-documents.ts";
 import { parseStoredVersioning, type Versioning } from "./versioning.ts";
 
@@ -438,7 +439,7 @@ export class BucketCatalog {
     const directoryNs = hasTime ? null : await this.store.statBucket(name);
     if (stored === null && directoryNs === null) return null;
     const createdNs = hasTime ? stored.created : (directoryNs ?? 0n);
-    const metadata = stored ?? newBucketMetadata(name, createdNs);
+    const metadata = stored === null ? newBucketMetadata(name, createdNs) : withLegacyLock(stored);
     const storedCreated = stored?.created ?? GO_ZERO_TIME;
     const ownBytes = await this.readOwnDocuments(name, metadata);
     const own: OwnDocuments = ownBytes === null ? new Map() : decodeOwnDocuments(ownBytes, storedCreated);

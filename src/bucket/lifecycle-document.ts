@@ -21,6 +21,7 @@ const RULES_MAX = 1000;
 const ID_MAX = 255;
 const DAYS_MAX = 2_147_483_647;
 const NEWER_MAX = 100_000;
+const CONDITIONS = ["Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan"];
 const DAY_MS = 86_400_000;
 
 /** Checks a client's document and returns it as it is stored. `newId` makes ids for rules without one. */
@@ -58,14 +59,16 @@ export async function readStoredLifecycle(
   }
 }
 
-/** The rules of a stored document that can be parsed. */
-export function storedRules(root: XmlElement): readonly LifecycleRule[] {
+/** The rules of a stored document that can be parsed. `onSkipped` gets the id of each other one, and the reason. */
+export function storedRules(root: XmlElement, onSkipped?: (id: string, why: string) => void): readonly LifecycleRule[] {
   return allChildren(root, "Rule").flatMap((element) => {
+    const id = textOf(element, "ID") ?? "";
     try {
-      return [ruleOf(element, textOf(element, "ID") ?? "")];
+      return [ruleOf(element, id)];
     } catch (error) {
-      if (error instanceof DocumentError) return [];
-      throw error;
+      if (!(error instanceof DocumentError)) throw error;
+      onSkipped?.(id, error.message);
+      return [];
     }
   });
 }
@@ -177,6 +180,9 @@ function filterOf(rule: XmlElement): LifecycleFilter {
     throw malformed("A filter with several conditions needs an And.");
   if (all !== undefined && filter.children.length > 1) throw malformed("Conditions must be inside of And.");
   const from = all ?? filter;
+  // Ignoring a condition would make the rule expire more than its author meant.
+  const unknown = from.children.find(({ name }) => !CONDITIONS.includes(name));
+  if (unknown !== undefined) throw malformed(`A filter has no condition ${unknown.name.slice(0, 64)}.`);
   const tags = allChildren(from, "Tag").map((tag) => {
     const key = firstChild(tag, "Key")?.text ?? "";
     if (key === "" || key.length > 128) throw malformed("The key of a filter's tag is missing or too long.");
@@ -188,7 +194,9 @@ function filterOf(rule: XmlElement): LifecycleFilter {
   const smallerThan = numberIn(from, "ObjectSizeLessThan", 1, Number.MAX_SAFE_INTEGER);
   if (largerThan !== null && smallerThan !== null && largerThan >= smallerThan)
     throw new DocumentError("InvalidRequest", "'ObjectSizeLessThan' has to be larger than 'ObjectSizeGreaterThan'.");
-  return { prefix: firstChild(from, "Prefix")?.text ?? "", tags, largerThan, smallerThan };
+  // Until September 2024 MinIO stored the Prefix of older clients beside an empty Filter. That Prefix wins there.
+  const prefix = firstChild(rule, "Prefix")?.text || (firstChild(from, "Prefix")?.text ?? "");
+  return { prefix, tags, largerThan, smallerThan };
 }
 
 function invalid(message: string): DocumentError {

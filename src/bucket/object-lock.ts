@@ -2,9 +2,12 @@
  * Object lock: retention and legal hold of a version, and the default retention of a bucket. Times are in ms since
  * 1970. Source: docs/s3.md §4.11, docs/format.md §5.10.
  */
+
 import { firstChild, textOf, type XmlElement } from "../core/xml.ts";
 import { DocumentError, malformed } from "./document-error.ts";
+import type { BucketMetadataFile } from "./metadata-format.ts";
 import { storedDocument } from "./stored-document.ts";
+import { NEVER_VERSIONED, storedVersioning } from "./versioning.ts";
 
 export const LOCK_MODE_KEY = "x-amz-object-lock-mode";
 export const LOCK_UNTIL_KEY = "x-amz-object-lock-retain-until-date";
@@ -170,4 +173,14 @@ export function mayChangeRetention(
   if (untilMs <= nowMs) return true;
   const grows = next !== null && next.mode === current.mode && Date.parse(next.until) >= untilMs;
   return grows || (current.mode === "GOVERNANCE" && bypass);
+}
+
+/** Translates the field `LockEnabled` of 2020, which stood for object lock and versioning, into their documents. */
+export function withLegacyLock(metadata: BucketMetadataFile): BucketMetadataFile {
+  if (!metadata.lockEnabled) return metadata;
+  const { documents } = metadata;
+  const objectLock =
+    documents.objectLock.length > 0 ? documents.objectLock : storedLockConfiguration({ retention: null });
+  const versioning = storedVersioning({ ...NEVER_VERSIONED, status: "Enabled" });
+  return { ...metadata, lockEnabled: false, documents: { ...documents, objectLock, versioning } };
 }

@@ -2,6 +2,7 @@
 
 import { judgeIdentityEnvironment } from "../admin/identity-environment.ts";
 import { openIdentities } from "../admin/open-identities.ts";
+import { hasTiers, logIgnoredSettings } from "../admin/takeover-notice.ts";
 import { CertificateWatch, certificatesOf } from "../background/certificate-watch.ts";
 import { BucketCatalog } from "../bucket/catalog.ts";
 import { reachableHost } from "../config/option-values.ts";
@@ -35,12 +36,12 @@ import { type OpenedStore, type Outside, openStore, startCodec } from "./open-st
 
 const HEADER_BYTES_MAX = 64 * 1024;
 
-function objectContext(
+async function objectContext(
   options: ServerOptions,
   store: OpenedStore,
   kms: Kms | null,
   { clock, rng, log }: Outside,
-): ObjectContext {
+): Promise<ObjectContext> {
   const { codec, native, resources } = store;
   const means = { codec, jobs: native, rng: resources.rng, lanes: resources.digests, senders: resources.senders, kms };
   return {
@@ -51,6 +52,7 @@ function objectContext(
     rng,
     region: options.region,
     ending: processLocks(),
+    hasTiers: await hasTiers(store.pools),
     quotas: new QuotaLedger(),
     defaultChecksum: options.defaultChecksum ? "CRC64NVME" : null,
     transforms: newTransforms(means, options, [resources.readBlocks]),
@@ -109,7 +111,10 @@ export async function startServer(
   });
   const store = await openStore(options, endpoints, outside, { codec, native }, neighbours);
   returns.listen(() => store.returns.emit());
-  const objects = objectContext(options, store, kms, { ...outside, clock: namedWaits(withSharedTurns(clock), work) });
+  const objects = await objectContext(options, store, kms, {
+    ...outside,
+    clock: namedWaits(withSharedTurns(clock), work),
+  });
   await makeInitialBuckets(objects, options.initialBuckets, log);
   const identities = await openIdentities({
     pools: store.pools,
@@ -136,6 +141,8 @@ export async function startServer(
   const http = open(handlerAt, identities.providers.certificates);
   const watch = certificates === null ? null : watchCertificates(certificates, http, outside);
   care.start();
+  const stopping = new AbortController();
+  const notice = logIgnoredSettings({ store: store.pools, config: identities.config, clock, log }, stopping.signal);
 
   return {
     url: `${scheme}://${reachableHost(options.address)}:${http.port}`,

@@ -15,7 +15,7 @@ import { type Content, contentOf } from "./coding/content.ts";
 import { type PipedContent, pipeContent } from "./coding/pipe-content.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { ObjectError } from "./context/errors.ts";
-import { expiryOfVersion } from "./context/expiry.ts";
+import { expiryOfVersion, isExpired } from "./context/expiry.ts";
 import { checkKey } from "./context/names.ts";
 import { encryptionKind } from "./context/object-key.ts";
 import type {
@@ -74,10 +74,9 @@ async function openBase(ctx: ObjectContext, bucket: Bucket, request: AppendObjec
   if (reader === null) return absent(null);
   const { version } = reader;
   try {
-    const due = expiryOfVersion(ctx, bucket, request.key, version);
-    if (version.isDeleteMarker || (due !== null && due.atMs <= ctx.clock.nowMs())) {
+    if (version.isDeleteMarker || isExpired(ctx, expiryOfVersion(ctx, bucket, request.key, version))) {
       await reader[Symbol.asyncDispose]();
-      return absent(version);
+      return absent(version.isDeleteMarker ? version : null);
     }
     const { encryption } = request;
     if (encryption !== undefined && encryption.kind !== encryptionKind(version.metaSys))

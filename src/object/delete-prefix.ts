@@ -9,6 +9,7 @@ import type { ListedKey } from "../erasure/read/store.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { checkKey } from "./context/names.ts";
 import type { ObjectTarget } from "./context/types.ts";
+import { refuseIfInTier } from "./context/version-info.ts";
 import { deleteObject } from "./delete-object.ts";
 
 const KEYS_AT_ONCE = 1000;
@@ -29,20 +30,33 @@ export interface DeletePrefixRequest extends ObjectTarget {
 
 export async function deletePrefix(ctx: ObjectContext, request: DeletePrefixRequest): Promise<void> {
   await bucketOf(ctx, request.bucket);
+  if (request.key !== "") checkKey(request.key);
+  // Checked first, so that a request that cannot finish deletes nothing.
+  if (ctx.hasTiers) for await (const keys of pages(ctx, request)) await refuseTiered(ctx, request.bucket, keys);
+  for await (const keys of pages(ctx, request)) await removeAll(ctx, request, keys);
+}
+
+async function* pages(ctx: ObjectContext, request: DeletePrefixRequest): AsyncGenerator<readonly ListedKey[]> {
   const { key } = request;
   const isFolder = key === "" || key.endsWith("/");
-  if (key !== "") checkKey(key);
   if (!isFolder) {
     const [first] = (await page(ctx, request, { prefix: key, after: "", limit: 1 })).entries;
-    if (first?.key === key) await removeAll(ctx, request, [first]);
+    if (first?.key === key) yield [first];
   }
   const prefix = isFolder ? key : `${key}/`;
   for (let after = ""; ; ) {
     const { entries, isTruncated, next } = await page(ctx, request, { prefix, after, limit: KEYS_AT_ONCE });
-    await removeAll(ctx, request, entries);
+    yield entries;
     if (!isTruncated) return;
     after = next;
   }
+}
+
+/** A listing shows the name of a version's tier as its storage class. */
+async function refuseTiered(ctx: ObjectContext, bucket: string, keys: readonly ListedKey[]): Promise<void> {
+  for (const { key, versions } of keys)
+    for (const { versionId, storageClass } of versions)
+      if (storageClass !== "STANDARD") refuseIfInTier(await ctx.store.readVersion(bucket, key, versionId));
 }
 
 function page(

@@ -4,10 +4,12 @@
  */
 import type { Bucket } from "../bucket/catalog.ts";
 import { QuorumError } from "../core/quorum-error.ts";
-import type { CommitRequest, Committed, Remains, Store, StoredVersion } from "../erasure/read/store.ts";
+import type { CommitRequest, Committed, Remains, Store, StoredVersion, VersionLookup } from "../erasure/read/store.ts";
 import { noSuchBucket, type ObjectContext } from "./context/context.ts";
+import { expiryOfVersion, isExpired } from "./context/expiry.ts";
 import { NO_ROOM, type Room, takeRoom } from "./context/quota.ts";
 import type { Caller, ObjectTarget } from "./context/types.ts";
+import { refuseIfInTier } from "./context/version-info.ts";
 
 /** A change of one version of a key. */
 export interface VersionChange {
@@ -71,13 +73,15 @@ export class VersionWrite implements Disposable {
       this.ctx.store.commit({
         bucket,
         key,
-        reads,
+        reads: reads === "none" && this.ctx.hasTiers ? "latest" : reads,
         isPlainRemoval,
         signal: by.signal,
-        decide(current, versionOf) {
+        decide: (current, versionOf) => {
           if (reads !== "none") before = current;
-          const change = decide(current, versionOf);
-          if (change !== null) kind = change.kind;
+          const change = decide(reads === "latest" ? this.unlessExpired(current) : (before ?? null), versionOf);
+          if (change === null) return null;
+          kind = change.kind;
+          if (kind !== "patch") this.protectTier(change.versionId, current, versionOf);
           return change;
         },
       });
@@ -94,13 +98,27 @@ export class VersionWrite implements Disposable {
       this.ctx.store.completeUpload({
         ...upload,
         signal: by.signal,
-        check(current, versionOf) {
+        readsLatest: upload.readsLatest || this.ctx.hasTiers,
+        check: (current, versionOf) => {
           if (upload.readsLatest) before = current;
-          upload.check(current, versionOf);
+          upload.check(this.unlessExpired(before ?? null), versionOf);
+          this.protectTier(upload.versionId, current, versionOf);
         },
       });
     const after = await commit().catch((error: unknown) => this.again(error, commit));
     return { bucket: this.bucket, key, by, kind: "put", before, after };
+  }
+
+  /** A version that readers no longer see does not exist for conditions and changes of metadata either. */
+  private unlessExpired(latest: StoredVersion | null): StoredVersion | null {
+    if (latest === null) return null;
+    return isExpired(this.ctx, expiryOfVersion(this.ctx, this.bucket, this.target.key, latest)) ? null : latest;
+  }
+
+  /** Throws if removing or replacing the version with this id would orphan data in a remote tier. */
+  private protectTier(versionId: string, current: StoredVersion | null, versionOf: VersionLookup): void {
+    if (current?.versionId === versionId) refuseIfInTier(current);
+    else if (this.ctx.hasTiers) refuseIfInTier(versionOf(versionId));
   }
 
   /**

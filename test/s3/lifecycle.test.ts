@@ -1,6 +1,14 @@
 /** Lifecycle documents, their headers, and objects that expired, over HTTP. Source: docs/s3.md §4.13. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { type Answer, enableVersioning, type S3Server, startServer, texts } from "./server.ts";
+import {
+  type Answer,
+  beginUpload,
+  completeDocument,
+  enableVersioning,
+  type S3Server,
+  startServer,
+  texts,
+} from "./server.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
@@ -101,4 +109,24 @@ test("in a versioned bucket an expired version can be read by its id, and a held
   await s3.call("PUT", "/held/a", { body: "x", headers: { "x-amz-object-lock-legal-hold": "ON" } });
   expect((await s3.call("GET", "/held/a")).text).toBe("x");
   expect(texts((await s3.call("GET", "/held")).text, "Key")).toEqual(["a"]);
+});
+
+test("an expired object is absent for conditions and changes of metadata, too", async () => {
+  await s3.call("PUT", "/absent");
+  for (const key of ["put", "copy", "parts", "other"]) await s3.call("PUT", `/absent/old/${key}`, { body: "x" });
+  const etag = (await s3.call("PUT", "/absent/kept", { body: "x" })).headers.get("etag") ?? "";
+  await set("absent", rule("<Prefix>old/</Prefix>", PAST));
+  const query = `uploadId=${await beginUpload(s3, "/absent/old/parts")}`;
+  await s3.call("PUT", "/absent/old/parts", { query: `partNumber=1&${query}`, body: "x" });
+  const headers = { "if-none-match": "*" };
+  const answers = [
+    await s3.call("PUT", "/absent/old/put", { body: "y", headers }),
+    await s3.call("PUT", "/absent/old/copy", { headers: { ...headers, "x-amz-copy-source": "/absent/kept" } }),
+    await s3.call("POST", "/absent/old/parts", { query, body: completeDocument([{ number: 1, etag }]), headers }),
+    await s3.call("PUT", "/absent/old/other", { body: "y", headers: { "if-match": etag } }),
+    await s3.call("DELETE", "/absent/old/other", { query: "tagging" }),
+  ];
+  expect(answers.map(({ status }) => status)).toEqual([200, 200, 200, 404, 404]);
+  const remove = (key: string) => s3.call("DELETE", `/absent/${key}`, { headers: { "if-match": etag } });
+  expect((await remove("old/other")).status).toBe((await remove("never")).status);
 });

@@ -55,8 +55,11 @@ export interface S3Server {
   stop(): Promise<void>;
 }
 
-export async function startServer(environment: Readonly<Record<string, string>> = {}): Promise<S3Server> {
-  const root = mkdtempSync(join(tmpdir(), "sherd-s3-"));
+/** `root`: a folder with drives `d1` to `d4` that the test has prepared. `stop` removes it. */
+export async function startServer(
+  environment: Readonly<Record<string, string>> = {},
+  root = mkdtempSync(join(tmpdir(), "sherd-s3-")),
+): Promise<S3Server> {
   // A preloaded file changes the sources while they are loaded, which it cannot do to an executable.
   const program = environment["BUN_OPTIONS"] === undefined ? PROGRAM : FROM_SOURCES;
   const spawn = (address: string) =>

@@ -9,13 +9,14 @@ import { QuorumError } from "../../core/quorum-error.ts";
 import type { ObjectPath, Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { formerPath, pathOf } from "../../storage/drive/key-path.ts";
+import { isHidden } from "../../storage/xl-meta/version-state.ts";
 import { summarize, type VersionSummary } from "../../storage/xl-meta/version-summary.ts";
 import { decodedVersion, type XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { compareHeaders, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import type { AnyVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { type MergedVersion, versionQuorum } from "../set/quorum.ts";
-import { isFree, type KeyReading, pickVersion } from "./judge-key.ts";
+import { type KeyReading, pickVersion } from "./judge-key.ts";
 import { readKey } from "./read-version.ts";
 import type { StoredPart, StoredVersion } from "./store.ts";
 
@@ -60,7 +61,8 @@ export function combine(sets: readonly ErasureSet[], readings: readonly KeyReadi
 /** The short way for one pool that has at most one version. */
 function located(set: ErasureSet, reading: KeyReading): LocatedKey {
   const [merged] = reading.merged.versions;
-  if (merged === undefined || isFree(merged)) return { pools: [{ set, reading }], versions: [] };
+  if (merged === undefined || hiddenIds(reading).has(merged.header.versionId))
+    return { pools: [{ set, reading }], versions: [] };
   const placed = { set, reading, merged };
   return { pools: [placed], versions: [placed] };
 }
@@ -69,8 +71,9 @@ function combineAll(sets: readonly ErasureSet[], readings: readonly KeyReading[]
   const pools = sets.map((set, i) => ({ set, reading: readings[i] as KeyReading }));
   const byId = new Map<string, PlacedVersion>();
   for (const pool of pools) {
+    const hidden = hiddenIds(pool.reading);
     for (const merged of pool.reading.merged.versions) {
-      if (isFree(merged)) continue;
+      if (hidden.has(merged.header.versionId)) continue;
       const other = byId.get(merged.header.versionId);
       if (other === undefined || other.merged.header.modTime < merged.header.modTime)
         byId.set(merged.header.versionId, { ...pool, merged });
@@ -79,6 +82,22 @@ function combineAll(sets: readonly ErasureSet[], readings: readonly KeyReading[]
   const versions = [...byId.values()];
   if (pools.length > 1) versions.sort((a, b) => compareHeaders(a.merged.header, b.merged.header));
   return { pools, versions };
+}
+
+const NO_IDS: ReadonlySet<string> = new Set();
+
+/** Ids of the committed versions that no client may see. Linear in their number, because keys may have thousands. */
+function hiddenIds({ merged, metas }: KeyReading): ReadonlySet<string> {
+  let hidden: Set<string> | null = null;
+  for (const [i, { header, holders }] of merged.versions.entries()) {
+    const meta = metas[holders[0] ?? -1];
+    const likely = meta?.versions[i];
+    const version = likely?.header.versionId === header.versionId ? likely : meta?.find(header.versionId);
+    if (version === undefined || !isHidden(version)) continue;
+    hidden ??= new Set();
+    hidden.add(header.versionId);
+  }
+  return hidden ?? NO_IDS;
 }
 
 /** The highest stamp or promise in any pool. The next write of the key must be above it, whichever pool takes it. */

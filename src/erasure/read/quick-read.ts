@@ -5,6 +5,7 @@
  *
  * Among several nodes, each node sends the files of its drives in one answer. Their disks are waited for then.
  */
+
 import { HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
 import type { Glance } from "../../codec/glance.ts";
 import { FormatError } from "../../core/format-error.ts";
@@ -17,6 +18,7 @@ import {
   type ObjectPath,
 } from "../../storage/drive/drive.ts";
 import type { Copied } from "../../storage/local/meta-copier.ts";
+import { isPurged } from "../../storage/xl-meta/version-state.ts";
 import { readHeader, VERSION_FLAG, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { type AnyVersion, isReadable, type ObjectVersion, readVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import { type ErasureSet, groupByNode } from "../set/erasure-set.ts";
@@ -165,7 +167,7 @@ function decoded({ header, body, lent }: Glance): Decoded | null {
 
 /** True if `few` copies prove the version, and clients may see it. */
 function isUsual({ header, body }: Decoded, few: number, glance: Glance): boolean {
-  if (header.isFreeVersion || header.type !== body.type) return false;
+  if (header.isFreeVersion || header.type !== body.type || isPurged(body)) return false;
   if (body.type === 2) return true;
   if (body.type !== 1 || !isReadable(body) || body.dataShards !== header.ecM || body.dataShards > few) return false;
   return few === 1 || glance.shardNumber(0) === body.erasureIndex;

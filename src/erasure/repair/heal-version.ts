@@ -17,6 +17,7 @@ import {
 } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { isUploadKey } from "../../storage/drive/paths.ts";
+import { hasLocalData } from "../../storage/xl-meta/version-state.ts";
 import { isReadable, XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { decodeVersion, encodeVersion, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { KeyReading } from "../read/judge-key.ts";
@@ -188,7 +189,7 @@ export async function dataState(
   at: { position: number; how: HealHow },
 ): Promise<"ok" | "missing" | "corrupt"> {
   const body = bodyOn(reading, version, at.position);
-  if (body.type !== 1 || body.sizeBytes === 0) return "ok";
+  if (body.type !== 1 || body.sizeBytes === 0 || !hasLocalData(version.header, body)) return "ok";
   const inline = reading.metas[at.position]?.inlineData(version.header.versionId);
   const file = { ...reading.key, dataDir: body.dataDir };
   const { blockSizeBytes, dataShards } = body;
@@ -299,6 +300,11 @@ async function stageVersion({ set, reading }: Heal, version: MergedVersion, to: 
   }
   const { dataDir } = body;
   const shardOf = (staging: Staging): number => (body.distribution[staging.position] ?? 1) - 1;
+  if (!hasLocalData(version.header, body)) {
+    for (const staging of to)
+      staging.meta.putBody(encodeVersion({ ...body, erasureIndex: shardOf(staging) + 1 }), undefined, version.header);
+    return;
+  }
   const sources = withoutShards(shardSources(reading, version), to.map(shardOf));
   const isEmpty = sources.sizeBytes === 0;
   const inline = !isEmpty && sources.inline.some((s) => s !== undefined) ? rebuildInline(set, sources) : null;

@@ -26,9 +26,13 @@ export function expiryOfVersion(ctx: ObjectContext, bucket: Bucket, key: string,
   });
 }
 
+export function isExpired(ctx: ObjectContext, due: Due | null): boolean {
+  return due !== null && due.atMs <= ctx.clock.nowMs();
+}
+
 /** Throws if the current version has expired. A request that names a version can still read it. */
 export function demandAlive(ctx: ObjectContext, due: Due | null, versionId: string | undefined): void {
-  if (due !== null && versionId === undefined && due.atMs <= ctx.clock.nowMs()) throw notFound(undefined);
+  if (versionId === undefined && isExpired(ctx, due)) throw notFound(undefined);
 }
 
 /** Returns when a new version will expire, or null. */

@@ -10,6 +10,7 @@ import type { TableChange } from "../../sys/ordered-table.ts";
 import type { Stamp } from "../drive/drive.ts";
 import { decodeKey } from "../drive/key-path.ts";
 import { countsOf } from "../drive/usage.ts";
+import { isHidden } from "../xl-meta/version-state.ts";
 import {
   joinSummaries,
   type Summarized,
@@ -57,7 +58,7 @@ export function indexRow(
   // All drives of a set share the object of a version that was put, and so its row.
   const known = only?.row;
   if (known?.own === own && known.key === name.key && known.group === name.group) return known;
-  const visible = meta.versions.filter(({ header }) => !header.isFreeVersion).map((version) => summaries.of(version));
+  const visible = meta.versions.filter((version) => !isHidden(version)).map((version) => summaries.of(version));
   const head = [fingerprint(meta), dataShardsMax(meta), visible.length].join(FIELD);
   const row = {
     ...name,

@@ -5,6 +5,7 @@
 import { decodeChecksumRecords } from "../../codec/checksum.ts";
 import { Generations } from "../../core/generations.ts";
 import type { XlVersion } from "./xl-meta-container.ts";
+import { isTransitioned } from "./xl-meta-header.ts";
 import { type AnyVersion, decodeVersion } from "./xl-meta-version.ts";
 
 export interface VersionSummary {
@@ -35,6 +36,7 @@ const COMPRESSION_KEY = "X-Minio-Internal-compression";
 const ACL_KEY = "x-sherd-acl";
 const CHECKSUM_KEY = "x-minio-internal-crc";
 const OWN_CHECKSUM_KEY = "x-minio-internal-sherd-crc";
+const TIER_KEY = "x-minio-internal-transition-tier";
 const ENCRYPTION_MARK = "x-minio-internal-server-side-encryption-";
 const NO_ENTRIES: ReadonlyMap<string, Uint8Array> = new Map();
 const CACHED_MAX = 32_768;
@@ -61,10 +63,16 @@ export function summarize(version: AnyVersion): VersionSummary {
     isDeleteMarker: false,
     sizeBytes: clientBytes(version),
     etag: meta.get("etag") ?? "",
-    storageClass: meta.get("x-amz-storage-class") ?? "STANDARD",
+    storageClass: tierOf(version) ?? meta.get("x-amz-storage-class") ?? "STANDARD",
     checksum: version.type === 1 ? checksumShape(version.metaSys) : null,
     owner: version.type === 1 ? ownerOf(version.metaSys) : "",
   };
+}
+
+/** The name of the remote tier that has the data; null = they are on the drives. */
+function tierOf(version: AnyVersion): string | null {
+  if (version.type !== 1 || !isTransitioned(version)) return null;
+  return Buffer.from(version.metaSys.get(TIER_KEY) ?? []).toString("utf8");
 }
 
 function ownerOf(metaSys: ReadonlyMap<string, Uint8Array>): string {

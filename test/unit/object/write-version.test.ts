@@ -6,9 +6,9 @@ import type { CommitRequest, Committed, StoredVersion } from "../../../src/erasu
 import type { ObjectContext } from "../../../src/object/context/context.ts";
 import { VersionWrite } from "../../../src/object/write-version.ts";
 
-const bucket = { name: "b" } as unknown as Bucket;
+const bucket = { name: "b", lifecycle: [] } as unknown as Bucket;
 const by = { accessKey: "who", signal: new AbortController().signal };
-const there = { versionId: "v1", modTimeNs: 1n } as unknown as StoredVersion;
+const there = { versionId: "v1", modTimeNs: 1n, metaSys: new Map() } as unknown as StoredVersion;
 const REMOVAL = { kind: "delete-version", versionId: "v1" } as const;
 
 /** A store in which `there` is the only version. */

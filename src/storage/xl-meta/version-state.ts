@@ -1,0 +1,36 @@
+/**
+ * States that MinIO's tiering and replication leave in a version: data that are in a remote tier, and a deletion that
+ * waits to be replicated. Source: docs/format.md §5.10.
+ */
+import { decodedVersion, type XlVersion } from "./xl-meta-container.ts";
+import type { XlHeader } from "./xl-meta-header.ts";
+import type { AnyVersion } from "./xl-meta-version.ts";
+
+const PURGE_KEY = "x-minio-internal-purgestatus";
+/** The key in releases of 2021, and the end of the current one. */
+const BARE_PURGE_KEY = "purgestatus";
+const PURGE_MARK = Buffer.from(BARE_PURGE_KEY);
+
+/**
+ * True if a client has deleted this version, and MinIO keeps its entry until the replication targets have deleted
+ * theirs. Its data are already gone.
+ */
+export function isPurged(body: AnyVersion): boolean {
+  if (body.type === 3) return false;
+  const status = body.metaSys.get(PURGE_KEY) ?? body.metaSys.get(BARE_PURGE_KEY);
+  return status !== undefined && /PENDING|FAILED|COMPLETE/.test(Buffer.from(status).toString("latin1"));
+}
+
+/** True if no client may see the version: a free version, or a purged one. Decodes only bodies that may be purged. */
+export function isHidden(version: XlVersion): boolean {
+  if (version.header.isFreeVersion) return true;
+  const { body } = version;
+  const mayBePurged =
+    version.decoded != null || Buffer.from(body.buffer, body.byteOffset, body.length).includes(PURGE_MARK);
+  return mayBePurged && isPurged(decodedVersion(version));
+}
+
+/** False if the drives are not meant to have shards of the object: they are in a tier, or were purged. */
+export function hasLocalData(header: XlHeader, body: AnyVersion): boolean {
+  return body.type === 3 || (body.type === 1 && header.usesDataDir && !isPurged(body));
+}

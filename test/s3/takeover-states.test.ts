@@ -1,0 +1,136 @@
+/**
+ * Drives in states that only MinIO produces: versions in a remote tier, deletions that wait for replication, and
+ * settings in old forms. The keys and values are those that MinIO 2025-01-20 writes. Source: docs/format.md §7.8.
+ */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { encodeBucketMetadata, newBucketMetadata, withDocument } from "../../src/bucket/metadata-format.ts";
+import { loadCodec } from "../../src/codec/native.ts";
+import { NativePool } from "../../src/codec/pool.ts";
+import type { Pools } from "../../src/erasure/pools/pools.ts";
+import type { VersionChange } from "../../src/erasure/read/store.ts";
+import { LOG_DEFAULTS } from "../../src/storage/commit/drive-log.ts";
+import { realClock } from "../../src/sys/clock.ts";
+import { realRng } from "../../src/sys/rng.ts";
+import { NO_SIGNAL, putBytes, simulatedStore } from "../sim/simulated-store.ts";
+import { beginUpload, completeDocument, md5Header, type S3Server, startServer, texts } from "./server.ts";
+
+const [OLD, NEW] = ["11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"];
+const PURGED = { "x-minio-internal-purgestatus": "arn:minio:replication::1:dst=PENDING;" };
+const TIERED = { "x-minio-internal-transition-status": "complete", "x-minio-internal-transition-tier": "WARM" };
+const WITHOUT_DATA = ["purged/large", "purged/only", "tiered"];
+const expiring = (id: string, filter: string): string =>
+  `<Rule><ID>${id}</ID><Status>Enabled</Status>${filter}<Expiration><Date>2020-01-01T00:00:00Z</Date></Expiration></Rule>`;
+const RULES =
+  expiring("old", "<Filter></Filter><Prefix>logs/</Prefix>") + expiring("odd", "<Filter><Colour/></Filter>");
+const CONFIG = {
+  storage_class: {
+    _: [
+      { key: "standard", value: "EC:2" },
+      { key: "rrs", value: "EC:1" },
+    ],
+  },
+  api: { _: [{ key: "root_access", value: "off" }] },
+  notify_webhook: { _: [{ key: "enable", value: "off" }], one: [{ key: "endpoint", value: "http://secret" }] },
+};
+
+async function write(pools: Pools): Promise<void> {
+  const change = (key: string, made: VersionChange): Promise<unknown> =>
+    pools.commit({ bucket: "bucket", key, reads: "latest", signal: NO_SIGNAL, decide: () => made });
+  const mark = (key: string, versionId: string, entries: Record<string, string>): Promise<unknown> => {
+    const metaSys = new Map(Object.entries(entries).map(([name, value]) => [name, Buffer.from(value)]));
+    return change(key, { kind: "patch", versionId, metaSys });
+  };
+  for (const bucket of ["bucket", "locked"]) await pools.makeBucket(bucket);
+  for (const key of ["a", "logs/a"]) await putBytes(pools, key, Buffer.from("old"));
+  for (const key of ["purged/large", "purged/marker"]) await putBytes(pools, key, Buffer.from("old"), OLD);
+  for (const key of WITHOUT_DATA) await putBytes(pools, key, Buffer.alloc(400_000), key === "tiered" ? "null" : NEW);
+  await change("purged/marker", { kind: "delete-marker", versionId: NEW });
+  for (const key of ["purged/large", "purged/marker", "purged/only"]) await mark(key, NEW, PURGED);
+  await mark("tiered", "null", TIERED);
+  const lifecycle = Buffer.from(`<LifecycleConfiguration>${RULES}</LifecycleConfiguration>`);
+  const bucket = withDocument(newBucketMetadata("bucket", 1n), "lifecycle", lifecycle, 1n);
+  await pools.writeDocument("buckets/bucket/.metadata.bin", encodeBucketMetadata(bucket));
+  const locked = { ...newBucketMetadata("locked", 1n), lockEnabled: true };
+  await pools.writeDocument("buckets/locked/.metadata.bin", encodeBucketMetadata(locked));
+  await pools.writeDocument("config/tier-config.bin", Buffer.from("tiers"));
+  await pools.writeDocument("config/config.json", Buffer.from(JSON.stringify(CONFIG)));
+}
+
+let s3: S3Server;
+beforeAll(async () => {
+  const root = mkdtempSync(join(tmpdir(), "sherd-s3-"));
+  const drives = [1, 2, 3, 4].map((i) => join(root, `d${i}`));
+  const codec = loadCodec();
+  const disk = new NativePool(codec, { threads: 2, threadsMax: 16 });
+  const shape = { pools: [drives], commitLog: LOG_DEFAULTS };
+  const store = await simulatedStore(codec, disk, { clock: realClock(), rng: realRng() }, shape);
+  await write(store.pools);
+  await store.close();
+  for (const folder of drives.flatMap((drive) => WITHOUT_DATA.map((key) => join(drive, "bucket", key))))
+    for (const name of readdirSync(folder)) if (name !== "xl.meta") rmSync(join(folder, name), { recursive: true });
+  rmSync(drives[3] as string, { recursive: true });
+  mkdirSync(drives[3] as string);
+  s3 = await startServer({ SHERD_APPLY_AFTER: "1ms", MINIO_CI_CD: "1" }, root);
+});
+afterAll(() => s3.stop());
+
+test("the start names the stored settings that have no effect", async () => {
+  const settings = async (): Promise<unknown> => JSON.parse(await s3.logged(/stored settings/)).settings;
+  expect(await settings()).toBe("storage_class standard, api root_access, notify_webhook");
+  expect(await settings()).toBe("remote tiers");
+  expect(await settings()).toBe('lifecycle rule "odd" (A filter has no condition Colour.)');
+});
+
+test("a replaced drive gets the versions that have no data on the drives", async () => {
+  const isThere = (key: string): boolean => existsSync(join(s3.root, "d4/bucket", key, "xl.meta"));
+  while (!WITHOUT_DATA.every(isThere)) await s3.call("GET", "/");
+});
+
+test("a rule with the old Prefix beside an empty Filter hides only that prefix", async () => {
+  expect((await s3.call("GET", "/bucket/a")).text).toBe("old");
+  expect((await s3.call("GET", "/bucket/logs/a")).status).toBe(404);
+});
+
+test("a version whose purge waits for replication is gone, and the one before it is current", async () => {
+  for (const key of ["large", "marker"]) expect((await s3.call("GET", `/bucket/purged/${key}`)).text).toBe("old");
+  expect((await s3.call("HEAD", "/bucket/purged/only")).status).toBe(404);
+  expect((await s3.call("GET", "/bucket/purged/large", { query: `versionId=${NEW}` })).code).toBe("NoSuchVersion");
+  const { text } = await s3.call("GET", "/bucket", { query: "versions&prefix=purged/" });
+  expect([texts(text, "VersionId"), texts(text, "IsLatest")]).toEqual([
+    [OLD, OLD],
+    ["true", "true"],
+  ]);
+  const listed = await s3.call("GET", "/bucket", { query: "prefix=purged/" });
+  expect(texts(listed.text, "Key")).toEqual(["purged/large", "purged/marker"]);
+});
+
+test("a version in a tier is neither deleted nor replaced", async () => {
+  const id = await beginUpload(s3, "/bucket/tiered");
+  const part = await s3.call("PUT", "/bucket/tiered", { query: `partNumber=1&uploadId=${id}`, body: "x" });
+  const parts = completeDocument([{ number: 1, etag: part.headers.get("etag") ?? "" }]);
+  const force = { headers: { "x-minio-force-delete": "true" } };
+  const answers = [
+    await s3.call("DELETE", "/bucket/tiered"),
+    await s3.call("DELETE", "/bucket/tiered", { query: "versionId=null" }),
+    await s3.call("DELETE", "/bucket/tiered", force),
+    await s3.call("DELETE", "/bucket", force),
+    await s3.call("PUT", "/bucket/tiered", { body: "x" }),
+    await s3.call("PUT", "/bucket/tiered", { headers: { "x-amz-copy-source": "/bucket/a" } }),
+    await s3.call("POST", "/bucket/tiered", { query: `uploadId=${id}`, body: parts }),
+  ];
+  expect(answers.map(({ code }) => code)).toEqual(answers.map(() => "NotImplemented"));
+  const body =
+    "<Delete><Object><Key>tiered</Key></Object><Object><Key>tiered</Key><VersionId>null</VersionId></Object></Delete>";
+  const many = await s3.call("POST", "/bucket", { query: "delete", body, headers: md5Header(body) });
+  expect(texts(many.text, "Code")).toEqual(["NotImplemented", "NotImplemented"]);
+  expect((await s3.call("GET", "/bucket/a")).text).toBe("old");
+  expect(texts((await s3.call("GET", "/bucket", { query: "prefix=tiered" })).text, "StorageClass")).toEqual(["WARM"]);
+});
+
+test("the old field LockEnabled stands for object lock and versioning", async () => {
+  expect((await s3.call("GET", "/locked", { query: "object-lock" })).text).toContain(">Enabled<");
+  expect((await s3.call("GET", "/locked", { query: "versioning" })).text).toContain(">Enabled<");
+});
