@@ -1,6 +1,6 @@
 /**
- * Logs at the start which stored settings have no effect, for operators who did not run `sherd plan`. It runs beside the
- * first requests and reads one bucket at a time.
+ * Logs at the start which stored settings have no effect, for operators who did not run `sherd plan`. It runs beside
+ * the first requests and reads one bucket at a time.
  */
 import { decodeBucketMetadata } from "../bucket/metadata-format.ts";
 import { messageOf } from "../core/message-of.ts";
@@ -45,7 +45,7 @@ export async function logIgnoredSettings({ store, config, clock, log }: NoticeDe
       if (settings === "") return;
       log.warn("stored settings have no effect", { ...place, settings });
     } catch (error) {
-      log.info("stored settings not checked", { ...place, message: messageOf(error) });
+      log.warn("stored settings not checked", { ...place, message: messageOf(error) });
     }
     lines++;
   };
