@@ -6,8 +6,10 @@ import { decodeBucketMetadata } from "../bucket/metadata-format.ts";
 import { messageOf } from "../core/message-of.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { Store } from "../erasure/read/store.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import { clusterHealth } from "../erasure/set/health.ts";
+import type { ObjectContext } from "../object/context/context.ts";
 import type { Log } from "../observe/log.ts";
-import type { Clock } from "../sys/clock.ts";
 import type { ConfigStore } from "./config-store.ts";
 import { IGNORED_DOCUMENTS, ignoredBucketSettings, mayHaveOldFiles, TIER_CONFIG_PATH } from "./ignored-settings.ts";
 
@@ -15,11 +17,34 @@ const SYSTEM_BUCKET = ".minio.sys";
 /** `sherd plan` names all buckets. */
 const BUCKET_LINES_MAX = 100;
 
+const QUORUM_POLL_MS = 1000;
+
 export interface NoticeDeps {
-  readonly store: Store;
+  readonly objects: ObjectContext;
   readonly config: ConfigStore;
-  readonly clock: Clock;
+  readonly sets: readonly ErasureSet[];
   readonly log: Log;
+}
+
+export function startTakeoverNotice(deps: NoticeDeps): { stop(): Promise<void> } {
+  const stopping = new AbortController();
+  const done = run(deps, stopping.signal).catch((error: unknown) => {
+    if (!stopping.signal.aborted) deps.log.warn("stored settings not checked", { message: messageOf(error) });
+  });
+  return {
+    stop() {
+      stopping.abort();
+      return done;
+    },
+  };
+}
+
+async function run(deps: NoticeDeps, stop: AbortSignal): Promise<void> {
+  const { objects, sets } = deps;
+  // Half of the drives cannot prove that a document is absent.
+  while (!clusterHealth(sets).writable) await objects.clock.sleep(QUORUM_POLL_MS, stop);
+  if (objects.hasTiers) objects.hasTiers = await hasTiers(objects.store);
+  await logIgnoredSettings(deps, stop);
 }
 
 /** Whether objects may be in a remote tier. True if too few drives answer to rule it out. */
@@ -36,8 +61,9 @@ async function exists(store: Store, path: string): Promise<boolean> {
   return (await store.readVersion(SYSTEM_BUCKET, path)) !== null;
 }
 
-/** Never throws: what cannot be read is logged, and the rest is still checked. */
-export async function logIgnoredSettings({ store, config, clock, log }: NoticeDeps, stop: AbortSignal): Promise<void> {
+/** What cannot be read is logged, and the rest is still checked. */
+async function logIgnoredSettings({ objects, config, log }: NoticeDeps, stop: AbortSignal): Promise<void> {
+  const { store, clock } = objects;
   let lines = 0;
   const check = async (place: { readonly bucket?: string }, find: () => Promise<readonly string[]>): Promise<void> => {
     try {

@@ -2,7 +2,7 @@
 
 import { judgeIdentityEnvironment } from "../admin/identity-environment.ts";
 import { openIdentities } from "../admin/open-identities.ts";
-import { hasTiers, logIgnoredSettings } from "../admin/takeover-notice.ts";
+import { hasTiers, startTakeoverNotice } from "../admin/takeover-notice.ts";
 import { CertificateWatch, certificatesOf } from "../background/certificate-watch.ts";
 import { BucketCatalog } from "../bucket/catalog.ts";
 import { reachableHost } from "../config/option-values.ts";
@@ -11,6 +11,7 @@ import { VERSION } from "../config/version.ts";
 import { Emitter } from "../core/emitter.ts";
 import { processLocks } from "../core/process-locks.ts";
 import { SlowClients } from "../core/slow-clients.ts";
+import type { TurnWatch } from "../core/turn-watch.ts";
 import { withCache } from "../kms/cached-kms.ts";
 import { CountedKms } from "../kms/counted-kms.ts";
 import type { Kms } from "../kms/kms.ts";
@@ -40,8 +41,9 @@ async function objectContext(
   options: ServerOptions,
   store: OpenedStore,
   kms: Kms | null,
-  { clock, rng, log }: Outside,
+  { rng, log, work, ...outside }: Outside & { readonly work: TurnWatch },
 ): Promise<ObjectContext> {
+  const clock = namedWaits(withSharedTurns(outside.clock), work);
   const { codec, native, resources } = store;
   const means = { codec, jobs: native, rng: resources.rng, lanes: resources.digests, senders: resources.senders, kms };
   return {
@@ -111,21 +113,10 @@ export async function startServer(
   });
   const store = await openStore(options, endpoints, outside, { codec, native }, neighbours);
   returns.listen(() => store.returns.emit());
-  const objects = await objectContext(options, store, kms, {
-    ...outside,
-    clock: namedWaits(withSharedTurns(clock), work),
-  });
+  const objects = await objectContext(options, store, kms, { ...outside, work });
   await makeInitialBuckets(objects, options.initialBuckets, log);
-  const identities = await openIdentities({
-    pools: store.pools,
-    register: store.register,
-    codec,
-    clock,
-    rng,
-    log,
-    kms,
-    options,
-  });
+  const { pools, register } = store;
+  const identities = await openIdentities({ pools, register, codec, clock, rng, log, kms, options });
 
   const care = new Care({ store, settings: options, clock, clockOf: (job) => namedWaits(clock, work, job), log });
   const sources = metricSources(store, care, neighbours, counted);
@@ -141,8 +132,7 @@ export async function startServer(
   const http = open(handlerAt, identities.providers.certificates);
   const watch = certificates === null ? null : watchCertificates(certificates, http, outside);
   care.start();
-  const stopping = new AbortController();
-  const notice = logIgnoredSettings({ store: store.pools, config: identities.config, clock, log }, stopping.signal);
+  const notice = startTakeoverNotice({ objects, config: identities.config, sets: pools.allSets, log });
 
   return {
     url: `${scheme}://${reachableHost(options.address)}:${http.port}`,
@@ -151,7 +141,7 @@ export async function startServer(
     async stop() {
       const finished = await http.stop(options.drainTimeoutMs);
       watch?.stop();
-      await Promise.all([identities.iam.stop(), objects.buckets.stop()]);
+      await Promise.all([identities.iam.stop(), objects.buckets.stop(), notice.stop()]);
       await care.stop();
       work.stop();
       await store.close();

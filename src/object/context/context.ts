@@ -24,8 +24,8 @@ export interface ObjectContext {
   readonly region: string;
   /** Requests that complete or abort the same upload wait for each other, by the upload's id. */
   readonly ending: Locks;
-  /** Whether MinIO had remote tiers configured. Every overwrite then reads what it replaces. */
-  readonly hasTiers: boolean;
+  /** MinIO had remote tiers, or that is not known yet. Every overwrite then reads what it replaces. */
+  hasTiers: boolean;
   readonly quotas: QuotaLedger;
   /** The checksum algorithm for uploads without a checksum. null if they get none. */
   readonly defaultChecksum: ChecksumName | null;
