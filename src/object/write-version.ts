@@ -16,7 +16,7 @@ export interface VersionChange {
   readonly bucket: Bucket;
   readonly key: string;
   readonly by: Caller;
-  readonly kind: "put" | "patch" | "delete-marker" | "delete-version";
+  readonly kind: "put" | "patch" | "delete-marker" | "delete-version" | "delete-versions";
   /**
    * The version that was read to decide on the change: the named or the latest one. null if there was none, undefined
    * if none was read.
@@ -81,7 +81,9 @@ export class VersionWrite implements Disposable {
           const change = decide(reads === "latest" ? this.unlessExpired(current) : (before ?? null), versionOf);
           if (change === null) return null;
           kind = change.kind;
-          if (kind !== "patch") this.protectTier(change.versionId, current, versionOf);
+          if (change.kind === "delete-versions")
+            for (const id of change.versionIds) this.protectTier(id, current, versionOf);
+          else if (kind !== "patch") this.protectTier(change.versionId, current, versionOf);
           return change;
         },
       });

@@ -22,7 +22,7 @@ import {
 } from "../../storage/drive/key-path.ts";
 import type { VersionSummary } from "../../storage/xl-meta/version-summary.ts";
 import type { KeyReading } from "../read/judge-key.ts";
-import { combine, listedVersions } from "../read/locate.ts";
+import { combine, isSameReading, listedVersions, locateKey, readPools } from "../read/locate.ts";
 import { readKey } from "../read/read-version.ts";
 import type { ListedKey, ListPage, ListRequest } from "../read/store.ts";
 import { isBeyondReading, isOfDamage, REMAINS } from "../repair/clear-damage.ts";
@@ -266,10 +266,12 @@ async function lookAt(options: WalkOptions, path: string): Promise<Look> {
       }),
     ),
   );
-  const readings = await reading.catch(async (error: unknown): Promise<readonly KeyReading[]> => {
-    if (isOfDamage(error) && (await isBeyondReading(own, key))) return [];
-    throw error;
-  });
+  const readings = await (own.length === 1 ? reading : confirmed(own, key, reading)).catch(
+    async (error: unknown): Promise<readonly KeyReading[]> => {
+      if (isOfDamage(error) && (await isBeyondReading(own, key))) return [];
+      throw error;
+    },
+  );
   // Keys below this one may lie in other sets, and only those show their directories.
   for (const set of options.allSets) {
     if (own.includes(set)) continue;
@@ -278,6 +280,18 @@ async function lookAt(options: WalkOptions, path: string): Promise<Look> {
   for (const reading of readings)
     for (const meta of reading.metas) for (const dir of meta?.dataDirs() ?? []) directories.delete(dir);
   return { place: key, readings, directories };
+}
+
+/** Readings of several pools may be from different instants, and show a shadowed copy (docs/protocol.md §3.7). */
+async function confirmed(
+  sets: readonly ErasureSet[],
+  key: ObjectPath,
+  first: Promise<readonly KeyReading[]>,
+): Promise<readonly KeyReading[]> {
+  const before = combine(sets, await first);
+  const second = await readPools(sets, key, false);
+  const { pools } = isSameReading(before, second) ? second : await locateKey(sets, key);
+  return pools.map(({ reading }) => reading);
 }
 
 async function namesIn(options: WalkOptions, directory: string): Promise<Set<string>> {

@@ -1,41 +1,87 @@
 /**
- * PoolChooser: draws the pool that takes a new key, weighted by free space (docs/format.md §2.5). The space is measured
- * again when a choice finds it older than FRESH_MS.
+ * PoolChooser: chooses the pool that takes a new version (docs/protocol.md §3.7). No safety rests on the choice. A key
+ * stays in the pool of its newest version while that has room. Otherwise pools are weighted by free space
+ * (docs/format.md §2.5), and a hash of the key draws one, so that two first writers mostly agree.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
+import { type DriveSpace, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
+import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { drawPool, type PoolSpace, poolWeights } from "../set/placement.ts";
+import { drawPool, hasRoomFor, type PoolSpace, poolWeights } from "../set/placement.ts";
 import { spacesOf } from "./set-space.ts";
 
 const FRESH_MS = 5_000;
+const HASH_RANGE = 2 ** 32;
+
+interface Measurement {
+  readonly drives: Promise<readonly (DriveSpace | null)[]>;
+  readonly atMs: number;
+  /** Bytes of the objects that this node has sent to the set since. */
+  placedBytes: number;
+}
+
+export interface NewData {
+  /** 0 for a delete marker, or if the size is not known. */
+  readonly sizeBytes: number;
+  /** The set of the key's newest version; undefined = the key has none. */
+  readonly home: ErasureSet | undefined;
+}
 
 export class PoolChooser {
-  private spaces: readonly PoolSpace[] = [];
-  private measuredAtMs = Number.NEGATIVE_INFINITY;
+  private readonly measured = new Map<ErasureSet, Measurement>();
 
   constructor(
     private readonly pools: readonly { readonly isSuspended: boolean; readonly sets: readonly unknown[] }[],
   ) {}
 
-  /** Returns the index of the pool. `sets`: the key's set in each pool. Throws QuorumError when no pool has room. */
-  async choose(sets: readonly ErasureSet[], sizeBytes: number, isSystem: boolean): Promise<number> {
-    const { clock, rng } = (sets[0] as ErasureSet).resources;
-    if (clock.elapsedMs() - this.measuredAtMs > FRESH_MS) {
-      this.spaces = await Promise.all(sets.map((set, i) => this.measure(set, i)));
-      this.measuredAtMs = clock.elapsedMs();
-    }
-    const index = drawPool(poolWeights(this.spaces, sizeBytes, isSystem), rng.next());
-    if (index < 0) throw new QuorumError("StorageFull", "no pool has room for a new object");
-    return index;
+  /** Returns one of `sets`, the key's set in each pool. Throws QuorumError if a new key with data finds no room. */
+  async choose(sets: readonly ErasureSet[], key: ObjectPath, wanted: NewData): Promise<ErasureSet> {
+    const set = await this.draw(sets, key, wanted);
+    const measurement = this.measured.get(set);
+    if (measurement !== undefined) measurement.placedBytes += wanted.sizeBytes;
+    return set;
   }
 
-  private async measure(set: ErasureSet, index: number): Promise<PoolSpace> {
-    const drives = await spacesOf(set);
-    const pool = this.pools[index];
-    return {
-      drives,
-      setCount: pool?.sets.length ?? 1,
-      isExcluded: pool?.isSuspended === true,
-    };
+  /** Passes on the outcome of a write to `set`. If the set was full, the client's retry finds it measured anew. */
+  async watch<T>(set: ErasureSet, write: Promise<T>): Promise<T> {
+    try {
+      return await write;
+    } catch (error) {
+      if (error instanceof QuorumError && error.code === "StorageFull") this.measured.delete(set);
+      throw error;
+    }
+  }
+
+  private async draw(sets: readonly ErasureSet[], key: ObjectPath, { sizeBytes, home }: NewData): Promise<ErasureSet> {
+    const isOpen = (set: ErasureSet): boolean => this.pools[set.poolIndex]?.isSuspended === false;
+    const openHome = home !== undefined && isOpen(home) ? home : undefined;
+    if (openHome !== undefined && hasRoomFor(await this.spaceOf(openHome), sizeBytes)) return openHome;
+    const spaces = await Promise.all(sets.map((set) => this.spaceOf(set)));
+    const chance = Bun.hash.xxHash32(nameOf(key)) / HASH_RANGE;
+    const drawn = (ignoresRoom: boolean): ErasureSet | undefined =>
+      sets[drawPool(poolWeights(spaces, sizeBytes, ignoresRoom), chance)];
+    // Where no pool has room to spare, the drives still decide on overwrites, documents and delete markers.
+    const mayTry = sizeBytes === 0 || key.bucket === SYSTEM_BUCKET;
+    const set = drawn(false) ?? openHome ?? (mayTry ? (drawn(true) ?? sets.find(isOpen)) : undefined);
+    if (set === undefined) throw new QuorumError("StorageFull", "no pool has room for a new object");
+    return set;
+  }
+
+  private async spaceOf(set: ErasureSet): Promise<PoolSpace> {
+    let known = this.measured.get(set);
+    if (known === undefined || set.clock.elapsedMs() - known.atMs > FRESH_MS) known = this.measure(set);
+    let drives = await known.drives;
+    // A set that is nearly full fills within FRESH_MS.
+    const { placedBytes } = known;
+    if (placedBytes > 0 && drives.some((drive) => drive !== null && drive.freeBytes < 4 * placedBytes))
+      drives = await this.measure(set).drives;
+    const pool = this.pools[set.poolIndex];
+    return { drives, setCount: pool?.sets.length ?? 1, isExcluded: pool?.isSuspended === true };
+  }
+
+  private measure(set: ErasureSet): Measurement {
+    const measurement = { drives: spacesOf(set), atMs: set.clock.elapsedMs(), placedBytes: 0 };
+    this.measured.set(set, measurement);
+    return measurement;
   }
 }

@@ -5,6 +5,7 @@
  */
 
 import { Emitter } from "../../core/emitter.ts";
+import { OperatingError } from "../../core/errors.ts";
 import { processLocks } from "../../core/process-locks.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import {
@@ -17,16 +18,17 @@ import {
   type Stamp,
 } from "../../storage/drive/drive.ts";
 import { dataDirectoryName, storedAs } from "../../storage/drive/key-path.ts";
-import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { bucketUsage } from "../list/bucket-usage.ts";
 import { listPage } from "../list/list-page.ts";
 import {
   combine,
   findVersion,
   highestOf,
+  isSameReading,
   type LocatedKey,
   locateKey,
   placeOf,
+  readPools,
   storedIn,
   versionIn,
 } from "../read/locate.ts";
@@ -47,6 +49,7 @@ import type {
   UploadPart,
   UploadRef,
   UploadState,
+  VersionChange,
   VersionReader,
 } from "../read/store.ts";
 import { clearDamage } from "../repair/clear-damage.ts";
@@ -57,15 +60,16 @@ import { SetChooser } from "../set/placement.ts";
 import { deleteQuorum } from "../set/quorum.ts";
 import { ReadPin } from "../set/read-pin.ts";
 import { hasTaken, tellDrives, tellEnough } from "../set/tell-drives.ts";
-import { changeOld, putDeleteMarker, putVersion } from "../write/change-version.ts";
-import { writeOnRead } from "../write/commit-version.ts";
+import { changeOld, putDeleteMarker, putVersion, removeVersions } from "../write/change-version.ts";
+import { Overtaken, writeOnRead } from "../write/commit-version.ts";
 import { readLocked, whenDecided } from "../write/when-decided.ts";
-import { BLOCK_BYTES, stageShards } from "../write/write-shards.ts";
+import { BLOCK_BYTES, type StagedShards, stageShards } from "../write/write-shards.ts";
 import { bucketDirectoryTime, listBucketDirectories } from "./bucket-directories.ts";
 import { Documents } from "./documents.ts";
 import { removePlainly } from "./plain-removal.ts";
 import { PoolChooser } from "./pool-choice.ts";
 import type { PoolsOptions } from "./pool-layout.ts";
+import { dropShadowed, mayHold } from "./shadowed-copies.ts";
 import { Uploads } from "./uploads.ts";
 
 /** How long the removal of a bucket waits for its deletes to be settled. Milliseconds. */
@@ -97,13 +101,15 @@ export class Pools implements Store {
   readonly allSets: readonly ErasureSet[];
   /** Emits when drives refuse to remove a bucket in which no listing shows anything. */
   readonly leftovers = new Emitter();
+  readonly hasSeveralPools: boolean;
+  readonly chooser: PoolChooser;
   private readonly documents = new Documents(this);
   private readonly uploads: Uploads;
-  private readonly chooser: PoolChooser;
   private readonly setChoosers: readonly SetChooser[];
 
   constructor(readonly options: PoolsOptions) {
     this.allSets = options.pools.flatMap((pool) => pool.sets);
+    this.hasSeveralPools = options.pools.length > 1;
     this.uploads = new Uploads(this, options);
     this.chooser = new PoolChooser(options.pools);
     this.setChoosers = options.pools.map(
@@ -193,17 +199,17 @@ export class Pools implements Store {
     return this.documents.change(path, change);
   }
   listDocuments(prefix: string): Promise<readonly string[]> {
-    return this.documents.list(prefix);
+    return whenDecided(this, null, () => this.documents.list(prefix));
   }
 
   // ---- versions
 
-  /** Reads a key in all its sets. `isLocked`: the caller has the key's lock. `all`: every drive is asked. */
-  private locate(path: ObjectPath, isLocked = false, all = false): Promise<LocatedKey> {
+  /** Reads a key in all its sets, for a reader. `isLocked`: the caller has the key's lock. */
+  locate(path: ObjectPath, isLocked = false): Promise<LocatedKey> {
     const sets = this.setsOf(path);
-    return this.isShared
-      ? whenDecided(this, isLocked ? nameOf(path) : null, () => locateKey(sets, path, all))
-      : locateKey(sets, path, all);
+    return this.isShared || this.hasSeveralPools
+      ? whenDecided(this, isLocked ? nameOf(path) : null, () => locateKey(sets, path))
+      : locateKey(sets, path);
   }
 
   async readVersion(bucket: string, key: string, versionId?: string): Promise<StoredVersion | null> {
@@ -259,7 +265,7 @@ export class Pools implements Store {
     const clientBytes = request.clientBytes?.() ?? request.sizeBytes ?? 0;
     const set = pinned?.set ?? (await this.setForWrite(path, clientBytes));
     const parity = pinned?.parity ?? set.parityFor(request.bucket, request.storageClass);
-    return await stageShards(set, {
+    const staging = stageShards(set, {
       body: request.body,
       sizeBytes: request.sizeBytes,
       sizeIsMax: request.sizeIsMax === true,
@@ -276,6 +282,7 @@ export class Pools implements Store {
       isPart: pinned !== null,
       signal: request.signal,
     });
+    return await (this.hasSeveralPools ? this.chooser.watch(set, staging) : staging);
   }
 
   async clearDamage(bucket: string, key: string, remains: Remains): Promise<boolean> {
@@ -283,13 +290,11 @@ export class Pools implements Store {
     return await clearDamage(this.setsOf(place), place, { locks: this.locks, remains });
   }
 
-  private async setForWrite(path: ObjectPath, sizeBytes: number, isLocked = false): Promise<ErasureSet> {
+  private async setForWrite(path: ObjectPath, sizeBytes: number): Promise<ErasureSet> {
     const sets = this.setsOf(path);
     if (sets.length === 1) return sets[0] as ErasureSet;
-    const located = await this.locate(path, isLocked);
-    const newest = located.versions[0]?.set;
-    if (newest !== undefined && this.options.pools[newest.poolIndex]?.isSuspended === false) return newest;
-    return sets[await this.chooser.choose(sets, sizeBytes, path.bucket === SYSTEM_BUCKET)] as ErasureSet;
+    const located = await whenDecided(this, null, () => readPools(sets, path, false));
+    return await this.chooser.choose(sets, path, { sizeBytes, home: located.versions[0]?.set });
   }
 
   async commit(request: CommitRequest): Promise<Committed | null> {
@@ -314,21 +319,73 @@ export class Pools implements Store {
     guess: LocatedKey | null,
   ): Promise<Committed | null> {
     request.signal.throwIfAborted();
-    const located = request.reads === "none" ? null : (guess ?? (await this.locateLocked(path)));
-    const named = typeof request.reads === "string" ? undefined : request.reads.versionId;
-    const change = request.decide(versionIn(located, named), (versionId) => versionIn(located, versionId));
+    const { hasSeveralPools } = this;
+    const isBlind = request.reads === "none";
+    const located = isBlind && !hasSeveralPools ? null : (guess ?? (await this.locateLocked(path)));
+    const change = hasSeveralPools
+      ? await this.decideOn(path, located, () => decisionOf(request, isBlind ? null : located))
+      : decisionOf(request, located);
     if (change === null) return null;
-    const above = located === null ? await this.newestStamp(path) : highestOf(located);
-    const at = { key: path, located, above, background: this.background };
-    if (change.kind === "put") return await putVersion(at, change);
-    if (change.kind !== "delete-marker") return await changeOld(at, change, request.isPlainRemoval === true);
-    const set = located?.versions[0]?.set ?? (await this.setForWrite(path, 0, true));
-    return await putDeleteMarker(at, set, change.versionId);
+    const at = { key: path, located, above: located === null ? 0n : highestOf(located), background: this.background };
+    if (change.kind === "put") {
+      const committed = await putVersion(at, change);
+      if (hasSeveralPools) this.dropLater(path, located, (change.staged as StagedShards).set, change.versionId);
+      return committed;
+    }
+    if (change.kind === "delete-marker") {
+      const sets = this.setsOf(path);
+      const wanted = { sizeBytes: 0, home: located?.versions[0]?.set };
+      const set = hasSeveralPools ? await this.chooser.choose(sets, path, wanted) : (sets[0] as ErasureSet);
+      const committed = await putDeleteMarker(at, set, change.versionId);
+      if (hasSeveralPools) this.dropLater(path, located, set, change.versionId);
+      return committed;
+    }
+    if (hasSeveralPools && change.kind !== "patch") {
+      const versionIds = change.kind === "delete-versions" ? change.versionIds : [change.versionId];
+      if (await dropShadowed(at, versionIds)) throw changed(path);
+    }
+    if (change.kind === "delete-versions") return await removeVersions(at, change.versionIds);
+    return await changeOld(at, change, request.isPlainRemoval === true);
   }
 
-  /** The highest stamp of the key in any pool; 0 if there is one pool, whose drives order the writes. */
-  async newestStamp(path: ObjectPath): Promise<Stamp> {
-    return this.options.pools.length === 1 ? 0n : highestOf(await this.locate(path, true));
+  /**
+   * Returns what `decide` makes of a writer's reading. A request that ends without a change (null, or an error) sends
+   * no fence that would confirm the reading, so it reads the pools again. Throws Overtaken if they differ then.
+   */
+  async decideOn<T>(path: ObjectPath, located: LocatedKey | null, decide: () => T | null): Promise<T | null> {
+    const confirm = async (): Promise<void> => {
+      if (located === null || !this.hasSeveralPools) return;
+      if (!isSameReading(located, await this.locateLocked(path))) throw changed(path);
+    };
+    let decision: T | null;
+    try {
+      decision = decide();
+    } catch (error) {
+      if (error instanceof OperatingError) await confirm();
+      throw error;
+    }
+    if (decision === null) await confirm();
+    return decision;
+  }
+
+  /** Drops the copies in other pools that a version has shadowed by its commit in `set`. The client does not wait. */
+  dropLater(path: ObjectPath, before: LocatedKey | null, set: ErasureSet, versionId: string): void {
+    if (before?.pools.some((pool) => pool.set !== set && mayHold(pool, versionId)) !== true) return;
+    const name = nameOf(path);
+    const step = async (): Promise<void> => {
+      const located = await this.locateLocked(path);
+      const at = { key: path, located, above: highestOf(located), background: this.background };
+      if (await dropShadowed(at, [versionId])) throw changed(path);
+    };
+    const drop = async (): Promise<void> => {
+      using _ = await this.locks.acquire(name);
+      try {
+        await writeOnRead(NO_SETS, name, step);
+      } catch (error) {
+        if (!(error instanceof QuorumError)) throw error; // the next write or removal of the version drops the copy
+      }
+    };
+    this.background.track(drop(), path.bucket);
   }
 
   list(request: ListRequest): Promise<ListPage> {
@@ -378,7 +435,10 @@ export class Pools implements Store {
     return this.setForWrite(path, 0);
   }
   locateLocked(path: ObjectPath): Promise<LocatedKey> {
-    return this.locate(path, true, true);
+    const sets = this.setsOf(path);
+    return this.isShared || this.hasSeveralPools
+      ? whenDecided(this, nameOf(path), () => readPools(sets, path, true))
+      : readPools(sets, path, true);
   }
 }
 
@@ -386,6 +446,16 @@ interface VersionAsked {
   readonly bucket: string;
   readonly key: string;
   readonly versionId: string | undefined;
+}
+
+function decisionOf(request: CommitRequest, located: LocatedKey | null): VersionChange | null {
+  const named = typeof request.reads === "string" ? undefined : request.reads.versionId;
+  return request.decide(versionIn(located, named), (versionId) => versionIn(located, versionId));
+}
+
+/** Makes `writeOnRead` begin again. */
+function changed(path: ObjectPath): Overtaken {
+  return new Overtaken(path, new QuorumError("WriteQuorum", `${nameOf(path)} keeps changing in several pools`));
 }
 
 /** True if the shards are small enough for xl.meta; see docs/format.md §5.9. */

@@ -151,7 +151,7 @@ export class Uploads {
     if (uploadDir === null) return null;
     const dataDir = dataDirectoryName(uploadDir.slice(0, UUID_LENGTH));
     const object = await placeOf(this.pools, bucket, key);
-    const { versions } = await locateKey(this.pools.setsOf(object), object);
+    const { versions } = await this.pools.locate(object);
     for (const [i, { reading, merged }] of versions.entries()) {
       const version = storedVersion(reading, merged, { isLatest: i === 0, versionCount: versions.length });
       if (version.dataDir === dataDir) return version;
@@ -357,7 +357,7 @@ export class Uploads {
     const holders = sizeBytes === 0 ? null : await wholeHolders(place, request.parts, quorum);
     const name = `${object.bucket}/${object.path}`;
     using _ = await this.pools.locks.acquire(name, request.signal);
-    return await writeOnRead([place.set], name, () => this.commitAs(object, request, place, holders));
+    return await writeOnRead(this.pools.setsOf(object), name, () => this.commitAs(object, request, place, holders));
   }
 
   private async commitAs(
@@ -366,8 +366,12 @@ export class Uploads {
     place: UploadPlace,
     holders: WholeHolders | null,
   ): Promise<Committed> {
-    const located = request.readsLatest ? await this.pools.locateLocked(object) : null;
-    request.check(versionIn(located, undefined), (versionId) => versionIn(located, versionId));
+    const located = request.readsLatest || this.pools.hasSeveralPools ? await this.pools.locateLocked(object) : null;
+    const seen = request.readsLatest ? located : null;
+    await this.pools.decideOn(object, located, () => {
+      request.check(versionIn(seen, undefined), (versionId) => versionIn(seen, versionId));
+      return true;
+    });
     const reading = located?.pools.find((p) => p.set === place.set)?.reading ?? null;
     const version = {
       versionId: request.versionId,
@@ -388,7 +392,7 @@ export class Uploads {
       if (holders === null) return { kind: "inline", bytes: new Uint8Array(0) };
       return holders.positions.has(position) ? { kind: "upload", path: place.path, keepParts, ...sendings } : null;
     });
-    const above = located === null ? await this.pools.newestStamp(object) : highestOf(located);
+    const above = located === null ? 0n : highestOf(located);
     const stamp = await commitChange(
       place.set,
       {
@@ -403,6 +407,7 @@ export class Uploads {
       },
       this.pools.background,
     );
+    this.pools.dropLater(object, located, place.set, request.versionId);
     return { versionId: request.versionId, modTimeNs: stamp };
   }
 

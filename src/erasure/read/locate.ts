@@ -1,7 +1,7 @@
 /**
  * Finds one key across all pools, and gives its versions as the layers above see them. Versions of a key, and stale
  * copies of them, may lie in several pools, so every pool is asked; of several copies with one version id the newest
- * counts (docs/format.md §2.5). pools.ts decides where a new version goes.
+ * is shown, and the others are shadowed (docs/protocol.md §3.7). pools.ts decides where a new version goes.
  */
 
 import { present } from "../../core/assert.ts";
@@ -9,6 +9,7 @@ import { QuorumError } from "../../core/quorum-error.ts";
 import type { ObjectPath, Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { formerPath, pathOf } from "../../storage/drive/key-path.ts";
+import { changedAt } from "../../storage/xl-meta/version-stamp.ts";
 import { isHidden } from "../../storage/xl-meta/version-state.ts";
 import { summarize, type VersionSummary } from "../../storage/xl-meta/version-summary.ts";
 import { decodedVersion, type XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
@@ -16,9 +17,12 @@ import { compareHeaders, type XlHeader } from "../../storage/xl-meta/xl-meta-hea
 import type { AnyVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { type MergedVersion, versionQuorum } from "../set/quorum.ts";
-import { type KeyReading, pickVersion } from "./judge-key.ts";
+import { type KeyReading, pickVersion, Restless } from "./judge-key.ts";
 import { readKey } from "./read-version.ts";
 import type { StoredPart, StoredVersion } from "./store.ts";
+
+/** How often the pools are read again before the reader takes the key's lock. */
+const REREADS_MAX = 4;
 
 export interface PoolReading {
   readonly set: ErasureSet;
@@ -33,22 +37,49 @@ export interface LocatedKey {
   readonly versions: readonly PlacedVersion[];
 }
 
-export function locateKey(sets: readonly ErasureSet[], key: ObjectPath, all = false): Promise<LocatedKey> {
-  const [only] = sets;
-  return only !== undefined && sets.length === 1 ? locateIn(only, sets, key, all) : locateInEach(sets, key, all);
+/**
+ * Reads a key in its set of each pool. The result held at one instant during the call. Throws Restless if the key
+ * changes during every reading.
+ */
+export function locateKey(sets: readonly ErasureSet[], key: ObjectPath): Promise<LocatedKey> {
+  return sets.length === 1 ? readPools(sets, key, false) : readUntilStable(sets, key);
 }
 
-async function locateIn(
-  only: ErasureSet,
-  sets: readonly ErasureSet[],
-  key: ObjectPath,
-  all: boolean,
-): Promise<LocatedKey> {
-  return combine(sets, [await readKey(only, key, all)]);
-}
-
-async function locateInEach(sets: readonly ErasureSet[], key: ObjectPath, all: boolean): Promise<LocatedKey> {
+/**
+ * Reads each pool once, so the pools' answers may be from different instants. That is enough for a writer, whose fences
+ * confirm them. `all`: every drive is asked.
+ */
+export async function readPools(sets: readonly ErasureSet[], key: ObjectPath, all: boolean): Promise<LocatedKey> {
+  if (sets.length === 1) return combine(sets, [await readKey(sets[0] as ErasureSet, key, all)]);
   return combine(sets, await Promise.all(sets.map((set) => readKey(set, key, all))));
+}
+
+/** One reading could see a shadowed copy before a DELETE and the shown copy's pool after it, and serve old content. */
+async function readUntilStable(sets: readonly ErasureSet[], key: ObjectPath): Promise<LocatedKey> {
+  let before = await readPools(sets, key, false);
+  for (let reread = 0; reread < REREADS_MAX; reread++) {
+    const now = await readPools(sets, key, false);
+    if (isSameReading(before, now)) return now;
+    before = now;
+  }
+  throw new Restless(key);
+}
+
+/**
+ * True if no change can have been committed between two readings: in each pool, half of the drives answered both times,
+ * and alike. Promises count too, because a key that was written and removed again may keep no other trace.
+ */
+export function isSameReading(before: LocatedKey, after: LocatedKey): boolean {
+  return before.pools.every(({ reading: { states } }, pool) => {
+    let compared = 0;
+    for (const [position, state] of states.entries()) {
+      const now = after.pools[pool]?.reading.states[position];
+      if (state === undefined || now === undefined) continue;
+      if (state.stamp !== now.stamp || state.promised !== now.promised) return false;
+      compared++;
+    }
+    return 2 * compared >= states.length;
+  });
 }
 
 export function combine(sets: readonly ErasureSet[], readings: readonly KeyReading[]): LocatedKey {
@@ -75,7 +106,7 @@ function combineAll(sets: readonly ErasureSet[], readings: readonly KeyReading[]
     for (const merged of pool.reading.merged.versions) {
       if (hidden.has(merged.header.versionId)) continue;
       const other = byId.get(merged.header.versionId);
-      if (other === undefined || other.merged.header.modTime < merged.header.modTime)
+      if (other === undefined || outranks({ ...pool, merged }, other))
         byId.set(merged.header.versionId, { ...pool, merged });
     }
   }
@@ -98,6 +129,14 @@ function hiddenIds({ merged, metas }: KeyReading): ReadonlySet<string> {
     hidden.add(header.versionId);
   }
   return hidden ?? NO_IDS;
+}
+
+/** Of two copies of one version id, the later write is shown, then the later change of metadata. */
+function outranks(one: PlacedVersion, other: PlacedVersion): boolean {
+  const [time, otherTime] = [one.merged.header.modTime, other.merged.header.modTime];
+  const changed = ({ reading, merged }: PlacedVersion): Stamp =>
+    changedAt(versionOn(reading, merged, merged.holders[0] as number));
+  return time === otherTime ? changed(one) > changed(other) : time > otherTime;
 }
 
 /** The highest stamp or promise in any pool. The next write of the key must be above it, whichever pool takes it. */

@@ -116,6 +116,10 @@ export type VersionChange =
     }
   | { readonly kind: "delete-marker"; readonly versionId: string }
   | { readonly kind: "delete-version"; readonly versionId: string }
+  /**
+   * All of these versions must exist. One commit removes one at least, and usually all: `Committed.removed` says which.
+   */
+  | { readonly kind: "delete-versions"; readonly versionIds: readonly string[] }
   | {
       readonly kind: "patch";
       readonly versionId: string;
@@ -127,6 +131,8 @@ export type VersionChange =
 export interface Committed {
   readonly versionId: string;
   readonly modTimeNs: bigint;
+  /** For "delete-versions": the ids that this commit removed. */
+  readonly removed?: readonly string[];
 }
 
 /**

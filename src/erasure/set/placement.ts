@@ -156,8 +156,9 @@ const FULL_FRACTION = 0.85;
  * object. Pools that are nearly full count only when no other has room.
  */
 export function poolWeights(pools: readonly PoolSpace[], sizeBytes: number, isSystem: boolean): number[] {
-  const needed = 2 * (sizeBytes < 0 ? UNKNOWN_SIZE_BYTES : sizeBytes);
-  const weights = pools.map((pool) => (pool.isExcluded || !(isSystem || hasRoom(pool, needed)) ? 0 : available(pool)));
+  const weights = pools.map((pool) =>
+    pool.isExcluded || !(isSystem || hasRoomFor(pool, sizeBytes)) ? 0 : available(pool),
+  );
   const roomy = weights.map((weight, index) => (isNearlyFull(pools[index]) ? 0 : weight));
   return roomy.some((weight) => weight > 0) ? roomy : weights;
 }
@@ -185,7 +186,9 @@ function available(pool: PoolSpace): number {
   return free * pool.setCount;
 }
 
-function hasRoom(pool: PoolSpace, neededBytes: number): boolean {
+/** True if the pool can take an object of `sizeBytes` (-1 = unknown) and keep a margin. */
+export function hasRoomFor(pool: PoolSpace, sizeBytes: number): boolean {
+  const neededBytes = 2 * (sizeBytes < 0 ? UNKNOWN_SIZE_BYTES : sizeBytes);
   const drives = knownDrives(pool);
   if (drives.length === 0 || drives.length < Math.floor(pool.drives.length / 2)) return false;
   const perDrive = neededBytes / drives.length;

@@ -4,16 +4,17 @@
  * version is encoded once for all drives; only the shard's number (EcIndex) differs.
  */
 
+import { present } from "../../core/assert.ts";
 import type { Change, DataSource, ObjectPath, Stamp } from "../../storage/drive/drive.ts";
 import { PutTemplate } from "../../storage/drive/put-template.ts";
 import { headerOf, INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { encodeDeleteMarker, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { KeyReading } from "../read/judge-key.ts";
-import type { LocatedKey, PoolReading } from "../read/locate.ts";
+import type { LocatedKey, PlacedVersion, PoolReading } from "../read/locate.ts";
 import type { Committed, StoredPart, VersionChange } from "../read/store.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { deleteQuorum, type Merged, writeQuorum } from "../set/quorum.ts";
+import { deleteQuorum, writeQuorum } from "../set/quorum.ts";
 import { commitChange } from "./commit-version.ts";
 import { otherPools } from "./other-pools.ts";
 import { patchChanges } from "./patch-changes.ts";
@@ -64,63 +65,69 @@ export async function putDeleteMarker(
     changesAt: deleteMarkerChanges(versionId, set.size),
     reading: readingOf(located, set),
     above,
+    elsewhere: otherPools(located, set),
   };
   return { versionId, modTimeNs: await commitChange(set, plan, background) };
 }
 
-/** Patches or removes an existing version in the pools that hold it. */
+/** Patches or removes the shown copy of a version. Before a removal the caller has dropped all other copies. */
 export async function changeOld(
-  { key, located, background }: LockedKey,
+  at: LockedKey,
   change: Extract<VersionChange, { kind: "patch" | "delete-version" }>,
   isPlainRemoval: boolean,
 ): Promise<Committed> {
+  const { key, located, above, background } = at;
   const { versionId } = change;
-  const holders = located?.versions.filter(({ merged }) => merged.header.versionId === versionId) ?? [];
-  const [shown] = holders;
-  const removal: Change = { kind: "delete-version", versionId };
-  const targets =
-    change.kind === "patch" ? holders.slice(0, 1) : poolsToClear(located?.pools ?? [], versionId, shown?.set ?? null);
-  let stamp: Stamp = 0n;
-  for (const { set, reading } of targets) {
-    const plan: CommitPlan = {
-      key,
-      quorum: deleteQuorum(set.size),
-      removes: change.kind === "delete-version",
-      isPlainRemoval,
-      changesAt:
-        change.kind === "patch" && shown !== undefined
-          ? patchChanges(change, shown.merged, reading)
-          : () => new Array<Change>(set.size).fill(removal),
-      reading,
-    };
-    stamp = await commitChange(set, plan, background);
+  const shown = located?.versions.find(({ merged }) => merged.header.versionId === versionId);
+  if (shown === undefined) return { versionId, modTimeNs: 0n };
+  const { set, reading, merged } = shown;
+  if (change.kind === "delete-version") await removeIn(at, shown, [versionId], isPlainRemoval);
+  else {
+    const changesAt = patchChanges(change, merged, reading);
+    const elsewhere = otherPools(located, set);
+    const plan = { key, quorum: deleteQuorum(set.size), removes: false, changesAt, reading, above, elsewhere };
+    await commitChange(set, plan, background);
   }
-  return { versionId, modTimeNs: shown?.merged.header.modTime ?? stamp };
+  return { versionId, modTimeNs: merged.header.modTime };
 }
 
-/** The pools from which a version must be removed: all with a copy, the one that clients see last. */
-function poolsToClear(
-  pools: readonly PoolReading[],
-  versionId: string,
-  shown: ErasureSet | null,
-): readonly PoolReading[] {
-  const targets: PoolReading[] = [];
-  let last: PoolReading | null = null;
-  for (const pool of pools) {
-    if (!mayHold(pool.reading.merged, versionId)) continue;
-    if (pool.set === shown) last = pool;
-    else targets.push(pool);
-  }
-  if (last !== null) targets.push(last);
-  return targets;
+/**
+ * Removes the newest of these versions, and with it all others that the same drives hold. Each version must be shown,
+ * and the caller has dropped all other copies.
+ */
+export async function removeVersions(at: LockedKey, versionIds: readonly string[]): Promise<Committed> {
+  const named = new Set(versionIds);
+  const shown = at.located?.versions.filter(({ merged }) => named.has(merged.header.versionId)) ?? [];
+  const first = present(shown[0], "a version to remove");
+  const holders = first.merged.copies.join();
+  const isAlike = ({ set, merged }: PlacedVersion): boolean => set === first.set && merged.copies.join() === holders;
+  const removed = shown.filter(isAlike).map(({ merged }) => merged.header.versionId);
+  await removeIn(at, first, removed, false);
+  return { versionId: first.merged.header.versionId, modTimeNs: first.merged.header.modTime, removed };
 }
 
-/** True if the pool holds the version, or may hold it on drives that did not answer. */
-function mayHold({ versions, undecided }: Merged, versionId: string): boolean {
-  return (
-    versions.some(({ header }) => header.versionId === versionId) ||
-    undecided.some((header) => header.versionId === versionId)
-  );
+/** Commits the removal of versions in one pool. */
+export function removeIn(
+  { key, located, above, background }: LockedKey,
+  { set, reading }: PoolReading,
+  versionIds: readonly string[],
+  isPlainRemoval: boolean,
+): Promise<Stamp> {
+  const removal: Change =
+    versionIds.length === 1
+      ? { kind: "delete-version", versionId: versionIds[0] as string }
+      : { kind: "delete-versions", versionIds };
+  const plan: CommitPlan = {
+    key,
+    quorum: deleteQuorum(set.size),
+    removes: true,
+    isPlainRemoval,
+    changesAt: () => new Array<Change>(set.size).fill(removal),
+    reading,
+    above,
+    elsewhere: otherPools(located, set),
+  };
+  return commitChange(set, plan, background);
 }
 
 /** The reading of the key in the pool of this set; null = nothing was read. */

@@ -68,6 +68,8 @@ export async function writeOnRead<T>(sets: readonly ErasureSet[], name: string, 
         return await work();
       } catch (error) {
         if (!(error instanceof Overtaken)) throw error;
+        // Writers to different pools spoil each other's fences, and queue only if they ask for the same lock.
+        if (sets.length > 1 && tries > 1) sets[0]?.contended?.note(name);
         if (tries < OVERTAKEN_MAX) continue;
         if (sets[0] === undefined) throw error;
         contest ??= new Contest(sets[0], error.key);

@@ -1,42 +1,105 @@
 /**
- * A write that rests on what was read goes to one pool, and another node may write the key to another one. So the key
- * is fenced in the other pools first, at the stamp of the write (docs/protocol.md §3.6). Of two such writes one finds
- * the other's change, or is refused because of the other's fence.
+ * A change is committed in one pool, and another request may change the key in another one. So the key is fenced in
+ * the other pools first, at the stamp of the change (docs/protocol.md §3.7). Of two such changes one finds the other,
+ * or is refused because of the other's fence.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
-import { type FenceAnswer, nameOf, type Stamp } from "../../storage/drive/drive.ts";
+import {
+  type Drive,
+  type DriveError,
+  type DriveOutcome,
+  type FenceAnswer,
+  nameOf,
+  type Stamp,
+} from "../../storage/drive/drive.ts";
+import type { KeyReading } from "../read/judge-key.ts";
 import type { LocatedKey, PoolReading } from "../read/locate.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
+import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { tellDrives } from "../set/tell-drives.ts";
+import { deleteQuorum } from "../set/quorum.ts";
 import { Contest } from "./contest.ts";
 
 /** Writes that overtook each other pause by chance for up to so many ms. */
 const PAUSE_MS = 32;
 
-/** What was read in the pools beside that of `set`. Undefined: nothing was, or no other node writes. */
+/** What was read in the pools beside that of `set`. Undefined: there is only one pool. */
 export function otherPools(located: LocatedKey | null, set: ErasureSet): readonly PoolReading[] | undefined {
-  if (located === null || located.pools.length === 1 || !set.isShared) return undefined;
+  if (located === null || located.pools.length === 1) return undefined;
   return located.pools.filter((pool) => pool.set !== set);
 }
 
 /**
- * Fences the key on enough drives to meet every write. False: it is not as it was read, and must be read again. Throws
- * QuorumError if too few drives answer.
+ * Fences the key, so that no change below `stamp` can take effect in this pool any more. False: the key is not as it
+ * was read, and must be read again. Throws QuorumError if too few drives answer.
  */
 export async function keepUnchanged(pool: PoolReading, stamp: Stamp, background: BackgroundWork): Promise<boolean> {
   const { set, reading } = pool;
-  const { key, states, rolledBack } = reading;
-  const needed = set.size - Math.floor(set.size / 2);
-  const positions = set.present().filter((position) => states[position] !== undefined);
-  const answers = await tellDrives(set, { positions, needed, tell: (drive) => drive.fence(key, stamp) });
-  const isKept = ({ promised, state }: FenceAnswer, position: number): boolean =>
-    promised && state.promised === stamp && state.stamp === states[position]?.stamp && !rolledBack.has(state.stamp);
-  if (answers.filter((answer, i) => answer.ok && isKept(answer.value, positions[i] as number)).length >= needed)
-    return true;
-  if (answers.filter(({ ok }) => ok).length < needed)
-    throw new QuorumError("WriteQuorum", `too few drives of pool ${set.poolIndex + 1} answer for ${nameOf(key)}`);
+  const { key } = reading;
+  const { kept, errors, hasChanged } = await fence(pool, stamp);
+  if (isGuarded(pool, kept)) return true;
+  if (!hasChanged && (errors.size > 0 || !hasUnread(pool))) {
+    const { words, detail } = reasonsOf([...errors]);
+    const where = `too few drives of pool ${set.poolIndex + 1} can confirm the state of ${nameOf(key)}`;
+    throw new QuorumError("WriteQuorum", `${where}${words}`, detail);
+  }
   await new Contest(set, key).clear(background); // if that fails, the next reading says why
-  await set.clock.sleep(set.resources.rng.next() * PAUSE_MS);
+  if (set.isShared) await set.clock.sleep(set.resources.rng.next() * PAUSE_MS);
   return false;
+}
+
+/** True if a drive that is online did not answer the reading in time. The next reading may hear it. */
+function hasUnread({ set, reading }: PoolReading): boolean {
+  return set.present().some((at) => reading.states[at] === undefined && set.hindrance(at) === 0);
+}
+
+interface Fenced {
+  /** Positions of the drives that promised, and still show what was read. */
+  readonly kept: Set<number>;
+  readonly errors: Set<DriveError>;
+  /** A drive answered, and is not among `kept`. */
+  hasChanged: boolean;
+}
+
+/** Ends as soon as the outcome is known, so that a drive that hangs delays no write to another pool. */
+function fence(pool: PoolReading, stamp: Stamp): Promise<Fenced> {
+  const { set, reading } = pool;
+  const fenced: Fenced = { kept: new Set(), errors: new Set(), hasChanged: false };
+  const pending = new Set(set.present().filter((position) => reading.states[position] !== undefined));
+  return new Promise((resolve, reject) => {
+    const take = (position: number, answer: DriveOutcome<FenceAnswer>): void => {
+      pending.delete(position);
+      if (!answer.ok) fenced.errors.add(answer.error);
+      else if (isKept(reading, position, answer.value, stamp)) fenced.kept.add(position);
+      else fenced.hasChanged = true;
+      const isLost = fenced.hasChanged && !isGuarded(pool, fenced.kept.union(pending));
+      if (pending.size === 0 || isLost || isGuarded(pool, fenced.kept)) resolve(fenced);
+    };
+    if (pending.size === 0) resolve(fenced);
+    for (const position of pending) {
+      const answer = (set.drives[position] as Drive).fence(reading.key, stamp);
+      answer.then((outcome) => take(position, outcome)).catch(reject);
+    }
+  });
+}
+
+function isKept({ states, rolledBack }: KeyReading, position: number, answer: FenceAnswer, stamp: Stamp): boolean {
+  const { promised, state } = answer;
+  const before = states[position];
+  if (before === undefined || !promised || state.promised !== stamp) return false;
+  if (state.stamp !== before.stamp || rolledBack.has(state.stamp)) return false;
+  // Drives forget the stamps of patches and removals, so an equal stamp does not prove an equal file.
+  return state.meta === null || before.meta === null
+    ? state.meta === before.meta
+    : Buffer.compare(state.meta, before.meta) === 0;
+}
+
+/**
+ * Half of the drives would stop a writer, but not a resolver, which finishes a change that the other half has. And a
+ * drive that lacks a version counts for its removal, so it does not stand in the way of one.
+ */
+function isGuarded({ set, reading }: PoolReading, kept: ReadonlySet<number>): boolean {
+  const needed = deleteQuorum(set.size);
+  if (kept.size < needed) return false;
+  return reading.merged.versions.every(({ copies }) => copies.filter((at) => kept.has(at)).length >= needed);
 }

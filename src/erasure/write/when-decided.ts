@@ -20,11 +20,13 @@ export interface Deciding {
   setsOf(key: ObjectPath): readonly ErasureSet[];
   /** Whether other nodes write to these sets. */
   readonly isShared: boolean;
+  /** Readings of several pools are compared, so a write of this node can spoil them too. */
+  readonly hasSeveralPools: boolean;
 }
 
 /** `locked`: the name of the key whose lock the caller has; null = none. */
 export function whenDecided<T>(by: Deciding, locked: string | null, read: () => Promise<T>): Promise<T> {
-  return by.isShared ? readAgain(by, locked, read) : read();
+  return by.isShared || by.hasSeveralPools ? readAgain(by, locked, read) : read();
 }
 
 async function readAgain<T>(by: Deciding, locked: string | null, read: () => Promise<T>): Promise<T> {

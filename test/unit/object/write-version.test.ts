@@ -15,7 +15,9 @@ const REMOVAL = { kind: "delete-version", versionId: "v1" } as const;
 function write(): VersionWrite {
   const commit = ({ decide, reads }: CommitRequest): Promise<Committed | null> => {
     const change = decide(reads === "none" ? null : there, () => null);
-    return Promise.resolve(change === null ? null : { versionId: change.versionId, modTimeNs: 2n });
+    return Promise.resolve(
+      change === null ? null : { versionId: "versionId" in change ? change.versionId : "", modTimeNs: 2n },
+    );
   };
   return new VersionWrite({ store: { commit } } as unknown as ObjectContext, bucket, { bucket: "b", key: "k", by });
 }
