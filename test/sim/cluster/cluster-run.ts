@@ -5,7 +5,7 @@
 
 import type { Codec } from "../../../src/codec/native.ts";
 import { LEASE_MS } from "../../../src/core/locks.ts";
-import { nameOf } from "../../../src/storage/drive/drive.ts";
+import { nameOf, type ObjectPath } from "../../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { listRequest } from "../simulated-store.ts";
 import { delayCalls, type FaultName, Trouble } from "./faults.ts";
@@ -25,6 +25,13 @@ export interface RunPlan {
   readonly isCalm?: boolean;
   /** All clients work on one key, and single calls are held back (`delayCalls`). */
   readonly areRivals?: boolean;
+  /** Multiplies the drives of every node. Such runs also remove two versions at once. Default: one pool of one set. */
+  readonly layout?: Layout;
+}
+export interface Layout {
+  readonly pools: number;
+  /** In each pool. */
+  readonly sets: number;
 }
 
 const KEYS = ["plain/a", "plain/b", "versioned"] as const;
@@ -109,11 +116,18 @@ class Run {
       case "remove":
         if (!isVersioned) await clients.remove(at);
         else if (cluster.rng.next() < 0.5) await clients.mark(at);
-        else await clients.remove(at, this.pick([...clients.idsOf(key), "null"]));
+        else await this.removeVersions(at);
         return;
       case "upload":
         if (!isVersioned) await clients.upload(at, this.pick(plan.writers ?? this.nodes), [20_000, 5_000]);
     }
+  }
+
+  private removeVersions(at: Doing): Promise<void> {
+    const ids = [...this.clients.idsOf(at.key), "null"];
+    const id = this.pick(ids);
+    const other = this.plan.layout === undefined ? id : this.pick(ids);
+    return other === id ? this.clients.remove(at, id) : this.clients.removeBoth(at, [id, other]);
   }
 
   // ---- the verdict
@@ -130,20 +144,28 @@ class Run {
     if (lists.size !== 1) problems.push(`nodes list different things: ${[...lists].join(" and ")}`);
     for (const path of KEYS) {
       const key = { bucket: "bucket", path };
-      const states = new Map<string, string[]>();
-      for (const node of cluster.nodes)
-        for (const drive of cluster.store(node.number).drives()) {
-          const state = await drive.read(key);
-          const words = !state.ok
-            ? state.error.code
-            : `${versionsIn(state.value.meta)}${state.value.prev === null ? "" : " in doubt"}`;
-          states.set(words, [...(states.get(words) ?? []), drive.endpoint]);
-        }
-      const told = [...states].map(([words, drives]) => `${drives.join(" ")}: ${words}`);
-      if (states.size !== 1 || told[0]?.endsWith("doubt") === true)
-        problems.push(`drives differ in ${nameOf(key)}: ${told.join("; ")}`);
+      for (const { drives } of cluster.store(1).pools.setsOf(key))
+        problems.push(...(await this.differences(key, new Set(drives.map((drive) => drive?.endpoint)))));
     }
     return problems;
+  }
+
+  /** Compares the drives of one set. */
+  private async differences(key: ObjectPath, endpoints: ReadonlySet<string | undefined>): Promise<string[]> {
+    const { cluster } = this;
+    const states = new Map<string, string[]>();
+    for (const node of cluster.nodes)
+      for (const drive of cluster.store(node.number).drives()) {
+        if (!endpoints.has(drive.endpoint)) continue;
+        const state = await drive.read(key);
+        const words = !state.ok
+          ? state.error.code
+          : `${versionsIn(state.value.meta)}${state.value.prev === null ? "" : " in doubt"}`;
+        states.set(words, [...(states.get(words) ?? []), drive.endpoint]);
+      }
+    const told = [...states].map(([words, drives]) => `${drives.join(" ")}: ${words}`);
+    const areAlike = states.size === 1 && told[0]?.endsWith("doubt") !== true;
+    return areAlike ? [] : [`drives differ in ${nameOf(key)}: ${told.join("; ")}`];
   }
 
   async judge(): Promise<string[]> {
@@ -187,13 +209,14 @@ class Run {
       if (unhealed > 0) left.push(`node ${number}: ${unhealed} keys wait to be healed`);
       if (pools.locks.size > 0) left.push(`node ${number}: ${pools.locks.size} keys are locked for ever`);
       if (nodeLocks.size > 0) left.push(`node ${number}: ${nodeLocks.size} locks between nodes stay for ever`);
-      if (disk.openFiles > OPEN_FILES_MAX) left.push(`node ${number}: ${disk.openFiles} files are open`);
+      if (disk.openFiles > OPEN_FILES_MAX * pools.allSets.length)
+        left.push(`node ${number}: ${disk.openFiles} files are open`);
     }
     return left;
   }
 }
 
-/** Of the logs of a node's drives. */
+/** Of the logs of a node's drives in one set. */
 const OPEN_FILES_MAX = 40;
 
 function versionsIn(meta: Uint8Array | null): string {
@@ -220,9 +243,13 @@ export interface Verdict {
 export async function runCluster(codec: Codec, seed: number, plan: RunPlan): Promise<Verdict> {
   const [nodes, drivesEach, parity] = SHAPES[seed % SHAPES.length] as (typeof SHAPES)[number];
   const inlineBytesMax = seed % 2 === 0 ? 4096 : 131_072;
+  const { pools, sets } = plan.layout ?? { pools: 1, sets: 1 };
   const cluster = await SimulatedCluster.start(codec, seed, {
     nodes,
-    drivesEach,
+    drivesEach: drivesEach * pools * sets,
+    pools,
+    sets,
+    scatters: pools > 1 && seed % 7 !== 0,
     parity,
     inlineBytesMax,
     hasCare: true,

@@ -1,11 +1,11 @@
 /**
  * Several nodes write and read over all their drives, under every fault. What clients see of every key is linearizable,
  * and afterwards the drives are alike. `make sim-cluster` runs more: SEED=n replays one run, SEEDS=n sets how many
- * there are, FAULTS=cut,kill picks from cluster/faults.ts.
+ * there are, FAULTS=cut,kill picks from cluster/faults.ts, LAYOUT=2x1 picks the number of pools and of sets in each.
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
-import { type RunPlan, runCluster } from "./cluster-run.ts";
+import { type Layout, type RunPlan, runCluster } from "./cluster-run.ts";
 import { FAULT_NAMES, type FaultName } from "./faults.ts";
 import { KeyClients } from "./key-clients.ts";
 import { canBe } from "./key-history.ts";
@@ -36,19 +36,35 @@ const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) =
 
 const RIVALS: RunPlan = { faults: [], clients: 5, operationsEach: 6, areRivals: true };
 
+const LAYOUTS: readonly Layout[] = [
+  { pools: 2, sets: 1 },
+  { pools: 3, sets: 1 },
+  { pools: 1, sets: 2 },
+  { pools: 2, sets: 2 },
+];
+
 if (env("SIM") === "all") {
   const only = Number(env("SEED"));
-  const seeds = only > 0 ? [only] : upTo(Number(env("SEEDS")) || SEEDS_DEFAULT);
+  const count = Number(env("SEEDS")) || SEEDS_DEFAULT;
+  const isChosen = (name: string): boolean => env("LAYOUT") === "" || env("LAYOUT") === name;
 
-  test("what rivals for one key see is linearizable, in whatever order their calls arrive", async () => {
-    expect(await firstFailure(seeds, RIVALS)).toBe("");
-  }, 3_600_000);
+  for (const layout of [undefined, ...LAYOUTS]) {
+    const name = `${layout?.pools ?? 1}x${layout?.sets ?? 1}`;
+    if (!isChosen(name)) continue;
+    const share = layout === undefined || env("LAYOUT") !== "" ? 1 : LAYOUTS.length;
+    const seeds = only > 0 ? [only] : upTo(Math.ceil(count / share));
+    const where = layout === undefined ? {} : { layout };
 
-  test("what clients see of every key is linearizable, and all drives become whole, with every node writing", async () => {
-    const faults = faultsNamed(env("FAULTS"));
-    const plan = { faults, clients: 5, operationsEach: 14, isCalm: faults.length === 0 };
-    expect(await firstFailure(seeds, plan)).toBe("");
-  }, 3_600_000);
+    test(`${name}: what rivals for one key see is linearizable, in whatever order their calls arrive`, async () => {
+      expect(await firstFailure(seeds, { ...RIVALS, ...where })).toBe("");
+    }, 3_600_000);
+
+    test(`${name}: what clients see of every key is linearizable, and all drives become whole, with every node writing`, async () => {
+      const faults = faultsNamed(env("FAULTS"));
+      const plan = { faults, clients: 5, operationsEach: 14, isCalm: faults.length === 0, ...where };
+      expect(await firstFailure(seeds, plan)).toBe("");
+    }, 3_600_000);
+  }
 } else {
   test("what rivals for one key see is linearizable, in whatever order their calls arrive", async () => {
     expect(await firstFailure(upTo(12), RIVALS)).toBe("");
@@ -61,6 +77,14 @@ if (env("SIM") === "all") {
   test("under every fault: linearizable, and afterwards the drives are alike", async () => {
     expect(await firstFailure(upTo(8), { faults: FAULT_NAMES, clients: 5, operationsEach: 14 })).toBe("");
   });
+
+  test.each(LAYOUTS.map((layout, i) => ({ ...layout, seed: i + 1 })))(
+    "with $pools pools of $sets sets: linearizable among rivals, and under every fault",
+    async ({ seed, ...layout }) => {
+      expect(await firstFailure([seed], { ...RIVALS, layout })).toBe("");
+      expect(await firstFailure([seed], { faults: FAULT_NAMES, clients: 4, operationsEach: 8, layout })).toBe("");
+    },
+  );
 
   test("two nodes that took the same random numbers give out other stamps: no write is taken for the other", async () => {
     const shape = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: false, hasTwinStamps: true };

@@ -5,7 +5,13 @@
 import { sourceOf } from "../../../src/core/byte-stream.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import type { Pools } from "../../../src/erasure/pools/pools.ts";
-import type { Staged, StoredVersion, VersionChange } from "../../../src/erasure/read/store.ts";
+import type {
+  CommitRequest,
+  Committed,
+  Staged,
+  StoredVersion,
+  VersionChange,
+} from "../../../src/erasure/read/store.ts";
 import { NO_SIGNAL } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 import { type Action, type Content, type KeyOperation, NOBODYS, NOTHING, type Seen } from "./key-history.ts";
@@ -132,6 +138,23 @@ export class KeyClients {
     const decide = (current: StoredVersion | null): VersionChange | null =>
       current === null ? null : { kind: "delete-version", versionId: id };
     await this.change(at, { kind: "remove", id, over: null, isPlain }, { versionId: id }, decide, isPlain);
+  }
+  /** Two entries of one DeleteObjects. Each is an operation of its own, and they share a commit if they can. */
+  async removeBoth(at: Doing, ids: readonly [string, string]): Promise<void> {
+    let found: readonly string[] = [];
+    const decide: CommitRequest["decide"] = (_, versionOf) => {
+      found = ids.filter((id) => versionOf(id) !== null);
+      return found.length === 0 ? null : { kind: "delete-versions", versionIds: found };
+    };
+    const request = { bucket: "bucket", key: at.key, reads: { versionId: ids[0] }, signal: NO_SIGNAL, decide };
+    let commit: Promise<Committed | null> | undefined;
+    const entry = (id: string): Promise<KeyOperation> =>
+      this.perform(at, { kind: "remove", id, over: null, isPlain: false }, async (pools) => {
+        commit ??= pools.commit(request);
+        if ((await commit)?.removed?.includes(id) === true) return;
+        throw found.includes(id) ? new QuorumError("WriteQuorum", "left for another commit") : new Refused();
+      });
+    await Promise.all(ids.map(entry));
   }
   /** A DELETE with If-Match in a bucket without versions. */
   async removeIf(at: Doing, over: Content): Promise<void> {

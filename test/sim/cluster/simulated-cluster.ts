@@ -7,6 +7,7 @@ import { BucketCatalog } from "../../../src/bucket/catalog.ts";
 import type { Codec } from "../../../src/codec/native.ts";
 import type { PoolLayout } from "../../../src/config/endpoints.ts";
 import { NO_PEERS } from "../../../src/core/peers.ts";
+import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import { type AssembledStore, assembleStore, type Ground } from "../../../src/node/assemble-store.ts";
 import { Care } from "../../../src/node/care.ts";
 import { createLog } from "../../../src/observe/log.ts";
@@ -30,8 +31,12 @@ const RETRY_MS = 1_000;
 export interface ClusterShape {
   readonly nodes: number;
   readonly drivesEach: number;
-  /** Each pool is one set, with an even share of the drives of every node. Default: 1. */
+  /** Each set of each pool has an even share of the drives of every node. Default: 1. */
   readonly pools?: number;
+  /** In each pool. Default: 1. */
+  readonly sets?: number;
+  /** New versions go to any pool, as if pools were filling up all the time. No safety may rest on the choice. */
+  readonly scatters?: boolean;
   readonly parity: number;
   /** Default: `parity`. */
   readonly reducedParity?: number;
@@ -115,6 +120,8 @@ export class SimulatedNode {
     });
     const store = await this.assemble(this.ground(rng, log));
     if (cluster.shape.hasKeyLocks === false) for (const { set } of store.sets) set.contended = null;
+    if (cluster.shape.scatters === true)
+      store.pools.chooser.choose = (sets) => Promise.resolve(sets[Math.floor(own.next() * sets.length)] as ErasureSet);
     const care = cluster.shape.hasCare ? careOf(store, clock, log, cluster.shape) : null;
     care?.start();
     this.process = { clock, store, catalog: new BucketCatalog(store.pools, clock, store.register), care, ended };
@@ -226,13 +233,16 @@ export class SimulatedCluster {
       return new SimulatedNode(this, i + 1, names);
     });
     // As an operator's `http://node{1...4}/drive{1...2}`: the drives of a node beside each other.
-    const { pools = 1 } = shape;
+    const { pools = 1, sets = 1 } = shape;
     const deployment = this.rng.uuid();
     this.layouts = Array.from({ length: pools }, (_, pool) => {
-      const endpoints = this.nodes.flatMap((node) => node.endpoints.filter((__, i) => i % pools === pool));
-      const formats = freshFormats(deployment, 1, endpoints.length, () => this.rng.uuid());
+      const ofSet = (set: number): string[] =>
+        this.nodes.flatMap((node) => node.endpoints.filter((__, i) => i % (pools * sets) === pool * sets + set));
+      const endpoints = Array.from({ length: sets }, (__, set) => ofSet(set)).flat();
+      const setSize = endpoints.length / sets;
+      const formats = freshFormats(deployment, sets, setSize, () => this.rng.uuid());
       for (const [i, format] of formats.entries()) this.formats.set(endpoints[i] as string, format);
-      return { argument: endpoints.join(" "), endpoints, setSize: endpoints.length, setCount: 1 };
+      return { argument: endpoints.join(" "), endpoints, setSize, setCount: sets };
     });
   }
 

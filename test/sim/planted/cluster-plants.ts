@@ -14,6 +14,7 @@ const REMOVALS = "test/sim/cluster/removal-races.test.ts";
 const METADATA = "test/sim/cluster/metadata-races.test.ts";
 const WRITERS = "test/sim/cluster/several-writers.test.ts";
 const BUCKETS = "test/sim/cluster/buckets.test.ts";
+const POOLS = "test/sim/cluster/pool-races.test.ts";
 const LOCKS = "test/sim/cluster/locks.test.ts";
 const HEALING = "test/sim/cluster/healing.test.ts";
 
@@ -409,5 +410,53 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     replace: "false",
     by: HEALING,
     test: "loss of power",
+  },
+  {
+    name: "nodes: pools: a change without its fences",
+    file: "src/erasure/write/other-pools.ts",
+    find: "located.pools.filter((pool) => pool.set !== set)",
+    replace: "[]",
+    by: POOLS,
+    test: "a slow PUT",
+  },
+  {
+    name: "nodes: pools: one reading",
+    file: "src/erasure/read/locate.ts",
+    find: "if (isSameReading(before, now)) return now;",
+    replace: "if (reread === 0) return before;",
+    by: POOLS,
+    test: "a GET that meets",
+  },
+  {
+    name: "nodes: pools: a refusal that is not confirmed",
+    file: "src/erasure/pools/pools.ts",
+    find: "if (decision === null) await confirm();",
+    replace: "",
+    by: POOLS,
+    test: "a condition is not refused",
+  },
+  {
+    name: "nodes: pools: a fence on half of the drives",
+    file: "src/erasure/write/other-pools.ts",
+    find: "const needed = deleteQuorum(set.size);",
+    replace: "const needed = Math.ceil(set.size / 2);",
+    by: POOLS,
+    test: "a create that half",
+  },
+  {
+    name: "nodes: pools: help from few drives",
+    file: "src/erasure/write/resolve-doubt.ts",
+    find: "set.resources.hasSeveralPools && 2 * holders < set.size",
+    replace: "false",
+    by: POOLS,
+    test: "a removal that few",
+  },
+  {
+    name: "nodes: pools: a removal that uncovers a shadowed copy",
+    file: "src/erasure/pools/pools.ts",
+    find: "if (await dropShadowed(at, versionIds)) throw changed(path);",
+    replace: "",
+    by: POOLS,
+    test: "a GET that meets",
   },
 ];

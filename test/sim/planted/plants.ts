@@ -257,9 +257,9 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a delete that misses a stale copy",
-    file: "src/erasure/write/change-version.ts",
-    find: "if (!mayHold(pool.reading.merged, versionId)) continue;",
-    replace: "if (!pool.reading.merged.versions.some((v) => v.header.versionId === versionId)) continue;",
+    file: "src/erasure/pools/shadowed-copies.ts",
+    find: "const unknown = undecided.find(isHidden);",
+    replace: "const unknown = undecided.find(() => false);",
     by: "test/sim/quorum-loss.test.ts",
     test: "a delete reaches a stale copy",
     isQuick: true,

@@ -1,0 +1,199 @@
+/** Races between pools, each as one order of calls (docs/protocol.md §3.7). */
+import { expect, test } from "bun:test";
+import { loadCodec } from "../../../src/codec/native.ts";
+import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import { resolveDoubt } from "../../../src/erasure/write/resolve-doubt.ts";
+import { DELAYED, key, LOST, PATH, Race, REFUSED } from "./race.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
+
+const codec = loadCodec();
+const ALL = [1, 2, 3, 4];
+
+/** Every node has one drive in each of two pools, 0 and 1. */
+class TwoPools extends Race {
+  private pool = 0;
+
+  static async open(nodes = 4, drivesEach = 2): Promise<TwoPools> {
+    const shape = { nodes, drivesEach, pools: 2, parity: 2, inlineBytesMax: 4096, hasCare: false, hasKeyLocks: false };
+    const at = new TwoPools(await SimulatedCluster.start(codec, 1, shape));
+    await at.all.time.finish(Promise.all(at.all.nodes.map((node) => node.rest())));
+    return at;
+  }
+
+  override set(node: number): ErasureSet {
+    return this.all.store(node).pools.allSets[this.pool] as ErasureSet;
+  }
+  /** Selects the pool that `set` and `disturb` mean. */
+  in(pool: number): this {
+    this.pool = pool;
+    return this;
+  }
+  /** Sends the node's new versions to this pool. */
+  aim(node: number, pool: number): void {
+    this.all.store(node).pools.chooser.choose = (sets) => Promise.resolve(sets[pool] as ErasureSet);
+  }
+
+  /** Leaves content 1 in pool 0, shadowed by content 2 in pool 1, as a writer does that dies after its answer. */
+  async shadow(): Promise<void> {
+    this.aim(1, 0);
+    await this.put(1);
+    this.aim(1, 1);
+    const end = this.in(0).disturb(1, "commit", ALL, REFUSED);
+    await this.put(1);
+    await end();
+    expect(await this.versionsByPool()).toEqual([1, 1]);
+  }
+
+  async versionsByPool(): Promise<number[]> {
+    const { pools } = await this.all.time.finish(this.all.store(1).pools.locate(PATH));
+    return pools.map(({ reading }) => reading.merged.versions.length);
+  }
+}
+
+test("a slow PUT to another pool does not return after a DELETE that did not see it", async () => {
+  const at = await TwoPools.open();
+  at.aim(1, 1);
+  at.aim(2, 0);
+  const slowPut = at.in(1).disturb(1, "commit", ALL, DELAYED);
+  await at.put(1);
+  await at.put(2);
+  const slowDelete = at.in(0).disturb(3, "commit", ALL, DELAYED);
+  await at.run(at.clients.remove({ node: 3, key }));
+  await slowPut();
+  await at.get(4);
+  await slowDelete();
+  await at.get(4);
+  at.expect("ok ok ok 1 0");
+});
+
+test("a GET that meets the DELETE of a key with a shadowed copy does not serve that copy", async () => {
+  const at = await TwoPools.open();
+  await at.shadow();
+  const slow = at.in(1).disturb(2, "read", ALL, DELAYED);
+  await at.run(at.clients.get({ node: 2, key }));
+  await at.run(at.clients.remove({ node: 3, key }));
+  await slow();
+  at.expect("ok ok 0 ok");
+});
+
+test("a condition is not refused because of a shadowed copy that a DELETE uncovers", async () => {
+  const at = await TwoPools.open();
+  await at.shadow();
+  const slow = at.in(1).disturb(2, "read", ALL, DELAYED);
+  const seen: string[] = [];
+  const commit = at.all.store(2).pools.commit({
+    bucket: PATH.bucket,
+    key,
+    reads: "latest",
+    signal: new AbortController().signal,
+    decide: (current) => {
+      seen.push(current?.metaUsr.get("content") ?? "absent");
+      return null;
+    },
+  });
+  await at.run(commit);
+  await at.run(at.clients.remove({ node: 3, key }));
+  await slow();
+  expect(seen).toEqual(["1", "absent"]);
+});
+
+test("a create that half of the drives took is not finished after a create in another pool", async () => {
+  const at = await TwoPools.open();
+  at.aim(1, 0);
+  at.aim(2, 1);
+  const near = at.in(0).disturb(1, "commit", [1, 2], DELAYED);
+  at.disturb(1, "commit", [3, 4], LOST);
+  await at.put(1, { over: 0 });
+  const fence = at.disturb(2, "fence", ALL, DELAYED);
+  await at.put(2, { over: 0 });
+  await near();
+  const away = at.disturb(2, "all", [4], REFUSED);
+  await fence();
+  await away();
+  const gone = at.disturb(3, "all", [4], REFUSED);
+  await at.run(resolveDoubt(at.set(3), PATH));
+  await gone();
+  expect((await at.versionsByPool()).reduce((sum, count) => sum + count)).toBe(1);
+});
+
+test("a removal that few drives took is not finished between the fence and the commit of a PUT on a condition", async () => {
+  const at = await TwoPools.open(6);
+  const six = [...ALL, 5, 6];
+  at.aim(1, 0);
+  at.aim(2, 1);
+  await at.put(1);
+  const near = at.in(0).disturb(1, "commit", [1, 2], DELAYED);
+  at.disturb(1, "commit", [3, 4, 5, 6], LOST);
+  await at.run(at.clients.remove({ node: 1, key }));
+  const commit = at.in(1).disturb(2, "commit", six, DELAYED);
+  const fence = at.in(0).disturb(2, "fence", six, DELAYED);
+  await at.put(2, { over: 1 });
+  await near();
+  await fence();
+  const away = at.disturb(3, "all", [5, 6], REFUSED);
+  await at.run(resolveDoubt(at.set(3), PATH));
+  await away();
+  await at.get(4);
+  await commit();
+  await at.get(4);
+  at.expect("ok unknown ok 1 2");
+});
+
+test.each(["a patch", "a delete marker", "a Complete"] as const)("%s fences the other pool", async (what) => {
+  const at = await TwoPools.open();
+  at.aim(1, 0);
+  at.aim(2, 1);
+  await at.put(1);
+  const slow = at.in(1).disturb(2, "commit", ALL, DELAYED);
+  await at.put(2, { over: 1 });
+  // Without its fence, the slow PUT would commit on a condition that was read before this change.
+  const doing = { node: 1, key };
+  if (what === "a patch") await at.run(at.clients.tag(doing, 7));
+  else await at.run(what === "a Complete" ? at.clients.upload(doing, 1, [9_000, 900]) : at.clients.mark(doing));
+  const { pools } = at.all.store(3);
+  const before = await at.all.time.finish(pools.locate(PATH));
+  await slow();
+  const after = await at.all.time.finish(pools.locate(PATH));
+  const [own, other] = before.pools.map(({ reading }) => reading.highest);
+  expect(other).toBe(own as bigint);
+  expect(after.versions[0]?.set.poolIndex).toBe(what === "a patch" ? 1 : 0);
+});
+
+test.each([
+  ["four nodes", 4, 2],
+  ["one node", 1, 8],
+])("%s: a writer drops the copy that it has shadowed", async (_, nodes, drivesEach) => {
+  const at = await TwoPools.open(nodes, drivesEach);
+  at.aim(1, 0);
+  await at.put(1);
+  at.aim(1, 1);
+  await at.put(1);
+  expect(await at.versionsByPool()).toEqual([0, 1]);
+  at.aim(1, 0);
+  await at.run(at.clients.upload({ node: 1, key }, 1, [9_000, 900]));
+  expect(await at.versionsByPool()).toEqual([1, 0]);
+});
+
+test("one node: a write whose outcome is unknown does not land in another pool after a DELETE", async () => {
+  const at = await TwoPools.open(1, 8);
+  const late: (() => Promise<unknown>)[] = [];
+  at.aim(1, 1);
+  const end = at.in(1).disturb(1, "commit", ALL, (deliver) => {
+    late.push(deliver);
+    return LOST(deliver, Promise.resolve());
+  });
+  await at.put(1);
+  await end();
+  at.aim(1, 0);
+  await at.put(1);
+  await at.run(Promise.all(late.map((deliver) => deliver())));
+  expect(await at.versionsByPool()).toEqual([1, 0]);
+});
+
+test("a drive that hangs in the other pool does not delay a write", async () => {
+  const at = await TwoPools.open();
+  at.aim(1, 0);
+  at.in(1).disturb(1, "fence", [4], DELAYED);
+  await at.put(1);
+  at.expect("ok");
+});
