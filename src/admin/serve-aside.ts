@@ -8,8 +8,9 @@ import type { Pools } from "../erasure/pools/pools.ts";
 import { clusterHealth, rebuildingIn } from "../erasure/set/health.ts";
 import type { Kms } from "../kms/kms.ts";
 import { type Metrics, metricsKindOf } from "../observe/metrics.ts";
+import { selectV3, V3_PATH } from "../observe/metrics-v3.ts";
 import { bearerIsValid } from "../observe/prometheus-auth.ts";
-import type { HttpExchange } from "../sys/http.ts";
+import type { HttpExchange, HttpRequest } from "../sys/http.ts";
 import { type AdminOptions, isAdminPath, serveAdmin } from "./serve.ts";
 
 export interface Aside {
@@ -25,22 +26,10 @@ export interface Aside {
 
 /** Answers a request if its path is one of these. Returns false if the request is for S3. */
 export async function serveAside(exchange: HttpExchange, aside: Aside): Promise<boolean> {
-  const { rawPath, rawQuery, method, headers } = exchange.request;
-  const kind = metricsKindOf(rawPath);
-  if (kind !== null) {
-    if (!aside.isPublic && !bearerIsValid(headers.get("authorization"), aside.secretOf, aside.nowMs())) {
-      await exchange.response.send(
-        403,
-        [["Content-Type", "application/json"]],
-        JSON.stringify({ Code: "AccessDenied", Message: "Access Denied." }),
-      );
-      return true;
-    }
-    await exchange.response.send(
-      200,
-      [["Content-Type", "text/plain; version=0.0.4; charset=utf-8"]],
-      await aside.metrics.render(kind),
-    );
+  const { rawPath, rawQuery, method } = exchange.request;
+  if (metricsKindOf(rawPath) !== null || `${rawPath}/`.startsWith(`${V3_PATH}/`)) {
+    const { status, type, body } = await metricsAnswer(exchange.request, aside);
+    await exchange.response.send(status, [["Content-Type", type]], body);
     return true;
   }
   if (!rawPath.startsWith("/minio/health/") || (method !== "GET" && method !== "HEAD")) {
@@ -59,6 +48,25 @@ export async function serveAside(exchange: HttpExchange, aside: Aside): Promise<
   if (answer === null) return false;
   await exchange.response.send(answer.status, answer.headers, "");
   return true;
+}
+
+async function metricsAnswer(
+  { rawPath, rawQuery, headers }: HttpRequest,
+  { metrics, isPublic, secretOf, nowMs }: Aside,
+): Promise<{ status: number; type: string; body: string }> {
+  const text = (status: number, body: string) => ({ status, type: "text/plain; version=0.0.4; charset=utf-8", body });
+  if (!isPublic && !bearerIsValid(headers.get("authorization"), secretOf, nowMs()))
+    return {
+      status: 403,
+      type: "application/json",
+      body: JSON.stringify({ Code: "AccessDenied", Message: "Access Denied." }),
+    };
+  const kind = metricsKindOf(rawPath);
+  if (kind !== null) return text(200, await metrics.render(kind));
+  const selection = selectV3(rawPath.slice(V3_PATH.length));
+  if (selection === "unknown") return text(404, "There is no such group of metrics.\n");
+  if (selection === "missing") return text(501, "This group of metrics is not implemented.\n");
+  return text(200, await metrics.renderV3(selection, /(?:^|&)list(?:$|[=&])/.test(rawQuery)));
 }
 
 /** `isLeaving`: the client asks whether the store can do without this node. */

@@ -15,6 +15,7 @@ import {
 import type { EventLoopLag } from "./event-loop-lag.ts";
 import { type LogFacts, logFamilies } from "./log-families.ts";
 import type { LongTurns } from "./long-turns.ts";
+import { translatedToV3, type V3Selection } from "./metrics-v3.ts";
 import { nodeFamilies, type OtherNodeFacts } from "./node-families.ts";
 import type { ProcessUsage } from "./process-usage.ts";
 import { type ApiCounter, RequestCounters, TTFB_SECONDS } from "./request-counters.ts";
@@ -27,6 +28,7 @@ const PATH = "/minio/v2/metrics/";
 
 /** Returns the kind of metrics that a request path asks for, or null for any other path. */
 export function metricsKindOf(path: string): MetricsKind | null {
+  if (path === "/minio/prometheus/metrics") return "cluster"; // the path before version 2
   const kind = path.startsWith(PATH) ? path.slice(PATH.length) : "";
   return KINDS.has(kind) ? (kind as MetricsKind) : null;
 }
@@ -129,11 +131,27 @@ export class Metrics {
   }
 
   async render(kind: MetricsKind): Promise<string> {
-    // prom-client is loaded at the first scrape. It costs 70 ms and 18 MB, which a server without scrapes saves.
-    const { Registry, Gauge, Counter } = await import("prom-client");
-    const registry = new Registry();
+    const { registry, families } = await newRegistry();
     registry.setDefaultLabels({ server: this.options.server });
-    const families = familiesOf(registry, { Gauge, Counter });
+    await this.collect(kind, families);
+    return await registry.metrics();
+  }
+
+  /** Renders groups of version 3. `asList`: a Markdown table of the names instead of the figures. */
+  async renderV3(selection: V3Selection, asList: boolean): Promise<string> {
+    const { registry, families } = await newRegistry();
+    const operations = new Map([...this.requests.apis.keys()].map((api) => [labelOf(api), api]));
+    for (const kind of new Set(selection.groups.map(({ from }) => from)))
+      await this.collect(kind, translatedToV3(families, kind, selection, { server: this.options.server, operations }));
+    if (!asList) return await registry.metrics();
+    const rows = (await registry.getMetricsAsJSON()).map(({ name, type, help, values }) => {
+      const labels = Object.keys(values[0]?.labels ?? {}).join(",");
+      return `| \`${name}\` | \`${type}\` | ${help} | \`${labels}\` |\n`;
+    });
+    return `| Name | Type | Help | Labels |\n| --- | --- | --- | --- |\n${rows.join("")}`;
+  }
+
+  private async collect(kind: MetricsKind, families: Families): Promise<void> {
     if (kind === "bucket") {
       this.bucketFamilies(families);
       bucketUsageFamilies(families, await this.options.sources.bucketUsage());
@@ -163,7 +181,6 @@ export class Metrics {
         if (used.length === buckets) clusterUsageFamilies(families, used);
       }
     }
-    return await registry.metrics();
   }
 
   private requestFamilies({ gauge, counter }: Families): void {
@@ -352,6 +369,13 @@ export class Metrics {
     counter("sherd_group_syncs_total", "Syncs of file systems", [[{}, syncs.syncs]]);
     counter("sherd_group_sync_callers_total", "Callers that these syncs served", [[{}, syncs.served]]);
   }
+}
+
+async function newRegistry(): Promise<{ readonly registry: Registry; readonly families: Families }> {
+  // prom-client is loaded at the first scrape. It costs 70 ms and 18 MB, which a server without scrapes saves.
+  const { Registry, Gauge, Counter } = await import("prom-client");
+  const registry = new Registry();
+  return { registry, families: familiesOf(registry, { Gauge, Counter }) };
 }
 
 /**

@@ -82,3 +82,25 @@ test("calls of the admin API and STS do not count as S3 requests", async () => {
   expect(await figure('sherd_admin_requests_total{api="admin.info"}')).toBe(1);
   expect(await figure('sherd_admin_requests_total{api="assumerole"}')).toBe(1);
 });
+
+test("version 3 shows the same figures by groups, under its own names and labels", async () => {
+  const get = (path: string, query = "") => s3.call("GET", `/minio/metrics/v3${path}`, { anonymous: true, query });
+  await s3.call("PUT", "/bucket/counted", { body: "x" });
+  const { text } = await get("/api");
+  const total = /^minio_api_requests_total\{name="PutObject",type="s3",server="[^"]+"\} (\d+)$/m.exec(text)?.[1];
+  expect(Number(total)).toBe(await requests("total", "putobject"));
+  expect(text).not.toContain("minio_system");
+  const all = (await get("/")).text;
+  expect(all).toContain('minio_cluster_erasure_set_online_drives_count{pool_id="0",set_id="0"} 4\n');
+  for (const name of [
+    "cluster_health_drives_count 4",
+    "system_memory_total{",
+    "system_drive_used_bytes{",
+    "system_process_uptime_seconds{",
+  ])
+    expect(all).toContain(`\nminio_${name}`);
+  expect((await get("/bucket/api/bucket")).text).toContain('minio_bucket_api_total{bucket="bucket",name="PutObject"');
+  expect((await get("/bucket/api/other")).text.trim()).toBe("");
+  expect((await get("/system/drive", "list")).text).toContain("| `minio_system_drive_count` | `gauge` |");
+  expect([(await get("/replication")).status, (await get("/sys")).status]).toEqual([501, 404]);
+});

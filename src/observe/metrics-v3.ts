@@ -1,0 +1,177 @@
+/**
+ * Version 3 of MinIO's metrics (docs/s3.md §6.2) shows the same figures as version 2, in groups that a path selects and
+ * under other names. This file has the table from one to the other. Figures that sherd does not have are left out.
+ */
+import type { Families, Family, Labels, MetricsKind } from "./metrics.ts";
+
+export const V3_PATH = "/minio/metrics/v3";
+
+interface Group {
+  readonly path: string;
+  /** The metrics of version 2 that have the figures. */
+  readonly from: MetricsKind;
+  /** Name in version 2, without `minio_` → end of the name in version 3. */
+  readonly names: Readonly<Record<string, string>>;
+}
+
+/** Names that differ only by their prefix. */
+function renamed(prefix: string, ends: string): Record<string, string> {
+  return Object.fromEntries(ends.split(" ").map((end) => [prefix + end, end]));
+}
+
+const REQUESTS = "total inflight_total 4xx_errors_total 5xx_errors_total canceled_total ttfb_seconds_distribution";
+const TRAFFIC = "traffic_received_bytes traffic_sent_bytes";
+const REJECTED = "rejected_auth_total rejected_header_total rejected_timestamp_total rejected_invalid_total";
+const CAPACITY = "raw_total_bytes raw_free_bytes usable_total_bytes usable_free_bytes".replace(/\w+/g, "capacity_$&");
+const BUCKET_API = "/bucket/api";
+
+const GROUPS: readonly Group[] = [
+  {
+    path: "/api/requests",
+    from: "node",
+    names: { ...renamed("s3_requests_", `${REQUESTS} errors_total ${REJECTED}`), ...renamed("s3_", TRAFFIC) },
+  },
+  {
+    path: BUCKET_API,
+    from: "bucket",
+    names: { ...renamed("bucket_requests_", REQUESTS), ...renamed("bucket_", TRAFFIC) },
+  },
+  {
+    path: "/cluster/erasure-set",
+    from: "cluster",
+    names: {
+      cluster_write_quorum: "overall_write_quorum",
+      cluster_health_status: "overall_health",
+      cluster_health_erasure_set_status: "health",
+      cluster_health_erasure_set_online_drives: "online_drives_count",
+      cluster_health_erasure_set_healing_drives: "healing_drives_count",
+      ...renamed("cluster_health_erasure_set_", "read_quorum write_quorum"),
+    },
+  },
+  {
+    path: "/cluster/health",
+    from: "cluster",
+    names: {
+      cluster_drive_total: "drives_count",
+      cluster_drive_online_total: "drives_online_count",
+      cluster_drive_offline_total: "drives_offline_count",
+      cluster_nodes_online_total: "nodes_online_count",
+      cluster_nodes_offline_total: "nodes_offline_count",
+      ...renamed("cluster_", CAPACITY),
+    },
+  },
+  {
+    path: "/cluster/usage/buckets",
+    from: "bucket",
+    names: {
+      bucket_usage_total_bytes: "total_bytes",
+      bucket_usage_object_total: "objects_count",
+      bucket_usage_version_total: "versions_count",
+      bucket_usage_deletemarker_total: "delete_markers_count",
+      bucket_objects_size_distribution: "object_size_distribution",
+      bucket_objects_version_distribution: "object_version_count_distribution",
+    },
+  },
+  {
+    path: "/cluster/usage/objects",
+    from: "cluster",
+    names: {
+      cluster_usage_total_bytes: "total_bytes",
+      cluster_usage_object_total: "count",
+      cluster_usage_version_total: "versions_count",
+      cluster_usage_deletemarker_total: "delete_markers_count",
+      cluster_bucket_total: "buckets_count",
+      cluster_objects_size_distribution: "size_distribution",
+      cluster_objects_version_distribution: "version_count_distribution",
+    },
+  },
+  { path: "/system/cpu", from: "resource", names: { node_cpu_avg_load1: "load" } },
+  {
+    path: "/system/drive",
+    from: "node",
+    names: {
+      node_drive_total: "count",
+      node_drive_online_total: "online_count",
+      node_drive_offline_total: "offline_count",
+      node_drive_io_waiting: "waiting_io",
+      node_drive_errors_timeout: "timeout_errors_total",
+      node_drive_errors_ioerror: "io_errors_total",
+      node_drive_errors_availability: "availability_errors_total",
+      node_drive_latency_us: "api_latency_micros",
+      ...renamed("node_drive_", "total_bytes used_bytes free_bytes free_inodes"),
+    },
+  },
+  {
+    path: "/system/memory",
+    from: "resource",
+    names: renamed("node_mem_", "total used free available buffers cache shared used_perc"),
+  },
+  {
+    path: "/system/process",
+    from: "node",
+    names: {
+      node_process_starttime_seconds: "start_time_seconds",
+      ...renamed("node_process_", "cpu_total_seconds uptime_seconds resident_memory_bytes virtual_memory_bytes"),
+      ...renamed("node_", "file_descriptor_open_total file_descriptor_limit_total go_routine_total"),
+      ...renamed(
+        "node_",
+        "io_rchar_bytes io_wchar_bytes io_read_bytes io_write_bytes syscall_read_total syscall_write_total",
+      ),
+    },
+  },
+];
+
+/** MinIO's other groups. They describe parts that sherd does not have, or figures that it shows in version 2 only. */
+const MISSING_GROUPS = [
+  ...["/audit", "/bucket/replication", "/cluster/config", "/cluster/iam", "/debug/go", "/ilm", "/logger/webhook"],
+  ...["/notification", "/replication", "/scanner", "/system/network/internode"],
+];
+
+export interface V3Selection {
+  readonly groups: readonly Group[];
+  /** The bucket in a path like `/bucket/api/NAME`, or "". */
+  readonly bucket: string;
+}
+
+/** Returns what a path below V3_PATH selects: "missing" if only MinIO has such groups, "unknown" if nobody has. */
+export function selectV3(path: string): V3Selection | "missing" | "unknown" {
+  const folder = path.endsWith("/") ? path : `${path}/`;
+  const [, group, bucket = ""] = /^(\/bucket\/[a-z]+\/)([^/]+)\/$/.exec(folder) ?? [];
+  const isSelected = (one: string): boolean => `${one}/`.startsWith(group ?? folder);
+  const groups = GROUPS.filter((one) => isSelected(one.path));
+  if (groups.length > 0) return { groups, bucket };
+  return MISSING_GROUPS.some(isSelected) ? "missing" : "unknown";
+}
+
+export interface V3Labels {
+  readonly server: string;
+  /** Label `api` of version 2 → the operation's name. */
+  readonly operations: ReadonlyMap<string, string>;
+}
+
+/** Returns families that take the metrics of one kind of version 2, and add those that are selected to `target`. */
+export function translatedToV3(target: Families, kind: MetricsKind, selection: V3Selection, known: V3Labels): Families {
+  const translate =
+    (add: Family): Family =>
+    (name, help, rows) => {
+      for (const { path, from, names } of selection.groups) {
+        const end = from === kind ? names[name.slice("minio_".length)] : undefined;
+        if (end === undefined) continue;
+        const shown = path === BUCKET_API ? rows.filter(([labels]) => labels["bucket"] === selection.bucket) : rows;
+        (end === "ttfb_seconds_distribution" ? target.counter : add)(
+          `minio${path.replace(/[/-]/g, "_")}_${end}`,
+          help,
+          shown.map(([labels, value]) => [labelsOf(path, labels, known), value]),
+        );
+      }
+    };
+  return { gauge: translate(target.gauge), counter: translate(target.counter) };
+}
+
+function labelsOf(path: string, labels: Labels, { server, operations }: V3Labels): Labels {
+  const { api, pool, set, ...rest } = labels;
+  if (pool !== undefined && set !== undefined) return { ...rest, pool_id: pool, set_id: set };
+  if (path.startsWith("/cluster/")) return labels;
+  if (path.startsWith("/system/")) return { ...labels, server };
+  return { ...rest, ...(api === undefined ? {} : { name: operations.get(api) ?? api }), type: "s3", server };
+}
