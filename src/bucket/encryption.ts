@@ -1,6 +1,6 @@
 /** Default encryption of a bucket: checks the client's document, and reads the stored one. Source: docs/s3.md §4.14. */
 import { allChildren, firstChild, textOf, type XmlElement } from "../core/xml.ts";
-import { DocumentError, malformed } from "./document-error.ts";
+import { invalidElement, malformed } from "./document-error.ts";
 import { storedDocument } from "./stored-document.ts";
 
 /**
@@ -18,9 +18,9 @@ export function storedEncryption(root: XmlElement): { readonly document: Uint8Ar
   if (algorithm !== "AES256" && algorithm !== "aws:kms")
     throw malformed("The encryption algorithm must be AES256 or aws:kms.");
   if (algorithm === "AES256" && keyId !== undefined)
-    throw new DocumentError(
-      "InvalidArgument",
+    throw invalidElement(
       "a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms or aws:kms:dsse",
+      "ApplyServerSideEncryptionByDefault",
     );
   const nodes = [
     ["SSEAlgorithm", algorithm] as const,

@@ -13,7 +13,7 @@ import {
   type XmlContent,
   type XmlElement,
 } from "../core/xml.ts";
-import { DocumentError, malformed } from "./document-error.ts";
+import { DocumentError, invalidElement, malformed } from "./document-error.ts";
 import type { Expiration, LifecycleFilter, LifecycleRule } from "./lifecycle.ts";
 import { storedDocument } from "./stored-document.ts";
 
@@ -31,8 +31,8 @@ export function storedLifecycle(root: XmlElement, newId: () => string, hasObject
   const ids = new Set<string>();
   const nodes = rules.map((element): XmlContent => {
     const id = textOf(element, "ID") || newId();
-    if (id.length > ID_MAX) throw invalid(`ID length should not exceed allowed limit of ${ID_MAX}`);
-    if (ids.has(id)) throw invalid("Rule ID must be unique. Found same ID for more than one rule");
+    if (id.length > ID_MAX) throw invalidElement(`ID length should not exceed allowed limit of ${ID_MAX}`, "ID", id);
+    if (ids.has(id)) throw invalidElement("Rule ID must be unique. Found same ID for more than one rule", "ID", id);
     ids.add(id);
     const rule = checked(element, id);
     if (hasObjectLock && (rule.expiration?.allVersions === true || rule.markerDays !== null))
@@ -158,7 +158,7 @@ function dateOrDays(
     ? Date.parse(date)
     : Number.NaN;
   if (Number.isNaN(dateMs)) throw malformed(`The date of ${action} is not an ISO 8601 date.`);
-  if (dateMs % DAY_MS !== 0) throw invalid("'Date' must be at midnight GMT");
+  if (dateMs % DAY_MS !== 0) throw invalidElement("'Date' must be at midnight GMT", "Date", date);
   return { days: null, dateMs };
 }
 
@@ -167,7 +167,7 @@ function numberIn(element: XmlElement, name: string, min: number, max: number): 
   if (text === undefined) return null;
   if (!/^[+-]?\d{1,15}$/.test(text)) throw malformed(`${name} is not a number.`);
   const number = Number(text);
-  if (number < min || number > max) throw invalid(`'${name}' must be at least ${min}`);
+  if (number < min || number > max) throw invalidElement(`'${name}' must be at least ${min}`, name, text);
   return number;
 }
 
@@ -197,8 +197,4 @@ function filterOf(rule: XmlElement): LifecycleFilter {
   // Until September 2024 MinIO stored the Prefix of older clients beside an empty Filter. That Prefix wins there.
   const prefix = firstChild(rule, "Prefix")?.text || (firstChild(from, "Prefix")?.text ?? "");
   return { prefix, tags, largerThan, smallerThan };
-}
-
-function invalid(message: string): DocumentError {
-  return new DocumentError("InvalidArgument", message);
 }

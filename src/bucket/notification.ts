@@ -3,7 +3,7 @@
  * server must know. Topics and functions exist on AWS only. Source: docs/s3.md §4.16.
  */
 import { allChildren, firstChild, textOf, type XmlContent, type XmlElement } from "../core/xml.ts";
-import { DocumentError, malformed } from "./document-error.ts";
+import { DocumentError, invalidElement, malformed } from "./document-error.ts";
 import { storedDocument } from "./stored-document.ts";
 
 const QUEUES_MAX = 100;
@@ -50,10 +50,10 @@ export function storedNotification(root: XmlElement, known: ReadonlySet<string>)
   if (queues.length === 0) return new Uint8Array(0);
   for (const { arn } of queues)
     if (!known.has(arn))
-      throw new DocumentError(
-        "InvalidArgument",
+      throw invalidElement(
         "A specified destination ARN does not exist or is not well-formed. Verify the destination ARN.",
-        { arn },
+        "Queue",
+        arn,
       );
   demandDisjoint(queues);
   return storedDocument("NotificationConfiguration", queues.map(nodeOf));
@@ -65,8 +65,8 @@ function queueOf(element: XmlElement): Queue {
   if (events.length === 0) throw malformed("A queue has no events.");
   for (const event of events)
     if (!EVENTS.has(event))
-      throw new DocumentError("InvalidArgument", "A specified event is not supported for notifications.", { event });
-  if (new Set(events).size < events.length) throw new DocumentError("InvalidArgument", "An event is named twice.");
+      throw invalidElement("A specified event is not supported for notifications.", "Event", event);
+  if (new Set(events).size < events.length) throw invalidElement("An event is named twice.", "Event");
   return { id: textOf(element, "Id") ?? "", arn, events, ...filterOf(element) };
 }
 
@@ -78,13 +78,13 @@ function filterOf(element: XmlElement): { prefix: string; suffix: string } {
     const name = (textOf(rule, "Name") ?? "").toLowerCase();
     const value = firstChild(rule, "Value")?.text ?? "";
     if (name !== "prefix" && name !== "suffix")
-      throw new DocumentError("InvalidArgument", "filter rule name must be either prefix or suffix");
+      throw invalidElement("filter rule name must be either prefix or suffix", "FilterRule.Name", textOf(rule, "Name"));
     if (seen.has(name))
-      throw new DocumentError("InvalidArgument", `Cannot specify more than one ${name} rule in a filter.`);
+      throw invalidElement(`Cannot specify more than one ${name} rule in a filter.`, "FilterRule.Name", name);
     if (Buffer.byteLength(value) > VALUE_BYTES_MAX)
-      throw new DocumentError(
-        "InvalidArgument",
+      throw invalidElement(
         "Size of filter rule value cannot exceed 1024 bytes in UTF-8 representation",
+        "FilterRule.Value",
       );
     seen.add(name);
     found[name] = value;

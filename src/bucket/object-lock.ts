@@ -4,7 +4,7 @@
  */
 
 import { firstChild, textOf, type XmlElement } from "../core/xml.ts";
-import { DocumentError, malformed } from "./document-error.ts";
+import { invalidElement, malformed } from "./document-error.ts";
 import type { BucketMetadataFile } from "./metadata-format.ts";
 import { storedDocument } from "./stored-document.ts";
 import { NEVER_VERSIONED, storedVersioning } from "./versioning.ts";
@@ -83,9 +83,17 @@ export function parseLockConfiguration(root: XmlElement): LockConfiguration {
     if (text === undefined) return 0;
     if (!/^-?\d{1,15}$/.test(text)) throw malformed("A retention period must be a number.");
     if (Number(text) < 1)
-      throw new DocumentError("InvalidArgument", "Default retention period must be a positive integer value");
+      throw invalidElement(
+        "Default retention period must be a positive integer value",
+        days === undefined ? "Years" : "Days",
+        text,
+      );
     if (Number(text) > max)
-      throw new DocumentError("InvalidArgument", `Default retention period too large: at most ${max}`);
+      throw invalidElement(
+        `Default retention period too large: at most ${max}`,
+        days === undefined ? "Years" : "Days",
+        text,
+      );
     return Number(text);
   };
   return { retention: { mode, days: period(days, DAYS_MAX), years: period(years, YEARS_MAX) } };

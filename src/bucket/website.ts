@@ -3,7 +3,7 @@
  * WebsiteConfiguration.
  */
 import { allChildren, contentOf, firstChild, parseXmlDocument, textOf, type XmlElement } from "../core/xml.ts";
-import { DocumentError, malformed } from "./document-error.ts";
+import { DocumentError, invalidElement, malformed } from "./document-error.ts";
 import { storedDocument } from "./stored-document.ts";
 
 const RULES_MAX = 50;
@@ -33,19 +33,29 @@ export interface Website {
 export function parseWebsite(root: XmlElement): Website {
   const all = firstChild(root, "RedirectAllRequestsTo");
   if (all !== undefined) {
-    if (root.children.length > 1) throw malformed("RedirectAllRequestsTo cannot be combined with other elements.");
+    if (root.children.length > 1)
+      throw invalidElement(
+        "RedirectAllRequestsTo cannot be provided in conjunction with other Routing Rules.",
+        "RedirectAllRequestsTo",
+        "not null",
+      );
     const redirect = redirectOf(all);
     if (redirect.host === "") throw malformed("RedirectAllRequestsTo needs a HostName.");
     return { redirectAll: redirect, index: "", error: "", rules: [] };
   }
   const index = textOf(firstChild(root, "IndexDocument") ?? root, "Suffix") ?? "";
-  if (firstChild(root, "IndexDocument") === undefined) throw malformed("A website needs an IndexDocument.");
+  if (firstChild(root, "IndexDocument") === undefined)
+    throw invalidElement(
+      "A value for IndexDocument Suffix must be provided if RedirectAllRequestsTo is empty",
+      "IndexDocument",
+      "null",
+    );
   if (index === "" || index.includes("/"))
-    throw new DocumentError("InvalidArgument", "The IndexDocument Suffix is not well formed");
+    throw invalidElement("The IndexDocument Suffix is not well formed", "IndexDocument", index);
   const errors = firstChild(root, "ErrorDocument");
   const error = errors === undefined ? "" : (textOf(errors, "Key") ?? "");
   if (errors !== undefined && error === "")
-    throw new DocumentError("InvalidArgument", "The ErrorDocument Key is not well formed");
+    throw invalidElement("The ErrorDocument Key is not well formed", "ErrorDocument", error);
   const routing = firstChild(root, "RoutingRules");
   const rules = routing === undefined ? [] : allChildren(routing, "RoutingRule").map(ruleOf);
   if (rules.length > RULES_MAX)
@@ -61,7 +71,8 @@ export function parseStoredWebsite(document: Uint8Array | undefined): Website | 
 }
 
 export function storedWebsite(root: XmlElement): Uint8Array {
-  parseWebsite(root);
+  const { rules } = parseWebsite(root);
+  if (rules.length === 0 && firstChild(root, "RoutingRules") !== undefined) throw malformed("RoutingRules is empty.");
   return storedDocument("WebsiteConfiguration", root.children.map(contentOf));
 }
 
@@ -71,7 +82,10 @@ function ruleOf(element: XmlElement): RoutingRule {
   if (wanted === undefined) throw malformed("A routing rule needs a Redirect.");
   const prefix = condition === undefined ? "" : (textOf(condition, "KeyPrefixEquals") ?? "");
   const status = condition === undefined ? undefined : textOf(condition, "HttpErrorCodeReturnedEquals");
-  if (condition !== undefined && prefix === "" && status === undefined) throw malformed("A Condition is empty.");
+  if (condition !== undefined && prefix === "" && status === undefined)
+    throw invalid(
+      "Condition cannot be empty. To redirect all requests without a condition, the condition element shouldn't be present.",
+    );
   if (status !== undefined && !/^\d{1,9}$/.test(status))
     throw malformed("HttpErrorCodeReturnedEquals is not a number.");
   if (status !== undefined && !/^(?:4(?:0\d|1[0-7])|50[0-5])$/.test(status))

@@ -7,6 +7,7 @@ import { answerService } from "../admin/service-operations.ts";
 import { reachableHost } from "../config/option-values.ts";
 import type { ServerOptions } from "../config/options.ts";
 import { VERSION } from "../config/version.ts";
+import { usableSpaceOf } from "../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { LoginBrake } from "../iam/login-brake.ts";
 import type { ObjectContext } from "../object/context/context.ts";
@@ -82,6 +83,7 @@ function s3Handler(shared: Shared, admin: AdminOptions): HttpHandler {
       auth,
     },
     dropsLeadingSlashes: options.leadingSlashes === "drop",
+    usableSpace: () => usableSpaceOf(store.pools.allSets),
     domains: options.domains,
     websiteDomains: options.websiteDomains,
     cors: globalCors(options.corsOrigins),

@@ -110,12 +110,15 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
   const state = await uploadOf(ctx, request);
   const declared = uploadChecksum(state);
   demandType(request, declared);
+  const versionId = state.versionId === NULL_VERSION ? null : state.versionId;
+  const encryption = encryptionInfo(state.metaSys, undefined);
+  request.onAccepted?.({ versionId, encryption });
   const stored = await ctx.store.listParts(state.ref);
   const shown = await shownPartEtags(ctx, state, stored);
   const parts = pickParts(
     request,
     stored.map((part, i) => ({ ...part, etag: shown[i] as string })),
-    { declared, otherwise: ctx.defaultChecksum },
+    declared,
   );
 
   const sizeBytes = parts.reduce((sum, p) => sum + p.actualBytes, 0);
@@ -152,10 +155,10 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
       : { algorithm: record.algorithm, type: record.type, value: checksumToBase64(record.value), parts: record.parts };
   return {
     etag,
-    versionId: state.versionId === NULL_VERSION ? null : state.versionId,
+    versionId,
     modTimeNs: after.modTimeNs,
     checksum,
-    encryption: encryptionInfo(state.metaSys, undefined),
+    encryption,
     expiry: expiryOfNew(bucket, request.key, {
       sizeBytes,
       tagging: metaUsr.get("X-Amz-Tagging") ?? "",
@@ -175,13 +178,13 @@ function demandSize({ objectSizeBytes }: CompleteUploadRequest, sizeBytes: numbe
 }
 
 /**
- * Returns the stored parts that the request lists. Throws unless they are in order, match and are large enough.
- * `otherwise` is the checksum algorithm of parts if the upload declares none.
+ * Returns the stored parts that the request lists. Throws unless they are in order, match and are large enough. A
+ * listed checksum need not be of an algorithm that the upload declares: AWS's SDKs add a CRC32 to every part.
  */
 function pickParts(
   request: CompleteUploadRequest,
   stored: readonly UploadPart[],
-  { declared, otherwise }: { readonly declared: DeclaredChecksum | null; readonly otherwise: ChecksumName | null },
+  declared: DeclaredChecksum | null,
 ): UploadPart[] {
   if (request.parts.length === 0) throw new ObjectError("InvalidRequest", "You must specify at least one part");
   const byNumber = new Map(stored.map((p) => [p.number, p]));
@@ -196,10 +199,7 @@ function pickParts(
       );
     if (declared !== null) demandPartChecksum(declared, asked);
     const part = byNumber.get(asked.partNumber);
-    const algorithm = declared?.algorithm ?? otherwise;
-    const isRight =
-      asked.checksum === null ||
-      (asked.checksum.algorithm === algorithm && part?.checksums.get(algorithm) === asked.checksum.value);
+    const isRight = asked.checksum === null || part?.checksums.get(asked.checksum.algorithm) === asked.checksum.value;
     if (part === undefined || part.etag !== asked.etag || !isRight) {
       throw new ObjectError(
         "InvalidPart",

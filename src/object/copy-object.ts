@@ -63,7 +63,10 @@ export async function copyObject(ctx: ObjectContext, request: CopyObjectRequest)
   const algorithm = request.checksumAlgorithm ?? info.checksum?.algorithm ?? "CRC64NVME";
   await using body = new CopiedBody(source, 0, info.sizeBytes, algorithm);
   const { by, conditions, encryption, internal, key, lock } = request;
+  const nullId = modeOf(bucket.versioning, key) === "suspended" ? NULL_VERSION : null; // a copy's answer shows it
+  const sourceVersionId = info.versionId === NULL_VERSION ? null : info.versionId;
   const made = await putObject(ctx, {
+    onAccepted: (write) => request.onAccepted?.({ ...write, versionId: write.versionId ?? nullId, sourceVersionId }),
     bucket: request.bucket,
     key,
     by,
@@ -76,12 +79,11 @@ export async function copyObject(ctx: ObjectContext, request: CopyObjectRequest)
     encryption,
     ...(internal === undefined ? {} : { internal }),
   });
-  const isNull = made.versionId === null && modeOf(bucket.versioning, key) === "suspended";
   return {
     ...made,
-    versionId: isNull ? NULL_VERSION : made.versionId, // the answer to a copy shows the id of a null version
+    versionId: made.versionId ?? nullId,
     sourceHasChecksum: info.checksum !== null,
-    sourceVersionId: info.versionId === NULL_VERSION ? null : info.versionId,
+    sourceVersionId,
   };
 }
 

@@ -26,6 +26,7 @@ import type {
   CreateUploadResult,
   ListPartsRequest,
   ListPartsResult,
+  LongWrite,
   ObjectTarget,
   PartInfo,
   StoredPartInfo,
@@ -43,7 +44,7 @@ export const CHECKSUM_KEY = "x-minio-multipart-checksum";
 export const CHECKSUM_TYPE_KEY = "x-minio-multipart-checksum-type";
 /** MetaSys entry for a checksum algorithm that MinIO does not know. Its type is always composite. */
 export const OWN_CHECKSUM_KEY = "x-minio-internal-sherd-upload-checksum";
-const PART_NUMBER_MAX = 10_000;
+export const PART_NUMBER_MAX = 10_000;
 const PARTS_READ_MIN = 64;
 
 export async function createUpload(ctx: ObjectContext, request: CreateUploadRequest): Promise<CreateUploadResult> {
@@ -175,14 +176,13 @@ export async function uploadPart(ctx: ObjectContext, request: UploadPartRequest)
 }
 
 async function takePart(ctx: ObjectContext, request: UploadPartRequest): Promise<StoredPartInfo> {
-  checkPartNumber(request.partNumber);
   return await storePart(ctx, await uploadOf(ctx, request), request);
 }
 
 async function storePart(
   ctx: ObjectContext,
   state: UploadState,
-  request: Omit<UploadPartRequest, "uploadId">,
+  request: Omit<UploadPartRequest, "uploadId"> & LongWrite,
 ): Promise<StoredPartInfo> {
   const declared = uploadChecksum(state);
   demandAlgorithm(declared, request.body.declares);
@@ -192,6 +192,7 @@ async function storePart(
     throw new ObjectError("EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.");
 
   using coding = await uploadCoding(ctx, state, request.customerKey);
+  request.onAccepted?.({ versionId: null, encryption: coding.encryption });
   await using content = await stageContent(
     ctx,
     {
@@ -266,7 +267,6 @@ function demandWithin(range: { readonly first: number; readonly last: number }, 
 }
 
 async function copyPart(ctx: ObjectContext, request: UploadPartCopyRequest): Promise<UploadPartCopyResult> {
-  checkPartNumber(request.partNumber);
   const state = await uploadOf(ctx, request);
   await using source = await openSource(ctx, request.source);
   const { sizeBytes } = source.info;
@@ -274,20 +274,17 @@ async function copyPart(ctx: ObjectContext, request: UploadPartCopyRequest): Pro
   if (request.range !== null) demandWithin(request.range, sizeBytes);
   const algorithm = uploadChecksum(state)?.algorithm ?? null;
   await using body = new CopiedBody(source, range.first, range.last - range.first + 1, algorithm);
-  const part = await storePart(ctx, state, { ...request, body });
+  const sourceVersionId = source.info.versionId === NULL_VERSION ? null : source.info.versionId;
+  const part = await storePart(ctx, state, {
+    ...request,
+    body,
+    onAccepted: (write) => request.onAccepted?.({ ...write, sourceVersionId }),
+  });
   return {
     ...part,
     checksum: algorithm === null ? null : part.checksum,
-    sourceVersionId: source.info.versionId === NULL_VERSION ? null : source.info.versionId,
+    sourceVersionId,
   };
-}
-
-function checkPartNumber(number: number): void {
-  if (!Number.isInteger(number) || number < 1 || number > PART_NUMBER_MAX)
-    throw new ObjectError(
-      "InvalidArgument",
-      `Part number must be an integer between 1 and ${PART_NUMBER_MAX}, inclusive.`,
-    );
 }
 
 export async function listParts(ctx: ObjectContext, request: ListPartsRequest): Promise<ListPartsResult> {

@@ -80,7 +80,9 @@ export async function putRetention(
 ): Promise<{ readonly versionId: string }> {
   const { retention } = request;
   if (retention !== null && Date.parse(retention.until) <= ctx.clock.nowMs())
-    throw new ObjectError("InvalidArgument", "The retain until date must be in the future!");
+    throw new ObjectError("InvalidArgument", "The retain until date must be in the future!", {
+      argumentName: "RetainUntilDate",
+    });
   const change = new Map([
     [LOCK_MODE_KEY, retention?.mode ?? null],
     [LOCK_UNTIL_KEY, retention?.until ?? null],

@@ -38,6 +38,8 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
     sizeBytes: body.sizeBytes,
     encryption: request.encryption,
   });
+  const versionId = mode === "enabled" ? ctx.rng.uuid() : NULL_VERSION;
+  request.onAccepted?.({ versionId: mode === "enabled" ? versionId : null, encryption: coding.encryption });
   await using content = await stageContent(
     ctx,
     {
@@ -57,7 +59,6 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
   const etag = coding.etag(ctx, content.digests.md5);
   const given = body.checksum();
   const record = given === null ? null : fullChecksum(given);
-  const versionId = mode === "enabled" ? ctx.rng.uuid() : NULL_VERSION;
   const etagOf = await etagForConditions(ctx, request, request.conditions);
   const reads = request.demand === undefined ? readsForWrite(bucket, versionId, request.conditions) : "latest";
   const change = await write.commit(reads, (current, versionOf) => {

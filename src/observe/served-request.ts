@@ -27,6 +27,8 @@ export interface Refusal {
   readonly code: string;
   readonly headers: HeaderList;
   readonly body: string;
+  /** Puts the error into a response whose head has left. Without it such a response is broken off. */
+  readonly sendLate?: () => Promise<void>;
   /** The error to be logged, if it is not the one that was thrown. */
   readonly error?: unknown;
   /** Additional fields for the log line. */
@@ -85,8 +87,8 @@ export class ServedRequest {
       this.means.log.error("request failed", { ...facts, drives: drivesOf(error), stack });
     }
     const { response } = this.exchange;
-    if (response.headSent)
-      response.destroy(); // the response cannot be completed
+    if (refusal.sendLate !== undefined) await refusal.sendLate();
+    else if (response.headSent) response.destroy();
     else await response.send(status, headers, body);
     return status;
   }

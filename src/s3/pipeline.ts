@@ -13,14 +13,14 @@ import type { Rejection } from "../observe/request-counters.ts";
 import { type Refusal, ServedRequest, type ServingMeans, type Surface } from "../observe/served-request.ts";
 import type { HeaderList, HttpExchange, HttpRequest } from "../sys/http.ts";
 import { denied } from "./auth/access.ts";
-import { type AuthOptions, authenticate, authenticateForm, forAnyRegion, type Identity } from "./auth/authenticate.ts";
+import { type AuthOptions, authenticate, forAnyRegion, type Identity } from "./auth/authenticate.ts";
 import type { Call, PostedForm } from "./call/call.ts";
 import { withoutLeadingSlashes } from "./call/headers.ts";
 import type { Operation, Target } from "./call/operation.ts";
 import { type CallMeans, RequestCall } from "./call/request-call.ts";
 import { corsHeaders, preflight } from "./operations/cors.ts";
 import { validatorHeaders } from "./operations/object-operations.ts";
-import { asPut, demandPolicy } from "./operations/post-object.ts";
+import { asPut } from "./operations/post-object.ts";
 import { findOperation } from "./operations.ts";
 import { authorize, isAuthorized, missingKeySeenBy } from "./rights/authorize.ts";
 import { isStsRequest, type StsOptions, serveSts } from "./sts.ts";
@@ -29,7 +29,7 @@ import { errorCodeOf, errorDocument, errorMessageOf, errorStatusOf } from "./wir
 import { S3_ERRORS, type S3Code } from "./wire/errors.ts";
 import { demandShortHeaders } from "./wire/header-bound.ts";
 import { decodePercent, parseQuery } from "./wire/query.ts";
-import { WireError } from "./wire/wire-error.ts";
+import { invalidArgument, WireError } from "./wire/wire-error.ts";
 
 const PATH_BYTES_MAX = 32 * 1024;
 const NO_QUERY: ReadonlyMap<string, string> = new Map();
@@ -150,16 +150,10 @@ class S3Surface implements Surface {
     this.operation = operation;
     served.named(operation?.name ?? "Unknown");
     const form = operation?.isForm === true ? await formOf(options, request, this.place.bucket) : null;
-    const identity =
-      form === null
-        ? authenticate(request, pairs, authOf(options, operation), this.place.hostBucket)
-        : authenticateForm(form.fields, options.auth);
+    const identity = form?.identity ?? authenticate(request, pairs, authOf(options, operation), this.place.hostBucket);
     const { principal } = identity;
     exchange.signedBy(principal.parentUser === "" ? principal.userName : principal.parentUser);
-    if (form !== null) {
-      demandPolicy(form, options.auth.nowMs());
-      this.place = { ...this.place, key: form.key };
-    }
+    if (form !== null) this.place = { ...this.place, key: form.key };
     demandStreamingFits(operation, identity);
     if (operation === null) throw noOperation(found, request.method, target, query);
     const facts = { response, place: this.place, query, identity, form, requestId: served.id, commonHeaders };
@@ -171,12 +165,14 @@ class S3Surface implements Surface {
     this.handled = call;
     const answer = await operation.run(call);
     if (answer === null) return 200; // the handler has sent the answer
-    await response.send(answer.status, answer.headers.concat(commonHeaders), answer.body);
+    if (call.earlyResponse?.stop() === true) await call.earlyResponse.finish(String(answer.body));
+    else await response.send(answer.status, answer.headers.concat(commonHeaders), answer.body);
     return answer.status;
   }
 
   async refusal(cause: unknown): Promise<Refusal> {
     const { options, served, operation, handled, place } = this;
+    const early = handled?.earlyResponse?.stop() === true ? handled.earlyResponse : null;
     const error = handled === null || operation === null ? cause : await errorSeenBy(handled, operation, cause);
     if (handled === null) countRejection(options, error);
     const { request } = served.exchange;
@@ -196,8 +192,18 @@ class S3Surface implements Surface {
     }
     headers.push(["Content-Type", "application/xml"]);
     const where = { bucket, key, resource: request.rawPath, method: request.method, requestId: served.id };
-    return { ...refusal, body: errorDocument(error, { ...where, hostId: options.hostId }) };
+    const body = errorDocument(error, { ...where, hostId: options.hostId });
+    if (early === null || !readsLateErrors(request)) return { ...refusal, body };
+    return { ...refusal, body, sendLate: () => early.finish(body) };
   }
+}
+
+/**
+ * Whether the client looks for an error in the body of status 200. Many releases of MinIO's SDKs do not, and `mc mv`
+ * would delete the source of a copy that failed. Their connection is broken instead.
+ */
+function readsLateErrors({ headers }: HttpRequest): boolean {
+  return !/minio/i.test(headers.get("user-agent") ?? "");
 }
 
 /** Reads a form up to its file, because its signature is one of the fields. Throws NoSuchBucket before that. */
@@ -232,7 +238,7 @@ function noOperation(
   if (target === "object" && method === "GET" && query.has("uploads"))
     return new WireError("InvalidRequest", "Key is not expected for the GET method ?uploads subresource");
   if (target === "object" && method === "PUT" && query.has("partNumber"))
-    return new WireError("InvalidArgument", "A part needs the id of its upload: uploadId.");
+    return invalidArgument("A part needs the id of its upload: uploadId.", "uploadId");
   if (target === "object" && method === "PUT" && query.has("uploadId")) return notAllowed("UPLOAD");
   return new WireError("NotImplemented", "The request has an unknown sub-resource.");
 }
@@ -327,6 +333,8 @@ function checkRequest(exchange: HttpExchange, place: Place): void {
   if (request.rawPath.length > PATH_BYTES_MAX) throw new WireError("KeyTooLongError", "Your key is too long.");
   demandShortHeaders(request.headers);
   demandOnce(request);
+  if (place.bucket === "" && place.key !== "")
+    throw new WireError("InvalidBucketName", "The path begins with two slashes. Does the endpoint end with one?");
   if (place.bucket === "." || place.bucket === "..")
     throw new WireError("XMinioInvalidResourceName", 'Resource name contains bad components such as ".." or ".".');
 }

@@ -28,7 +28,7 @@ export interface AdminOptions extends Options {
 export class AdminClient {
   readonly keys: Keys;
   constructor(
-    private readonly server: S3Server,
+    private readonly server: Pick<S3Server, "call">,
     user: string = KEYS.user,
     secret: string = KEYS.secret,
     private readonly sessionToken: string | null = null,

@@ -91,11 +91,11 @@ const onError = (status: string): string =>
     `${INDEX}${routing(`<Condition><HttpErrorCodeReturnedEquals>${status}</HttpErrorCodeReturnedEquals></Condition><Redirect><ReplaceKeyWith>a</ReplaceKeyWith></Redirect>`)}`,
   );
 test.each([
-  [site(""), "MalformedXML"],
+  [site(""), "InvalidArgument"],
   [site("<IndexDocument><Suffix>a/b</Suffix></IndexDocument>"), "InvalidArgument"],
   [site("<IndexDocument><Suffix></Suffix></IndexDocument>"), "InvalidArgument"],
   [site(`${INDEX}<ErrorDocument/>`), "InvalidArgument"],
-  [site(`${INDEX}<RedirectAllRequestsTo><HostName>a</HostName></RedirectAllRequestsTo>`), "MalformedXML"],
+  [site(`${INDEX}<RedirectAllRequestsTo><HostName>a</HostName></RedirectAllRequestsTo>`), "InvalidArgument"],
   [site("<RedirectAllRequestsTo><HostName>a b</HostName></RedirectAllRequestsTo>"), "MalformedXML"],
   [redirecting("<HttpRedirectCode>200</HttpRedirectCode>"), "InvalidRequest"],
   [redirecting("<HttpRedirectCode>300</HttpRedirectCode>"), "InvalidRequest"],
@@ -105,7 +105,8 @@ test.each([
   [onError("399"), "InvalidRequest"],
   [onError("506"), "InvalidRequest"],
   [onError("4xx"), "MalformedXML"],
-  [site(`${INDEX}${routing("<Condition/><Redirect/>")}`), "MalformedXML"],
+  [site(`${INDEX}${routing("<Condition/><Redirect/>")}`), "InvalidRequest"],
+  [site(`${INDEX}<RoutingRules/>`), "MalformedXML"],
   [redirecting("<ReplaceKeyWith>a</ReplaceKeyWith><ReplaceKeyPrefixWith>b</ReplaceKeyPrefixWith>"), "InvalidRequest"],
   [
     site(

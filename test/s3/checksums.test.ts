@@ -320,10 +320,11 @@ test("an upload without an algorithm accepts parts with any, and its object has 
   expect([texts(list, "PartNumber"), list.includes("<Checksum")]).toEqual([["1", "2"], false]);
   const complete = (listed: typeof parts, headers: Record<string, string> = {}) =>
     s3.call("POST", "/bucket/any", { query: `uploadId=${id}`, body: completeDocument(listed), headers });
-  expect((await complete(parts)).code).toBe("InvalidPart");
+  const swapped = parts.map((part) => ({ ...part, extra: parts[0]?.extra ?? "" }));
+  expect((await complete(swapped)).code).toBe("InvalidPart");
   const plain = parts.map((part) => ({ ...part, extra: "" }));
   expect((await complete(plain, { "x-amz-checksum-type": "FULL_OBJECT" })).code).toBe("InvalidRequest");
-  const done = await complete(plain, { [header("CRC32")]: sumOf("CRC32", "of no account") });
+  const done = await complete(parts, { [header("CRC32")]: sumOf("CRC32", "of no account") });
   const whole = sumOf("CRC64NVME", Buffer.concat([FIRST, LAST]));
   expect([texts(done.text, "ChecksumCRC64NVME"), texts(done.text, "ChecksumType")]).toEqual([[whole], ["FULL_OBJECT"]]);
   const second = await s3.call("GET", "/bucket/any", { query: "partNumber=2", headers: SHOW });

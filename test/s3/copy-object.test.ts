@@ -127,7 +127,7 @@ test("a version can be the source, a delete marker cannot", async () => {
   const marker = (await s3.call("DELETE", "/versioned/k")).headers.get("x-amz-version-id") ?? "";
   expect((await copy("/versioned/copy", "/versioned/k")).code).toBe("NoSuchKey");
   expect((await copy("/versioned/copy", `/versioned/k?versionId=${marker}`)).code).toBe("InvalidRequest");
-  expect((await copy("/versioned/copy", "/versioned/k?versionId=garbage")).code).toBe("NoSuchVersion");
+  expect((await copy("/versioned/copy", "/versioned/k?versionId=garbage")).code).toBe("InvalidArgument");
   const restored = await copy("/versioned/k", `/versioned/k?versionId=${first}`);
   expect({ status: restored.status, text: (await s3.call("GET", "/versioned/k")).text }).toEqual({
     status: 200,

@@ -30,6 +30,8 @@ test("in us-east-1 an owner may create a bucket again, as on AWS, and it stays a
     expect((await east.call("GET", "/twice/k")).text).toBe("kept");
     const locked = { "x-amz-bucket-object-lock-enabled": "true" };
     expect((await east.call("PUT", "/twice", { headers: locked })).code).toBe("BucketAlreadyOwnedByYou");
+    const body = "<CreateBucketConfiguration><Tags><Tag><Key>a</Key><Value/></Tag></Tags></CreateBucketConfiguration>";
+    expect((await east.call("PUT", "/twice", { body })).code).toBe("BucketAlreadyOwnedByYou");
   } finally {
     await east.stop();
   }

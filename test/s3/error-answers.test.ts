@@ -1,6 +1,6 @@
 /** Headers of every answer and the error document over HTTP. Source: docs/s3.md §5. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { type S3Server, startServer, texts } from "./server.ts";
+import { type Options, type S3Server, startServer, texts } from "./server.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
@@ -98,4 +98,48 @@ test("HEAD gives the error in headers", async () => {
   expect({ status: answer.status, bodyLength: answer.body.length }).toEqual({ status: 404, bodyLength: 0 });
   expect(answer.headers.get("x-minio-error-code")).toBe("NoSuchKey");
   expect(answer.headers.get("x-minio-error-desc")).toMatch(/^".*"$/);
+});
+
+test.each([
+  ["/%zz", "", "InvalidURI"],
+  ["/bucket/100%", "", "InvalidURI"],
+  ["/bucket", "prefix=%2", "InvalidURI"],
+  ["//bucket/key", "", "InvalidBucketName"],
+  ["//bucket", "list-type=2", "InvalidBucketName"],
+])("the malformed target %s?%s is not taken for another one", async (path, query, expected) => {
+  const { status, code } = await s3.call("GET", path, { query });
+  expect([status, code]).toEqual([400, expected]);
+});
+
+const website = (inner: string): Options => ({
+  query: "website",
+  body: `<WebsiteConfiguration>${inner}</WebsiteConfiguration>`,
+});
+const withHeader = (name: string, value: string): Options => ({ headers: { [name]: value } });
+const DATED = "<Status>Enabled</Status><Filter/><Expiration><Date>2100-01-01T01:00:00Z</Date></Expiration>";
+
+test.each<[string, string, string, Options]>([
+  ["partNumber", "-1", "/bucket/k", { query: "uploadId=none&partNumber=-1" }],
+  ["partNumber", "10001", "/bucket/k", { query: "uploadId=none&partNumber=10001" }],
+  ["versionId", "invalid", "/bucket/k", withHeader("x-amz-copy-source", "bucket/k?versionId=invalid")],
+  ["x-amz-copy-source", "bucket", "/bucket/k", withHeader("x-amz-copy-source", "bucket")],
+  ["x-amz-tagging", "=", "/bucket/k", withHeader("x-amz-tagging", "=")],
+  ["x-amz-server-side-encryption", "other", "/bucket/k", withHeader("x-amz-server-side-encryption", "other")],
+  ["x-amz-object-lock-legal-hold", "MAYBE", "/bucket/k", withHeader("x-amz-object-lock-legal-hold", "MAYBE")],
+  ["IndexDocument", "null", "/bucket", website("")],
+  ["IndexDocument", "a/b", "/bucket", website("<IndexDocument><Suffix>a/b</Suffix></IndexDocument>")],
+  ["RedirectAllRequestsTo", "not null", "/bucket", website("<RedirectAllRequestsTo/><IndexDocument/>")],
+  [
+    "Date",
+    "2100-01-01T01:00:00Z",
+    "/bucket",
+    { query: "lifecycle", body: `<LifecycleConfiguration><Rule>${DATED}</Rule></LifecycleConfiguration>` },
+  ],
+])("InvalidArgument names %s and its value %s", async (name, value, path, options) => {
+  const { code, text } = await s3.call("PUT", path, options);
+  expect([code, ...texts(text, "ArgumentName"), ...texts(text, "ArgumentValue")]).toEqual([
+    "InvalidArgument",
+    name,
+    value,
+  ]);
 });

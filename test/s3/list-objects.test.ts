@@ -99,6 +99,7 @@ test("markers need not exist or have the prefix, and a token wins over start-aft
     keys: ["a/c/d"],
     texts: [token as string],
   });
+  expect(texts(second, "StartAfter")).toEqual([]);
 });
 
 test("encoding-type=url encodes what XML or a URL cannot carry", async () => {

@@ -67,7 +67,7 @@ test("too many, too long, repeated and misspelled tags are refused", async () =>
     ["a=1&a=2", "InvalidArgument"],
     ["a=%FF", "InvalidArgument"],
     ["a=1,b=2", "InvalidArgument"],
-    ["=v", "InvalidTag"],
+    ["=v", "InvalidArgument"],
     ["aws:a=1", "InvalidTag"],
   ] as const) {
     const answer = await s3.call("PUT", "/bucket/t2", { body: "x", headers: { "x-amz-tagging": header } });

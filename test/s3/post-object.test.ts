@@ -320,3 +320,13 @@ test("a signature older than seven days is refused, however long its policy is v
   expect(old.text).toContain("Policy expired");
   expect((await s3.call("HEAD", "/bucket/older")).status).toBe(404);
 });
+
+test("the signature is checked before the policy, and the policy before the file", async () => {
+  const policy = policyOf([...BASE, ["content-length-range", 0, 1]]);
+  const signed = signedV2([["key", "order"]], policy);
+  const changed = (name: string, value: string): Field[] =>
+    signed.map((field) => (field[0] === name ? [name, value] : field));
+  expect((await post(changed("policy", policy.slice(0, -8)), "x")).code).toBe("SignatureDoesNotMatch");
+  expect((await post(changed("signature", "AAAA"), "too large")).code).toBe("SignatureDoesNotMatch");
+  expect((await post([...signed, ["x-amz-meta-extra", "1"]], "too large")).code).toBe("AccessDenied");
+});

@@ -83,7 +83,7 @@ export async function startServer(
   return {
     ...at,
     root,
-    call: (method, path, options = {}) => call(at, method, path, options),
+    call: (method, path, options = {}) => callAt(at, method, path, options),
     raw: async (...pieces) => shown(await exchange(at, pieces)),
     logged: (wanted) => output.line(wanted),
     async restart() {
@@ -131,7 +131,7 @@ class Output {
   }
 }
 
-async function call(
+export async function callAt(
   at: { host: string; port: number },
   method: string,
   path: string,

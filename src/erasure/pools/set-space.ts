@@ -27,3 +27,17 @@ export async function driveFactsOf(set: ErasureSet): Promise<DriveFacts[]> {
     space: spaces[driveIndex] ?? null,
   }));
 }
+
+/** Bytes that the sets can hold without parity. Every drive gets a shard, so the smallest one of a set decides. */
+export async function usableSpaceOf(sets: readonly ErasureSet[]): Promise<{ totalBytes: number; freeBytes: number }> {
+  const sum = { totalBytes: 0, freeBytes: 0 };
+  const ofSets = await Promise.all(sets.map(async (set) => ({ set, all: await spacesOf(set) })));
+  for (const { set, all } of ofSets) {
+    const spaces = all.filter((space) => space !== null);
+    if (spaces.length === 0) continue;
+    const dataDrives = set.size - set.standardParity;
+    sum.totalBytes += dataDrives * Math.min(...spaces.map(({ totalBytes }) => totalBytes));
+    sum.freeBytes += dataDrives * Math.min(...spaces.map(({ freeBytes }) => freeBytes));
+  }
+  return sum;
+}

@@ -144,8 +144,21 @@ export interface ObjectTarget {
   readonly by: Caller;
 }
 
+/** What is known of a write once it has passed its checks, before its data are written. */
+export interface AcceptedWrite {
+  /** null if the answer names no version. */
+  readonly versionId: string | null;
+  readonly encryption: EncryptionInfo | null;
+  /** The version that a copy reads. */
+  readonly sourceVersionId?: string | null;
+}
+/** A write that can take long. */
+export interface LongWrite {
+  readonly onAccepted?: ((write: AcceptedWrite) => void) | undefined;
+}
+
 // ---- put-object.ts: putObject
-export interface PutObjectRequest extends ObjectTarget, NewMetadata {
+export interface PutObjectRequest extends ObjectTarget, NewMetadata, LongWrite {
   /** The version's time. By default it is the time of the write. */
   readonly modTimeNs?: bigint;
   readonly body: ObjectBody;
@@ -209,7 +222,7 @@ export interface CopySource {
   /** The client's key for a source with SSE-C. */
   readonly customerKey?: Uint8Array | undefined;
 }
-export interface CopyObjectRequest extends ObjectTarget {
+export interface CopyObjectRequest extends ObjectTarget, LongWrite {
   readonly source: CopySource;
   /** If absent, the bucket's default applies. */
   readonly encryption?: Encryption | undefined;
@@ -317,7 +330,7 @@ export interface PartInfo {
 export interface StoredPartInfo extends PartInfo {
   readonly encryption: EncryptionInfo | null;
 }
-export interface UploadPartCopyRequest extends ObjectTarget {
+export interface UploadPartCopyRequest extends ObjectTarget, LongWrite {
   readonly customerKey?: Uint8Array | undefined;
   readonly uploadId: string;
   readonly partNumber: number;
@@ -343,7 +356,7 @@ export interface ListPartsResult {
   readonly checksumAlgorithm: ChecksumName | null;
   readonly checksumType: ChecksumType | null;
 }
-export interface CompleteUploadRequest extends ObjectTarget {
+export interface CompleteUploadRequest extends ObjectTarget, LongWrite {
   readonly customerKey?: Uint8Array | undefined;
   readonly uploadId: string;
   readonly parts: readonly {

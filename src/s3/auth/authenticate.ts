@@ -7,7 +7,7 @@ import { timingSafeEqual } from "node:crypto";
 import { ANONYMOUS, type FoundIdentity, type Identities, type Principal } from "../../iam/principal.ts";
 import type { HttpRequest } from "../../sys/http.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
-import { WireError } from "../wire/wire-error.ts";
+import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { isSignedOtherwise } from "./signature-variants.ts";
 import { claimV2, headersOfUrl, signaturesV2, signatureV2, uncoveredParameter } from "./sigv2.ts";
 import {
@@ -302,7 +302,7 @@ function secondsFrom(text: string): number {
 function authenticateV2(request: HttpRequest, query: Query, options: AuthOptions, hostBucket: string): Identity {
   demandV2Allowed(options);
   const claim = claimV2(request.headers.get("authorization"), query);
-  if (claim === null) throw new WireError("InvalidArgument", "The signature, its access key or its date is missing.");
+  if (claim === null) throw invalidArgument("The signature, its access key or its date is missing.", "Authorization");
   const date = dateOfV2(request, claim.expires, options.nowMs());
   const isPresigned = claim.expires !== null;
   const uncovered = uncoveredParameter(query, isPresigned);
@@ -395,10 +395,15 @@ export function authenticateForm(fields: Fields, options: AuthOptions): Identity
   };
 }
 
+/** Returns a field that the form must have. `name` is spelled as in AWS's errors. */
 function fieldOf(fields: Fields, name: string): string {
-  const value = fields.get(name);
+  const value = fields.get(name.toLowerCase());
   if (value === undefined || value === "")
-    throw new WireError("InvalidArgument", `Bucket POST must contain a field named '${name}'.`);
+    throw invalidArgument(
+      `Bucket POST must contain a field named '${name}'.  If it is specified, please check the order of the fields.`,
+      name,
+      "",
+    );
   return value;
 }
 
@@ -408,7 +413,7 @@ interface Signer {
 }
 
 function signerV2(fields: Fields, policy: string, options: AuthOptions): Signer {
-  const [accessKey, signature] = [fieldOf(fields, "awsaccesskeyid"), fieldOf(fields, "signature")];
+  const [accessKey, signature] = [fieldOf(fields, "AWSAccessKeyId"), fieldOf(fields, "Signature")];
   demandV2Allowed(options);
   const found = identityOfKey(accessKey, options);
   if (!sameSignature(signatureV2(found.secretKey, policy), signature))
@@ -418,17 +423,17 @@ function signerV2(fields: Fields, policy: string, options: AuthOptions): Signer 
 
 function signerV4(fields: Fields, policy: string, options: AuthOptions): Signer & { readonly signedAtMs: number } {
   const code = "InvalidArgument";
-  if (fieldOf(fields, "x-amz-algorithm") !== "AWS4-HMAC-SHA256")
+  if (fieldOf(fields, "X-Amz-Algorithm") !== "AWS4-HMAC-SHA256")
     throw new WireError(code, "x-amz-algorithm must be AWS4-HMAC-SHA256.");
-  const scope = parseCredential(fieldOf(fields, "x-amz-credential"), code);
-  const date = fieldOf(fields, "x-amz-date");
+  const scope = parseCredential(fieldOf(fields, "X-Amz-Credential"), code);
+  const date = fieldOf(fields, "X-Amz-Date");
   const signedAtMs = parseIsoBasic(date);
   if (signedAtMs === null || !date.startsWith(scope.day))
     throw new WireError(code, "x-amz-date is not a valid date, or differs from the date of the credential.");
   if (options.nowMs() - signedAtMs > EXPIRES_MAX_S * 1000)
     // A signature is valid for a week at most, even if its policy expires later.
     throw new WireError("AccessDenied", "Invalid according to Policy: Policy expired.");
-  const signature = fieldOf(fields, "x-amz-signature");
+  const signature = fieldOf(fields, "X-Amz-Signature");
   const found = identityOf(scope, options, code);
   if (!sameSignature(hmacHex(options.signingKeys.get(scope, found.secretKey), policy), signature))
     throw mismatch(explainedForm(scope.accessKey, policy, signature));

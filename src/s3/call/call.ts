@@ -9,7 +9,7 @@ import type { Caller, Digests } from "../../object/context/types.ts";
 import type { Header, HeaderList, HttpRequest, HttpResponder } from "../../sys/http.ts";
 import type { Access } from "../auth/access.ts";
 import type { Identity } from "../auth/authenticate.ts";
-import type { PostPolicy } from "../auth/post-policy.ts";
+import type { EarlyResponse } from "./early-response.ts";
 import type { RawBody } from "./request-body.ts";
 
 export interface Call extends Caller {
@@ -28,6 +28,15 @@ export interface Call extends Caller {
   readonly form: PostedForm | null;
   /** Headers that every answer has. */
   readonly commonHeaders: HeaderList;
+  /** Null unless `keepAlive` was called. */
+  readonly earlyResponse: EarlyResponse | null;
+  /** Bytes that all drives of the store can hold, without parity. */
+  readonly usableSpace: () => Promise<{ readonly totalBytes: number; readonly freeBytes: number }>;
+  /**
+   * Says that the request is valid and that its work may take long. The handler must answer with an XML document.
+   * `headers` are those of the answer that are already known.
+   */
+  keepAlive(headers?: HeaderValues): void;
   /** Returns the key for a client's text. Leading slashes are dropped if the server is set up so. */
   keyOf(text: string): string;
   /** Returns an `x-amz-*` header. Presigned URLs can have it in the query. */
@@ -43,11 +52,10 @@ export interface Reply {
   readonly body: string | Uint8Array;
 }
 
-export function reply(
-  status: number,
-  headers: Readonly<Record<string, string | null | undefined>> = {},
-  body: string | Uint8Array = "",
-): Reply {
+/** Headers by name. Those without a value are left out. */
+export type HeaderValues = Readonly<Record<string, string | null | undefined>>;
+
+export function reply(status: number, headers: HeaderValues = {}, body: string | Uint8Array = ""): Reply {
   const list: Header[] = [];
   for (const name of Object.keys(headers)) {
     const value = headers[name];
@@ -56,11 +64,7 @@ export function reply(
   return { status, headers: list, body };
 }
 
-export function xmlReply(
-  status: number,
-  document: string,
-  headers: Readonly<Record<string, string | null | undefined>> = {},
-): Reply {
+export function xmlReply(status: number, document: string, headers: HeaderValues = {}): Reply {
   return reply(status, { "Content-Type": "application/xml", ...headers }, document);
 }
 
@@ -70,8 +74,8 @@ export interface PostedForm {
   readonly key: string;
   /** The form's fields, with `bucket` and `key` as they will be used. */
   readonly fields: ReadonlyMap<string, string>;
-  /** null if the form has no policy. It is anonymous then. */
-  readonly policy: PostPolicy | null;
+  /** Who signed the policy. A form without one is anonymous. */
+  readonly identity: Identity;
   readonly file: RawBody;
 }
 

@@ -4,7 +4,7 @@
 import { createHash } from "node:crypto";
 import { withoutArn } from "../../bucket/encryption.ts";
 import type { Encryption, EncryptionInfo } from "../../object/context/types.ts";
-import { WireError } from "../wire/wire-error.ts";
+import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import type { Call } from "./call.ts";
 
 const PREFIX = "x-amz-server-side-encryption";
@@ -33,23 +33,24 @@ export function encryptionFrom(call: Call): Encryption | undefined {
   const context = call.parameter(`${PREFIX}-context`);
   if (algorithm === undefined) {
     if (keyId !== undefined || context !== undefined)
-      throw new WireError("InvalidArgument", "A KMS key or context needs x-amz-server-side-encryption: aws:kms.");
+      throw invalidArgument("A KMS key or context needs x-amz-server-side-encryption: aws:kms.", PREFIX);
     return key === undefined ? undefined : { kind: "SSE-C", key };
   }
   if (key !== undefined)
-    throw new WireError(
-      "InvalidArgument",
-      "Server Side Encryption with Customer provided key is incompatible with the encryption method specified.",
+    throw invalidArgument(
+      "Server Side Encryption with Customer provided key is incompatible with the encryption method specified",
+      PREFIX,
+      algorithm,
     );
   if (algorithm === "AES256") {
     if (keyId !== undefined)
-      throw new WireError("InvalidArgument", "x-amz-server-side-encryption: AES256 takes no KMS key.");
+      throw invalidArgument("x-amz-server-side-encryption: AES256 takes no KMS key.", PREFIX, algorithm);
     return { kind: "SSE-S3" };
   }
   if (algorithm !== "aws:kms")
-    throw new WireError("InvalidArgument", "The encryption method specified is not supported.");
+    throw invalidArgument("The encryption method specified is not supported", PREFIX, algorithm);
   const named = withoutArn((keyId ?? "").trim());
-  if (keyId !== undefined && named === "") throw new WireError("InvalidArgument", "The id of the KMS key is empty.");
+  if (keyId !== undefined && named === "") throw invalidArgument("The id of the KMS key is empty.", KMS_KEY);
   return { kind: "SSE-KMS", keyId: keyId === undefined ? null : named, context: context ?? "" };
 }
 
@@ -69,23 +70,25 @@ export function customerKeyFrom(call: Call, of: keyof typeof CUSTOMER_KEY = "obj
       "Requests specifying Server Side Encryption with Customer provided keys must be made over a secure connection.",
     );
   if (algorithm !== "AES256")
-    throw new WireError(
-      "InvalidArgument",
+    throw invalidArgument(
       "Requests specifying Server Side Encryption with Customer provided keys must provide a valid encryption algorithm.",
+      PREFIX,
     );
-  const key = new Uint8Array(Buffer.from(encoded ?? "", "base64"));
-  if (encoded === undefined || key.length !== KEY_BYTES)
-    throw new WireError("InvalidArgument", "The secret key was invalid for the specified algorithm.");
+  if (encoded === undefined)
+    throw invalidArgument(
+      "Requests specifying Server Side Encryption with Customer provided keys must provide an appropriate secret key.",
+      PREFIX,
+    );
+  const key = new Uint8Array(Buffer.from(encoded, "base64"));
+  if (key.length !== KEY_BYTES)
+    throw invalidArgument("The secret key was invalid for the specified algorithm.", PREFIX);
   if (md5 === undefined)
-    throw new WireError(
-      "InvalidArgument",
+    throw invalidArgument(
       "Requests specifying Server Side Encryption with Customer provided keys must provide the client calculated MD5 of the secret key.",
+      PREFIX,
     );
   if (createHash("md5").update(key).digest("base64") !== md5)
-    throw new WireError(
-      "InvalidArgument",
-      "The calculated MD5 hash of the key did not match the hash that was provided.",
-    );
+    throw invalidArgument("The calculated MD5 hash of the key did not match the hash that was provided.", PREFIX);
   return key;
 }
 

@@ -6,11 +6,12 @@ import { isTagText, TAG_KEY_MAX, TAG_VALUE_MAX } from "../../bucket/tagging.ts";
 import { checksumAlgorithmOf } from "../../codec/checksum.ts";
 import type { ChecksumName, ChecksumType, Conditions, NewMetadata, VersionInfo } from "../../object/context/types.ts";
 import { REDIRECT_LOCATION_KEY } from "../../object/context/version-info.ts";
+import { PART_NUMBER_MAX } from "../../object/multipart.ts";
 import type { Header } from "../../sys/http.ts";
 import { headerValue } from "../../sys/http-response.ts";
 import { decodeTags, tagsOfHeader, utf8OrLatin1 } from "../wire/header-text.ts";
 import { parseQuery } from "../wire/query.ts";
-import { WireError } from "../wire/wire-error.ts";
+import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import type { Call } from "./call.ts";
 import { encryptionFrom, encryptionHeaders } from "./encryption-headers.ts";
 import { lockFrom } from "./lock-headers.ts";
@@ -26,6 +27,7 @@ const KEPT = [
 ] as const;
 /** Header of an append: the current size of the object. */
 export const WRITE_OFFSET = "x-amz-write-offset-bytes";
+const COPY_SOURCE = "x-amz-copy-source";
 const METADATA_BYTES_MAX = 2048;
 const REDIRECT_BYTES_MAX = 2048;
 const TAGS_MAX = 10;
@@ -41,8 +43,7 @@ const SHOWN: ReadonlyMap<string, string> = new Map([
 /** Throws for headers that would have no effect although the client relies on them. */
 export function refuseUnsupported(call: Call, mayAppend = false): void {
   for (const name of call.request.headers.keys()) {
-    if (name.startsWith("x-minio-internal-"))
-      throw new WireError("InvalidArgument", "A header is reserved for internal use.");
+    if (name.startsWith("x-minio-internal-")) throw invalidArgument("A header is reserved for internal use.", name);
   }
   if (!mayAppend && call.parameter(WRITE_OFFSET) !== undefined)
     throw new WireError("NotImplemented", "Only a plain PutObject can append to an object.");
@@ -94,7 +95,7 @@ function isUserMetadata(name: string): boolean {
 /** Adds one entry and returns the bytes of its name and value. */
 function addUserMetadata(metadata: Map<string, string>, name: string, value: string): number {
   if (!/^[!#$%&'*+\-.^_`|~0-9a-z]+$/.test(name))
-    throw new WireError("InvalidArgument", "A metadata name contains characters that are not allowed in header names.");
+    throw invalidArgument("A metadata name contains characters that are not allowed in header names.", name);
   const text = fromWire(value);
   metadata.set(canonicalHeader(name), text);
   return name.length + Buffer.byteLength(text);
@@ -122,10 +123,7 @@ export function memberMetadata(fields: ReadonlyMap<string, string>): Map<string,
   for (const [name, value] of fields) {
     // biome-ignore lint/suspicious/noControlCharactersInRegex: the expression finds control characters
     if (/[\u0000-\u0008\u000a-\u001f\u007f]/.test(value))
-      throw new WireError(
-        "InvalidArgument",
-        "Metadata of an archive member contains characters that are not allowed in headers.",
-      );
+      throw invalidArgument("Metadata of an archive member contains characters that are not allowed in headers.", name);
     if ((KEPT as readonly string[]).includes(name)) metadata.set(name, value);
     if (!/^x-amz-meta-[!#$%&'*+\-.^_`|~0-9a-z]+$/.test(name)) continue;
     bytes += name.length + Buffer.byteLength(value);
@@ -413,6 +411,17 @@ export function versionIdFrom(value: string | undefined): string | undefined {
   return value.toLowerCase();
 }
 
+/** Parses `?partNumber`. */
+export function partNumberFrom(value: string): number {
+  if (!/^\d{1,9}$/.test(value) || Number(value) < 1 || Number(value) > PART_NUMBER_MAX)
+    throw invalidArgument(
+      `Part number must be an integer between 1 and ${PART_NUMBER_MAX}, inclusive`,
+      "partNumber",
+      value,
+    );
+  return Number(value);
+}
+
 export function withoutLeadingSlashes(text: string): string {
   return text.startsWith("/") ? text.replace(/^\/+/, "") : text;
 }
@@ -424,7 +433,7 @@ export interface CopySource {
 }
 
 export function copySourceOf(call: Call): CopySource {
-  const source = copySourceFrom(call.parameter("x-amz-copy-source") ?? "");
+  const source = copySourceFrom(call.parameter(COPY_SOURCE) ?? "");
   return { ...source, key: call.keyOf(source.key) };
 }
 
@@ -434,14 +443,10 @@ export function copySourceFrom(header: string): CopySource {
   const path = decodedSource(question < 0 ? header : header.slice(0, question)).replace(/^\/+/, "");
   const slash = path.indexOf("/");
   const key = path.slice(slash + 1);
-  if (slash <= 0 || key === "")
-    throw new WireError(
-      "InvalidArgument",
-      "Copy Source must mention the source bucket and key: sourcebucket/sourcekey.",
-    );
+  if (slash <= 0 || key === "") throw invalidArgument("Invalid copy source object key", COPY_SOURCE, header);
   const versionId =
     question < 0 ? undefined : parseQuery(header.slice(question + 1)).find(([k]) => k === "versionId")?.[1];
-  const id = versionId === undefined || versionId === "" ? undefined : versionIdOrMissing(versionId);
+  const id = versionIdFrom(versionId);
   return { bucket: path.slice(0, slash), key, ...(id === undefined ? {} : { versionId: id }) };
 }
 /**
@@ -453,14 +458,7 @@ function decodedSource(path: string): string {
     const text = path.indexOf("/", 1) < 0 ? path.replaceAll("+", " ") : path;
     return decodeURIComponent(/[\u0080-\u00ff]/.test(text) ? utf8OrLatin1(text) : text);
   } catch (cause) {
-    throw new WireError("InvalidArgument", "The copy source is not URL-encoded UTF-8.", {}, { cause });
-  }
-}
-function versionIdOrMissing(value: string): string | undefined {
-  try {
-    return versionIdFrom(value);
-  } catch (cause) {
-    throw new WireError("NoSuchVersion", "The specified version does not exist.", {}, { cause });
+    throw invalidArgument("The copy source is not URL-encoded UTF-8.", COPY_SOURCE, path, cause);
   }
 }
 

@@ -2,7 +2,7 @@
  * Parses the object lock headers of a new version. Source: docs/s3.md §4.11.
  */
 import { type LockWish, type Retention, retainUntil } from "../../bucket/object-lock.ts";
-import { WireError } from "../wire/wire-error.ts";
+import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import type { Call } from "./call.ts";
 
 const LOCK_HEADER = "x-amz-object-lock-";
@@ -13,7 +13,7 @@ export function lockFrom(call: Call): LockWish {
   const date = call.parameter(`${LOCK_HEADER}retain-until-date`);
   const hold = call.parameter(`${LOCK_HEADER}legal-hold`)?.toUpperCase();
   if (hold !== undefined && hold !== "ON" && hold !== "OFF")
-    throw new WireError("InvalidArgument", "The legal hold must be ON or OFF.");
+    throw invalidArgument("The legal hold must be ON or OFF.", `${LOCK_HEADER}legal-hold`, hold);
   if (mode === undefined && date === undefined) return { retention: null, legalHold: hold ?? null };
   if (mode === undefined || date === undefined) {
     const argumentName = `${LOCK_HEADER}${mode === undefined ? "mode" : "retain-until-date"}`;
@@ -27,7 +27,7 @@ export function lockFrom(call: Call): LockWish {
     });
   const retention = retentionFrom(mode.toUpperCase(), date, "InvalidArgument");
   if (Date.parse(retention.until) <= call.objects.clock.nowMs())
-    throw new WireError("InvalidArgument", "The retain until date must be in the future!");
+    throw invalidArgument("The retain until date must be in the future!", `${LOCK_HEADER}retain-until-date`, date);
   return { retention, legalHold: hold ?? null };
 }
 

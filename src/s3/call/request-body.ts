@@ -16,7 +16,7 @@ import type { ByteSource } from "../../core/byte-stream.ts";
 import { readText } from "../../core/read-whole.ts";
 import type { Digests, ObjectBody } from "../../object/context/types.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
-import { WireError } from "../wire/wire-error.ts";
+import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { parseLongXml, type XmlElement } from "../wire/xml.ts";
 import { ChunkedReader } from "./aws-chunked.ts";
 import { type Call, pausesOf } from "./call.ts";
@@ -242,7 +242,7 @@ function bodySize(call: Call): number {
 function parseLength(text: string): number {
   const length = Number(text);
   if (!/^\d{1,16}$/.test(text) || !Number.isSafeInteger(length))
-    throw new WireError("InvalidArgument", "The content length is not a number.");
+    throw invalidArgument("The content length is not a number.", "Content-Length", text);
   return length;
 }
 

@@ -12,7 +12,8 @@ import { Access } from "../auth/access.ts";
 import type { AccessFacts } from "../auth/access-facts.ts";
 import type { AuthOptions, Identity } from "../auth/authenticate.ts";
 import { RequestValues } from "../auth/request-values.ts";
-import type { Call, PostedForm } from "./call.ts";
+import { type Call, type HeaderValues, type PostedForm, reply } from "./call.ts";
+import { EarlyResponse } from "./early-response.ts";
 import { withoutLeadingSlashes } from "./headers.ts";
 
 export interface CallMeans {
@@ -22,6 +23,7 @@ export interface CallMeans {
   readonly access: AccessFacts;
   /** Whether leading slashes of keys are dropped, as in MinIO: `/a` means `a`. */
   readonly dropsLeadingSlashes: boolean;
+  readonly usableSpace: Call["usableSpace"];
 }
 
 export interface CallFacts {
@@ -43,6 +45,7 @@ export class RequestCall implements Call {
   readonly form: PostedForm | null;
   readonly requestId: string;
   readonly commonHeaders: HeaderList;
+  earlyResponse: EarlyResponse | null = null;
   /**
    * Parameters of a presigned URL by their lower-case names. null if the request is not presigned, because then only
    * headers count.
@@ -91,6 +94,15 @@ export class RequestCall implements Call {
     const { request, query, identity } = this;
     const { region, nowMs } = this.means.auth;
     return new RequestValues({ request, query, identity, region, nowMs, parameter: (name) => this.parameter(name) });
+  }
+
+  get usableSpace(): Call["usableSpace"] {
+    return this.means.usableSpace;
+  }
+
+  keepAlive(headers: HeaderValues = {}): void {
+    const known = reply(200, headers).headers.concat(this.commonHeaders);
+    this.earlyResponse ??= new EarlyResponse(this.response, this.objects.clock, known);
   }
 
   keyOf(text: string): string {

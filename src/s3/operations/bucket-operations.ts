@@ -108,9 +108,10 @@ export async function createBucket(call: Call): Promise<Reply> {
   } catch (error) {
     if (!(error instanceof Error && "code" in error && error.code === "BucketAlreadyOwnedByYou")) throw error;
     await demandOwnBucket(call);
-    // In us-east-1 AWS lets an owner create a bucket again. In all other regions, and if no region is configured, it is
-    // an error.
-    const isRepeat = call.objects.region === FIRST_REGION && own.get("acl") === undefined && !objectLock;
+    // In us-east-1 AWS lets an owner create a bucket again, unless the request has settings that would get lost. In all
+    // other regions, and if no region is configured, it is an error.
+    const isRepeat =
+      call.objects.region === FIRST_REGION && own.get("acl") === undefined && !objectLock && tagging === null;
     if (!isRepeat && call.request.headers.get("x-minio-force-create") !== "true") throw error;
   }
   return reply(200, { Location: `/${call.bucket}`, "x-amz-bucket-arn": arnOf(call.bucket) });

@@ -140,7 +140,8 @@ export async function listObjectsV2(call: Call): Promise<Reply> {
   const common = commonParameters(call);
   const token = call.query.get("continuation-token");
   const startAfter = call.query.get("start-after") ?? "";
-  const after = token === undefined || token === "" ? startAfter : decodeToken(token); // an empty token counts as none
+  const hasToken = token !== undefined && token !== ""; // an empty token counts as none
+  const after = hasToken ? decodeToken(token) : startAfter;
   const ownerXml = call.query.get("fetch-owner") === "true" ? await ownerXmlOf(call) : nobody;
   const archive = askedArchive(call, common.prefix);
   if (archive !== null) await call.access.demand(onObject("s3:GetObject", call.bucket, archive.archive));
@@ -155,7 +156,7 @@ export async function listObjectsV2(call: Call): Promise<Reply> {
       [
         ["Name", call.bucket],
         ["Prefix", common.encode(common.prefix)],
-        startAfter === "" ? null : ["StartAfter", common.encode(startAfter)],
+        hasToken || startAfter === "" ? null : ["StartAfter", common.encode(startAfter)],
         token === undefined ? null : ["ContinuationToken", token],
         page.isTruncated ? ["NextContinuationToken", Buffer.from(page.nextAfter, "utf8").toString("base64url")] : null,
         ["KeyCount", page.count],

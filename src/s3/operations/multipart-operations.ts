@@ -25,6 +25,7 @@ import {
   integerFrom,
   isoDate,
   newMetadata,
+  partNumberFrom,
   quoted,
   refuseUnsupported,
   versionIdFrom,
@@ -33,12 +34,12 @@ import { refuseLockHeaders } from "../call/lock-headers.ts";
 import { moreThanOne, rawChecksum, readDocument, refuseBody, requestBody, xmlOf } from "../call/request-body.ts";
 import { bucketOwner, ownerNode, ownerOf } from "../rights/owners.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
-import { WireError } from "../wire/wire-error.ts";
+import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { childrenOf, type XmlElement, type XmlNode, xmlDocument } from "../wire/xml.ts";
 import { aclOfNewVersion } from "./acl-operations.ts";
 import { abortHeaders, expirationHeader } from "./lifecycle-operations.ts";
 import { commonParameters } from "./list-operations.ts";
-import { sourceOf } from "./object-operations.ts";
+import { sourceOf, writeHeaders } from "./object-operations.ts";
 
 /** Elements that are parsed between two pauses. A document can have 10,000 parts with 400 bytes each. */
 const PARTS_BETWEEN_PAUSES = 256;
@@ -71,10 +72,7 @@ export async function createMultipartUpload(call: Call): Promise<Reply> {
 }
 
 function partNumberOf(call: Call): number {
-  const value = call.query.get("partNumber") ?? "";
-  if (!/^\d{1,9}$/.test(value))
-    throw new WireError("InvalidArgument", "Part number must be an integer between 1 and 10000, inclusive.");
-  return Number(value);
+  return partNumberFrom(call.query.get("partNumber") ?? "");
 }
 function uploadIdOf(call: Call): string {
   return call.query.get("uploadId") ?? "";
@@ -110,16 +108,14 @@ export async function uploadPartCopy(call: Call): Promise<Reply> {
     source: sourceOf(call),
     customerKey: customerKeyFrom(call),
     range: copyRange(call.parameter("x-amz-copy-source-range")),
+    onAccepted: (write) => call.keepAlive(writeHeaders(write)),
   });
   const document = xmlDocument("CopyPartResult", [
     ["LastModified", isoDate(result.modTimeNs)],
     ["ETag", quoted(result.etag)],
     ...checksumNodes(result.checksum),
   ]);
-  return xmlReply(200, document, {
-    "x-amz-copy-source-version-id": result.sourceVersionId,
-    ...encryptionHeaders(result.encryption),
-  });
+  return xmlReply(200, document, writeHeaders({ ...result, versionId: null }));
 }
 
 function copyRange(value: string | undefined): { first: number; last: number } | null {
@@ -206,6 +202,7 @@ export async function completeMultipartUpload(call: Call): Promise<Reply> {
     checksum: wholeChecksum(call),
     checksumType: checksumTypeFrom(call.parameter("x-amz-checksum-type")),
     objectSizeBytes: size === undefined ? null : Number(size),
+    onAccepted: (write) => call.keepAlive(writeHeaders(write)),
   });
   const { checksum } = result;
   const value = checksum === null ? null : shownValue(checksum);
@@ -221,8 +218,7 @@ export async function completeMultipartUpload(call: Call): Promise<Reply> {
     checksum === null ? null : ["ChecksumType", checksum.type],
   ]);
   return xmlReply(200, document, {
-    "x-amz-version-id": result.versionId,
-    ...encryptionHeaders(result.encryption),
+    ...writeHeaders(result),
     "x-amz-expiration": expirationHeader(result.expiry),
   });
 }
@@ -301,7 +297,8 @@ function initiatedMsFrom(call: Call): number | null {
   const text = call.parameter("x-amz-if-match-initiated-time");
   if (text === undefined) return null;
   const ms = Date.parse(text);
-  if (Number.isNaN(ms)) throw new WireError("InvalidArgument", "x-amz-if-match-initiated-time is not a valid date.");
+  if (Number.isNaN(ms))
+    throw invalidArgument("x-amz-if-match-initiated-time is not a valid date.", "x-amz-if-match-initiated-time", text);
   return ms > call.objects.clock.nowMs() ? null : ms;
 }
 

@@ -7,6 +7,7 @@ import { bucketOf } from "../../object/context/context.ts";
 import { ObjectError } from "../../object/context/errors.ts";
 import { checkKey } from "../../object/context/names.ts";
 import type {
+  AcceptedWrite,
   Conditions,
   CopySource,
   NewMetadata,
@@ -23,7 +24,7 @@ import { putObject as put } from "../../object/put-object.ts";
 import type { Header, HeaderList } from "../../sys/http.ts";
 import { headerValue } from "../../sys/http-response.ts";
 import { askedArchive } from "../call/archive-key.ts";
-import { type Call, pausesOf, type Reply, reply, xmlReply } from "../call/call.ts";
+import { type Call, type HeaderValues, pausesOf, type Reply, reply, xmlReply } from "../call/call.ts";
 import { customerKeyFrom, encryptionFrom, encryptionHeaders, readingKeyFrom } from "../call/encryption-headers.ts";
 import {
   type ByteRange,
@@ -36,6 +37,7 @@ import {
   metadataFrom,
   newMetadata,
   objectHeaders,
+  partNumberFrom,
   quoted,
   rangeFrom,
   redirectLocationFrom,
@@ -49,9 +51,10 @@ import {
 import { lockFrom } from "../call/lock-headers.ts";
 import { refuseChosenVersion } from "../call/replica.ts";
 import { readXmlRequest, refuseBody, requestBody } from "../call/request-body.ts";
+import { isVeeamDocument, veeamDocument } from "../call/veeam-documents.ts";
 import { bypassAsked, demandDeletion } from "../rights/authorize.ts";
 import { errorCodeOf, errorMessageOf } from "../wire/error-reply.ts";
-import { WireError } from "../wire/wire-error.ts";
+import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { child, childrenOf, childText, type XmlNode, xmlDocument } from "../wire/xml.ts";
 import { aclOfNewVersion } from "./acl-operations.ts";
 import { serveMember } from "./archive-operations.ts";
@@ -72,7 +75,7 @@ export async function appendObject(call: Call): Promise<Reply> {
   const value = call.parameter(WRITE_OFFSET) ?? "";
   const offset = Number(value);
   if (!/^\d{1,16}$/.test(value) || !Number.isSafeInteger(offset))
-    throw new WireError("InvalidArgument", "The write offset is not a number of bytes.");
+    throw invalidArgument("The write offset is not a number of bytes.", WRITE_OFFSET, value);
   const internal = await aclOfNewVersion(call);
   const result = await append(call.objects, { ...newObject(call, metadata, internal), offset });
   return reply(200, { ...putHeaders(result), "x-amz-object-size": String(result.sizeBytes) });
@@ -106,10 +109,20 @@ function putHeaders(result: PutObjectResult): Record<string, string | null> {
 }
 
 export function getObject(call: Call): Promise<Reply | null> {
-  return serveObject(call, true);
+  return isVeeamDocument(call.key) ? storedOrVeeam(call, true) : serveObject(call, true);
 }
 export function headObject(call: Call): Promise<Reply | null> {
-  return serveObject(call, false);
+  return isVeeamDocument(call.key) ? storedOrVeeam(call, false) : serveObject(call, false);
+}
+
+/** An object that somebody stored under the key of one of Veeam's documents takes its place. */
+async function storedOrVeeam(call: Call, withBody: boolean): Promise<Reply | null> {
+  try {
+    return await serveObject(call, withBody);
+  } catch (error) {
+    if (errorCodeOf(error) !== "NoSuchKey") throw error;
+    return await veeamDocument(call);
+  }
 }
 
 async function serveObject(call: Call, withBody: boolean): Promise<Reply | null> {
@@ -118,7 +131,7 @@ async function serveObject(call: Call, withBody: boolean): Promise<Reply | null>
     return await serveMember(call, archive, { withBody, overrideHeaders: (headers) => overrideHeaders(call, headers) });
   refuseUnsupported(call);
   refuseOverridesOfAnonymous(call);
-  const partNumber = partNumberFrom(call);
+  const partNumber = askedPart(call);
   await using opened = await openObject(call.objects, {
     bucket: call.bucket,
     key: call.key,
@@ -186,18 +199,12 @@ async function streamContent(call: Call, opened: OpenedObject, what: ContentToSe
   await call.response.end();
 }
 
-/** Parses `?partNumber=n`. */
-function partNumberFrom(call: Call): number | null {
+function askedPart(call: Call): number | null {
   const value = call.query.get("partNumber");
   if (value === undefined) return null;
   if (call.request.headers.has("range"))
     throw new WireError("InvalidRequest", "Cannot specify both Range header and partNumber query parameter.");
-  if (!/^\d{1,5}$/.test(value) || Number(value) < 1 || Number(value) > 10_000)
-    throw new WireError("InvalidArgument", "Part number must be an integer between 1 and 10000, inclusive.", {
-      argumentName: "partNumber",
-      argumentValue: value,
-    });
-  return Number(value);
+  return partNumberFrom(value);
 }
 
 /** Returns the byte range of a part. Throws InvalidPartNumber. */
@@ -254,7 +261,7 @@ function overrideHeaders(call: Call, headers: Header[]): void {
     if (value === undefined) continue;
     // biome-ignore lint/suspicious/noControlCharactersInRegex: the expression finds control characters
     if (/[\u0000-\u0008\u000a-\u001f\u007f]/.test(value))
-      throw new WireError("InvalidArgument", `${parameter} contains characters that are not allowed in headers.`);
+      throw invalidArgument(`${parameter} contains characters that are not allowed in headers.`, parameter, value);
     const bytes = Buffer.from(value, "utf8").toString("latin1"); // headers are sent as one byte for each character
     const at = headers.findIndex(([n]) => n === name);
     if (at >= 0) headers[at] = [name, bytes];
@@ -277,9 +284,10 @@ export async function copyObject(call: Call): Promise<Reply> {
   const directive = (name: string): boolean => {
     const value = call.parameter(name) ?? "COPY";
     if (value !== "COPY" && value !== "REPLACE")
-      throw new WireError(
-        "InvalidArgument",
+      throw invalidArgument(
         `Unknown ${name === "x-amz-metadata-directive" ? "metadata" : "tagging"} directive.`,
+        name,
+        value,
       );
     return value === "REPLACE";
   };
@@ -299,6 +307,7 @@ export async function copyObject(call: Call): Promise<Reply> {
     storageClass: storageClassFrom(call),
     checksumAlgorithm: checksumNameFrom(call.parameter("x-amz-checksum-algorithm")),
     lock: lockFrom(call),
+    onAccepted: (write) => call.keepAlive(writeHeaders(write)),
   });
   const isWanted = call.parameter("x-amz-checksum-algorithm") !== undefined || result.sourceHasChecksum;
   const shown: XmlNode[] =
@@ -313,12 +322,16 @@ export async function copyObject(call: Call): Promise<Reply> {
     ["ETag", quoted(result.etag)],
     ...shown,
   ]);
-  return xmlReply(200, document, {
-    "x-amz-version-id": result.versionId,
-    "x-amz-copy-source-version-id": result.sourceVersionId,
-    ...encryptionHeaders(result.encryption),
-    "x-amz-expiration": expirationHeader(result.expiry),
-  });
+  return xmlReply(200, document, { ...writeHeaders(result), "x-amz-expiration": expirationHeader(result.expiry) });
+}
+
+/** Returns the headers of a copy or of a completed upload that are known before the data are written. */
+export function writeHeaders({ versionId, sourceVersionId, encryption }: AcceptedWrite): HeaderValues {
+  return {
+    "x-amz-version-id": versionId,
+    "x-amz-copy-source-version-id": sourceVersionId,
+    ...encryptionHeaders(encryption),
+  };
 }
 
 export async function deleteObject(call: Call): Promise<Reply> {
@@ -341,7 +354,11 @@ export async function deleteObject(call: Call): Promise<Reply> {
 /** Deletes all versions of the key and of all keys below it. This is MinIO's extension. */
 async function deleteBelow(call: Call): Promise<Reply> {
   if (hasObjectLock(await bucketOf(call.objects, call.bucket)))
-    throw new WireError("InvalidArgument", "force-delete is forbidden on Object Locking enabled buckets");
+    throw invalidArgument(
+      "force-delete is forbidden on Object Locking enabled buckets",
+      "x-minio-force-delete",
+      "true",
+    );
   await deletePrefix(call.objects, {
     bucket: call.bucket,
     key: call.key,
@@ -362,8 +379,10 @@ function conditionsOfDelete(call: Call): Conditions {
 function deleteConditions(size: string | undefined, time: string | undefined): Conditions {
   const bytes = Number(size);
   const ms = Date.parse(time ?? "");
-  if ((size !== undefined && !/^\d{1,15}$/.test(size)) || (time !== undefined && Number.isNaN(ms)))
-    throw new WireError("InvalidArgument", "The size or time of a condition is not valid.");
+  if (size !== undefined && !/^\d{1,15}$/.test(size))
+    throw invalidArgument("The size of a condition is not valid.", "x-amz-if-match-size", size);
+  if (time !== undefined && Number.isNaN(ms))
+    throw invalidArgument("The time of a condition is not valid.", "x-amz-if-match-last-modified-time", time);
   return {
     ...(size === undefined ? {} : { ifMatchSizeBytes: bytes }),
     ...(time === undefined ? {} : { ifMatchModTimeMs: ms }),
@@ -380,6 +399,7 @@ export async function deleteObjects(call: Call): Promise<Reply> {
   await call.objects.buckets.get(call.bucket).then((bucket) => {
     if (bucket === null) throw new ObjectError("NoSuchBucket", "The specified bucket does not exist");
   });
+  call.keepAlive();
   const quiet = childText(root, "Quiet") === "true";
   const answers: (XmlNode | null)[] = new Array<XmlNode | null>(asked.length).fill(null);
   const pause = pausesOf(call);

@@ -1,6 +1,6 @@
 /**
  * PostObject, an upload by an HTML form. `asPut` converts the form to a PUT request: its fields become headers, and its
- * signed policy replaces the signature. That request is authenticated and authorized like any other. Source: docs/s3.md
+ * signed policy replaces the signature. That request is then authorized like any other. Source: docs/s3.md
  * §2.9.
  */
 import { present } from "../../core/assert.ts";
@@ -8,6 +8,7 @@ import type { ByteSource } from "../../core/byte-stream.ts";
 import { HeldSource, readWhole } from "../../core/read-whole.ts";
 import { putObject as put } from "../../object/put-object.ts";
 import type { HttpRequest } from "../../sys/http.ts";
+import { authenticateForm } from "../auth/authenticate.ts";
 import { demandAllowed, type PostPolicy, parsePostPolicy } from "../auth/post-policy.ts";
 import { type Call, type PostedForm, type Reply, reply, xmlReply } from "../call/call.ts";
 import { encryptionHeaders } from "../call/encryption-headers.ts";
@@ -24,7 +25,7 @@ import { declaredChecksum, type RawBody, requestBody } from "../call/request-bod
 import type { CallMeans } from "../call/request-call.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { BEFORE_FILE_BYTES_MAX, type Form, formBoundary, openForm } from "../wire/form-data.ts";
-import { WireError } from "../wire/wire-error.ts";
+import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { type XmlNode, xmlDocument } from "../wire/xml.ts";
 import { aclOfNewVersion } from "./acl-operations.ts";
 import { tagsFrom } from "./bucket-operations.ts";
@@ -46,11 +47,14 @@ const FORM_HEADERS: ReadonlySet<string> = new Set([
 /** Longest `key` field in characters. It can contain `${filename}` many times. */
 const KEY_FIELD_MAX = 2048;
 
-/** Converts a form to a PUT request. Reads the body up to the file. */
+/**
+ * Converts a form to a PUT request. Reads the body up to the file. As on AWS, the signature is checked first, then the
+ * policy, then the size of the file.
+ */
 export async function asPut(
   request: HttpRequest,
   bucket: string,
-  { dropsLeadingSlashes }: Pick<CallMeans, "dropsLeadingSlashes">,
+  { dropsLeadingSlashes, auth }: Pick<CallMeans, "dropsLeadingSlashes" | "auth">,
 ): Promise<PostedForm> {
   const type = request.headers.get("content-type");
   const boundary = formBoundary(type);
@@ -67,16 +71,24 @@ export async function asPut(
   if (named.length > KEY_FIELD_MAX) throw new WireError("KeyTooLongError", S3_ERRORS.KeyTooLongError.message);
   const name = named.replace(/\$\{filename\}/g, () => form.fileName);
   const key = dropsLeadingSlashes ? withoutLeadingSlashes(name) : name;
-  if (key === "") throw new WireError("InvalidArgument", "Bucket POST must contain a field named 'key'.");
+  if (key === "")
+    throw invalidArgument(
+      "Bucket POST must contain a field named 'key'.  If it is specified, please check the order of the fields.",
+      "key",
+      "",
+    );
   if ((form.fields.get("bucket") ?? bucket) !== bucket)
     throw new WireError("AccessDenied", "The form is for another bucket.");
   const fields = new Map([...form.fields, ["key", key], ["bucket", bucket]]);
+  await request.signal.turnToParse?.(form.bytesBefore); // the signature, the policy and the tags come next
+  const identity = authenticateForm(fields, auth);
   const policyText = fields.get("policy");
   const policy = policyText === undefined ? null : parsePostPolicy(policyText);
+  if (policy !== null) demandAllowed(policy, fields, auth.nowMs());
+  const headers = headersOf(request.headers, fields);
   const file = await measured(form, Number(length), policy);
   body.part = "streamed file";
-  await request.signal.turnToParse?.(form.bytesBefore); // the tags and the signature come next
-  return { request: requestOf(request, headersOf(request.headers, fields), file), key, fields, policy, file };
+  return { request: requestOf(request, headers, file), key, fields, identity, file };
 }
 
 /** The body of a form. Anybody can send one, so its memory and its parsing count against its client's shares. */
@@ -158,7 +170,7 @@ function headersOf(own: ReadonlyMap<string, string>, fields: ReadonlyMap<string,
     if (!FORM_HEADERS.has(name) && !name.startsWith("x-amz-") && !name.startsWith("x-minio-meta-")) continue;
     // biome-ignore lint/suspicious/noControlCharactersInRegex: the expression finds control characters
     if (/[\u0000-\u0008\u000a-\u001f\u007f]/.test(value))
-      throw new WireError("InvalidArgument", `The field ${name} contains characters that are not allowed in headers.`);
+      throw invalidArgument(`The field ${name} contains characters that are not allowed in headers.`, name);
     headers.set(name, Buffer.from(value, "utf8").toString("latin1"));
   }
   const acl = fields.get("acl");
@@ -190,11 +202,6 @@ function requestOf(own: HttpRequest, headers: ReadonlyMap<string, string>, body:
       return own.signal;
     },
   };
-}
-
-/** Throws unless the policy allows the form's fields. The policy's signature must have been verified. */
-export function demandPolicy({ policy, fields }: PostedForm, nowMs: number): void {
-  if (policy !== null) demandAllowed(policy, fields, nowMs);
 }
 
 export async function postObject(call: Call): Promise<Reply> {

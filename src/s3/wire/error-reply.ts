@@ -101,8 +101,9 @@ export function errorDocument(
   },
 ): string {
   const optional = (name: string, value: unknown): XmlNode | null =>
-    value === undefined || value === "" ? null : [name, String(value)];
-  const given = error instanceof WireError || error instanceof ObjectError ? error.detail : {};
+    value === undefined || (value === "" && name !== "ArgumentValue") ? null : [name, String(value)];
+  const given =
+    error instanceof WireError || error instanceof ObjectError || error instanceof DocumentError ? error.detail : {};
   const isMarker = given["named"] === true && errorCodeOf(error) === "MethodNotAllowed";
   const detail = isMarker ? { method: where.method, resourceType: "DeleteMarker" } : given;
   return xmlDocument(

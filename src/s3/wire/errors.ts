@@ -78,6 +78,7 @@ export const S3_ERRORS = {
   InvalidStorageClass: row(400, "The storage class you specified is not valid"),
   InvalidTag: row(400, "The tag provided was not a valid tag."),
   InvalidTokenId: row(403, "The security token included in the request is invalid."),
+  InvalidURI: row(400, "Couldn't parse the specified URI."),
   InvalidWriteOffset: row(400, "The write offset value that you specified does not match the current object size."),
   "KMS.NotFoundException": row(400, "The specified KMS key does not exist."),
   KeyTooLongError: row(400, "Your key is too long"),

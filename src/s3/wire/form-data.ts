@@ -4,7 +4,7 @@
  * are converted to lower case, and values are UTF-8. Throws WireError. Source: docs/s3.md §2.9, RFC 7578.
  */
 import type { ByteSource } from "../../core/byte-stream.ts";
-import { WireError } from "./wire-error.ts";
+import { invalidArgument, WireError } from "./wire-error.ts";
 
 const FIELDS_MAX = 1000;
 /** AWS accepts 20 KB before the file. */
@@ -57,10 +57,10 @@ export async function openForm(body: ByteSource, boundary: string): Promise<Form
     bytes += name.length + value.length;
     if (fields.size >= FIELDS_MAX || bytes > ALL_FIELDS_BYTES_MAX || reader.consumed > BEFORE_FILE_BYTES_MAX)
       throw new WireError("EntityTooLarge", "The form has too many fields, or too long ones.");
-    if (fields.has(name)) throw new WireError("InvalidArgument", `The form has more than one field ${name}.`);
+    if (fields.has(name)) throw invalidArgument(`The form has more than one field ${name}.`, name);
     fields.set(name, value);
   }
-  throw new WireError("InvalidArgument", "POST requires exactly one file upload per request.");
+  throw invalidArgument("POST requires exactly one file upload per request.", "file", "0");
 }
 
 class FormReader {

@@ -13,7 +13,7 @@ import { WireError } from "./wire-error.ts";
 export function tagsOfHeader(value: string): [string, string][] {
   try {
     const tags = decodeTags(/[^\0-\u007f]/.test(value) && !/[^\0-\u00ff]/.test(value) ? utf8OrLatin1(value) : value);
-    const isGood = tags.every(([key, text]) => isTagText(key) && isTagText(text));
+    const isGood = tags.every(([key, text]) => key !== "" && isTagText(key) && isTagText(text));
     if (isGood && new Set(tags.map(([key]) => key)).size === tags.length) return tags;
   } catch (cause) {
     throw badTagging(value, cause);

@@ -3,11 +3,12 @@
  */
 import { WireError } from "./wire-error.ts";
 
-/** Decodes percent escapes as UTF-8. Invalid escapes stay as they are. Throws WireError if the result is not UTF-8. */
+/** Decodes percent escapes as UTF-8. Throws WireError if an escape is invalid or the result is not UTF-8. */
 export function decodePercent(text: string): string {
   if (!text.includes("%")) return text;
+  if (/%(?![0-9A-Fa-f]{2})/.test(text)) throw new WireError("InvalidURI", "Couldn't parse the specified URI.");
   try {
-    return decodeURIComponent(text.replace(/%(?![0-9A-Fa-f]{2})/g, "%25"));
+    return decodeURIComponent(text);
   } catch (cause) {
     throw new WireError("XMinioInvalidObjectName", "The path is not valid UTF-8.", {}, { cause });
   }

@@ -16,6 +16,7 @@ import {
 import { WireError } from "./wire-error.ts";
 
 export const S3_NAMESPACE = "http://s3.amazonaws.com/doc/2006-03-01/";
+export const XML_DECLARATION = '<?xml version="1.0" encoding="UTF-8"?>\n';
 export type XmlNode = XmlContent;
 
 export function xmlDocument(
@@ -24,7 +25,7 @@ export function xmlDocument(
   namespace: string | null = S3_NAMESPACE,
 ): string {
   const attribute = namespace === null ? "" : ` xmlns="${namespace}"`;
-  return `<?xml version="1.0" encoding="UTF-8"?>\n<${root}${attribute}>${children.map(writeElement).join("")}</${root}>`;
+  return `${XML_DECLARATION}<${root}${attribute}>${children.map(writeElement).join("")}</${root}>`;
 }
 
 /**
@@ -38,7 +39,7 @@ export function xmlListing(
   after: readonly (XmlNode | null)[],
 ): string {
   const [head, tail] = [before.map(writeElement).join(""), after.map(writeElement).join("")];
-  return `<?xml version="1.0" encoding="UTF-8"?>\n<${root} xmlns="${S3_NAMESPACE}">${head}${elements}${tail}</${root}>`;
+  return `${XML_DECLARATION}<${root} xmlns="${S3_NAMESPACE}">${head}${elements}${tail}</${root}>`;
 }
 
 /** Parses a short document whose root has this name. */
