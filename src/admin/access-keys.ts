@@ -13,9 +13,10 @@ import {
   type ServiceAccountChange,
   updateServiceAccount,
 } from "../iam/service-accounts.ts";
+import { removeSessions, sessionsOf } from "../iam/sessions.ts";
 import { type AdminCall, type AdminReply, emptyReply, textField } from "./call.ts";
 import { AdminError } from "./errors.ts";
-import { demandDocument, demandToActAs, demandToRemoveKeysOf, holderOf } from "./rights.ts";
+import { bucketStatements, demandDocument, demandToActAs, demandToRemoveKeysOf, holderOf } from "./rights.ts";
 
 const NEVER = "1970-01-01T00:00:00Z";
 const NO_POLICY = { Version: "", Statement: null };
@@ -27,20 +28,25 @@ export async function createServiceAccount(call: AdminCall): Promise<AdminReply>
   const isOwn = target === call.principal.accessKey || target === call.ownUser;
   const expiresNs = expiryFrom(textField(body, "expiration"));
   call.demand("CreateServiceAccount", isOwn, withDuration(call, expiresNs));
-  if (!isOwn && target !== iam.options.root.accessKey && !iam.state.identities.user.has(target))
-    throw new IamError("NoSuchUser", `Specified target user ${target} does not exist`);
-  if (!isOwn) await demandToActAs(call, { user: target });
-  const own = isOwn ? iam.state.find(call.principal.accessKey)?.identity : undefined;
-  const made = await addServiceAccount(iam, {
-    parent: isOwn ? call.ownUser : target,
-    groups: own?.groups ?? [],
-    claims: providerClaims(own),
-    accessKey: textField(body, "accessKey"),
-    secretKey: textField(body, "secretKey"),
-    inlinePolicy: restrictionOf(call, own, inlinePolicy(body["policy"])),
-    name: textField(body, "name"),
-    description: textField(body, "description") || textField(body, "comment"),
-    expiresNs,
+  const granted = isOwn ? null : await bucketStatements(call);
+  const made = await call.change(async (change) => {
+    const { state } = change;
+    call.demand("CreateServiceAccount", isOwn, withDuration(call, expiresNs));
+    if (!isOwn && target !== iam.options.root.accessKey && !state.identities.user.has(target))
+      throw new IamError("NoSuchUser", `Specified target user ${target} does not exist`);
+    if (!isOwn) demandToActAs(call, { user: target }, granted);
+    const own = isOwn ? state.find(call.principal.accessKey)?.identity : undefined;
+    return await addServiceAccount(change, {
+      parent: isOwn ? call.ownUser : target,
+      groups: own?.groups ?? [],
+      claims: providerClaims(own),
+      accessKey: textField(body, "accessKey"),
+      secretKey: textField(body, "secretKey"),
+      inlinePolicy: restrictionOf(call, own, inlinePolicy(body["policy"])),
+      name: textField(body, "name"),
+      description: textField(body, "description") || textField(body, "comment"),
+      expiresNs,
+    });
   });
   const { accessKey, secretKey } = made;
   return await call.sealed({ credentials: { accessKey, secretKey, expiration: expirationText(made) } });
@@ -70,7 +76,7 @@ function providerClaims(own: StoredIdentity | undefined): JsonObject {
 
 /** Adds `svc:DurationSeconds` to the condition values. */
 function withDuration(call: AdminCall, expiresNs: bigint | null): ConditionValues {
-  const { values } = call.request;
+  const { values } = call;
   if (expiresNs === null) return values;
   const seconds = Math.max(0, Math.floor((Number(expiresNs / 1_000_000n) - call.context.clock.nowMs()) / 1000));
   return { get: (key) => (key === "svc:durationseconds" ? [String(seconds)] : values.get(key)) };
@@ -94,12 +100,7 @@ export async function changeServiceAccount(call: AdminCall): Promise<AdminReply>
     throw new AdminError("XMinioAdminInvalidArgument", "The status is neither on nor off.");
   const given = (name: string, key: keyof ServiceAccountChange): ServiceAccountChange =>
     textField(body, name) === "" ? {} : { [key]: textField(body, name) };
-  const { iam } = call.context;
-  const known = demandServiceAccount(iam.state, accessKey);
-  // A restricted key can neither widen its own rights, nor take over another key of its owner.
-  if (known.parentUser !== call.ownUser || call.principal.sessionPolicy !== null)
-    await demandToActAs(call, holderOf(known));
-  await updateServiceAccount(iam, accessKey, {
+  const wanted: ServiceAccountChange = {
     // As in MinIO, a body without a policy removes the restriction. The client mc always sends the policy.
     ...(body["newPolicy"] === undefined || body["newPolicy"] === null
       ? {}
@@ -109,6 +110,15 @@ export async function changeServiceAccount(call: AdminCall): Promise<AdminReply>
     ...given("newDescription", "description"),
     ...(status === "" ? {} : { isEnabled: status === "on" || status === "enabled" }),
     ...(expiration === "" ? {} : { expiresNs }),
+  };
+  const granted = await bucketStatements(call);
+  await call.change(async (change) => {
+    call.demand("UpdateServiceAccount", false, withDuration(call, expiresNs));
+    const known = demandServiceAccount(change.state, accessKey);
+    // A restricted key can neither widen its own rights, nor take over another key of its owner.
+    if (known.parentUser !== call.ownUser || call.principal.sessionPolicy !== null)
+      demandToActAs(call, holderOf(known), granted);
+    await updateServiceAccount(change, accessKey, wanted);
   });
   return emptyReply(204);
 }
@@ -195,14 +205,18 @@ function expirationText({ expiresNs }: StoredIdentity): string {
 
 export async function deleteServiceAccount(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.parameter("accessKey");
-  const { iam } = call.context;
-  const identity = iam.state.identities.service.get(accessKey);
-  const isOwn = isOwner(call, identity) && call.may("RemoveServiceAccount", true);
-  // A caller who may not remove a key gets the same error as for a key that does not exist.
-  if (!isOwn && !call.may("RemoveServiceAccount"))
-    throw new IamError("NoSuchAccessKey", "The specified service account is not found.");
-  if (!isOwn && identity !== undefined) demandToRemoveKeysOf(call, holderOf(identity));
-  await removeServiceAccount(iam, accessKey);
+  const demand = (): void => {
+    const identity = call.context.iam.state.identities.service.get(accessKey);
+    const isOwn = isOwner(call, identity) && call.may("RemoveServiceAccount", true);
+    // A caller who may not remove a key gets the same error as for a key that does not exist.
+    if (!isOwn && !call.may("RemoveServiceAccount"))
+      throw new IamError("NoSuchAccessKey", "The specified service account is not found.");
+    if (!isOwn && identity !== undefined) demandToRemoveKeysOf(call, holderOf(identity));
+  };
+  await call.change(async (change) => {
+    demand();
+    await removeServiceAccount(change, accessKey);
+  });
   return emptyReply(204);
 }
 
@@ -252,13 +266,16 @@ export async function revokeTokens(call: AdminCall): Promise<AdminReply> {
   const isFull = call.optional("fullRevoke") === "true";
   if (type === "" && !isFull)
     throw new AdminError("InvalidRequest", "A token revoke type, or a full revoke, is needed.");
-  const { iam } = call.context;
-  if (!isOwn) demandToRemoveKeysOf(call, { user });
-  await iam.change(async (state) => {
-    for (const key of state.childrenOf("sts", user)) {
-      const claims = { ...tokenClaims(key.sessionToken), ...key.claims };
-      if (isFull || claims["tokenRevokeType"] === type) await iam.dropIdentity("sts", key.accessKey);
-    }
+  const keys = await call.change(({ state }) => {
+    call.demand("RemoveServiceAccount", isOwn);
+    if (!isOwn) demandToRemoveKeysOf(call, { user });
+    return Promise.resolve(sessionsOf(state, user, isFull ? null : type));
   });
+  // The caller's own key goes last, because the steps after it would be refused.
+  const { accessKey } = call.principal;
+  await removeSessions(call.writer, [
+    ...keys.filter((key) => key !== accessKey),
+    ...keys.filter((key) => key === accessKey),
+  ]);
   return emptyReply(204);
 }

@@ -26,13 +26,15 @@ import {
   setBucketTagging,
   setOwnDocument,
 } from "../object/buckets.ts";
+import type { ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
 import { importTargets } from "./remote-targets.ts";
 import { ARCHIVE_BYTES_MAX, unzipped } from "./zip-archive.ts";
 
-type Setter = (call: AdminCall, bucket: string, content: Uint8Array) => Promise<void>;
+/** `objects` checks the caller's right to the setting again inside of the change. */
+type Setter = (by: { call: AdminCall; objects: ObjectContext }, bucket: string, content: Uint8Array) => Promise<void>;
 
 /**
  * In the order in which they are applied: object lock and replication need versioning, and replication needs its
@@ -42,29 +44,30 @@ const IMPORTS: readonly (readonly [file: string, result: string, set: Setter, ac
   [
     "versioning.xml",
     "versioning",
-    async ({ context }, bucket, content) =>
-      await putVersioning(
-        context.objects,
-        bucket,
-        parseVersioning(parseXmlDocument(content, "VersioningConfiguration")),
-      ),
+    async ({ objects }, bucket, content) =>
+      await putVersioning(objects, bucket, parseVersioning(parseXmlDocument(content, "VersioningConfiguration"))),
     "s3:PutBucketVersioning",
   ],
   [
     "object-lock.xml",
     "olock",
-    async ({ context }, bucket, content) => {
+    async ({ objects }, bucket, content) => {
       const configuration = parseLockConfiguration(parseXmlDocument(content, "ObjectLockConfiguration"));
-      await putLockConfiguration(context.objects, bucket, configuration);
+      await putLockConfiguration(objects, bucket, configuration);
     },
     "s3:PutBucketObjectLockConfiguration",
   ],
-  ["bucket-targets.json", "targets", importTargets, "admin:SetBucketTarget"],
+  [
+    "bucket-targets.json",
+    "targets",
+    ({ call }, bucket, content) => importTargets(call, bucket, content),
+    "admin:SetBucketTarget",
+  ],
   [
     "replication.xml",
     "replication",
-    async ({ context }, bucket, content) =>
-      await putReplication(context.objects, bucket, (targets) =>
+    async ({ objects }, bucket, content) =>
+      await putReplication(objects, bucket, (targets) =>
         storedReplication(parseXmlDocument(content, "ReplicationConfiguration"), targetArns(targets)),
       ),
     "s3:PutReplicationConfiguration",
@@ -72,66 +75,66 @@ const IMPORTS: readonly (readonly [file: string, result: string, set: Setter, ac
   [
     "lifecycle.xml",
     "lifecycle",
-    async ({ context }, bucket, content) =>
-      await putLifecycle(context.objects, bucket, ({ hasObjectLock }) => {
+    async ({ objects }, bucket, content) =>
+      await putLifecycle(objects, bucket, ({ hasObjectLock }) => {
         const root = parseXmlDocument(content, "LifecycleConfiguration");
-        return storedLifecycle(root, () => context.rng.uuid().replaceAll("-", ""), hasObjectLock);
+        return storedLifecycle(root, () => objects.rng.uuid().replaceAll("-", ""), hasObjectLock);
       }),
     "s3:PutLifecycleConfiguration",
   ],
   [
     "notification.xml",
     "notification",
-    async ({ context }, bucket, content) => {
+    async ({ objects }, bucket, content) => {
       const document = storedNotification(parseXmlDocument(content, "NotificationConfiguration"), new Set());
-      await setBucketDocument(context.objects, bucket, "notification", document);
+      await setBucketDocument(objects, bucket, "notification", document);
     },
     "s3:PutBucketNotification",
   ],
   [
     "bucket-encryption.xml",
     "sse",
-    async ({ context }, bucket, content) => {
+    async ({ objects }, bucket, content) => {
       const { document, keyId } = storedEncryption(parseXmlDocument(content, "ServerSideEncryptionConfiguration"));
-      const { kms } = context.objects.transforms;
+      const { kms } = objects.transforms;
       if (kms === null) throw new ObjectError("KmsNotConfigured", "Server side encryption needs a KMS.");
       if (keyId !== null && !(await kms.listKeys(keyId)).includes(keyId))
         throw new ObjectError("KmsKeyNotFound", "The specified KMS key does not exist.");
-      await setBucketDocument(context.objects, bucket, "encryption", document);
+      await setBucketDocument(objects, bucket, "encryption", document);
     },
     "s3:PutEncryptionConfiguration",
   ],
   [
     "tagging.xml",
     "tagging",
-    async ({ context }, bucket, content) =>
-      await setBucketTagging(context.objects, bucket, storedTagging(parseXmlDocument(content, "Tagging"))),
+    async ({ objects }, bucket, content) =>
+      await setBucketTagging(objects, bucket, storedTagging(parseXmlDocument(content, "Tagging"))),
     "s3:PutBucketTagging",
   ],
   [
     "quota.json",
     "quota",
-    async ({ context }, bucket, content) => {
+    async ({ objects }, bucket, content) => {
       if (quotaOf(content) === null) throw new DocumentError("Malformed", "The quota is not a JSON object.");
-      await setBucketDocument(context.objects, bucket, "quota", content);
+      await setBucketDocument(objects, bucket, "quota", content);
     },
     "admin:SetBucketQuota",
   ],
   [
     "policy.json",
     "policy",
-    async ({ context }, bucket, content) => {
+    async ({ objects }, bucket, content) => {
       parsePolicy(content, "resource");
-      await setBucketDocument(context.objects, bucket, "policy", content);
+      await setBucketDocument(objects, bucket, "policy", content);
     },
     "s3:PutBucketPolicy",
   ],
   [
     "cors.xml",
     "cors",
-    async ({ context }, bucket, content) =>
+    async ({ objects }, bucket, content) =>
       await setOwnDocument(
-        context.objects,
+        objects,
         bucket,
         "cors",
         storedCors(parseCors(parseXmlDocument(content, "CORSConfiguration"))),
@@ -145,7 +148,7 @@ type Status = { isSet: boolean; error?: string };
 export async function importBucketMetadata(call: AdminCall): Promise<AdminReply> {
   const only = call.optional("bucket");
   const buckets: Record<string, Record<string, Status | string>> = {};
-  for (const [name, files] of filesByBucket(unzipped(await call.request.body(ARCHIVE_BYTES_MAX)))) {
+  for (const [name, files] of filesByBucket(unzipped(await call.body(ARCHIVE_BYTES_MAX)))) {
     if (only !== "" && name !== only) continue;
     const results: Record<string, Status | string> = {};
     buckets[name] = results;
@@ -155,10 +158,12 @@ export async function importBucketMetadata(call: AdminCall): Promise<AdminReply>
       results["error"] = refused;
       continue;
     }
-    for (const [file, result, set] of IMPORTS) {
+    for (const [file, result, set, action] of IMPORTS) {
       const content = files.get(file);
       if (content === undefined) continue;
-      const error = await told(() => set(call, name, content));
+      const demand = (): void => demandOnBucket(call, name, action);
+      demand();
+      const error = await told(() => set({ call, objects: call.objects(demand) }, name, content));
       results[result] = error === null ? { isSet: true } : { isSet: false, error };
     }
   }
@@ -187,6 +192,7 @@ function demandOnBucket(call: AdminCall, bucket: string, action: string): void {
 async function demandBucket(call: AdminCall, name: string, objectLock: boolean): Promise<void> {
   const { context } = call;
   if ((await context.buckets.get(name)) !== null) return;
+  call.confirm();
   demandOnBucket(call, name, "s3:CreateBucket");
   await createBucket(context.objects, name, { objectLock, own: new Map() });
 }

@@ -1,6 +1,7 @@
 /** Admin API: quota of buckets. Source: docs/admin.md §3.4. */
 import type { Bucket } from "../bucket/catalog.ts";
 import { quotaOf } from "../bucket/quota.ts";
+import { setBucketDocument } from "../object/buckets.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
 
@@ -33,6 +34,6 @@ export async function setBucketQuota(call: AdminCall): Promise<AdminReply> {
   const document = hasLimit
     ? JSON.stringify({ quota, size, rate: bytes("rate"), requests: bytes("requests"), quotatype: "hard" })
     : "";
-  await call.context.buckets.setDocument(bucket, "quota", new TextEncoder().encode(document));
+  await setBucketDocument(call.objects(), bucket.name, "quota", document);
   return emptyReply();
 }

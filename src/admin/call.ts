@@ -1,14 +1,17 @@
 /**
  * AdminCall is a request to the admin API: its caller, the permission checks, and the encryption of bodies. Encrypted
- * requests and responses use the caller's secret key. Source: docs/admin.md §1, §2.
+ * requests and responses use the caller's secret key. Every check uses the caller's rights as they are at that moment,
+ * because a client can hold back its body, and a change can wait for others. Source: docs/admin.md §1, §2.
  */
 
 import type { Cancellation } from "../core/cancellation.ts";
 import { isObject, type JsonObject } from "../iam/documents.ts";
+import type { IamChange, IamWriter } from "../iam/iam-change.ts";
 import { SealError } from "../iam/password-envelope.ts";
 import { judge } from "../iam/policy.ts";
 import type { ConditionValues } from "../iam/policy-text.ts";
-import { isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "../iam/principal.ts";
+import { type FoundIdentity, findAgain, isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "../iam/principal.ts";
+import type { ObjectContext } from "../object/context/context.ts";
 import type { HeaderList } from "../sys/http.ts";
 import type { AdminContext } from "./context.ts";
 import { AdminError } from "./errors.ts";
@@ -18,12 +21,12 @@ const SEALED_BYTES_MAX = 262_272;
 export const PLAIN_BYTES_MAX = 1024 * 1024;
 
 export interface AdminRequest {
-  readonly principal: Principal;
-  readonly secretKey: string;
+  /** The key that signed the request, as it was when the head arrived. */
+  readonly signer: FoundIdentity;
   /** Address of the client. */
   readonly address: string;
   readonly query: readonly (readonly [string, string])[];
-  readonly values: ConditionValues;
+  valuesFor(principal: Principal): ConditionValues;
   readonly signal: Cancellation;
   body(bytesMax: number): Promise<Uint8Array>;
 }
@@ -35,6 +38,11 @@ export interface AdminReply {
 }
 
 export class AdminCall {
+  /** The actions of `demand` that are checked again by `confirm`. */
+  private readonly required: string[] = [];
+  /** Whether the request has begun a change of identities. */
+  changesIdentities = false;
+
   constructor(
     readonly context: AdminContext,
     readonly request: AdminRequest,
@@ -44,13 +52,21 @@ export class AdminCall {
     readonly isKmsApi = false,
   ) {}
 
+  /** The caller as it is now. Throws AccessDenied if its key has ended or has another secret. */
   get principal(): Principal {
-    return this.request.principal;
+    const found = findAgain(this.context.iam, this.request.signer);
+    if (found === null) throw new AdminError("AccessDenied", "Access Denied.");
+    return found.principal;
+  }
+
+  /** Values for the conditions of policies. */
+  get values(): ConditionValues {
+    return this.request.valuesFor(this.principal);
   }
 
   /** Name of the caller's user: for a service account or session, of the user to whom it belongs. */
   get ownUser(): string {
-    const { parentUser, userName } = this.principal;
+    const { parentUser, userName } = this.request.signer.principal;
     return parentUser === "" ? userName : parentUser;
   }
 
@@ -76,14 +92,14 @@ export class AdminCall {
    * Whether the caller may do `action`, written without "admin:". With `unlessDenied`, it is allowed unless a policy
    * denies it: that is for actions on the caller's own account.
    */
-  may(action: string, unlessDenied = false, values: ConditionValues = this.request.values): boolean {
+  may(action: string, unlessDenied = false, values: ConditionValues = this.values): boolean {
     return this.mayDo({ action: `admin:${action}`, resource: "" }, unlessDenied, values);
   }
 
   mayDo(
     what: { readonly action: string; readonly resource: string },
     unlessDenied = false,
-    values: ConditionValues = this.request.values,
+    values: ConditionValues = this.values,
   ): boolean {
     return mayDo(this.principal, { ...what, values }, unlessDenied);
   }
@@ -92,16 +108,64 @@ export class AdminCall {
     if (!this.may(action, unlessDenied, values)) throw new AdminError("AccessDenied", "Access Denied.");
   }
 
+  /** Throws if a policy denies an action that the operation implies, although it needs no Allow for it. */
+  demandNotDenied(action: string): void {
+    const { policies, sessionPolicy } = this.principal;
+    const question = { action: `admin:${action}`, resource: "", principalNames: [], values: this.values };
+    if (judge(sessionPolicy === null ? policies : [...policies, sessionPolicy], question) === "deny")
+      throw new AdminError("AccessDenied", "Access Denied.");
+  }
+
+  /** Like `demand`, and `confirm` checks it again. */
+  require(action: string): void {
+    this.demand(action);
+    this.required.push(action);
+  }
+
+  /** Throws unless the caller's key still counts and has the required actions. Called inside of every change. */
+  confirm(): void {
+    if (isUnrestricted(this.principal)) return;
+    for (const action of this.required) this.demand(action);
+  }
+
+  // ---- changes
+
+  /** Makes changes of identities for the caller, each of which begins with `confirm`. */
+  get writer(): IamWriter {
+    this.changesIdentities = true;
+    return this.context.iam.writerFor({ user: this.ownUser, confirm: () => this.confirm() });
+  }
+
+  /** Runs one change of identities. All checks that read identities belong into `work`. */
+  change<T>(work: (change: IamChange) => Promise<T>): Promise<T> {
+    return this.writer.change(work);
+  }
+
+  /** Returns a context in which changes of buckets begin with `confirm`, and with `demand` if it is given. */
+  objects(demand?: () => void): ObjectContext {
+    const confirm = (): void => {
+      this.confirm();
+      demand?.();
+    };
+    return { ...this.context.objects, confirm };
+  }
+
   // ---- body and answer
 
+  async body(bytesMax: number): Promise<Uint8Array> {
+    const body = await this.request.body(bytesMax);
+    this.confirm();
+    return body;
+  }
+
   async json(bytesMax = PLAIN_BYTES_MAX): Promise<JsonObject> {
-    return objectOf(await this.request.body(bytesMax));
+    return objectOf(await this.body(bytesMax));
   }
 
   async opened(): Promise<Uint8Array> {
-    const body = await this.request.body(SEALED_BYTES_MAX);
+    const body = await this.body(SEALED_BYTES_MAX);
     try {
-      return await this.context.envelope.open(this.request.secretKey, body, this.request.signal);
+      return await this.context.envelope.open(this.request.signer.secretKey, body, this.request.signal);
     } catch (cause) {
       if (!(cause instanceof SealError)) throw cause;
       throw new AdminError("XMinioAdminConfigBadJSON", `The body cannot be decrypted: ${cause.message}`, {}, { cause });
@@ -117,8 +181,8 @@ export class AdminCall {
   }
 
   async sealedText(text: string): Promise<AdminReply> {
-    const { secretKey, signal } = this.request;
-    const body = await this.context.envelope.seal(secretKey, new TextEncoder().encode(text), signal);
+    const { signer, signal } = this.request;
+    const body = await this.context.envelope.seal(signer.secretKey, new TextEncoder().encode(text), signal);
     return { status: 200, headers: [["Content-Type", "application/json"]], body };
   }
 }

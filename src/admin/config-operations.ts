@@ -1,6 +1,7 @@
 /** Admin API: the configuration as keys and values. Source: docs/admin.md §3.2, §4. */
 import { formatRfc3339 } from "../core/go-time.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
+import type { Confirm } from "./config-store.ts";
 import { COMMENT_KEY, SUB_SYSTEMS } from "./config-table.ts";
 import { subSystemNamed } from "./config-text.ts";
 import { AdminError } from "./errors.ts";
@@ -8,18 +9,23 @@ import { demandEverything } from "./rights.ts";
 
 const HISTORY_MAX = 1000;
 
-async function openedText(call: AdminCall): Promise<string> {
-  return Buffer.from(await call.opened()).toString("utf8");
+/** Returns the check for a change that needs all rights. */
+export function needsEverything(call: AdminCall): Confirm {
+  return () => {
+    call.confirm();
+    demandEverything(call);
+  };
 }
 
 /**
  * Decrypts a change of the configuration. Who sets up an identity provider can give anybody any right, so that needs
  * all rights.
  */
-async function openedChange(call: AdminCall): Promise<string> {
-  const text = await openedText(call);
-  if (text.toLowerCase().includes("identity_")) demandEverything(call);
-  return text;
+async function openedChange(call: AdminCall): Promise<[text: string, confirm: Confirm]> {
+  const text = Buffer.from(await call.opened()).toString("utf8");
+  const confirm = text.toLowerCase().includes("identity_") ? needsEverything(call) : () => call.confirm();
+  confirm();
+  return [text, confirm];
 }
 
 /** Makes the response to a change. Clients restart the server, or ask the user to, if the header is missing. */
@@ -31,16 +37,16 @@ export async function getConfig(call: AdminCall): Promise<AdminReply> {
   return await call.sealedText(await call.context.config.text(call.parameter("key")));
 }
 export async function setConfig(call: AdminCall): Promise<AdminReply> {
-  return applied(await call.context.config.set(await openedChange(call)));
+  return applied(await call.context.config.set(...(await openedChange(call))));
 }
 export async function deleteConfig(call: AdminCall): Promise<AdminReply> {
-  return applied(await call.context.config.reset(await openedChange(call)));
+  return applied(await call.context.config.reset(...(await openedChange(call))));
 }
 export async function exportConfig(call: AdminCall): Promise<AdminReply> {
   return await call.sealedText(await call.context.config.exported());
 }
 export async function importConfig(call: AdminCall): Promise<AdminReply> {
-  await call.context.config.set(await openedChange(call), false);
+  await call.context.config.set(...(await openedChange(call)), false);
   return emptyReply();
 }
 
@@ -55,7 +61,7 @@ export async function listConfigHistory(call: AdminCall): Promise<AdminReply> {
 }
 export async function restoreConfigHistory(call: AdminCall): Promise<AdminReply> {
   demandEverything(call);
-  await call.context.config.restore(call.parameter("restoreId"));
+  await call.context.config.restore(call.parameter("restoreId"), needsEverything(call));
   return emptyReply();
 }
 export async function clearConfigHistory(call: AdminCall): Promise<AdminReply> {

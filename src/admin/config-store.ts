@@ -35,6 +35,9 @@ export interface ConfigStoreOptions {
   readonly parityMax: number;
 }
 
+/** Called inside of a change. Throws if its caller has lost the right to it. */
+export type Confirm = () => void;
+
 export class ConfigStore {
   constructor(private readonly options: ConfigStoreOptions) {}
 
@@ -122,10 +125,10 @@ export class ConfigStore {
   }
 
   /** Applies lines of configuration. Returns whether all changes take effect without a restart. */
-  async set(text: string, keepHistory = true): Promise<boolean> {
+  async set(text: string, confirm: Confirm, keepHistory = true): Promise<boolean> {
     const lines = parseConfigText(text);
     const history = `${HISTORY}${this.options.rng.uuid()}${HISTORY_SUFFIX}`;
-    await this.change(async (stored) => {
+    await this.change(confirm, async (stored) => {
       for (const line of lines) this.apply(stored, line);
       for (const { subSystem, target } of lines)
         demandComplete(subSystem, target, this.effectiveOf(stored, subSystem).get(target) ?? new Map());
@@ -159,9 +162,9 @@ export class ConfigStore {
    * Resets keys to their defaults. `text` has lines `name[:target] [key…]`. A target without keys is removed. Returns
    * whether all changes take effect without a restart.
    */
-  async reset(text: string): Promise<boolean> {
+  async reset(text: string, confirm: Confirm): Promise<boolean> {
     const lines = parseConfigText(text);
-    await this.change((stored) => {
+    await this.change(confirm, (stored) => {
       for (const line of lines) this.resetLine(stored, line);
     });
     return lines.every(({ subSystem }) => subSystemNamed(subSystem).isDynamic);
@@ -198,10 +201,10 @@ export class ConfigStore {
     return entries;
   }
 
-  async restore(restoreId: string): Promise<void> {
+  async restore(restoreId: string, confirm: Confirm): Promise<void> {
     const bytes = await this.options.documents.read(historyPath(restoreId));
     if (bytes === null) throw new AdminError("XMinioConfigNotFoundError", `no such entry of the history: ${restoreId}`);
-    await this.set(Buffer.from(bytes).toString("utf8"), false);
+    await this.set(Buffer.from(bytes).toString("utf8"), confirm, false);
     await this.options.documents.remove(historyPath(restoreId));
   }
 
@@ -217,8 +220,9 @@ export class ConfigStore {
   }
 
   /** `work` changes what is stored. It may be called several times, and may throw. */
-  private async change(work: (stored: Stored) => Promise<void> | void): Promise<void> {
+  private async change(confirm: Confirm, work: (stored: Stored) => Promise<void> | void): Promise<void> {
     await this.options.documents.change(PATH, async (bytes) => {
+      confirm();
       const stored = storedIn(bytes);
       await work(stored);
       return encoded(stored);

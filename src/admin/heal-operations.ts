@@ -54,6 +54,7 @@ async function start(
   if (other !== undefined)
     throw new AdminError("XMinioHealOverlappingPaths", `A heal of /${other.path} runs, which overlaps this path.`);
   const how = { isRecursive: settings.recursive, isDryRun: settings.dryRun, isDeep: settings.scanMode === DEEP_SCAN };
+  call.confirm();
   const facts = heals.begin({ bucket, prefix, sets, ...how }, { path, settings, client: call.request.address });
   if (facts === null) throw new AdminError("TooManyRequests", "Too many heals run on this node.");
   return facts;

@@ -3,17 +3,20 @@
  * that cannot be imported are reported by name, and the others are imported. Source: docs/admin.md §3.3.
  */
 import { formatRfc3339, parseRfc3339 } from "../core/go-time.ts";
-import { isObject, type JsonObject, policyNames, type StoredMapping, tokenClaims } from "../iam/documents.ts";
+import { isObject, type JsonObject, policyNames, tokenClaims } from "../iam/documents.ts";
+import type { IamChange } from "../iam/iam-change.ts";
 import { IamError } from "../iam/iam-error.ts";
 import type { MappingKind } from "../iam/iam-state.ts";
-import { demandPolicies, policyDocument, putPolicy } from "../iam/policies.ts";
+import { demandPolicies, policyDocument } from "../iam/policies.ts";
 import { inlineDocument } from "../iam/principals.ts";
 import { addServiceAccount, inlinePolicy, updateServiceAccount } from "../iam/service-accounts.ts";
 import { addMembers, putUser, setGroupStatus } from "../iam/users.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
+import { demandAttachingNotDenied, storePolicy } from "./policy-attachment.ts";
 import {
-  demandDocument,
+  type BucketStatements,
+  bucketStatements,
   demandEverything,
   demandGroupRights,
   demandPoliciesNamed,
@@ -102,7 +105,7 @@ export async function importIamV2(call: AdminCall): Promise<AdminReply> {
 }
 
 async function imported(call: AdminCall): Promise<Outcome> {
-  const files = unzipped(await call.request.body(ARCHIVE_BYTES_MAX));
+  const files = unzipped(await call.body(ARCHIVE_BYTES_MAX));
   const outcome: Outcome = { added: {}, failed: {} };
   const each = async (
     file: string,
@@ -120,51 +123,73 @@ async function imported(call: AdminCall): Promise<Outcome> {
       }
     }
   };
-  const { iam } = call.context;
-  await each("policies.json", "policies", async (name, value) => {
-    const document = policyDocument(JSON.stringify(value));
-    demandDocument(call, document);
-    demandPoliciesNamed(call, [name]);
-    await putPolicy(iam, name, document);
-  });
-  await each("users.json", "users", async (name, value) => {
-    await demandToActAs(call, { user: name });
-    await putUser(iam, name, {
-      secretKey: String(value["secretKey"] ?? ""),
-      isEnabled: value["status"] !== "disabled",
-    });
-  });
-  await each("groups.json", "groups", async (name, value) => {
-    const members = Array.isArray(value["members"]) ? value["members"].map(String) : [];
-    await demandGroupRights(call, name, [...members, ...(iam.state.groups.get(name)?.members ?? [])]);
-    await addMembers(iam, name, members);
-    if (value["status"] === "disabled") await setGroupStatus(iam, name, false);
-  });
-  await each("svcaccts.json", "serviceAccounts", async (name, value) => await importServiceAccount(call, name, value));
+  const granted = await bucketStatements(call);
+  await each("policies.json", "policies", (name, value) =>
+    storePolicy(call, name, policyDocument(JSON.stringify(value))),
+  );
+  await each("users.json", "users", (name, value) =>
+    call.change((change) => importUser({ call, change, granted }, name, value)),
+  );
+  await each("groups.json", "groups", (name, value) =>
+    call.change((change) => importGroup({ call, change, granted }, name, value)),
+  );
+  await each("svcaccts.json", "serviceAccounts", (name, value) =>
+    call.change((change) => importServiceAccount({ call, change, granted }, name, value)),
+  );
   for (const [file, kind, result] of MAPPING_FILES)
-    await each(file, result, async (name, value) => {
-      const policies = policyNames(String(value["policy"] ?? ""));
-      demandPoliciesNamed(call, [...policies, ...iam.state.mapped(kind, name)]);
-      const mapping: StoredMapping = { policies, updatedNs: call.context.clock.nowNs() };
-      await iam.change(async (state) => {
-        demandPolicies(state, policies);
-        await iam.putMapping(kind, name, mapping);
-      });
-    });
+    await each(file, result, (name, value) =>
+      call.change(async (change) => {
+        const policies = policyNames(String(value["policy"] ?? ""));
+        demandAttachingNotDenied(call);
+        demandPoliciesNamed(call, [...policies, ...change.state.mapped(kind, name)]);
+        demandPolicies(change.state, policies);
+        await change.putMapping(kind, name, { policies, updatedNs: call.context.clock.nowNs() });
+      }),
+    );
   return outcome;
 }
 
-async function importServiceAccount(call: AdminCall, accessKey: string, value: JsonObject): Promise<void> {
-  const { iam } = call.context;
+/** The change in which one entry of the archive is imported. */
+interface Importing {
+  readonly call: AdminCall;
+  readonly change: IamChange;
+  readonly granted: BucketStatements;
+}
+
+async function importUser({ call, change, granted }: Importing, name: string, value: JsonObject): Promise<void> {
+  const isEnabled = value["status"] !== "disabled";
+  call.demandNotDenied("CreateUser");
+  if (change.state.identities.user.get(name)?.isEnabled === !isEnabled)
+    call.demandNotDenied(isEnabled ? "EnableUser" : "DisableUser");
+  demandToActAs(call, { user: name }, granted);
+  await putUser(change, name, { secretKey: String(value["secretKey"] ?? ""), isEnabled });
+}
+
+async function importGroup({ call, change, granted }: Importing, name: string, value: JsonObject): Promise<void> {
+  const members = Array.isArray(value["members"]) ? value["members"].map(String) : [];
+  const isDisabled = value["status"] === "disabled";
+  call.demandNotDenied("AddUserToGroup");
+  if (isDisabled) call.demandNotDenied("DisableGroup");
+  demandGroupRights(call, name, [...members, ...(change.state.groups.get(name)?.members ?? [])], granted);
+  await addMembers(change, name, members);
+  if (isDisabled) await setGroupStatus(change, name, false);
+}
+
+async function importServiceAccount(
+  { call, change, granted }: Importing,
+  accessKey: string,
+  value: JsonObject,
+): Promise<void> {
   const text = (name: string): string => (typeof value[name] === "string" ? value[name] : "");
   const expiry = parseRfc3339(text("expiration")) ?? 0n;
   const inline = inlinePolicy(value["sessionPolicy"]);
   const groups = Array.isArray(value["groups"]) ? value["groups"].map(String) : [];
   const given = isObject(value["claims"]) ? value["claims"] : {};
-  await demandToActAs(call, { user: text("parent"), groups, claims: given });
-  const known = iam.state.identities.service.get(accessKey);
-  if (known !== undefined) await demandToActAs(call, holderOf(known));
-  const change = {
+  demandToActAs(call, { user: text("parent"), groups, claims: given }, granted);
+  const known = change.state.identities.service.get(accessKey);
+  call.demandNotDenied(known === undefined ? "CreateServiceAccount" : "UpdateServiceAccount");
+  if (known !== undefined) demandToActAs(call, holderOf(known), granted);
+  const fields = {
     secretKey: text("secretKey"),
     name: text("name"),
     description: text("description"),
@@ -172,18 +197,18 @@ async function importServiceAccount(call: AdminCall, accessKey: string, value: J
     expiresNs: expiry <= 0n ? null : expiry,
   };
   if (known !== undefined && known.parentUser === text("parent"))
-    await updateServiceAccount(iam, accessKey, { ...change, isEnabled: text("status") !== "off" });
+    await updateServiceAccount(change, accessKey, { ...fields, isEnabled: text("status") !== "off" });
   else {
     const claims = Object.entries(given).filter(([name]) => !DERIVED.has(name));
     if (text("parent") === "") throw new IamError("InvalidArgument", "A service account has a parent.");
-    await addServiceAccount(iam, {
-      ...change,
+    await addServiceAccount(change, {
+      ...fields,
       parent: text("parent"),
       groups,
       claims: Object.fromEntries(claims),
       accessKey,
     });
-    if (text("status") === "off") await updateServiceAccount(iam, accessKey, { isEnabled: false });
+    if (text("status") === "off") await updateServiceAccount(change, accessKey, { isEnabled: false });
   }
 }
 

@@ -1,5 +1,6 @@
 /** Admin API: identity providers, which are sub-systems of the configuration. Source: docs/admin.md §3.5. */
 import { type AdminCall, type AdminReply, emptyReply } from "./call.ts";
+import { needsEverything } from "./config-operations.ts";
 import { DEFAULT_TARGET } from "./config-table.ts";
 import { variableOf } from "./config-text.ts";
 import { AdminError } from "./errors.ts";
@@ -58,7 +59,7 @@ export function setIdpConfig(how: "add" | "update"): (call: AdminCall) => Promis
     const text = Buffer.from(await call.opened())
       .toString("utf8")
       .replace(/[\r\n]+/g, " ");
-    await call.context.config.set(`${target} ${text}`);
+    await call.context.config.set(`${target} ${text}`, needsEverything(call));
     return emptyReply();
   };
 }
@@ -66,6 +67,6 @@ export function setIdpConfig(how: "add" | "update"): (call: AdminCall) => Promis
 export async function deleteIdpConfig(call: AdminCall): Promise<AdminReply> {
   demandEverything(call);
   const { subSystem, name } = providerOf(call);
-  await call.context.config.reset(name === DEFAULT_TARGET ? subSystem : `${subSystem}:${name}`);
+  await call.context.config.reset(name === DEFAULT_TARGET ? subSystem : `${subSystem}:${name}`, needsEverything(call));
   return emptyReply();
 }

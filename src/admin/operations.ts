@@ -1,6 +1,6 @@
 /**
  * The table of the admin API's operations: method, path, required admin action, handler. Operations marked `own` check
- * the permission in their handler, because they require less for the caller's own account. Operations that only MinIO
+ * the permission in their handler, because it depends on the parameters or on whose account is meant. Operations that only MinIO
  * has answer NotImplemented. Source: docs/admin.md §3.
  */
 
@@ -118,11 +118,11 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("DELETE", "remove-user", "DeleteUser", deleteUser),
   op("GET", "list-users", "ListUsers", listUsers),
   op("GET", "user-info", own, getUserInfo),
-  op("PUT", "set-user-status", "EnableUser", changeUserStatus),
-  op("PUT", "update-group-members", "AddUserToGroup", updateGroupMembers),
+  op("PUT", "set-user-status", own, changeUserStatus),
+  op("PUT", "update-group-members", own, updateGroupMembers),
   op("GET", "group", "GetGroup", getGroup),
   op("GET", "groups", "ListGroups", listGroups),
-  op("PUT", "set-group-status", "EnableGroup", changeGroupStatus),
+  op("PUT", "set-group-status", own, changeGroupStatus),
   op("PUT", "add-canned-policy", "CreatePolicy", addCannedPolicy),
   op("GET", "info-canned-policy", "GetPolicy", infoCannedPolicy),
   op("GET", "list-canned-policies", "ListUserPolicies", listCannedPolicies),

@@ -1,6 +1,6 @@
 /** Admin API: canned policies, and the users and groups to which they are attached. Source: docs/admin.md §3.3. */
 import { formatRfc3339 } from "../core/go-time.ts";
-import { policyNames } from "../iam/documents.ts";
+import { type JsonObject, policyNames } from "../iam/documents.ts";
 import { IamError } from "../iam/iam-error.ts";
 import type { IamState } from "../iam/iam-state.ts";
 import { isDn, normalDn } from "../iam/ldap.ts";
@@ -18,17 +18,20 @@ import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField, text
 import { AdminError } from "./errors.ts";
 import { demandDocument, demandPoliciesNamed } from "./rights.ts";
 
-export async function putPolicyOfNewUser(call: AdminCall, user: string, policies: readonly string[]): Promise<void> {
-  await setAttached(call.context.iam, { kind: "user", name: user }, policies);
+export async function addCannedPolicy(call: AdminCall): Promise<AdminReply> {
+  const document = policyDocument(await call.body(POLICY_BYTES_MAX));
+  await storePolicy(call, call.parameter("name"), document);
+  return emptyReply();
 }
 
-export async function addCannedPolicy(call: AdminCall): Promise<AdminReply> {
-  const document = policyDocument(await call.request.body(POLICY_BYTES_MAX));
-  const name = call.parameter("name");
-  demandDocument(call, document);
-  demandPoliciesNamed(call, [name]);
-  await putPolicy(call.context.iam, name, document);
-  return emptyReply();
+/** Stores a policy if the caller has its rights, and those of the policy that it replaces. */
+export async function storePolicy(call: AdminCall, name: string, document: JsonObject): Promise<void> {
+  await call.change(async (change) => {
+    call.demandNotDenied("CreatePolicy");
+    demandDocument(call, document);
+    demandPoliciesNamed(call, [name]);
+    await putPolicy(change, name, document);
+  });
 }
 
 export function infoCannedPolicy(call: AdminCall): Promise<AdminReply> {
@@ -57,8 +60,10 @@ export function listCannedPolicies(call: AdminCall): Promise<AdminReply> {
 
 export async function removeCannedPolicy(call: AdminCall): Promise<AdminReply> {
   const name = call.parameter("name");
-  demandPoliciesNamed(call, [name]);
-  await removePolicy(call.context.iam, name);
+  await call.change(async (change) => {
+    demandPoliciesNamed(call, [name]);
+    await removePolicy(change, name);
+  });
   return emptyReply();
 }
 
@@ -72,12 +77,25 @@ function targetNamed(call: AdminCall, name: string, isGroup: boolean): Target {
 }
 
 export async function setUserOrGroupPolicy(call: AdminCall): Promise<AdminReply> {
-  const target = targetNamed(call, call.parameter("userOrGroup"), call.optional("isGroup") === "true");
-  const { iam } = call.context;
+  const name = call.parameter("userOrGroup");
   const policies = policyNames(call.optional("policyName"));
-  demandPoliciesNamed(call, [...policies, ...attachedTo(iam.state, target)]);
-  await setAttached(iam, target, policies);
+  await call.change(async (change) => {
+    demandToAttach(call);
+    const target = targetNamed(call, name, call.optional("isGroup") === "true");
+    demandPoliciesNamed(call, [...policies, ...attachedTo(change.state, target)]);
+    await setAttached(change, target, policies);
+  });
   return emptyReply();
+}
+
+/** Two actions mean the same. Either allows, and either denies. */
+function demandToAttach(call: AdminCall): void {
+  if (!call.may("UpdatePolicyAssociation")) call.demand("AttachUserOrGroupPolicy");
+  demandAttachingNotDenied(call);
+}
+
+export function demandAttachingNotDenied(call: AdminCall): void {
+  for (const action of ["UpdatePolicyAssociation", "AttachUserOrGroupPolicy"]) call.demandNotDenied(action);
 }
 
 /** `whose` selects users and groups of the deployment, or those of the LDAP server. */
@@ -89,7 +107,7 @@ export function changePolicies(
 }
 
 async function change(call: AdminCall, how: "attach" | "detach", whose: "builtin" | "ldap"): Promise<AdminReply> {
-  if (!call.may("UpdatePolicyAssociation")) call.demand("AttachUserOrGroupPolicy");
+  demandToAttach(call);
   const body = await call.openedJson();
   const [user, group] = [textField(body, "user"), textField(body, "group")];
   const policies = textsField(body, "policies");
@@ -101,8 +119,11 @@ async function change(call: AdminCall, how: "attach" | "detach", whose: "builtin
       : group === ""
         ? { kind: "user", name: user }
         : { kind: "group", name: group };
-  demandPoliciesNamed(call, policies);
-  const changed = await changeAttached(call.context.iam, target, [...new Set(policies)], how);
+  const changed = await call.change(async (writer) => {
+    demandToAttach(call);
+    demandPoliciesNamed(call, policies);
+    return await changeAttached(writer, target, [...new Set(policies)], how);
+  });
   const updatedAt = formatRfc3339(call.context.clock.nowNs());
   return await call.sealed({ [how === "attach" ? "policiesAttached" : "policiesDetached"]: changed, updatedAt });
 }

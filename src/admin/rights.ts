@@ -1,8 +1,9 @@
 /**
  * Finds the rights that an operation of the admin API would grant or take, and checks that the caller has them
- * (`iam/grants.ts`). Every operation that changes users, keys, groups or policies calls these functions after reading
- * the request and before changing anything.
+ * (`iam/grants.ts`). Every operation that changes users, keys, groups or policies calls these functions inside of its
+ * change, so that they see the state that is changed.
  */
+import { Pace } from "../core/pace.ts";
 import { CANNED_POLICIES, CONSOLE_ADMIN } from "../iam/canned-policies.ts";
 import { type JsonObject, type StoredIdentity, tokenClaims } from "../iam/documents.ts";
 import { isOfCaller, mayBringAbout, type Right } from "../iam/grants.ts";
@@ -63,7 +64,7 @@ export function demandRightsOf(call: AdminCall, { user, groups = [], claims = {}
  * Requires all rights of a holder, and those that bucket policies give to it by name. For operations after which the
  * caller can act as the holder, because it knows the secret key.
  */
-export async function demandToActAs(call: AdminCall, holder: Holder): Promise<void> {
+export function demandToActAs(call: AdminCall, holder: Holder, granted: BucketStatements): void {
   demandRightsOf(call, holder);
   const { user, groups = [] } = holder;
   const { state } = call.context.iam;
@@ -80,8 +81,9 @@ export async function demandToActAs(call: AdminCall, holder: Holder): Promise<vo
   const asker = { user, groups: [...state.groupsOf(user), ...groups] };
   // A resource such as `b/${aws:username}/*` gives a user that is still to be made nothing that somebody left there.
   const isKnown = state.identities.user.has(user);
-  await demandGivenByBuckets(
+  demandGivenByBuckets(
     call,
+    granted,
     (statement) =>
       statement.principals?.list.some((name) => names.has(name)) === true ||
       isChosenByCondition(statement, asker) ||
@@ -89,15 +91,35 @@ export async function demandToActAs(call: AdminCall, holder: Holder): Promise<vo
   );
 }
 
-/** Requires the rights in those statements of all bucket policies for which `isMeant` is true. */
-async function demandGivenByBuckets(call: AdminCall, isMeant: (statement: Statement) => boolean): Promise<void> {
-  if (mayBringAbout(call.principal, ALL)) return;
+/** The statements of each bucket policy. Null if they were not read, because the caller had all rights. */
+export type BucketStatements = readonly (readonly Statement[])[] | null;
+
+/** Reads the policies of all buckets. That takes long with many, so it is done before the change that needs them. */
+export async function bucketStatements(call: AdminCall): Promise<BucketStatements> {
+  if (mayBringAbout(call.principal, ALL)) return null;
+  const pace = new Pace(call.context.clock);
+  const found: (readonly Statement[])[] = [];
   for await (const { name } of call.context.buckets.list()) {
     // Throws if the settings cannot be read: an unknown policy may give anything.
     const metadata = (await call.context.buckets.get(name))?.metadata;
     if (metadata === undefined) continue;
     const document = metadata.own.get("ownPolicy") ?? metadata.documents.policy;
-    demandRight(call, document.length === 0 ? [] : statementsOf(document).filter(isMeant));
+    if (document.length > 0) found.push(statementsOf(document));
+    await pace.pause();
+  }
+  return found;
+}
+
+/** Requires the rights in those statements of all bucket policies for which `isMeant` is true. */
+function demandGivenByBuckets(
+  call: AdminCall,
+  granted: BucketStatements,
+  isMeant: (statement: Statement) => boolean,
+): void {
+  if (granted === null) demandEverything(call);
+  for (const statements of granted ?? []) {
+    const meant = statements.filter(isMeant);
+    if (meant.length > 0) demandRight(call, meant);
   }
 }
 
@@ -142,11 +164,21 @@ export function demandToRemoveKeysOf(call: AdminCall, holder: Holder): void {
  * Requires the rights of a group, those that bucket policies give to it, and all rights of the members who join or
  * leave it.
  */
-export async function demandGroupRights(call: AdminCall, group: string, members: readonly string[]): Promise<void> {
+export function demandGroupRights(
+  call: AdminCall,
+  group: string,
+  members: readonly string[],
+  granted: BucketStatements,
+): void {
   demandPoliciesNamed(call, call.context.iam.state.mapped("group", group));
-  for (const user of members) demandRightsOf(call, { user });
-  await demandGivenByBuckets(
+  const { known, options } = call.context.iam;
+  if (members.includes(options.root.accessKey)) demandRight(call, "root");
+  // Members share their policies, so each distinct policy is compared once.
+  for (const name of new Set(members.flatMap((user) => known.namesHeldBy(user, [], {}))))
+    demandPoliciesNamed(call, [name]);
+  demandGivenByBuckets(
     call,
+    granted,
     (statement) =>
       statement.conditions.some(({ needs }) => needs.includes("aws:groups")) &&
       isChosenByCondition(statement, { user: "", groups: [group] }),

@@ -93,8 +93,12 @@ async function run(served: ServedRequest, options: AdminOptions): Promise<AdminR
   served.named(`${api}.${operation.path[0]}`);
   const call = new AdminCall(options.context, options.authenticate(request), names, api === "kms");
   served.exchange.signedBy(call.ownUser);
-  if (operation.action !== null) call.demand(operation.action);
-  return await operation.run(call);
+  if (operation.action !== null) call.require(operation.action);
+  try {
+    return await operation.run(call);
+  } finally {
+    if (call.changesIdentities) await options.context.iam.options.register.awaitRevocations();
+  }
 }
 
 function decoded(path: string): string {

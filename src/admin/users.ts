@@ -1,6 +1,7 @@
 /** Admin API: users and groups. Source: docs/admin.md §3.3. */
 import { formatRfc3339, GO_ZERO_TIME } from "../core/go-time.ts";
 import { policyNames } from "../iam/documents.ts";
+import { setAttached } from "../iam/policies.ts";
 import {
   addMembers,
   demandGroup,
@@ -13,8 +14,7 @@ import {
 } from "../iam/users.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField, textsField } from "./call.ts";
 import { AdminError } from "./errors.ts";
-import { putPolicyOfNewUser } from "./policy-attachment.ts";
-import { demandGroupRights, demandPoliciesNamed, demandRightsOf, demandToActAs } from "./rights.ts";
+import { bucketStatements, demandGroupRights, demandPoliciesNamed, demandRightsOf, demandToActAs } from "./rights.ts";
 
 function isEnabledFrom(status: string): boolean {
   if (status === "enabled" || status === "on") return true;
@@ -29,18 +29,26 @@ export async function addUser(call: AdminCall): Promise<AdminReply> {
   if (call.principal.parentUser === accessKey)
     throw new AdminError("XMinioAdminInvalidArgument", "A derived key cannot change its parent.");
   const body = await call.openedJson();
-  const { iam } = call.context;
-  const known = iam.state.identities.user.get(accessKey);
   const status = textField(body, "status");
-  const mayChange = call.may("CreateUser");
-  // A caller without admin rights can change its own secret key only.
-  const isEnabled = mayChange && status !== "" ? isEnabledFrom(status) : (known?.isEnabled ?? true);
-  const policies = mayChange ? policyNames(textField(body, "policy")) : [];
-  if (policies.length > 0) call.demand("AttachUserOrGroupPolicy");
-  demandPoliciesNamed(call, policies);
-  if (!isSelf) await demandToActAs(call, { user: accessKey });
-  await putUser(iam, accessKey, { secretKey: textField(body, "secretKey"), isEnabled });
-  if (policies.length > 0) await putPolicyOfNewUser(call, accessKey, policies);
+  const granted = isSelf ? null : await bucketStatements(call);
+  await call.change(async (change) => {
+    call.demand("CreateUser", isSelf);
+    // A caller without admin rights can change its own secret key only.
+    const mayChange = call.may("CreateUser");
+    const isEnabled = mayChange && status !== "" ? isEnabledFrom(status) : undefined;
+    const known = change.state.identities.user.get(accessKey);
+    if (known !== undefined && isEnabled === !known.isEnabled)
+      call.demandNotDenied(isEnabled ? "EnableUser" : "DisableUser");
+    const policies = mayChange ? policyNames(textField(body, "policy")) : [];
+    if (policies.length > 0) {
+      call.demand("AttachUserOrGroupPolicy");
+      call.demandNotDenied("UpdatePolicyAssociation");
+      demandPoliciesNamed(call, [...policies, ...change.state.mapped("user", accessKey)]);
+    }
+    if (!isSelf) demandToActAs(call, { user: accessKey }, granted);
+    await putUser(change, accessKey, { secretKey: textField(body, "secretKey"), isEnabled });
+    if (policies.length > 0) await setAttached(change, { kind: "user", name: accessKey }, policies);
+  });
   return emptyReply();
 }
 
@@ -48,8 +56,7 @@ export async function deleteUser(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.parameter("accessKey");
   if (accessKey === call.principal.accessKey || accessKey === call.ownUser)
     throw new AdminError("XMinioIAMActionNotAllowed", "Users cannot remove themselves.");
-  demandRightsOf(call, { user: accessKey });
-  await removeUser(call.context.iam, accessKey);
+  await removeUser(call.writer, accessKey, () => demandRightsOf(call, { user: accessKey }));
   return emptyReply();
 }
 
@@ -77,22 +84,37 @@ export async function listUsers(call: AdminCall): Promise<AdminReply> {
   return await call.sealed(Object.fromEntries(users.map((name) => [name, userInfo(call, name)])));
 }
 
+/** Requires the action for the status that is asked for, and returns whether that is "enabled". */
+function requireStatus(call: AdminCall, what: "User" | "Group"): boolean {
+  const isDisabling = ["disabled", "off"].includes(call.optional("status"));
+  call.require(`${isDisabling ? "Disable" : "Enable"}${what}`);
+  return isEnabledFrom(call.parameter("status"));
+}
+
 export async function changeUserStatus(call: AdminCall): Promise<AdminReply> {
+  const isEnabled = requireStatus(call, "User");
   const accessKey = call.parameter("accessKey");
   if (accessKey === call.principal.accessKey)
     throw new AdminError("XMinioAdminInvalidArgument", "Users cannot enable or disable themselves.");
-  demandRightsOf(call, { user: accessKey });
-  await setUserStatus(call.context.iam, accessKey, isEnabledFrom(call.parameter("status")));
+  await call.change(async (change) => {
+    demandRightsOf(call, { user: accessKey });
+    await setUserStatus(change, accessKey, isEnabled);
+  });
   return emptyReply();
 }
 
 export async function updateGroupMembers(call: AdminCall): Promise<AdminReply> {
+  if (!call.may("RemoveUserFromGroup")) call.demand("AddUserToGroup");
   const body = await call.json();
+  const isRemove = body["isRemove"] === true;
+  call.require(isRemove ? "RemoveUserFromGroup" : "AddUserToGroup");
   const group = textField(body, "group");
   const members = textsField(body, "members");
-  await demandGroupRights(call, group, members);
-  if (body["isRemove"] === true) await removeMembers(call.context.iam, group, members);
-  else await addMembers(call.context.iam, group, members);
+  const granted = await bucketStatements(call);
+  await call.change(async (change) => {
+    demandGroupRights(call, group, members, granted);
+    await (isRemove ? removeMembers : addMembers)(change, group, members);
+  });
   return emptyReply();
 }
 
@@ -116,9 +138,12 @@ export function listGroups(call: AdminCall): Promise<AdminReply> {
 }
 
 export async function changeGroupStatus(call: AdminCall): Promise<AdminReply> {
+  const isEnabled = requireStatus(call, "Group");
   const group = call.parameter("group");
-  const { iam } = call.context;
-  await demandGroupRights(call, group, iam.state.groups.get(group)?.members ?? []);
-  await setGroupStatus(iam, group, isEnabledFrom(call.parameter("status")));
+  const granted = await bucketStatements(call);
+  await call.change(async (change) => {
+    demandGroupRights(call, group, change.state.groups.get(group)?.members ?? [], granted);
+    await setGroupStatus(change, group, isEnabled);
+  });
   return emptyReply();
 }

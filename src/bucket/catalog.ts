@@ -48,6 +48,8 @@ const LISTED_MS = 10 * 60_000;
 const CACHE_BYTES_DEFAULT = 128 * 1024 * 1024;
 const READS_AT_ONCE = 16;
 const WARN_EVERY_MS = 60_000;
+/** Own documents that decide who may do what. */
+const ACCESS_DOCUMENTS = ["acl", "publicAccessBlock", "ownershipControls"] as const;
 /** Other requests may be in the way of a removal so often. */
 const REMOVE_ATTEMPTS = 4;
 /** Among several nodes, drives may first have to be given removals that they missed. */
@@ -67,6 +69,16 @@ export interface Bucket {
   readonly lifecycle: readonly LifecycleRule[];
   /** Set if these are not the bucket's settings, which cannot be read for this reason (object/context/rescue.ts). */
   readonly unreadable?: UnreadableBucket;
+}
+
+/** The bucket whose settings are changed. */
+export interface SettingsTarget {
+  readonly name: string;
+  /**
+   * Called inside of the change, with the bucket as it is on the drives. Throws if the caller may not change it. So a
+   * request that was admitted by a bucket policy cannot overwrite the policy that has just revoked its right.
+   */
+  readonly confirm?: ((current: Bucket) => Promise<void> | void) | undefined;
 }
 
 export interface ListedBucket {
@@ -143,10 +155,11 @@ export class BucketCatalog {
     }
   }
 
-  /** Lets all nodes know that the bucket has changed. */
-  private async announce(name: string): Promise<void> {
+  /** Lets all nodes know that the bucket has changed. `revokes`: also waits for those that do not answer. */
+  private async announce(name: string, revokes = false): Promise<void> {
     this.forget([documentPath(name)]);
-    await this.register.announce([documentPath(name)]);
+    await this.register.announce([documentPath(name)], revokes);
+    if (revokes) await this.register.awaitRevocations();
   }
 
   private readAhead(name: string | null): void {
@@ -350,16 +363,20 @@ export class BucketCatalog {
    * they are only removed. A document that moves between the two places is therefore always in at least one.
    */
   async setDocument(
-    { name }: Pick<Bucket, "name">,
+    target: SettingsTarget,
     which: BucketDocument,
     document: Uint8Array,
     own: OwnDocuments = new Map(),
   ): Promise<void> {
     const comes = [...own.values()].some((ownDocument) => ownDocument.length > 0);
-    if (comes) await this.changeOwn(name, own);
-    await this.changeMetadata(name, ({ metadata }) => withDocument(metadata, which, document, this.clock.nowNs()));
-    if (!comes) await this.changeOwn(name, own);
-    await this.announce(name);
+    // Only the first write is confirmed: it may take away the very right that the second one would need.
+    const { name } = target;
+    if (comes) await this.changeOwn(target, own);
+    await this.changeMetadata(comes ? { name } : target, ({ metadata }) =>
+      withDocument(metadata, which, document, this.clock.nowNs()),
+    );
+    if (!comes) await this.changeOwn({ name }, own);
+    await this.announce(name, which === "policy");
   }
 
   /**
@@ -367,25 +384,29 @@ export class BucketCatalog {
    * request changes the bucket meanwhile.
    */
   async changeDocuments(
-    { name }: Pick<Bucket, "name">,
+    target: SettingsTarget,
     change: (current: Bucket) => Promise<Partial<Readonly<Record<BucketDocument, Uint8Array>>>>,
   ): Promise<void> {
-    await this.changeMetadata(name, async (current) => {
+    await this.changeMetadata(target, async (current) => {
       let { metadata } = current;
       for (const [which, document] of Object.entries(await change(current)))
         metadata = withDocument(metadata, which as BucketDocument, document, this.clock.nowNs());
       return metadata;
     });
-    await this.announce(name);
+    await this.announce(target.name);
   }
 
   /** Sets own documents. Empty ones are removed. */
-  async setOwnDocuments({ name }: Pick<Bucket, "name">, documents: OwnDocuments): Promise<void> {
-    await this.changeOwn(name, documents);
-    await this.announce(name);
+  async setOwnDocuments(target: SettingsTarget, documents: OwnDocuments): Promise<void> {
+    await this.changeOwn(target, documents);
+    await this.announce(
+      target.name,
+      ACCESS_DOCUMENTS.some((which) => documents.has(which)),
+    );
   }
 
-  private async changeOwn(name: string, documents: OwnDocuments): Promise<void> {
+  private async changeOwn(target: SettingsTarget, documents: OwnDocuments): Promise<void> {
+    const { name, confirm } = target;
     if (documents.size === 0) return;
     const comes = [...documents.values()].some((document) => document.length > 0);
     let created = GO_ZERO_TIME;
@@ -393,8 +414,10 @@ export class BucketCatalog {
       created = storedCreated;
       return comes && !namesOwnDocuments(metadata) ? namingOwnDocuments(metadata) : metadata;
     };
-    await this.changeMetadata(name, noteCreated);
-    await this.store.changeDocument(ownDocumentsPath(name), (current) => {
+    await this.changeMetadata(target, noteCreated);
+    await this.store.changeDocument(ownDocumentsPath(name), async (current) => {
+      const bucket = confirm === undefined ? null : await this.load(name);
+      if (bucket !== null) await confirm?.(bucket);
       const known: OwnDocuments = current === null ? new Map() : decodeOwnDocuments(current, created);
       if (!comes && ![...documents.keys()].some((which) => known.has(which))) return current;
       const changed = new Map([...new Map([...known, ...documents])].filter(([, document]) => document.length > 0));
@@ -404,12 +427,13 @@ export class BucketCatalog {
 
   /** Changes the metadata file. If `change` returns the metadata that it got, nothing is written. */
   private async changeMetadata(
-    name: string,
+    { name, confirm }: SettingsTarget,
     change: (current: Bucket) => Promise<BucketMetadataFile> | BucketMetadataFile,
   ): Promise<void> {
     await this.store.changeDocument(documentPath(name), async (bytes) => {
       const current = await this.bucketIn(name, bytes);
       if (current === null) throw new DocumentError("NoSuchBucket", "The specified bucket does not exist");
+      await confirm?.(current);
       const changed = await change(current);
       return changed === current.metadata ? bytes : encodeBucketMetadata(changed);
     });

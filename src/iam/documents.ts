@@ -25,6 +25,13 @@ export interface StoredIdentity {
   readonly name: string;
   readonly description: string;
   readonly updatedNs: bigint;
+  /**
+   * Tells apart users who had the same name at different times. A key has that of its user, or "" if the user has none.
+   * Undefined in documents that MinIO wrote, and for keys of root and of providers.
+   */
+  readonly userId?: string | undefined;
+  /** For a temporary key: replaces the signature of `sessionToken` in the token that its client has. */
+  readonly clientSignature?: string | undefined;
 }
 export interface StoredGroup {
   readonly isEnabled: boolean;
@@ -62,6 +69,8 @@ export function decodeIdentity(bytes: Uint8Array): StoredIdentity {
     name: text("name"),
     description: text("description") || text("comment"),
     updatedNs: timeOf(file["updatedAt"]),
+    userId: optionalTextOf(file["sherdUserId"]),
+    clientSignature: optionalTextOf(file["sherdClientSignature"]),
   };
 }
 
@@ -82,6 +91,8 @@ export function encodeIdentity(identity: StoredIdentity): Uint8Array {
       }),
     },
     updatedAt: formatRfc3339(identity.updatedNs),
+    sherdUserId: identity.userId,
+    sherdClientSignature: identity.clientSignature,
   });
 }
 
@@ -184,6 +195,10 @@ function objectOf(value: unknown, what: string): JsonObject {
 
 function textOf(value: unknown): string {
   return typeof value === "string" ? value : "";
+}
+
+function optionalTextOf(value: unknown): string | undefined {
+  return typeof value === "string" ? value : undefined;
 }
 
 function textsOf(value: unknown): string[] {

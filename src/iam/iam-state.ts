@@ -1,6 +1,6 @@
 /**
  * IamState holds all identities, groups, policies and mappings in memory, and answers requests from there. It also maps
- * their names to document paths. Only IamStore changes it, after the change is on the drives. Source: docs/format.md
+ * their names to document paths. Only IamStore and IamChange change it, after the change is on the drives. Source: docs/format.md
  * §7.4.
  */
 
@@ -16,6 +16,7 @@ import {
   type StoredIdentity,
   type StoredMapping,
   type StoredPolicy,
+  tokenClaims,
 } from "./documents.ts";
 
 export type IdentityKind = "user" | "service" | "sts";
@@ -69,6 +70,10 @@ export function documentName(path: string): DocumentName | null {
   return policy === null ? null : { type: "policy", name: policy };
 }
 
+/** Names of LDAP, and those that certificates, plugins and OpenID get. */
+const PROVIDER_NAME = /=|^(?:tls|custom|openid|jwt)[:/]/;
+const PROVIDER_CLAIMS = ["sub", "iss", "roleArn", "ldapUser"];
+
 const DECODERS = { identity: decodeIdentity, group: decodeGroup, policy: decodePolicy, mapping: decodeMapping };
 
 /** The time in a document. Documents of old releases have none, and damaged ones count as if they had none. */
@@ -108,6 +113,8 @@ export class IamState {
   };
   /** User → groups, derived from `groups`. */
   private memberships = new Map<string, Set<string>>();
+  /** Is told of each change of the state, in the same turn. */
+  onChange: (name: DocumentName) => void = () => undefined;
 
   get identities(): Readonly<Record<IdentityKind, ReadonlyMap<string, StoredIdentity>>> {
     return this.known;
@@ -122,7 +129,7 @@ export class IamState {
         return;
       }
       case "mapping":
-        this.mappings[name.kind].set(name.name, decodeMapping(bytes));
+        this.setMapping(name.kind, name.name, decodeMapping(bytes));
         return;
       case "group":
         this.setGroup(name.name, decodeGroup(bytes));
@@ -134,15 +141,17 @@ export class IamState {
 
   drop(name: DocumentName): void {
     if (name.type === "identity") this.dropIdentity(name.kind, name.name);
-    else if (name.type === "mapping") this.mappings[name.kind].delete(name.name);
+    else if (name.type === "mapping") this.setMapping(name.kind, name.name, null);
     else if (name.type === "group") this.setGroup(name.name, null);
     else this.setPolicy(name.name, null);
   }
 
   /** Whether the stored document is the one that was taken in, by its time. Null: there is none. */
   knows(name: DocumentName, stored: Uint8Array | null): boolean {
-    const knownNs = this.get(name)?.updatedNs ?? GO_ZERO_TIME;
-    if (stored === null) return knownNs === GO_ZERO_TIME;
+    const known = this.get(name);
+    const knownNs = known?.updatedNs ?? GO_ZERO_TIME;
+    // Only canned policies are known without a document. Anything else was removed, and must not be written back.
+    if (stored === null) return known === undefined || (name.type === "policy" && knownNs === GO_ZERO_TIME);
     const storedNs = writtenNs(name, stored);
     return storedNs === GO_ZERO_TIME || storedNs === knownNs;
   }
@@ -160,6 +169,7 @@ export class IamState {
     const siblings = this.children[kind].get(parentUser);
     if (siblings === undefined) this.children[kind].set(parentUser, new Map([[accessKey, identity]]));
     else siblings.set(accessKey, identity);
+    this.onChange({ type: "identity", kind, name: accessKey });
   }
 
   dropIdentity(kind: IdentityKind, accessKey: string): void {
@@ -169,6 +179,40 @@ export class IamState {
     const siblings = this.children[kind].get(identity.parentUser);
     siblings?.delete(accessKey);
     if (siblings?.size === 0) this.children[kind].delete(identity.parentUser);
+    this.onChange({ type: "identity", kind, name: accessKey });
+  }
+
+  /** Null removes the mapping. */
+  setMapping(kind: MappingKind, name: string, mapping: StoredMapping | null): void {
+    if (mapping === null) this.mappings[kind].delete(name);
+    else this.mappings[kind].set(name, mapping);
+    this.onChange({ type: "mapping", kind, name });
+  }
+
+  /** Returns the service accounts or temporary keys of a user, in no particular order. */
+  keysOf(kind: "service" | "sts", parent: string): Iterable<StoredIdentity> {
+    return this.children[kind].get(parent)?.values() ?? [];
+  }
+
+  /**
+   * Whether a key belongs to a user of the deployment or to root, and not to an identity of a provider. For keys that
+   * MinIO wrote, only their claims and the form of the parent's name tell.
+   */
+  isOfBuiltinUser({ userId, parentUser, claims, sessionToken }: StoredIdentity): boolean {
+    if (userId !== undefined) return true;
+    if (PROVIDER_NAME.test(parentUser) || this.mappings.sts.has(parentUser)) return false;
+    const all = { ...tokenClaims(sessionToken), ...claims };
+    return !PROVIDER_CLAIMS.some((claim) => claim in all);
+  }
+
+  /**
+   * Whether the user of a key is gone. A key can outlive its user if another node made it during the removal. It must
+   * not count for a later user of the same name either.
+   */
+  isOrphan(key: StoredIdentity): boolean {
+    const user = this.known.user.get(key.parentUser);
+    if (user === undefined) return this.isOfBuiltinUser(key);
+    return key.userId !== undefined && user.userId !== undefined && key.userId !== user.userId;
   }
 
   /** Returns the number of a user's service accounts or temporary keys. */
@@ -204,6 +248,7 @@ export class IamState {
   }
 
   setGroup(name: string, group: StoredGroup | null): void {
+    this.onChange({ type: "group", name });
     for (const member of this.groups.get(name)?.members ?? []) this.memberships.get(member)?.delete(name);
     if (group === null) {
       this.groups.delete(name);
@@ -218,6 +263,7 @@ export class IamState {
   }
 
   setPolicy(name: string, policy: StoredPolicy | null): void {
+    this.onChange({ type: "policy", name });
     if (policy !== null) {
       this.policies.set(name, policy);
       return;
@@ -233,6 +279,6 @@ export class IamState {
 
   /** Returns the service accounts or temporary keys of a user, sorted by access key. */
   childrenOf(kind: "service" | "sts", parent: string): readonly StoredIdentity[] {
-    return [...(this.children[kind].get(parent)?.values() ?? [])].sort((a, b) => (a.accessKey < b.accessKey ? -1 : 1));
+    return [...this.keysOf(kind, parent)].sort((a, b) => (a.accessKey < b.accessKey ? -1 : 1));
   }
 }

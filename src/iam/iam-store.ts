@@ -6,11 +6,13 @@
  * While the documents cannot be read, only root can sign in. Other callers get an error that says so, not that they are
  * unknown. A damaged identity is left out; a damaged policy denies everything. A damaged group or mapping might have
  * denied something, so it counts as if nothing could be read. Throws IamError, SealError and QuorumError.
+ * Source: docs/adr/0066-rights-at-the-change.md.
  */
 
 import { FormatError } from "../core/format-error.ts";
 import { GO_ZERO_TIME } from "../core/go-time.ts";
 import { messageOf } from "../core/message-of.ts";
+import { Pace } from "../core/pace.ts";
 import { processLocks } from "../core/process-locks.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
@@ -19,49 +21,38 @@ import type { Clock } from "../sys/clock.ts";
 import type { Rng } from "../sys/rng.ts";
 import { isCanned } from "./canned-policies.ts";
 import type { ConfigDocuments } from "./config-documents.ts";
-import {
-  encodeGroup,
-  encodeIdentity,
-  encodeMapping,
-  encodePolicy,
-  type StoredGroup,
-  type StoredIdentity,
-  type StoredMapping,
-  type StoredPolicy,
-} from "./documents.ts";
+import { BATCH, IamChange, type IamWriter, inBatches, WriteConflict, type Written } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
 import {
   type DocumentName,
   documentName,
   FORMAT_PATH,
-  groupPath,
   IAM_FOLDER,
   IamState,
-  type IdentityKind,
   identityPath,
-  type MappingKind,
-  mappingPath,
   policyPath,
 } from "./iam-state.ts";
 import type { Account, FoundIdentity, Identities } from "./principal.ts";
 import { Principals, type RootCredentials } from "./principals.ts";
 
-const READS_AT_ONCE = 16;
 const RELOAD_MS = 10 * 60_000;
 const RETRY_MS = 5_000;
-/** Limit for each kind of identity, which bounds the memory. */
-export const IDENTITIES_MAX = 100_000;
-/** Limits for the keys of one user. Root may have any number of service accounts. */
-export const KEYS_OF_USER_MAX = { service: 10_000, sts: 5_000 };
-const DOCUMENT_LOCK = "iam";
 /** Other nodes may be in the way of a change so often. */
-const ATTEMPTS = 8;
+const ATTEMPTS = 32;
+/** A reload catches up with concurrent changes at most so many times before it takes the lock for the rest. */
+const CATCH_UP_ROUNDS = 8;
+/** Held while the state is changed. At most one change waits for it, so changes of other nodes are never far behind. */
+const STATE_LOCK = "state";
+/** Held by the change that has the state or gets it next. At most one change of each user waits for it. */
+const QUEUE_LOCK = "queue";
+const RELOAD_LOCK = "reload";
 
-/** Another node has changed a document that a change is about to replace. */
-class Overtaken extends QuorumError {
-  constructor(readonly path: string) {
-    super("WriteQuorum", "other nodes change the same identities at this moment");
-  }
+/** On whose behalf a change is made. */
+export interface Requester {
+  /** Users take turns, so that no flood of one user delays its own revocation. */
+  readonly user: string;
+  /** Called inside of the change, before each attempt. Throws if the requester has lost the right to it. */
+  confirm(): void;
 }
 
 export interface IamOptions {
@@ -75,16 +66,18 @@ export interface IamOptions {
   readonly roles: ReadonlyMap<string, readonly string[]>;
 }
 
-export class IamStore implements Identities {
+export class IamStore implements Identities, IamWriter {
   private current = new IamState();
   private principals: Principals;
   private loaded = false;
   private why = "the identities have not been read yet";
-  private readonly changing = processLocks();
-  /** Paths of what the change under way has written. */
-  private changed = new Set<string>();
+  private readonly locks = processLocks();
+  /** Counts the times that changes of other nodes were missed. A reload that began before one does not count. */
+  private gaps = 0;
+  /** Paths that have changed while a reload reads. Null if none does. */
+  private changedDuringReload: Set<string> | null = null;
   private cancelTimer: (() => void) | null = null;
-  private reloading: Promise<void> = Promise.resolve();
+  private background: Promise<void> = Promise.resolve();
   private stopped = false;
   /** Users whose excess of temporary keys was logged. */
   private readonly trimmed = new Set<string>();
@@ -138,83 +131,108 @@ export class IamStore implements Identities {
   // ---- reading
 
   /**
-   * Reads all documents. If that fails, the known state stays and the reason is logged. Returns whether it succeeded.
+   * Reads all documents, and removes expired keys. If reading fails, the known state stays and the reason is logged.
+   * Returns whether it succeeded.
    */
   async reload(): Promise<boolean> {
-    using _ = await this.changing.acquire(DOCUMENT_LOCK);
-    try {
-      const state = await this.readAll();
-      this.current = state;
-      this.principals = this.principalsOf(state);
-      this.loaded = true;
-    } catch (error) {
-      const why = messageOf(error);
-      if (why !== this.why || this.loaded) this.options.log.error("identities cannot be read", { message: why });
-      this.why = why;
-      return false;
-    }
+    if (!(await this.load())) return false;
     await this.removeExpired();
     return true;
   }
 
   /** Reads the documents, and from then on regularly until `stop`. Resolves after the first attempt. */
   async start(): Promise<void> {
-    await this.reload();
+    if (await this.load()) this.background = this.removeExpired();
     this.schedule();
   }
 
   async stop(): Promise<void> {
     this.stopped = true;
     this.cancelTimer?.();
-    await this.reloading;
+    await this.background;
   }
 
-  private schedule(): void {
+  private schedule(ms = this.loaded ? RELOAD_MS : RETRY_MS): void {
     if (this.stopped) return;
-    this.cancelTimer = this.options.clock.after(this.loaded ? RELOAD_MS : RETRY_MS, () => {
-      this.reloading = this.reload().then(() => this.schedule());
+    this.cancelTimer?.();
+    this.cancelTimer = this.options.clock.after(ms, () => {
+      const reloading = this.reload().then(() => this.schedule());
+      this.background = Promise.all([this.background, reloading]).then(() => undefined);
     });
+  }
+
+  private async load(): Promise<boolean> {
+    using _ = await this.locks.acquire(RELOAD_LOCK);
+    try {
+      while (!this.stopped) if (await this.loadOnce()) return true;
+    } catch (error) {
+      const why = messageOf(error);
+      if (why !== this.why || this.loaded) this.options.log.error("identities cannot be read", { message: why });
+      this.why = why;
+    } finally {
+      this.changedDuringReload = null;
+    }
+    return false;
+  }
+
+  /**
+   * Builds a new state without the lock, while requests and changes use the old one. Documents that change meanwhile
+   * are read again. Returns false if it is not known which those are.
+   */
+  private async loadOnce(): Promise<boolean> {
+    const { gaps } = this;
+    const changed = new Set<string>();
+    this.changedDuringReload = changed;
+    const state = await this.readAll();
+    for (let round = 0; changed.size > BATCH && round < CATCH_UP_ROUNDS; round++) {
+      const paths = [...changed];
+      changed.clear();
+      await this.readInto(state, paths);
+    }
+    using _ = await this.locks.acquire(STATE_LOCK);
+    await this.readInto(state, [...changed]);
+    if (gaps !== this.gaps || this.stopped) return false;
+    this.current = state;
+    this.principals = this.principalsOf(state);
+    this.loaded = true;
+    return true;
   }
 
   /** Reads documents that other nodes have changed; null = any may have changed. */
   private async takeIn(paths: readonly string[] | null): Promise<void> {
     if (paths === null) {
-      if (!(await this.reload())) throw this.notLoaded();
+      // The register goes on meanwhile. If it waited for the reload, it would miss too many changes again.
+      this.gaps++;
+      this.loaded = false;
+      this.why = "this node has missed changes of other nodes, and reads all identities again";
+      if (this.changedDuringReload === null) this.schedule(0);
       return;
     }
-    const named = paths.filter((path) => documentName(path) !== null);
+    const named = [...new Set(paths)].filter((path) => documentName(path) !== null);
     if (named.length === 0) return;
-    using _ = await this.changing.acquire(DOCUMENT_LOCK);
-    if (this.loaded) for (const path of new Set(named)) await this.readAgain(path);
-    this.principals.forget();
+    using _ = await this.locks.acquire(STATE_LOCK);
+    for (const path of named) this.changedDuringReload?.add(path);
+    if (this.loaded) await this.readInto(this.current, named);
   }
 
-  private async readAgain(path: string): Promise<void> {
-    const name = documentName(path);
-    if (name === null) return;
-    const bytes = await this.options.documents.read(path);
-    // A damaged group or mapping throws, and what was known of it stays.
-    if (bytes === null || name.type === "identity") this.current.drop(name);
-    if (bytes !== null) this.take(this.current, name, { path, bytes });
+  private async readInto(state: IamState, paths: readonly string[]): Promise<void> {
+    const pace = new Pace(this.options.clock);
+    await inBatches(paths, async (path) => {
+      const name = documentName(path);
+      if (name === null || this.stopped) return;
+      await pace.pause(); // drives that answer from memory never end the turn
+      const bytes = await this.options.documents.read(path);
+      // A damaged group or mapping throws, and what was known of it stays.
+      if (bytes === null || name.type === "identity") state.drop(name);
+      if (bytes !== null) this.take(state, name, { path, bytes });
+    });
   }
 
   private async readAll(): Promise<IamState> {
-    const { documents } = this.options;
     const state = new IamState();
-    const paths = await documents.list(IAM_FOLDER);
+    const paths = await this.options.documents.list(IAM_FOLDER);
     if (!paths.includes(FORMAT_PATH)) await this.markFormat();
-    const named = paths.flatMap((path) => {
-      const name = documentName(path);
-      return name === null ? [] : [{ path, name }];
-    });
-    for (let at = 0; at < named.length; at += READS_AT_ONCE) {
-      const some = named.slice(at, at + READS_AT_ONCE);
-      const read = await Promise.all(some.map(async ({ path }) => await documents.read(path)));
-      for (const [i, { path, name }] of some.entries()) {
-        const bytes = read[i];
-        if (bytes !== null && bytes !== undefined) this.take(state, name, { path, bytes });
-      }
-    }
+    await this.readInto(state, paths);
     await this.dateBarePolicies(state);
     return state;
   }
@@ -253,120 +271,63 @@ export class IamStore implements Identities {
   // ---- changing: the drives first, then memory
 
   /**
-   * Runs a change on the current state. Changes are serialized. `work` is called again if another node has changed what
-   * it changes. Resolves when all nodes that answer know the change.
+   * Runs a change on the current state. Changes are serialized, so `work` must be short (see BATCH). Resolves when all
+   * nodes that answer know the change; `ChangeRegister.awaitRevocations` waits for the others.
    */
-  async change<T>(work: (state: IamState) => Promise<T>): Promise<T> {
+  async change<T>(work: (change: IamChange) => Promise<T>, by?: Requester): Promise<T> {
     const { register } = this.options;
     await register.look();
-    const changed = new Set<string>();
+    const written: Written = { paths: new Set(), revokes: false };
     try {
-      return await this.changeLocked(work, changed);
+      using _turn = await this.locks.acquire(`user ${by?.user ?? ""}`);
+      using _queue = await this.locks.acquire(QUEUE_LOCK);
+      return await this.changeLocked(work, written, by);
     } finally {
-      if (changed.size > 0) await register.announce(changed);
+      if (written.paths.size > 0) await register.announce(written.paths, written.revokes);
     }
   }
 
-  private async changeLocked<T>(work: (state: IamState) => Promise<T>, changed: Set<string>): Promise<T> {
-    using _ = await this.changing.acquire(DOCUMENT_LOCK);
-    this.changed = changed;
+  /** Returns a writer whose changes are made for this requester. */
+  writerFor(by: Requester): IamWriter {
+    return { options: this.options, change: (work) => this.change(work, by) };
+  }
+
+  private async changeLocked<T>(work: (change: IamChange) => Promise<T>, written: Written, by?: Requester): Promise<T> {
+    using _ = await this.locks.acquire(STATE_LOCK);
     try {
       for (let attempt = 1; ; attempt++) {
         try {
-          return await work(this.state);
+          by?.confirm();
+          return await work(new IamChange(this.options, this.state, written));
         } catch (error) {
-          if (!(error instanceof Overtaken) || attempt === ATTEMPTS) throw error;
-          await this.readAgain(error.path);
+          if (!(error instanceof WriteConflict) || attempt === ATTEMPTS) throw error;
+          for (const path of error.paths) this.changedDuringReload?.add(path);
+          await this.readInto(this.current, error.paths);
         }
       }
     } finally {
-      this.principals.forget();
+      for (const path of written.paths) this.changedDuringReload?.add(path);
     }
   }
 
-  /** Replaces a document, or removes it, if it is still what this node knows. */
-  private async replace(path: string, next: Uint8Array | null): Promise<void> {
-    await this.options.documents.change(path, (stored) => {
-      const isDone = stored === null && next === null;
-      if (!isDone && !this.state.knows(documentName(path) as DocumentName, stored)) throw new Overtaken(path);
-      return Promise.resolve(next);
-    });
-    this.changed.add(path);
+  /** Logs, once for each user, that its temporary keys are evicted. */
+  noteEviction(user: string): void {
+    if (this.trimmed.has(user)) return;
+    this.trimmed.add(user);
+    const message = "it has too many temporary keys: the oldest ones end before their time";
+    this.options.log.warn("temporary keys end early", { user, message });
   }
 
-  /** Stores an identity. To be called inside of `change`. */
-  async putIdentity(kind: IdentityKind, identity: StoredIdentity): Promise<void> {
-    const { accessKey, parentUser } = identity;
-    if (!this.state.identities[kind].has(accessKey)) this.demandRoom(kind, parentUser);
-    await this.replace(identityPath(kind, accessKey), encodeIdentity(identity));
-    this.state.setIdentity(kind, identity);
-  }
-
-  /** Throws if a limit is reached. Temporary keys are never refused; `trimSessions` removes old ones instead. */
-  private demandRoom(kind: IdentityKind, parent: string): void {
-    if (kind === "sts" || (kind === "service" && parent === this.options.root.accessKey)) return;
-    if (this.state.identities[kind].size >= IDENTITIES_MAX)
-      throw new IamError("TooMany", `There are ${IDENTITIES_MAX} access keys of this kind, which is the limit.`);
-    if (kind === "service" && this.state.countOf(kind, parent) >= KEYS_OF_USER_MAX.service)
-      throw new IamError("TooMany", `A user has ${KEYS_OF_USER_MAX.service} access keys at most.`);
-  }
-
-  /**
-   * Removes one temporary key if there are too many. If this user has too many, it is the user's oldest one. If all
-   * users together have, it is the oldest one of the user with the most. To be called inside of `change`, after a new
-   * key was stored.
-   */
-  async trimSessions(parent: string): Promise<void> {
-    const { state } = this;
-    const isOwn = state.countOf("sts", parent) > KEYS_OF_USER_MAX.sts;
-    if (!isOwn && state.identities.sts.size <= IDENTITIES_MAX) return;
-    const user = isOwn ? parent : state.richest("sts");
-    const oldest = state.oldestSession(user);
-    if (oldest === undefined) return;
-    if (!this.trimmed.has(user)) {
-      this.trimmed.add(user);
-      const message = "it has too many temporary keys: the oldest ones end before their time";
-      this.options.log.warn("temporary keys end early", { user, message });
-    }
-    await this.dropIdentity("sts", oldest);
-  }
-
-  async dropIdentity(kind: IdentityKind, accessKey: string): Promise<void> {
-    await this.replace(identityPath(kind, accessKey), null);
-    this.state.dropIdentity(kind, accessKey);
-  }
-
-  /** Null removes the group. */
-  async putGroup(name: string, group: StoredGroup | null): Promise<void> {
-    await this.replace(groupPath(name), group === null ? null : encodeGroup(group));
-    this.state.setGroup(name, group);
-  }
-
-  /** Null removes the policy. */
-  async putPolicy(name: string, policy: StoredPolicy | null): Promise<void> {
-    await this.replace(policyPath(name), policy === null ? null : encodePolicy(policy));
-    this.state.setPolicy(name, policy);
-  }
-
-  /** Replaces a mapping. An empty list of policies removes it. */
-  async putMapping(kind: MappingKind, name: string, mapping: StoredMapping): Promise<void> {
-    const known = this.state.mappings[kind];
-    const isGone = mapping.policies.length === 0;
-    if (isGone && !known.has(name)) return;
-    await this.replace(mappingPath(kind, name), isGone ? null : encodeMapping(mapping));
-    if (isGone) known.delete(name);
-    else known.set(name, mapping);
-  }
-
-  /** Removes expired temporary keys. The caller must hold the lock of `reload`. */
+  /** Removes expired temporary keys. That needs no lock, because their documents are never written again. */
   private async removeExpired(): Promise<void> {
     const now = BigInt(this.options.clock.nowMs()) * 1_000_000n;
     const expired = [...this.current.identities.sts.values()].filter((i) => i.expiresNs !== null && i.expiresNs <= now);
     try {
-      for (const { accessKey } of expired) {
+      await inBatches(expired, async ({ accessKey }) => {
+        if (this.stopped) return;
         await this.options.documents.remove(identityPath("sts", accessKey));
         this.current.dropIdentity("sts", accessKey);
-      }
+      });
     } catch (error) {
       const message = messageOf(error);
       // Nobody can use expired keys. The next reload tries again.

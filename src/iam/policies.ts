@@ -1,9 +1,9 @@
 /** Stores policies and attaches them to users and groups. Throws IamError. Source: docs/admin.md §3.3. */
 import { GO_ZERO_TIME } from "../core/go-time.ts";
 import { isObject, type JsonObject } from "./documents.ts";
+import type { IamWriter } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
 import type { IamState, MappingKind } from "./iam-state.ts";
-import type { IamStore } from "./iam-store.ts";
 import { POLICY_BYTES_MAX, parsePolicy } from "./policy.ts";
 import { PolicyError } from "./policy-error.ts";
 import { demandGroup, demandUser, isPlainName } from "./users.ts";
@@ -42,7 +42,7 @@ function withoutSingles(document: JsonObject): JsonObject {
   return { ...document, Statement };
 }
 
-export async function putPolicy(iam: IamStore, name: string, document: JsonObject): Promise<void> {
+export async function putPolicy(iam: IamWriter, name: string, document: JsonObject): Promise<void> {
   if (!isPlainName(name) || /[\s,]/.test(name))
     throw new IamError(
       "InvalidPolicyName",
@@ -50,23 +50,25 @@ export async function putPolicy(iam: IamStore, name: string, document: JsonObjec
     );
   if (typeof document["Version"] !== "string" || document["Version"] === "")
     throw new IamError("MalformedPolicy", "Version cannot be empty expecting '2012-10-17'");
-  await iam.change(async (state) => {
+  await iam.change(async (change) => {
+    const { state } = change;
     const known = state.policies.get(name);
     // MinIO stores times in milliseconds.
     const updatedNs = BigInt(iam.options.clock.nowMs()) * 1_000_000n;
     const createdNs = known === undefined || known.createdNs === GO_ZERO_TIME ? updatedNs : known.createdNs;
-    await iam.putPolicy(name, { document, createdNs, updatedNs });
+    await change.putPolicy(name, { document, createdNs, updatedNs });
   });
 }
 
-export async function removePolicy(iam: IamStore, name: string): Promise<void> {
-  await iam.change(async (state) => {
+export async function removePolicy(iam: IamWriter, name: string): Promise<void> {
+  await iam.change(async (change) => {
+    const { state } = change;
     demandPolicies(state, [name]);
     for (const kind of ["user", "group", "sts"] as const)
       for (const [mapped, { policies }] of state.mappings[kind])
         if (policies.includes(name) && isThere(state, kind, mapped))
           throw new IamError("PolicyInUse", "The policy cannot be removed, as it is in use");
-    await iam.putPolicy(name, null);
+    await change.putPolicy(name, null);
   });
 }
 
@@ -92,34 +94,36 @@ export function attachedTo(state: IamState, target: Target): readonly string[] {
 }
 
 /** Replaces the attached policies. An empty list detaches all. */
-export async function setAttached(iam: IamStore, target: Target, names: readonly string[]): Promise<void> {
-  await iam.change(async (state) => {
+export async function setAttached(iam: IamWriter, target: Target, names: readonly string[]): Promise<void> {
+  await iam.change(async (change) => {
+    const { state } = change;
     demandTarget(iam, state, target);
     demandPolicies(state, names);
-    await iam.putMapping(mappingOf(target), target.name, { policies: names, updatedNs: iam.options.clock.nowNs() });
+    await change.putMapping(mappingOf(target), target.name, { policies: names, updatedNs: iam.options.clock.nowNs() });
   });
 }
 
 /** Attaches or detaches policies. Returns those that changed, and throws NoChange if there are none. */
 export async function changeAttached(
-  iam: IamStore,
+  iam: IamWriter,
   target: Target,
   names: readonly string[],
   how: "attach" | "detach",
 ): Promise<readonly string[]> {
-  return await iam.change(async (state) => {
+  return await iam.change(async (change) => {
+    const { state } = change;
     demandTarget(iam, state, target);
     if (how === "attach") demandPolicies(state, names);
     const known = attachedTo(state, target);
     const changed = names.filter((name) => known.includes(name) === (how === "detach"));
     if (changed.length === 0) throw new IamError("NoChange", "The specified policy change is already in effect.");
     const policies = how === "attach" ? [...known, ...changed] : known.filter((name) => !changed.includes(name));
-    await iam.putMapping(mappingOf(target), target.name, { policies, updatedNs: iam.options.clock.nowNs() });
+    await change.putMapping(mappingOf(target), target.name, { policies, updatedNs: iam.options.clock.nowNs() });
     return changed;
   });
 }
 
-function demandTarget(iam: IamStore, state: IamState, { kind, name }: Target): void {
+function demandTarget(iam: IamWriter, state: IamState, { kind, name }: Target): void {
   if (kind === "user") demandUser(iam, state, name);
   else if (kind === "group") demandGroup(state, name);
 }

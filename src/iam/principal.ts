@@ -36,6 +36,18 @@ export interface FoundIdentity {
   readonly principal: Principal;
 }
 
+/**
+ * Looks up again the key that signed a request. Returns null if it has ended or has another secret now. Otherwise the
+ * result is the same object as `signer` as long as nothing has changed that its rights depend on.
+ */
+export function findAgain(identities: Identities, signer: FoundIdentity): FoundIdentity | null {
+  const found = identities.find(signer.principal.accessKey);
+  if (found === null || found === signer) return found;
+  const [now, before] = [found.principal, signer.principal];
+  const isSame = found.secretKey === signer.secretKey && found.sessionToken === signer.sessionToken;
+  return isSame && now.kind === before.kind && now.parentUser === before.parentUser ? found : null;
+}
+
 export interface Account {
   readonly canonicalId: string;
   readonly displayName: string;

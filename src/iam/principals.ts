@@ -1,12 +1,13 @@
 /**
  * Principals builds the principal of an access key from the IAM state, with its policies compiled, and caches it until
- * the state changes. Disabled and expired keys have no principal. Keys of a disabled user and members of a disabled
+ * the state changes. Disabled and expired keys have no principal, nor have keys whose user is gone.
+ * Keys of a disabled user and members of a disabled
  * group have one without any rights, whatever bucket policies allow. A policy that cannot be parsed denies everything
  * to its holders. Source: docs/format.md §7.4, docs/s3.md §2.10.
  */
 import type { Clock } from "../sys/clock.ts";
 import { type JsonObject, policyNames, type StoredIdentity, tokenClaims } from "./documents.ts";
-import type { IamState, IdentityKind } from "./iam-state.ts";
+import type { DocumentName, IamState, IdentityKind } from "./iam-state.ts";
 import { type Policy, parsePolicy } from "./policy.ts";
 import { PolicyError } from "./policy-error.ts";
 import {
@@ -20,7 +21,7 @@ import {
   ROOT_DISPLAY_NAME,
   rootPrincipal,
 } from "./principal.ts";
-import { isSignedBy } from "./session-token.ts";
+import { clientTokenOf, isSignedBy } from "./session-token.ts";
 
 const KEPT_MAX = 10_000;
 const DENY_ALL = parsePolicy(
@@ -55,13 +56,18 @@ export class Principals implements Identities {
       sessionToken: null,
       principal: rootPrincipal(root.accessKey),
     };
+    state.onChange = (changed) => this.invalidate(changed);
   }
 
-  /** Clears all caches. Called after each change of the state. */
-  forget(): void {
+  /** Drops from the caches what depends on a document. Keys come and go often, and concern nobody else. */
+  private invalidate(changed: DocumentName): void {
+    if (changed.type === "identity" && changed.kind !== "user") {
+      this.kept.delete(changed.name);
+      return;
+    }
     this.kept.clear();
-    this.compiled.clear();
-    this.accounts = null;
+    if (changed.type === "policy") this.compiled.delete(changed.name);
+    if (changed.type === "identity" && this.accounts !== null) this.updateAccount(this.accounts, changed.name);
   }
 
   find(accessKey: string): FoundIdentity | null {
@@ -148,7 +154,7 @@ export class Principals implements Identities {
     if (kind === "sts" && !isSignedBy(identity.sessionToken, this.root.secretKey)) return null;
     const principal = kind === "user" ? this.user(accessKey) : this.child(kind, identity);
     if (principal === null) return null;
-    const sessionToken = kind === "sts" ? identity.sessionToken : null;
+    const sessionToken = kind === "sts" ? clientTokenOf(identity) : null;
     return { found: { secretKey: identity.secretKey, sessionToken, principal }, expiresMs };
   }
 
@@ -171,6 +177,7 @@ export class Principals implements Identities {
     const claims = { ...tokenClaims(identity.sessionToken), ...identity.claims };
     if (parent === "" || (kind === "service" && claims["parent"] !== parent)) return null; // the key belongs to nobody
     const isRoots = parent === this.root.accessKey;
+    if (isRoots ? identity.userId !== undefined : this.state.isOrphan(identity)) return null;
     const groups = [...new Set([...this.state.groupsOf(parent), ...identity.groups])];
     const names = isRoots ? [] : this.effectiveNames(parent, identity.groups, claims);
     const restriction = kind === "service" ? servicePolicy(claims) : sessionPolicy(claims);
@@ -202,14 +209,16 @@ export class Principals implements Identities {
 
   private allAccounts(): ReadonlyMap<string, Account> {
     if (this.accounts !== null) return this.accounts;
-    const accounts = new Map<string, Account>();
-    for (const name of this.state.identities.user.keys()) {
-      const canonicalId = canonicalIdOf(name);
-      accounts.set(canonicalId, { canonicalId, displayName: name });
-    }
-    accounts.set(ROOT_ACCOUNT_ID, { canonicalId: ROOT_ACCOUNT_ID, displayName: ROOT_DISPLAY_NAME });
+    const accounts = new Map([[ROOT_ACCOUNT_ID, { canonicalId: ROOT_ACCOUNT_ID, displayName: ROOT_DISPLAY_NAME }]]);
+    for (const name of this.state.identities.user.keys()) this.updateAccount(accounts, name);
     this.accounts = accounts;
     return accounts;
+  }
+
+  private updateAccount(accounts: Map<string, Account>, name: string): void {
+    const canonicalId = canonicalIdOf(name);
+    if (this.state.identities.user.has(name)) accounts.set(canonicalId, { canonicalId, displayName: name });
+    else accounts.delete(canonicalId);
   }
 }
 

@@ -3,14 +3,14 @@
  * them. Throws IamError. Source: docs/admin.md §3.3.
  */
 import { type JsonObject, type StoredIdentity, tokenClaims } from "./documents.ts";
+import type { IamWriter } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
 import type { IamState } from "./iam-state.ts";
-import type { IamStore } from "./iam-store.ts";
 import { newAccessKey, newSecretKey } from "./key-text.ts";
 import { policyDocument } from "./policies.ts";
 import { saysNothing } from "./principals.ts";
 import { signToken } from "./session-token.ts";
-import { demandAccessKey, demandSecretKey } from "./users.ts";
+import { demandAccessKey, demandSecretKey, userIdForKey } from "./users.ts";
 
 const INLINE_BYTES_MAX = 4096;
 const EXPIRES_MIN_MS = 15 * 60_000;
@@ -34,7 +34,7 @@ export interface NewServiceAccount {
   readonly expiresNs: bigint | null;
 }
 
-export async function addServiceAccount(iam: IamStore, wanted: NewServiceAccount): Promise<StoredIdentity> {
+export async function addServiceAccount(iam: IamWriter, wanted: NewServiceAccount): Promise<StoredIdentity> {
   const { clock, rng, root } = iam.options;
   if ((wanted.accessKey === "") !== (wanted.secretKey === ""))
     throw new IamError(
@@ -63,9 +63,12 @@ export async function addServiceAccount(iam: IamStore, wanted: NewServiceAccount
     description: wanted.description,
     updatedNs: clock.nowNs(),
   };
-  await iam.change(async (state) => {
+  await iam.change(async (change) => {
+    const { state } = change;
     if (state.find(accessKey) !== null) throw new IamError("NameInUse", "The access key is in use already.");
-    await iam.putIdentity("service", identity);
+    const isBuiltin = state.identities.user.has(wanted.parent) || state.isOfBuiltinUser(identity);
+    const userId = isBuiltin ? userIdForKey(change, wanted.parent) : undefined;
+    await change.putIdentity("service", { ...identity, userId });
   });
   return identity;
 }
@@ -81,42 +84,44 @@ export interface ServiceAccountChange {
 }
 
 export async function updateServiceAccount(
-  iam: IamStore,
+  iam: IamWriter,
   accessKey: string,
-  change: ServiceAccountChange,
+  wanted: ServiceAccountChange,
 ): Promise<void> {
   const { clock } = iam.options;
-  if (change.secretKey !== undefined) demandSecretKey(change.secretKey);
-  demandWords(change.name ?? "", change.description ?? "");
-  if (change.expiresNs !== undefined) demandExpiry(change.expiresNs, clock.nowMs());
-  await iam.change(async (state) => {
+  if (wanted.secretKey !== undefined) demandSecretKey(wanted.secretKey);
+  demandWords(wanted.name ?? "", wanted.description ?? "");
+  if (wanted.expiresNs !== undefined) demandExpiry(wanted.expiresNs, clock.nowMs());
+  await iam.change(async (change) => {
+    const { state } = change;
     const known = demandServiceAccount(state, accessKey);
-    const secretKey = change.secretKey ?? known.secretKey;
+    const secretKey = wanted.secretKey ?? known.secretKey;
     const { sessionPolicy, ...rest } = { ...tokenClaims(known.sessionToken), ...known.claims } as Record<
       string,
       unknown
     >;
     const kept = sessionPolicy === undefined ? {} : { sessionPolicy };
-    const policy = change.inlinePolicy === undefined ? kept : policyClaims(change.inlinePolicy);
+    const policy = wanted.inlinePolicy === undefined ? kept : policyClaims(wanted.inlinePolicy);
     const claims = { ...rest, ...policy };
-    await iam.putIdentity("service", {
+    await change.putIdentity("service", {
       ...known,
       secretKey,
       claims,
       sessionToken: signToken(claims, secretKey),
-      isEnabled: change.isEnabled ?? known.isEnabled,
-      name: change.name ?? known.name,
-      description: change.description ?? known.description,
-      expiresNs: change.expiresNs === undefined ? known.expiresNs : change.expiresNs,
+      isEnabled: wanted.isEnabled ?? known.isEnabled,
+      name: wanted.name ?? known.name,
+      description: wanted.description ?? known.description,
+      expiresNs: wanted.expiresNs === undefined ? known.expiresNs : wanted.expiresNs,
       updatedNs: clock.nowNs(),
     });
   });
 }
 
-export async function removeServiceAccount(iam: IamStore, accessKey: string): Promise<void> {
-  await iam.change(async (state) => {
+export async function removeServiceAccount(iam: IamWriter, accessKey: string): Promise<void> {
+  await iam.change(async (change) => {
+    const { state } = change;
     demandServiceAccount(state, accessKey);
-    await iam.dropIdentity("service", accessKey);
+    await change.dropIdentity("service", accessKey);
   });
 }
 

@@ -1,14 +1,17 @@
 /**
  * Temporary keys for sessions of a user, of root, or of an identity that a provider vouches for. They are stored like
- * MinIO's, so they survive a restart. Their tokens are signed with root's secret key and become invalid when it
- * changes. Throws IamError. Source: docs/s3.md §6.3.
+ * MinIO's, so they survive a restart. The stored tokens are signed with root's secret key and become invalid when it
+ * changes; clients get them without that signature (session-token.ts). Throws IamError. Source: docs/s3.md §6.3.
  */
-import type { JsonObject, StoredIdentity } from "./documents.ts";
+import { type JsonObject, type StoredIdentity, tokenClaims } from "./documents.ts";
+import { BATCH, type IamChange, type IamWriter, IDENTITIES_MAX, inBatches, KEYS_OF_USER_MAX } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
+import type { IamState } from "./iam-state.ts";
 import type { IamStore } from "./iam-store.ts";
 import { newAccessKey, newSecretKey } from "./key-text.ts";
 import { policyDocument } from "./policies.ts";
-import { signToken } from "./session-token.ts";
+import { newClientSignature, signToken } from "./session-token.ts";
+import { userIdForKey } from "./users.ts";
 
 const SESSION_POLICY_BYTES_MAX = 2048;
 export const SESSION_SECONDS = { min: 900, max: 31_536_000, usual: 3600 } as const;
@@ -38,6 +41,8 @@ export interface NewSession {
   readonly attach: readonly string[] | null;
   /** Whether the parent is a user of the deployment or root, who must exist when the key is stored. */
   readonly isOurs?: boolean;
+  /** Called inside of the change. Throws if the request's signer has been revoked. */
+  readonly confirm?: () => void;
 }
 
 export async function addSession(iam: IamStore, wanted: NewSession): Promise<StoredIdentity> {
@@ -56,6 +61,7 @@ export async function addSession(iam: IamStore, wanted: NewSession): Promise<Sto
     accessKey,
     secretKey: newSecretKey(rng),
     sessionToken: signToken(claims, root.secretKey),
+    clientSignature: newClientSignature(rng),
     expiresNs: BigInt(expiresS) * 1_000_000_000n,
     isEnabled: true,
     parentUser: wanted.parent,
@@ -65,19 +71,45 @@ export async function addSession(iam: IamStore, wanted: NewSession): Promise<Sto
     description: "",
     updatedNs: clock.nowNs(),
   };
-  await iam.change(async (state) => {
-    if (
-      wanted.isOurs === true &&
-      wanted.parent !== root.accessKey &&
-      state.identities.user.get(wanted.parent)?.isEnabled !== true
-    )
-      throw new IamError("NoSuchUser", "The user no longer exists.");
-    if (wanted.attach !== null)
-      await iam.putMapping("sts", wanted.parent, { policies: wanted.attach, updatedNs: clock.nowNs() });
-    await iam.putIdentity("sts", identity);
-    await iam.trimSessions(wanted.parent);
+  const { parent, attach } = wanted;
+  await iam.writerFor({ user: parent, confirm: () => wanted.confirm?.() }).change(async (change) => {
+    const { state } = change;
+    const userId = wanted.isOurs === true ? userIdForKey(change, parent) : undefined;
+    if (userId !== undefined && state.identities.user.get(parent)?.isEnabled !== true)
+      throw new IamError("NoSuchUser", "The user is disabled.");
+    if (attach !== null) await change.putMapping("sts", parent, { policies: attach, updatedNs: clock.nowNs() });
+    await change.putIdentity("sts", { ...identity, userId });
+    await evictIfFull(iam, change, parent);
   });
   return identity;
+}
+
+/**
+ * Removes one temporary key if there are too many. If this user has too many, it is the user's oldest one. If all users
+ * together have, it is the oldest one of the user with the most.
+ */
+async function evictIfFull(iam: IamStore, change: IamChange, parent: string): Promise<void> {
+  const { state } = change;
+  const isOwn = state.countOf("sts", parent) > KEYS_OF_USER_MAX.sts;
+  if (!isOwn && state.identities.sts.size <= IDENTITIES_MAX) return;
+  const user = isOwn ? parent : state.richest("sts");
+  const oldest = state.oldestSession(user);
+  if (oldest === undefined) return;
+  iam.noteEviction(user);
+  await change.evict("sts", oldest);
+}
+
+/** Returns the temporary keys of a user: all, or those with this `tokenRevokeType`. */
+export function sessionsOf(state: IamState, user: string, type: string | null): readonly string[] {
+  const isMeant = ({ sessionToken, claims }: StoredIdentity): boolean =>
+    type === null || { ...tokenClaims(sessionToken), ...claims }["tokenRevokeType"] === type;
+  return [...state.keysOf("sts", user)].filter(isMeant).map(({ accessKey }) => accessKey);
+}
+
+/** Removes temporary keys, in as many changes as that takes. */
+export async function removeSessions(iam: IamWriter, accessKeys: readonly string[]): Promise<void> {
+  for (let at = 0; at < accessKeys.length; at += BATCH)
+    await iam.change((change) => inBatches(accessKeys.slice(at, at + BATCH), (key) => change.dropIdentity("sts", key)));
 }
 
 /** Removes the claims that only sherd may set from a provider's token. */

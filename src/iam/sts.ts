@@ -11,7 +11,7 @@ import { normalDn } from "./ldap.ts";
 import type { LoginBrake, Try } from "./login-brake.ts";
 import { claimedPolicies, type OpenIdProviders, ProviderError, type Vouched } from "./openid.ts";
 import { judge } from "./policy.ts";
-import type { Principal } from "./principal.ts";
+import { type FoundIdentity, findAgain } from "./principal.ts";
 import { addSession, foreignClaims, sessionEnd } from "./sessions.ts";
 
 export type StsErrorCode =
@@ -53,9 +53,10 @@ const unsupported = (action: string): StsError => new StsError("InvalidParameter
 
 export async function assumeRole(
   { iam }: StsMeans,
-  principal: Principal,
+  signer: FoundIdentity,
   request: SessionRequest,
 ): Promise<StoredIdentity> {
+  const { principal } = signer;
   if (principal.kind !== "root" && principal.kind !== "user")
     throw new StsError("AccessDenied", "Temporary keys and service accounts make no temporary keys.");
   return await addSession(iam, {
@@ -66,6 +67,9 @@ export async function assumeRole(
     expiresMs: sessionEnd(request.duration, iam.options.clock.nowMs()),
     attach: null,
     isOurs: true,
+    confirm() {
+      if (findAgain(iam, signer) === null) throw new StsError("AccessDenied", "Access Denied");
+    },
   });
 }
 

@@ -1,8 +1,8 @@
 /** Creates, changes and removes users and groups. Throws IamError. Source: docs/admin.md §3.3. */
 import type { StoredIdentity } from "./documents.ts";
+import { BATCH, type IamChange, type IamWriter, inBatches } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
 import type { IamState } from "./iam-state.ts";
-import type { IamStore } from "./iam-store.ts";
 
 const ACCESS_KEY_MIN = 3;
 const SECRET_KEY_MIN = 8;
@@ -43,87 +43,132 @@ export function isPlainName(name: string): boolean {
 
 export interface UserChange {
   readonly secretKey: string;
-  readonly isEnabled: boolean;
+  /** If not given, a user keeps its status, and a new one is enabled. */
+  readonly isEnabled?: boolean | undefined;
 }
 
 /** Creates a user, or changes the secret key of an existing one. */
-export async function putUser(iam: IamStore, accessKey: string, change: UserChange): Promise<void> {
+export async function putUser(iam: IamWriter, accessKey: string, wanted: UserChange): Promise<void> {
   demandAccessKey(accessKey);
-  demandSecretKey(change.secretKey);
-  await iam.change(async (state) => {
+  demandSecretKey(wanted.secretKey);
+  await iam.change(async (change) => {
+    const { state, options } = change;
     demandNotRoot(iam, accessKey);
     if (state.identities.service.has(accessKey) || state.identities.sts.has(accessKey))
       throw new IamError("ActionNotAllowed", "The access key is that of a service account or session.");
-    await iam.putIdentity("user", {
+    const known = state.identities.user.get(accessKey);
+    // Other nodes may have added something to an earlier user of this name while it was removed.
+    if (known === undefined) await inBatches(cleanupOf(change, accessKey), (step) => step());
+    await change.putIdentity("user", {
       ...NO_IDENTITY,
       accessKey,
-      secretKey: change.secretKey,
-      isEnabled: change.isEnabled,
-      updatedNs: iam.options.clock.nowNs(),
+      secretKey: wanted.secretKey,
+      isEnabled: wanted.isEnabled ?? known?.isEnabled ?? true,
+      updatedNs: options.clock.nowNs(),
+      userId: known === undefined ? options.rng.uuid() : known.userId,
     });
   });
 }
 
-/** Removes a user with its service accounts, sessions, policies and memberships. */
-export async function removeUser(iam: IamStore, accessKey: string): Promise<void> {
-  await iam.change(async (state) => {
-    demandUser(iam, state, accessKey);
-    const updatedNs = iam.options.clock.nowNs();
-    // The user is removed last, so that an interrupted removal can be repeated.
-    for (const group of state.groupsOf(accessKey)) await dropMembers(iam, state, group, [accessKey]);
-    for (const kind of ["service", "sts"] as const)
-      for (const child of state.childrenOf(kind, accessKey)) await iam.dropIdentity(kind, child.accessKey);
-    await iam.putMapping("user", accessKey, { policies: [], updatedNs });
-    await iam.dropIdentity("user", accessKey);
+/**
+ * Removes a user with its service accounts, sessions, policies and memberships. It is disabled first, so that it gains
+ * nothing when a Deny goes and adds no keys. It is removed last, so that an interrupted removal can be repeated.
+ * `demand` is called in each step, and throws if the caller may not remove this user.
+ */
+export async function removeUser(iam: IamWriter, accessKey: string, demand?: () => void): Promise<void> {
+  const step = async (change: IamChange): Promise<boolean> => {
+    demand?.();
+    const { isEnabled } = demandUser(iam, change.state, accessKey);
+    const cleanup = cleanupOf(change, accessKey, BATCH);
+    if (cleanup.length > 0 && isEnabled) await setUserStatus(change, accessKey, false);
+    await inBatches(cleanup, (one) => one());
+    if (cleanup.length === BATCH) return false;
+    await change.dropIdentity("user", accessKey);
+    return true;
+  };
+  for (let isDone = false; !isDone; ) isDone = await iam.change(step);
+  // Keys that other nodes made meanwhile have no rights, but they would be listed.
+  await iam.change(async (change) => {
+    if (!change.state.identities.user.has(accessKey))
+      await inBatches(cleanupOf(change, accessKey, BATCH), (one) => one());
   });
 }
 
-export async function setUserStatus(iam: IamStore, accessKey: string, isEnabled: boolean): Promise<void> {
-  await iam.change(async (state) => {
+/** Returns up to `limit` writes that remove the keys, memberships and policies of a user. */
+function cleanupOf(change: IamChange, user: string, limit = Number.POSITIVE_INFINITY): (() => Promise<void>)[] {
+  const { state, options } = change;
+  const exists = state.identities.user.has(user);
+  const steps: (() => Promise<void>)[] = [];
+  for (const kind of ["service", "sts"] as const)
+    for (const key of state.keysOf(kind, user)) {
+      if (steps.length === limit) return steps;
+      if (exists || state.isOfBuiltinUser(key)) steps.push(() => change.dropIdentity(kind, key.accessKey));
+    }
+  for (const group of state.groupsOf(user)) steps.push(() => dropMembers(change, group, [user]));
+  if (state.mappings.user.has(user))
+    steps.push(() => change.putMapping("user", user, { policies: [], updatedNs: options.clock.nowNs() }));
+  return steps.slice(0, limit);
+}
+
+/** Returns the `userId` for a new key of a user or of root. Throws NoSuchUser. */
+export function userIdForKey({ state, options }: IamChange, parent: string): string | undefined {
+  if (parent === options.root.accessKey) return undefined;
+  const user = state.identities.user.get(parent);
+  if (user === undefined) throw new IamError("NoSuchUser", `Specified target user ${parent} does not exist`);
+  return user.userId ?? "";
+}
+
+export async function setUserStatus(iam: IamWriter, accessKey: string, isEnabled: boolean): Promise<void> {
+  await iam.change(async (change) => {
+    const { state } = change;
     const user = demandUser(iam, state, accessKey);
-    await iam.putIdentity("user", { ...user, isEnabled, updatedNs: iam.options.clock.nowNs() });
+    await change.putIdentity("user", { ...user, isEnabled, updatedNs: iam.options.clock.nowNs() });
   });
 }
 
 /** Adds members to a group, which is created if it does not exist. */
-export async function addMembers(iam: IamStore, group: string, members: readonly string[]): Promise<void> {
+export async function addMembers(iam: IamWriter, group: string, members: readonly string[]): Promise<void> {
   if (!isPlainName(group) || /[=,]/.test(group))
     throw new IamError("InvalidGroupName", "The group's name is empty or holds characters that a name cannot have.");
-  await iam.change(async (state) => {
+  await iam.change(async (change) => {
+    const { state } = change;
     for (const member of members) demandUser(iam, state, member);
     const known = state.groups.get(group);
     const all = [...new Set([...(known?.members ?? []), ...members])];
     const updatedNs = iam.options.clock.nowNs();
-    await iam.putGroup(group, { isEnabled: known?.isEnabled ?? true, members: all, updatedNs });
+    await change.putGroup(group, { isEnabled: known?.isEnabled ?? true, members: all, updatedNs });
   });
 }
 
 /** Removes members from a group. Without members, removes the group itself, which must be empty. */
-export async function removeMembers(iam: IamStore, group: string, members: readonly string[]): Promise<void> {
-  await iam.change(async (state) => {
+export async function removeMembers(iam: IamWriter, group: string, members: readonly string[]): Promise<void> {
+  await iam.change(async (change) => {
+    const { state } = change;
     for (const member of members) demandUser(iam, state, member);
     const known = demandGroup(state, group);
     if (members.length > 0) {
-      await dropMembers(iam, state, group, members);
+      await dropMembers(change, group, members);
       return;
     }
     if (known.members.length > 0) throw new IamError("GroupNotEmpty", "The specified group is not empty.");
-    await iam.putMapping("group", group, { policies: [], updatedNs: iam.options.clock.nowNs() });
-    await iam.putGroup(group, null);
+    await change.putMapping("group", group, { policies: [], updatedNs: iam.options.clock.nowNs() });
+    await change.putGroup(group, null);
   });
 }
 
-export async function setGroupStatus(iam: IamStore, group: string, isEnabled: boolean): Promise<void> {
-  await iam.change(async (state) => {
+export async function setGroupStatus(iam: IamWriter, group: string, isEnabled: boolean): Promise<void> {
+  await iam.change(async (change) => {
+    const { state } = change;
     const known = demandGroup(state, group);
-    await iam.putGroup(group, { ...known, isEnabled, updatedNs: iam.options.clock.nowNs() });
+    await change.putGroup(group, { ...known, isEnabled, updatedNs: iam.options.clock.nowNs() });
   });
 }
 
-async function dropMembers(iam: IamStore, state: IamState, group: string, gone: readonly string[]): Promise<void> {
-  const known = demandGroup(state, group);
-  const members = known.members.filter((member) => !gone.includes(member));
-  await iam.putGroup(group, { ...known, members, updatedNs: iam.options.clock.nowNs() });
+async function dropMembers(change: IamChange, group: string, gone: readonly string[]): Promise<void> {
+  const known = demandGroup(change.state, group);
+  const leaving = new Set(gone);
+  const members = known.members.filter((member) => !leaving.has(member));
+  await change.putGroup(group, { ...known, members, updatedNs: change.options.clock.nowNs() });
 }
 
 export function demandGroup(state: IamState, group: string): NonNullable<ReturnType<IamState["groups"]["get"]>> {
@@ -133,7 +178,7 @@ export function demandGroup(state: IamState, group: string): NonNullable<ReturnT
 }
 
 /** Returns a user. Throws for root, service accounts and sessions. */
-export function demandUser(iam: IamStore, state: IamState, accessKey: string): StoredIdentity {
+export function demandUser(iam: IamWriter, state: IamState, accessKey: string): StoredIdentity {
   demandNotRoot(iam, accessKey);
   const user = state.identities.user.get(accessKey);
   if (user !== undefined) return user;
@@ -142,7 +187,7 @@ export function demandUser(iam: IamStore, state: IamState, accessKey: string): S
   throw new IamError("NoSuchUser", "The specified user does not exist.");
 }
 
-function demandNotRoot(iam: IamStore, accessKey: string): void {
+function demandNotRoot(iam: IamWriter, accessKey: string): void {
   if (accessKey === iam.options.root.accessKey)
     throw new IamError("ActionNotAllowed", "The root user cannot be changed here.");
 }

@@ -6,7 +6,7 @@ import { type LockConfiguration, storedLockConfiguration } from "../bucket/objec
 import { placedTagging, taggingOf } from "../bucket/tagging.ts";
 import { NEVER_VERSIONED, storedVersioning, type Versioning } from "../bucket/versioning.ts";
 import { openTargets } from "./coding/sealed-targets.ts";
-import { bucketOf, type ObjectContext } from "./context/context.ts";
+import { bucketOf, type ObjectContext, settingsTarget } from "./context/context.ts";
 import { ObjectError } from "./context/errors.ts";
 import { checkBucketName } from "./context/names.ts";
 import type { BucketInfo } from "./context/types.ts";
@@ -78,7 +78,7 @@ export async function putVersioning(ctx: ObjectContext, name: string, versioning
       "A replication configuration is present on this bucket, versioning cannot be suspended.",
       { bucket: name },
     );
-  await ctx.buckets.setDocument(bucket, "versioning", storedVersioning(versioning));
+  await ctx.buckets.setDocument(settingsTarget(ctx, bucket), "versioning", storedVersioning(versioning));
 }
 
 /** Sets the object lock configuration. The bucket must be versioned. Object lock cannot be turned off again. */
@@ -97,7 +97,7 @@ export async function putLockConfiguration(
         bucket: name,
       },
     );
-  await ctx.buckets.setDocument(bucket, "objectLock", storedLockConfiguration(configuration));
+  await ctx.buckets.setDocument(settingsTarget(ctx, bucket), "objectLock", storedLockConfiguration(configuration));
 }
 
 /** Stores a document. An empty one removes it. */
@@ -109,7 +109,7 @@ export async function setBucketDocument(
 ): Promise<void> {
   const bucket = await bucketOf(ctx, name);
   const bytes = typeof document === "string" ? new TextEncoder().encode(document) : document;
-  await ctx.buckets.setDocument(bucket, which, bytes);
+  await ctx.buckets.setDocument(settingsTarget(ctx, bucket), which, bytes);
 }
 
 /** Returns the Tagging document, which is empty if the bucket has no tags. */
@@ -118,7 +118,7 @@ export async function bucketTagging(ctx: ObjectContext, name: string): Promise<U
 }
 export async function setBucketTagging(ctx: ObjectContext, name: string, document: Uint8Array): Promise<void> {
   const { tagging, own } = placedTagging(document);
-  await ctx.buckets.setDocument(await bucketOf(ctx, name), "tagging", tagging, own);
+  await ctx.buckets.setDocument(settingsTarget(ctx, await bucketOf(ctx, name)), "tagging", tagging, own);
 }
 
 export async function lifecycleOf(
@@ -144,7 +144,7 @@ export async function putLifecycle(
   const bucket = await bucketOf(ctx, name);
   const document = judge({ hasObjectLock: bucket.metadata.documents.objectLock.length > 0 });
   const own = new Map([["transitionMinimum", new TextEncoder().encode(transitionMinimum)] as const]);
-  await ctx.buckets.setDocument(bucket, "lifecycle", document, own);
+  await ctx.buckets.setDocument(settingsTarget(ctx, bucket), "lifecycle", document, own);
 }
 
 /**
@@ -162,7 +162,7 @@ export async function putReplication(
       "InvalidRequest",
       "Versioning must be 'Enabled' on the bucket to apply a replication configuration",
     );
-  await ctx.buckets.changeDocuments(bucket, async ({ metadata }) => ({
+  await ctx.buckets.changeDocuments(settingsTarget(ctx, bucket), async ({ metadata }) => ({
     replication: judge(await openTargets(ctx.transforms, name, metadata.documents)),
   }));
 }
@@ -171,7 +171,7 @@ export async function putReplication(
 export async function removeReplication(ctx: ObjectContext, name: string): Promise<void> {
   const none = new Uint8Array(0);
   const removed = { replication: none, targets: none, targetsMeta: none };
-  await ctx.buckets.changeDocuments(await bucketOf(ctx, name), () => Promise.resolve(removed));
+  await ctx.buckets.changeDocuments(settingsTarget(ctx, await bucketOf(ctx, name)), () => Promise.resolve(removed));
 }
 
 /** Returns a document that MinIO does not know. It is empty if the bucket has none. */
@@ -186,7 +186,7 @@ export async function setOwnDocument(
   which: OwnDocument,
   document: Uint8Array,
 ): Promise<void> {
-  await ctx.buckets.setOwnDocuments(await bucketOf(ctx, name), new Map([[which, document]]));
+  await ctx.buckets.setOwnDocuments(settingsTarget(ctx, await bucketOf(ctx, name)), new Map([[which, document]]));
 }
 
 /** Returns a document as it is stored. It is empty if the bucket has none. */

@@ -210,6 +210,7 @@ async function storePart(
     request.partNumber,
   );
   body.verify(content.digests);
+  if (request.by.permit?.isCurrent() === false) await request.by.permit.renew();
   const checksum = body.checksum();
   const etag = coding.etag(ctx, content.digests.md5);
   const stored = await ctx.store.putPart(state.ref, content.staged, {

@@ -1,6 +1,6 @@
 /**
- * VersionWrite is the only way to create, change or remove a version. It enforces the bucket's quota for all
- * operations. It returns a VersionChange for whoever must know about the change.
+ * VersionWrite is the only way to create, change or remove a version. It enforces the bucket's quota and the
+ * caller's present rights for all operations. It returns a VersionChange for whoever must know about the change.
  */
 import type { Bucket } from "../bucket/catalog.ts";
 import { QuorumError } from "../core/quorum-error.ts";
@@ -8,7 +8,7 @@ import type { CommitRequest, Committed, Remains, Store, StoredVersion, VersionLo
 import { noSuchBucket, type ObjectContext } from "./context/context.ts";
 import { expiryOfVersion, isExpired } from "./context/expiry.ts";
 import { NO_ROOM, type Room, takeRoom } from "./context/quota.ts";
-import type { Caller, ObjectTarget } from "./context/types.ts";
+import type { Caller, ObjectTarget, Permit } from "./context/types.ts";
 import { refuseIfInTier } from "./context/version-info.ts";
 
 /** A change of one version of a key. */
@@ -26,7 +26,7 @@ export interface VersionChange {
   readonly after: Committed;
 }
 
-/** A removal of the bucket may be in the way of a write so often. */
+/** A removal of the bucket, or a change of rights, may be in the way of a write so often. */
 const ATTEMPTS = 3;
 
 type Upload = Omit<Parameters<Store["completeUpload"]>[0], "signal">;
@@ -45,6 +45,30 @@ export function beginWrite(
   return room instanceof Promise
     ? room.then((taken) => new VersionWrite(ctx, bucket, target, taken))
     : new VersionWrite(ctx, bucket, target, room);
+}
+
+/** Something that the caller's rights depend on has changed while its write waited for the key's lock. */
+class PermitOutdated extends Error {}
+
+/**
+ * Returns a commit that is made only while the caller has the right to it. `commit` calls `guard` under the key's lock.
+ * The checks may read from drives, so they run outside of it, and the commit begins again after them.
+ */
+function withPermit<T>(permit: Permit | undefined, commit: (guard?: () => void) => Promise<T>): () => Promise<T> {
+  if (permit === undefined) return commit;
+  return async () => {
+    for (let attempt = 1; ; attempt++) {
+      if (!permit.isCurrent()) await permit.renew();
+      try {
+        return await commit(() => {
+          // Changes that concern others must not starve this write. A revoked key throws in any attempt.
+          if (!permit.isCurrent() && attempt < ATTEMPTS) throw new PermitOutdated();
+        });
+      } catch (error) {
+        if (!(error instanceof PermitOutdated)) throw error;
+      }
+    }
+  };
 }
 
 /** One change of one key. Changes that add no content are constructed directly, others by `beginWrite`. */
@@ -69,7 +93,7 @@ export class VersionWrite implements Disposable {
     let kind: VersionChange["kind"] = "put";
     let before: VersionChange["before"];
     this.room.committing();
-    const commit = (): Promise<Committed | null> =>
+    const commit = (guard?: () => void): Promise<Committed | null> =>
       this.ctx.store.commit({
         bucket,
         key,
@@ -77,6 +101,7 @@ export class VersionWrite implements Disposable {
         isPlainRemoval,
         signal: by.signal,
         decide: (current, versionOf) => {
+          guard?.();
           if (reads !== "none") before = current;
           const change = decide(reads === "latest" ? this.unlessExpired(current) : (before ?? null), versionOf);
           if (change === null) return null;
@@ -87,7 +112,8 @@ export class VersionWrite implements Disposable {
           return change;
         },
       });
-    const after = await commit().catch((error: unknown) => this.again(error, commit));
+    const permitted = withPermit(by.permit, commit);
+    const after = await permitted().catch((error: unknown) => this.again(error, permitted));
     return after === null ? null : { bucket: this.bucket, key, by, kind, before, after };
   }
 
@@ -96,18 +122,20 @@ export class VersionWrite implements Disposable {
     const { key, by } = this.target;
     let before: VersionChange["before"];
     this.room.committing();
-    const commit = (): Promise<Committed> =>
+    const commit = (guard?: () => void): Promise<Committed> =>
       this.ctx.store.completeUpload({
         ...upload,
         signal: by.signal,
         readsLatest: upload.readsLatest || this.ctx.hasTiers,
         check: (current, versionOf) => {
+          guard?.();
           if (upload.readsLatest) before = current;
           upload.check(this.unlessExpired(before ?? null), versionOf);
           this.protectTier(upload.versionId, current, versionOf);
         },
       });
-    const after = await commit().catch((error: unknown) => this.again(error, commit));
+    const permitted = withPermit(by.permit, commit);
+    const after = await permitted().catch((error: unknown) => this.again(error, permitted));
     return { bucket: this.bucket, key, by, kind: "put", before, after };
   }
 

@@ -17,7 +17,7 @@ import { type AuthOptions, authenticate, forAnyRegion, type Identity } from "./a
 import type { Call, PostedForm } from "./call/call.ts";
 import { withoutLeadingSlashes } from "./call/headers.ts";
 import type { Operation, Target } from "./call/operation.ts";
-import { type CallMeans, RequestCall } from "./call/request-call.ts";
+import { type CallFacts, type CallMeans, RequestCall } from "./call/request-call.ts";
 import { corsHeaders, preflight } from "./operations/cors.ts";
 import { validatorHeaders } from "./operations/object-operations.ts";
 import { asPut } from "./operations/post-object.ts";
@@ -157,10 +157,10 @@ class S3Surface implements Surface {
     demandStreamingFits(operation, identity);
     if (operation === null) throw noOperation(found, request.method, target, query);
     const facts = { response, place: this.place, query, identity, form, requestId: served.id, commonHeaders };
-    let call = new RequestCall(options, form?.request ?? request, facts);
+    let call = callOf(operation, options, form?.request ?? request, facts);
     if (!isAdmitted(operation, call)) {
       const objects = await admit(operation, call);
-      if (objects !== call.objects) call = new RequestCall({ ...options, objects }, request, facts);
+      if (objects !== call.objects) call = callOf(operation, { ...options, objects }, request, facts);
     }
     this.handled = call;
     const answer = await operation.run(call);
@@ -204,6 +204,13 @@ class S3Surface implements Surface {
  */
 function readsLateErrors({ headers }: HttpRequest): boolean {
   return !/minio/i.test(headers.get("user-agent") ?? "");
+}
+
+/** Makes a call that is authorized again at its change, unless it is root's. */
+function callOf(operation: Operation, means: CallMeans, request: HttpRequest, facts: CallFacts): RequestCall {
+  const call = new RequestCall(means, request, facts);
+  if (facts.identity.principal.kind !== "root") call.remember(() => authorize(operation, call));
+  return call;
 }
 
 /** Reads a form up to its file, because its signature is one of the fields. Throws NoSuchBucket before that. */

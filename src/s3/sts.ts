@@ -4,6 +4,8 @@
 import { messageOf } from "../core/message-of.ts";
 import type { StoredIdentity } from "../iam/documents.ts";
 import { IamError, type IamErrorCode } from "../iam/iam-error.ts";
+import type { FoundIdentity } from "../iam/principal.ts";
+import { clientTokenOf } from "../iam/session-token.ts";
 import {
   assumeRole,
   assumeRoleWithCertificate,
@@ -138,7 +140,7 @@ async function run(
   options: StsOptions,
   named: (action: string) => void,
 ): Promise<{ readonly action: string; readonly result: readonly (XmlNode | null)[] }> {
-  const body = await wholeBody(request, BODY_BYTES_MAX);
+  const body = await wholeBody(request, BODY_BYTES_MAX, options.auth.nowMs);
   const form = new Map([...formOf(Buffer.from(body).toString("latin1")), ...parseQuery(request.rawQuery)]);
   const version = form.get("Version") ?? "";
   if (version !== VERSION)
@@ -216,7 +218,7 @@ async function runAction(action: string, call: StsCall): Promise<readonly (XmlNo
  * Returns who signed the request. The signature is checked against the hash of the body that arrived, because clients
  * need not send `x-amz-content-sha256`.
  */
-function signer({ request, body, options }: StsCall): ReturnType<typeof authenticate>["principal"] {
+function signer({ request, body, options }: StsCall): FoundIdentity {
   const sha256 = new Bun.CryptoHasher("sha256").update(body).digest("hex");
   const given = request.headers.get("x-amz-content-sha256");
   if (given !== undefined && given.toLowerCase() !== sha256)
@@ -237,7 +239,9 @@ function signer({ request, body, options }: StsCall): ReturnType<typeof authenti
       return request.signal;
     },
   };
-  return authenticate(hashed, parseQuery(rawQuery), { ...forAnyRegion(options.auth), isSts: true }).principal;
+  const { found } = authenticate(hashed, parseQuery(rawQuery), { ...forAnyRegion(options.auth), isSts: true });
+  if (found === null) throw new StsError("AccessDenied", "Access Denied");
+  return found;
 }
 
 function credentialsOf(identity: StoredIdentity): XmlNode {
@@ -247,7 +251,7 @@ function credentialsOf(identity: StoredIdentity): XmlNode {
       ["AccessKeyId", identity.accessKey],
       ["SecretAccessKey", identity.secretKey],
       ["Expiration", new Date(Number((identity.expiresNs ?? 0n) / 1_000_000n)).toISOString().replace(/\.000Z$/, "Z")],
-      ["SessionToken", identity.sessionToken],
+      ["SessionToken", clientTokenOf(identity)],
     ],
   ];
 }

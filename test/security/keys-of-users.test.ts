@@ -8,10 +8,12 @@ import { ChangeRegister } from "../../src/erasure/pools/change-register.ts";
 import { ConfigDocuments, type SystemDocuments } from "../../src/iam/config-documents.ts";
 import { ConfigSeal } from "../../src/iam/config-seal.ts";
 import type { StoredIdentity } from "../../src/iam/documents.ts";
-import { IamStore, IDENTITIES_MAX, KEYS_OF_USER_MAX } from "../../src/iam/iam-store.ts";
+import { IDENTITIES_MAX, KEYS_OF_USER_MAX } from "../../src/iam/iam-change.ts";
+import { IamStore } from "../../src/iam/iam-store.ts";
 import { PasswordEnvelope } from "../../src/iam/password-envelope.ts";
 import { addServiceAccount } from "../../src/iam/service-accounts.ts";
 import { addSession } from "../../src/iam/sessions.ts";
+import { putUser } from "../../src/iam/users.ts";
 import { realClock } from "../../src/sys/clock.ts";
 import { realRng } from "../../src/sys/rng.ts";
 
@@ -100,6 +102,7 @@ test("when all temporary keys are taken, root and others get theirs from who has
 
 test("a user has so many access keys, which are for good, and no more; root and others have theirs", async () => {
   const { iam } = await openIam();
+  for (const user of ["mallory", "anna"]) await putUser(iam, user, { secretKey: "user-secret" });
   fill(iam, "service", "mallory", KEYS_OF_USER_MAX.service);
   fill(iam, "service", "root", KEYS_OF_USER_MAX.service);
   const of = (parent: string): Promise<StoredIdentity> => {

@@ -19,7 +19,7 @@ import type { Pools } from "./pools.ts";
 
 const PATH = "config/.sherd-changes";
 const COPIES_MAX = 3;
-const PATHS_MAX = 100;
+const PATHS_MAX = 500;
 const LOOK_MS = 2_000;
 const GOOD_MS = 5_000;
 const NOTHING = new Uint8Array(0);
@@ -80,6 +80,8 @@ export class ChangeRegister {
   private readonly readers: ChangeReader[] = [];
   private readonly copies: readonly Copy[];
   private goodUntilMs = 0;
+  /** Until then, a node that has not confirmed a revocation of this node may still serve from its memory. */
+  private revokedFromMs = 0;
   private readonly looks = new SharedRuns(() => this.lookNow());
   private lookingByItself: Promise<void> = Promise.resolve();
   private cancelTimer: (() => void) | null = null;
@@ -144,8 +146,9 @@ export class ChangeRegister {
   /**
    * Notes documents that this node has changed, and lets the other nodes take them in. The memories of this node must
    * know them already. Throws QuorumError if they cannot be noted. That is tried again with each look.
+   * `revokes`: somebody may have lost a right, so the client's answer has to wait for `awaitRevocations`.
    */
-  async announce(paths: Iterable<string>): Promise<void> {
+  async announce(paths: Iterable<string>, revokes = false): Promise<void> {
     if (this.isAlone) return;
     const changed = [...paths];
     if (changed.length === 0) return;
@@ -155,10 +158,23 @@ export class ChangeRegister {
     const written = [...visits.keys()].filter((copy) => visits[copy]?.added !== null);
     const failure = visits.find(({ added }) => added === null)?.error;
     if (written.length === 0) throw failure;
+    const notedMs = this.options.clock.elapsedMs();
     // A node that does not answer learns it when it looks by itself, if a majority of the copies has it.
     const answers = await Promise.all(this.options.peers.others.map((peer) => peer.ask(PEER_TOPIC.changes, NOTHING)));
     const allKnow = answers.every((answer) => answer.ok && written.some((copy) => answer.value[copy] === 1));
     if (2 * written.length <= visits.length && !allKnow) throw failure;
+    if (revokes && !allKnow) this.revokedFromMs = Math.max(this.revokedFromMs, notedMs + GOOD_MS);
+  }
+
+  /**
+   * Resolves when the revocations announced so far hold on every node. A node that did not confirm one may be frozen or
+   * cut off from this one only. Its last look that missed the change began before the change was noted, so GOOD_MS
+   * later it has either read the change or stopped serving from memory.
+   */
+  async awaitRevocations(): Promise<void> {
+    const { clock } = this.options;
+    const leftMs = this.revokedFromMs - clock.elapsedMs();
+    if (leftMs > 0) await clock.sleep(Math.ceil(leftMs));
   }
 
   /**

@@ -1,7 +1,7 @@
 /**
  * ObjectContext has what all operations of the object layer need. The server has one, built in node/server.ts.
  */
-import type { Bucket, Buckets } from "../../bucket/catalog.ts";
+import type { Bucket, Buckets, SettingsTarget } from "../../bucket/catalog.ts";
 import type { Codec } from "../../codec/native.ts";
 import type { Locks } from "../../core/locks.ts";
 import type { Store } from "../../erasure/read/store.ts";
@@ -29,6 +29,13 @@ export interface ObjectContext {
   readonly quotas: QuotaLedger;
   /** The checksum algorithm for uploads without a checksum. null if they get none. */
   readonly defaultChecksum: ChecksumName | null;
+  /** Only in the context of one request: checks its rights inside of a change of a bucket's settings. */
+  readonly confirm?: SettingsTarget["confirm"];
+}
+
+/** Returns a bucket as the target of a change that is made for the request of this context. */
+export function settingsTarget(ctx: ObjectContext, { name }: Pick<Bucket, "name">): SettingsTarget {
+  return { name, confirm: ctx.confirm };
 }
 
 /** Returns the bucket. Throws NoSuchBucket. */

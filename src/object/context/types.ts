@@ -136,6 +136,16 @@ export interface Caller {
   /** null for anonymous callers. */
   readonly accessKey: string | null;
   readonly signal: Cancellation;
+  /** Absent if the caller cannot lose its rights: root, and the server itself. */
+  readonly permit?: Permit | undefined;
+}
+
+/** The rights by which a request was admitted. They are checked again when its change is made. */
+export interface Permit {
+  /** Whether nothing that the rights depend on has changed since they were checked. Throws if the key was revoked. */
+  isCurrent(): boolean;
+  /** Checks the rights against the present state. Throws if the caller has lost them. */
+  renew(): Promise<void>;
 }
 
 export interface ObjectTarget {

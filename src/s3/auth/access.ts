@@ -56,11 +56,21 @@ interface Subject {
 }
 
 export class Access {
+  /** Whether a decision depended on the tags or the ACL of a version. */
+  hasReadVersion = false;
+
   constructor(
     private readonly facts: AccessFacts,
     readonly principal: Principal,
     readonly values: RequestValues,
+    /** Counts in place of the cached bucket of this name. */
+    private readonly stored: Bucket | null = null,
   ) {}
+
+  /** Returns the bucket as the decisions see it. */
+  bucket(name: string): Promise<Bucket | null> {
+    return this.stored?.name === name ? Promise.resolve(this.stored) : this.facts.bucket(name);
+  }
 
   /** Throws AccessDenied, or NoSuchBucket to an anonymous caller if the bucket does not exist. */
   async demand(wanted: Wanted): Promise<void> {
@@ -76,7 +86,7 @@ export class Access {
     const { principal } = this;
     if (this.mayEverything) return true;
     const isThere = wanted.bucket !== "" && wanted.isNew !== true;
-    const bucket = isThere ? (wanted.settings ?? (await this.facts.bucket(wanted.bucket))) : null;
+    const bucket = isThere ? (wanted.settings ?? (await this.bucket(wanted.bucket))) : null;
     if (isThere && bucket === null && principal.kind === "anonymous")
       throw new ObjectError("NoSuchBucket", "The specified bucket does not exist", { bucket: wanted.bucket });
     const subject = await this.subjectOf(wanted, bucket);
@@ -92,7 +102,7 @@ export class Access {
   async mayBeAllowed(anyOf: Wanted["anyOf"], bucket: string): Promise<boolean> {
     if (this.principal.kind !== "anonymous") return true;
     if (await this.may({ anyOf, bucket, key: "" })) return true; // granted by an ACL
-    const found = await this.facts.bucket(bucket);
+    const found = await this.bucket(bucket);
     return found !== null && this.facts.policyOf(found).some((policy) => allowsSome(policy, anyOf));
   }
 
@@ -115,7 +125,7 @@ export class Access {
   }
   /** Whether a policy that applies here uses condition keys with this prefix, for example "s3:object-lock-". */
   async asksFor(keyPrefix: string, bucketName: string): Promise<boolean> {
-    const bucket = await this.facts.bucket(bucketName);
+    const bucket = await this.bucket(bucketName);
     return this.judges(bucket === null ? [] : this.facts.policyOf(bucket)).some((policy) => policy.needs(keyPrefix));
   }
   /** Returns the version's tags, URL-encoded. "" means that there are none. */
@@ -127,7 +137,7 @@ export class Access {
   }
   /** Returns the canonical id of a bucket's owner, or null if there is no such bucket. */
   async ownerOf(name: string): Promise<string | null> {
-    const bucket = await this.facts.bucket(name);
+    const bucket = await this.bucket(name);
     return bucket === null ? null : this.settings(bucket).owner;
   }
   /** Whether ListBuckets counts a bucket as the caller's own. Null: its settings, and so its owner, are unknown. */
@@ -167,7 +177,9 @@ export class Access {
     const isOfObject =
       wanted.key !== "" && wanted.isForOwner !== true && wanted.anyOf.some((action) => OBJECT_PERMISSIONS.has(action));
     const needsTags = wanted.key !== "" && this.judges(attached).some((p) => p.needs(EXISTING_TAGS));
-    const version = needsTags || (hasLists && isOfObject) ? await facts.version(wanted, settings.owner) : null;
+    const needsVersion = needsTags || (hasLists && isOfObject);
+    this.hasReadVersion ||= needsVersion;
+    const version = needsVersion ? await facts.version(wanted, settings.owner) : null;
     const acl = !hasLists ? null : isOfObject ? (version?.acl ?? null) : settings.acl;
     return {
       settings,

@@ -64,7 +64,10 @@ export interface ChunkSigner {
 }
 export type AuthType = "" | "REST-HEADER" | "REST-QUERY-STRING" | "POST";
 export interface Identity {
+  /** The caller when the head arrived. `call.access` has the present one. */
   readonly principal: Principal;
+  /** The key that signed the request. Null for anonymous requests. */
+  readonly found: FoundIdentity | null;
   /** How the request was signed, or "" if it was not. */
   readonly authType: AuthType;
   /** "AWS4-HMAC-SHA256", "AWS" (version 2) or "" if unsigned. */
@@ -109,7 +112,7 @@ function unsupportedScheme(authorization: string): WireError {
 
 function anonymousIdentity(request: HttpRequest, query: Query): Identity {
   if (sessionTokenOf(request, query) !== undefined) throw new WireError("AccessDenied", "Access Denied");
-  const facts = { principal: ANONYMOUS, authType: "", signatureVersion: "", signedAtMs: null } as const;
+  const facts = { principal: ANONYMOUS, found: null, authType: "", signatureVersion: "", signedAtMs: null } as const;
   return { ...facts, accessKey: null, isPresigned: false, payload: anonymousPayload(request) };
 }
 
@@ -157,6 +160,7 @@ function authenticateHeader(request: HttpRequest, query: Query, authorization: s
   demandSessionToken(found, sessionTokenOf(request, query));
   return {
     principal: found.principal,
+    found,
     authType: "REST-HEADER",
     signatureVersion: "AWS4-HMAC-SHA256",
     signedAtMs: date.ms,
@@ -277,6 +281,7 @@ function authenticatePresigned(request: HttpRequest, query: Query, options: Auth
   demandSessionToken(found, sessionTokenOf(request, query));
   return {
     principal: found.principal,
+    found,
     authType: "REST-QUERY-STRING",
     signatureVersion: "AWS4-HMAC-SHA256",
     signedAtMs: dateMs,
@@ -319,6 +324,7 @@ function authenticateV2(request: HttpRequest, query: Query, options: AuthOptions
   if (isSignedStream(hash)) throw new WireError("XAmzContentSHA256Mismatch", "Signed chunks need Signature Version 4.");
   return {
     principal: found.principal,
+    found,
     authType: isPresigned ? "REST-QUERY-STRING" : "REST-HEADER",
     signatureVersion: "AWS",
     signedAtMs: date.signedAtMs,
@@ -376,7 +382,7 @@ export function authenticateForm(fields: Fields, options: AuthOptions): Identity
   if (policy === undefined) {
     for (const name of ["awsaccesskeyid", "signature", "x-amz-signature", "x-amz-credential", "x-amz-security-token"])
       if (fields.has(name)) fieldOf(fields, "policy");
-    const facts = { principal: ANONYMOUS, authType: "", signatureVersion: "", signedAtMs: null } as const;
+    const facts = { principal: ANONYMOUS, found: null, authType: "", signatureVersion: "", signedAtMs: null } as const;
     return { ...facts, accessKey: null, isPresigned: false, payload: FORM_PAYLOAD };
   }
   const isV4 = fields.has("x-amz-signature") || fields.has("x-amz-credential");
@@ -386,6 +392,7 @@ export function authenticateForm(fields: Fields, options: AuthOptions): Identity
   demandSessionToken(found, fields.get("x-amz-security-token"));
   return {
     principal: found.principal,
+    found,
     authType: "POST",
     signatureVersion: isV4 ? "AWS4-HMAC-SHA256" : "AWS",
     signedAtMs,

@@ -57,6 +57,11 @@ export class RequestValues implements ConditionValues {
     return this.again({ ...this.facts, query: new Map([["prefix", prefix]]) });
   }
 
+  /** Returns values for the same request, whose caller's groups or claims may have changed. */
+  withPrincipal(principal: Principal): RequestValues {
+    return this.again({ ...this.facts, identity: { ...this.facts.identity, principal } });
+  }
+
   private again(facts: RequestFacts): RequestValues {
     const values = new RequestValues(facts);
     values.existingTags = this.existingTags;

@@ -2,10 +2,11 @@
  * Authenticates requests to the admin API, which are signed like S3 requests. Only signatures in headers that cover the
  * hash of the body are accepted. Throws WireError. Source: docs/admin.md §1.
  */
+import type { ByteSource } from "../../core/byte-stream.ts";
 import type { Cancellation } from "../../core/cancellation.ts";
 import { readText } from "../../core/read-whole.ts";
 import type { ConditionValues } from "../../iam/policy-text.ts";
-import type { Principal } from "../../iam/principal.ts";
+import type { FoundIdentity, Principal } from "../../iam/principal.ts";
 import type { HttpRequest } from "../../sys/http.ts";
 import { demandShortHeaders } from "../wire/header-bound.ts";
 import { parseQuery } from "../wire/query.ts";
@@ -13,15 +14,19 @@ import { WireError } from "../wire/wire-error.ts";
 import { type AuthOptions, authenticate, forAnyRegion } from "./authenticate.ts";
 import { RequestValues } from "./request-values.ts";
 
+/** Time for a whole body. Large imports get more, as long as they arrive at 64 KB/s. */
+const BODY_MS = 60_000;
+const BYTES_PER_MS_MIN = 64;
+
 export interface SignedCall {
-  readonly principal: Principal;
-  readonly secretKey: string;
+  /** The key that signed the request, as it was when the head arrived. */
+  readonly signer: FoundIdentity;
   /** Address of the client. */
   readonly address: string;
   /** Decoded, in the order of the URL. */
   readonly query: readonly (readonly [string, string])[];
-  /** Values for the conditions of policies. */
-  readonly values: ConditionValues;
+  /** Returns the values for the conditions of policies, for the caller as it is now. */
+  valuesFor(principal: Principal): ConditionValues;
   readonly signal: Cancellation;
   /** Reads the whole body. Throws if it is longer than `bytesMax` or if its hash is not the signed one. */
   body(bytesMax: number): Promise<Uint8Array>;
@@ -32,8 +37,7 @@ export function signedCall(request: HttpRequest, options: AuthOptions): SignedCa
   demandShortHeaders(request.headers);
   const query = parseQuery(request.rawQuery);
   const identity = authenticate(request, query, forAnyRegion(options)); // madmin signs for the region ""
-  const { accessKey, payload, principal } = identity;
-  const found = accessKey === null ? null : options.identities.find(accessKey);
+  const { payload, found } = identity;
   if (found === null || identity.isPresigned) throw new WireError("AccessDenied", "Access Denied");
   if (payload.kind !== "plain" || payload.sha256 === null)
     throw new WireError("XAmzContentSHA256Mismatch", "The SHA-256 of the body must be signed here.");
@@ -42,14 +46,14 @@ export function signedCall(request: HttpRequest, options: AuthOptions): SignedCa
   const named = new Map(query);
   const parameter = (name: string): string | undefined => request.headers.get(name);
   return {
-    principal,
-    secretKey: found.secretKey,
+    signer: found,
     address: request.remoteAddress,
     signal: request.signal,
     query,
-    values: new RequestValues({ request, query: named, identity, region, nowMs, parameter }),
+    valuesFor: (principal) =>
+      new RequestValues({ request, query: named, identity: { ...identity, principal }, region, nowMs, parameter }),
     async body(bytesMax) {
-      const body = await wholeBody(request, bytesMax);
+      const body = await wholeBody(request, bytesMax, nowMs);
       if (new Bun.CryptoHasher("sha256").update(body).digest("hex") !== sha256)
         throw new WireError(
           "XAmzContentSHA256Mismatch",
@@ -60,9 +64,23 @@ export function signedCall(request: HttpRequest, options: AuthOptions): SignedCa
   };
 }
 
-/** Reads a whole body without verifying its hash. Throws EntityTooLarge. */
-export async function wholeBody(request: HttpRequest, bytesMax: number): Promise<Uint8Array> {
-  const body = await readText(request.body, bytesMax, request.signal);
+/**
+ * Reads a whole body without verifying its hash. Throws EntityTooLarge, and RequestTimeout for a piece that arrives
+ * after BODY_MS. The HTTP server limits the time between two pieces.
+ */
+export async function wholeBody(request: HttpRequest, bytesMax: number, nowMs: () => number): Promise<Uint8Array> {
+  const startedMs = nowMs();
+  let bytes = 0;
+  const limited: ByteSource = {
+    async next() {
+      const piece = await request.body.next();
+      bytes += piece?.length ?? 0;
+      if (nowMs() - startedMs > BODY_MS + bytes / BYTES_PER_MS_MIN)
+        throw new WireError("RequestTimeout", "The body took too long to arrive.");
+      return piece;
+    },
+  };
+  const body = await readText(limited, bytesMax, request.signal);
   if (body === null) throw new WireError("EntityTooLarge", `The body has more than ${bytesMax} bytes.`);
   return new Uint8Array(body);
 }

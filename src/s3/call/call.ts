@@ -9,6 +9,7 @@ import type { Caller, Digests } from "../../object/context/types.ts";
 import type { Header, HeaderList, HttpRequest, HttpResponder } from "../../sys/http.ts";
 import type { Access } from "../auth/access.ts";
 import type { Identity } from "../auth/authenticate.ts";
+import type { Check } from "../auth/request-permit.ts";
 import type { EarlyResponse } from "./early-response.ts";
 import type { RawBody } from "./request-body.ts";
 
@@ -22,6 +23,12 @@ export interface Call extends Caller {
   readonly identity: Identity;
   /** Decides what the caller may do. */
   readonly access: Access;
+  /** Runs a check of the caller's rights now, and again when the change is made. One name is kept once. */
+  require(check: Check, name?: string): Promise<void>;
+  /** For one of several keys of a request: runs the check, and returns a caller whose change depends on it alone. */
+  callerFor(check: Check): Promise<Caller>;
+  /** Notes that a streamed body has ended. The object may have got other tags or grants meanwhile. */
+  bodyEnded(): void;
   readonly objects: ObjectContext;
   readonly codec: Codec;
   /** The form of a PostObject request, otherwise null. */

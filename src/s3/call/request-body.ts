@@ -59,10 +59,12 @@ class CheckedBody implements ObjectBody {
   private value: string | null;
 
   constructor(
-    { request, identity: { payload } }: Call,
+    private readonly call: Call,
     private readonly declared: Declared | null,
     private readonly raw: RawBody,
   ) {
+    const { request } = call;
+    const { payload } = call.identity;
     this.md5 = contentMd5(request.headers.get("content-md5"));
     this.sha256 = payload.kind === "plain" ? payload.sha256 : null;
     this.value = declared?.value ?? null;
@@ -88,6 +90,7 @@ class CheckedBody implements ObjectBody {
 
   verify(digests: Digests): void {
     const { declared, md5, sha256, raw } = this;
+    this.call.bodyEnded();
     const computedSha256 = sha256 === null ? null : digests.sha256.toHex();
     if (computedSha256 !== sha256)
       throw new WireError(
@@ -275,12 +278,11 @@ class ExactBody implements RawBody {
 }
 
 /** Throws if the request has a body although the operation takes none. The client probably meant another operation. */
-export async function refuseBody({ request }: Call): Promise<void> {
+export async function refuseBody({ request, permit }: Call): Promise<void> {
   const length = request.headers.get("content-length");
-  const isEmpty =
-    length === undefined && request.headers.has("transfer-encoding")
-      ? (await request.body.next()) === null
-      : (length ?? "0") === "0";
+  const isChunked = length === undefined && request.headers.has("transfer-encoding");
+  const isEmpty = isChunked ? (await request.body.next()) === null : (length ?? "0") === "0";
+  if (isChunked) await permit?.renew(); // the end of an empty body can be held back, too
   if (!isEmpty)
     throw new WireError(
       "InvalidRequest",
@@ -290,7 +292,7 @@ export async function refuseBody({ request }: Call): Promise<void> {
 
 /**
  * Reads and verifies a whole body. With `checksumOf` "object", `x-amz-checksum-*` headers describe an object instead of
- * the body and are not compared.
+ * the body and are not compared. Throws AccessDenied if the caller has lost its rights while the body arrived.
  */
 export async function readDocument(
   call: Call,
@@ -301,6 +303,7 @@ export async function readDocument(
   const document = body.sizeBytes > bytesMax ? null : await readText(body, body.sizeBytes, call.signal);
   if (document === null) throw new WireError("MaxMessageLengthExceeded", S3_ERRORS.MaxMessageLengthExceeded.message);
   body.verify(call.digest(document, body.digests));
+  await call.permit?.renew();
   return document;
 }
 

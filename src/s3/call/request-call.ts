@@ -2,15 +2,18 @@
  * RequestCall implements Call. It creates `access` and similar objects on demand, because many operations do not need
  * them.
  */
+import type { Bucket, Buckets } from "../../bucket/catalog.ts";
 import { Digest } from "../../codec/checksum.ts";
 import type { Codec } from "../../codec/native.ts";
 import type { Cancellation } from "../../core/cancellation.ts";
+import { findAgain, type Principal } from "../../iam/principal.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
-import type { Digests } from "../../object/context/types.ts";
+import type { Caller, Digests } from "../../object/context/types.ts";
 import type { HeaderList, HttpRequest, HttpResponder } from "../../sys/http.ts";
-import { Access } from "../auth/access.ts";
+import { Access, denied } from "../auth/access.ts";
 import type { AccessFacts } from "../auth/access-facts.ts";
 import type { AuthOptions, Identity } from "../auth/authenticate.ts";
+import { type Check, type PermitDeps, RequestPermit } from "../auth/request-permit.ts";
 import { RequestValues } from "../auth/request-values.ts";
 import { type Call, type HeaderValues, type PostedForm, reply } from "./call.ts";
 import { EarlyResponse } from "./early-response.ts";
@@ -36,7 +39,7 @@ export interface CallFacts {
   readonly commonHeaders: HeaderList;
 }
 
-export class RequestCall implements Call {
+export class RequestCall implements Call, PermitDeps {
   readonly response: HttpResponder;
   readonly bucket: string;
   readonly key: string;
@@ -45,6 +48,7 @@ export class RequestCall implements Call {
   readonly form: PostedForm | null;
   readonly requestId: string;
   readonly commonHeaders: HeaderList;
+  readonly objects: ObjectContext;
   earlyResponse: EarlyResponse | null = null;
   /**
    * Parameters of a presigned URL by their lower-case names. null if the request is not presigned, because then only
@@ -52,6 +56,7 @@ export class RequestCall implements Call {
    */
   private readonly hoisted: ReadonlyMap<string, string> | null;
   private knownAccess: Access | null = null;
+  permit: RequestPermit | undefined = undefined;
 
   constructor(
     private readonly means: CallMeans,
@@ -66,11 +71,9 @@ export class RequestCall implements Call {
     this.form = facts.form;
     this.requestId = facts.requestId;
     this.commonHeaders = facts.commonHeaders;
+    this.objects =
+      this.key === "" ? { ...means.objects, confirm: (stored) => this.permit?.renew(stored) } : means.objects;
     this.hoisted = facts.identity.isPresigned ? withLowerNames(facts.query) : null;
-  }
-
-  get objects(): ObjectContext {
-    return this.means.objects;
   }
 
   get accessKey(): string | null {
@@ -88,6 +91,51 @@ export class RequestCall implements Call {
   get access(): Access {
     this.knownAccess ??= new Access(this.means.access, this.identity.principal, this.values());
     return this.knownAccess;
+  }
+
+  // ---- rights at the time of the change
+
+  /** Notes a check that has to hold when the change is made. The caller runs it for the first time. */
+  remember(check: Check, name?: string): void {
+    this.permit ??= new RequestPermit(this, this.knownAccess?.principal ?? this.identity.principal);
+    this.permit.add(check, name);
+  }
+
+  async require(check: Check, name?: string): Promise<void> {
+    this.remember(check, name);
+    await check();
+  }
+
+  async callerFor(check: Check): Promise<Caller> {
+    if (this.identity.principal.kind === "root") return this;
+    const principal = this.presentPrincipal();
+    const permit = new RequestPermit(this, principal);
+    permit.add(check);
+    this.judgeAs(principal, null);
+    await check();
+    return { accessKey: this.accessKey, signal: this.signal, permit };
+  }
+
+  bodyEnded(): void {
+    if (this.knownAccess?.hasReadVersion === true) this.permit?.expire();
+  }
+
+  get buckets(): Buckets {
+    return this.means.objects.buckets;
+  }
+
+  presentPrincipal(): Principal {
+    const { found, principal } = this.identity;
+    if (found === null) return principal;
+    const present = findAgain(this.means.auth.identities, found);
+    if (present === null) throw denied();
+    return present.principal;
+  }
+
+  judgeAs(principal: Principal, stored: Bucket | null): void {
+    const { values, principal: before } = this.access;
+    const present = principal === before ? values : values.withPrincipal(principal);
+    this.knownAccess = new Access(this.means.access, principal, present, stored);
   }
 
   private values(): RequestValues {

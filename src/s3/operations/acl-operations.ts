@@ -19,12 +19,12 @@ import type { Bucket } from "../../bucket/catalog.ts";
 import type { OwnDocument } from "../../bucket/metadata-format.ts";
 import { ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
 import { getObjectAcl as readAcl, storedAcl, putObjectAcl as writeAcl } from "../../object/acl.ts";
-import { bucketOf, knownBucket } from "../../object/context/context.ts";
-import { denied } from "../auth/access.ts";
+import { bucketOf, knownBucket, settingsTarget } from "../../object/context/context.ts";
 import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
 import { versionIdFrom } from "../call/headers.ts";
 import { readDocument } from "../call/request-body.ts";
 import { type AclOwners, aclDocument, aclFromDocument, aclFromHeaders } from "../rights/acl-document.ts";
+import { demandNotBlocked } from "../rights/authorize.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { ownershipFrom } from "./public-access.ts";
@@ -58,8 +58,12 @@ export async function putBucketAcl(call: Call): Promise<Reply> {
   const { bucket, settings, hasLists } = await bucketFound(call);
   const { owner } = settings;
   const acl = await aclAsked(call, { owner, bucketOwner: owner });
-  demandAccepted(acl, { settings, hasLists });
-  if (hasLists) await call.objects.buckets.setOwnDocuments(bucket, new Map([["acl", bucketAclDocument(acl)]]));
+  await demandAccepted(call, acl, { settings, hasLists });
+  if (hasLists)
+    await call.objects.buckets.setOwnDocuments(
+      settingsTarget(call.objects, bucket),
+      new Map([["acl", bucketAclDocument(acl)]]),
+    );
   return reply(200);
 }
 
@@ -93,7 +97,7 @@ export async function putObjectAcl(call: Call): Promise<Reply> {
   const { acl: current } = await readAcl(call.objects, asked, settings.owner, true);
   const owner = hasLists ? call.access.accountOf(current.owner) : settings.owner;
   const acl = await aclAsked(call, { owner, bucketOwner: settings.owner });
-  demandAccepted(acl, { settings, hasLists });
+  await demandAccepted(call, acl, { settings, hasLists });
   if (!hasLists) return reply(200);
   const { versionId } = await writeAcl(call.objects, asked, {
     bucketOwner: settings.owner,
@@ -124,13 +128,9 @@ async function aclAsked(call: Call, owners: AclOwners): Promise<Acl> {
  * Throws if the bucket does not accept the ACL. In a bucket without ACLs a private one is accepted, unless the bucket
  * itself turned ACLs off.
  */
-function demandAccepted(acl: Acl, { settings, hasLists }: { settings: AccessSettings; hasLists: boolean }): void {
+async function demandAccepted(call: Call, acl: Acl, { settings, hasLists }: Omit<Found, "bucket">): Promise<void> {
   if (!hasLists && (!isPrivate(acl) || settings.ownership !== null)) throw notSupported();
-  demandNotBlocked(acl, settings);
-}
-
-function demandNotBlocked(acl: Acl, { block }: AccessSettings): void {
-  if (block?.BlockPublicAcls === true && isPublic(acl)) throw denied();
+  if (isPublic(acl)) await demandNotBlocked(call, "BlockPublicAcls");
 }
 
 function notSupported(): WireError {
@@ -183,7 +183,7 @@ export async function aclOfNewVersion(call: Call): Promise<ReadonlyMap<string, U
     call.access.ownershipOf(settings) === "BucketOwnerPreferred" && canned === "bucket-owner-full-control";
   const owner = !hasLists || isGiven ? bucketOwner : account === "" ? ANONYMOUS_ID : account;
   const asked = aclFromHeaders(call, accounts, { owner, bucketOwner });
-  if (asked !== null) demandNotBlocked(asked, settings);
+  if (asked !== null && isPublic(asked)) await demandNotBlocked(call, "BlockPublicAcls");
   if (!hasLists) {
     if (asked !== null) demandHarmless(asked, canned, { settings, call });
     return NO_ENTRIES;

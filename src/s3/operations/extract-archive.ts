@@ -88,7 +88,7 @@ async function extractAll(call: Call, archive: TarReader, options: Options): Pro
 async function store(call: Call, member: TarMember, options: Options): Promise<void> {
   const key = keyOf(member, options.prefix);
   checkKey(key);
-  await call.access.demand(onObject("s3:PutObject", call.bucket, key));
+  const by = await call.callerFor(() => call.access.demand(onObject("s3:PutObject", call.bucket, key)));
   const fields = new Map(
     [...member.records]
       .filter(([name]) => name.startsWith(METADATA_RECORD))
@@ -97,7 +97,7 @@ async function store(call: Call, member: TarMember, options: Options): Promise<v
   await put(call.objects, {
     bucket: call.bucket,
     key,
-    by: call,
+    by,
     body: bodyOf(member),
     conditions: {},
     metadata: memberMetadata(fields),

@@ -446,11 +446,11 @@ async function deleteOne(
     };
     const named = call.keyOf(key);
     checkKey(named);
-    await demandDeletion(call, named, versionId);
+    const by = await call.callerFor(() => demandDeletion(call, named, versionId));
     const result = await remove(call.objects, {
       bucket: call.bucket,
       key: named,
-      by: call,
+      by,
       conditions,
       bypassGovernance: bypassAsked(call),
       ...(versionId === undefined ? {} : { versionId }),

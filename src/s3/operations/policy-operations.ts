@@ -10,10 +10,10 @@ import { POLICY_BYTES_MAX, type Policy, parsePolicy, type Statement } from "../.
 import { PolicyError } from "../../iam/policy-error.ts";
 import { isPublicPolicy } from "../../iam/public-policy.ts";
 import { reachOf } from "../../iam/s3-actions.ts";
-import { bucketOf } from "../../object/context/context.ts";
-import { denied } from "../auth/access.ts";
+import { bucketOf, settingsTarget } from "../../object/context/context.ts";
 import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
 import { readDocument } from "../call/request-body.ts";
+import { demandNotBlocked } from "../rights/authorize.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { xmlDocument } from "../wire/xml.ts";
@@ -32,7 +32,7 @@ export async function putBucketPolicy(call: Call): Promise<Reply> {
   const bucket = await bucketOf(call.objects, call.bucket);
   const document = await readDocument(call, 4 * POLICY_BYTES_MAX);
   const policy = checkedPolicy(document, call.bucket);
-  if (call.access.settings(bucket).block?.BlockPublicPolicy === true && isPublicPolicy(policy)) throw denied();
+  if (isPublicPolicy(policy)) await demandNotBlocked(call, "BlockPublicPolicy");
   await storePolicy(call, bucket, minioReads(policy) ? { minio: document } : { own: document });
   return reply(204);
 }
@@ -47,7 +47,12 @@ async function storePolicy(
   bucket: Bucket,
   { minio, own }: { readonly minio?: Uint8Array; readonly own?: Uint8Array },
 ): Promise<void> {
-  await call.objects.buckets.setDocument(bucket, "policy", minio ?? NOTHING, new Map([["ownPolicy", own ?? NOTHING]]));
+  await call.objects.buckets.setDocument(
+    settingsTarget(call.objects, bucket),
+    "policy",
+    minio ?? NOTHING,
+    new Map([["ownPolicy", own ?? NOTHING]]),
+  );
 }
 const NOTHING = new Uint8Array(0);
 

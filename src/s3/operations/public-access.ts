@@ -13,7 +13,7 @@ import {
 } from "../../bucket/access-settings.ts";
 import { isPrivate } from "../../bucket/acl.ts";
 import type { OwnDocument } from "../../bucket/metadata-format.ts";
-import { bucketOf } from "../../object/context/context.ts";
+import { bucketOf, settingsTarget } from "../../object/context/context.ts";
 import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
 import { readXmlRequest } from "../call/request-body.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
@@ -84,5 +84,8 @@ export function ownershipFrom(text: string, code: "MalformedXML" | "InvalidArgum
 
 async function setOwn(call: Call, which: OwnDocument, text: string): Promise<void> {
   const bucket = await bucketOf(call.objects, call.bucket);
-  await call.objects.buckets.setOwnDocuments(bucket, new Map([[which, new TextEncoder().encode(text)]]));
+  await call.objects.buckets.setOwnDocuments(
+    settingsTarget(call.objects, bucket),
+    new Map([[which, new TextEncoder().encode(text)]]),
+  );
 }

@@ -1,5 +1,5 @@
 /**
- * Checks whether the caller may use an operation. `authorize` is called once for every request, with the permissions
+ * Checks whether the caller may use an operation. `authorize` is called for every request, and again before its change if the caller or the bucket has changed (auth/request-permit.ts). It takes the permissions
  * from the operation table (operation-rights.ts). Operations on many keys (DeleteObjects, ListBuckets, archives), and
  * those whose permissions depend on the body, check the rest themselves by the other functions of this file. Source:
  * docs/s3.md §1.2 to §1.4.
@@ -77,12 +77,22 @@ export async function demandLock(
   action: "s3:PutObjectRetention" | "s3:PutObjectLegalHold",
   lock: Readonly<Record<string, string | undefined>>,
 ): Promise<void> {
-  if (!(await asksForLock(call))) return;
   const set = Object.entries(lock).flatMap(([name, value]) => (value === undefined ? [] : [[name, value] as const]));
   call.access.values.setLock(new Map(set));
-  await call.access.demand(onObject(action, call.bucket, call.key, call.query.get("versionId")));
-  if (action === "s3:PutObjectRetention")
-    for (const wanted of onBypass(call, call.key)) await call.access.demand(wanted);
+  await call.require(async () => {
+    if (!(await asksForLock(call))) return;
+    await call.access.demand(onObject(action, call.bucket, call.key, call.query.get("versionId")));
+    if (action === "s3:PutObjectRetention")
+      for (const wanted of onBypass(call, call.key)) await call.access.demand(wanted);
+  });
+}
+
+/** Throws AccessDenied if the bucket blocks public access of this kind. That holds for root, too. */
+export async function demandNotBlocked(call: Call, kind: "BlockPublicAcls" | "BlockPublicPolicy"): Promise<void> {
+  await call.require(async () => {
+    const bucket = await call.access.bucket(call.bucket);
+    if (bucket !== null && call.access.settings(bucket).block?.[kind] === true) throw denied();
+  }, kind);
 }
 
 const EXPECTED_OWNER = "x-amz-expected-bucket-owner";
@@ -143,7 +153,9 @@ export async function demandDeletion(call: Call, key: string, versionId: string 
 /** Authorizes PutObjectTagging after the body is read, because policies can have conditions on its tags. */
 export async function demandTagging(call: Call, tags: readonly (readonly [string, string])[]): Promise<void> {
   call.access.values.setRequestTags(tags);
-  await call.access.demand(onObject("s3:PutObjectTagging", call.bucket, call.key, call.query.get("versionId")));
+  await call.require(() =>
+    call.access.demand(onObject("s3:PutObjectTagging", call.bucket, call.key, call.query.get("versionId"))),
+  );
 }
 
 /**

@@ -1,0 +1,61 @@
+/**
+ * RequestPermit remembers the checks that admitted a request, and the state that they saw. A client can hold back its
+ * body, and a change can wait for a lock, so the checks are repeated when the change is made. While neither the caller
+ * nor the bucket has changed, that costs two lookups in memory. Source: docs/adr/0066-rights-at-the-change.md.
+ */
+import type { Bucket, Buckets } from "../../bucket/catalog.ts";
+import type { Principal } from "../../iam/principal.ts";
+import { isBucketName } from "../../object/context/names.ts";
+import type { Permit } from "../../object/context/types.ts";
+
+/** Throws unless the caller has a right. It must read `call.access` anew each time. */
+export type Check = () => Promise<void> | void;
+
+export interface PermitDeps {
+  readonly bucket: string;
+  readonly buckets: Buckets;
+  /** Returns the caller as it is now. Throws AccessDenied if its key has ended or has another secret. */
+  presentPrincipal(): Principal;
+  /** Makes the checks that follow see this caller, and this state of the bucket if it is not null. */
+  judgeAs(principal: Principal, bucket: Bucket | null): void;
+}
+
+export class RequestPermit implements Permit {
+  private readonly checks = new Map<string | Check, Check>();
+  /** Null if it is not known which state of the bucket the checks saw. */
+  private bucket: Bucket | null;
+
+  /** `principal` is the caller that the first checks see. */
+  constructor(
+    private readonly deps: PermitDeps,
+    private principal: Principal,
+  ) {
+    this.bucket = deps.buckets.known(deps.bucket);
+  }
+
+  /** Adds a check that the caller runs itself for the first time. It replaces an earlier one of the same name. */
+  add(check: Check, name?: string): void {
+    this.checks.set(name ?? check, check);
+  }
+
+  /** Makes `isCurrent` false, because something else that the checks depend on may have changed. */
+  expire(): void {
+    this.bucket = null;
+  }
+
+  isCurrent(): boolean {
+    const { deps, bucket } = this;
+    return deps.presentPrincipal() === this.principal && bucket !== null && deps.buckets.known(deps.bucket) === bucket;
+  }
+
+  /** `stored` is the bucket as a change of its settings has just read it, which may be newer than the cached one. */
+  async renew(stored: Bucket | null = null): Promise<void> {
+    const { deps } = this;
+    const bucket = stored ?? (isBucketName(deps.bucket) ? await deps.buckets.get(deps.bucket) : null);
+    const principal = deps.presentPrincipal();
+    deps.judgeAs(principal, stored);
+    for (const check of this.checks.values()) await check();
+    this.principal = principal;
+    this.bucket = bucket;
+  }
+}
