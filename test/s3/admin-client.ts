@@ -10,6 +10,18 @@ const envelope = new PasswordEnvelope(loadCodec({ tier: -1 }), realRng());
 /** The algorithms of `iam/password-envelope.ts`. MinIO's client takes Argon2, or PBKDF2 if it is built for FIPS. */
 const ALGORITHMS = { argon2: 0, pbkdf2: 2 } as const;
 
+const text = (value: unknown): string => (typeof value === "string" ? value : JSON.stringify(value));
+
+/** Encrypts a text, or a value as JSON, for the body of a request. */
+export function sealedWith(
+  secret: string,
+  value: unknown,
+  derivation: keyof typeof ALGORITHMS = "pbkdf2",
+): Promise<Uint8Array> {
+  const head = Buffer.concat([randomBytes(32), Buffer.of(ALGORITHMS[derivation]), randomBytes(8)]);
+  return envelope.sealWith(head, secret, Buffer.from(text(value)));
+}
+
 export interface AdminAnswer extends Answer {
   /** The answer's JSON, opened if it was sealed. */
   // biome-ignore lint/suspicious/noExplicitAny: tests look into it
@@ -38,12 +50,8 @@ export class AdminClient {
 
   async call(method: string, path: string, options: AdminOptions = {}): Promise<AdminAnswer> {
     const { sealed, derivation = "pbkdf2", plain, ...rest } = options;
-    const text = (value: unknown): string => (typeof value === "string" ? value : JSON.stringify(value));
     let body: Uint8Array | string | undefined = plain === undefined ? rest.body : text(plain);
-    if (sealed !== undefined) {
-      const head = Buffer.concat([randomBytes(32), Buffer.of(ALGORITHMS[derivation]), randomBytes(8)]);
-      body = await envelope.sealWith(head, this.keys.secret, Buffer.from(text(sealed)));
-    }
+    if (sealed !== undefined) body = await sealedWith(this.keys.secret, sealed, derivation);
     const answer = await this.server.call(method, `/minio/admin/v3/${path}`, {
       ...this.signed(),
       ...rest,

@@ -3,69 +3,22 @@
  * lose nothing, and a node that is cut off serves root alone after five seconds.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
-import { ConfigDocuments } from "../../../src/iam/config-documents.ts";
-import { ConfigSeal } from "../../../src/iam/config-seal.ts";
-import { IamStore } from "../../../src/iam/iam-store.ts";
-import { PasswordEnvelope } from "../../../src/iam/password-envelope.ts";
+import type { IamStore } from "../../../src/iam/iam-store.ts";
 import { putPolicy, removePolicy, setAttached } from "../../../src/iam/policies.ts";
 import { addServiceAccount, updateServiceAccount } from "../../../src/iam/service-accounts.ts";
 import { addSession } from "../../../src/iam/sessions.ts";
 import { addMembers, putUser, removeUser, setGroupStatus, setUserStatus } from "../../../src/iam/users.ts";
-import { createLog } from "../../../src/observe/log.ts";
-import { seededRng } from "../seeded.ts";
-import { SimulatedCluster } from "./simulated-cluster.ts";
+import { identityCluster } from "./identity-cluster.ts";
 
-const codec = loadCodec();
-const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: false } as const;
 const ANNA = { secretKey: "anna-secret", isEnabled: true };
 const POLICY = { Version: "2012-10-17", Statement: [{ Effect: "Allow", Action: ["s3:*"], Resource: ["*"] }] };
 const GROUP = "config/iam/groups/staff/members.json";
 const ACCOUNT = { groups: [], claims: {}, inlinePolicy: null, name: "", description: "", expiresNs: null };
 
-class Scene {
-  constructor(
-    readonly all: SimulatedCluster,
-    /** One for each node. */
-    readonly iam: readonly IamStore[],
-  ) {}
-  /** Runs it in simulated time. */
-  do<T>(work: Promise<T>): Promise<T> {
-    return this.all.time.finish(work);
-  }
-  /** What each node says of an access key: whether it may be used, and how many policies it has. */
-  told(accessKey: string): string[] {
-    return this.iam.map((iam) => {
-      try {
-        const found = iam.find(accessKey);
-        return found === null ? "unknown" : `${found.principal.policies.length} policies`;
-      } catch (error) {
-        return (error as { code: string }).code;
-      }
-    });
-  }
-}
-
-async function scene(): Promise<Scene> {
-  const all = await SimulatedCluster.start(codec, 1, FOUR);
-  const iam = all.nodes.map(({ number, clock }) => {
-    const root = { accessKey: "root", secretKey: "root-secret" };
-    const rng = seededRng(number);
-    const envelope = new PasswordEnvelope(codec, rng);
-    const seal = new ConfigSeal({ codec, rng, kms: null, envelope, rootUser: "root", rootPassword: root.secretKey });
-    const { pools, register } = all.store(number);
-    const log = createLog({ json: true, quiet: true, clock, write: () => undefined });
-    const documents = new ConfigDocuments(pools, seal);
-    return new IamStore({ documents, register, root, clock, rng, log, roles: new Map() });
-  });
-  for (const one of iam) await all.time.finish(one.start());
-  return new Scene(all, iam);
-}
-
-const onAll = (what: string): string[] => new Array<string>(FOUR.nodes).fill(what);
+const onAll = (what: string): string[] => new Array<string>(4).fill(what);
 
 test("users, keys, groups and policies hold on every node when they are acknowledged", async () => {
-  const at = await scene();
+  const at = await identityCluster();
   const [one, two, three, four] = at.iam as [IamStore, IamStore, IamStore, IamStore];
   await at.do(putPolicy(one, "all", POLICY));
   await at.do(putUser(two, "anna", ANNA));
@@ -91,7 +44,7 @@ test("users, keys, groups and policies hold on every node when they are acknowle
 });
 
 test("9: a disabled user is out on all nodes, after five seconds also on one that is cut off; root is not", async () => {
-  const at = await scene();
+  const at = await identityCluster();
   const { time, network } = at.all;
   const [one] = at.iam as [IamStore];
   await at.do(putUser(one, "anna", ANNA));
@@ -108,7 +61,7 @@ test("9: a disabled user is out on all nodes, after five seconds also on one tha
 });
 
 test("nodes that change the same group at once lose no member, and each other's users", async () => {
-  const at = await scene();
+  const at = await identityCluster();
   const names = Array.from({ length: 8 }, (_, i) => `user-${i}`);
   const iamOf = (i: number): IamStore => at.iam[i % 4] as IamStore;
   await at.do(Promise.all(names.map((name, i) => putUser(iamOf(i), name, ANNA))));
@@ -116,12 +69,14 @@ test("nodes that change the same group at once lose no member, and each other's 
   for (const iam of at.iam) expect([...(iam.state.groups.get("staff")?.members ?? [])].sort()).toEqual(names);
 });
 
-test("what more than a hundred changes did meanwhile is taken in by a node that comes back", async () => {
-  const at = await scene();
+test("what more changes than the register holds did meanwhile is taken in by a node that comes back", async () => {
+  const at = await identityCluster();
   const { time, network } = at.all;
   const [one] = at.iam as [IamStore];
+  await at.do(putUser(one, "anna", ANNA));
   network.freeze(4);
-  for (let i = 0; i < 101; i++) await at.do(putUser(one, "anna", { ...ANNA, isEnabled: i < 100 }));
+  await at.do(putUser(one, "anna", { ...ANNA, isEnabled: false }));
+  await at.do(one.options.register.announce(Array.from({ length: 500 }, (_, i) => `buckets/b${i}/.metadata.bin`)));
   await at.do(putUser(one, "berta", ANNA));
   network.thaw(4);
   await time.pass(40_000);
@@ -129,7 +84,7 @@ test("what more than a hundred changes did meanwhile is taken in by a node that 
 });
 
 test("while a changed group cannot be read, root alone is served, and buckets are made", async () => {
-  const at = await scene();
+  const at = await identityCluster();
   const [one] = at.iam as [IamStore];
   const { pools, register } = at.all.store(1);
   await at.do(putUser(one, "anna", ANNA));

@@ -1,0 +1,198 @@
+/** Revocation under races, on one node and on four simulated ones, and the tokens of temporary keys. */
+import { expect, test } from "bun:test";
+import { IamError } from "../../src/iam/iam-error.ts";
+import { identityPath } from "../../src/iam/iam-state.ts";
+import type { IamStore } from "../../src/iam/iam-store.ts";
+import { putPolicy, setAttached } from "../../src/iam/policies.ts";
+import { clientTokenOf, isSignedBy, signToken } from "../../src/iam/session-token.ts";
+import { addSession, removeSessions, sessionsOf } from "../../src/iam/sessions.ts";
+import { assumeRole, type StsMeans } from "../../src/iam/sts.ts";
+import { putUser, removeUser, setUserStatus } from "../../src/iam/users.ts";
+import { wholeBody } from "../../src/s3/auth/signed-call.ts";
+import type { HttpRequest } from "../../src/sys/http.ts";
+import { type IdentityCluster, identityCluster, ROOT } from "../sim/cluster/identity-cluster.ts";
+
+const ANNA = { secretKey: "anna-secret" };
+const ALL = { Version: "2012-10-17", Statement: [{ Effect: "Allow", Action: ["s3:*"], Resource: ["*"] }] };
+const onAll = (what: string): string[] => [what, what, what, what];
+
+async function withAnna(): Promise<[IdentityCluster, IamStore, IamStore]> {
+  const at = await identityCluster();
+  const [one, two] = at.iam as [IamStore, IamStore];
+  await at.do(putUser(one, "anna", ANNA));
+  return [at, one, two];
+}
+
+function session(iam: IamStore, parent = "anna"): ReturnType<typeof addSession> {
+  const expiresMs = iam.options.clock.nowMs() + 3_600_000;
+  const wanted = { groups: [], claims: {}, policy: "", tokenRevokeType: "", attach: null };
+  return addSession(iam, { ...wanted, parent, expiresMs, isOurs: true });
+}
+
+/** Stores a temporary key as MinIO would, without sherd's own fields. */
+async function storeMinioKey(at: IdentityCluster, accessKey: string, claims: { parent: string; sub?: string }) {
+  const sessionToken = signToken({ ...claims, accessKey }, ROOT.secretKey);
+  const credentials = { accessKey, secretKey: "key-secret", sessionToken, parentUser: claims.parent, status: "on" };
+  const { pools } = at.all.store(1);
+  await at.do(pools.writeDocument(identityPath("sts", accessKey), Buffer.from(JSON.stringify({ credentials }))));
+  for (const iam of at.iam) await at.do(iam.reload());
+  return sessionToken;
+}
+
+test("T05: a user that changes its secret on another node while it is disabled stays disabled", async () => {
+  const [at, one, two] = await withAnna();
+  const changes = Array.from({ length: 8 }, (_, i) => putUser(two, "anna", { secretKey: `secret-number-${i}` }));
+  await at.do(Promise.all([...changes, setUserStatus(one, "anna", false)]));
+  expect(at.told("anna")).toEqual(onAll("unknown"));
+});
+
+test("AssumeRole that waits behind the change of its caller's secret makes no key", async () => {
+  const [at, one] = await withAnna();
+  const signer = one.find("anna");
+  if (signer === null) throw new Error("anna is unknown");
+  await at.do(putUser(one, "anna", { secretKey: "another-secret" }));
+  const made = assumeRole({ iam: one } as StsMeans, signer, { duration: "", policy: "", tokenRevokeType: "" });
+  expect(await at.do(made.catch((error: Error) => error.message))).toBe("Access Denied");
+});
+
+test("T06: keys that another node makes while their user is removed count for nobody", async () => {
+  const [at, one, two] = await withAnna();
+  const made: string[] = [];
+  const loop = async (): Promise<void> => {
+    try {
+      for (;;) made.push((await session(two)).accessKey);
+    } catch (error) {
+      if (!(error instanceof IamError)) throw error;
+    }
+  };
+  await at.do(Promise.all([loop(), loop(), loop(), removeUser(one, "anna")]));
+  expect(made.length).toBeGreaterThan(0);
+  expect(made.flatMap((key) => at.told(key)).filter((told) => told !== "unknown")).toEqual([]);
+});
+
+test("T06: a key that reaches the drives after its user's removal does not count for a new user of that name", async () => {
+  const [at, one] = await withAnna();
+  const { accessKey } = await at.do(session(one));
+  const { pools, register } = at.all.store(1);
+  const path = identityPath("sts", accessKey);
+  const document = (await at.do(pools.readDocument(path))) as Uint8Array;
+  await at.do(removeUser(one, "anna"));
+  await at.do(putUser(one, "anna", ANNA));
+  await at.do(pools.writeDocument(path, document));
+  await at.do(register.announce([path]));
+  expect(at.iam[1]?.state.identities.sts.has(accessKey)).toBe(true);
+  expect(at.told(accessKey)).toEqual(onAll("unknown"));
+});
+
+test("keys that MinIO issued work with their tokens, but not without their built-in user or for a new one", async () => {
+  const [at, one] = await withAnna();
+  const token = await storeMinioKey(at, "of-anna", { parent: "anna" });
+  await storeMinioKey(at, "of-openid", { parent: "c2hhMjU2", sub: "somebody" });
+  await storeMinioKey(at, "of-certificate", { parent: "tls:readonly" });
+  await storeMinioKey(at, "of-nobody", { parent: "berta" });
+  expect(one.find("of-anna")?.sessionToken).toBe(token);
+  expect(["of-openid", "of-certificate", "of-nobody"].map((key) => one.find(key) !== null)).toEqual([
+    true,
+    true,
+    false,
+  ]);
+  await at.do(putUser(one, "berta", ANNA));
+  expect(at.told("of-nobody")).toEqual(onAll("unknown"));
+});
+
+test("T12: the token that a client gets says nothing about root's password", async () => {
+  const [at, one, two] = await withAnna();
+  const made = await at.do(session(one));
+  const token = clientTokenOf(made);
+  expect(isSignedBy(token, ROOT.secretKey)).toBe(false);
+  expect(two.find(made.accessKey)?.sessionToken).toBe(token);
+});
+
+test("T08: when a revocation is answered, a node that does not hear of it serves the user no more", async () => {
+  const [at, one] = await withAnna();
+  const { network, time } = at.all;
+  const { register } = one.options;
+  for (const other of [1, 2, 3]) {
+    network.cut(4, other);
+    network.cut(other, 4);
+  }
+  await at.do(setUserStatus(one, "anna", false).then(() => register.awaitRevocations()));
+  expect(at.told("anna")).toEqual(["unknown", "unknown", "unknown", "NotLoaded"]);
+
+  await time.pass(1_000);
+  await at.do(putUser(one, "berta", ANNA));
+  await at.do(putPolicy(one, "all", ALL));
+  await at.do(setAttached(one, { kind: "user", name: "berta" }, ["all"]));
+  expect(Bun.peek.status(register.awaitRevocations())).toBe("fulfilled"); // nobody has lost a right
+});
+
+/** Makes each access to a document of this node take so long, as on busy drives. */
+function slowDown({ options: { documents, clock } }: IamStore, ms: number): void {
+  const [read, change] = [documents.read.bind(documents), documents.change.bind(documents)];
+  documents.read = (path) => clock.sleep(ms).then(() => read(path));
+  documents.change = (path, work) => clock.sleep(ms).then(() => change(path, work));
+}
+
+test.each<[string, (iam: IamStore) => Promise<unknown>]>([
+  ["revokes many keys", (iam) => removeSessions(iam, sessionsOf(iam.state, "anna", null))],
+  ["removes a user with many keys", (iam) => removeUser(iam, "anna")],
+  ["reads all identities again", (iam) => iam.reload()],
+  ["has a long queue of AssumeRole", (iam) => Promise.all(Array.from({ length: 8 }, () => session(iam)))],
+])("T09: a node that %s goes on serving while others change identities", async (_, work) => {
+  const [at, one, two] = await withAnna();
+  await at.do(putUser(one, "berta", ANNA));
+  const like = await at.do(session(one));
+  const key = { ...like, userId: one.state.identities.user.get("anna")?.userId };
+  await at.do(
+    one.change(async (change) => {
+      for (let i = 0; i < 130; i++) await change.putIdentity("sts", { ...key, accessKey: `key-${i}` });
+    }),
+  );
+  slowDown(one, 1_000);
+  let isOver = false;
+  const long = work(one).finally(() => {
+    isOver = true;
+  });
+  await at.all.time.pass(100);
+  const made = session(two, "berta");
+  const seen = new Set<string>();
+  while (!isOver) {
+    await at.all.time.pass(250);
+    for (const told of at.told("berta")) seen.add(told);
+  }
+  const [{ accessKey }] = await at.do(Promise.all([made, long]));
+  expect([...seen]).toEqual(["0 policies"]);
+  expect(at.told(accessKey)).toEqual(onAll("0 policies"));
+});
+
+test("a user that is disabled while a reload reads is not enabled again by it", async () => {
+  const [at, one, two] = await withAnna();
+  const { documents } = one.options;
+  const read = documents.read.bind(documents);
+  documents.read = async (path) => {
+    const bytes = await read(path);
+    documents.read = read;
+    await setUserStatus(two, "anna", false);
+    return bytes;
+  };
+  expect(await at.do(one.reload())).toBe(true);
+  expect(at.told("anna")).toEqual(onAll("unknown"));
+});
+
+test("a user's queue of changes does not delay its revocation", async () => {
+  const [at, one] = await withAnna();
+  const queued = Promise.allSettled(Array.from({ length: 30 }, () => session(one)));
+  await at.do(setUserStatus(one, "anna", false));
+  expect((await at.do(queued)).filter(({ status }) => status === "fulfilled").length).toBeLessThan(3);
+});
+
+test("a body of the admin API that trickles in is refused after a minute", async () => {
+  let nowMs = 0;
+  const next = (): Promise<Uint8Array> => {
+    nowMs += 30_000;
+    return Promise.resolve(Uint8Array.of(32));
+  };
+  const request = { body: { next }, signal: new AbortController().signal } as unknown as HttpRequest;
+  await expect(wholeBody(request, 1000, () => nowMs)).rejects.toMatchObject({ code: "RequestTimeout" });
+  expect(nowMs).toBe(90_000);
+});

@@ -1,0 +1,51 @@
+/** Four simulated nodes, each with its IamStore. */
+import { loadCodec } from "../../../src/codec/native.ts";
+import { ConfigDocuments } from "../../../src/iam/config-documents.ts";
+import { ConfigSeal } from "../../../src/iam/config-seal.ts";
+import { IamStore } from "../../../src/iam/iam-store.ts";
+import { PasswordEnvelope } from "../../../src/iam/password-envelope.ts";
+import { createLog } from "../../../src/observe/log.ts";
+import { seededRng } from "../seeded.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
+
+const codec = loadCodec();
+const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: false } as const;
+export const ROOT = { accessKey: "root", secretKey: "root-secret" };
+
+export class IdentityCluster {
+  constructor(
+    readonly all: SimulatedCluster,
+    /** One for each node. */
+    readonly iam: readonly IamStore[],
+  ) {}
+  /** Runs it in simulated time. */
+  do<T>(work: Promise<T>): Promise<T> {
+    return this.all.time.finish(work);
+  }
+  /** What each node says of an access key: whether it may be used, and how many policies it has. */
+  told(accessKey: string): string[] {
+    return this.iam.map((iam) => {
+      try {
+        const found = iam.find(accessKey);
+        return found === null ? "unknown" : `${found.principal.policies.length} policies`;
+      } catch (error) {
+        return (error as { code: string }).code;
+      }
+    });
+  }
+}
+
+export async function identityCluster(): Promise<IdentityCluster> {
+  const all = await SimulatedCluster.start(codec, 1, FOUR);
+  const iam = all.nodes.map(({ number, clock }) => {
+    const rng = seededRng(number);
+    const envelope = new PasswordEnvelope(codec, rng);
+    const seal = new ConfigSeal({ codec, rng, kms: null, envelope, rootUser: "root", rootPassword: ROOT.secretKey });
+    const { pools, register } = all.store(number);
+    const log = createLog({ json: true, quiet: true, clock, write: () => undefined });
+    const documents = new ConfigDocuments(pools, seal);
+    return new IamStore({ documents, register, root: ROOT, clock, rng, log, roles: new Map() });
+  });
+  for (const one of iam) await all.time.finish(one.start());
+  return new IdentityCluster(all, iam);
+}
