@@ -145,6 +145,7 @@ export async function infoAccessKey(call: AdminCall): Promise<AdminReply> {
   const { state } = call.context.iam;
   const entry = state.find(accessKey);
   if (!isOwner(call, entry?.identity)) call.demand("ListServiceAccounts");
+  if (entry?.kind === "sts" && !isOwner(call, entry.identity)) call.demandNotDenied("ListTemporaryAccounts");
   if (entry === null || entry.kind === "user")
     throw new AdminError("XMinioAdminNoSuchAccessKey", "The specified access key does not exist.");
   const claims = { ...tokenClaims(entry.identity.sessionToken), ...entry.identity.claims };

@@ -133,6 +133,14 @@ const OPTIONS = {
     value: "RULE",
     help: "BucketOwnerEnforced: no access control lists; ObjectWriter: lists, each user an account",
   }),
+  versionActions: row({
+    flag: null,
+    env: "VERSION_ACTIONS",
+    schema: oneOf(["either", "aws"]),
+    fallback: "either",
+    value: "RULE",
+    help: "aws: naming a version needs s3:GetObjectVersion and the like; either: the plain action suffices, too",
+  }),
   leadingSlashes: row({
     flag: null,
     env: "LEADING_SLASHES",

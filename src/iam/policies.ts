@@ -6,6 +6,7 @@ import { IamError } from "./iam-error.ts";
 import type { IamState, MappingKind } from "./iam-state.ts";
 import { POLICY_BYTES_MAX, parsePolicy } from "./policy.ts";
 import { PolicyError } from "./policy-error.ts";
+import { lintPolicy } from "./policy-lint.ts";
 import { demandGroup, demandUser, isPlainName } from "./users.ts";
 
 /** Parses a policy document from a client. */
@@ -13,9 +14,10 @@ export function policyDocument(bytes: Uint8Array | string): JsonObject {
   if (bytes.length > POLICY_BYTES_MAX)
     throw new IamError("PolicyTooLarge", `The policy exceeds the maximum of ${POLICY_BYTES_MAX} bytes.`);
   try {
-    parsePolicy(bytes);
+    const policy = parsePolicy(bytes);
     const text = typeof bytes === "string" ? bytes : new TextDecoder("utf-8", { fatal: true }).decode(bytes);
     const document: unknown = JSON.parse(text);
+    lintPolicy(policy, document);
     if (isObject(document)) return withoutSingles(document);
   } catch (cause) {
     if (!(cause instanceof PolicyError)) throw cause;

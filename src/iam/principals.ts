@@ -1,9 +1,8 @@
 /**
  * Principals builds the principal of an access key from the IAM state, with its policies compiled, and caches it until
- * the state changes. Disabled and expired keys have no principal, nor have keys whose user is gone.
- * Keys of a disabled user and members of a disabled
- * group have one without any rights, whatever bucket policies allow. A policy that cannot be parsed denies everything
- * to its holders. Source: docs/format.md §7.4, docs/s3.md §2.10.
+ * the state changes. Disabled and expired keys have no principal, nor have keys whose user is gone. Keys of a disabled
+ * user and members of a disabled group have one without any rights, whatever bucket policies allow. A policy that
+ * cannot be parsed denies everything to its holders. Source: docs/format.md §7.4, docs/s3.md §2.10.
  */
 import type { Clock } from "../sys/clock.ts";
 import { type JsonObject, policyNames, type StoredIdentity, tokenClaims } from "./documents.ts";
@@ -189,7 +188,7 @@ export class Principals implements Identities {
       groups,
       policies: this.policiesNamed(names ?? []),
       sessionPolicy: names === null ? DENY_ALL : restriction,
-      claims: conditionClaims(claims),
+      claims: conditionClaims(claims, identity.groups),
       canonicalId: isRoots ? ROOT_ACCOUNT_ID : canonicalIdOf(parent),
     };
   }
@@ -267,7 +266,7 @@ function sessionPolicy(claims: JsonObject): Policy | null {
 const LDAP_CLAIMS: Readonly<Record<string, string>> = { ldapUser: "ldap:user", ldapUsername: "ldap:username" };
 
 /** Converts a token's claims to condition keys and values. */
-function conditionClaims(claims: JsonObject): Map<string, string | readonly string[]> {
+function conditionClaims(claims: JsonObject, groups: readonly string[]): Map<string, string | readonly string[]> {
   const found = new Map<string, string | readonly string[]>();
   for (const [name, value] of Object.entries(claims)) {
     const key = LDAP_CLAIMS[name] ?? `jwt:${name}`;
@@ -279,5 +278,6 @@ function conditionClaims(claims: JsonObject): Map<string, string | readonly stri
         value.filter((entry) => typeof entry === "string"),
       );
   }
+  if (found.has("ldap:user")) found.set("ldap:groups", groups);
   return found;
 }

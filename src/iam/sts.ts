@@ -10,9 +10,10 @@ import type { IamStore } from "./iam-store.ts";
 import { normalDn } from "./ldap.ts";
 import type { LoginBrake, Try } from "./login-brake.ts";
 import { claimedPolicies, type OpenIdProviders, ProviderError, type Vouched } from "./openid.ts";
-import { judge } from "./policy.ts";
-import { type FoundIdentity, findAgain } from "./principal.ts";
-import { addSession, foreignClaims, sessionEnd } from "./sessions.ts";
+import { judge, type Statement } from "./policy.ts";
+import type { ConditionValues } from "./policy-text.ts";
+import { type FoundIdentity, findAgain, type Principal } from "./principal.ts";
+import { addSession, foreignClaims, SESSION_SECONDS, sessionEnd } from "./sessions.ts";
 
 export type StsErrorCode =
   | "AccessDenied"
@@ -53,7 +54,7 @@ const unsupported = (action: string): StsError => new StsError("InvalidParameter
 
 export async function assumeRole(
   { iam }: StsMeans,
-  signer: FoundIdentity,
+  { signer, values }: { readonly signer: FoundIdentity; readonly values: ConditionValues },
   request: SessionRequest,
 ): Promise<StoredIdentity> {
   const { principal } = signer;
@@ -68,9 +69,29 @@ export async function assumeRole(
     attach: null,
     isOurs: true,
     confirm() {
-      if (findAgain(iam, signer) === null) throw new StsError("AccessDenied", "Access Denied");
+      const present = findAgain(iam, signer);
+      if (present === null || deniesAssumeRole(present.principal, values, request))
+        throw new StsError("AccessDenied", "Access Denied");
     },
   });
+}
+
+/**
+ * AssumeRole needs no Allow. Only a Deny that names actions of STS counts: one of "*" on a bucket is about that bucket.
+ */
+function deniesAssumeRole({ policies }: Principal, given: ConditionValues, request: SessionRequest): boolean {
+  const isAboutSts = ({ actions, actionNames }: Statement): boolean =>
+    !actions.negated && actionNames.some((name) => name.toLowerCase().startsWith("sts:"));
+  const about = policies.map((policy) => ({ ...policy, statements: policy.statements.filter(isAboutSts) }));
+  const values = { get: (key: string) => durationValue(key, request) ?? given.get(key) };
+  return judge(about, { action: "sts:AssumeRole", resource: "", principalNames: [], values }) === "deny";
+}
+
+function durationValue(key: string, { duration }: SessionRequest): readonly string[] | undefined {
+  // The number as `sessionEnd` reads it: "9e3" must not pass a condition that "9000" does not.
+  return key === "sts:durationseconds"
+    ? [String(duration === "" ? SESSION_SECONDS.usual : Number(duration))]
+    : undefined;
 }
 
 export async function assumeRoleWithWebIdentity(
@@ -128,8 +149,7 @@ async function verified(
 
 /** Throws if a policy denies a session of this duration. */
 function demandNotDenied(iam: IamStore, names: readonly string[], request: SessionRequest): void {
-  const seconds = request.duration === "" ? "3600" : request.duration;
-  const values = { get: (key: string) => (key === "sts:durationseconds" ? [seconds] : undefined) };
+  const values = { get: (key: string) => durationValue(key, request) };
   const question = { action: "sts:AssumeRoleWithWebIdentity", resource: "", principalNames: [], values };
   if (judge(iam.known.policiesNamed(names), question) === "deny")
     throw new StsError("AccessDenied", "this user does not have enough permission");

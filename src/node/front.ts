@@ -74,7 +74,7 @@ function s3Handler(shared: Shared, admin: AdminOptions): HttpHandler {
     objects,
     codec: objects.codec,
     auth,
-    access: new AccessFacts(objects, auth.identities, options.objectOwnership, log),
+    access: new AccessFacts(objects, auth.identities, options, log),
     sts: {
       ...identities,
       ...serving,

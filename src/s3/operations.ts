@@ -136,6 +136,8 @@ type Change = {
   readonly called?: string;
   /** Whether removing the setting has an action of its own. Otherwise the Put action covers it. */
   readonly deletes?: boolean;
+  /** MinIO's action for removing the setting, where AWS has none. Either can allow, and either can deny. */
+  readonly alsoRemoves?: string;
 };
 const bucketSettings = (name: string, key: string, get: Operation["run"], change: Change = {}): Operation[] => {
   const called = change.called ?? `Bucket${name}`;
@@ -143,7 +145,11 @@ const bucketSettings = (name: string, key: string, get: Operation["run"], change
   return [
     op(`GetBucket${name}`, "GET", "bucket", get, { query: [key], action: `s3:Get${called}` }),
     op(`PutBucket${name}`, "PUT", "bucket", change.put ?? notImplemented, { query: [key], action: `s3:Put${called}` }),
-    op(`DeleteBucket${name}`, "DELETE", "bucket", change.remove ?? notImplemented, { query: [key], action: removal }),
+    op(`DeleteBucket${name}`, "DELETE", "bucket", change.remove ?? notImplemented, {
+      query: [key],
+      action: removal,
+      rights: change.alsoRemoves === undefined ? byAction : orElse(change.alsoRemoves),
+    }),
   ];
 };
 const REFUSED_BUCKET = [
@@ -209,7 +215,11 @@ export const OPERATIONS: readonly Operation[] = [
     remove: deleteBucketReplication,
   }),
   ...bucketSettings("Notification", "notification", getNotification, { put: putBucketNotification }),
-  ...bucketSettings("Cors", "cors", getBucketCors, { put: putBucketCors, remove: deleteBucketCors }),
+  ...bucketSettings("Cors", "cors", getBucketCors, {
+    put: putBucketCors,
+    remove: deleteBucketCors,
+    alsoRemoves: "s3:DeleteBucketCors",
+  }),
   ...bucketSettings("Website", "website", getBucketWebsite, {
     put: putBucketWebsite,
     remove: deleteBucketWebsite,

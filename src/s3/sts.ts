@@ -19,6 +19,7 @@ import {
 import { type Refusal, ServedRequest, type ServingMeans, type Surface } from "../observe/served-request.ts";
 import type { HeaderList, HttpExchange, HttpRequest } from "../sys/http.ts";
 import { type AuthOptions, authenticate, forAnyRegion } from "./auth/authenticate.ts";
+import { RequestValues } from "./auth/request-values.ts";
 import { wholeBody } from "./auth/signed-call.ts";
 import { errorCodeOf, errorMessageOf, errorStatusOf } from "./wire/error-reply.ts";
 import { parseQuery } from "./wire/query.ts";
@@ -218,7 +219,7 @@ async function runAction(action: string, call: StsCall): Promise<readonly (XmlNo
  * Returns who signed the request. The signature is checked against the hash of the body that arrived, because clients
  * need not send `x-amz-content-sha256`.
  */
-function signer({ request, body, options }: StsCall): FoundIdentity {
+function signer({ request, body, options }: StsCall): { signer: FoundIdentity; values: RequestValues } {
   const sha256 = new Bun.CryptoHasher("sha256").update(body).digest("hex");
   const given = request.headers.get("x-amz-content-sha256");
   if (given !== undefined && given.toLowerCase() !== sha256)
@@ -239,9 +240,14 @@ function signer({ request, body, options }: StsCall): FoundIdentity {
       return request.signal;
     },
   };
-  const { found } = authenticate(hashed, parseQuery(rawQuery), { ...forAnyRegion(options.auth), isSts: true });
-  if (found === null) throw new StsError("AccessDenied", "Access Denied");
-  return found;
+  const identity = authenticate(hashed, parseQuery(rawQuery), { ...forAnyRegion(options.auth), isSts: true });
+  if (identity.found === null) throw new StsError("AccessDenied", "Access Denied");
+  const { region, nowMs } = options.auth;
+  const parameter = (name: string): string | undefined => request.headers.get(name);
+  return {
+    signer: identity.found,
+    values: new RequestValues({ request, query: new Map(), identity, region, nowMs, parameter }),
+  };
 }
 
 function credentialsOf(identity: StoredIdentity): XmlNode {

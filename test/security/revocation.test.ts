@@ -51,7 +51,11 @@ test("AssumeRole that waits behind the change of its caller's secret makes no ke
   const signer = one.find("anna");
   if (signer === null) throw new Error("anna is unknown");
   await at.do(putUser(one, "anna", { secretKey: "another-secret" }));
-  const made = assumeRole({ iam: one } as StsMeans, signer, { duration: "", policy: "", tokenRevokeType: "" });
+  const made = assumeRole(
+    { iam: one } as StsMeans,
+    { signer, values: new Map() },
+    { duration: "", policy: "", tokenRevokeType: "" },
+  );
   expect(await at.do(made.catch((error: Error) => error.message))).toBe("Access Denied");
 });
 

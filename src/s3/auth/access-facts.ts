@@ -23,6 +23,11 @@ export interface VersionAccess {
   readonly tagging: string;
 }
 
+export interface AccessOptions {
+  readonly objectOwnership: Ownership;
+  readonly versionActions: "either" | "aws";
+}
+
 export class AccessFacts {
   private readonly policies = new PolicyCache();
   private readonly known = new WeakMap<
@@ -34,14 +39,19 @@ export class AccessFacts {
   readonly hasAccounts: boolean;
   /** The accounts that can be grantees in access control lists. */
   readonly accounts: Accounts;
+  readonly defaultOwnership: Ownership;
+  /** Whether a request that names a version needs the action for versions, as on AWS. */
+  readonly needsVersionActions: boolean;
   private isTold = false;
 
   constructor(
     private readonly objects: ObjectContext,
     identities: Identities,
-    readonly defaultOwnership: Ownership,
+    { objectOwnership: defaultOwnership, versionActions }: AccessOptions,
     private readonly log: Log,
   ) {
+    this.defaultOwnership = defaultOwnership;
+    this.needsVersionActions = versionActions === "aws";
     this.hasAccounts = defaultOwnership === "ObjectWriter";
     this.accounts = this.hasAccounts ? identities : NO_OTHER_ACCOUNTS;
   }

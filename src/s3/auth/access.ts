@@ -23,6 +23,10 @@ import type { RequestValues } from "./request-values.ts";
 /** A permission that is needed: at least one of the actions is allowed, and none is denied. */
 export interface Wanted {
   readonly anyOf: readonly [string, ...string[]];
+  /** Whether `anyOf` is a plain action and its counterpart for versions. By AWS's rule only the latter counts. */
+  readonly hasVersionAction?: boolean;
+  /** An action that the operation implies. It needs no Allow, but a Deny of it counts. */
+  readonly implies?: string;
   /** "" for the service. */
   readonly bucket: string;
   /** "" for the bucket itself. */
@@ -90,7 +94,10 @@ export class Access {
     if (isThere && bucket === null && principal.kind === "anonymous")
       throw new ObjectError("NoSuchBucket", "The specified bucket does not exist", { bucket: wanted.bucket });
     const subject = await this.subjectOf(wanted, bucket);
-    const verdicts = wanted.anyOf.map((action) => this.verdictOn(action, wanted, subject));
+    const actions =
+      wanted.hasVersionAction === true && this.facts.needsVersionActions ? wanted.anyOf.slice(1) : wanted.anyOf;
+    const verdicts = actions.map((action) => this.verdictOn(action, wanted, subject));
+    if (wanted.implies !== undefined && this.verdictOn(wanted.implies, wanted, subject) === "deny") return false;
     if (verdicts.includes("deny")) return false;
     return verdicts.includes("allow") || (wanted.isForOwner === true && !this.isOwnersWithLists(subject));
   }

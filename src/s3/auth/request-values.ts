@@ -146,7 +146,7 @@ export class RequestValues implements ConditionValues {
   }
 
   private ofS3(name: string): Values {
-    const { query, identity, nowMs, parameter } = this.facts;
+    const { request, query, identity, region, nowMs, parameter } = this.facts;
     switch (name) {
       case "prefix":
       case "delimiter":
@@ -170,6 +170,11 @@ export class RequestValues implements ConditionValues {
         return one(this.lockValue(`x-amz-${name}`));
       case "object-lock-remaining-retention-days":
         return daysUntil(this.lockValue("x-amz-object-lock-retain-until-date"), nowMs());
+      case "locationconstraint":
+        return one(region === "" ? undefined : region); // buckets are made in no other
+      case "if-match":
+      case "if-none-match":
+        return one(request.headers.get(name));
       case "x-amz-copy-source":
         return one(this.copySource);
       default:

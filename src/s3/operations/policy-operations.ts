@@ -8,6 +8,7 @@ import type { Bucket } from "../../bucket/catalog.ts";
 import { minioReads } from "../../iam/minio-policy.ts";
 import { POLICY_BYTES_MAX, type Policy, parsePolicy, type Statement } from "../../iam/policy.ts";
 import { PolicyError } from "../../iam/policy-error.ts";
+import { lintPolicy } from "../../iam/policy-lint.ts";
 import { isPublicPolicy } from "../../iam/public-policy.ts";
 import { reachOf } from "../../iam/s3-actions.ts";
 import { bucketOf, settingsTarget } from "../../object/context/context.ts";
@@ -69,6 +70,7 @@ function checkedPolicy(document: Uint8Array, bucket: string): Policy {
   try {
     const policy = parsePolicy(document, "resource");
     for (const statement of policy.statements) demandOwnResources(statement, bucket);
+    lintPolicy(policy, JSON.parse(new TextDecoder().decode(document)));
     return policy;
   } catch (cause) {
     if (cause instanceof PolicyError) throw new WireError(cause.code, cause.message, {}, { cause });

@@ -1,8 +1,8 @@
 /**
- * Checks whether the caller may use an operation. `authorize` is called for every request, and again before its change if the caller or the bucket has changed (auth/request-permit.ts). It takes the permissions
- * from the operation table (operation-rights.ts). Operations on many keys (DeleteObjects, ListBuckets, archives), and
- * those whose permissions depend on the body, check the rest themselves by the other functions of this file. Source:
- * docs/s3.md §1.2 to §1.4.
+ * Checks whether the caller may use an operation. `authorize` is called for every request, and again before its change
+ * if the caller or the bucket has changed (auth/request-permit.ts). It takes the permissions from the operation table
+ * (operation-rights.ts). Operations on many keys (DeleteObjects, ListBuckets, archives), and those whose permissions
+ * depend on the body, check the rest themselves by the other functions of this file. Source: docs/s3.md §1.2 to §1.4.
  */
 import type { ListedBucket } from "../../bucket/catalog.ts";
 import { isUnrestricted } from "../../iam/principal.ts";
@@ -14,7 +14,7 @@ import { decodeTags } from "../wire/header-text.ts";
 
 /**
  * Actions with their counterparts for requests that name a version. AWS requires the counterpart and MinIO the plain
- * action. Here either can allow, and either can deny.
+ * action. By default either can allow, and either can deny. SHERD_VERSION_ACTIONS=aws selects AWS's rule.
  */
 const VERSION_ACTIONS: ReadonlyMap<string, string> = new Map([
   ["s3:GetObject", "s3:GetObjectVersion"],
@@ -136,7 +136,8 @@ async function mayList(call: Call): Promise<boolean> {
  */
 export function onObject(action: string, bucket: string, key: string, versionId?: string): Wanted {
   const versioned = versionId === undefined || versionId === "" ? undefined : VERSION_ACTIONS.get(action);
-  return { anyOf: versioned === undefined ? [action] : [action, versioned], bucket, key, versionId };
+  if (versioned === undefined) return { anyOf: [action], bucket, key, versionId };
+  return { anyOf: [action, versioned], hasVersionAction: true, bucket, key, versionId };
 }
 
 /** Returns the permission to bypass governance retention if the request asks for that. */

@@ -40,7 +40,9 @@ export const toCreateBucket: Rights = (call) => {
 
 export const toDeleteBucket: Rights = ({ bucket, request }) => {
   const isForced = request.headers.get("x-minio-force-delete") === "true";
-  return [{ anyOf: [isForced ? "s3:ForceDeleteBucket" : "s3:DeleteBucket"], bucket, key: "" }];
+  return [
+    { anyOf: [isForced ? "s3:ForceDeleteBucket" : "s3:DeleteBucket"], implies: "s3:DeleteBucket", bucket, key: "" },
+  ];
 };
 
 /** Needs the row's action. To read a member of an archive, it is needed on the archive. */
