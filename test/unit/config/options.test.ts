@@ -169,6 +169,7 @@ describe("values", () => {
       region: "",
       defaultChecksum: true,
       objectOwnership: "BucketOwnerEnforced",
+      versionActions: "either",
       signatureV2: true,
       corsOrigins: ["*"],
       standardClass: "",
