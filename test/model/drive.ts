@@ -40,10 +40,14 @@ export interface Held {
 export interface State extends Held {
   readonly prev: Held | null;
   readonly promised: Stamp;
+  /** Of the operation in doubt: the fast quorum that its writer named, 0 if it named none, or PRECOMMITTED. */
+  readonly fastQuorum: number;
 }
+export const PRECOMMITTED = 255;
 
 export interface Terms {
   readonly stamp: Stamp;
+  readonly fastQuorum?: number;
   /** The stamp and the promise that the drive must still have. Null = no condition. */
   readonly prior: Stamp | null;
   readonly promised: Stamp | null;
@@ -80,6 +84,7 @@ export class Drive {
   readonly asked: { readonly stamp: Stamp; readonly change: Change }[] = [];
   private cur: Held = { stamp: 0, versions: [] };
   private prev: Held | null = null;
+  private fastQuorum = 0;
   private promised: Stamp = 0;
   private fenced: Stamp = 0;
   private last: Stamp = 0;
@@ -90,7 +95,8 @@ export class Drive {
   constructor(private readonly plant: Plant | null) {}
 
   read(): State {
-    return { stamp: this.cur.stamp, versions: this.cur.versions, prev: this.prev, promised: this.promised };
+    const { cur, prev, promised, fastQuorum } = this;
+    return { stamp: cur.stamp, versions: cur.versions, prev, promised, fastQuorum };
   }
 
   commit(change: Change, terms: Terms): CommitAnswer {
@@ -100,7 +106,7 @@ export class Drive {
     if (terms.settles.includes(this.cur.stamp)) this.prev = null;
     const refusal = this.refusal(terms, highest) ?? (this.hasOnlySome(change) ? "prior" : null);
     const versions = refusal === null ? applied(this.cur.versions, change) : null;
-    if (versions !== null) this.accept({ stamp: terms.stamp, versions });
+    if (versions !== null) this.accept({ stamp: terms.stamp, versions }, terms.fastQuorum);
     else if (this.plant !== "refusal-not-kept") this.promised = Math.max(this.promised, terms.stamp);
     return { vote: refusal ?? (versions === null ? "missing" : "accepted"), highest };
   }
@@ -122,7 +128,8 @@ export class Drive {
     return held > 0 && held < change.ids.length;
   }
 
-  private accept(next: Held): void {
+  private accept(next: Held, fastQuorum = 0): void {
+    this.fastQuorum = fastQuorum;
     this.prev = this.cur;
     this.cur = next;
     this.accepted.push(next.stamp);
@@ -153,6 +160,15 @@ export class Drive {
     this.cur = this.prev;
     this.prev = null;
     this.accepted = this.accepted.filter((stamp) => stamp !== expect);
+    return true;
+  }
+
+  /** Records that the operation may be committed without its fast quorum. True: the drive has it, and has done so. */
+  precommit(fence: Stamp, stamp: Stamp): boolean {
+    if (this.cur.stamp !== stamp) return false;
+    if (this.prev === null) return true;
+    if (this.fenced !== fence && this.plant !== "precommit-not-fenced") return false;
+    if (this.plant !== "precommit-not-kept") this.fastQuorum = PRECOMMITTED;
     return true;
   }
 

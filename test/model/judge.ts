@@ -2,7 +2,7 @@
  * What the answers of drives prove (docs/protocol.md §3.3). Pure functions. The code has them in
  * src/erasure/set/doubts.ts, src/erasure/set/quorum.ts and src/erasure/read/judge-key.ts.
  */
-import type { Stamp, State, Version, Versions } from "./drive.ts";
+import { PRECOMMITTED, type Stamp, type State, type Version, type Versions } from "./drive.ts";
 import type { Answers, World } from "./world.ts";
 
 type Setting = Pick<World, "shape" | "plant">;
@@ -53,7 +53,20 @@ export function doubtQuorum({ shape: { size }, plant }: Setting, doubt: State): 
   return Math.max(majority(size), ...brought(doubt).map((version) => quorumOf(version, size)));
 }
 export function doubtCopies({ shape: { size } }: Setting, doubt: State): number {
-  return Math.max(1, ...brought(doubt).map((version) => copiesOf(version, size)));
+  return Math.max(holdersMin(size), ...brought(doubt).map((version) => copiesOf(version, size)));
+}
+/** No operation is rolled forward from fewer drives, so that a writer can give up its write on one that hangs. */
+export function holdersMin(size: number): number {
+  return size >= 4 ? 2 : 1;
+}
+
+/** What the holders of an operation in doubt say of its fast quorum. `quorum`: its W. */
+export function fastRule(holders: readonly State[], quorum: number) {
+  const named = holders.map(({ fastQuorum }) => fastQuorum);
+  const fast = Math.max(quorum, ...named.filter((one) => one !== PRECOMMITTED));
+  const precommitted = count(named, (one) => one === PRECOMMITTED);
+  const needsPrecommit = fast > quorum || precommitted > 0;
+  return { fast, precommitted, needsPrecommit, isReached: fast > quorum && count(named, (one) => one === fast) >= fast };
 }
 
 /** The versions of a drive, settled or in doubt. */
@@ -95,9 +108,15 @@ function judgeDoubts(setting: Setting, states: Answers<State>): ReadonlySet<Stam
     const absent = count(evidence, (found) => found === "absent");
     const holders = count(evidence, (found) => found === "taken");
     const quorum = doubtQuorum(setting, doubt);
-    if (holders >= quorum || evidence.includes("settled") || setting.plant === "doubt-as-settled") continue;
+    const { fast, precommitted, needsPrecommit, isReached } = fastRule(
+      known.filter((_, i) => evidence[i] === "taken"),
+      quorum,
+    );
+    const isCommitted = needsPrecommit && setting.plant !== "reader-skips-precommit" ? isReached : holders >= quorum;
+    if (isCommitted || evidence.includes("settled") || setting.plant === "doubt-as-settled") continue;
     if (holders + absent >= quorum && setting.plant === "reader-counts-absence") continue;
-    if (holders + absent + silent >= quorum) return null;
+    if (holders + absent + silent >= fast) return null;
+    if (precommitted + silent >= quorum && setting.plant !== "reader-ignores-precommit") return null;
     rolledBack.add(doubt.stamp);
     known = known.map((state) => (state.stamp === doubt.stamp ? { ...state, ...state.prev, prev: null } : state));
   }
@@ -155,7 +174,7 @@ export function judgeKey(setting: Setting, states: Answers<State>): Reading | "d
   const undecided: Version[] = [];
   for (const copies of groups.values()) {
     const version = lastChanged(setting, copies);
-    if (copies.length < copiesOf(version, size) && setting.plant !== "one-copy-counts") {
+    if (copies.length < half(size) && setting.plant !== "one-copy-counts") {
       dropped.push(version);
       if (copies.length + silent >= quorumOf(version, size)) undecided.push(version);
     } else if (version.born > (counted.get(version.id)?.born ?? 0)) counted.set(version.id, version);
@@ -175,6 +194,11 @@ export function pickVersion({ versions, undecided }: Reading, id: string | null)
 
 export function hasCopy(view: Versions | undefined, version: Version): boolean {
   return view?.some(({ born }) => born === version.born) === true;
+}
+
+/** False: the version counts, but the drives that answer have too few of its shards. */
+export function hasShards({ views }: Reading, version: Version): boolean {
+  return count(views, (view) => hasCopy(view, version)) >= version.k;
 }
 
 /** True if the answers may be from before and after a change. */

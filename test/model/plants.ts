@@ -53,6 +53,12 @@ const NOT_CAUGHT = [
   "help-by-stamps",
   "removal-passes-rival",
   "undo-overtakes-commit",
+  "precommit-not-fenced",
+  "precommit-not-kept",
+  "reader-skips-precommit",
+  "reader-ignores-precommit",
+  "resolver-skips-precommit",
+  "writer-abandons-holders",
   "writer-helps-from-few",
 ] as const;
 

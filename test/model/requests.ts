@@ -4,7 +4,7 @@
  */
 import { type Action, type KeyOperation, NOTHING } from "../sim/cluster/key-history.ts";
 import type { Stamp, Version } from "./drive.ts";
-import { agreeing, majority, pickVersion, quorumOf, type Reading } from "./judge.ts";
+import { agreeing, copiesOf, hasShards, majority, pickVersion, quorumOf, type Reading } from "./judge.ts";
 import { look, readKey } from "./read.ts";
 import { patchBetween } from "./resolve.ts";
 import type { Coordinator, Steps } from "./world.ts";
@@ -20,7 +20,8 @@ export function* perform(by: Coordinator, action: Action): Steps<Told> {
   if (action.kind !== "get") return { outcome: yield* change(by, action), seen: null };
   const reading = yield* readKey(by, true);
   const found = reading === null ? "undecided" : pickVersion(reading, action.id);
-  if (found === "undecided") return { outcome: "failed", seen: null };
+  if (reading === null || found === "undecided" || (found !== undefined && !hasShards(reading, found)))
+    return { outcome: "failed", seen: null };
   return {
     outcome: "ok",
     seen: found === undefined ? NOTHING : { content: found.content, tag: found.tag, note: found.note },
@@ -68,8 +69,8 @@ function* removePlainly(by: Coordinator, action: Extract<Action, { kind: "remove
 
 /** Null: the condition does not hold, or there is nothing to change. */
 function planOf(by: Coordinator, action: Write, reading: Reading | null, current: Version | undefined): Plan | null {
-  const { size, classes } = by.world.shape;
-  const usual = { quorum: majority(size), removes: null, isPlain: false, reading };
+  const { size, classes, spare = 0 } = by.world.shape;
+  const usual = { quorum: majority(size), fastQuorum: majority(size), removes: null, isPlain: false, reading };
   if (action.kind === "remove") {
     const { id, also = [], isPlain } = action;
     const ids = [id, ...also];
@@ -88,5 +89,7 @@ function planOf(by: Coordinator, action: Write, reading: Reading | null, current
   if (action.kind === "put" && action.over !== null && action.over !== (current?.content ?? 0)) return null;
   const [content, k] = action.kind === "put" ? [action.content, by.world.pick(classes)] : [0, 0];
   const versionAt = (born: Stamp): Version => ({ id: action.id, born, changed: born, content, k, tag: 0, note: 0 });
-  return { ...usual, quorum: quorumOf({ k }, size), changeAt: (stamp) => ({ kind: "put", version: versionAt(stamp) }) };
+  const quorum = quorumOf({ k }, size);
+  const fastQuorum = Math.max(quorum, Math.min(size, copiesOf(versionAt(0), size) + spare));
+  return { ...usual, quorum, fastQuorum, changeAt: (stamp) => ({ kind: "put", version: versionAt(stamp) }) };
 }

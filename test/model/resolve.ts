@@ -3,7 +3,7 @@
  * src/erasure/write/resolve-doubt.ts and src/erasure/write/help-drives.ts.
  */
 import type { Change, Fenced, Held, Stamp, State, Version } from "./drive.ts";
-import { changeOf, count, doubtCopies, doubtQuorum, evidenceOf, half, hasRival, highestOf } from "./judge.ts";
+import { areSame, changeOf, count, doubtCopies, doubtQuorum, evidenceOf, fastRule, half, hasRival, highestOf } from "./judge.ts";
 import type { Answers, Coordinator, Steps } from "./world.ts";
 
 export function fenceAll(by: Coordinator, fence: Stamp): Steps<Answers<Fenced>> {
@@ -17,25 +17,40 @@ export function settleAll(by: Coordinator, stamp: Stamp, removed: readonly strin
 
 /** Returns the stamp of the operation if it is settled, "clear" if nothing is in doubt, else "open". */
 export function* resolve(by: Coordinator): Steps<Stamp | "clear" | "open"> {
-  const { world } = by;
   const states = yield* by.ask("read", () => (drive) => drive.read());
   const doubts = states.filter((state): state is State => state?.prev != null).sort((a, b) => b.stamp - a.stamp);
   const [newest] = doubts;
   if (newest === undefined) return "clear";
-  const isRivalled = (state: State, of: State): boolean =>
-    world.plant !== "removal-passes-rival" && hasRival(state, changeOf(of).removed);
-  const doubt = doubts.find((state) => isRivalled(state, newest)) ?? newest;
-  const fence = by.stampAbove(highestOf(states));
+  const doubt = doubts.find((state) => isRivalled(by, state, newest)) ?? newest;
+  const decided = yield* decide(by, doubt, by.stampAbove(highestOf(states)));
+  // An older doubt may occupy the drive that the newest one needs.
+  const older = doubts.find(({ stamp }) => stamp < doubt.stamp);
+  if (decided !== "blocked") return decided;
+  if (older === undefined) return "open";
+  const next = yield* decide(by, older, by.stampAbove(highestOf(states)));
+  return next === "blocked" ? "open" : next;
+}
+
+function isRivalled({ world }: Coordinator, state: State, of: State): boolean {
+  return world.plant !== "removal-passes-rival" && hasRival(state, changeOf(of).removed);
+}
+
+function* decide(by: Coordinator, doubt: State, fence: Stamp): Steps<Stamp | "open" | "blocked"> {
+  const { world } = by;
   const answers = yield* fenceAll(by, fence);
   const evidence = answers.map((answer) => answer && evidenceOf(world, answer.state, doubt));
   const promised = evidence.map((found, position) =>
-    answers[position]?.hasPromised === true && !isRivalled(answers[position].state, doubt) ? found : undefined,
+    answers[position]?.hasPromised === true && !isRivalled(by, answers[position].state, doubt) ? found : undefined,
   );
   const holders = count(promised, (found) => found === "taken" || found === "absent");
   const without = [...promised.keys()].filter((position) => promised[position] === "not");
   const quorum = doubtQuorum(world, doubt);
-  let isCommitted = evidence.includes("settled") || holders >= quorum;
-  if (!isCommitted && without.length > (world.plant === "resolver-undoes-unsure" ? 0 : answers.length - quorum)) {
+  const takers = answers.flatMap((answer, position) => (answer && promised[position] === "taken" ? [answer.state] : []));
+  const { fast, precommitted, needsPrecommit, isReached } = fastRule(takers, quorum);
+  let isCommitted = evidence.includes("settled") || (needsPrecommit ? isReached : holders >= quorum);
+  const missedFast = without.length > (world.plant === "resolver-undoes-unsure" ? 0 : answers.length - fast);
+  const missedSlow = !needsPrecommit || without.length + holders - precommitted > answers.length - quorum;
+  if (!isCommitted && missedFast && missedSlow) {
     yield* by.ask(`restore ${doubt.stamp}`, (position) =>
       answers[position]?.hasPromised === true && answers[position].state.stamp !== doubt.stamp
         ? null
@@ -49,22 +64,32 @@ export function* resolve(by: Coordinator): Steps<Stamp | "clear" | "open"> {
   const mayBeFencedOut = world.shape.hasOtherPools === true && world.plant !== "few-are-helped";
   const needed = Math.max(doubtCopies(world, doubt), mayBeFencedOut ? half(answers.length) : 1);
   if (!isCommitted && isHeld && holders >= needed) {
-    const able = without.filter((position) => mayBeHelped(by, answers[position], doubt));
+    const able = without.filter((position) => takers.some((holder) => mayBeHelped(by, answers[position], holder)));
     const changeFor = (position: number): Change | null =>
       derivedChange(by, doubt, (answers[position] as Fenced).state);
     isCommitted = yield* help(by, { fence, stamp: doubt.stamp, able, wanted: quorum - holders, changeFor });
+    if (isCommitted && needsPrecommit && world.plant !== "resolver-skips-precommit")
+      isCommitted = yield* precommit(by, fence, doubt.stamp, quorum);
   }
-  if (!isCommitted) return "open";
+  if (!isCommitted) return "blocked";
   settleAll(by, doubt.stamp, changeOf(doubt).removed);
   return doubt.stamp;
 }
 
-/** True if the drive has promised, and has nothing newer than the holder had before the operation. */
+/** The second round of a write that missed its fast quorum. True: W drives have taken it, so the write is committed. */
+export function* precommit(by: Coordinator, fence: Stamp, stamp: Stamp, quorum: number): Steps<boolean> {
+  const answers = yield* by.ask(`precommit ${stamp}`, () => (drive) => drive.precommit(fence, stamp));
+  return count(answers, (isTaken) => isTaken === true) >= quorum;
+}
+
+/** True if the drive has promised, and has what the holder had before the operation, or something older. */
 export function mayBeHelped({ world }: Coordinator, answer: Fenced | undefined, holder: State): boolean {
   if (answer?.hasPromised !== true) return false;
   const lastChange = ({ stamp, versions }: Held): Stamp =>
     world.plant === "help-by-stamps" ? stamp : Math.max(stamp, ...versions.map(({ changed }) => changed));
-  return world.plant === "help-any" || lastChange(answer.state) <= lastChange(holder.prev as Held);
+  const before = holder.prev as Held;
+  const isAlike = before.versions.length > 0 && areSame(answer.state.versions, before.versions);
+  return world.plant === "help-any" || isAlike || lastChange(answer.state) <= lastChange(before);
 }
 
 interface Helping {
@@ -77,6 +102,7 @@ interface Helping {
 
 /** Gives the operation to one drive after the other. True: as many as are wanted have taken it. */
 function* help(by: Coordinator, { fence, stamp, able, wanted, changeFor }: Helping): Steps<boolean> {
+  if (wanted <= 0) return true;
   if (able.length < wanted) return false;
   let taken = 0;
   for (const position of able) {

@@ -18,10 +18,20 @@ const SHAPES: readonly Shape[] = [
   { size: 3, classes: [2] },
   { size: 6, classes: [4, 5] },
 ];
+/** Their writes have a fast quorum above W. */
+const SPARE_SHAPES: readonly Shape[] = [
+  { size: 4, classes: [3, 2], spare: 1 },
+  { size: 3, classes: [2], spare: 1 },
+  { size: 6, classes: [3], spare: 2 },
+  { size: 5, classes: [3], spare: 1 },
+  { size: 6, classes: [4, 3], spare: 2 },
+  { size: 4, classes: [2], spare: 2 },
+  { size: 5, classes: [3, 4], spare: 2 },
+];
 const KINDS = ["get", "get", "put", "put on a condition", "tag", "remove", "remove plainly", "mark", "heal"] as const;
 type Kind = (typeof KINDS)[number] | "fence";
-/** Runs from these seeds on are of stores with several pools, and have removals of several versions. */
-export const FIRST_SEED = { pools: 1_000_001, batches: 2_000_001 } as const;
+/** Runs from these seeds on have several pools, removals of several versions, and spare shards. */
+export const FIRST_SEED = { pools: 1_000_001, batches: 2_000_001, spare: 3_000_001 } as const;
 /** Writes whose outcome is not known. With more, the search for an order can take minutes. */
 const OPEN_WRITES_MAX = 5;
 
@@ -182,9 +192,10 @@ function* then(steps: Steps<void>, next: () => void): Steps<void> {
 }
 
 export function runModel(seed: number, plant: Plant | null = null, isTold = false): Verdict {
-  const hasBatches = seed >= FIRST_SEED.batches;
-  const hasOtherPools = hasBatches ? seed % 4 === 0 : seed >= FIRST_SEED.pools;
-  const shape = { ...(SHAPES[seed % SHAPES.length] as Shape), hasOtherPools, hasBatches };
+  const hasBatches = seed >= FIRST_SEED.batches && seed < FIRST_SEED.spare;
+  const hasOtherPools = seed >= FIRST_SEED.batches ? seed % 4 === 0 : seed >= FIRST_SEED.pools;
+  const shapes = seed < FIRST_SEED.spare ? SHAPES : SPARE_SHAPES;
+  const shape = { ...(shapes[seed % shapes.length] as Shape), hasOtherPools, hasBatches };
   const world = new World(seed, shape, plant, isTold);
   const run = new Run(world);
   const gapMs = world.pick([2, 20, 100]);

@@ -19,6 +19,8 @@ export interface Shape {
   readonly hasOtherPools?: boolean;
   /** A removal may name several versions. */
   readonly hasBatches?: boolean;
+  /** How many drives beyond its data shards a new version must reach to commit in one round. Default: none. */
+  readonly spare?: number;
 }
 
 /** The low digits of a stamp, which make it unique. */
@@ -185,7 +187,7 @@ export function describeVersions(versions: Versions): string {
   return `{${each.sort().join(" ")}}`;
 }
 
-function describeState({ stamp, versions, prev, promised }: State): string {
-  const doubt = prev === null ? "" : ` in doubt over ${prev.stamp} ${describeVersions(prev.versions)}`;
+function describeState({ stamp, versions, prev, promised, fastQuorum }: State): string {
+  const doubt = prev === null ? "" : ` in doubt (${fastQuorum}) over ${prev.stamp} ${describeVersions(prev.versions)}`;
   return `${stamp} ${describeVersions(versions)}${doubt}, promised ${promised}`;
 }

@@ -2,10 +2,10 @@
  * How a coordinator commits one change (docs/protocol.md §3.1, §3.6). The code is src/erasure/write/commit-version.ts
  * and src/erasure/write/fate.ts.
  */
-import type { Change, CommitAnswer, Fenced, Stamp, Terms, Version } from "./drive.ts";
-import { allOf, count, half, hasCopy, highestOf, isLevel, type Reading } from "./judge.ts";
+import type { Change, CommitAnswer, Fenced, Stamp, State, Terms, Version } from "./drive.ts";
+import { allOf, copiesOf, count, fastRule, half, hasCopy, highestOf, holdersMin, isLevel, type Reading } from "./judge.ts";
 import { look } from "./read.ts";
-import { fenceAll, mayBeHelped, resolve, settleAll } from "./resolve.ts";
+import { fenceAll, mayBeHelped, precommit, resolve, settleAll } from "./resolve.ts";
 import type { Answers, Coordinator, Steps } from "./world.ts";
 
 const TRIES = 2;
@@ -13,6 +13,8 @@ const FATE_LOOKS = 2;
 
 export interface Plan {
   readonly quorum: number;
+  /** So many drives commit the change in one round. With fewer, but `quorum`, it takes a precommit. */
+  readonly fastQuorum: number;
   /** The ids of the versions that the change removes, if it does. */
   readonly removes: readonly string[] | null;
   /** The client is told the same whether this removal took the version or another one did. */
@@ -88,9 +90,10 @@ function* askAll(
     `commit ${stamp}`,
     (position) => {
       const condition = conditions[position] ?? null;
-      return condition && ((drive) => drive.commit(plan.changeAt(stamp, position), { stamp, settles, ...condition }));
+      const terms = condition && { stamp, settles, fastQuorum: plan.fastQuorum, ...condition };
+      return terms && ((drive) => drive.commit(plan.changeAt(stamp, position), terms));
     },
-    (some) => count(some.map(voteOf), isDone) >= plan.quorum,
+    (some) => count(some.map(voteOf), isDone) >= plan.fastQuorum,
   );
   return { votes: answers.map(voteOf), answers };
 }
@@ -102,8 +105,8 @@ function isDone(vote: Vote | undefined): boolean {
 function* endOf(by: Coordinator, attempt: Attempt): Steps<Fate> {
   const { plant } = by.world;
   const { plan, stamp, votes } = attempt;
-  if (count(votes, isDone) >= plan.quorum) return "committed";
-  const isRefused = count(votes, (vote) => vote === "refused" || vote === "untouched") > votes.length - plan.quorum;
+  if (count(votes, isDone) >= plan.fastQuorum) return "committed";
+  const isRefused = count(votes, (vote) => vote === "refused" || vote === "untouched") > votes.length - plan.fastQuorum;
   if (isRefused || plant === "writer-undoes-unsure") {
     const back = yield* by.ask(`restore ${stamp}`, (position) =>
       mayHold(votes[position]) ? (drive) => drive.restore(stamp, stamp) : null,
@@ -180,11 +183,18 @@ function isSettled({ has, isInDoubt }: Witness): boolean {
   return has === true && !isInDoubt;
 }
 
-function judgeWrite({ world }: Coordinator, { quorum }: Plan, witnesses: readonly Witness[]): Finding {
+function judgeWrite({ world }: Coordinator, { quorum, fastQuorum }: Plan, witnesses: readonly Witness[]): Finding {
   const holders = count(witnesses, ({ has }) => has === true);
   const isProof = holders >= half(witnesses.length) || world.plant === "settled-once";
-  if (holders >= quorum || (isProof && witnesses.some(isSettled))) return "committed";
-  return count(witnesses, ({ has }) => has === false) > witnesses.length - quorum ? "short" : "open";
+  if ((holders >= quorum && fastQuorum === quorum) || (isProof && witnesses.some(isSettled))) return "committed";
+  const without = count(witnesses, ({ has }) => has === false);
+  const fenced = fencedHolders(witnesses);
+  const notPrecommitted = without + fenced.length - fastRule(fenced, quorum).precommitted;
+  return without > witnesses.length - fastQuorum && notPrecommitted > witnesses.length - quorum ? "short" : "open";
+}
+
+function fencedHolders(witnesses: readonly Witness[]): readonly State[] {
+  return witnesses.flatMap(({ fenced, isInDoubt }) => (isInDoubt && fenced?.hasPromised === true ? [fenced.state] : []));
 }
 
 /** Drives that lack the version count for every removal of it. So that a removal counts does not say who took it. */
@@ -228,6 +238,15 @@ function* isGone(
   );
   const keepers = witnesses.filter((witness, position) => mayKeep(witness) && back[position] !== true);
   if (keepers.length === 0) return true;
+  // Silent drives may keep the write if they are too few to roll it forward. A drive without the version counts for
+  // a removal.
+  const isClean = ({ has, fenced }: Witness, position: number): boolean =>
+    (has === false || back[position] === true) &&
+    (plan.removes === null || plan.removes.every((id) => fenced && allOf(fenced.state).some((held) => held.id === id)));
+  const change = plan.changeAt(stamp, 0);
+  const copies = change.kind === "put" ? copiesOf(change.version, witnesses.length) : holdersMin(witnesses.length);
+  const areFew = witnesses.length - count(witnesses, isClean) < copies || by.world.plant === "writer-abandons-holders";
+  if (areFew && keepers.every(({ fenced }) => fenced === undefined)) return true;
   if (keepers.some(({ fenced, isInDoubt }) => fenced === undefined || isInDoubt)) return false;
   const isRefuser = ({ vote, has }: Witness, position: number): boolean =>
     vote === "refused" && has === false && (plan.removes === null || hadVersion(plan, position));
@@ -244,15 +263,15 @@ function* finish(
   fence: Stamp,
   witnesses: readonly Witness[],
 ): Steps<boolean> {
-  const holders = witnesses.filter(({ fenced, isInDoubt }) => isInDoubt && fenced?.hasPromised === true);
-  const holder = holders[0]?.fenced?.state;
-  if (holder === undefined) return false;
+  const holders = fencedHolders(witnesses);
+  if (holders.length === 0) return false;
   if (holders.length < half(witnesses.length) && by.world.plant !== "writer-helps-from-few") return false;
-  const able = witnesses.map(({ has, fenced }) => has === false && mayBeHelped(by, fenced, holder));
+  const able = witnesses.map(({ has, fenced }) => has === false && holders.some((one) => mayBeHelped(by, fenced, one)));
   const wanted = plan.quorum - holders.length;
   if (count(able, (isAble) => isAble) < wanted) return false;
   const taken = yield* by.ask(`help ${stamp}`, (position) =>
-    able[position] === true ? (drive) => drive.help(fence, stamp, plan.changeAt(stamp, position)) : null,
+    wanted > 0 && able[position] === true ? (drive) => drive.help(fence, stamp, plan.changeAt(stamp, position)) : null,
   );
-  return count(taken, (hasTaken) => hasTaken === true) >= wanted;
+  if (count(taken, (hasTaken) => hasTaken === true) < wanted) return false;
+  return plan.fastQuorum === plan.quorum || (yield* precommit(by, fence, stamp, plan.quorum));
 }
