@@ -2,8 +2,10 @@
 import { OperatingError } from "./errors.ts";
 
 export type QuorumErrorCode =
-  /** Too few drives answered to decide, or too few shards are left to decode. */
+  /** Too few drives answered to decide on a key, or to supply the shards of a version. */
   | "ReadQuorum"
+  /** A committed version has too few shards left to decode it, and no offline drive could supply enough. */
+  | "ShardsLost"
   /** Too few drives accepted the write. Nothing changed. */
   | "WriteQuorum"
   /** Some drives accepted the write, and it could be neither completed nor undone. */

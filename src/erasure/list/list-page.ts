@@ -14,11 +14,11 @@ import { groupOf, type IndexEntry, type IndexListRequest, type IndexPage } from 
 import { type IndexedKey, olderVersions, parseIndexed } from "../../storage/index/index-row.ts";
 import type { VersionSummary } from "../../storage/xl-meta/version-summary.ts";
 import { listedVersions, locateKey, placeOf } from "../read/locate.ts";
-import { fewOf } from "../read/read-version.ts";
 import type { ListedKey, ListPage, ListRequest } from "../read/store.ts";
 import { isBeyondReading, isOfDamage, REMAINS } from "../repair/clear-damage.ts";
 import { askDrives } from "../set/ask-drives.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { readQuorum } from "../set/quorum.ts";
 import { type WalkOptions, walkPage } from "./walk-page.ts";
 
 /** The most keys that are read at the same time because their drives differ. */
@@ -248,13 +248,11 @@ class SetListing {
   private constructor(
     private readonly set: ErasureSet,
     private readonly drives: readonly DriveEntries[],
-    /** The number of drives asked. It is too small to judge a version with more data shards. */
-    private readonly asked: number,
   ) {}
 
   /** Asks the drives for their first entries. Throws NoIndex when too few have an index. */
   static async open(set: ErasureSet, request: IndexListRequest): Promise<SetListing> {
-    const needed = fewOf(set);
+    const needed = readQuorum(set.size);
     const chosen = await askDrives(set, {
       needed,
       ofAll: false,
@@ -262,7 +260,7 @@ class SetListing {
       told: (outcome) => (outcome.ok ? outcome.value : null),
     });
     if (chosen.length < needed) throw new NoIndex(`${chosen.length} of ${needed} needed drives have a key index`);
-    return new SetListing(set, chosen, needed);
+    return new SetListing(set, chosen);
   }
 
   /** Reads the pages that `head` needs. Throws NoIndex if a drive no longer has its index, SlowIndex if one hangs. */
@@ -315,8 +313,7 @@ class SetListing {
     }
     this.isSame = isSame;
     if (least === undefined) return null;
-    const indexed = isSame ? parseIndexed(least.value) : null;
-    const agreed = indexed !== null && indexed.dataShardsMax <= this.asked ? indexed : null;
+    const agreed = isSame ? parseIndexed(least.value) : null;
     return { sort: sortOf(least), isGroup: least.group !== null, key: least.key, agreed, extra: least.extra };
   }
 }

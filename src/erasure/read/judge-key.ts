@@ -9,7 +9,7 @@ import { readMeta, type XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { doubtQuorum, judgeDoubts } from "../set/doubts.ts";
-import { deleteQuorum, type Merged, type MergedVersion, mergeVersions, type View } from "../set/quorum.ts";
+import { deleteQuorum, type Merged, type MergedVersion, mergeVersions, readQuorum, type View } from "../set/quorum.ts";
 
 export interface KeyReading {
   readonly key: ObjectPath;
@@ -22,6 +22,8 @@ export interface KeyReading {
   readonly highest: bigint;
   /** Stamps of the operations in doubt that can never be committed. The state before them was used. */
   readonly rolledBack: ReadonlySet<bigint>;
+  /** Positions of the drives that came back empty and have nothing of the key yet. They have no state. */
+  readonly replaced?: readonly number[];
   /** True if only the first few drives were asked. */
   readonly partial: boolean;
   /** True if one drive was asked, and its answer stands for all (pools/plain-removal.ts). */
@@ -153,16 +155,17 @@ export function judgeKey(
   const answers = views.length; // a drive whose xl.meta cannot be decoded does not count
   const silent = set.size - answers;
   const smallest = copiesMin(set, key);
-  const merged = withoutStale(set, mergeVersions(views, set.size, set.dataShards), views);
+  const replaced = [...set.rebuilding].filter((position) => states[position] === undefined);
+  const merged = withoutStale(set, mergeVersions(views, set.size, set.dataShards, replaced.length), views);
   const isDamaged = views.length < states.filter((s) => s !== undefined).length;
   if (merged.versions.length === 0 && silent >= smallest) {
-    throw new QuorumError(
-      "ReadQuorum",
-      `${answers} of ${set.size} drives answered for ${key.bucket}/${key.path}; ${set.size - smallest + 1} are needed to say that it is not there`,
-      { key, answers, isDamaged },
-    );
+    const corrupt = states.filter((state) => state !== undefined).length - answers;
+    const counts = `${answers} valid, ${corrupt} corrupt, ${silent - corrupt} offline or being rebuilt`;
+    const words = `no read quorum for ${key.bucket}/${key.path}: ${counts}; ${set.size - smallest + 1} valid are needed`;
+    throw new QuorumError("ReadQuorum", words, { key, answers, isDamaged });
   }
-  return { reading: { key, states, metas, merged, highest, rolledBack: verdict.rollBack, partial: false }, isDamaged };
+  const reading = { key, states, metas, merged, highest, rolledBack: verdict.rollBack, replaced, partial: false };
+  return { reading, isDamaged };
 }
 
 /**
@@ -172,7 +175,7 @@ export function judgeKey(
  */
 export function copiesMin(set: SetShape, key: ObjectPath): number {
   if (key.bucket === SYSTEM_BUCKET && OWN_DOCUMENT.test(key.path)) return deleteQuorum(set.size);
-  return Math.min(set.dataShards, set.size - Math.floor(set.size / 2));
+  return Math.min(set.dataShards, readQuorum(set.size));
 }
 
 /**
@@ -182,7 +185,7 @@ export function copiesMin(set: SetShape, key: ObjectPath): number {
 function withoutStale(set: SetShape, merged: Merged, views: readonly View[]): Merged {
   if (set.rebuilding.size === 0) return merged;
   const isWhole = (position: number): boolean => !set.rebuilding.has(position);
-  if (views.filter(({ drive }) => isWhole(drive)).length < set.size - Math.floor(set.size / 2)) return merged;
+  if (views.filter(({ drive }) => isWhole(drive)).length < readQuorum(set.size)) return merged;
   return { ...merged, versions: merged.versions.filter(({ copies }) => copies.some(isWhole)) };
 }
 

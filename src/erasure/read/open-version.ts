@@ -7,8 +7,10 @@
  */
 import { decodeInline } from "../../codec/bitrot.ts";
 import type { ByteSink } from "../../core/byte-stream.ts";
+import { bad, good } from "../../core/fan-out.ts";
 import { encodedKey } from "../../core/msgpack.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
+import type { DriveOutcome } from "../../storage/drive/drive.ts";
 import type { XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { decodedVersion, type XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import type { AnyVersion } from "../../storage/xl-meta/xl-meta-version.ts";
@@ -17,7 +19,7 @@ import type { MergedVersion } from "../set/quorum.ts";
 import type { HeldData } from "../set/read-pin.ts";
 import type { KeyReading } from "./judge-key.ts";
 import { combine, findVersion, storedParts, versionOn } from "./locate.ts";
-import { type ShardLayout, type ShardPlace, streamShards } from "./read-shards.ts";
+import { isShardGone, type ShardLayout, type ShardPlace, streamShards, tooFewShards } from "./read-shards.ts";
 import { readKeyInTime, readKeyPatiently } from "./read-version.ts";
 import type { StoredVersion, VersionReader } from "./store.ts";
 
@@ -120,13 +122,13 @@ function inlineContent(set: ErasureSet, sources: ShardSources): Uint8Array | nul
   let have = 0;
   for (const data of sources.inline) if (data !== undefined) have++;
   if (have < k) return null;
-  const { data, bad } = decodeInline(set.resources.codec, sources.inline, {
+  const { data, bad: corrupt } = decodeInline(set.resources.codec, sources.inline, {
     sizeBytes: sources.sizeBytes,
     k,
     m,
     blockBytes,
   });
-  if (bad.length > 0)
+  if (corrupt.length > 0)
     set.resources.damage.report({ bucket: sources.layout.key.bucket, path: sources.layout.key.path, why: "shard" });
   return data;
 }
@@ -138,24 +140,29 @@ function inlineContent(set: ErasureSet, sources: ShardSources): Uint8Array | nul
 async function mixedContent(set: ErasureSet, sources: ShardSources): Promise<Uint8Array> {
   const { layout } = sources;
   const part = layout.parts[0]?.number ?? 1;
+  const gone: number[] = [];
   const streams = await Promise.all(
     layout.places.map(async (place, shard) => {
       const inline = sources.inline[shard];
       if (inline !== undefined || place === null) return inline;
-      return await readShardFile(set, sources, { position: place.position, dataDir: place.dataDir, part });
+      const read = await readShardFile(set, sources, { position: place.position, dataDir: place.dataDir, part });
+      if (!read.ok && isShardGone(read.error)) gone.push(place.position);
+      return read.ok ? read.value : undefined;
     }),
   );
   const { k, m, blockBytes } = layout;
-  const { data } = decodeInline(set.resources.codec, streams, { sizeBytes: sources.sizeBytes, k, m, blockBytes });
-  if (data === null) return await collect(set, sources);
-  return data;
+  const { data, bad: corrupt } = decodeInline(set.resources.codec, streams, { sizeBytes: sources.sizeBytes, k, m, blockBytes });
+  if (data !== null) return data;
+  gone.push(...corrupt.flatMap((shard) => layout.places[shard]?.position ?? []));
+  if (gone.length > 0) set.resources.damage.report({ bucket: layout.key.bucket, path: layout.key.path, why: "shard" });
+  throw tooFewShards(set, layout, { part, read: streams.filter((one) => one !== undefined).length - corrupt.length, gone });
 }
 
 async function readShardFile(
   set: ErasureSet,
   sources: ShardSources,
   file: { position: number; dataDir: string; part: number },
-): Promise<Uint8Array | undefined> {
+): Promise<DriveOutcome<Uint8Array>> {
   const { k, blockBytes, key } = sources.layout;
   const full = Math.ceil(blockBytes / k);
   const frames: { slot: Uint8Array; offset: number }[] = [];
@@ -171,21 +178,8 @@ async function readShardFile(
     { ...key, dataDir: file.dataDir, part: file.part },
     frames,
   );
-  return outcome?.ok === true ? stream.subarray(0, (blocks - 1) * (32 + full) + 32 + lastShard) : undefined;
-}
-
-async function collect(set: ErasureSet, sources: ShardSources): Promise<Uint8Array> {
-  const out = new Uint8Array(sources.sizeBytes);
-  let at = 0;
-  const sink: ByteSink = {
-    write(bytes) {
-      out.set(bytes, at);
-      at += bytes.length;
-      return Promise.resolve();
-    },
-  };
-  await streamShards(set, sources.layout, { offset: 0, length: sources.sizeBytes }, sink);
-  return out;
+  if (outcome === undefined) return bad(set.noDrive(file.position));
+  return outcome.ok ? good(stream.subarray(0, (blocks - 1) * (32 + full) + 32 + lastShard)) : outcome;
 }
 
 async function streamFiles(
@@ -240,7 +234,7 @@ function onAllDrives(set: ErasureSet, layout: ShardLayout): ShardLayout {
   if (layout.places.some((place, shard) => place !== null && order[place.position] !== shard + 1)) return layout;
   const dataDir = layout.places.find((place) => place !== null)?.dataDir ?? "";
   const places = layout.places.map((place, shard) => place ?? { position: order.indexOf(shard + 1), dataDir });
-  return { ...layout, places };
+  return { ...layout, places, lacking: NO_POSITIONS };
 }
 
 /** True if a drive was not asked, or did not answer in time. */
@@ -296,10 +290,18 @@ export function shardSources(reading: KeyReading, merged: MergedVersion): ShardS
       blockBytes: first.blockSizeBytes,
       places,
       parts: storedParts(first),
+      lacking: merged.copies.length === total ? NO_POSITIONS : positionsWithout(reading, merged),
     },
     inline,
     sizeBytes: first.sizeBytes,
   };
+}
+
+const NO_POSITIONS: readonly number[] = [];
+
+/** The drives that answered, or came back empty, and have no copy of the version. */
+function positionsWithout({ states, replaced = NO_POSITIONS }: KeyReading, { copies }: MergedVersion): number[] {
+  return [...states.keys()].filter((i) => (states[i] !== undefined || replaced.includes(i)) && !copies.includes(i));
 }
 
 const INDEX_KEY = encodedKey("EcIndex");

@@ -12,7 +12,7 @@ import type { ByteSink } from "../../core/byte-stream.ts";
 import type { Client } from "../../core/client-queue.ts";
 import { bad, isAnswered } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
-import { type DriveOutcome, letGo, type ObjectPath } from "../../storage/drive/drive.ts";
+import { type DriveError, type DriveOutcome, letGo, type ObjectPath } from "../../storage/drive/drive.ts";
 import { step } from "../../sys/disk.ts";
 import { KeptFile } from "../../sys/kept-file.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -38,6 +38,29 @@ export interface ShardLayout {
   /** By shard index, 0 to k + m - 1; null = no drive has the shard. */
   readonly places: readonly (ShardPlace | null)[];
   readonly parts: readonly { readonly number: number; readonly sizeBytes: number }[];
+  /** Positions of the drives that are known to lack the version. Absent: none is. */
+  readonly lacking?: readonly number[];
+}
+
+/** True if the drive answered that it has no valid shard. Other errors leave open whether it has one. */
+export function isShardGone({ code }: DriveError): boolean {
+  return code === "NotFound" || code === "Corrupt";
+}
+
+/**
+ * The error for a block of which only `read` shards could be read. `gone`: positions whose shard is missing or corrupt.
+ * The code is "ShardsLost" if the remaining drives cannot supply k shards even when all are online, else "ReadQuorum".
+ */
+export function tooFewShards(
+  set: ErasureSet,
+  { key, k, lacking = [] }: ShardLayout,
+  found: { readonly part: number; readonly read: number; readonly gone: Iterable<number> },
+): QuorumError {
+  const isLost = set.size - new Set([...lacking, ...found.gone]).size < k;
+  const words = `${found.read} of ${k} needed shards of ${key.bucket}/${key.path} part ${found.part} can be read`;
+  const detail = { have: found.read, needed: k };
+  if (!isLost) return new QuorumError("ReadQuorum", words, detail);
+  return new QuorumError("ShardsLost", `the version is lost: ${words}, and the others are missing or corrupt`, detail);
 }
 
 /**
@@ -392,6 +415,7 @@ class ReadBlock {
     );
     const hindrance = (shard: number): number => (broken.has(shard) ? 2 : Number(hangs(shard)));
     candidates.sort((a, b) => hindrance(a) - hindrance(b) || a - b);
+    const gone = new Set<number>();
     let have = 0;
     let count = 0;
     for (let at = 0; count < k && at < candidates.length; ) {
@@ -408,6 +432,7 @@ class ReadBlock {
           count++;
         } else {
           broken.add(shard);
+          if (isShardGone(outcome.error)) gone.add((places[shard] as ShardPlace).position);
           if (outcome.error.letsGo !== null) this.share(outcome.error.letsGo);
         }
       }
@@ -421,19 +446,10 @@ class ReadBlock {
       }
     if (broken.size > 0) set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "shard" });
     if (count < k && hasOthers) return false;
-    if (count < k) throw this.tooFew(count);
+    if (count < k) throw tooFewShards(set, this.layout, { part: this.piece.part, read: count, gone });
     if (this.isShared) this.moveAway(set);
     await this.rebuild(set, have);
     return true;
-  }
-
-  private tooFew(count: number): QuorumError {
-    const { k, key } = this.layout;
-    return new QuorumError(
-      "ReadQuorum",
-      `${count} of ${k} needed shards of ${key.bucket}/${key.path} part ${this.piece.part} can be read`,
-      { have: count, needed: k },
-    );
   }
 
   /** Computes the data shards that were not read. */

@@ -9,7 +9,7 @@ import { type Drive, type DriveOutcome, type KeyState, nameOf, type ObjectPath }
 import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { PendingAnswer } from "../set/patience.ts";
-import { deleteQuorum, writeQuorum } from "../set/quorum.ts";
+import { deleteQuorum, readQuorum, writeQuorum } from "../set/quorum.ts";
 import { agreeing, judgeKey, type KeyReading, Restless } from "./judge-key.ts";
 
 const LOOKS_MAX = 16;
@@ -53,7 +53,7 @@ async function readEach(set: ErasureSet, key: ObjectPath, by: typeof judge): Pro
 
 /** The number of drives that are asked first: enough for a quorum. */
 export function fewOf(set: ErasureSet): number {
-  return Math.max(set.dataShards, set.size - Math.floor(set.size / 2));
+  return Math.max(set.dataShards, readQuorum(set.size));
 }
 
 /**

@@ -14,7 +14,7 @@
 import type { Stamp } from "../../storage/drive/drive.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import type { KeyReading } from "../read/judge-key.ts";
-import { deleteQuorum, versionName } from "../set/quorum.ts";
+import { deleteQuorum, readQuorum, versionName } from "../set/quorum.ts";
 
 export interface Missed {
   /** Version id -> stamp of the missed operation that removed it; null = the drive is owed nothing. */
@@ -70,7 +70,7 @@ function othersShowNone({ states, metas }: KeyReading, rebuilding: ReadonlySet<n
     const isReadable = state !== undefined && (state.meta === null || (meta !== null && meta !== undefined));
     return isReadable && !rebuilding.has(i);
   });
-  if (witnesses.length < states.length - Math.floor(states.length / 2)) return NO_PROOF;
+  if (witnesses.length < readQuorum(states.length)) return NO_PROOF;
   const shown = new Set(witnesses.flatMap((meta) => meta?.versions ?? []).map(({ header }) => versionName(header)));
   return (header) => !shown.has(versionName(header));
 }

@@ -6,7 +6,7 @@
 import type { DriveError, Stamp } from "../../storage/drive/drive.ts";
 import { changedAt } from "../../storage/xl-meta/version-stamp.ts";
 import type { XlMeta } from "../../storage/xl-meta/xl-meta.ts";
-import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
+import { decodedVersion, type XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { compareHeaders, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 
 export function writeQuorum(k: number, m: number): number {
@@ -15,12 +15,13 @@ export function writeQuorum(k: number, m: number): number {
 export function deleteQuorum(drives: number): number {
   return Math.floor(drives / 2) + 1;
 }
-/**
- * Drives that must hold a version for a read to count it: k for an object, half of the drives (rounded up) for a delete
- * marker.
- */
+/** ceil(N/2): so many drives overlap every write quorum, so one of them has seen each committed change. */
+export function readQuorum(drives: number): number {
+  return drives - Math.floor(drives / 2);
+}
+/** Drives that must hold a version so that it can be read: k for an object, the read quorum for a delete marker. */
 export function versionQuorum(header: Pick<XlHeader, "type" | "ecM">, drives: number, defaultData: number): number {
-  if (header.type === 2) return Math.max(1, drives - Math.floor(drives / 2));
+  if (header.type === 2) return readQuorum(drives);
   return header.ecM > 0 ? header.ecM : defaultData;
 }
 
@@ -72,13 +73,15 @@ export interface Merged {
 }
 
 /**
- * The versions that enough drives agree on. Entries with the same id, type and time count together even if their
+ * The versions that a read quorum holds. No committed removal can have missed that many drives, so such a version
+ * exists even if fewer than k drives have it: it is listed, and reading its data fails. Entries with the same id, type and time count together even if their
  * signatures differ, which happens when some drives missed a change of metadata: the last change wins.
  *
  * A drive that is behind supports what others say and proves nothing alone. What it holds may never have been
  * committed, and what it lacks may have been: it may have begun anew over an `xl.meta` that it could not read.
+ * `replaced`: how many of the drives without a view came back empty.
  */
-export function mergeVersions(views: readonly View[], drives: number, defaultData: number): Merged {
+export function mergeVersions(views: readonly View[], drives: number, defaultData: number, replaced = 0): Merged {
   const silent = drives - views.length;
   const groups = new Map<string, Vote[]>();
   for (const { meta, drive, isBehind = false } of views) {
@@ -94,11 +97,12 @@ export function mergeVersions(views: readonly View[], drives: number, defaultDat
   const dropped: XlHeader[] = [];
   for (const votes of groups.values()) {
     const { header, holders } = lastChanged(votes);
-    const need = versionQuorum(header, drives, defaultData);
-    if (votes.length < need || votes.every((vote) => vote.isBehind)) {
+    const needed = versionQuorum(header, drives, defaultData);
+    const isShort = votes.length < Math.min(needed, readQuorum(drives));
+    if (votes.every((vote) => vote.isBehind) || (isShort && !isLeftByLoss(votes, views, { needed, replaced, drives }))) {
       dropped.push(header);
       const untold = silent + views.filter(({ drive, isBehind }) => isBehind === true && !holds(votes, drive)).length;
-      if (votes.length + untold >= Math.max(need, ackQuorum(header, drives, defaultData))) undecided.push(header);
+      if (votes.length + untold >= ackQuorum(header, drives, defaultData)) undecided.push(header);
       continue;
     }
     const other = accepted.get(header.versionId);
@@ -109,6 +113,27 @@ export function mergeVersions(views: readonly View[], drives: number, defaultDat
   const differing = views.filter((view) => !holdsExactly(view, versions)).map((view) => view.drive);
   const hasTraces = dropped.some((header) => (accepted.get(header.versionId)?.header.modTime ?? -1n) < header.modTime);
   return { versions, undecided, differing, hasTraces };
+}
+
+/**
+ * True if an object that few drives hold is what the loss of the other drives has left, and not a leftover on drives
+ * that missed its removal. Every drive must answer or be replaced, holders and replaced drives together must be enough
+ * for an acknowledged write, and no drive may show a later change.
+ */
+function isLeftByLoss(
+  votes: readonly Vote[],
+  views: readonly View[],
+  { needed, replaced, drives }: Readonly<Record<"needed" | "replaced" | "drives", number>>,
+): boolean {
+  const [{ version }] = votes as readonly [Vote];
+  if (views.length + replaced < drives || votes.length + replaced <= needed || !hasShards(version)) return false;
+  return views.every(({ drive, stamp }) => holds(votes, drive) || stamp < version.header.modTime);
+}
+
+/** A version without shards would be readable from one copy, so a leftover of it must never be taken for lost. */
+function hasShards(version: XlVersion): boolean {
+  const body = decodedVersion(version);
+  return body.type === 1 && body.sizeBytes > 0;
 }
 
 function holds(votes: readonly Vote[], drive: number): boolean {

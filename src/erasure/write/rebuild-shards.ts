@@ -1,10 +1,9 @@
 /** Rebuilds the shards of drives from k good ones, for a heal and for a write that is to be finished. */
 import { decodeInline, encodeInline, HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
-import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, type Frame, letGo, type ShardWriter } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
 import type { ShardSources } from "../read/open-version.ts";
-import type { ShardLayout } from "../read/read-shards.ts";
+import { isShardGone, type ShardLayout, tooFewShards } from "../read/read-shards.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { appendStrideOf } from "./write-shards.ts";
 
@@ -12,20 +11,24 @@ import { appendStrideOf } from "./write-shards.ts";
 export function withoutShards(sources: ShardSources, shards: readonly number[]): ShardSources {
   const places = sources.layout.places.map((place, i) => (shards.includes(i) ? null : place));
   const inline = sources.inline.map((stream, i) => (shards.includes(i) ? undefined : stream));
-  return { ...sources, inline, layout: { ...sources.layout, places } };
+  const dropped = shards.flatMap((shard) => sources.layout.places[shard]?.position ?? []);
+  const lacking = [...(sources.layout.lacking ?? []), ...dropped];
+  return { ...sources, inline, layout: { ...sources.layout, places, lacking } };
 }
 
 /** Returns all inline shards, by their number. Throws QuorumError if fewer than k are good. */
 export function rebuildInline(set: ErasureSet, sources: ShardSources): readonly Uint8Array[] {
-  const { k, m, blockBytes, key } = sources.layout;
-  const { data } = decodeInline(set.resources.codec, sources.inline, {
+  const { k, m, blockBytes, places } = sources.layout;
+  const { data, bad } = decodeInline(set.resources.codec, sources.inline, {
     sizeBytes: sources.sizeBytes,
     k,
     m,
     blockBytes,
   });
-  if (data === null) throw new QuorumError("ReadQuorum", `too few good inline shards of ${key.bucket}/${key.path}`);
-  return encodeInline(set.resources.codec, data, { k, m, blockBytes });
+  if (data !== null) return encodeInline(set.resources.codec, data, { k, m, blockBytes });
+  const isGood = (shard: number): boolean => sources.inline[shard] !== undefined && !bad.includes(shard);
+  const gone = places.flatMap((place, shard) => (place === null || isGood(shard) ? [] : [place.position]));
+  throw tooFewShards(set, sources.layout, { part: 1, read: [...places.keys()].filter(isGood).length, gone });
 }
 
 interface Receiver {
@@ -103,10 +106,12 @@ export async function rebuildPart(
 /** Reads k shards of one block at the same time, and another for each that fails. Returns them as a bit mask. */
 async function readEnough(
   set: ErasureSet,
-  { k, places, key }: ShardLayout,
+  layout: ShardLayout,
   part: number,
   frameOf: (shard: number) => Frame,
 ): Promise<number> {
+  const { k, places, key } = layout;
+  const gone: number[] = [];
   let next = 0;
   const readOne = async (): Promise<number> => {
     while (next < places.length) {
@@ -116,12 +121,12 @@ async function readEnough(
       if (place == null || drive == null) continue;
       const read = await drive.readFrames({ ...key, dataDir: place.dataDir, part }, [frameOf(shard)]);
       if (read.ok) return 1 << shard;
+      if (isShardGone(read.error)) gone.push(place.position);
       await read.error.letsGo; // the drive may write into the block until then
     }
     return 0;
   };
   const found = (await Promise.all(Array.from({ length: k }, readOne))).filter((bit) => bit !== 0);
   if (found.length === k) return found.reduce((mask, bit) => mask | bit);
-  const words = `${found.length} of ${k} needed shards of ${key.bucket}/${key.path} part ${part} can be read`;
-  throw new QuorumError("ReadQuorum", words);
+  throw tooFewShards(set, layout, { part, read: found.length, gone });
 }

@@ -136,6 +136,7 @@ export const S3_ERRORS = {
   UnresolvableGrantByEmailAddress: row(400, "The e-mail address you provided does not match any account on record."),
   UnsupportedNotification: row(400, "Only queues can be notified."),
   XAmzContentSHA256Mismatch: row(400, "The provided 'x-amz-content-sha256' header does not match what was computed."),
+  XSherdObjectLost: row(503, "The object exists, but too few of its shards are left to read it."),
   XMinioAdminBucketQuotaExceeded: row(400, "Bucket quota exceeded"),
   XMinioInvalidObjectName: row(400, "Object name contains unsupported characters."),
   XMinioInvalidResourceName: row(400, 'Resource name contains bad components such as ".." or ".".'),
@@ -237,6 +238,7 @@ export const DOCUMENT_ERRORS = {
 
 export const QUORUM_ERRORS = {
   ReadQuorum: "SlowDownRead",
+  ShardsLost: "XSherdObjectLost",
   WriteQuorum: "SlowDownWrite",
   OutcomeUnknown: "SlowDownWrite",
   StorageFull: "XMinioStorageFull",
