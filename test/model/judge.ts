@@ -66,7 +66,12 @@ export function fastRule(holders: readonly State[], quorum: number) {
   const fast = Math.max(quorum, ...named.filter((one) => one !== PRECOMMITTED));
   const precommitted = count(named, (one) => one === PRECOMMITTED);
   const needsPrecommit = fast > quorum || precommitted > 0;
-  return { fast, precommitted, needsPrecommit, isReached: fast > quorum && count(named, (one) => one === fast) >= fast };
+  return {
+    fast,
+    precommitted,
+    needsPrecommit,
+    isReached: fast > quorum && count(named, (one) => one === fast) >= fast,
+  };
 }
 
 /** The versions of a drive, settled or in doubt. */

@@ -3,7 +3,18 @@
  * src/erasure/write/resolve-doubt.ts and src/erasure/write/help-drives.ts.
  */
 import type { Change, Fenced, Held, Stamp, State, Version } from "./drive.ts";
-import { areSame, changeOf, count, doubtCopies, doubtQuorum, evidenceOf, fastRule, half, hasRival, highestOf } from "./judge.ts";
+import {
+  areSame,
+  changeOf,
+  count,
+  doubtCopies,
+  doubtQuorum,
+  evidenceOf,
+  fastRule,
+  half,
+  hasRival,
+  highestOf,
+} from "./judge.ts";
 import type { Answers, Coordinator, Steps } from "./world.ts";
 
 export function fenceAll(by: Coordinator, fence: Stamp): Steps<Answers<Fenced>> {
@@ -45,7 +56,9 @@ function* decide(by: Coordinator, doubt: State, fence: Stamp): Steps<Stamp | "op
   const holders = count(promised, (found) => found === "taken" || found === "absent");
   const without = [...promised.keys()].filter((position) => promised[position] === "not");
   const quorum = doubtQuorum(world, doubt);
-  const takers = answers.flatMap((answer, position) => (answer && promised[position] === "taken" ? [answer.state] : []));
+  const takers = answers.flatMap((answer, position) =>
+    answer && promised[position] === "taken" ? [answer.state] : [],
+  );
   const { fast, precommitted, needsPrecommit, isReached } = fastRule(takers, quorum);
   let isCommitted = evidence.includes("settled") || (needsPrecommit ? isReached : holders >= quorum);
   const missedFast = without.length > (world.plant === "resolver-undoes-unsure" ? 0 : answers.length - fast);

@@ -3,7 +3,18 @@
  * and src/erasure/write/fate.ts.
  */
 import type { Change, CommitAnswer, Fenced, Stamp, State, Terms, Version } from "./drive.ts";
-import { allOf, copiesOf, count, fastRule, half, hasCopy, highestOf, holdersMin, isLevel, type Reading } from "./judge.ts";
+import {
+  allOf,
+  copiesOf,
+  count,
+  fastRule,
+  half,
+  hasCopy,
+  highestOf,
+  holdersMin,
+  isLevel,
+  type Reading,
+} from "./judge.ts";
 import { look } from "./read.ts";
 import { fenceAll, mayBeHelped, precommit, resolve, settleAll } from "./resolve.ts";
 import type { Answers, Coordinator, Steps } from "./world.ts";
@@ -194,7 +205,9 @@ function judgeWrite({ world }: Coordinator, { quorum, fastQuorum }: Plan, witnes
 }
 
 function fencedHolders(witnesses: readonly Witness[]): readonly State[] {
-  return witnesses.flatMap(({ fenced, isInDoubt }) => (isInDoubt && fenced?.hasPromised === true ? [fenced.state] : []));
+  return witnesses.flatMap(({ fenced, isInDoubt }) =>
+    isInDoubt && fenced?.hasPromised === true ? [fenced.state] : [],
+  );
 }
 
 /** Drives that lack the version count for every removal of it. So that a removal counts does not say who took it. */

@@ -394,5 +394,5 @@ test("a reader that never ends does not prevent the removal of an empty bucket",
   expect(await pools.removeBucket("bucket")).toBe("gone");
   expect(await pools.statBucket("bucket")).toBeNull();
   const reading = reader?.stream({ write: () => Promise.resolve() }, 0, BIG.length);
-  expect(await outcomeOf(Promise.resolve(reading))).toBe("ReadQuorum");
+  expect(await outcomeOf(Promise.resolve(reading))).toBe("ShardsLost");
 });

@@ -151,11 +151,20 @@ async function mixedContent(set: ErasureSet, sources: ShardSources): Promise<Uin
     }),
   );
   const { k, m, blockBytes } = layout;
-  const { data, bad: corrupt } = decodeInline(set.resources.codec, streams, { sizeBytes: sources.sizeBytes, k, m, blockBytes });
+  const { data, bad: corrupt } = decodeInline(set.resources.codec, streams, {
+    sizeBytes: sources.sizeBytes,
+    k,
+    m,
+    blockBytes,
+  });
   if (data !== null) return data;
   gone.push(...corrupt.flatMap((shard) => layout.places[shard]?.position ?? []));
   if (gone.length > 0) set.resources.damage.report({ bucket: layout.key.bucket, path: layout.key.path, why: "shard" });
-  throw tooFewShards(set, layout, { part, read: streams.filter((one) => one !== undefined).length - corrupt.length, gone });
+  throw tooFewShards(set, layout, {
+    part,
+    read: streams.filter((one) => one !== undefined).length - corrupt.length,
+    gone,
+  });
 }
 
 async function readShardFile(

@@ -25,7 +25,7 @@ import { shardSources } from "../read/open-version.ts";
 import { readKeyUnreported } from "../read/read-version.ts";
 import type { HealOutcome } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import type { MergedVersion } from "../set/quorum.ts";
+import { type MergedVersion, versionName } from "../set/quorum.ts";
 import { rebuildFiles, rebuildInline, withoutShards } from "../write/rebuild-shards.ts";
 import { isInDoubt, resolveDoubt } from "../write/resolve-doubt.ts";
 import { goneVersions } from "./gone-versions.ts";
@@ -54,7 +54,7 @@ async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how:
   }
   using _pin = set.pin(key);
   // A report now would let the heal queue do the same work at the same time.
-  const heal: Heal = { set, reading: await readKeyUnreported(set, key), locks, healed: [], bytes: 0 };
+  const heal: Heal = { set, reading: await readKeyUnreported(set, key), locks, healed: [], lost: new Set(), bytes: 0 };
   try {
     return await healRead(heal, how);
   } finally {
@@ -89,10 +89,22 @@ async function healRead(heal: Heal, how: HealHow): Promise<HealOutcome> {
       else for (const target of group) if (!healed.includes(target.position)) groups.push([target]);
     }
   if (failures[0] !== undefined) throw failures[0];
-  const unhealed = needy.map(({ position }) => position).filter((i) => !healed.includes(i));
+  const unhealed = needy
+    .filter((target) => !healed.includes(target.position) && canGain(heal, target))
+    .map(({ position }) => position);
   const lacking = [...set.drives.keys()].filter((i) => unhealed.includes(i) || isRemovalPutOff(set, reading, i));
   const silent = [...set.drives.keys()].filter((i) => reading.states[i] === undefined && !healed.includes(i));
-  return { healed: healed.sort((a, b) => a - b), lacking, isUndecided, silent, bytes: heal.bytes };
+  const outcome = { healed: healed.sort((a, b) => a - b), lacking, isUndecided, silent, bytes: heal.bytes };
+  return heal.lost.size === 0 ? outcome : { ...outcome, lost: await stillLost(heal) };
+}
+
+/** The shards of a version are missing too if another node has replaced or removed it during the heal. */
+async function stillLost({ set, reading, lost }: Heal): Promise<NonNullable<HealOutcome["lost"]>> {
+  const { merged } = await readKeyUnreported(set, reading.key);
+  const existing = new Set(merged.versions.map(({ header }) => versionName(header)));
+  return [...lost]
+    .filter(({ header }) => existing.has(versionName(header)))
+    .map(({ header }) => ({ versionId: header.versionId, modTimeNs: header.modTime }));
 }
 
 /** One run of `healKey`, with what it has done so far. */
@@ -101,6 +113,8 @@ interface Heal {
   readonly reading: KeyReading;
   readonly locks: Locks;
   readonly healed: number[];
+  /** Versions whose shards cannot be rebuilt any more. */
+  readonly lost: Set<MergedVersion>;
   bytes: number;
 }
 
@@ -113,6 +127,11 @@ interface Target {
   readonly lacking: readonly MergedVersion[];
   /** Ids of the versions to remove (gone-versions.ts). */
   readonly gone: readonly string[];
+}
+
+/** False if the drive lacks nothing but shards that are lost. */
+function canGain({ lost }: Heal, { position, lacking, gone }: Target): boolean {
+  return gone.length > 0 || lacking.some((version) => !lost.has(version) || !version.holders.includes(position));
 }
 
 /** A deep look reads every shard, so it takes one drive at a time to keep its pace. */
@@ -264,11 +283,13 @@ async function healDrives(heal: Heal, targets: readonly Target[]): Promise<void>
     return { ...target, op, meta, dataDirs: [], bytes: 0 };
   });
   try {
-    for (const [version, those] of byVersion(stagings)) await stageVersion(heal, version, those);
+    for (const [version, those] of byVersion(stagings)) await stageOrMarkLost(heal, version, those);
     for (const { meta, gone } of stagings) for (const id of gone) meta.removeVersion(id);
+    const gaining = stagings.filter((staging) => canGain(heal, staging));
+    if (gaining.length === 0) return;
     using lease = await heal.locks.acquire(nameOf(key));
-    const states = await unchanged(set, reading, targets);
-    for (const [i, staging] of stagings.entries()) {
+    const states = await unchanged(set, reading, gaining);
+    for (const [i, staging] of gaining.entries()) {
       const now = states?.[i];
       if (now === undefined || lease.lost.aborted) {
         set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" }); // to be healed again later
@@ -289,6 +310,25 @@ function byVersion(stagings: readonly Staging[]): ReadonlyMap<MergedVersion, rea
   for (const staging of stagings)
     for (const version of staging.lacking) found.set(version, [...(found.get(version) ?? []), staging]);
   return found;
+}
+
+/**
+ * A lost version must neither stop the heal of the key's other versions, nor turn into an absent one when more of its
+ * drives are replaced. So the drives get its metadata without shards.
+ */
+async function stageOrMarkLost(heal: Heal, version: MergedVersion, to: readonly Staging[]): Promise<void> {
+  try {
+    if (!heal.lost.has(version)) return await stageVersion(heal, version, to);
+  } catch (error) {
+    if (!(error instanceof QuorumError) || error.code !== "ShardsLost") throw error;
+    heal.lost.add(version);
+  }
+  const body = bodyOn(heal.reading, version, version.holders[0] as number);
+  if (body.type !== 1) return;
+  for (const { meta, position } of to) {
+    const own = version.copies.includes(position) ? meta.inlineData(version.header.versionId) : undefined;
+    meta.putBody(encodeVersion({ ...body, erasureIndex: body.distribution[position] ?? 1 }), own, version.header);
+  }
 }
 
 async function stageVersion({ set, reading }: Heal, version: MergedVersion, to: readonly Staging[]): Promise<void> {

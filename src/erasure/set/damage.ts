@@ -51,5 +51,7 @@ export interface HealOutcome {
   readonly isUndecided: boolean;
   /** Positions of the drives that did not answer. */
   readonly silent: readonly number[];
+  /** Versions with too few shards left to rebuild them. Their metadata is on every drive, so they stay listed. */
+  readonly lost?: readonly { readonly versionId: string; readonly modTimeNs: bigint }[];
   readonly bytes: number;
 }

@@ -99,7 +99,10 @@ export function mergeVersions(views: readonly View[], drives: number, defaultDat
     const { header, holders } = lastChanged(votes);
     const needed = versionQuorum(header, drives, defaultData);
     const isShort = votes.length < Math.min(needed, readQuorum(drives));
-    if (votes.every((vote) => vote.isBehind) || (isShort && !isLeftByLoss(votes, views, { needed, replaced, drives }))) {
+    if (
+      votes.every((vote) => vote.isBehind) ||
+      (isShort && !isLeftByLoss(votes, views, { needed, replaced, drives }))
+    ) {
       dropped.push(header);
       const untold = silent + views.filter(({ drive, isBehind }) => isBehind === true && !holds(votes, drive)).length;
       if (votes.length + untold >= ackQuorum(header, drives, defaultData)) undecided.push(header);

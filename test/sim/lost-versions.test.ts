@@ -1,0 +1,93 @@
+/** A committed version with fewer than k shards is lost, not absent: it is listed, and reading it says so. */
+import { expect, test } from "bun:test";
+import { healKey } from "../../src/erasure/repair/heal-version.ts";
+import { clock, codec } from "./kept-store.ts";
+import { seededRng } from "./seeded.ts";
+import { SimulatedDisk } from "./simulated-disk.ts";
+import {
+  deleteKey,
+  getBytes,
+  listRequest,
+  mounts,
+  putBytes,
+  type SimulatedStore,
+  simulatedStore,
+} from "./simulated-store.ts";
+
+const DRIVES = mounts(6);
+const KEY = { bucket: "bucket", path: "k" };
+const BODIES = { inline: Buffer.alloc(900, "small"), files: Buffer.alloc(700_000, "large") };
+const NEWER = "5bd2f0c1-7a0e-4c0e-9d55-0f3a8c1e2b44";
+
+/** A set of 4 + 2 with the object `k`. `open` starts the store anew, without the drives at these positions. */
+async function setWith(body: Buffer) {
+  const disk = SimulatedDisk.create(codec, 1, DRIVES);
+  let seed = 0;
+  const open = (without: readonly number[] = []): Promise<SimulatedStore> =>
+    simulatedStore(codec, disk, { clock, rng: seededRng(++seed) }, { pools: [DRIVES], parity: 2, without });
+  const store = await open();
+  await store.pools.makeBucket("bucket");
+  await putBytes(store.pools, "k", body);
+  await store.close();
+  const removeFrom = (drives: readonly string[]): void => {
+    for (const drive of drives) disk.discard(`${drive}/bucket/k`);
+  };
+  return { disk, open, removeFrom };
+}
+
+async function shown({ pools }: SimulatedStore): Promise<{ read: string; listed: string[] }> {
+  const read = await getBytes(pools, "k").then(
+    (bytes) => (bytes === null ? "absent" : "readable"),
+    (error: { code: string }) => error.code,
+  );
+  return { read, listed: (await pools.list(listRequest())).entries.map(({ key }) => key) };
+}
+
+test.each(Object.entries(BODIES))("%s: three of six copies are listed as lost, and can be deleted", async (_, body) => {
+  const { open, removeFrom } = await setWith(body);
+  removeFrom(DRIVES.slice(0, 3));
+  const store = await open();
+  expect(await shown(store)).toEqual({ read: "ShardsLost", listed: ["k"] });
+  await deleteKey(store.pools, "k");
+  expect(await shown(store)).toEqual({ read: "absent", listed: [] });
+});
+
+test.each(Object.entries(BODIES))("%s: a version that an offline drive can complete is not lost", async (_, body) => {
+  const { open, removeFrom } = await setWith(body);
+  removeFrom(DRIVES.slice(0, 2));
+  expect(await shown(await open([5]))).toEqual({ read: "ReadQuorum", listed: ["k"] });
+});
+
+test.each(Object.entries(BODIES))("%s: a heal keeps a lost version from becoming absent", async (_, body) => {
+  const { open, removeFrom } = await setWith(body);
+  removeFrom(DRIVES.slice(2));
+  const store = await open();
+  for (const position of [2, 3, 4, 5]) store.set.rebuilding.add(position);
+  expect(await shown(store)).toEqual({ read: "ShardsLost", listed: ["k"] });
+  const heal = () => healKey(store.set, KEY, store.pools.locks, { deep: false });
+  expect(await heal()).toMatchObject({ lacking: [], lost: [{ versionId: "null" }] });
+  store.set.rebuilding.clear();
+  expect(await shown(store)).toEqual({ read: "ShardsLost", listed: ["k"] });
+  expect(await heal()).toMatchObject({ healed: [], lacking: [], lost: [{ versionId: "null" }] });
+});
+
+test("a lost version does not keep the other versions of its key from being healed", async () => {
+  const { disk, open, removeFrom } = await setWith(BODIES.files);
+  removeFrom(DRIVES.slice(0, 3));
+  const writer = await open();
+  await putBytes(writer.pools, "k", BODIES.inline, NEWER);
+  await writer.close();
+  disk.discard("/d1/bucket/k");
+  const healer = await open();
+  await healKey(healer.set, KEY, healer.pools.locks, { deep: false });
+  await healer.close();
+  expect(await getBytes((await open([4, 5])).pools, "k")).toEqual(BODIES.inline);
+});
+
+test("the copies on drives that missed a removal are not taken for a lost version", async () => {
+  const { open } = await setWith(BODIES.inline);
+  const remover = await open([0, 1]);
+  await deleteKey(remover.pools, "k");
+  await remover.close();
+  expect(await shown(await open())).toEqual({ read: "absent", listed: [] });
+});
