@@ -63,7 +63,7 @@ test.each(Object.entries(BODIES))("%s: a heal keeps a lost version from becoming
   removeFrom(DRIVES.slice(2));
   const store = await open();
   for (const position of [2, 3, 4, 5]) store.set.rebuilding.add(position);
-  expect(await shown(store)).toEqual({ read: "ShardsLost", listed: ["k"] });
+  await expect(getBytes(store.pools, "k")).rejects.toMatchObject({ code: "ShardsLost" });
   const heal = () => healKey(store.set, KEY, store.pools.locks, { deep: false });
   expect(await heal()).toMatchObject({ lacking: [], lost: [{ versionId: "null" }] });
   store.set.rebuilding.clear();

@@ -16,7 +16,7 @@ import type { VersionSummary } from "../../storage/xl-meta/version-summary.ts";
 import { listedVersions, locateKey, placeOf } from "../read/locate.ts";
 import type { ListedKey, ListPage, ListRequest } from "../read/store.ts";
 import { isBeyondReading, isOfDamage, REMAINS } from "../repair/clear-damage.ts";
-import { askDrives } from "../set/ask-drives.ts";
+import { askDrives, listersOf } from "../set/ask-drives.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { readQuorum } from "../set/quorum.ts";
 import { type WalkOptions, walkPage } from "./walk-page.ts";
@@ -254,7 +254,7 @@ class SetListing {
   static async open(set: ErasureSet, request: IndexListRequest): Promise<SetListing> {
     const needed = readQuorum(set.size);
     const chosen = await askDrives(set, {
-      needed,
+      needed: listersOf(set),
       ofAll: false,
       ask: (drive) => new DriveEntries(drive, request).fill(),
       told: (outcome) => (outcome.ok ? outcome.value : null),

@@ -12,6 +12,7 @@
 import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
 import type { ErasureSet } from "./erasure-set.ts";
 import type { PendingAnswer } from "./patience.ts";
+import { deleteQuorum, readQuorum } from "./quorum.ts";
 
 type Take<T> = (position: number, outcome: DriveOutcome<T>) => void;
 
@@ -30,6 +31,15 @@ function asked<T>(
   ask: (drive: Drive) => Promise<DriveOutcome<T>>,
 ): PendingAnswer<DriveOutcome<T>>[] {
   return positions.map((position) => ({ position, answer: ask(set.drives[position] as Drive) }));
+}
+
+/**
+ * How many drives a listing asks. A read quorum shows every committed key. If a version needs more shards than that, a
+ * majority is asked where it is at hand, so that a lost version on exactly half of the drives is listed too.
+ */
+export function listersOf(set: ErasureSet): number {
+  const healthy = set.byNode.filter((position) => set.hindrance(position) === 0).length;
+  return Math.max(readQuorum(set.size), Math.min(healthy, set.dataShards, deleteQuorum(set.size)));
 }
 
 export interface Question<T, R> {

@@ -5,8 +5,9 @@
 import { compareKeys } from "../../core/key-order.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { DirectoryEntry, DriveOutcome } from "../../storage/drive/drive.ts";
-import { askDrives, hearDrives } from "./ask-drives.ts";
+import { askDrives, hearDrives, listersOf } from "./ask-drives.ts";
 import type { ErasureSet } from "./erasure-set.ts";
+import { readQuorum } from "./quorum.ts";
 
 type Listed = DriveOutcome<readonly DirectoryEntry[]>;
 
@@ -24,9 +25,9 @@ export async function namesOnAll(set: ErasureSet, bucket: string, path: string):
 
 /** For listings: asks enough drives to see every committed key. Throws QuorumError when fewer answer. */
 export async function namesOnEnough(set: ErasureSet, bucket: string, path: string): Promise<ReadonlySet<string>> {
-  const needed = Math.max(1, set.size - Math.floor(set.size / 2));
+  const needed = readQuorum(set.size);
   const listed = await askDrives(set, {
-    needed,
+    needed: listersOf(set),
     ofAll: false,
     ask: (drive) => drive.readDirectory(bucket, path),
     told: entriesIn,
