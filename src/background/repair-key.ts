@@ -1,9 +1,9 @@
 /** repairKey: the heal that all background work uses. A lost version does not fail it, nor the key's other versions. */
 import type { Locks } from "../core/locks.ts";
 import { QuorumError } from "../core/quorum-error.ts";
-import { findLost, type LostVersion } from "../erasure/repair/find-lost.ts";
+import { lostWithoutVerdict } from "../erasure/repair/find-lost.ts";
 import { type HealHow, healKey } from "../erasure/repair/heal-version.ts";
-import type { HealOutcome } from "../erasure/set/damage.ts";
+import type { HealOutcome, LostVersion } from "../erasure/set/damage.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline } from "../erasure/set/health.ts";
 import type { Log } from "../observe/log.ts";
@@ -23,16 +23,12 @@ export interface Repaired extends HealOutcome {
 /** Throws DriveError or QuorumError if a later attempt may succeed. */
 export async function repairKey(set: ErasureSet, key: ObjectPath, deps: RepairDeps, how: HealHow): Promise<Repaired> {
   try {
-    return { ...(await healKey(set, key, deps.locks, how)), lost: [] };
+    return { lost: [], ...(await healKey(set, key, deps.locks, how)) };
   } catch (error) {
     if (error instanceof QuorumError && isUploadKey(key)) return await repairUploadAgain(set, key, deps);
-    const lost = error instanceof QuorumError ? await findLost(set, key) : null;
+    const lost = error instanceof QuorumError && "answers" in error.detail ? await lostWithoutVerdict(set, key) : null;
     if (lost === null) throw error;
-    const hasNoVerdict = lost.length === 0 ? await isOnNoDrive(set, key) : lost[0]?.versionId === "";
-    if (hasNoVerdict) return { ...NOTHING_TO_HEAL, lost };
-    // If nothing is lost, another node may have replaced the shards that the first attempt read.
-    const except = new Set(lost.map(({ versionId }) => versionId));
-    return { ...(await healKey(set, key, deps.locks, { ...how, except })), lost };
+    return { ...NOTHING_TO_HEAL, lost };
   }
 }
 
@@ -44,8 +40,4 @@ async function repairUploadAgain(set: ErasureSet, key: ObjectPath, { locks }: Re
     if (error instanceof QuorumError && set.drives.every(isOnline)) return { ...NOTHING_TO_HEAL, lost: [] };
     throw error;
   }
-}
-
-async function isOnNoDrive(set: ErasureSet, key: ObjectPath): Promise<boolean> {
-  return (await set.each((drive) => drive.read(key))).every((read) => read.ok && read.value.meta === null);
 }

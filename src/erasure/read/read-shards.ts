@@ -60,7 +60,7 @@ export function tooFewShards(
   const words = `${found.read} of ${k} needed shards of ${key.bucket}/${key.path} part ${found.part} can be read`;
   const detail = { have: found.read, needed: k };
   if (!isLost) return new QuorumError("ReadQuorum", words, detail);
-  return new QuorumError("ShardsLost", `the version is lost: ${words}, and the others are missing or corrupt`, detail);
+  return new QuorumError("ShardsLost", `${words}, and the others are missing or corrupt`, detail);
 }
 
 /**

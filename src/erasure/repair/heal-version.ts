@@ -23,7 +23,7 @@ import { decodeVersion, encodeVersion, type ObjectVersion } from "../../storage/
 import type { KeyReading } from "../read/judge-key.ts";
 import { shardSources } from "../read/open-version.ts";
 import { readKeyUnreported } from "../read/read-version.ts";
-import type { HealOutcome } from "../set/damage.ts";
+import type { HealOutcome, LostVersion } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { type MergedVersion, versionName } from "../set/quorum.ts";
 import { rebuildFiles, rebuildInline, withoutShards } from "../write/rebuild-shards.ts";
@@ -36,8 +36,6 @@ export interface HealHow {
   readonly deep: boolean;
   /** Called before bytes are read for verification, to limit the pace. */
   readonly pace?: (bytes: number) => Promise<void>;
-  /** Ids of versions that are left as they are, because they are lost. */
-  readonly except?: ReadonlySet<string>;
 }
 
 /** Heals an object, a system document, or an open upload with its parts. */
@@ -54,7 +52,7 @@ async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how:
   }
   using _pin = set.pin(key);
   // A report now would let the heal queue do the same work at the same time.
-  const heal: Heal = { set, reading: await readKeyUnreported(set, key), locks, healed: [], lost: new Set(), bytes: 0 };
+  const heal: Heal = { set, reading: await readKeyUnreported(set, key), locks, healed: [], lost: new Map(), bytes: 0 };
   try {
     return await healRead(heal, how);
   } finally {
@@ -99,12 +97,12 @@ async function healRead(heal: Heal, how: HealHow): Promise<HealOutcome> {
 }
 
 /** The shards of a version are missing too if another node has replaced or removed it during the heal. */
-async function stillLost({ set, reading, lost }: Heal): Promise<NonNullable<HealOutcome["lost"]>> {
+async function stillLost({ set, reading, lost }: Heal): Promise<readonly LostVersion[]> {
   const { merged } = await readKeyUnreported(set, reading.key);
   const existing = new Set(merged.versions.map(({ header }) => versionName(header)));
   return [...lost]
-    .filter(({ header }) => existing.has(versionName(header)))
-    .map(({ header }) => ({ versionId: header.versionId, modTimeNs: header.modTime }));
+    .filter(([{ header }]) => existing.has(versionName(header)))
+    .map(([{ header }, reason]) => ({ versionId: header.versionId, modTimeNs: header.modTime, reason }));
 }
 
 /** One run of `healKey`, with what it has done so far. */
@@ -113,8 +111,8 @@ interface Heal {
   readonly reading: KeyReading;
   readonly locks: Locks;
   readonly healed: number[];
-  /** Versions whose shards cannot be rebuilt any more. */
-  readonly lost: Set<MergedVersion>;
+  /** Versions whose shards cannot be rebuilt any more, each with the reason. */
+  readonly lost: Map<MergedVersion, string>;
   bytes: number;
 }
 
@@ -192,7 +190,6 @@ export async function lackingVersions(
 ): Promise<MergedVersion[]> {
   const lacking: MergedVersion[] = [];
   for (const version of reading.merged.versions) {
-    if (how.except?.has(version.header.versionId) === true) continue;
     if (!version.holders.includes(position)) lacking.push(version);
     else if (version.header.type === 1 && (await dataState(set, reading, version, { position, how })) !== "ok")
       lacking.push(version);
@@ -321,7 +318,7 @@ async function stageOrMarkLost(heal: Heal, version: MergedVersion, to: readonly 
     if (!heal.lost.has(version)) return await stageVersion(heal, version, to);
   } catch (error) {
     if (!(error instanceof QuorumError) || error.code !== "ShardsLost") throw error;
-    heal.lost.add(version);
+    heal.lost.set(version, error.message);
   }
   const body = bodyOn(heal.reading, version, version.holders[0] as number);
   if (body.type !== 1) return;

@@ -38,6 +38,15 @@ export interface DebtSink {
   removed(position: number, key: ObjectPath): ReadonlyMap<string, Stamp> | null;
 }
 
+export interface LostVersion {
+  /** "" if no metadata can be read. */
+  readonly versionId: string;
+  /** ns since 1970; 0 if no metadata can be read. */
+  readonly modTimeNs: bigint;
+  /** What is missing, in words. */
+  readonly reason: string;
+}
+
 /** What a heal of one key has done. */
 export interface HealOutcome {
   /** Positions of the drives that were given something. */
@@ -52,6 +61,6 @@ export interface HealOutcome {
   /** Positions of the drives that did not answer. */
   readonly silent: readonly number[];
   /** Versions with too few shards left to rebuild them. Their metadata is on every drive, so they stay listed. */
-  readonly lost?: readonly { readonly versionId: string; readonly modTimeNs: bigint }[];
+  readonly lost?: readonly LostVersion[];
   readonly bytes: number;
 }

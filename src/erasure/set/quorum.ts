@@ -74,8 +74,9 @@ export interface Merged {
 
 /**
  * The versions that a read quorum holds. No committed removal can have missed that many drives, so such a version
- * exists even if fewer than k drives have it: it is listed, and reading its data fails. Entries with the same id, type and time count together even if their
- * signatures differ, which happens when some drives missed a change of metadata: the last change wins.
+ * exists even if fewer than k drives have it: it is listed, and reading its data fails. Entries with the same id, type
+ * and time count together even if their signatures differ, which happens when some drives missed a change of metadata:
+ * the last change wins.
  *
  * A drive that is behind supports what others say and proves nothing alone. What it holds may never have been
  * committed, and what it lacks may have been: it may have begun anew over an `xl.meta` that it could not read.

@@ -22,8 +22,8 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: no-tombstone (one copy counts)",
     file: QUORUM,
-    find: "if (votes.length < need || votes.every",
-    replace: "if (votes.every",
+    find: "votes.length < Math.min(needed, readQuorum(drives));",
+    replace: "false;",
     by: RACES,
     test: "missed a removal",
   },
