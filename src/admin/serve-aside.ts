@@ -77,6 +77,8 @@ async function health(
 ): Promise<{ status: number; headers: [string, string][] } | null> {
   if (what === "ready" && !readiness.isReady)
     return { status: 503, headers: [["x-minio-server-status", "catching-up"]] };
+  if (what === "ready" && (await readiness.isCutOff()))
+    return { status: 503, headers: [["x-minio-server-status", "no-quorum"]] };
   if (what === "live" || what === "ready") return { status: 200, headers: [] };
   if (what !== "cluster" && what !== "cluster/read") return null;
   const now = clusterHealth(pools.allSets, { isHealing: rebuildingIn(pools.allSets) });

@@ -10,7 +10,8 @@ export class ClientLoad {
   counted(handle: Handler): Handler {
     return async (exchange) => {
       this.inFlight++;
-      this.begun++;
+      // Probes of a load balancer come all the time, and would hold background work at a tenth of its speed.
+      if (!exchange.request.rawPath.startsWith("/minio/health/")) this.begun++;
       try {
         await handle(exchange);
       } finally {

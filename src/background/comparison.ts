@@ -111,6 +111,7 @@ export class ComparisonJob implements Job {
     book.compared(this.positions);
     deps.left?.compared(set);
     await book.flush();
+    await book.unmarkForeign();
     deps.log.info("drives of a set compared", {
       pool: set.poolIndex,
       set: set.setIndex,

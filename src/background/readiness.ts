@@ -1,9 +1,9 @@
 /**
  * Readiness decides when a node that has started calls itself ready: when its drives have caught up with what all nodes
- * owe them. A rolling update waits for that before it stops the next node. A node that is ready stays so. It serves
- * requests also before (ADR 0051).
+ * owe them. A rolling update waits for that before it stops the next node. It serves requests also before (ADR 0051).
+ * Afterwards it is unready only while it is cut off (ADR 0061).
  */
-import { type ClusterHealth, clusterHealth, isOnline } from "../erasure/set/health.ts";
+import { type ClusterHealth, clusterHealth, isOnline, type SetHealth } from "../erasure/set/health.ts";
 import { RoundWorker } from "../jobs/worker.ts";
 import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
@@ -15,6 +15,8 @@ const LOOK_MS = 500;
 const SILENT_MS = 10_000;
 /** A node whose drives come no closer to the others for so long calls itself ready. */
 const STALLED_MS = 5 * 60_000;
+/** After a takeover no node is ready before the drives are compared, but a large store serves after this time. */
+const TAKEOVER_MS = 60_000;
 
 export interface ReadinessOptions {
   readonly sets: readonly KeptSet[];
@@ -57,15 +59,43 @@ export class Readiness {
     return this.worker.stop();
   }
 
-  /** The health that the store would have without this node. Drives that are behind do not count either. */
+  /** Whether requests that fail on this node for lack of drives may succeed on another one. */
+  async isCutOff(): Promise<boolean> {
+    const { sets, reports, isShared } = this.options;
+    if (!isShared) return false;
+    const own = clusterHealth(sets.map(({ set }) => set));
+    if (own.writable) return false;
+    if (!own.sets.some(({ readable }) => readable)) return true;
+    // Some sets work. If the others fail on every node, taking all nodes out would stop the working ones too.
+    const { others } = await reports.survey();
+    const heard = others.flatMap(({ report }) => report ?? []);
+    if (2 * (heard.length + 1) < others.length + 1) return true;
+    const abilities = (onlineIn: (set: SetHealth, number: number) => number): number =>
+      own.sets.reduce((sum, set, number) => {
+        const online = onlineIn(set, number);
+        return sum + Number(online >= set.readQuorum) + Number(online >= set.writeQuorum);
+      }, 0);
+    const here = abilities(({ online }) => online);
+    return heard.some(({ drives }) => {
+      const offlineIn = (number: number): number => drives.filter(({ set, isAway }) => set === number && isAway).length;
+      return abilities((set, number) => set.drives - offlineIn(number)) > here;
+    });
+  }
+
+  /**
+   * The health that the store would have without this node. Drives that are behind do not count either, and none counts
+   * while a connected node gives no report: it may be starting, with drives that only it knows to be behind.
+   */
   async withoutThisNode(): Promise<ClusterHealth> {
     const { sets, reports } = this.options;
-    const behind = (await reports.survey()).drives.filter(isBehind);
+    const { others, drives } = await reports.survey();
+    const isUnknown = others.some(({ peer, report }) => peer.isConnected && report === null);
+    const behind = drives.filter(isBehind);
     const ids = new Set(behind.map(({ set, position }) => sets[set]?.set.drives[position]?.id));
     for (const { bays } of sets) for (const { distant, guard } of bays) if (distant === null) ids.add(guard.id);
     return clusterHealth(
       sets.map(({ set }) => set),
-      { without: (id) => ids.has(id) },
+      { without: (id) => isUnknown || ids.has(id) },
     );
   }
 
@@ -78,7 +108,7 @@ export class Readiness {
   }
 
   private judge({ others, drives }: Survey): boolean {
-    const { clock, log } = this.options;
+    const { sets, clock, log } = this.options;
     const nowMs = clock.elapsedMs();
     const lagging = this.lagging(drives, nowMs);
     const silent = others.filter(({ peer, report }) => peer.isConnected && report === null).length;
@@ -89,8 +119,9 @@ export class Readiness {
     if (owed < this.lastOwed || lagging.some(({ isBusy }) => isBusy)) this.progressMs = nowMs;
     this.lastOwed = owed;
     const seconds = Math.round((nowMs - this.startedMs) / 1000);
+    const isTakeover = nowMs - this.startedMs < TAKEOVER_MS && sets.some(({ book }) => book.hasForeignWrites);
     if (lagging.length + awaited === 0) log.info("node ready", { message: "its drives have caught up", seconds });
-    else if (2 * (ready + awaited) <= others.length)
+    else if (!isTakeover && 2 * (ready + awaited) <= others.length)
       log.info("node ready", { message: "fewer than half of the nodes are ready, so this one does not wait", seconds });
     else if (nowMs - this.progressMs > STALLED_MS)
       log.warn("node ready with drives that are behind", { owed, seconds });
@@ -102,11 +133,11 @@ export class Readiness {
     return true;
   }
 
-  /** The reports that speak against a drive of this node. A drive that has failed cannot catch up, and is left out. */
+  /** The reports that speak against a drive of this node. One that has failed or is full cannot catch up. */
   private lagging(drives: readonly DriveReport[], nowMs: number): readonly DriveReport[] {
     const own = drives.filter(({ set, position }) => {
       const bay = this.options.sets[set]?.bays[position];
-      return bay?.distant === null && isOnline(bay.guard);
+      return bay?.distant === null && isOnline(bay.guard) && bay.guard.noSpaceErrors === 0 && !bay.drive?.writeFailure;
     });
     if (own.some(({ isAway }) => isAway)) this.awayMs = nowMs;
     // A survey takes up to a second, and a node may have written without the drive until the next one.

@@ -12,6 +12,7 @@
  * that was last in its place, but for example an older copy. No note says what it missed, so it is compared.
  */
 import { type Drive, type DriveOutcome, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
+import { FOREIGN_NOTE } from "../../storage/local/foreign-mark.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { Committed, DebtSink } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -55,6 +56,8 @@ export class DebtBook implements DebtSink {
   private compares: ReadonlySet<number> = new Set();
   /** The last run ended without a clean stop: any drive may lack its last writes. */
   comparesAll = false;
+  /** Positions of drives that another server has written to since they were last compared. */
+  private readonly foreign = new Set<number>();
 
   constructor(
     private readonly set: ErasureSet,
@@ -153,6 +156,19 @@ export class DebtBook implements DebtSink {
     this.flushLater();
   }
 
+  /** True until the drives that another server has written to are compared. */
+  get hasForeignWrites(): boolean {
+    return [...this.foreign].some((position) => this.needsComparison(position));
+  }
+  /** Removes the mark of another server from the drives that are compared. What they lack must be flushed before. */
+  async unmarkForeign(): Promise<void> {
+    for (const position of [...this.foreign]) {
+      if (this.needsComparison(position)) continue;
+      const removed = await this.set.drives[position]?.upkeep.writeNote(FOREIGN_NOTE, null, false);
+      if (removed?.ok === true) this.foreign.delete(position);
+    }
+  }
+
   // ---- notes
 
   /** Reads the notes and marks the run as open. Called at the start, before any request is served. */
@@ -162,6 +178,9 @@ export class DebtBook implements DebtSink {
     const runs = read.map(runOf);
     const last = Math.max(0, ...runs);
     this.comparesAll = last > 0 && !read.some((text) => text === `${last} clean\n`);
+    for (const [position, note] of (await this.set.each((drive) => drive.upkeep.readNote(FOREIGN_NOTE))).entries())
+      if (note.ok && note.value !== null) this.foreign.add(position);
+    this.comparesAll ||= this.foreign.size > 0;
     this.run = last + 1;
     for (const [position, account] of this.accounts.entries()) await this.load(position, account);
     for (const note of await this.set.each((drive) => drive.upkeep.readNote(`${this.folder}/seen`)))
@@ -195,6 +214,8 @@ export class DebtBook implements DebtSink {
     const own = textOfNote(await drive.upkeep.readNote(this.runMark));
     const run = runOf(own);
     if (!isReplaced && run < (this.seen[position] as number)) this.unsure.add(position);
+    const mark = await drive.upkeep.readNote(FOREIGN_NOTE);
+    if (mark.ok && mark.value !== null) for (const positions of [this.foreign, this.unsure]) positions.add(position);
     if (run > this.run) this.comparesAll = true; // the drive took part in a run in which no present drive did
     if (run !== this.run) await this.adopt(drive);
     this.run = Math.max(this.run, run) + 1;

@@ -71,6 +71,8 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   private health: DriveState = "ok";
   /** Counts refusals, errors of the disk and timeouts. While it does not change, every call was carried out. */
   troubles = 0;
+  /** Calls that failed because the drive was full. */
+  noSpaceErrors = 0;
   /** Calls that were refused because the drive was out of use. */
   private refusedCalls = 0;
   private timeouts = 0;
@@ -378,6 +380,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
   private judge(error: DriveError | null): void {
     if (error?.code === "Io") this.ioErrors++;
+    if (error?.code === "NoSpace") this.noSpaceErrors++;
     if (error?.code === "Faulty" || error?.code === "Io" || error?.code === "Timeout") this.troubles++;
     if (error?.code === "Faulty") {
       this.become("faulty"); // there is no drive behind it

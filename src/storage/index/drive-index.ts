@@ -69,11 +69,15 @@ export class DriveIndex implements CommitSink {
 
   constructor(private readonly options: DriveIndexOptions) {}
 
-  /** Reads the mark. Must be called before `.minio.sys/tmp` is replaced; then come `retold` and `begin`. */
-  async readMark(): Promise<void> {
+  /**
+   * Reads the mark, and returns whether there is one. Must be called before `.minio.sys/tmp` is replaced; then come
+   * `retold` and `begin`.
+   */
+  async readMark(): Promise<boolean> {
     const buffer = new Uint8Array(new ArrayBuffer(256));
     const { error, results } = await this.options.disk.run([step.readFile(this.markPath, buffer)], true);
     this.mark = error === 0 ? Buffer.from(buffer.subarray(0, results[0])).toString("utf8") : "";
+    return this.mark !== "";
   }
 
   /**

@@ -43,6 +43,7 @@ import { DriveIndex, type IndexOptions } from "../index/drive-index.ts";
 import type { Tree } from "../index/index-build.ts";
 import { BucketOrder } from "./bucket-order.ts";
 import { DriveUploads } from "./drive-uploads.ts";
+import { markForeign } from "./foreign-mark.ts";
 import { LocalUpkeep } from "./local-upkeep.ts";
 
 /** Smaller files are written through the page cache, which is cheaper for them. */
@@ -141,7 +142,9 @@ export class LocalDrive implements Drive {
             newIdentity: () => rng.uuid(),
             tree: treeOf(files, () => holder.drive as LocalDrive),
           });
-    await index?.readMark(); // must come before tmp is replaced
+    // Must come before tmp is replaced. MinIO empties tmp at its start, and the index's mark with it.
+    const unmarked = (await index?.readMark()) === false ? await markForeign(files) : 0;
+    if (unmarked !== 0) warn(files.error("note that another server has used the drive", unmarked).message);
     const log = await DriveLog.open({
       files,
       disk,

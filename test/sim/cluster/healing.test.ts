@@ -5,12 +5,15 @@ import type { AdminContext } from "../../../src/admin/context.ts";
 import type { AdminError } from "../../../src/admin/errors.ts";
 import { heal } from "../../../src/admin/heal-operations.ts";
 import { type Aside, serveAside } from "../../../src/admin/serve-aside.ts";
+import type { ComparisonJob } from "../../../src/background/comparison.ts";
 import { type HealStatus, healStatus } from "../../../src/background/heal-status.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { bad } from "../../../src/core/fan-out.ts";
 import { PEER_TOPIC } from "../../../src/core/peers.ts";
 import type { Care } from "../../../src/node/care.ts";
 import { DriveError } from "../../../src/storage/drive/drive.ts";
+import { FOREIGN_NOTE } from "../../../src/storage/local/foreign-mark.ts";
+import { Errno, step } from "../../../src/sys/disk.ts";
 import type { HttpExchange } from "../../../src/sys/http.ts";
 import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -131,10 +134,89 @@ test("after a loss of power, half of the nodes are ready without waiting for the
   for (const node of [1, 2, 3, 4]) expect(await at.becomesReady(node, 30_000)).toBe(true);
 });
 
-test("a node whose drive takes nothing is ready after five minutes, and the next node still may not leave", async () => {
+test("a node whose drive is full does not wait for it, and the next node still may not leave", async () => {
   const at = await Scene.missed();
   await at.start(4);
   const commit = (): unknown => Promise.resolve(bad(new DriveError("NoSpace", "full")));
+  Object.assign(at.all.store(4).drives()[0] ?? {}, { commit, commitNow: () => false });
+  expect(await at.becomesReady(4, 10_000)).toBe(true);
+  expect(await at.health(3, "cluster", "maintenance=true")).toBe(412);
+});
+
+test.each([
+  ["all others", [2, 3, 4], [503, 200, 200, 200]],
+  ["two others, so that it reads and cannot write", [3, 4], [503, 200, 200, 200]],
+  ["one other", [4], [200, 200, 200, 200]],
+])("readiness of each node while the first has lost its routes to %s", async (_, lost, expected) => {
+  const at = new Scene(await SimulatedCluster.start(codec, 1, FOUR));
+  const ready = async (): Promise<number[]> => {
+    await at.all.time.pass(5_000);
+    return [
+      await at.health(1, "ready"),
+      await at.health(2, "ready"),
+      await at.health(3, "ready"),
+      await at.health(4, "ready"),
+    ];
+  };
+  expect(await ready()).toEqual([200, 200, 200, 200]);
+  for (const other of lost)
+    for (const [from, to] of [
+      [1, other],
+      [other, 1],
+    ] as const)
+      at.all.network.cut(from, to);
+  expect(await ready()).toEqual(expected);
+  for (const other of lost)
+    for (const [from, to] of [
+      [1, other],
+      [other, 1],
+    ] as const)
+      at.all.network.mend(from, to);
+  expect(await ready()).toEqual([200, 200, 200, 200]);
+});
+
+test("a pool that is lost for all nodes makes none of them unready", async () => {
+  const at = new Scene(await SimulatedCluster.start(codec, 1, { ...FOUR, drivesEach: 2, pools: 2 }));
+  await at.all.time.pass(2_000);
+  for (const node of [1, 2, 3, 4])
+    for (const drive of at.all.store(node).sets[1]?.set.drives ?? [])
+      Object.defineProperty(drive, "state", { value: "faulty" });
+  expect([await at.health(1, "cluster/read"), await at.health(1, "ready")]).toEqual([503, 200]);
+});
+
+test.each(["small", "large"])("a %s store that another server left uneven is not called safe", async (size) => {
+  const at = await Scene.missed();
+  const { time } = at.all;
+  for (const { book } of [1, 2].flatMap((node) => at.all.store(node).sets))
+    for (const owed of book.owedTo(3)) book.settled(3, owed); // another server keeps no hints
+  for (const node of [1, 2, 3]) await time.finish(at.all.node(node).stop());
+  const markOf = (node: number): string => `/n${node}d1/.minio.sys/sherd/${FOREIGN_NOTE}`;
+  for (const node of [1, 2, 3, 4]) await at.all.node(node).disk.run([step.writeFile(markOf(node), new Uint8Array(0))]);
+  await at.start(1, 2, 3, 4);
+  const comparing = Promise.withResolvers<void>();
+  for (const node of [1, 2, 3, 4]) {
+    await time.finish(at.care(node).upkeep.scanner.stop());
+    const job = at.care(node).upkeep.comparison.jobs[0] as ComparisonJob;
+    const visit = job.visit.bind(job);
+    job.visit = (entry, pass) => comparing.promise.then(() => visit(entry, pass));
+  }
+  const readyNodes = (): number => [1, 2, 3, 4].filter((node) => at.care(node).readiness.isReady).length;
+  await time.pass(size === "small" ? 5_000 : 65_000);
+  expect(readyNodes() >= 2).toBe(size === "large");
+  expect(readyNodes() > 0).toBe(size === "large");
+  expect(await at.health(3, "cluster", "maintenance=true")).toBe(412);
+  comparing.resolve();
+  await time.pass(10_000);
+  expect([readyNodes(), await at.keysOnLast(), await at.health(3, "cluster", "maintenance=true")]).toEqual([
+    4, 16, 200,
+  ]);
+  expect((await at.all.node(4).disk.run([step.stat(markOf(4))])).error).toBe(Errno.ENOENT);
+});
+
+test("a node whose drive takes nothing is ready after five minutes, and the next node still may not leave", async () => {
+  const at = await Scene.missed();
+  await at.start(4);
+  const commit = (): unknown => Promise.resolve(bad(new DriveError("Denied", "no")));
   Object.assign(at.all.store(4).drives()[0] ?? {}, { commit, commitNow: () => false });
   expect([await at.becomesReady(4, 290_000), await at.becomesReady(4, 20_000)]).toEqual([false, true]);
   expect(await at.health(3, "cluster", "maintenance=true")).toBe(412);

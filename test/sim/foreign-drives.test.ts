@@ -1,0 +1,39 @@
+/** Drives that MinIO has used are compared and healed; drives that only sherd has used are not. */
+import { expect, test } from "bun:test";
+import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
+import { step } from "../../src/sys/disk.ts";
+import { clock, codec, type KeptStore, keptStore, signal, unlike } from "./kept-store.ts";
+import { MemoryTables } from "./memory-tables.ts";
+import { SimulatedDisk } from "./simulated-disk.ts";
+import { DRIVES, putBytes } from "./simulated-store.ts";
+
+test.each([
+  ["for the first time", ["tmp", "sherd"]],
+  ["again", ["tmp"]],
+])("drives that come from MinIO %s are compared, also if the first start is cut short", async (_, removed) => {
+  const disk = SimulatedDisk.create(codec, 1, DRIVES);
+  const gentle = { ...clock, sleep: () => Promise.resolve() };
+  const index = { tables: new MemoryTables(), clock: gentle, summaries: new SummaryCache(), warn: () => undefined };
+  let starts = 0;
+  const start = (): Promise<KeptStore> => keptStore(disk, ++starts, { index });
+  const fresh = await start();
+  expect(fresh.book.needsComparison(0)).toBe(false);
+  await fresh.pools.makeBucket("bucket");
+  for (const key of ["a", "b"]) await putBytes(fresh.pools, key, Buffer.alloc(900));
+  await fresh.close();
+  const own = await start();
+  expect(own.book.needsComparison(0)).toBe(false);
+  await own.close();
+
+  for (const drive of DRIVES) await disk.run(removed.map((name) => step.removeTree(`${drive}/.minio.sys/${name}`)));
+  await disk.run([step.removeTree("/d4/bucket/a")]);
+  await (await start()).close();
+  const taken = await start();
+  expect([taken.book.hasForeignWrites, await unlike(taken, ["a", "b"])]).toEqual([true, ["a"]]);
+  await taken.replay.round(signal);
+  expect([taken.book.hasForeignWrites, await unlike(taken, ["a", "b"])]).toEqual([false, []]);
+  await taken.close();
+  const later = await start();
+  expect(later.book.needsComparison(0)).toBe(false);
+  await later.close();
+});
