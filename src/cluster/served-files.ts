@@ -1,6 +1,6 @@
 /**
- * ServedFiles: data of objects that another node writes to drives of this one and reads from them. What was staged
- * stays when the connection ends; its files are closed.
+ * ServedFiles: data of objects that another node writes to drives of this one and reads from them. When the connection
+ * ends, files that were still being written are removed. Finished ones stay: their commit may come over another one.
  */
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
@@ -15,12 +15,21 @@ import type { ServedCall } from "./served-call.ts";
 const WRITERS_MAX = 16 * 65_536;
 
 interface ServedWriter {
+  readonly drive: Drive;
+  readonly op: string;
   /** Null while it is opened. */
   file: ShardWriter | null;
   /** Of what was appended. */
   size: number;
   /** After an append that failed nothing more is in its place. */
   failure: DriveError | null;
+}
+
+function discard({ drive, op }: ServedWriter, file: ShardWriter): void {
+  file
+    .abort()
+    .then(() => drive.unstage(op))
+    .then(undefined, broken);
 }
 
 export class ServedFiles {
@@ -47,7 +56,7 @@ export class ServedFiles {
   /** The other node is gone. */
   end(): void {
     this.isOver = true;
-    for (const { file } of this.writers.values()) file?.abort().then(undefined, broken);
+    for (const writer of this.writers.values()) if (writer.file !== null) discard(writer, writer.file);
     this.writers.clear();
   }
 
@@ -62,11 +71,11 @@ export class ServedFiles {
       call.answered(bad(new DriveError("Faulty", `${drive.endpoint}: ${WRITERS_MAX} files are written already`)));
       return;
     }
-    const writer: ServedWriter = { file: null, size: 0, failure: null };
+    const writer: ServedWriter = { drive, op, file: null, size: 0, failure: null };
     this.writers.set(id, writer);
     const opened = drive.stage(op, dataDir, part).then((outcome): DriveOutcome<void> => {
       if (!outcome.ok) this.writers.delete(id);
-      else if (this.isOver) outcome.value.abort().then(undefined, broken);
+      else if (this.isOver) discard(writer, outcome.value);
       else writer.file = outcome.value;
       return outcome.ok ? good(undefined) : outcome;
     });

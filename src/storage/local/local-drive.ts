@@ -49,6 +49,15 @@ import { LocalUpkeep } from "./local-upkeep.ts";
 /** Smaller files are written through the page cache, which is cheaper for them. */
 const DIRECT_BYTES_MIN = 64 * 1024;
 
+/** No write takes so long. A node that dies between staging and commit never removes what it staged here. */
+const ABANDONED_MS = 7 * 86_400_000;
+
+interface Staging {
+  readonly dataDirs: Set<string>;
+  /** Monotonic time of the first file. */
+  readonly sinceMs: number;
+}
+
 export interface LocalDriveOptions {
   readonly id: string;
   readonly root: string;
@@ -92,7 +101,7 @@ export class LocalDrive implements Drive {
   private readonly groupSync: GroupSync;
   private readonly clock: Clock;
   /** Operation -> its staged data directories. What a crash left is removed at the next start. */
-  private readonly staged = new Map<string, Set<string>>();
+  private readonly staged = new Map<string, Staging>();
   /** Operations whose commit is under way. Their staged data stay. */
   private readonly committing = new Set<string>();
   /** Operations in `committing` that were unstaged since. Their data are removed when the commit ends. */
@@ -117,7 +126,7 @@ export class LocalDrive implements Drive {
       index,
       read: (key) => this.read(key),
       isHeld: (key) => this.log.commits.held.has(nameOf(key)),
-      isWanted: (op) => this.staged.has(op) || this.committing.has(op) || this.log.awaits(op),
+      isWanted: (op) => this.isStaging(op) || this.committing.has(op) || this.log.awaits(op),
     });
     this.clock = options.clock;
     this.uploads = new DriveUploads({ files, log, disk: options.disk, groupSync: options.groupSync });
@@ -361,9 +370,14 @@ export class LocalDrive implements Drive {
 
   private stageDirectory(op: string, dataDir: string): string {
     const known = this.staged.get(op);
-    if (known === undefined) this.staged.set(op, new Set([dataDir]));
-    else known.add(dataDir);
+    if (known === undefined) this.staged.set(op, { dataDirs: new Set([dataDir]), sinceMs: this.clock.elapsedMs() });
+    else known.dataDirs.add(dataDir);
     return this.files.stageDirectory(op, dataDir);
+  }
+
+  private isStaging(op: string): boolean {
+    const known = this.staged.get(op);
+    return known !== undefined && this.clock.elapsedMs() - known.sinceMs < ABANDONED_MS;
   }
 
   async unstage(op: string): Promise<DriveOutcome<void>> {
@@ -371,7 +385,9 @@ export class LocalDrive implements Drive {
       this.givenUp.add(op);
       return good(undefined);
     }
-    const steps = [...(this.staged.get(op) ?? [])].map((dir) => step.removeTree(this.files.stageDirectory(op, dir)));
+    const steps = [...(this.staged.get(op)?.dataDirs ?? [])].map((dir) =>
+      step.removeTree(this.files.stageDirectory(op, dir)),
+    );
     this.staged.delete(op);
     if (steps.length === 0) return good(undefined);
     const { error } = await this.disk.run(steps, true);
@@ -408,7 +424,7 @@ export class LocalDrive implements Drive {
   }
   private async commitStaged<T>(
     op: string,
-    staged: Set<string>,
+    staged: Staging,
     commit: () => Promise<DriveOutcome<T>>,
   ): Promise<DriveOutcome<T>> {
     this.staged.delete(op);

@@ -226,17 +226,24 @@ test("calls that are answered cause no more than a ping a second", async () => {
   expect(calls.writes - before - 20).toBeWithin(5, 12);
 });
 
-test("a service closes the connection of a node that is gone, and the files that it was writing", async () => {
+test("a service closes the connection of a node that is gone, and removes the files that it was writing", async () => {
   let aborted = 0;
   const abort = (): Promise<void> => {
     aborted++;
     return Promise.resolve();
   };
-  const { drive, clock, data } = await connected({ stage: () => Promise.resolve(good({ abort } as never)) });
+  const unstaged: string[] = [];
+  const { drive, clock, data } = await connected({
+    stage: () => Promise.resolve(good({ abort } as never)),
+    unstage(op) {
+      unstaged.push(op);
+      return Promise.resolve(good(undefined));
+    },
+  });
   must(await drive.stage("op", DIR, 1));
   data.freeze();
   await clock.pass(25_000);
-  expect([aborted, data.isClosed]).toEqual([1, true]);
+  expect([aborted, data.isClosed, unstaged]).toEqual([1, true, ["op"]]);
 });
 
 test("a thousand slow uploads through one node may each write to eight drives of another", async () => {
