@@ -145,7 +145,7 @@ export class Neighbours implements OtherNodes, NodesSeen {
 
   /**
    * Lets the others use drives of this node, and waits until enough of theirs are there for reading. Nodes that still
-   * start are waited for a moment longer.
+   * start, and drives that a write would need, are waited for a moment longer (ADR 0065).
    */
   async meet(deploymentId: string, sets: readonly ErasureSet[], own: readonly Drive[]): Promise<void> {
     const { clock } = this.options;
@@ -153,12 +153,13 @@ export class Neighbours implements OtherNodes, NodesSeen {
     this.cluster.serve(own);
     let readableMs: number | null = null;
     for (;;) {
-      const lacking = sets.find((set) => !canBeRead(set));
+      const lacking = sets.find((set) => !setHealth(set).readable);
       if (lacking === undefined) {
         readableMs ??= clock.elapsedMs();
         const isWhole = sets.every((set) => set.drives.every(isOnline));
         const knowsTime = this.cluster.time.isKnown || !this.cluster.others.some(({ isConnected }) => isConnected);
-        if ((knowsTime && (isWhole || !this.someStart())) || clock.elapsedMs() - readableMs > GRACE_MS) return;
+        const isEnough = isWhole || (sets.every((set) => setHealth(set).writable) && !this.someStart());
+        if ((knowsTime && isEnough) || clock.elapsedMs() - readableMs > GRACE_MS) return;
       } else this.tell(whatIsAway(lacking));
       await this.unlessStopped(clock.sleep(LOOK_MS.drives));
     }
@@ -191,13 +192,6 @@ export class Neighbours implements OtherNodes, NodesSeen {
       stop?.removeEventListener("abort", end);
     }
   }
-}
-
-/** Objects can be read, and keys that do not exist can be told from keys whose drives are away. */
-function canBeRead(set: ErasureSet): boolean {
-  const half = Math.floor(set.size / 2);
-  const tellAbsence = set.size - Math.min(set.dataShards, set.size - half) + 1;
-  return setHealth(set).readable && set.drives.filter(isOnline).length >= tellAbsence;
 }
 
 function whatIsAway(set: ErasureSet): string {

@@ -64,7 +64,7 @@ test("four nodes: one dies and returns, all stop and start, one has another secr
   expect((await nodes.client(3).get("/bucket/missed")).text).toBe("missed");
   expect(await nodes.said(1, "drive given what it missed", "/d3")).not.toBeNull();
 
-  // One request stops all. Half of them are too few to start, more than half serve.
+  // One request stops all. Half of them are too few to write, more than half serve.
   const stop = { query: "action=stop&type=2", headers: SIGNED_BODY };
   const { results } = JSON.parse((await nodes.client(1).call("POST", "/minio/admin/v3/service", stop)).text) as {
     readonly results: readonly object[];
@@ -72,9 +72,8 @@ test("four nodes: one dies and returns, all stop and start, one has another secr
   expect(results).toEqual(nodes.numbers.map((number) => ({ host: `${nodes.hostOf(number)}:${nodes.port}` })));
   expect(await Promise.all(nodes.numbers.map((number) => nodes.node(number).exited()))).toEqual([0, 0, 0, 0]);
   for (const number of [4, 2]) nodes.spawn(number);
-  expect(await nodes.said(2, "the start waits", "too few drives are there to read")).not.toBeNull();
-  const early = await nodes.client(2).put("/bucket/early", "");
-  expect([early.status, early.text]).toEqual([503, expect.stringContaining("the node is starting")]);
+  expect(await nodes.said(2, "listening", "")).not.toBeNull();
+  expect((await nodes.client(2).put("/bucket/early", "")).status).toBe(503);
   await nodes.start(1);
   expect(await nodes.said(4, "listening", "")).not.toBeNull();
   expect((await nodes.client(4).get("/bucket/missed")).text).toBe("missed");

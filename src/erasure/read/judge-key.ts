@@ -62,8 +62,11 @@ interface Judged {
   readonly isDamaged: boolean;
 }
 
-/** Matches paths of documents that only sherd writes, never MinIO. */
-const OWN_DOCUMENT = /(^|\/)\.sherd-[^/]*$/;
+/**
+ * Matches paths of documents that only sherd writes, never MinIO. The configuration counts too: MinIO writes it to all
+ * drives at its first start, so it is missing only in a store that sherd made.
+ */
+const OWN_DOCUMENT = /(^|\/)\.sherd-[^/]*$|^config\/config\.json$/;
 const NONE: ReadonlySet<bigint> = new Set();
 const NO_HEADERS: readonly XlHeader[] = [];
 const NO_POSITIONS: readonly number[] = [];
