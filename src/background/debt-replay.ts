@@ -168,7 +168,7 @@ export class ReplayJob implements Job {
     const own = await drive.listBuckets();
     if (!own.ok) return;
     const names = new Set((await bucketsOfSet(this.set)).map(({ name }) => name));
-    const before = BigInt(this.set.clock.nowMs() - STRAY_BUCKET_MS) * 1_000_000n;
+    const before = BigInt(this.set.cautiousTime.nowMs() - STRAY_BUCKET_MS) * 1_000_000n;
     for (const { name } of own.value) {
       if (names.has(name) || !isBucketDirectory(name)) continue;
       const time = await drive.statBucket(name);

@@ -149,7 +149,7 @@ export class ScanJob implements Job {
     if (key.bucket === SYSTEM_BUCKET) return; // system documents are not versioned
     const { locks, log } = this.deps;
     const graceMs = this.settings.scanGraceMs;
-    const now = this.set.clock.nowMs();
+    const now = this.set.cautiousTime.nowMs();
     const doubtful = new Map(status.firstSeen);
     const ripe = dangling.filter((version) => {
       const since = doubtful.get(quarantineId(key, version));
@@ -213,6 +213,6 @@ export class ScanJob implements Job {
   }
 
   private nsAgo(ms: number): bigint {
-    return BigInt(this.set.clock.nowMs() - ms) * 1_000_000n;
+    return BigInt(this.set.cautiousTime.nowMs() - ms) * 1_000_000n;
   }
 }

@@ -34,6 +34,14 @@ export const FRONT_OPTIONS = {
     value: "NAME[:ACCESS],…",
     help: "buckets to make at the start; :download, :upload or :public gives everybody access",
   }),
+  acceptClock: row({
+    flag: "accept-clock",
+    env: "ACCEPT_CLOCK",
+    schema: onOff,
+    fallback: "off",
+    value: null,
+    help: "believe the clock at this start, although it is more than 72 hours ahead of the last run",
+  }),
   acceptLoss: row({
     flag: "accept-loss",
     env: "ACCEPT_LOSS",

@@ -10,6 +10,7 @@ import { QuorumLocks } from "../cluster/quorum-locks.ts";
 import type { Codec } from "../codec/native.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
 import { BlockPool } from "../core/block-pool.ts";
+import type { CautiousTime } from "../core/cautious-time.ts";
 import { ContendedKeys } from "../core/contended-keys.ts";
 import { Emitter } from "../core/emitter.ts";
 import { messageOf } from "../core/message-of.ts";
@@ -53,6 +54,8 @@ export interface Ground extends Omit<DriveMeans, "syncs" | "warn"> {
   readonly nextTurn?: () => Promise<void>;
   /** This node among those that write to the same drives. Without it the node is the only one. */
   readonly node?: NodePlace;
+  /** Keeps stamps and cleanup from following a clock that is far ahead. Default: they follow it. */
+  readonly time?: CautiousTime;
   /** The other nodes. Default: there are none. */
   readonly peers?: Peers;
   /** The numbers of the nodes that have these drives. Default: all nodes. */
@@ -213,11 +216,17 @@ function resourcesOf(
     readBlocks: new BlockPool(settings.readBytesMax, (bytes) => codec.diskMemory(bytes), ground.nextTurn),
     clock,
     rng,
-    stamps: new Stamps(ground.peers?.time ?? clock, rng, ground.node),
+    time: ground.time,
+    stamps: new Stamps(stampClock(ground), rng, ground.node),
     ...by,
     inlineBytesMax: settings.inlineBytesMax,
     parityGrows: settings.parityGrows,
   };
+}
+
+function stampClock({ peers, clock, time }: Ground): Pick<Clock, "nowNs" | "nowMs"> {
+  const source = peers?.time ?? clock;
+  return time === undefined ? source : { nowMs: () => source.nowMs(), nowNs: () => time.stampNs(source.nowNs()) };
 }
 
 interface Shared {

@@ -8,6 +8,7 @@ import { NativePool } from "../codec/pool.ts";
 import { layoutPools, type PoolLayout } from "../config/endpoints.ts";
 import type { ServerOptions } from "../config/options.ts";
 import { storageClassesOf } from "../config/storage-class.ts";
+import type { CautiousTime } from "../core/cautious-time.ts";
 import type { TurnWatch } from "../core/turn-watch.ts";
 import type { Log } from "../observe/log.ts";
 import { namedWaits } from "../observe/long-turns.ts";
@@ -20,6 +21,7 @@ import { SqliteTables } from "../sys/sqlite-tables.ts";
 import { type AssembledStore, assembleStore, type Ground } from "./assemble-store.ts";
 import { keptFilesMaxOf } from "./descriptors.ts";
 import type { Neighbours } from "./neighbours.ts";
+import { TimeKeeper } from "./time-keeper.ts";
 
 const WRITE_BYTES_MAX = 192 * 1024 * 1024;
 const READ_BYTES_MAX = 96 * 1024 * 1024;
@@ -54,6 +56,7 @@ export interface OpenedStore extends AssembledStore {
   readonly codec: Codec;
   readonly native: NativePool;
   readonly owners: DriveOwners;
+  readonly time: CautiousTime;
 }
 
 /** Loads the codec and starts its threads. */
@@ -123,6 +126,7 @@ async function openOwned(
   const tables = new SqliteTables(new CachedReads(codec));
   const warn = (message: string): void => log.warn("drive", { message });
   const place = (endpoint: string): string => neighbours?.pathOf(endpoint) ?? absolute(endpoint);
+  const keeper = new TimeKeeper({ clock, log, acceptClock: options.acceptClock });
   const ground: Ground = {
     codec,
     disk: native,
@@ -134,6 +138,11 @@ async function openOwned(
     absolute: place,
     owners,
     ...(neighbours === null ? {} : groundWith(neighbours)),
+    time: keeper.time,
+    async meet(deploymentId, sets, own) {
+      await neighbours?.meet(deploymentId, sets, own);
+      await keeper.load(sets);
+    },
     allowRootDrive: options.allowRootDrive,
     refusesNew,
     acceptLoss: options.acceptLoss,
@@ -148,21 +157,22 @@ async function openOwned(
     writeBytesMax: WRITE_BYTES_MAX,
     readBytesMax: READ_BYTES_MAX,
   });
+  await keeper.start();
   const close = async (): Promise<void> => {
+    await keeper.stop();
     await store.close();
     await tables.close();
     await owners.releaseAll();
   };
-  return { ...store, codec, native, owners, close };
+  return { ...store, codec, native, owners, time: keeper.time, close };
 }
 
-function groundWith(neighbours: Neighbours): Pick<Ground, "others" | "peers" | "node" | "nodesWith" | "meet"> {
+function groundWith(neighbours: Neighbours): Pick<Ground, "others" | "peers" | "node" | "nodesWith"> {
   const { cluster } = neighbours;
   return {
     others: neighbours,
     peers: cluster,
     node: cluster.place,
     nodesWith: (endpoints) => neighbours.nodesWith(endpoints),
-    meet: (...met) => neighbours.meet(...met),
   };
 }

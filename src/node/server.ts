@@ -51,6 +51,7 @@ async function objectContext(
     buckets: new BucketCatalog(store.pools, clock, store.register, { log, readsAhead: store.pools.allSets.length > 1 }),
     codec,
     clock,
+    time: store.time,
     rng,
     region: options.region,
     ending: processLocks(),

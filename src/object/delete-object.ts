@@ -79,7 +79,7 @@ function remainsOf({ conditions }: DeleteObjectRequest, bucket: Bucket): Remains
 
 /** Throws if the version is under retention or legal hold. */
 function demandUnlocked(ctx: ObjectContext, request: DeleteObjectRequest, current: StoredVersion): void {
-  if (isProtected(current.metaUsr, ctx.clock.nowMs(), request.bypassGovernance)) throw locked(current);
+  if (isProtected(current.metaUsr, ctx.time.nowMs(), request.bypassGovernance)) throw locked(current);
 }
 
 /**

@@ -62,7 +62,7 @@ export async function listObjects(ctx: ObjectContext, request: ListObjectsReques
  */
 function alive(ctx: ObjectContext, bucket: Bucket, entries: readonly ListedKey[]): readonly ListedKey[] {
   if (!hasExpiration(bucket.lifecycle) || hasObjectLock(bucket)) return entries;
-  const now = ctx.clock.nowMs();
+  const now = ctx.time.nowMs();
   return entries.filter(({ key, versions }) => {
     const latest = versions[0];
     if (latest === undefined) return true;

@@ -50,7 +50,7 @@ export function readsForWrite(bucket: Bucket, versionId: string, conditions: Con
 /** Throws if the write would replace a locked null version. No permission allows that. */
 export function demandReplaceable(ctx: ObjectContext, versionId: string, versionOf: VersionLookup): void {
   const replaced = versionId === NULL_VERSION ? versionOf(versionId) : null;
-  if (replaced !== null && isProtected(replaced.metaUsr, ctx.clock.nowMs(), false)) throw locked(replaced);
+  if (replaced !== null && isProtected(replaced.metaUsr, ctx.time.nowMs(), false)) throw locked(replaced);
 }
 
 export function locked(version: StoredVersion): ObjectError {
@@ -88,7 +88,7 @@ export async function putRetention(
     [LOCK_UNTIL_KEY, retention?.until ?? null],
   ]);
   return await patch(ctx, request, change, (current) => {
-    const now = ctx.clock.nowMs();
+    const now = ctx.time.nowMs();
     if (!mayChangeRetention(retentionOf(current.metaUsr), retention, now, request.bypassGovernance))
       throw locked(current);
   });

@@ -79,8 +79,8 @@ export class Uploads {
   async create(request: Parameters<Store["createUpload"]>[0]): Promise<UploadState> {
     const object = await placeOf(this.pools, request.bucket, request.key);
     const set = await this.pools.placeNew(object);
-    const { clock, rng } = set.resources;
-    const initiatedNs = clock.nowNs();
+    const { stamps, rng } = set.resources;
+    const initiatedNs = stamps.above(0n);
     const uuid = rng.uuid();
     const uploadDir = uploadDirName(uuid, initiatedNs);
     const m = set.parityFor(request.bucket, request.storageClass);

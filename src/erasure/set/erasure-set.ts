@@ -54,6 +54,8 @@ export interface SetResources {
   /** Limits how much memory clients that send slowly can occupy. */
   readonly senders: SlowSenders;
   readonly clock: Clock;
+  /** The time by which old data are removed (core/cautious-time.ts). Default: that of `clock`. */
+  readonly time?: Pick<Clock, "nowMs"> | undefined;
   readonly rng: Rng;
   readonly stamps: Stamps;
   readonly damage: DamageSink;
@@ -134,6 +136,10 @@ export class ErasureSet {
   }
   get clock(): Clock {
     return this.resources.clock;
+  }
+  /** Whatever removes data because of their age asks this, and not `clock`. */
+  get cautiousTime(): Pick<Clock, "nowMs"> {
+    return this.resources.time ?? this.resources.clock;
   }
   /** Whether other nodes write to this set. */
   get isShared(): boolean {

@@ -18,6 +18,8 @@ export interface ObjectContext {
   readonly buckets: Buckets;
   readonly codec: Codec;
   readonly clock: Clock;
+  /** The time by which versions expire and retention ends (core/cautious-time.ts). */
+  readonly time: Pick<Clock, "nowMs">;
   readonly rng: Rng;
   readonly transforms: Transforms;
   /** "" if none is configured. */

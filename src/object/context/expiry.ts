@@ -17,7 +17,7 @@ const TAGGING_KEY = "X-Amz-Tagging";
  */
 export function expiryOfVersion(ctx: ObjectContext, bucket: Bucket, key: string, version: StoredVersion): Due | null {
   if (bucket.lifecycle.length === 0 || !version.isLatest || version.isDeleteMarker) return null;
-  if (isProtected(version.metaUsr, ctx.clock.nowMs(), false)) return null;
+  if (isProtected(version.metaUsr, ctx.time.nowMs(), false)) return null;
   return expiryOf(bucket.lifecycle, {
     key,
     sizeBytes: actualSize(version),
@@ -27,7 +27,7 @@ export function expiryOfVersion(ctx: ObjectContext, bucket: Bucket, key: string,
 }
 
 export function isExpired(ctx: ObjectContext, due: Due | null): boolean {
-  return due !== null && due.atMs <= ctx.clock.nowMs();
+  return due !== null && due.atMs <= ctx.time.nowMs();
 }
 
 /** Throws if the current version has expired. A request that names a version can still read it. */

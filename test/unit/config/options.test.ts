@@ -160,6 +160,7 @@ describe("values", () => {
       json: false,
       quiet: false,
       allowRootDrive: false,
+      acceptClock: false,
       acceptLoss: false,
       rootUser: "minioadmin",
       rootPassword: "minioadmin",

@@ -1,0 +1,110 @@
+/**
+ * TimeKeeper carries CautiousTime across restarts and between nodes, in a note on every drive. Notes need no quorum and
+ * no stamp, so the time is known before the start makes its first write (ADR 0064).
+ */
+import { CautiousTime } from "../core/cautious-time.ts";
+import { good } from "../core/fan-out.ts";
+import { hearDrives } from "../erasure/set/ask-drives.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import type { Log } from "../observe/log.ts";
+import type { Drive, DriveOutcome } from "../storage/drive/drive.ts";
+import { SYSTEM_BUCKET } from "../storage/drive/paths.ts";
+import { versionsIn } from "../storage/xl-meta/xl-meta.ts";
+import type { Clock } from "../sys/clock.ts";
+
+const NOTE = "time";
+const SYNC_MS = 10 * 60_000;
+/** MinIO's scanner rewrites this document in each cycle, so its date tells when MinIO last ran. */
+const MINIO_HEARTBEAT = { bucket: SYSTEM_BUCKET, path: "buckets/.bloomcycle.bin" };
+/** Two readings of the same clock may differ by so much. */
+const LAG_MS_MIN = 60_000;
+
+export interface TimeKeeperDeps {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** The operator says that the clock is right at this start. */
+  readonly acceptClock: boolean;
+}
+
+export class TimeKeeper {
+  readonly time: CautiousTime;
+  private readonly sets: ErasureSet[] = [];
+  private syncing: Promise<void> = Promise.resolve();
+  private cancelTimer: (() => void) | null = null;
+  private isStopped = false;
+
+  constructor(private readonly deps: TimeKeeperDeps) {
+    this.time = new CautiousTime(deps.clock);
+    if (deps.acceptClock) this.time.witness(deps.clock.nowMs());
+  }
+
+  /** Learns from the drives of a pool how far time has come. Called before anything is written to them. */
+  async load(sets: readonly ErasureSet[]): Promise<void> {
+    this.sets.push(...sets);
+    await Promise.all(sets.flatMap((set) => [this.readNotes(set), this.readMinioHeartbeat(set)]));
+  }
+
+  /** Saves the time now, and then regularly until `stop`. Drives that know no time are new: the clock is believed. */
+  async start(): Promise<void> {
+    if (this.time.reachedMs === null) this.time.witness(this.deps.clock.nowMs());
+    await this.save();
+    this.schedule();
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    this.cancelTimer?.();
+    await this.syncing;
+  }
+
+  private schedule(): void {
+    if (this.isStopped) return;
+    this.cancelTimer = this.deps.clock.after(SYNC_MS, () => {
+      this.syncing = this.sync();
+    });
+  }
+
+  private async sync(): Promise<void> {
+    await Promise.all(this.sets.map((set) => this.readNotes(set)));
+    await this.save();
+    this.schedule();
+  }
+
+  private async readNotes(set: ErasureSet): Promise<void> {
+    await hearDrives(
+      set,
+      (drive) => drive.upkeep.readNote(NOTE),
+      (_, note) => {
+        const text = note.ok && note.value !== null ? Buffer.from(note.value).toString() : "";
+        if (/^\d{1,15}\n$/.test(text)) this.time.witness(Number(text));
+      },
+    );
+  }
+
+  private async readMinioHeartbeat(set: ErasureSet): Promise<void> {
+    await hearDrives(
+      set,
+      (drive) => drive.read(MINIO_HEARTBEAT),
+      (_, state) => {
+        const [version] = (state.ok ? versionsIn(state.value.meta)?.versions : null) ?? [];
+        if (version !== undefined) this.time.witness(Number(version.header.modTime / 1_000_000n));
+      },
+    );
+  }
+
+  /** Each node writes to its own drives. One that fails costs nothing: any other one has the note. */
+  private async save(): Promise<void> {
+    const { clock, log } = this.deps;
+    const believedMs = this.time.nowMs();
+    if (clock.nowMs() - believedMs > LAG_MS_MIN)
+      log.error("the clock has jumped far ahead", {
+        believed: new Date(believedMs).toISOString(),
+        message:
+          "expiry, retention and cleanup do not follow it. Correct it, or restart with --accept-clock if it is right",
+      });
+    const bytes = Buffer.from(`${Math.floor(this.time.reachedMs ?? believedMs)}\n`);
+    const write = (drive: Drive): Promise<DriveOutcome<void>> =>
+      drive.node === undefined ? drive.upkeep.writeNote(NOTE, bytes, false) : Promise.resolve(good(undefined));
+    await Promise.all(this.sets.map((set) => hearDrives(set, write, () => undefined)));
+  }
+}
