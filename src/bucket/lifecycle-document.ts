@@ -77,17 +77,17 @@ export function storedRules(root: XmlElement, onSkipped?: (id: string, why: stri
 function checked(element: XmlElement, id: string): LifecycleRule {
   const status = textOf(element, "Status");
   if (status !== "Enabled" && status !== "Disabled") throw malformed("The status must be Enabled or Disabled.");
-  const hasFilter = firstChild(element, "Filter") !== undefined;
-  if (hasFilter === (firstChild(element, "Prefix") !== undefined))
-    throw malformed("A rule needs a Filter, or the Prefix of older clients, and not both.");
+  if (firstChild(element, "Prefix") !== undefined && (firstChild(element, "Filter")?.children.length ?? 0) > 0)
+    throw malformed("A rule has a Filter, or the Prefix of older clients, and not both.");
   for (const action of ["Transition", "NoncurrentVersionTransition"]) {
     for (const transition of allChildren(element, action)) transitionOf(transition, action);
   }
   const rule = ruleOf(element, id);
-  const { expiration, markerDays, noncurrent, abortDays, filter } = rule;
-  if (expiration === null && markerDays === null && noncurrent === null && abortDays === null)
+  const { markerDays, noncurrent, abortDays, filter } = rule;
+  const hasExpiration = firstChild(element, "Expiration") !== undefined;
+  if (!hasExpiration && markerDays === null && noncurrent === null && abortDays === null)
     throw new DocumentError("InvalidRequest", "At least one action needs to be specified in a rule.");
-  if ((expiration?.loneMarker === true || markerDays !== null) && filter.tags.length > 0)
+  if (markerDays !== null && filter.tags.length > 0)
     throw new DocumentError("InvalidRequest", "Rules for delete markers cannot have tags.");
   if (abortDays !== null && (filter.tags.length > 0 || filter.largerThan !== null || filter.smallerThan !== null))
     throw new DocumentError("InvalidRequest", "AbortIncompleteMultipartUpload cannot be specified with tags or sizes.");
@@ -123,7 +123,7 @@ function ruleOf(element: XmlElement, id: string): LifecycleRule {
 
 function noncurrentOf(element: XmlElement): { days: number | null; newerKept: number | null } {
   const days = numberIn(element, "NoncurrentDays", 1, DAYS_MAX);
-  const newerKept = numberIn(element, "NewerNoncurrentVersions", 1, NEWER_MAX);
+  const newerKept = numberIn(element, "NewerNoncurrentVersions", 0, NEWER_MAX) || null;
   if (days === null && newerKept === null) throw malformed("NoncurrentDays is missing.");
   return { days, newerKept };
 }
@@ -135,7 +135,10 @@ function expirationOf(element: XmlElement | undefined): Expiration | null {
   const { days, dateMs } = dateOrDays(element, "Expiration", 1);
   if (loneMarker && (days !== null || dateMs !== null))
     throw malformed("ExpiredObjectDeleteMarker cannot be specified with Days or Date.");
-  if (!loneMarker && days === null && dateMs === null) throw malformed("An expiration needs Days, Date or more.");
+  if (!loneMarker && days === null && dateMs === null) {
+    if (firstChild(element, "ExpiredObjectDeleteMarker") !== undefined) return null; // it is switched off
+    throw malformed("An expiration needs Days, Date or more.");
+  }
   return { days, dateMs, loneMarker, allVersions };
 }
 
@@ -171,10 +174,12 @@ function numberIn(element: XmlElement, name: string, min: number, max: number): 
   return number;
 }
 
+/** Some SDKs write what is not set as an empty element or as 0. As on MinIO, that counts as absent. */
 function filterOf(rule: XmlElement): LifecycleFilter {
-  const filter = firstChild(rule, "Filter");
-  if (filter === undefined)
-    return { prefix: firstChild(rule, "Prefix")?.text ?? "", tags: [], largerThan: null, smallerThan: null };
+  const children = (firstChild(rule, "Filter")?.children ?? []).filter(
+    (c) => c.name !== "And" || c.children.length > 0,
+  );
+  const filter = { ...rule, children };
   const all = firstChild(filter, "And");
   if (all === undefined && filter.children.length > 1)
     throw malformed("A filter with several conditions needs an And.");
@@ -191,7 +196,7 @@ function filterOf(rule: XmlElement): LifecycleFilter {
   if (new Set(tags.map(([key]) => key)).size < tags.length)
     throw new DocumentError("InvalidRequest", "Duplicate Tag Keys are not allowed.");
   const largerThan = numberIn(from, "ObjectSizeGreaterThan", 0, Number.MAX_SAFE_INTEGER);
-  const smallerThan = numberIn(from, "ObjectSizeLessThan", 1, Number.MAX_SAFE_INTEGER);
+  const smallerThan = numberIn(from, "ObjectSizeLessThan", 0, Number.MAX_SAFE_INTEGER) || null;
   if (largerThan !== null && smallerThan !== null && largerThan >= smallerThan)
     throw new DocumentError("InvalidRequest", "'ObjectSizeLessThan' has to be larger than 'ObjectSizeGreaterThan'.");
   // Until September 2024 MinIO stored the Prefix of older clients beside an empty Filter. That Prefix wins there.

@@ -65,7 +65,7 @@ export async function putPolicy(iam: IamWriter, name: string, document: JsonObje
 export async function removePolicy(iam: IamWriter, name: string): Promise<void> {
   await iam.change(async (change) => {
     const { state } = change;
-    demandPolicies(state, [name]);
+    if (!state.policies.has(name)) return; // as on MinIO, so that a script can be run again
     for (const kind of ["user", "group", "sts"] as const)
       for (const [mapped, { policies }] of state.mappings[kind])
         if (policies.includes(name) && isThere(state, kind, mapped))

@@ -199,7 +199,9 @@ function pickParts(
       );
     if (declared !== null) demandPartChecksum(declared, asked);
     const part = byNumber.get(asked.partNumber);
-    const isRight = asked.checksum === null || part?.checksums.get(asked.checksum.algorithm) === asked.checksum.value;
+    // A part lacks the listed checksum if it was sent to a presigned URL, whose query had it.
+    const known = asked.checksum === null ? undefined : part?.checksums.get(asked.checksum.algorithm);
+    const isRight = known === undefined || known === asked.checksum?.value;
     if (part === undefined || part.etag !== asked.etag || !isRight) {
       throw new ObjectError(
         "InvalidPart",
@@ -274,11 +276,12 @@ function foldChecksums(
   return { algorithm, type, value, parts: parts.length, partValues, trailing: false };
 }
 
-function demandType({ checksumType }: CompleteUploadRequest, declared: DeclaredChecksum | null): void {
-  if (checksumType === null || checksumType === declared?.type) return;
+/** Throws if the request has a checksum of another type than the upload's. Without one the type means nothing. */
+function demandType({ checksum, checksumType }: CompleteUploadRequest, declared: DeclaredChecksum | null): void {
+  if (checksum === null || checksumType === null || declared === null || checksumType === declared.type) return;
   throw new ObjectError(
     "InvalidRequest",
-    `The upload was created using the ${declared?.type ?? "null"} checksum mode. The complete request must use the same checksum mode.`,
+    `The upload was created using the ${declared.type} checksum mode. The complete request must use the same checksum mode.`,
   );
 }
 

@@ -69,22 +69,24 @@ describe("lists are off unless an option turns them on", () => {
     }
   });
 
-  test("grants, unknown canned names and buckets with lists turned off are handled as on AWS", async () => {
+  test("grants and unknown canned names have no effect, and a bucket that turned lists off refuses them", async () => {
     const put = async (path: string, headers: Record<string, string>): Promise<[number, string | undefined]> => {
       const { status, code } = await s3.call("PUT", path, { headers });
       return [status, code];
     };
     const everybody = { "x-amz-grant-read": `uri=${ALL_USERS}` };
     const open = { "x-amz-acl": "public-read" };
-    expect(await put("/bucket/granted", everybody)).toEqual([400, "AccessControlListNotSupported"]);
+    expect(await put("/bucket/granted", everybody)).toEqual([200, undefined]);
+    expect((await s3.call("GET", "/bucket/granted", { anonymous: true })).status).toBe(403);
     expect(await put("/granted", everybody)).toEqual([400, "InvalidBucketAclWithObjectOwnership"]);
-    expect(await put("/bucket/granted", { "x-amz-acl": "open" })).toEqual([400, "InvalidArgument"]);
+    expect(await put("/bucket/granted", { "x-amz-acl": "open" })).toEqual([200, undefined]);
     const enforced = { "x-amz-object-ownership": "BucketOwnerEnforced" };
     expect(await put("/enforced", { ...enforced, ...open })).toEqual([400, "InvalidBucketAclWithObjectOwnership"]);
     expect(await put("/enforced", enforced)).toEqual([200, undefined]);
     expect(await put("/enforced/k", open)).toEqual([400, "AccessControlListNotSupported"]);
     expect(await put("/enforced/k", { "x-amz-acl": "bucket-owner-full-control" })).toEqual([200, undefined]);
-    for (const path of ["/bucket/granted", "/granted"]) expect((await s3.call("HEAD", path)).status).toBe(404);
+    expect(await put("/enforced/k", { "x-amz-acl": "open" })).toEqual([400, "InvalidArgument"]);
+    expect((await s3.call("HEAD", "/granted")).status).toBe(404);
   });
 });
 

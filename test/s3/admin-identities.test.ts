@@ -167,7 +167,8 @@ test("a policy in use cannot be removed, and malformed documents and names are r
     "XMinioIAMPolicyInUse",
   );
   await root.call("DELETE", "remove-user", { query: "accessKey=gina" });
-  expect((await root.call("DELETE", "remove-canned-policy", { query: "name=used" })).status).toBe(200);
+  for (let i = 0; i < 2; i++)
+    expect((await root.call("DELETE", "remove-canned-policy", { query: "name=used" })).status).toBe(200);
   const refused = async (name: string, document: unknown): Promise<string> =>
     (await root.call("PUT", "add-canned-policy", { query: `name=${name}`, plain: document })).json.Code;
   expect(await refused("bad", { Statement: READ.Statement })).toBe("XMinioMalformedIAMPolicy");

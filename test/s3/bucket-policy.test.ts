@@ -245,3 +245,16 @@ test("a request that names an expected owner is served from that owner's buckets
   expect((await copy(owner)).status).toBe(200);
   expect((await copy("111122223333")).code).toBe("AccessDenied");
 });
+
+test("a policy without statements removes the one that was there, for clients of MinIO", async () => {
+  await s3.call("PUT", "/emptied");
+  const put = (Statement: unknown[]) =>
+    s3.call("PUT", "/emptied", {
+      query: "policy",
+      body: JSON.stringify({ Version: "2012-10-17", Statement }, null, 2),
+    });
+  await put([{ Effect: "Allow", Principal: "*", Action: "s3:ListBucket", Resource: "arn:aws:s3:::emptied" }]);
+  expect((await s3.call("GET", "/emptied", { anonymous: true })).status).toBe(200);
+  expect((await put([])).status).toBe(204);
+  expect((await s3.call("GET", "/emptied", { anonymous: true })).status).toBe(403);
+});

@@ -35,7 +35,7 @@ test("tags are set, read, replaced and removed", async () => {
   expect((await s3.call("GET", "/bucket", { query: "tagging" })).code).toBe("NoSuchTagSet");
 });
 
-test("tags follow AWS's rules: letters of every language, no system keys, a value for each", async () => {
+test("tags have letters of every language, and may be what only MinIO takes", async () => {
   const tags = [
     ["größe", "länge 10"],
     ["大きさ", "большой"],
@@ -45,11 +45,10 @@ test("tags follow AWS's rules: letters of every language, no system keys, a valu
   expect([texts(read, "Key"), texts(read, "Value")]).toEqual([tags.map(([k]) => k), tags.map(([, v]) => v)]);
   expect((await set(document([["plain", "1"]]))).status).toBe(200);
   expect(texts((await s3.call("GET", "/bucket", { query: "tagging" })).text, "Key")).toEqual(["plain"]);
-  for (const key of ["aws:x", "AWS:x", "a,b", "a!", "a\tb"])
-    expect((await set(document([[key, "v"]]))).code).toBe("InvalidTag");
-  for (const tag of ["<Key>a</Key>", "<Value>a</Value>"])
-    expect((await set(`<Tagging><TagSet><Tag>${tag}</Tag></TagSet></Tagging>`)).code).toBe("MalformedXML");
-  expect((await set(document([]))).status).toBe(204);
+  for (const key of ["a,b", "a!", "a\tb"]) expect((await set(document([[key, "v"]]))).code).toBe("InvalidTag");
+  const one = (tag: string) => set(`<Tagging><TagSet><Tag>${tag}</Tag></TagSet></Tagging>`);
+  expect([(await one("<Key>aws:x</Key>")).status, (await one("<Value>a</Value>")).code]).toEqual([200, "MalformedXML"]);
+  expect((await set(document([]))).status).toBe(200);
   expect((await s3.call("GET", "/bucket", { query: "tagging" })).code).toBe("NoSuchTagSet");
   const created = `<CreateBucketConfiguration><Tags><Tag><Key>größe</Key><Value>1</Value></Tag></Tags></CreateBucketConfiguration>`;
   expect((await s3.call("PUT", "/created", { body: created })).status).toBe(200);
@@ -70,7 +69,7 @@ test("fifty tags are accepted, and fifty-one or a repeated key are refused", asy
       )
     ).code,
   ).toBe("InvalidTag");
-  expect((await set("<Tagging/>")).status).toBe(204);
+  expect((await set("<Tagging/>")).status).toBe(200);
   expect((await s3.call("GET", "/bucket", { query: "tagging" })).code).toBe("NoSuchTagSet");
   expect((await s3.call("PUT", "/missing", { query: "tagging", body: many(1) })).code).toBe("NoSuchBucket");
 });

@@ -113,8 +113,12 @@ test.each(NAMES)("%s in a trailer is verified and kept, whether chunks are signe
 test("two checksums, or an unknown name, are refused", async () => {
   const two = { [header("CRC32")]: sumOf("CRC32", "x"), [header("SHA1")]: sumOf("SHA1", "x") };
   expect((await s3.call("PUT", "/bucket/two", { body: "x", headers: two })).code).toBe("InvalidRequest");
-  const other = { [header("SHA1")]: sumOf("SHA1", "x"), "x-amz-sdk-checksum-algorithm": "CRC32" };
-  expect((await s3.call("PUT", "/bucket/two", { body: "x", headers: other })).code).toBe("InvalidRequest");
+  const other = {
+    [header("SHA1")]: sumOf("SHA1", "x"),
+    "x-amz-sdk-checksum-algorithm": "CRC32",
+    [header("CRC32")]: "",
+  };
+  expect((await s3.call("PUT", "/bucket/one", { body: "x", headers: other })).status).toBe(200); // as on MinIO
   expect(
     (await s3.call("POST", "/bucket/two", { query: "uploads", headers: { "x-amz-checksum-algorithm": "MD4" } })).code,
   ).toBe("InvalidRequest");
@@ -320,11 +324,12 @@ test("an upload without an algorithm accepts parts with any, and its object has 
   expect([texts(list, "PartNumber"), list.includes("<Checksum")]).toEqual([["1", "2"], false]);
   const complete = (listed: typeof parts, headers: Record<string, string> = {}) =>
     s3.call("POST", "/bucket/any", { query: `uploadId=${id}`, body: completeDocument(listed), headers });
-  const swapped = parts.map((part) => ({ ...part, extra: parts[0]?.extra ?? "" }));
-  expect((await complete(swapped)).code).toBe("InvalidPart");
-  const plain = parts.map((part) => ({ ...part, extra: "" }));
-  expect((await complete(plain, { "x-amz-checksum-type": "FULL_OBJECT" })).code).toBe("InvalidRequest");
-  const done = await complete(parts, { [header("CRC32")]: sumOf("CRC32", "of no account") });
+  const wrong = parts.map((part) => ({ ...part, extra: "<ChecksumCRC32>AAAAAA==</ChecksumCRC32>" }));
+  expect((await complete(wrong)).code).toBe("InvalidPart");
+  const done = await complete(parts, {
+    [header("CRC32")]: sumOf("CRC32", "of no account"),
+    "x-amz-checksum-type": "FULL_OBJECT",
+  });
   const whole = sumOf("CRC64NVME", Buffer.concat([FIRST, LAST]));
   expect([texts(done.text, "ChecksumCRC64NVME"), texts(done.text, "ChecksumType")]).toEqual([[whole], ["FULL_OBJECT"]]);
   const second = await s3.call("GET", "/bucket/any", { query: "partNumber=2", headers: SHOW });

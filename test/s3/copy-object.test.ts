@@ -170,10 +170,11 @@ test("a source must be URL-encoded", async () => {
   expect((await copy("/bucket/copied-raw", raw)).status).toBe(200);
 });
 
-test("a copy with a body is refused", async () => {
+test("the body of a copy is ignored, and its ETag is a header too, as on MinIO", async () => {
   await s3.call("PUT", "/bodies");
   await s3.call("PUT", "/bodies/k", { body: "x" });
   const headers = { "x-amz-copy-source": "/bodies/k" };
-  expect((await s3.call("PUT", "/bodies/copy", { headers, body: "y" })).code).toBe("InvalidRequest");
-  expect((await s3.call("HEAD", "/bodies/copy")).status).toBe(404);
+  const answer = await s3.call("PUT", "/bodies/copy", { headers, body: "y" });
+  const copied = await s3.call("GET", "/bodies/copy");
+  expect([copied.text, copied.headers.get("etag")]).toEqual(["x", answer.headers.get("etag")]);
 });

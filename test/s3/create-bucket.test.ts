@@ -109,13 +109,8 @@ const inRegion = (region: string) => ({
   body: `<CreateBucketConfiguration><LocationConstraint>${region}</LocationConstraint></CreateBucketConfiguration>`,
 });
 
-test("us-east-1 is no valid location constraint, as on AWS", async () => {
-  const refused = await s3.call("PUT", "/first-region", inRegion("us-east-1"));
-  expect({ status: refused.status, code: refused.code, texts: texts(refused.text, "LocationConstraint") }).toEqual({
-    status: 400,
-    code: "InvalidLocationConstraint",
-    texts: ["us-east-1"],
-  });
+test("without a region any location constraint is taken, also us-east-1, as on MinIO", async () => {
+  expect((await s3.call("PUT", "/first-region", inRegion("us-east-1"))).status).toBe(200);
   expect((await s3.call("PUT", "/any-region", inRegion("eu-west-1"))).status).toBe(200);
   expect((await s3.call("HEAD", "/any-region")).headers.get("x-amz-bucket-region")).toBe("us-east-1");
 });

@@ -33,8 +33,9 @@ test("deleted and absent keys are reported in the order of the request, and not 
 test("a request has 1 to 1000 keys", async () => {
   const many = (n: number): string => Array.from({ length: n }, (_, i) => object(`k${i}`)).join("");
   expect(texts((await remove(many(1000))).text, "Key").length).toBe(1000);
-  for (const inner of [many(1001), "", "<Object></Object>", "<Object><VersionId>null</VersionId></Object>"])
-    expect((await remove(inner)).code).toBe("MalformedXML");
+  for (const inner of [many(1001), ""]) expect((await remove(inner)).code).toBe("MalformedXML");
+  const { text } = await remove(`<Object><VersionId>null</VersionId></Object>${many(1)}`);
+  expect([text.includes("<Error>"), text.includes("<Deleted>")]).toEqual([true, true]);
 });
 
 test("with a wrong digest nothing is deleted, and the digest may be missing", async () => {

@@ -156,11 +156,11 @@ test("a listing continues after a common prefix that contains the marker, for ob
   expect(texts((await s3.call("GET", "/folded", { query })).text, "Prefix").slice(1)).toEqual(["folder/a/"]);
 });
 
-test("unknown and empty encodings are refused", async () => {
+test("unknown encodings are refused, and an empty one counts as none", async () => {
   for (const query of ["", "list-type=2&", "versions&", "uploads&"])
     for (const encoding of ["", "value"]) {
       const answer = await s3.call("GET", "/bucket", { query: `${query}encoding-type=${encoding}` });
-      expect({ query, encoding, code: answer.code }).toEqual({ query, encoding, code: "InvalidArgument" });
+      expect([query, answer.code]).toEqual([query, encoding === "" ? undefined : "InvalidArgument"]);
     }
 });
 

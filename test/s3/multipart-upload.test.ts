@@ -248,3 +248,11 @@ test("only the same Complete is answered again", async () => {
   expect(others.map(({ code }) => code)).toEqual(others.map(() => "NoSuchUpload"));
   expect((await complete("/bucket/once", id, [part], { "if-none-match": "*" })).status).toBe(200);
 });
+
+test("Complete may list a checksum that its part did not bring, and the part becomes the first", async () => {
+  const query = `uploadId=${await beginUpload(s3, "/bucket/sparse")}`;
+  const part = await s3.call("PUT", "/bucket/sparse", { query: `${query}&partNumber=7`, body: "seventh" });
+  const listed = { number: 7, etag: part.headers.get("etag") ?? "", extra: "<ChecksumCRC32>AAAAAA==</ChecksumCRC32>" };
+  expect((await s3.call("POST", "/bucket/sparse", { query, body: completeDocument([listed]) })).status).toBe(200);
+  expect((await s3.call("GET", "/bucket/sparse", { query: "partNumber=1" })).text).toBe("seventh");
+});

@@ -68,7 +68,6 @@ test("too many, too long, repeated and misspelled tags are refused", async () =>
     ["a=%FF", "InvalidArgument"],
     ["a=1,b=2", "InvalidArgument"],
     ["=v", "InvalidArgument"],
-    ["aws:a=1", "InvalidTag"],
   ] as const) {
     const answer = await s3.call("PUT", "/bucket/t2", { body: "x", headers: { "x-amz-tagging": header } });
     expect({ header, status: answer.status, code: answer.code }).toEqual({ header, status: 400, code });

@@ -197,24 +197,11 @@ export function taggingFrom(value: string | undefined): string {
   return encodeTags(tags);
 }
 
-/** Messages for tag keys with the reserved prefix `aws:`, by what is tagged. */
-const SYSTEM_TAG = {
-  object: "Your TagKey cannot be prefixed with aws:",
-  bucket: "System tags cannot be added/updated by requester",
-  "new bucket":
-    'User-defined tag keys can\'t start with "aws:". This prefix is reserved for system tags. Remove "aws:" from your tag keys and try again.',
-} as const;
-
-/** Throws if there are more than `max` tags, or if a tag is invalid, reserved or repeated. */
-export function checkTags(
-  tags: readonly (readonly [string, string])[],
-  max: number,
-  of: keyof typeof SYSTEM_TAG = "object",
-): void {
+/** Throws if there are more than `max` tags, or if a tag is invalid or repeated. As on MinIO, `aws:` is not reserved. */
+export function checkTags(tags: readonly (readonly [string, string])[], max: number): void {
   if (tags.length > max) throw new WireError("BadRequest", `Object tags cannot be greater than ${max}`);
   const seen = new Set<string>();
   for (const [key, value] of tags) {
-    if (key.toLowerCase().startsWith("aws:")) throw new WireError("InvalidTag", SYSTEM_TAG[of], { tagKey: key });
     if (key === "" || !isTagText(key) || [...key].length > TAG_KEY_MAX)
       throw new WireError("InvalidTag", "The TagKey you have provided is invalid", { tagKey: key });
     if (!isTagText(value) || [...value].length > TAG_VALUE_MAX)

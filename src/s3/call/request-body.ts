@@ -24,8 +24,6 @@ import { checksumNameFrom } from "./headers.ts";
 
 const NO_NAMES: readonly string[] = [];
 const NO_TRAILERS: ReadonlyMap<string, string> = new Map();
-/** Names the checksum algorithm that the client's SDK used. */
-const SDK_ALGORITHM = "x-amz-sdk-checksum-algorithm";
 const CHECKSUM_HEADER = /^x-amz-checksum-(?!algorithm$|mode$|type$)/;
 
 interface Declared {
@@ -162,7 +160,7 @@ export function declaredChecksum(call: Call): Declared | null {
   const found: Declared[] = [];
   for (const algorithm of CHECKSUM_ALGORITHMS) {
     const value = headers.get(algorithm.header);
-    if (value === undefined) continue;
+    if (value === undefined || value === "") continue;
     rawChecksum(algorithm, value);
     found.push({ algorithm, value });
   }
@@ -171,13 +169,7 @@ export function declaredChecksum(call: Call): Declared | null {
     if (algorithm !== undefined) found.push({ algorithm, value: null });
   }
   if (found.length > 1) throw moreThanOne();
-  const [declared] = found;
-  if (declared === undefined) return null;
-  if (declared.value !== null) rawChecksum(declared.algorithm, declared.value);
-  const said = headers.get(SDK_ALGORITHM);
-  if (said !== undefined && said.toUpperCase() !== declared.algorithm.name)
-    throw new WireError("InvalidRequest", `Value for ${SDK_ALGORITHM} header is invalid.`);
-  return declared;
+  return found[0] ?? null;
 }
 
 export function moreThanOne(): WireError {
@@ -275,19 +267,6 @@ class ExactBody implements RawBody {
     if (this.left < 0) throw new WireError("IncompleteBody", S3_ERRORS.IncompleteBody.message);
     return chunk;
   }
-}
-
-/** Throws if the request has a body although the operation takes none. The client probably meant another operation. */
-export async function refuseBody({ request, permit }: Call): Promise<void> {
-  const length = request.headers.get("content-length");
-  const isChunked = length === undefined && request.headers.has("transfer-encoding");
-  const isEmpty = isChunked ? (await request.body.next()) === null : (length ?? "0") === "0";
-  if (isChunked) await permit?.renew(); // the end of an empty body can be held back, too
-  if (!isEmpty)
-    throw new WireError(
-      "InvalidRequest",
-      "The request included a body. Requests of this type must not include a non-empty body.",
-    );
 }
 
 /**

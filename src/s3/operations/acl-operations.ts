@@ -23,7 +23,7 @@ import { bucketOf, knownBucket, settingsTarget } from "../../object/context/cont
 import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
 import { versionIdFrom } from "../call/headers.ts";
 import { readDocument } from "../call/request-body.ts";
-import { type AclOwners, aclDocument, aclFromDocument, aclFromHeaders } from "../rights/acl-document.ts";
+import { type AclOwners, aclDocument, aclFromDocument, aclFromHeaders, GRANT_HEADERS } from "../rights/acl-document.ts";
 import { demandNotBlocked } from "../rights/authorize.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
@@ -178,6 +178,7 @@ export async function aclOfNewVersion(call: Call): Promise<ReadonlyMap<string, U
   const { settings, hasLists } = foundIn(call, bucket);
   const bucketOwner = settings.owner;
   const canned = call.parameter("x-amz-acl") ?? "";
+  if (!hasLists && settings.ownership === null && settings.block === null) return ignoreAcl(call, canned);
   const { account, accounts } = call.access;
   const isGiven =
     call.access.ownershipOf(settings) === "BucketOwnerPreferred" && canned === "bucket-owner-full-control";
@@ -190,6 +191,13 @@ export async function aclOfNewVersion(call: Call): Promise<ReadonlyMap<string, U
   }
   const stored = storedAcl(asked ?? privateAcl(owner), bucketOwner);
   return stored === null ? NO_ENTRIES : new Map([[ACL_KEY, stored]]);
+}
+
+/** A bucket without any setting about ACLs takes every header for them, valid or not, without effect, like MinIO. */
+function ignoreAcl(call: Call, canned: string): typeof NO_ENTRIES {
+  const asked = GRANT_HEADERS.find(([name]) => call.parameter(name) !== undefined)?.[0] ?? canned.slice(0, 64);
+  if (!/^(?:|private|bucket-owner-.*)$/.test(asked)) call.access.listIgnored(call.bucket, asked);
+  return NO_ENTRIES;
 }
 
 /**

@@ -117,15 +117,12 @@ export async function createBucket(call: Call): Promise<Reply> {
   return reply(200, { Location: `/${call.bucket}`, "x-amz-bucket-arn": arnOf(call.bucket) });
 }
 
-/**
- * Throws unless the location constraint fits the server's region. For us-east-1 there is no constraint: clients leave
- * it out, and AWS refuses the name.
- */
+/** Throws unless the location constraint fits the server's region. AWS refuses the name us-east-1; MinIO takes it. */
 function demandPlace(region: string, constraint: string): void {
-  const isHere = region === "" ? constraint !== FIRST_REGION : constraint === region && region !== FIRST_REGION;
+  const isHere = region === "" || constraint === region;
   if (constraint === "" || isHere || (constraint === "EU" && region === "eu-west-1")) return;
   const locationConstraint = constraint.slice(0, 64);
-  if (region === "" || region === FIRST_REGION)
+  if (region === FIRST_REGION)
     throw new WireError("InvalidLocationConstraint", S3_ERRORS.InvalidLocationConstraint.message, {
       locationConstraint,
     });
@@ -140,7 +137,7 @@ async function taggingOfNewBucket(call: Call, root: XmlElement): Promise<Uint8Ar
   const tags = tagsOf(child(root, "Tags"));
   if (tags.length === 0) return null;
   demandFewTags(tags);
-  checkTags(tags, BUCKET_TAGS_MAX, "new bucket");
+  checkTags(tags, BUCKET_TAGS_MAX);
   await call.access.demand({ anyOf: ["s3:PutBucketTagging"], bucket: call.bucket, key: "", isNew: true });
   return new TextEncoder().encode(xmlDocument("Tagging", [tagSet(tags)]));
 }
@@ -240,8 +237,8 @@ function tagsOf(set: XmlElement | undefined): (readonly [string, string])[] {
   if (set === undefined) return [];
   return childrenOf(set, "Tag").map((tag) => {
     const [key, value] = [child(tag, "Key"), child(tag, "Value")];
-    if (key === undefined || value === undefined) throw new WireError("MalformedXML", S3_ERRORS.MalformedXML.message);
-    return [key.text, value.text] as const;
+    if (key === undefined) throw new WireError("MalformedXML", S3_ERRORS.MalformedXML.message);
+    return [key.text, value?.text ?? ""] as const;
   });
 }
 
@@ -259,10 +256,10 @@ function demandFewTags(tags: readonly unknown[]): void {
 export async function putBucketTagging(call: Call): Promise<Reply> {
   const tags = tagsOf(child(await readXmlRequest(call, DOCUMENT_BYTES_MAX, "Tagging"), "TagSet"));
   demandFewTags(tags);
-  checkTags(tags, BUCKET_TAGS_MAX, "bucket");
+  checkTags(tags, BUCKET_TAGS_MAX);
   const document = tags.length === 0 ? "" : xmlDocument("Tagging", [tagSet(tags)]);
   await setBucketTagging(call.objects, call.bucket, new TextEncoder().encode(document));
-  return reply(tags.length === 0 ? 204 : 200); // AWS answers 204; for new tags, minio-js accepts only 200
+  return reply(200); // AWS answers 204, but minio-js accepts only 200
 }
 
 export async function deleteBucketTagging(call: Call): Promise<Reply> {

@@ -28,8 +28,8 @@ export interface Common {
 
 /** Parses the parameters that all listings share. `maxName` is the name of the one that limits the page. */
 export function commonParameters(call: Call, maxName = "max-keys"): Common {
-  const encoding = call.query.get("encoding-type");
-  const isUrl = encoding !== undefined;
+  const encoding = call.query.get("encoding-type") ?? "";
+  const isUrl = encoding !== "";
   if (isUrl && encoding.toLowerCase() !== "url")
     throw new WireError("InvalidArgument", "Invalid Encoding Method specified in Request", {
       argumentName: "encoding-type",

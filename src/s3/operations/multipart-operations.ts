@@ -31,7 +31,7 @@ import {
   versionIdFrom,
 } from "../call/headers.ts";
 import { refuseLockHeaders } from "../call/lock-headers.ts";
-import { moreThanOne, rawChecksum, readDocument, refuseBody, requestBody, xmlOf } from "../call/request-body.ts";
+import { moreThanOne, rawChecksum, readDocument, requestBody, xmlOf } from "../call/request-body.ts";
 import { bucketOwner, ownerNode, ownerOf } from "../rights/owners.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
@@ -98,7 +98,6 @@ export async function uploadPart(call: Call): Promise<Reply> {
 
 export async function uploadPartCopy(call: Call): Promise<Reply> {
   refuseUnsupported(call);
-  await refuseBody(call);
   const result = await uploadCopy(call.objects, {
     bucket: call.bucket,
     key: call.key,
@@ -219,6 +218,7 @@ export async function completeMultipartUpload(call: Call): Promise<Reply> {
   ]);
   return xmlReply(200, document, {
     ...writeHeaders(result),
+    ETag: quoted(result.etag), // as on MinIO
     "x-amz-expiration": expirationHeader(result.expiry),
   });
 }
@@ -284,7 +284,7 @@ function wholeChecksum(call: Call): { algorithm: ChecksumName; value: string } |
   let found: { algorithm: ChecksumName; value: string } | null = null;
   for (const [name, value] of call.request.headers) {
     const algorithm = checksumAlgorithmOfHeader(name);
-    if (algorithm === undefined) continue;
+    if (algorithm === undefined || value === "") continue;
     if (found !== null) throw moreThanOne();
     rawChecksum(algorithm, value.replace(/-\d{1,5}$/, ""));
     found = { algorithm: algorithm.name, value };

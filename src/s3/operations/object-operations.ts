@@ -50,7 +50,7 @@ import {
 } from "../call/headers.ts";
 import { lockFrom } from "../call/lock-headers.ts";
 import { refuseChosenVersion } from "../call/replica.ts";
-import { readXmlRequest, refuseBody, requestBody } from "../call/request-body.ts";
+import { readXmlRequest, requestBody } from "../call/request-body.ts";
 import { isVeeamDocument, veeamDocument } from "../call/veeam-documents.ts";
 import { bypassAsked, demandDeletion } from "../rights/authorize.ts";
 import { errorCodeOf, errorMessageOf } from "../wire/error-reply.ts";
@@ -207,11 +207,15 @@ function askedPart(call: Call): number | null {
   return partNumberFrom(value);
 }
 
-/** Returns the byte range of a part. Throws InvalidPartNumber. */
+/**
+ * Returns the byte range of a part. Parts count from 1 even if their upload left gaps, because clients ask for each up
+ * to `x-amz-mp-parts-count`. A higher number means the part that was uploaded with it. Throws InvalidPartNumber.
+ */
 function partOf(info: VersionInfo, number: number): { first: number; last: number; index: number } {
   let first = 0;
   for (const [index, part] of info.parts.entries()) {
-    if (part.number === number) return { first, last: first + part.sizeBytes - 1, index };
+    if (number <= info.parts.length ? index === number - 1 : part.number === number)
+      return { first, last: first + part.sizeBytes - 1, index };
     first += part.sizeBytes;
   }
   throw new WireError("InvalidPartNumber", "The requested partnumber is not satisfiable.");
@@ -280,7 +284,6 @@ export function sourceOf(call: Call): CopySource {
 export async function copyObject(call: Call): Promise<Reply> {
   refuseUnsupported(call);
   refuseChosenVersion(call);
-  await refuseBody(call);
   const directive = (name: string): boolean => {
     const value = call.parameter(name) ?? "COPY";
     if (value !== "COPY" && value !== "REPLACE")
@@ -322,7 +325,11 @@ export async function copyObject(call: Call): Promise<Reply> {
     ["ETag", quoted(result.etag)],
     ...shown,
   ]);
-  return xmlReply(200, document, { ...writeHeaders(result), "x-amz-expiration": expirationHeader(result.expiry) });
+  return xmlReply(200, document, {
+    ...writeHeaders(result),
+    ETag: quoted(result.etag), // as on MinIO
+    "x-amz-expiration": expirationHeader(result.expiry),
+  });
 }
 
 /** Returns the headers of a copy or of a completed upload that are known before the data are written. */
@@ -392,8 +399,6 @@ function deleteConditions(size: string | undefined, time: string | undefined): C
 export async function deleteObjects(call: Call): Promise<Reply> {
   const root = await readXmlRequest(call, DELETE_DOCUMENT_BYTES_MAX, "Delete");
   const asked = childrenOf(root, "Object");
-  if (asked.some((item) => child(item, "Key") === undefined))
-    throw new WireError("MalformedXML", "An object has no key.");
   if (asked.length === 0 || asked.length > DELETE_KEYS_MAX)
     throw new WireError("MalformedXML", `Between 1 and ${DELETE_KEYS_MAX} keys may be deleted at once.`);
   await call.objects.buckets.get(call.bucket).then((bucket) => {

@@ -32,10 +32,17 @@ function storedPolicy(bucket: Bucket): Uint8Array {
 export async function putBucketPolicy(call: Call): Promise<Reply> {
   const bucket = await bucketOf(call.objects, call.bucket);
   const document = await readDocument(call, 4 * POLICY_BYTES_MAX);
+  if (hasNoStatements(document)) return await deleteBucketPolicy(call);
   const policy = checkedPolicy(document, call.bucket);
   if (isPublicPolicy(policy)) await demandNotBlocked(call, "BlockPublicPolicy");
   await storePolicy(call, bucket, minioReads(policy) ? { minio: document } : { own: document });
   return reply(204);
+}
+
+/** Clients of MinIO take away all access with an empty list of statements. */
+function hasNoStatements(document: Uint8Array): boolean {
+  const text = document.length > 256 ? "" : Buffer.from(document).toString().replace(/\s/g, "");
+  return /^\{(?:"\w+":"[^"]*",)*"Statement":\[\](?:,"\w+":"[^"]*")*\}$/.test(text);
 }
 
 export async function deleteBucketPolicy(call: Call): Promise<Reply> {

@@ -83,8 +83,7 @@ const EXPIRE = after(1);
 test.each([
   ["no rule", "", "Malformed"],
   ["a status that is none", rule(ALL, EXPIRE, "r", "enabled"), "Malformed"],
-  ["no filter", rule("", EXPIRE), "Malformed"],
-  ["filter and prefix", rule(`${ALL}<Prefix/>`, EXPIRE), "Malformed"],
+  ["filter and prefix", rule("<Filter><Prefix>a</Prefix></Filter><Prefix>b</Prefix>", EXPIRE), "Malformed"],
   ["no action", rule(ALL, ""), "InvalidRequest"],
   ["an ID twice", rule(ALL, EXPIRE) + rule(ALL, EXPIRE), "InvalidArgument"],
   ["a long ID", rule(ALL, EXPIRE, "x".repeat(256)), "InvalidArgument"],
@@ -100,14 +99,6 @@ test.each([
   ["a time of day", rule(ALL, "<Expiration><Date>2030-01-01T10:00:00Z</Date></Expiration>"), "InvalidArgument"],
   ["a date that is none", rule(ALL, "<Expiration><Date>20300101</Date></Expiration>"), "Malformed"],
   ["a date of no calendar", rule(ALL, "<Expiration><Date>2030-13-01</Date></Expiration>"), "Malformed"],
-  [
-    "markers by tag",
-    rule(
-      "<Filter><Tag><Key>k</Key></Tag></Filter>",
-      "<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>",
-    ),
-    "InvalidRequest",
-  ],
   [
     "markers after days",
     rule(ALL, "<Expiration><Days>1</Days><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>"),
@@ -168,4 +159,25 @@ test("an unknown rule in a stored document has no effect", async () => {
   expect(rules.map((r) => r.id)).toEqual(["good"]);
   expect(await readStoredLifecycle(Buffer.from("<LifecycleConfiguration><Rule>"), () => Promise.resolve())).toEqual([]);
   expect(expiryOf(rules, subject)?.atMs).toBe(Math.floor(NOON / DAY) * DAY + 4 * DAY);
+});
+
+const NO_MARKERS = "<Expiration><ExpiredObjectDeleteMarker>false</ExpiredObjectDeleteMarker></Expiration>";
+const NONE_KEPT = "<NoncurrentDays>1</NoncurrentDays><NewerNoncurrentVersions>0</NewerNoncurrentVersions>";
+test.each([
+  ["no filter", rule("", EXPIRE), { filter: { prefix: "" } }],
+  ["an old prefix and an empty filter", rule("<Prefix>a</Prefix><Filter/>", EXPIRE), { filter: { prefix: "a" } }],
+  ["an empty And", rule("<Filter><And/><Prefix>a</Prefix></Filter>", EXPIRE), { filter: { prefix: "a" } }],
+  [
+    "a size of 0",
+    rule("<Filter><ObjectSizeLessThan>0</ObjectSizeLessThan></Filter>", EXPIRE),
+    { filter: { smallerThan: null } },
+  ],
+  ["markers switched off", rule(ALL, NO_MARKERS), { expiration: null }],
+  [
+    "0 newer versions",
+    rule(ALL, `<NoncurrentVersionExpiration>${NONE_KEPT}</NoncurrentVersionExpiration>`),
+    { noncurrent: { newerKept: null } },
+  ],
+] as const)("a rule with %s means what it means to MinIO", (_, rules, expected) => {
+  expect(parseStoredLifecycle(Buffer.from(judged(rules)))).toMatchObject([expected]);
 });
