@@ -197,7 +197,7 @@ export function taggingFrom(value: string | undefined): string {
   return encodeTags(tags);
 }
 
-/** Throws if there are more than `max` tags, or if a tag is invalid or repeated. As on MinIO, `aws:` is not reserved. */
+/** Throws if there are more than `max` tags, or if a tag is invalid or repeated. As on MinIO, `aws:` is allowed. */
 export function checkTags(tags: readonly (readonly [string, string])[], max: number): void {
   if (tags.length > max) throw new WireError("BadRequest", `Object tags cannot be greater than ${max}`);
   const seen = new Set<string>();

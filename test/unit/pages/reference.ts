@@ -2,13 +2,14 @@
  * Makes the pages of docs/reference from the tables in the sources. `make reference` writes them; a test says when they
  * differ.
  */
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseCommandLine } from "../../../src/config/command-line.ts";
 import { COMMANDS, EXIT_CODES } from "../../../src/config/commands.ts";
 import { OTHER_VARIABLES } from "../../../src/config/help-text.ts";
 import type { OptionRow } from "../../../src/config/option-row.ts";
 import { namesOf, OPTION_ROWS } from "../../../src/config/options.ts";
+import { KNOWN_DIFFERENCES } from "../../differential/known-differences.ts";
 import { setUp } from "../observe/metric-samples.ts";
 
 export const ROOT = join(import.meta.dir, "../../..");
@@ -21,7 +22,19 @@ export async function referencePages(): Promise<Map<string, string>> {
     ["docs/reference/metrics.md", await metricsPage()],
     ["docs/reference/commands.md", commandsPage()],
     ["docs/reference/settings.md", settingsPage()],
+    ["docs/compatibility.md", compatibilityPage()],
   ]);
+}
+
+/** Only the table of differences from MinIO is made. The rest of the page is written by hand. */
+function compatibilityPage(): string {
+  const page = readFileSync(join(ROOT, "docs/compatibility.md"), "utf8");
+  const [before, after] = page.split(/(?<=^\| request \| sherd \| MinIO \| why \|\n.*\n)(?:\|.*\n)*(?=\n)/m);
+  if (after === undefined) throw new Error("docs/compatibility.md has no table of differences from MinIO");
+  const rows = KNOWN_DIFFERENCES.filter(({ forUsers }) => forUsers).map(
+    ({ when, sherd, minio, why }) => `| ${when} | ${sherd} | ${minio} | ${why} |\n`,
+  );
+  return before + rows.join("") + after;
 }
 
 function commandsPage(): string {
