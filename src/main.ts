@@ -7,7 +7,7 @@ import { IdentitySettingError } from "./admin/identity-environment.ts";
 import { ClusterError } from "./cluster/cluster.ts";
 import { loadCodec, TIER_NAMES } from "./codec/native.ts";
 import { measureCodec } from "./codec/speed.ts";
-import { parseCommandLine } from "./config/command-line.ts";
+import { type Command, parseCommandLine } from "./config/command-line.ts";
 import { EndpointsError } from "./config/endpoints.ts";
 import type { ServerOptions } from "./config/options.ts";
 import { StorageClassError } from "./config/storage-class.ts";
@@ -17,6 +17,7 @@ import { KmsError } from "./kms/kms.ts";
 import type { CommandOutside, OnDrives } from "./node/commands/command.ts";
 import { flush } from "./node/commands/flush.ts";
 import { heal } from "./node/commands/heal.ts";
+import { lost } from "./node/commands/lost.ts";
 import { plan } from "./node/commands/plan.ts";
 import { quarantine } from "./node/commands/quarantine.ts";
 import { repair } from "./node/commands/repair.ts";
@@ -54,6 +55,10 @@ async function main(): Promise<void> {
       if (command.otherDrives === null) await serve(command);
       else refuse(command.otherDrives);
       return;
+    case "lost":
+      holdProcess();
+      exitFlushed(await lost(command, outsideOf(command), say));
+      return;
     case "plan":
     case "heal":
     case "quarantine":
@@ -79,12 +84,12 @@ function refuse(message: string): void {
  * `drive repair` waits for a running server that tries to open the damaged drive every second. Other commands do not
  * wait.
  */
-function driveWaitMs(name: OnDrives["name"], drainTimeoutMs: number): number {
+function driveWaitMs(name: Command["name"], drainTimeoutMs: number): number {
   if (name === "server") return drainTimeoutMs + 30_000;
   return name === "drive repair" ? 5_000 : 0;
 }
 
-function outsideOf({ options, name }: OnDrives): CommandOutside {
+function outsideOf({ options, name }: Extract<Command, { options: ServerOptions }>): CommandOutside {
   const clock = realClock();
   const { columns, hasColours } = terminalOf(process);
   const progress = new Progress({ clock, columns, write: (text) => process.stderr.write(text) });

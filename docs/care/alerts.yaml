@@ -25,10 +25,10 @@ groups:
           summary: "{{ $value }} objects of {{ $labels.instance }} lack shards on some drive"
 
       - alert: SherdObjectsLost
-        expr: sherd_quarantine_versions > 0
+        expr: sherd_lost_versions > 0 or sherd_quarantine_versions > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} versions of {{ $labels.instance }} cannot be read: too few drives have them"
+          summary: "{{ $value }} versions of {{ $labels.instance }} cannot be read: see sherd lost and sherd quarantine"
 
       - alert: SherdFull
         expr: minio_cluster_capacity_usable_free_bytes < 0.1 * minio_cluster_capacity_usable_total_bytes

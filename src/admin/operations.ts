@@ -38,6 +38,7 @@ import { exportIam, importIam, importIamV2 } from "./iam-export.ts";
 import { deleteIdpConfig, getIdpConfig, listIdpConfigs, setIdpConfig } from "./idp-config.ts";
 import { createKmsKey, kmsKeyStatus, kmsStatus, kmsVersion, listKmsKeys } from "./kms-operations.ts";
 import { topLocks } from "./lock-operations.ts";
+import { listLostVersions } from "./lost-operations.ts";
 import {
   addCannedPolicy,
   changePolicies,
@@ -97,6 +98,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("POST", "service", own, service),
   op("POST", "heal/**", "Heal", heal),
   op("POST", "background-heal/status", "Heal", backgroundHealStatus),
+  op("GET", "lost-versions", "Heal", listLostVersions),
   op("GET", "top/locks", "TopLocksInfo", topLocks),
 
   op("GET", "get-config-kv", "ConfigUpdate", getConfig),

@@ -67,8 +67,9 @@ async function ask(
   }
 }
 
-function signedHeaders(
-  { endpoint, region, credentials }: RemoteBucket,
+/** The headers of a request without a body, with Signature V4. `query` must be in canonical form. */
+export function signedHeaders(
+  { endpoint, region, credentials }: Pick<RemoteBucket, "endpoint" | "region" | "credentials">,
   nowMs: number,
   request: { readonly method: string; readonly path: string; readonly query: string },
 ): Record<string, string> {

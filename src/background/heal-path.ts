@@ -14,6 +14,7 @@ import type { ObjectPath } from "../storage/drive/drive.ts";
 import { decodeKey, ESCAPED, encodeKey, isEscaped, keptAs, pathOf } from "../storage/drive/key-path.ts";
 import { SYSTEM_BUCKET, SYSTEM_PATHS } from "../storage/drive/paths.ts";
 import type { HealStore } from "./drive-healer.ts";
+import { forgetLost } from "./lost-records.ts";
 import { repairKey } from "./repair-key.ts";
 
 const KEYS_AT_ONCE = 8;
@@ -170,7 +171,8 @@ class PathHeal {
           messageOf,
         );
         after = await versionCopies(set, key, how);
-      }
+      } else if (!isDryRun && isDeep && before.every(({ states }) => states.every((state) => state === "ok")))
+        await forgetLost(set, key, this.deps.log);
     } catch (error) {
       failure = messageOf(error);
     }

@@ -9,7 +9,7 @@
  */
 import { forEachLimit } from "../core/map-limit.ts";
 import type { DebtBook } from "../erasure/repair/debt-book.ts";
-import { type Dangling, inspectKey } from "../erasure/repair/inspect-key.ts";
+import type { Dangling } from "../erasure/repair/inspect-key.ts";
 import { removeOrphans, removeStaleUploads } from "../erasure/repair/orphans.ts";
 import { quarantineId, quarantineVersions } from "../erasure/repair/quarantine-version.ts";
 import { lookAt, type Visit } from "../erasure/repair/walk-set.ts";
@@ -23,7 +23,7 @@ import type { UpkeepFacts } from "../observe/upkeep-families.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
 import { isBucketDirectory, isUploadKey, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import { RangeComparison } from "./range-compare.ts";
-import { type RepairDeps, repairKey } from "./repair-key.ts";
+import { inspectOrRepair, type RepairDeps, repairKey } from "./repair-key.ts";
 
 /** Directories or keys per second, by the names of MinIO's scanner speeds. */
 const SPEEDS = { fastest: 1_000_000, fast: 4_000, default: 500, slow: 100, slowest: 20 } as const;
@@ -117,7 +117,9 @@ export class ScanJob implements Job {
     if (orphans > 0)
       deps.log.info("orphaned data removed", { bucket: key.bucket, key: key.path, directories: orphans });
     if (!isObject) return;
-    const { lacking, dangling, versions } = await inspectKey(set, key, { deep: false });
+    const condition = await inspectOrRepair(set, key, deps, { deep: false });
+    if (condition === null) return;
+    const { lacking, dangling, versions } = condition;
     totals.versions += versions;
     if (key.bucket !== SYSTEM_BUCKET) await this.indexSeen({ key, looks }, status);
     if (lacking.length > 0) {

@@ -2,13 +2,12 @@
  * ScrubJob reads every shard of a set and verifies its hash, once in each period. A flipped bit is thus found while
  * enough good shards are left. Damaged keys go to the heal queue.
  */
-import { inspectKey } from "../erasure/repair/inspect-key.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Deadline, Entry, Job, Pass } from "../jobs/job.ts";
 import type { JobKind } from "../jobs/runner.ts";
 import { hasPassed, type JobStatus } from "../jobs/status.ts";
-import type { Log } from "../observe/log.ts";
 import { isUploadKey } from "../storage/drive/paths.ts";
+import { inspectOrRepair, type RepairDeps } from "./repair-key.ts";
 
 const POLL_MS_MAX = 60_000;
 const DAY_MS = 24 * 60 * 60_000;
@@ -40,7 +39,7 @@ export class ScrubJob implements Job {
   constructor(
     readonly set: ErasureSet,
     private readonly settings: ScrubSettings,
-    private readonly log: Log,
+    private readonly deps: RepairDeps,
   ) {
     this.periodMs = settings.scrubDays * DAY_MS;
   }
@@ -64,12 +63,12 @@ export class ScrubJob implements Job {
       this.totals.bytes += bytes;
       return pass.pace(0, bytes);
     };
-    const { lacking } = await inspectKey(this.set, key, { deep: true, pace });
+    const lacking = (await inspectOrRepair(this.set, key, this.deps, { deep: true, pace }))?.lacking ?? [];
     this.totals.objects++;
     if (lacking.length === 0) return;
     this.totals.damaged++;
     pass.status.found++;
-    this.log.warn("scrub found damage", { bucket: key.bucket, key: key.path, drives: lacking.join(" ") });
+    this.deps.log.warn("scrub found damage", { bucket: key.bucket, key: key.path, drives: lacking.join(" ") });
     this.set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "shard" });
   }
 
@@ -77,6 +76,6 @@ export class ScrubJob implements Job {
     const { poolIndex: pool, setIndex: set, clock } = this.set;
     this.totals.rounds++;
     const hours = Math.round((clock.nowMs() - startedMs) / 36_000) / 100;
-    this.log.info("scrub round done", { pool, set, round, keys, bytes, damaged: found, hours });
+    this.deps.log.info("scrub round done", { pool, set, round, keys, bytes, damaged: found, hours });
   }
 }

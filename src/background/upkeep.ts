@@ -10,6 +10,8 @@ import { COMPARISON, ComparisonJob } from "./comparison.ts";
 import { REPLAY, ReplayJob } from "./debt-replay.ts";
 import type { KeptSet } from "./kept-set.ts";
 import type { LeftDebts } from "./left-debts.ts";
+import { recordNames } from "./lost-records.ts";
+import { LOST_REVIEW, LostReviewJob } from "./lost-review.ts";
 import { REBUILD, RebuildJob } from "./rebuild.ts";
 import type { RepairDeps } from "./repair-key.ts";
 import { noScannerTotals, ScanJob, type ScannerTotals, type ScanSettings, scanKind } from "./scanner.ts";
@@ -34,7 +36,7 @@ export class Upkeep {
   private readonly runners: JobRunner<Job>[] = [];
 
   constructor(private readonly options: UpkeepOptions) {
-    const { settings, log } = options;
+    const { settings } = options;
     this.replay = this.add(
       REPLAY,
       ({ set, book }) => new ReplayJob(set, book, { ...options, onIdle: () => this.comparison.on(set)?.wake() }),
@@ -46,7 +48,8 @@ export class Upkeep {
     this.rebuild = this.add(REBUILD, (kept) => new RebuildJob(kept, options));
     this.scanner = this.add(scanKind(settings), ({ set, book }) => new ScanJob(set, book, settings, options));
     this.scrub =
-      settings.scrubDays > 0 ? this.add(scrubKind(settings), ({ set }) => new ScrubJob(set, settings, log)) : null;
+      settings.scrubDays > 0 ? this.add(scrubKind(settings), ({ set }) => new ScrubJob(set, settings, options)) : null;
+    this.add(LOST_REVIEW, ({ set }) => new LostReviewJob(set, options));
   }
 
   private add<J extends Job>(kind: JobKind, jobOf: (set: KeptSet) => J): JobRunner<J> {
@@ -86,6 +89,7 @@ export class Upkeep {
     const { sets } = this.options;
     const { replay, comparison, scanner, scrub } = this;
     const quarantined = await Promise.all(sets.map(({ set }) => countQuarantine(set)));
+    const lost = await Promise.all(sets.map(({ set }) => recordNames(set)));
     const comparisons = comparison.jobs.reduce((sum, job) => sum + job.comparisons, 0);
     return {
       debts: sets.flatMap(({ set, book }) => book.facts().map((facts) => debtOf(set, facts))),
@@ -98,6 +102,7 @@ export class Upkeep {
         scrub === null
           ? null
           : { ...sumOf({ objects: 0, bytes: 0, damaged: 0, rounds: 0 }, scrub), sets: progressOf(scrub) },
+      lost: lost.reduce((sum, { names }) => sum + names.length, 0),
       quarantined: quarantined.reduce((sum, count) => sum + count, 0),
     };
   }

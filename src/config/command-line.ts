@@ -19,6 +19,7 @@ export type Command =
   /** `otherDrives` is a warning that MinIO would serve other drives, or null. */
   | ({ readonly name: "server"; readonly otherDrives: string | null } & OnDrives)
   | ({ readonly name: "plan" | "heal" | "quarantine" | "drive flush" | "drive repair" } & OnDrives)
+  | { readonly name: "lost"; readonly options: ServerOptions; readonly url: URL }
   | { readonly name: "codec"; readonly options: ServerOptions }
   /** A text for the standard output. */
   | { readonly name: "text"; readonly text: string }
@@ -118,6 +119,12 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
       if (what === "repair" && drives.length === 0)
         throw new UsageError("sherd drive repair needs the damaged drives: for example sherd drive repair ./data3");
       return { name: command, options: readOptions(given, env), endpoints: endpointsOf(command, drives, env) };
+    }
+    case "lost": {
+      const url = rest.length === 1 ? URL.parse(rest[0] as string) : null;
+      if (url === null || !["http:", "https:"].includes(url.protocol))
+        throw new UsageError("sherd lost needs the address of one node: for example sherd lost http://127.0.0.1:9000");
+      return { name, options: readOptions(given, env), url };
     }
     case "codec":
       if (rest.length > 0) throw new UsageError(`sherd codec takes no arguments; found "${rest[0]}"`);

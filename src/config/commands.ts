@@ -37,6 +37,13 @@ export const COMMANDS = {
     examples: ["sherd heal /mnt/disk{1...4}"],
     failure: "some objects could not be healed; the log names them",
   },
+  lost: {
+    purpose: "list the versions that have too few shards to be read, by asking a running server",
+    operands: "URL",
+    flags: ["json", "certs-dir"],
+    examples: ["sherd lost http://127.0.0.1:9000", "sherd lost --json https://node1:9000"],
+    failure: "versions are lost, or the server or one of its sets could not tell",
+  },
   quarantine: {
     purpose: "show, restore or remove versions that were set aside because too few drives have them",
     operands: "ENDPOINT…",

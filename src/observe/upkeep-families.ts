@@ -62,6 +62,8 @@ export interface UpkeepFacts {
     readonly rounds: number;
     readonly sets: readonly RoundFacts[];
   } | null;
+  /** Number of versions that are recorded as lost, in all sets. */
+  readonly lost: number;
   /** Number of versions in quarantine. */
   readonly quarantined: number;
 }
@@ -113,6 +115,7 @@ export function upkeepFamilies({ gauge, counter }: Families, facts: UpkeepFacts,
   counter("sherd_debt_comparisons_total", "Comparisons of all drives of a set by their indexes", [
     [{}, facts.replay.comparisons],
   ]);
+  gauge("sherd_lost_versions", "Versions of the whole store with too few shards to be read", [[{}, facts.lost]]);
   gauge("sherd_quarantine_versions", "Versions that too few drives have, set aside", [[{}, facts.quarantined]]);
   jobFamilies(gauge, facts.jobs);
   scanFamilies({ gauge, counter }, facts.scan);

@@ -150,3 +150,22 @@ test("a version on a single drive is quarantined, listed, put back, and dropped 
   expect(sherd(cwd, ["--drop", id]).code).toBe(1);
   expect(sherd(cwd, []).text).toBe("nothing is in quarantine\n");
 });
+
+test("a lost object is logged, counted, and listed by sherd lost until it is deleted", async () => {
+  const cwd = await filled("lost");
+  for (const drive of ["d1", "d2", "d3"]) rmSync(partOf(cwd, drive, "dir/big"));
+  await using server = await ServerProcess.start({ cwd, env: EAGER });
+  const lost = async (secret = SECRET): Promise<[number, string]> => {
+    const env = { ...process.env, SHERD_ROOT_USER: USER, SHERD_ROOT_PASSWORD: secret };
+    const child = Bun.spawn([...PROGRAM, "lost", server.url], { env, stderr: "pipe" });
+    const [out, error] = await Promise.all([child.stdout.text(), child.stderr.text()]);
+    return [await child.exited, out + error];
+  };
+  expect(await server.until((line) => line.event === "a version is lost")).toMatchObject({ key: "dir/big" });
+  expect(await metric(server, "sherd_lost_versions")).toBe(1);
+  expect(await lost()).toEqual([1, expect.stringMatching(/^"bucket\/dir\/big" {2}version null {2}written .*\n$/)]);
+  expect(await lost("not-the-secret")).toEqual([1, expect.stringContaining("answers 403")]);
+  expect((await server.client.delete("/bucket/dir/big")).status).toBe(204);
+  expect(await lost()).toEqual([0, "no version is known to be lost\n"]);
+  expect(await server.stop()).toBe(0);
+});

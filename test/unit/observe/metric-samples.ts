@@ -9,6 +9,7 @@ import type { Clock } from "../../../src/sys/clock.ts";
 
 const ROUND = { pool: 0, set: 0, round: 2, keys: 10, startedMs: 900_000, endedMs: 998_000, doneMs: 1_100_000 };
 const UPKEEP: UpkeepFacts = {
+  lost: 0,
   jobs: [{ job: "scrub", pool: 0, set: 0, isRunning: true, isSuspended: false, failedKeys: 0 }],
   debts: [{ endpoint: "/d2", bytes: 100, keys: 2, oldestMs: 990_000, isIncomplete: false, lateBytes: 0 }],
   secondsLeft: 30,

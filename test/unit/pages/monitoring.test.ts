@@ -25,6 +25,7 @@ const CASES = [
   ["minio_cluster_health_status", "1x5 0x200", "SherdUnavailable"],
   ["minio_cluster_drive_offline_total", "0x5 1x200", "SherdDriveAway"],
   ["sherd_objects_below_full_redundancy", "0x5 7x200", "SherdObjectsAtRisk"],
+  ["sherd_lost_versions", "0x5 1x200", "SherdObjectsLost"],
   ["sherd_quarantine_versions", "0x5 1x200", "SherdObjectsLost"],
   ["minio_cluster_capacity_usable_free_bytes", "50x5 9x200", "SherdFull"],
 ] as const;

@@ -1,0 +1,43 @@
+/** Admin API: the lost versions of the whole store, page by page. Source: docs/admin.md §3.8. */
+import { readRecord, recordNames, versionOf } from "../background/lost-records.ts";
+import { formatRfc3339 } from "../core/go-time.ts";
+import { mapLimit } from "../core/map-limit.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import { setHealth } from "../erasure/set/health.ts";
+import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
+import { AdminError } from "./errors.ts";
+
+const PAGE_RECORDS = 250;
+const READS_AT_ONCE = 16;
+/** The number of the set among all sets, and the name of the last record. */
+const MARKER = /^(\d{1,6})\/([0-9a-f-]{0,40})$/;
+
+/** One page has records of one set. It may be empty and still have a successor. */
+export async function listLostVersions(call: AdminCall): Promise<AdminReply> {
+  const [, from, after = ""] = MARKER.exec(call.optional("marker") || "0/") ?? [];
+  const { allSets } = call.context.pools;
+  const number = Number(from);
+  const set = allSets[number];
+  if (set === undefined) throw new AdminError("InvalidArgument", "marker is not from an earlier answer.");
+  const { names, isFull } = await recordNames(set);
+  const rest = names.filter((name) => name > after);
+  const page = rest.slice(0, PAGE_RECORDS);
+  const nextSet = number + 1 < allSets.length ? `${number + 1}/` : "";
+  return jsonReply({
+    pool: set.poolIndex,
+    set: set.setIndex,
+    readable: setHealth(set).readable,
+    overflowed: isFull,
+    versions: (await mapLimit(page, READS_AT_ONCE, (name) => describe(set, name))).filter((row) => row !== null),
+    nextMarker: rest.length > page.length ? `${number}/${page.at(-1)}` : nextSet,
+  });
+}
+
+/** Null: the version has been deleted or overwritten since it was recorded. */
+async function describe(set: ErasureSet, name: string): Promise<Record<string, string> | null> {
+  const record = await readRecord(set, name);
+  if (record === null || (await versionOf(set, record)) === "gone") return null;
+  const { bucket, key, versionId, modTimeNs, foundMs, reason } = record;
+  const modTime = versionId === "" ? "" : formatRfc3339(BigInt(modTimeNs));
+  return { bucket, key, versionId, modTime, found: new Date(foundMs).toISOString(), reason };
+}

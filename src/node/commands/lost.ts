@@ -1,0 +1,66 @@
+/** `sherd lost`: asks a running server for the lost versions of the whole store. Exits with 1 if there may be any. */
+import { z } from "zod";
+import { signedHeaders } from "../../admin/remote-probe.ts";
+import type { Command } from "../../config/command-line.ts";
+import { OperatingError } from "../../core/errors.ts";
+import { plainHttpCall } from "../../sys/http-client.ts";
+import type { CommandOutside } from "./command.ts";
+
+const PATH = "/minio/admin/v3/lost-versions";
+const text = z.string();
+const PAGE = z.object({
+  pool: z.number(),
+  set: z.number(),
+  readable: z.boolean(),
+  overflowed: z.boolean(),
+  versions: z.array(z.object({ bucket: text, key: text, versionId: text, modTime: text, found: text, reason: text })),
+  nextMarker: text,
+});
+type Page = z.infer<typeof PAGE>;
+type LostCommand = Extract<Command, { name: "lost" }>;
+
+class LostError extends OperatingError<"Refused"> {}
+
+export async function lost(
+  command: LostCommand,
+  outside: CommandOutside,
+  say: (text: string) => void,
+): Promise<number> {
+  const { json } = command.options;
+  const warnings = new Set<string>();
+  let count = 0;
+  for await (const { pool, set, readable, overflowed, versions } of pages(command, outside)) {
+    if (!readable) warnings.add(`pool ${pool}, set ${set} has no read quorum: what it has lost is not known`);
+    if (overflowed) warnings.add(`pool ${pool}, set ${set} has lost more than can be listed: the log names all`);
+    count += versions.length;
+    for (const version of versions) say(`${json ? JSON.stringify({ ...version, pool, set }) : lineOf(version)}\n`);
+  }
+  for (const warning of warnings) say(`${json ? JSON.stringify({ warning }) : warning}\n`);
+  if (count + warnings.size > 0) return 1;
+  if (!json) say("no version is known to be lost\n");
+  return 0;
+}
+
+/** The name is quoted, because a key may have control characters. */
+function lineOf({ bucket, key, versionId, modTime, found }: Page["versions"][number]): string {
+  const version = versionId === "" ? "no readable metadata" : `version ${versionId}  written ${modTime}`;
+  return `${JSON.stringify(`${bucket}/${key}`)}  ${version}  found lost ${found}`;
+}
+
+async function* pages({ url, options }: LostCommand, outside: CommandOutside): AsyncGenerator<Page> {
+  const call = plainHttpCall;
+  const credentials = { accessKey: options.rootUser, secretKey: options.rootPassword, sessionToken: "" };
+  const server = { endpoint: url.host, region: options.region, credentials };
+  for (let marker = "0/"; marker !== ""; ) {
+    const query = `marker=${encodeURIComponent(marker)}`;
+    const headers = signedHeaders(server, outside.clock.nowMs(), { method: "GET", path: PATH, query });
+    const { status, body } = await call("GET", `${url.origin}${PATH}?${query}`, { headers });
+    if (status !== 200) {
+      const advice = status === 403 ? ": set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD as for the server" : "";
+      throw new LostError("Refused", `${url.origin} answers ${status}${advice}`);
+    }
+    const page = PAGE.parse(JSON.parse(body));
+    yield page;
+    marker = page.nextMarker;
+  }
+}
