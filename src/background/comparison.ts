@@ -37,7 +37,6 @@ export interface ComparisonDeps extends RepairDeps {
 
 export class ComparisonJob implements Job {
   readonly concurrency = 4;
-  readonly failureEvent = "a key in which drives differ cannot be healed";
   /** Comparisons that have ended since the start of the process. */
   comparisons = 0;
   /** Positions of the drives that have been online since the pass began. */

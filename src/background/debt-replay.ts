@@ -40,7 +40,6 @@ export interface ReplayDeps extends RepairDeps {
 
 export class ReplayJob implements Job {
   readonly concurrency = 8;
-  readonly failureEvent = "a drive cannot be given a missed write yet";
   /** Keys since the start of the process. */
   readonly totals = { settled: 0, failed: 0 };
   private readonly resting = new Map<Drive, { readonly untilMs: number; readonly tries: number }>();

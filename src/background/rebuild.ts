@@ -31,7 +31,6 @@ interface Target {
 }
 
 export class RebuildJob extends DriveHeal implements Job {
-  readonly failureEvent = "rebuild of a key failed";
   /** Walks that were repeated because more keys failed than can be listed. */
   repeats = 0;
   private targets: readonly Target[] = [];

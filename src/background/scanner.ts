@@ -56,7 +56,6 @@ export function noScannerTotals(): ScannerTotals {
 export class ScanJob implements Job {
   /** The end of a bucket is handled between two visits. */
   readonly concurrency = 1;
-  readonly failureEvent = "a key cannot be scanned";
   /** Since the start of the process. */
   readonly totals = noScannerTotals();
   /** By position: objects of one bucket in the drive's tree that are yet to be looked up in its index. */

@@ -31,7 +31,6 @@ export function scrubKind({ scrubDays, scrubBytesPerSecond }: ScrubSettings): Jo
 export class ScrubJob implements Job {
   /** A key is read from one drive at a time, so several keys are needed to use several drives. */
   readonly concurrency = 4;
-  readonly failureEvent = "a key cannot be scrubbed";
   /** Since the start of the process. */
   readonly totals = { objects: 0, bytes: 0, damaged: 0, rounds: 0 };
   private readonly periodMs: number;

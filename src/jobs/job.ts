@@ -47,8 +47,6 @@ export interface Job {
   readonly set: ErasureSet;
   /** Entries that are visited at the same time. */
   readonly concurrency: number;
-  /** The log event for an entry that failed. Absent: the job reports failures itself. */
-  readonly failureEvent?: string;
 
   /**
    * The id of the pass that should run now; null = none. An unfinished pass with the same id goes on at its cursor,

@@ -182,9 +182,14 @@ export class SetLoop<J extends Job> {
   }
 
   private failed({ bucket, path }: ObjectPath, error: unknown): void {
-    const { failureEvent } = this.job;
-    if (failureEvent !== undefined && this.causes.isNews(failureEvent))
-      this.deps.log.warn(failureEvent, { ...this.place, bucket, key: path, message: messageOf(error) });
+    // Messages name their key, so all failures count as one cause: a full drive fails every key.
+    if (!this.causes.isNews("")) return;
+    this.deps.log.warn("a background job failed on a key", {
+      ...this.place,
+      bucket,
+      key: path,
+      message: messageOf(error),
+    });
   }
 
   private get place(): { readonly job: string; readonly pool: number; readonly set: number } {
