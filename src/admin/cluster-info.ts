@@ -7,6 +7,7 @@ import { healStatus } from "../background/heal-status.ts";
 import type { Bucket } from "../bucket/catalog.ts";
 import { quotaOf } from "../bucket/quota.ts";
 import { formatRfc3339, GO_ZERO_TIME } from "../core/go-time.ts";
+import { totalUsage, usageOfEach } from "../erasure/list/bucket-usage.ts";
 import { spacesOf } from "../erasure/pools/set-space.ts";
 import type { StoredUsage } from "../erasure/read/store.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
@@ -112,22 +113,12 @@ async function drivesOfSet(set: ErasureSet): Promise<JsonObject[]> {
 
 interface Usage {
   readonly total: Omit<StoredUsage, "sizes" | "versionCounts">;
-  /** Usage of the buckets for which it is known. */
-  readonly buckets: ReadonlyMap<string, StoredUsage>;
   readonly bucketCount: number;
 }
 
 async function usageOfAll({ pools }: AdminContext): Promise<Usage> {
-  const found = await pools.listBuckets();
-  const buckets = new Map<string, StoredUsage>();
-  const total = { objects: 0, versions: 0, deleteMarkers: 0, bytes: 0 };
-  for (const { name } of found) {
-    const usage = await pools.usage(name);
-    if (usage === null) continue; // too few drives have a complete key index
-    buckets.set(name, usage);
-    for (const sum of ["objects", "versions", "deleteMarkers", "bytes"] as const) total[sum] += usage[sum];
-  }
-  return { total, buckets, bucketCount: found.length };
+  const names = (await pools.listBuckets()).map(({ name }) => name);
+  return { total: (await totalUsage(pools, names)).total, bucketCount: names.length };
 }
 
 export async function serverInfo(call: AdminCall): Promise<AdminReply> {
@@ -257,8 +248,8 @@ function sizesOf(usage: StoredUsage): JsonObject {
 
 export async function dataUsageInfo(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
-  const { total, buckets, bucketCount } = await usageOfAll(context);
-  const isComplete = buckets.size === bucketCount;
+  const names = (await context.pools.listBuckets()).map(({ name }) => name);
+  const { buckets, total, isComplete } = await usageOfEach(context.pools, names);
   return jsonReply({
     // The sums are always up to date. The zero time says that some buckets are missing.
     lastUpdate: formatRfc3339(isComplete ? context.clock.nowNs() : GO_ZERO_TIME),
@@ -267,9 +258,9 @@ export async function dataUsageInfo(call: AdminCall): Promise<AdminReply> {
     deleteMarkersCount: total.deleteMarkers,
     objectsTotalSize: total.bytes,
     objectsReplicationInfo: null,
-    bucketsCount: bucketCount,
-    bucketsUsageInfo: Object.fromEntries([...buckets].map(([name, usage]) => [name, bucketUsageInfo(usage)])),
-    bucketsSizes: Object.fromEntries([...buckets].map(([name, usage]) => [name, usage.bytes])),
+    bucketsCount: names.length,
+    bucketsUsageInfo: Object.fromEntries(buckets.map((usage) => [usage.bucket, bucketUsageInfo(usage)])),
+    bucketsSizes: Object.fromEntries(buckets.map(({ bucket, bytes }) => [bucket, bytes])),
   });
 }
 

@@ -3,6 +3,7 @@
  * afterwards. It removes only what every heal removes: versions that are proven gone (docs/protocol.md §4).
  */
 import { messageOf } from "../core/message-of.ts";
+import { addMissingRow, recheckPrefix } from "../erasure/list/stale-rows.ts";
 import { POOL_META_PATH } from "../erasure/pools/pool-meta.ts";
 import { type CopyState, type VersionCopies, versionCopies } from "../erasure/repair/version-copies.ts";
 import { lookAt, walkSet } from "../erasure/repair/walk-set.ts";
@@ -89,9 +90,9 @@ class PathHeal {
       sets
         .flatMap(({ drives }) => drives)
         .map(async (drive): Promise<readonly [CopyState, CopyState]> => {
-          const listed = await drive?.listBuckets();
-          if (drive === null || listed?.ok !== true) return ["offline", "offline"];
-          if (listed.value.some(({ name }) => name === bucket)) return ["ok", "ok"];
+          const found = await drive?.statBucket(bucket);
+          if (drive === null || found?.ok !== true) return ["offline", "offline"];
+          if (found.value !== null) return ["ok", "ok"];
           const made = isDryRun ? null : await drive.makeBucket(bucket);
           return ["missing", made !== null && (made.ok || made.error.code === "Exists") ? "ok" : "missing"];
         }),
@@ -114,6 +115,7 @@ class PathHeal {
       };
       const job = { set, concurrency: KEYS_AT_ONCE, entries: () => this.find(set, bucket, prefix), visit };
       try {
+        if (!this.order.isDryRun) await recheckPrefix(set, { bucket, prefix }, signal);
         await runOnce(job, { signal, onFailure: () => undefined }); // `heal` turns failures into items
       } catch (error) {
         signal.throwIfAborted();
@@ -161,6 +163,7 @@ class PathHeal {
     let after: readonly VersionCopies[] | null = null;
     let failure = "";
     try {
+      if (!isDryRun) await addMissingRow(set, key);
       before = await versionCopies(set, key, { deep: isDeep, pace });
       if (!isDryRun && (has(before, "missing") || has(before, "corrupt"))) {
         if (!isDeep) before = await versionCopies(set, key, { deep: true, pace });

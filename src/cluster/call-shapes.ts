@@ -112,6 +112,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
     ),
   },
   usage: { number: 31, args: [name], answer: nullable(usage) },
+  usageSum: { number: 34, args: [list(name)], answer: nullable(usage) },
   readDirectory: { number: 32, args: [name, pathOrNone], answer: list(entry) },
   look: { number: 33, args: [objectPath], answer: record({ state: keyState, directories: list(text) }) },
 
@@ -137,6 +138,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
     answer: nullable(record({ keys: count, repaired: count, last: nullable(text) })),
   },
   indexMissing: { number: 55, args: [name, list(path)], answer: count },
+  recheckRow: { number: 71, args: [name, text], answer: flag },
   checkIndex: { number: 56, args: [], answer: flag },
   dataDirectory: {
     number: 57,
@@ -144,6 +146,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
     answer: nullable(record({ changedNs: nanoseconds, onlyParts: flag })),
   },
   discardData: { number: 58, args: [objectPath, name], answer: nothing },
+  leftovers: { number: 72, args: [objectPath, flag], answer: nullable(count) },
   sweepStaging: { number: 59, args: [nanoseconds], answer: count },
   quarantine: { number: 60, args: [quarantined], answer: nothing },
   quarantined: { number: 61, args: [], answer: list(quarantined) },

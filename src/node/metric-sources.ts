@@ -3,7 +3,7 @@
  * requested.
  */
 import { healStatus } from "../background/heal-status.ts";
-import { usageOfBuckets } from "../erasure/list/bucket-usage.ts";
+import { bucketNames, totalUsage, usageOfBuckets } from "../erasure/list/bucket-usage.ts";
 import { driveFactsOf } from "../erasure/pools/set-space.ts";
 import { clusterHealth, rebuildingIn } from "../erasure/set/health.ts";
 import type { CountedKms } from "../kms/counted-kms.ts";
@@ -30,11 +30,12 @@ export function metricSources(
     health: () => clusterHealth(pools.allSets, { isHealing: rebuildingIn(pools.allSets) }),
     process: () => readProcessUsage(store.native),
     bucketUsage: () => usageOfBuckets(pools),
-    bucketCount: () =>
-      pools.listBuckets().then(
-        (found) => found.length,
-        () => null,
-      ),
+    contents: async () => {
+      const names = await bucketNames(pools);
+      if (names === null) return null;
+      const { total, isComplete } = await totalUsage(pools, names);
+      return { buckets: names.length, usage: isComplete ? total : null };
+    },
     heal: () => ({
       waiting: store.healQueue.length,
       healed: store.healQueue.healed,

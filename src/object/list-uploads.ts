@@ -1,6 +1,6 @@
 /**
- * ListMultipartUploads. The drives keep uploads by a hash of their names, so each page reads all of them. Only what may
- * belong to the page stays in memory. Source: docs/s3.md §4.5.
+ * ListMultipartUploads. The drives keep uploads by a hash of their names, so each page lists the folders of all
+ * keys, and reads the uploads of its own keys only. Source: docs/s3.md §4.5.
  */
 import { compareKeys } from "../core/key-order.ts";
 import { initiatedNsOf } from "../erasure/pools/uploads.ts";
@@ -33,7 +33,18 @@ export async function listUploads(
   if (maxUploads === 0) return pageOf([], false);
   const marker = await markerOf(ctx, request);
   let kept: Entry[] = [];
-  for await (const state of ctx.store.listUploads(bucket, prefix, pause)) {
+  // Keys come in order, so later ones cannot get into a page that is full. One upload proves a common prefix.
+  const skips = (key: string): boolean => {
+    if (kept.length > maxUploads) kept = firstOf(kept, maxUploads + 1);
+    const last = kept.at(-1);
+    if (kept.length > maxUploads && last?.key !== key) return true;
+    if (last?.upload === null && key.startsWith(last.key)) return true;
+    if (marker?.isOpen === false) return false; // the id may be that of an earlier key, which is refused below
+    const group = groupOf(key, request);
+    const isBefore = compareKeys(key, keyMarker) < (marker === null ? 1 : 0);
+    return isBefore || (group !== null && keyMarker.startsWith(group));
+  };
+  for await (const state of ctx.store.listUploads(bucket, prefix, pause, skips)) {
     if (!belongsTo(owner, state)) continue;
     const { key, uploadId } = state.ref;
     if (marker !== null && uploadId === uploadIdMarker && key !== keyMarker) throw invalidMarker(uploadIdMarker);
@@ -51,12 +62,16 @@ export async function listUploads(
  * The upload that the markers name; null = they name none. It may have ended since the page before. Its id contains the
  * time when it began, by which the other uploads of the key are ordered.
  */
-async function markerOf(ctx: ObjectContext, request: ListUploadsRequest): Promise<Place | null> {
+async function markerOf(
+  ctx: ObjectContext,
+  request: ListUploadsRequest,
+): Promise<(Place & { readonly isOpen: boolean }) | null> {
   const { bucket, keyMarker: key, uploadIdMarker: uploadId } = request;
   if (key === "" || uploadId === "") return null;
-  const initiatedNs = (await ctx.store.openUpload(bucket, key, uploadId))?.initiatedNs ?? initiatedNsOf(uploadId);
+  const open = await ctx.store.openUpload(bucket, key, uploadId);
+  const initiatedNs = open?.initiatedNs ?? initiatedNsOf(uploadId);
   if (initiatedNs === null) throw invalidMarker(uploadId);
-  return { key, uploadId, initiatedNs };
+  return { key, uploadId, initiatedNs, isOpen: open !== null };
 }
 
 function invalidMarker(argumentValue: string): ObjectError {
@@ -66,11 +81,16 @@ function invalidMarker(argumentValue: string): ObjectError {
   });
 }
 
-function entryOf(state: UploadState, { prefix, delimiter }: ListUploadsRequest): Entry {
-  const { key, uploadId } = state.ref;
+function groupOf(key: string, { prefix, delimiter }: ListUploadsRequest): string | null {
   const cut = delimiter === "" ? -1 : key.indexOf(delimiter, prefix.length);
-  if (cut < 0) return { key, uploadId, initiatedNs: state.initiatedNs, upload: uploadInfo(state) };
-  return { key: key.slice(0, cut + delimiter.length), uploadId: "", initiatedNs: 0n, upload: null };
+  return cut < 0 ? null : key.slice(0, cut + delimiter.length);
+}
+
+function entryOf(state: UploadState, request: ListUploadsRequest): Entry {
+  const { key, uploadId } = state.ref;
+  const group = groupOf(key, request);
+  if (group === null) return { key, uploadId, initiatedNs: state.initiatedNs, upload: uploadInfo(state) };
+  return { key: group, uploadId: "", initiatedNs: 0n, upload: null };
 }
 
 /** Orders by key. Uploads of one key are ordered by their beginning, and by their ids if they began together. */

@@ -114,6 +114,7 @@ export class VersionWrite implements Disposable {
       });
     const permitted = withPermit(by.permit, commit);
     const after = await permitted().catch((error: unknown) => this.again(error, permitted));
+    if (after === null && before === null) await this.ctx.store.clearAbsent(bucket, key); // a delete of nothing
     return after === null ? null : { bucket: this.bucket, key, by, kind, before, after };
   }
 

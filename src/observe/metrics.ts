@@ -20,7 +20,7 @@ import { nodeFamilies, type OtherNodeFacts } from "./node-families.ts";
 import type { ProcessUsage } from "./process-usage.ts";
 import { type ApiCounter, RequestCounters, TTFB_SECONDS } from "./request-counters.ts";
 import { type UpkeepFacts, upkeepFamilies } from "./upkeep-families.ts";
-import { type BucketUsageFacts, bucketUsageFamilies, clusterUsageFamilies } from "./usage-families.ts";
+import { type BucketUsageFacts, bucketUsageFamilies, clusterUsageFamilies, type UsageFacts } from "./usage-families.ts";
 
 export type MetricsKind = "node" | "cluster" | "bucket" | "resource";
 const KINDS: ReadonlySet<string> = new Set<MetricsKind>(["node", "cluster", "bucket", "resource"]);
@@ -78,8 +78,8 @@ export interface MetricSources {
   process(): Promise<ProcessUsage>;
   /** Contents of the buckets whose key indexes are complete. */
   bucketUsage(): Promise<readonly BucketUsageFacts[]>;
-  /** Number of buckets, or null if it is not known now. */
-  bucketCount(): Promise<number | null>;
+  /** The number of buckets and their contents together. Each is null if it is not known now. */
+  contents(): Promise<{ readonly buckets: number; readonly usage: UsageFacts | null } | null>;
   /** Progress of the rebuild of empty drives. Null if none is under way. */
   rebuild?(): { readonly keys: number; readonly healed: number; readonly bytes: number } | null;
   heal(): { readonly waiting: number; readonly healed: number; readonly failed: number; readonly dropped: number };
@@ -175,10 +175,10 @@ export class Metrics {
       logFamilies(families, this.options.sources.commitLogs());
       if (kind === "cluster") {
         const { sources } = this.options;
-        const [buckets, used] = await Promise.all([sources.bucketCount(), sources.bucketUsage()]);
+        const { buckets = null, usage: used = null } = (await sources.contents()) ?? {};
         clusterFamilies(families, drives, { health: sources.health(), buckets });
         nodeFamilies(families, sources.otherNodes(), sources.refusedNodeConnections());
-        if (used.length === buckets) clusterUsageFamilies(families, used);
+        if (used !== null) clusterUsageFamilies(families, used);
       }
     }
   }

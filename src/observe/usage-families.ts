@@ -1,8 +1,14 @@
 /** Metrics about the contents of buckets, under MinIO's names (docs/s3.md §6.2). */
 import type { Families, Row } from "./metrics.ts";
 
-export interface BucketUsageFacts {
+/** With more buckets their distributions are left out: at 17 series each, they would be most of a scrape. */
+const DISTRIBUTIONS_MAX = 1000;
+
+export interface BucketUsageFacts extends UsageFacts {
   readonly bucket: string;
+}
+
+export interface UsageFacts {
   readonly objects: number;
   /** Number of versions without delete markers. */
   readonly versions: number;
@@ -39,25 +45,23 @@ export function bucketUsageFamilies({ gauge }: Families, buckets: readonly Bucke
     "Delete markers in the bucket",
     each((b) => b.deleteMarkers),
   );
+  if (buckets.length > DISTRIBUTIONS_MAX) return;
   gauge(
     "minio_bucket_objects_size_distribution",
-    "Versions in the bucket by size",
+    "Versions in the bucket by size; only in stores with up to 1,000 buckets",
     ranges((b) => b.sizes),
   );
   gauge(
     "minio_bucket_objects_version_distribution",
-    "Objects in the bucket by their number of versions",
+    "Objects in the bucket by their number of versions; only in stores with up to 1,000 buckets",
     ranges((b) => b.versionCounts),
   );
 }
 
-export function clusterUsageFamilies({ gauge }: Families, buckets: readonly BucketUsageFacts[]): void {
-  const sum = (of: (b: BucketUsageFacts) => number): Row[] => [[{}, buckets.reduce((total, b) => total + of(b), 0)]];
-  const ranges = (of: (b: BucketUsageFacts) => ReadonlyMap<string, number>): Row[] => {
-    const total = new Map<string, number>();
-    for (const b of buckets) for (const [range, count] of of(b)) total.set(range, (total.get(range) ?? 0) + count);
-    return [...total].map(([range, count]) => [{ range }, count]);
-  };
+export function clusterUsageFamilies({ gauge }: Families, usage: UsageFacts): void {
+  const sum = (of: (b: UsageFacts) => number): Row[] => [[{}, of(usage)]];
+  const ranges = (of: (b: UsageFacts) => ReadonlyMap<string, number>): Row[] =>
+    [...of(usage)].map(([range, count]) => [{ range }, count]);
   gauge(
     "minio_cluster_usage_total_bytes",
     "Bytes of all versions",

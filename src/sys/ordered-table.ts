@@ -53,8 +53,8 @@ export interface OrderedTable {
   /** Returns rows in the order of their keys. Throws TableError. */
   range(range: TableRange): readonly TableRow[];
   own(group: string, key: string): string | null;
-  /** Returns number → amount for the sums that are not zero. */
-  sums(group: string): ReadonlyMap<number, number>;
+  /** Returns number → amount for the sums that are not zero, added over the groups. */
+  sums(...groups: readonly string[]): ReadonlyMap<number, number>;
   notes(): ReadonlyMap<string, string>;
   /** Applies a batch. Batches take effect in the order of the calls. */
   write(batch: TableBatch): Promise<void>;

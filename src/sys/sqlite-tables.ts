@@ -202,9 +202,13 @@ class SqliteTable implements OrderedTable {
     });
   }
 
-  sums(group: string): ReadonlyMap<number, number> {
+  sums(...groups: readonly string[]): ReadonlyMap<number, number> {
     return this.guarded(() => {
-      const rows = this.db.query("select id, amount from sums where grp = ?1 and amount <> 0").all(group);
+      const rows = this.db
+        .query(
+          "select id, sum(amount) as amount from sums where grp in (select value from json_each(?1)) group by id having sum(amount) <> 0",
+        )
+        .all(JSON.stringify(groups));
       return new Map((rows as { id: number; amount: number }[]).map(({ id, amount }) => [id, amount]));
     });
   }

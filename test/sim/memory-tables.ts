@@ -130,9 +130,12 @@ class MemoryTable implements OrderedTable {
     this.demand();
     return this.content.groups.get(group)?.get(key)?.own ?? null;
   }
-  sums(group: string): ReadonlyMap<number, number> {
+  sums(...groups: readonly string[]): ReadonlyMap<number, number> {
     this.reached();
-    return new Map([...(this.content.sums.get(group) ?? [])].filter(([, amount]) => amount !== 0));
+    const total = new Map<number, number>();
+    for (const group of groups)
+      for (const [id, amount] of this.content.sums.get(group) ?? []) total.set(id, (total.get(id) ?? 0) + amount);
+    return new Map([...total].filter(([, amount]) => amount !== 0));
   }
   notes(): ReadonlyMap<string, string> {
     return this.content.notes;

@@ -5,8 +5,10 @@
  * drives give, until the drives are healed.
  */
 
+import { Pace } from "../../core/pace.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { BucketUsageFacts } from "../../observe/usage-families.ts";
+import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
 import { addUsage, type BucketUsage, countsOf, usageOf } from "../../storage/drive/usage.ts";
 import { NULL_VERSION_ID } from "../../storage/xl-meta/uuid.ts";
 import type { ListedKey, ListPage, Store } from "../read/store.ts";
@@ -18,6 +20,13 @@ type FirstPage = () => Promise<ListPage>;
 
 /** The most versions that are counted one by one: a page, because writes to a bucket with a quota wait for it. */
 const COUNTED_MAX = 1000;
+/** Buckets that one call to a drive sums up. That blocks its thread for a millisecond or two. */
+const SUMMED_AT_ONCE = 250;
+/** Up to so many buckets are asked one by one for a total, which is exact also while drives differ. */
+const SINGLY_MAX = 32;
+const ASKED_AT_ONCE = 16;
+
+type Usages = Pick<Store, "listBuckets" | "usage"> & { readonly allSets: readonly ErasureSet[] };
 
 /**
  * The usage of a bucket; null = some set has too few drives with a complete index. `page`: null = never count key by
@@ -28,7 +37,7 @@ export async function bucketUsage(
   bucket: string,
   page: FirstPage | null,
 ): Promise<BucketUsage | null> {
-  const parts = await Promise.all(sets.map((set) => usageOnSet(set, bucket)));
+  const parts = await Promise.all(sets.map((set) => usageOnSet(set, (drive) => drive.usage(bucket))));
   const known = parts.filter((part) => part !== null);
   if (known.length < parts.length) return null;
   const said = addUsage(known.map(({ usage }) => usage));
@@ -60,13 +69,13 @@ function countKeys(entries: readonly ListedKey[]): BucketUsage {
  */
 async function usageOnSet(
   set: ErasureSet,
-  bucket: string,
+  ask: (drive: Drive) => Promise<DriveOutcome<BucketUsage | null>>,
 ): Promise<{ readonly usage: BucketUsage; readonly isAgreed: boolean } | null> {
   const needed = set.size - Math.floor(set.size / 2);
   const answers = await askDrives(set, {
     needed,
     ofAll: true,
-    ask: (drive) => drive.usage(bucket),
+    ask,
     told: (outcome) => (outcome.ok ? outcome.value : null),
   });
   const [first] = answers;
@@ -104,16 +113,55 @@ function mostSaid(numbers: readonly number[]): number {
   return best;
 }
 
-/** The usage of every bucket for which it is known. Empty while the drives cannot list the buckets. */
-export async function usageOfBuckets(pools: Pick<Store, "listBuckets" | "usage">): Promise<BucketUsageFacts[]> {
-  const buckets = await pools.listBuckets().catch((error: unknown) => {
-    if (error instanceof QuorumError) return [];
-    throw error;
-  });
-  const facts: BucketUsageFacts[] = [];
-  for (const { name } of buckets) {
-    const usage = await pools.usage(name);
-    if (usage !== null) facts.push({ bucket: name, ...usage });
+/** Yields the names in batches, and lets other work run between them. */
+async function* batchesOf(pools: Usages, names: readonly string[], size: number): AsyncGenerator<readonly string[]> {
+  const pace = new Pace((pools.allSets[0] as ErasureSet).clock);
+  for (let at = 0; at < names.length; at += size) {
+    await pace.pause();
+    yield names.slice(at, at + size);
   }
-  return facts;
+}
+
+export interface TotalUsage {
+  readonly total: BucketUsage;
+  /** False: buckets are missing from the total, because too few drives have a complete key index. */
+  readonly isComplete: boolean;
+}
+
+/** The usage of each of these buckets for which it is known, and their total. */
+export async function usageOfEach(
+  pools: Usages,
+  names: readonly string[],
+): Promise<TotalUsage & { readonly buckets: BucketUsageFacts[] }> {
+  const buckets: BucketUsageFacts[] = [];
+  for await (const some of batchesOf(pools, names, ASKED_AT_ONCE))
+    for (const [i, usage] of (await Promise.all(some.map((name) => pools.usage(name)))).entries())
+      if (usage !== null) buckets.push({ bucket: some[i] as string, ...usage });
+  return { buckets, total: addUsage(buckets), isComplete: buckets.length === names.length };
+}
+
+/** The usage of these buckets together. The drives add it up, so that it costs few calls. */
+export async function totalUsage(pools: Usages, names: readonly string[]): Promise<TotalUsage> {
+  if (names.length <= SINGLY_MAX) return await usageOfEach(pools, names);
+  const parts: (BucketUsage | undefined)[] = [];
+  for await (const some of batchesOf(pools, names, SUMMED_AT_ONCE)) {
+    const ofSets = await Promise.all(pools.allSets.map((set) => usageOnSet(set, (drive) => drive.usageSum(some))));
+    parts.push(...ofSets.map((one) => one?.usage));
+  }
+  return { total: addUsage(parts.filter((part) => part !== undefined)), isComplete: !parts.includes(undefined) };
+}
+
+/** The names of all buckets. Null while the drives cannot list them. */
+export async function bucketNames(pools: Pick<Store, "listBuckets">): Promise<readonly string[] | null> {
+  try {
+    return (await pools.listBuckets()).map(({ name }) => name);
+  } catch (error) {
+    if (error instanceof QuorumError) return null;
+    throw error;
+  }
+}
+
+/** The usage of every bucket for which it is known. Empty while the drives cannot list the buckets. */
+export async function usageOfBuckets(pools: Usages): Promise<BucketUsageFacts[]> {
+  return (await usageOfEach(pools, (await bucketNames(pools)) ?? [])).buckets;
 }

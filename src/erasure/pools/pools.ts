@@ -20,6 +20,7 @@ import {
 import { dataDirectoryName, storedAs } from "../../storage/drive/key-path.ts";
 import { bucketUsage } from "../list/bucket-usage.ts";
 import { listPage } from "../list/list-page.ts";
+import { clearAfterDelete, recheckAfterMiss, recheckRow, removeLeftoversBelow } from "../list/stale-rows.ts";
 import {
   combine,
   findVersion,
@@ -150,9 +151,7 @@ export class Pools implements Store {
   }
 
   async removeBucket(bucket: string, stamp?: Stamp): Promise<"gone" | "not-empty" | "in-use"> {
-    const where = { bucket, prefix: "", delimiter: "", after: "", inclusive: false };
-    const page = await this.list({ ...where, limit: 1, allVersions: true, signal: NO_SIGNAL });
-    if (page.entries.length > 0) return "not-empty";
+    if (await this.hasKeys(bucket)) return "not-empty";
     // Data of deleted versions are removed when the delete is settled. Readers do not keep an empty bucket alive.
     await this.background.finished(bucket, SETTLED_MS, (this.allSets[0] as ErasureSet).clock);
     for (const set of this.allSets) {
@@ -163,6 +162,7 @@ export class Pools implements Store {
       if (outcomes.filter((outcome) => hasTaken(outcome, DONE)).length >= needed) continue;
       if (outcomes.some((outcome) => !outcome.ok && outcome.error.code === "NotEmpty")) {
         await this.makeBucket(bucket, stamp === undefined ? undefined : stamp + 1n);
+        await removeLeftoversBelow(set, bucket);
         this.leftovers.emit();
         return "in-use";
       }
@@ -171,6 +171,17 @@ export class Pools implements Store {
       throw new QuorumError("WriteQuorum", words, { needed, ...reasons.detail });
     }
     return "gone";
+  }
+
+  /** Whether a listing shows a key that the drives really have. Stale rows of the key index are corrected. */
+  private async hasKeys(bucket: string): Promise<boolean> {
+    const request = { bucket, prefix: "", delimiter: "", inclusive: false, limit: 1, allVersions: true };
+    for (;;) {
+      const [first] = (await this.list({ ...request, after: "", signal: NO_SIGNAL })).entries;
+      if (first === undefined) return false;
+      const sets = this.setsOf(await placeOf(this, bucket, first.key));
+      if (!(await Promise.all(sets.map((set) => recheckRow(set, bucket, first.key)))).includes(true)) return true;
+    }
   }
 
   statBucket(bucket: string): Promise<bigint | null> {
@@ -219,7 +230,10 @@ export class Pools implements Store {
     const tried = quickRead(sets, path, versionId, false);
     const quick = tried instanceof Promise ? await tried : tried;
     if (quick !== null) return quick.version;
-    return versionIn(await this.locate(path), versionId);
+    const located = await this.locate(path);
+    const version = versionIn(located, versionId);
+    if (located.versions.length === 0) await recheckAfterMiss(sets, bucket, key);
+    return version;
   }
 
   openVersion(bucket: string, key: string, versionId?: string): Promise<VersionReader | null> {
@@ -240,6 +254,7 @@ export class Pools implements Store {
       const located = await this.locate(path, this.isShared && tries >= REPLACED_UNLOCKED);
       const found = findVersion(located, versionId);
       if (found === undefined) {
+        if (located.versions.length === 0) await recheckAfterMiss(sets, bucket, key);
         pin[Symbol.dispose]();
         return null;
       }
@@ -283,6 +298,11 @@ export class Pools implements Store {
       signal: request.signal,
     });
     return await (this.hasSeveralPools ? this.chooser.watch(set, staging) : staging);
+  }
+
+  async clearAbsent(bucket: string, key: string): Promise<void> {
+    const place = await placeOf(this, bucket, key);
+    for (const set of this.setsOf(place)) await clearAfterDelete(set, place, key);
   }
 
   async clearDamage(bucket: string, key: string, remains: Remains): Promise<boolean> {
@@ -411,8 +431,13 @@ export class Pools implements Store {
   completedVersion(bucket: string, key: string, uploadId: string): Promise<StoredVersion | null> {
     return this.uploads.completed(bucket, key, uploadId);
   }
-  listUploads(bucket: string, prefix: string, pause = () => Promise.resolve()): AsyncIterable<UploadState> {
-    return this.uploads.list(bucket, prefix, pause);
+  listUploads(
+    bucket: string,
+    prefix: string,
+    pause = () => Promise.resolve(),
+    skips = (_: string) => false,
+  ): AsyncIterable<UploadState> {
+    return this.uploads.list(bucket, prefix, pause, skips);
   }
   putPart(ref: UploadRef, staged: Staged, part: Omit<UploadPart, "modTimeNs">): Promise<UploadPart> {
     return this.uploads.putPart(ref, staged, part);

@@ -8,6 +8,8 @@
  * Those that MinIO created are found by their exact key only.
  */
 import { present } from "../../core/assert.ts";
+import { Generations } from "../../core/generations.ts";
+import { compareKeys } from "../../core/key-order.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type DriveOutcome, nameOf, type ObjectPath, type PartNumbers } from "../../storage/drive/drive.ts";
 import { dataDirectoryName } from "../../storage/drive/key-path.ts";
@@ -44,6 +46,8 @@ const BUCKET_KEY = "x-minio-internal-sherd-upload-bucket";
 const KEY_KEY = "x-minio-internal-sherd-upload-key";
 const TEXT = new TextEncoder();
 const ENDED_MAX = 4096;
+const NAMES_MAX = 32_768;
+const READS_AT_ONCE = 16;
 /** Of its text. The name of an upload's directory begins with its UUID. */
 const UUID_LENGTH = 36;
 /** Names the sweep in BackgroundWork. No bucket has this name. */
@@ -53,6 +57,12 @@ const SWEEP_WAIT_MS = 2000;
 interface Named {
   readonly bucket: string;
   readonly key: string;
+}
+
+/** `multipart/<parent>` on a set: it holds the uploads of one key. */
+interface Folder extends Named {
+  readonly set: ErasureSet;
+  readonly parent: string;
 }
 
 export interface StagePlace extends UploadPlace {
@@ -66,6 +76,8 @@ export class Uploads {
   /** Bucket -> tests for the uploads that the next sweep aborts. */
   private doomed = new Map<string, readonly ((upload: UploadState) => boolean)[]>();
   private isSweeping = false;
+  /** Folder -> bucket and key. A folder is named by their hash, so an entry is never stale. */
+  private readonly names = new Generations<Named>(NAMES_MAX);
 
   constructor(
     private readonly pools: UploadHost,
@@ -194,31 +206,65 @@ export class Uploads {
     };
   }
 
-  list(bucket: string, prefix: string, pause: () => Promise<void>): AsyncIterable<UploadState> {
+  /** See Store.listUploads. */
+  async *list(
+    bucket: string,
+    prefix: string,
+    pause: () => Promise<void>,
+    skips: (key: string) => boolean,
+  ): AsyncGenerator<UploadState> {
     const isWanted = (found: Named): boolean => found.bucket === bucket && found.key.startsWith(prefix);
-    return this.scan(isWanted, { bucket, key: prefix }, pause);
+    const folders = await this.folders(isWanted, { bucket, key: prefix }, pause);
+    for (const folder of folders.sort((a, b) => compareKeys(a.key, b.key)))
+      if (!skips(folder.key)) yield* this.uploadsIn(folder, pause);
   }
 
-  /** Reads every upload of the store. `guess`: a name to try for MinIO's uploads, which do not record theirs. */
-  private async *scan(
+  /** The folders of the wanted keys. `guess`: a name to try for MinIO's uploads, which do not record theirs. */
+  private async folders(
     isWanted: (found: Named) => boolean,
     guess: Named | null,
     pause: () => Promise<void>,
-  ): AsyncGenerator<UploadState> {
+  ): Promise<Folder[]> {
     const exact = guess === null ? null : uploadParent(guess.bucket, guess.key);
+    const folders: Folder[] = [];
     for (const set of this.pools.allSets) {
       if (this.options.pools[set.poolIndex]?.isSuspended === true) continue;
+      const add = (parent: string, named: Named | null): void => {
+        if (named !== null && isWanted(named)) folders.push({ ...named, set, parent });
+      };
+      const unknown: string[] = [];
       for (const parent of await namesInTime(set, SYSTEM_BUCKET, "multipart")) {
-        for (const uploadDir of await namesInTime(set, SYSTEM_BUCKET, `multipart/${parent}`)) {
-          await pause();
-          const path = `multipart/${parent}/${uploadDir}`;
-          const named = (await this.nameOf(set, path)) ?? (parent === exact ? guess : null);
-          if (named === null || !isWanted(named)) continue;
-          const uploadId = encodeUploadId(this.options.deploymentId, uploadDir);
-          const state = await this.readUpload(set, { ...named, uploadId, path });
-          if (state !== null) yield state;
-        }
+        const named = parent === exact ? guess : (this.names.get(parent) ?? null);
+        if (named === null) unknown.push(parent);
+        else add(parent, named);
       }
+      for (let at = 0; at < unknown.length; at += READS_AT_ONCE) {
+        await pause();
+        const some = unknown.slice(at, at + READS_AT_ONCE);
+        await Promise.all(some.map(async (parent) => add(parent, await this.learnName(set, parent))));
+      }
+    }
+    return folders;
+  }
+
+  /** Reads the name of a folder from one of its uploads. */
+  private async learnName(set: ErasureSet, parent: string): Promise<Named | null> {
+    for (const uploadDir of await namesInTime(set, SYSTEM_BUCKET, `multipart/${parent}`)) {
+      const named = await this.nameOf(set, `multipart/${parent}/${uploadDir}`);
+      if (named === null) continue;
+      this.names.set(parent, named);
+      return named;
+    }
+    return null;
+  }
+
+  private async *uploadsIn(folder: Folder, pause: () => Promise<void>): AsyncGenerator<UploadState> {
+    const { set, bucket, key, parent } = folder;
+    for (const uploadDir of await namesInTime(set, SYSTEM_BUCKET, `multipart/${parent}`)) {
+      await pause();
+      const uploadId = encodeUploadId(this.options.deploymentId, uploadDir);
+      const state = await this.readUpload(set, { bucket, key, uploadId, path: `multipart/${parent}/${uploadDir}` });
+      if (state !== null) yield state;
     }
   }
 
@@ -249,8 +295,10 @@ export class Uploads {
         const batch = this.doomed;
         this.doomed = new Map();
         const isWanted = ({ bucket }: Named): boolean => batch.has(bucket);
-        for await (const upload of this.scan(isWanted, null, () => clock.yieldNow()))
-          if (batch.get(upload.ref.bucket)?.some((isDoomed) => isDoomed(upload))) await this.abort(upload.ref);
+        const pause = (): Promise<void> => clock.yieldNow();
+        for (const folder of await this.folders(isWanted, null, pause))
+          for await (const upload of this.uploadsIn(folder, pause))
+            if (batch.get(upload.ref.bucket)?.some((isDoomed) => isDoomed(upload))) await this.abort(upload.ref);
       }
     } finally {
       this.isSweeping = false;

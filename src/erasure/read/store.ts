@@ -280,6 +280,11 @@ export interface Store {
    * true if the delete may be tried again.
    */
   clearDamage(bucket: string, key: string, remains: Remains): Promise<boolean>;
+  /**
+   * Called after a delete that found nothing: corrects the key index, and removes data folders of the key if no drive
+   * has an xl.meta of it.
+   */
+  clearAbsent(bucket: string, key: string): Promise<void>;
   /** Returns null when `decide` returned null. */
   commit(request: CommitRequest): Promise<Committed | null>;
   list(request: ListRequest): Promise<ListPage>;
@@ -300,10 +305,16 @@ export interface Store {
   /** Null: the bucket and key have no such upload. */
   openUpload(bucket: string, key: string, uploadId: string): Promise<UploadState | null>;
   /**
-   * All uploads whose key starts with `prefix`, in any order. One that lies in two pools comes twice. Every upload of
-   * the store is read for that: `pause` is called before each, and may throw to end the listing.
+   * All uploads whose key starts with `prefix`, sorted by key. One that lies in two pools comes twice. `skips` is asked
+   * just before the uploads of a key are read. `pause` is called between reads, and may throw to end the listing. The
+   * first listing after a start reads one upload of every key to learn its name.
    */
-  listUploads(bucket: string, prefix: string, pause: () => Promise<void>): AsyncIterable<UploadState>;
+  listUploads(
+    bucket: string,
+    prefix: string,
+    pause: () => Promise<void>,
+    skips: (key: string) => boolean,
+  ): AsyncIterable<UploadState>;
   putPart(ref: UploadRef, staged: Staged, part: Omit<UploadPart, "modTimeNs">): Promise<UploadPart>;
   /** Parts in ascending order: all, or only those with these numbers. */
   listParts(ref: UploadRef, only?: PartNumbers): Promise<readonly UploadPart[]>;

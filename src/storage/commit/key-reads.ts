@@ -65,6 +65,11 @@ export class KeyReads {
     return state === null ? this.wait(key, "read") : Promise.resolve(good(state));
   }
 
+  /** Waits for the change of a key that is under way, and keeps others out until disposal. */
+  lock(key: ObjectPath): Promise<Disposable> {
+    return this.locks.acquire(nameOf(key));
+  }
+
   /** Implements NearDrive.readNow. */
   readNow(key: ObjectPath): KeyState | null {
     const name = nameOf(key);

@@ -46,6 +46,7 @@ export const DRIVE_CALLS = {
 
   list: "timed",
   usage: "timed",
+  usageSum: "timed",
   readDirectory: "timed",
   look: "timed",
 
@@ -62,10 +63,12 @@ export const UPKEEP_CALLS = {
   indexRange: "timed",
   verifyIndex: "unhurried",
   indexMissing: "unhurried",
+  recheckRow: "timed",
   checkIndex: "aside",
 
   dataDirectory: "timed",
   discardData: "unhurried",
+  leftovers: "unhurried",
   sweepStaging: "unhurried",
 
   quarantine: "unhurried",

@@ -67,6 +67,8 @@ export interface DriveUpkeep {
   verifyIndex(bucket: string, after: string, limit: number): Promise<DriveOutcome<IndexVerified | null>>;
   /** Adds the keys with these paths that the index lacks. Returns how many it lacked. */
   indexMissing(bucket: string, paths: readonly string[]): Promise<DriveOutcome<number>>;
+  /** Compares the row of a key with the tree if the index has one, and corrects it. Returns whether it was wrong. */
+  recheckRow(bucket: string, key: string): Promise<DriveOutcome<boolean>>;
   /** Reads the whole file of the index. False: it is damaged, and is built anew. */
   checkIndex(): Promise<DriveOutcome<boolean>>;
 
@@ -77,6 +79,11 @@ export interface DriveUpkeep {
    * refers to it.
    */
   discardData(key: ObjectPath, name: string): Promise<DriveOutcome<void>>;
+  /**
+   * Counts the data directories of a key that has no xl.meta, and removes their shards if `removes`. Null: the key has
+   * an xl.meta, is in doubt, or is being read.
+   */
+  leftovers(key: ObjectPath, removes: boolean): Promise<DriveOutcome<number | null>>;
   /**
    * Removes staged data and unfinished files that no operation here knows and nobody has touched since. Returns how
    * many.

@@ -289,6 +289,8 @@ export interface ListCalls {
   list(request: IndexListRequest): Promise<DriveOutcome<IndexPage | null>>;
   /** The exact usage of a bucket on this drive; null = the drive has no complete index. */
   usage(bucket: string): Promise<DriveOutcome<BucketUsage | null>>;
+  /** Like `usage`, for several buckets together. */
+  usageSum(buckets: readonly string[]): Promise<DriveOutcome<BucketUsage | null>>;
   /** Lists a directory of a bucket; "" = the bucket itself. Answers "NotFound" if it does not exist. */
   readDirectory(bucket: string, path: string): Promise<DriveOutcome<readonly DirectoryEntry[]>>;
   /** Reads a key and lists the directories below it in one step, for listings. An absent key has no directories. */

@@ -62,6 +62,8 @@ export class DriveIndex implements CommitSink {
   private lastSequence = 0;
   /** Keys that were changed during the present step of the build; null = no step is under way. */
   private touched: Set<string> | null = null;
+  /** The same for each correction that is under way. */
+  private readonly correcting = new Set<Set<string>>();
   private readonly stopping = new AbortController();
   private building: Promise<void> = Promise.resolve();
   private isBuilding = false;
@@ -160,6 +162,8 @@ export class DriveIndex implements CommitSink {
     this.lastSequence = sequence;
     if (key.bucket === SYSTEM_BUCKET) return;
     this.touched?.add(`${key.bucket}/${decodeKey(key.path)}`);
+    if (this.correcting.size > 0)
+      for (const touched of this.correcting) touched.add(`${key.bucket}/${decodeKey(key.path)}`);
     this.index?.note([indexRow(key, meta, stamp, this.options.summaries)], BigInt(sequence));
   }
 
@@ -180,9 +184,9 @@ export class DriveIndex implements CommitSink {
     return this.consult((index) => listIndex(index, request, doubts()));
   }
 
-  async usage(bucket: string): Promise<BucketUsage | null> {
+  async usage(...buckets: readonly string[]): Promise<BucketUsage | null> {
     try {
-      return this.isComplete && this.index !== null ? await this.index.usage(bucket) : null;
+      return this.isComplete && this.index !== null ? await this.index.usage(...buckets) : null;
     } catch (error) {
       this.lose(error);
       return null;
@@ -219,9 +223,9 @@ export class DriveIndex implements CommitSink {
     wrongOf: (index: KeyIndex, rows: readonly TableChange[]) => readonly TableChange[],
   ): Promise<number | null> {
     const { index } = this;
-    if (!this.isComplete || index === null || this.touched !== null) return null;
+    if (!this.isComplete || index === null) return null;
     const touched = new Set<string>();
-    this.touched = touched;
+    this.correcting.add(touched);
     try {
       const rows = (await find()).filter((row) => !touched.has(`${row.group}/${row.key}`));
       if (this.index !== index || !this.isComplete) return null;
@@ -235,7 +239,7 @@ export class DriveIndex implements CommitSink {
       if (this.index === index) this.lose(error);
       return null;
     } finally {
-      if (this.touched === touched) this.touched = null;
+      this.correcting.delete(touched);
     }
   }
 

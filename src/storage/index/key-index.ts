@@ -174,10 +174,10 @@ export class KeyIndex {
     }
   }
 
-  /** The usage of a bucket, with every change noted so far. */
-  async usage(bucket: string): Promise<BucketUsage> {
+  /** The usage of these buckets together, with every change noted so far. */
+  async usage(...buckets: readonly string[]): Promise<BucketUsage> {
     await this.flushed();
-    return usageOf(await this.table.read(() => this.table.sums(bucket)));
+    return usageOf(await this.table.read(() => this.table.sums(...buckets)));
   }
 
   dropBucket(bucket: string): void {

@@ -125,6 +125,7 @@ export class LocalDrive implements Drive {
       groupSync: options.groupSync,
       index,
       read: (key) => this.read(key),
+      lock: (key) => this.log.commits.lock(key),
       isHeld: (key) => this.log.commits.held.has(nameOf(key)),
       isWanted: (op) => this.isStaging(op) || this.committing.has(op) || this.log.awaits(op),
     });
@@ -489,8 +490,12 @@ export class LocalDrive implements Drive {
     return good((await this.index?.list(request, doubts)) ?? null);
   }
 
-  async usage(bucket: string): Promise<DriveOutcome<BucketUsage | null>> {
-    return good((await this.index?.usage(bucket)) ?? null);
+  usage(bucket: string): Promise<DriveOutcome<BucketUsage | null>> {
+    return this.usageSum([bucket]);
+  }
+
+  async usageSum(buckets: readonly string[]): Promise<DriveOutcome<BucketUsage | null>> {
+    return good((await this.index?.usage(...buckets)) ?? null);
   }
 
   // ---- directories and uploads

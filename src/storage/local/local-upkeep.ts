@@ -31,6 +31,8 @@ export interface LocalUpkeepOptions {
   readonly groupSync: GroupSync;
   readonly index: DriveIndex | null;
   readonly read: (key: ObjectPath) => Promise<DriveOutcome<KeyState>>;
+  /** Keeps all changes of the key out. */
+  readonly lock: (key: ObjectPath) => Promise<Disposable>;
   readonly isHeld: (key: ObjectPath) => boolean;
   /** True if the staged data of the operation are still needed. */
   readonly isWanted: (op: string) => boolean;
@@ -116,6 +118,15 @@ export class LocalUpkeep implements DriveUpkeep {
     return good(found);
   }
 
+  async recheckRow(bucket: string, key: string): Promise<DriveOutcome<boolean>> {
+    const { index } = this.options;
+    if (index === null || (await index.consult((keys) => keys.valueOf(bucket, key))) === null) return good(false);
+    const repaired = await this.putRight(index, bucket, [key], (keys, rows) =>
+      rows.filter(({ value }) => value !== keys.valueOf(bucket, key)),
+    );
+    return repaired.ok ? good(repaired.value > 0) : repaired;
+  }
+
   async checkIndex(): Promise<DriveOutcome<boolean>> {
     return good((await this.options.index?.check()) ?? true);
   }
@@ -173,6 +184,37 @@ export class LocalUpkeep implements DriveUpkeep {
     if (this.options.isHeld(key) || dataDirsIn(state.value).has(name))
       return bad(new DriveError("NotEmpty", `${this.files.endpoint}: ${nameOf(key)} is read, or refers to ${name}`));
     return await this.files.discardDirectory(key, name);
+  }
+
+  async leftovers(key: ObjectPath, removes: boolean): Promise<DriveOutcome<number | null>> {
+    // The lock keeps out a commit that is being taken back: it has no xl.meta while its parts move back to the upload.
+    using _ = removes ? await this.options.lock(key) : null;
+    const state = await this.options.read(key);
+    if (!state.ok) return state;
+    if (state.value.meta !== null || state.value.prev !== null || this.options.isHeld(key)) return good(null);
+    const directory = this.files.objectDirectory(key);
+    const entries = await this.files.readDirectory(directory);
+    if (!entries.ok) return entries.error.code === "NotFound" ? good(0) : entries;
+    const names = entries.value.filter(({ name, isDirectory }) => isDirectory && isUuidText(name));
+    for (const { name } of removes ? names : []) {
+      const removed = await this.removeShards(key, `${directory}/${name}`);
+      if (!removed.ok) return removed;
+    }
+    return good(names.length);
+  }
+
+  /** Unlinks shard files only, and never moves the directory: a key that is named by a UUID looks like one too. */
+  private async removeShards(key: ObjectPath, directory: string): Promise<DriveOutcome<void>> {
+    const entries = await this.files.readDirectory(directory);
+    if (!entries.ok) return entries.error.code === "NotFound" ? good(undefined) : entries;
+    const shards = entries.value.filter(({ name, isDirectory }) => !isDirectory && /^(?:part|sent)\.\d/.test(name));
+    const steps = shards.map(({ name }) => step.unlink(`${directory}/${name}`, Ignore.enoent));
+    if (steps.length > 0) steps.push(step.rmdirUp(directory, this.files.baseDirectory(key)));
+    for (let at = 0; at < steps.length; at += LOOKS_AT_ONCE) {
+      const { error } = await this.disk.run(steps.slice(at, at + LOOKS_AT_ONCE), true);
+      if (error !== 0) return bad(this.files.error("remove leftover shards", error));
+    }
+    return good(undefined);
   }
 
   /**

@@ -1,4 +1,4 @@
-/** Pages of uploads, from a store that has many more of them than a page and gives them in any order. */
+/** Pages of uploads, from a store that has many more of them than a page and gives those of a key twice, in any order. */
 import { expect, test } from "bun:test";
 import type { UploadState } from "../../../src/erasure/read/store.ts";
 import type { ObjectContext } from "../../../src/object/context/context.ts";
@@ -15,11 +15,12 @@ const ctx = {
   buckets: { get: () => Promise.resolve({ storedCreated: 0n }) },
   store: {
     openUpload: (_: string, __: string, id: string) => Promise.resolve(UPLOADS.find(({ ref }) => ref.uploadId === id)),
-    async *listUploads(_: string, __: string, pause: () => Promise<void>) {
-      for (let i = 0; i < 2 * COUNT; i++) {
-        await pause();
-        yield UPLOADS[(i * 37) % COUNT];
-      }
+    async *listUploads(_: string, __: string, pause: () => Promise<void>, skips: (key: string) => boolean) {
+      for (let first = 0; first < COUNT; first += 3)
+        for (let pool = 0; pool < 2 && !skips(UPLOADS[first]?.ref.key ?? ""); pool++) {
+          await pause();
+          yield* [2, 0, 1].map((i) => UPLOADS[first + i]);
+        }
     },
   },
 } as unknown as ObjectContext;
@@ -45,4 +46,15 @@ test("the pages have each common prefix once, in order", async () => {
 
 test("a listing ends when its client has gone", async () => {
   await expect(listUploads(ctx, FIRST, () => Promise.reject(new Error("gone")))).rejects.toThrow("gone");
+});
+
+test("a page reads the uploads of its own keys only", async () => {
+  let reads = 0;
+  const pause = (): Promise<void> => {
+    reads++;
+    return Promise.resolve();
+  };
+  await listUploads(ctx, { ...FIRST, keyMarker: "3/0" }, pause);
+  await listUploads(ctx, { ...FIRST, delimiter: "/", maxUploads: 1 }, pause);
+  expect(reads).toBe(4 + 2);
 });

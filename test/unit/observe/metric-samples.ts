@@ -55,7 +55,7 @@ export const SOURCES: MetricSources = {
   drives: () => Promise.resolve([drive, { ...drive, endpoint: "/d2", driveIndex: 1, online: false, space: null }]),
   health: () => ({ writable: true, writeQuorum: 3, sets: [set] }),
   process: () => Promise.resolve(USAGE),
-  bucketCount: () => Promise.resolve(1),
+  contents: async () => ({ buckets: 1, usage: (await SOURCES.bucketUsage())[0] ?? null }),
   bucketUsage: () =>
     Promise.resolve([
       {

@@ -1,0 +1,121 @@
+/**
+ * Makes the key indexes agree with the drives after files were changed behind the server's back, and removes the data
+ * folders that a key without xl.meta leaves. The index is a cache: the tree of each drive decides what its rows are.
+ * Drives that fail or hang are left to the scanner (ADR 0007).
+ */
+import type { Drive, ObjectPath } from "../../storage/drive/drive.ts";
+import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
+import { askDrives, hearDrives } from "../set/ask-drives.ts";
+import { namesInTime } from "../set/directory-names.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+import { isOnline } from "../set/health.ts";
+import { deleteQuorum } from "../set/quorum.ts";
+import { tellDrives } from "../set/tell-drives.ts";
+
+const ROWS_AT_ONCE = 256;
+
+/** Corrects the row of a key on every drive that has one. Returns whether any was wrong. */
+export async function recheckRow(set: ErasureSet, bucket: string, key: string): Promise<boolean> {
+  let wasWrong = false;
+  await hearDrives(
+    set,
+    (drive) => drive.upkeep.recheckRow(bucket, key),
+    (_, outcome) => {
+      wasWrong ||= outcome.ok && outcome.value;
+    },
+  );
+  return wasWrong;
+}
+
+/**
+ * Called when a read found no such key. That is common, so only one drive looks into its index, if possible one of this
+ * node. A listing shows a stale row only if the drives agree on it.
+ */
+export async function recheckAfterMiss(sets: readonly ErasureSet[], bucket: string, key: string): Promise<void> {
+  if (bucket === SYSTEM_BUCKET) return;
+  for (const set of sets) {
+    const position = set.byNode.find((one) => set.hindrance(one) === 0);
+    const drive = position === undefined ? null : set.drives[position];
+    if (position === undefined || drive == null) continue;
+    const [outcome] = await set.patience.wait([position], [drive.upkeep.recheckRow(bucket, key)]);
+    if (outcome?.ok === true && outcome.value) await recheckRow(set, bucket, key);
+  }
+}
+
+/** Corrects the rows of all keys with a prefix. It reads the xl.meta of each, and may go a few keys beyond them. */
+export async function recheckPrefix(
+  set: ErasureSet,
+  { bucket, prefix }: { readonly bucket: string; readonly prefix: string },
+  signal: AbortSignal,
+): Promise<void> {
+  if (bucket === SYSTEM_BUCKET) return;
+  if (prefix !== "") await recheckRow(set, bucket, prefix);
+  const verify = async (drive: Drive | null): Promise<void> => {
+    for (let after: string | null = prefix; drive !== null && isOnline(drive) && after?.startsWith(prefix) === true; ) {
+      signal.throwIfAborted();
+      const verified = await drive.upkeep.verifyIndex(bucket, after, ROWS_AT_ONCE);
+      after = verified.ok ? (verified.value?.last ?? null) : null;
+    }
+  };
+  await Promise.all(set.drives.map(verify));
+}
+
+/** Gives a key that a walk has found a row on every drive that has its xl.meta and no row. */
+export async function addMissingRow(set: ErasureSet, { bucket, path }: ObjectPath): Promise<void> {
+  if (bucket === SYSTEM_BUCKET) return;
+  await hearDrives(
+    set,
+    (drive) => drive.upkeep.indexMissing(bucket, [path]),
+    () => undefined,
+  );
+}
+
+/** Called when a delete found nothing to delete. `path` is the place of `key` on the drives. */
+export async function clearAfterDelete(set: ErasureSet, path: ObjectPath, key: string): Promise<void> {
+  const { bucket } = path;
+  await recheckRow(set, bucket, key);
+  // A folder with keys below it can have millions of entries. It is left to the scanner.
+  const below = { bucket, prefix: `${key}/`, delimiter: "", after: "", inclusive: false, limit: 1, allVersions: true };
+  const [page] = await askDrives(set, {
+    needed: 1,
+    ofAll: false,
+    ask: (drive) => drive.list(below),
+    told: (outcome) => (outcome.ok ? outcome.value : null),
+  });
+  if (page?.entries.length === 0) await removeLeftovers(set, path);
+}
+
+/**
+ * Removes the data folders below a directory of a bucket that is being deleted. Stops and returns false at the first
+ * key that exists.
+ */
+export async function removeLeftoversBelow(set: ErasureSet, bucket: string, directory = ""): Promise<boolean> {
+  for (const name of await namesInTime(set, bucket, directory)) {
+    const path = directory === "" ? name : `${directory}/${name}`;
+    if (!(await removeLeftovers(set, { bucket, path })) || !(await removeLeftoversBelow(set, bucket, path)))
+      return false;
+  }
+  return true;
+}
+
+/**
+ * Removes the data folders of a key if most drives say that it has no xl.meta, and none says otherwise: a drive that
+ * lost only its own xl.meta still holds shards that a heal needs. Returns whether the key is absent.
+ */
+async function removeLeftovers(set: ErasureSet, key: ObjectPath): Promise<boolean> {
+  let [witnesses, folders, isThere] = [0, 0, false];
+  await hearDrives(
+    set,
+    (drive) => drive.upkeep.leftovers(key, false),
+    (position, outcome) => {
+      if (!outcome.ok) return;
+      if (!set.rebuilding.has(position)) witnesses++;
+      if (outcome.value === null) isThere = true;
+      else folders += outcome.value;
+    },
+  );
+  if (isThere || witnesses < deleteQuorum(set.size)) return false;
+  const tell = (drive: Drive) => drive.upkeep.leftovers(key, true);
+  if (folders > 0) await tellDrives(set, { positions: set.present(), needed: deleteQuorum(set.size), tell });
+  return true;
+}
