@@ -2,7 +2,7 @@
 export PATH := $(CURDIR)/.tools/bin:$(CURDIR)/node_modules/.bin:$(PATH)
 # What image and deb are for: amd64 or arm64. Each is built on both.
 ARCH ?= $(if $(filter aarch64 arm64,$(shell uname -m)),arm64,amd64)
-.PHONY: run unit test test-busy check build image deb release packages bench model sim sim-cluster sim-planted fuzz fuzz-native native crash memory \
+.PHONY: run unit test test-busy check build image deb release packages bench model sim sim-cluster sim-planted fuzz fuzz-native native crash memory memory-limit \
 	cluster compat differential s3-tests ci setup reference format clean
 
 run: build ## a server on ./data{1...4}; NODES=4: four that are one store, on ports 9000 to 9003
@@ -71,6 +71,9 @@ crash-points: setup ## a recorded run of the storage layer, cut at every step, u
 
 memory: setup ## 64 slow uploads and downloads, a PUT of 5 GiB, 10,000 parts: under 4 minutes, 12 GB below TMPDIR
 	@scripts/codec.sh && bun test/memory/main.ts
+
+memory-limit: build ## the peak memory of dist/sherd under a limit: ARGS="--limit 256 --drives 4 --where DIR"
+	@bun bench/macro/memory.ts $(ARGS)
 
 compat: build ## real clients and MinIO's drives against dist/sherd; SUITES="aws rclone" picks some, NODES=4 runs four nodes
 	@test/compat/run.sh $(SUITES)

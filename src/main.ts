@@ -27,6 +27,7 @@ import { Progress } from "./observe/progress.ts";
 import { OwnerError } from "./storage/bay/drive-owners.ts";
 import { realClock } from "./sys/clock.ts";
 import { coreCount, homeFolder, processName } from "./sys/machine.ts";
+import { cgroupMemoryLimit } from "./sys/memory-limit.ts";
 import { exitFlushed, holdProcess, keepFilesPrivate, startAgain, withEngineOptions } from "./sys/process-life.ts";
 import { realRng } from "./sys/rng.ts";
 import { readSettingFile } from "./sys/setting-files.ts";
@@ -89,6 +90,11 @@ function driveWaitMs(name: Command["name"], drainTimeoutMs: number): number {
   return name === "drive repair" ? 5_000 : 0;
 }
 
+/** In bytes; Infinity = there is none. As in MinIO, an option of 0 means none. */
+function memoryLimitOf({ memoryLimitBytes }: ServerOptions): number {
+  return Math.min(memoryLimitBytes || Number.POSITIVE_INFINITY, cgroupMemoryLimit());
+}
+
 function outsideOf({ options, name }: Extract<Command, { options: ServerOptions }>): CommandOutside {
   const clock = realClock();
   const { columns, hasColours } = terminalOf(process);
@@ -106,6 +112,7 @@ function outsideOf({ options, name }: Extract<Command, { options: ServerOptions 
     rng: realRng(),
     log,
     cores: coreCount(),
+    memoryLimitBytes: memoryLimitOf(options),
     absolute: (path) => resolve(path),
     homeFolder: homeFolder(),
     owner: { ...processName(), command: name },
@@ -116,7 +123,7 @@ function outsideOf({ options, name }: Extract<Command, { options: ServerOptions 
 
 async function serve(command: OnDrives): Promise<void> {
   const { options, endpoints } = command;
-  withEngineOptions(process);
+  withEngineOptions(process, memoryLimitOf(options));
   holdProcess();
   const outside = outsideOf(command);
   const { promise: stopAsked, resolve: askToStop } = Promise.withResolvers<string>();

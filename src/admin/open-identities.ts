@@ -35,6 +35,8 @@ export interface IdentitiesOptions {
   readonly rng: Rng;
   readonly log: Log;
   readonly kms: Kms | null;
+  /** Key derivations that run at once. */
+  readonly derivations?: number;
   readonly options: {
     readonly rootUser: string;
     readonly rootPassword: string;
@@ -54,7 +56,7 @@ export interface OpenedIdentities {
 export async function openIdentities(parts: IdentitiesOptions): Promise<OpenedIdentities> {
   const { pools, register, codec, clock, rng, log, kms } = parts;
   const { rootUser, rootPassword, identityEnvironment: environment } = parts.options;
-  const envelope = new PasswordEnvelope(codec, rng);
+  const envelope = new PasswordEnvelope(codec, rng, parts.derivations);
   const seal = new ConfigSeal({ codec, rng, kms, envelope, rootUser, rootPassword });
   const documents = new ConfigDocuments(pools, seal);
   const config = new ConfigStore({

@@ -2,8 +2,7 @@
  * healStatus: the state of healing in the whole store, from the reports of all nodes and the drives' key indexes. Every
  * node gives the same answer. Source: docs/admin.md §3.6.
  */
-import { QuorumError } from "../core/quorum-error.ts";
-import { bucketUsage } from "../erasure/list/bucket-usage.ts";
+import { bucketNames, bucketUsage, SUMMED_AT_ONCE, totalUsage } from "../erasure/list/bucket-usage.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import { hearDrives } from "../erasure/set/ask-drives.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
@@ -107,10 +106,10 @@ async function lackingIn(
 ): Promise<number> {
   if (!set.drives.every(isOnline)) return objects;
   const held = set.drives.map(() => 0);
-  for (const bucket of buckets)
+  for (let at = 0; at < buckets.length; at += SUMMED_AT_ONCE)
     await hearDrives(
       set,
-      (drive) => drive.usage(bucket),
+      (drive) => drive.usageSum(buckets.slice(at, at + SUMMED_AT_ONCE)),
       (position, usage) => {
         if (usage.ok) held[position] = (held[position] ?? 0) + (usage.value?.objects ?? 0);
       },
@@ -120,22 +119,7 @@ async function lackingIn(
 
 /** Null: too few drives have a complete index. */
 async function contentsOf(set: ErasureSet, buckets: readonly string[]): Promise<Contents | null> {
-  const sum = { objects: 0, bytes: 0 };
-  for (const bucket of buckets) {
-    const usage = await bucketUsage([set], bucket, null);
-    if (usage === null) return null;
-    sum.objects += usage.objects;
-    sum.bytes += usage.bytes;
-  }
-  return sum;
-}
-
-/** Null: too few drives answer. */
-async function bucketNames(pools: Pools): Promise<readonly string[] | null> {
-  try {
-    return (await pools.listBuckets()).map(({ name }) => name);
-  } catch (error) {
-    if (error instanceof QuorumError) return null;
-    throw error;
-  }
+  const usage = (bucket: string) => bucketUsage([set], bucket, null);
+  const { total, isComplete } = await totalUsage({ allSets: [set], usage }, buckets);
+  return isComplete ? total : null;
 }

@@ -18,7 +18,6 @@ const WITHOUT_EFFECT: Readonly<Record<string, boolean>> = {
   "dns-cache-ttl": true,
   "max-idle-conns-per-host": true,
   "crossdomain-xml": true,
-  memlimit: true,
   "send-buf-size": true,
   "recv-buf-size": true,
 };

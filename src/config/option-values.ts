@@ -125,12 +125,15 @@ const SIZE_UNITS: Readonly<Record<string, number>> = {
   MIB: 1024 ** 2,
   GB: 1000 ** 3,
   GIB: 1024 ** 3,
+  TB: 1000 ** 4,
+  TIB: 1024 ** 4,
 };
 
 function sizeOf(text: string): number | null {
-  const match = /^(\d{1,12})\s*([A-Za-z]*)$/.exec(text);
-  const unit = SIZE_UNITS[(match?.[2] ?? "").toUpperCase()];
-  return match === null || unit === undefined ? null : Number(match[1]) * unit;
+  const match = /^(\d{1,15}(?:\.\d{1,6})?)\s*([A-Za-z]*)$/.exec(text);
+  const name = (match?.[2] ?? "").toUpperCase();
+  const unit = SIZE_UNITS[name] ?? SIZE_UNITS[`${name}B`]; // Kubernetes and MinIO write 512Mi and 2G
+  return match === null || unit === undefined ? null : Math.floor(Number(match[1]) * unit);
 }
 
 /** A size such as "128KiB" or "131072", or null if the text is empty. */

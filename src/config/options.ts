@@ -322,6 +322,14 @@ const OPTIONS = {
     value: "SIZE",
     help: "size of each drive's commit log; a larger one needs more memory and a longer start",
   }),
+  memoryLimitBytes: row({
+    flag: "memlimit",
+    env: "MEMLIMIT",
+    schema: optionalSizeBytes,
+    fallback: "",
+    value: "SIZE",
+    help: "memory that the server stays within, from 256MiB; a smaller limit of its cgroup counts too",
+  }),
   applyAfterMs: row({
     flag: "apply-after",
     env: "APPLY_AFTER",

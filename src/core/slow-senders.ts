@@ -17,6 +17,8 @@ export class SilentClientError extends OperatingError<"SilentClient"> {}
 
 export interface SlowSendersMeans {
   readonly after: (ms: number, run: () => void) => unknown;
+  /** Memory for collecting bodies. Default: GATHERING_BYTES. */
+  readonly gatheringBytes?: number | undefined;
   /** Called for each body that is given up. */
   readonly gaveUp: (client: Client | undefined, why: string) => void;
 }
@@ -30,7 +32,7 @@ export interface Gathered {
 
 export class SlowSenders {
   /** Memory for collecting bodies. */
-  private readonly gathering = new BlockPool(GATHERING_BYTES);
+  private readonly gathering: BlockPool;
   private readonly pressure: MemoryPressure;
   private readonly silent: DeadlineWatch;
 
@@ -39,6 +41,7 @@ export class SlowSenders {
     pools: readonly BlockPool[],
     private readonly means: SlowSendersMeans,
   ) {
+    this.gathering = new BlockPool(means.gatheringBytes ?? GATHERING_BYTES);
     this.pressure = new MemoryPressure([...pools, this.gathering]);
     this.silent = new DeadlineWatch(means.after, SILENT_MS);
   }

@@ -13,6 +13,8 @@ export class SpareBuffers {
   private readonly free = new Map<number, ArrayBuffer[]>();
   private keptBytes = 0;
 
+  constructor(private readonly keptBytesMax = KEPT_BYTES) {}
+
   /** Its contents are whatever was there. */
   take(bytes: number): Uint8Array {
     const size = sizeFor(bytes);
@@ -25,7 +27,7 @@ export class SpareBuffers {
   give(region: Uint8Array): void {
     const buffer = region.buffer as ArrayBuffer;
     const size = buffer.byteLength;
-    if (size !== sizeFor(size) || size > KEPT_MAX || this.keptBytes + size > KEPT_BYTES) return;
+    if (size !== sizeFor(size) || size > KEPT_MAX || this.keptBytes + size > this.keptBytesMax) return;
     const list = this.free.get(size);
     if (list === undefined) this.free.set(size, [buffer]);
     else list.push(buffer);

@@ -51,12 +51,15 @@ export function looksSealed(bytes: Uint8Array): boolean {
 }
 
 export class PasswordEnvelope {
-  private readonly slots = new Semaphore(DERIVATIONS_AT_ONCE);
+  private readonly slots: Semaphore;
 
   constructor(
     private readonly codec: Codec,
     private readonly rng: Rng,
-  ) {}
+    derivations = DERIVATIONS_AT_ONCE,
+  ) {
+    this.slots = new Semaphore(derivations);
+  }
 
   async seal(password: string, plain: Uint8Array, by?: Cancellation): Promise<Uint8Array> {
     const head = this.rng.fill(new Uint8Array(HEAD_BYTES));

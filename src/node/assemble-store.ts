@@ -84,6 +84,8 @@ export interface StoreSettings {
   readonly parityGrows: boolean;
   readonly writeBytesMax: number;
   readonly readBytesMax: number;
+  readonly gatheringBytes?: number;
+  readonly spareBytes?: number;
   /** Limit for the debts of one drive. */
   readonly debtBytesMax?: number;
 }
@@ -201,7 +203,7 @@ function resourcesOf(
 ): SetResources {
   const { codec, disk, clock, rng, log } = ground;
   const blocks = new BlockPool(settings.writeBytesMax, (bytes) => codec.diskMemory(bytes), ground.nextTurn);
-  const spare = new SpareBuffers();
+  const spare = new SpareBuffers(settings.spareBytes);
   return {
     codec,
     jobs: disk,
@@ -209,6 +211,7 @@ function resourcesOf(
     blocks,
     senders: new SlowSenders([blocks], {
       after: (ms, run) => clock.after(ms, run),
+      gatheringBytes: settings.gatheringBytes,
       gaveUp: (client, message) => log.warn("slow client cut off", { ...client, message }),
     }),
     spare,

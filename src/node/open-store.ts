@@ -20,11 +20,10 @@ import type { Rng } from "../sys/rng.ts";
 import { SqliteTables } from "../sys/sqlite-tables.ts";
 import { type AssembledStore, assembleStore, type Ground } from "./assemble-store.ts";
 import { keptFilesMaxOf } from "./descriptors.ts";
+import { checkMemoryLimit, loggedKeysOfDrive, memoryBudget } from "./memory-budget.ts";
 import type { Neighbours } from "./neighbours.ts";
 import { TimeKeeper } from "./time-keeper.ts";
 
-const WRITE_BYTES_MAX = 192 * 1024 * 1024;
-const READ_BYTES_MAX = 96 * 1024 * 1024;
 const INLINE_BYTES_DEFAULT = 128 * 1024;
 /** Threads beyond one per core serve calls that wait for drives. One drive may occupy 48 of them (`native/pool.c`). */
 const THREADS_MAX = 256;
@@ -35,6 +34,8 @@ export interface Outside {
   readonly rng: Rng;
   readonly log: Log;
   readonly cores: number;
+  /** Default: there is none. */
+  readonly memoryLimitBytes?: number;
   /** Makes a path argument absolute. */
   readonly absolute: (path: string) => string;
   /** Home directory of the user who runs the process. Certificates are looked for there if no option names a folder. */
@@ -117,13 +118,17 @@ async function openOwned(
   }: Pick<OpenedStore, "codec" | "native" | "owners"> & {
     readonly neighbours: Neighbours | null;
   },
-  { clock, rng, log, absolute, work, refusesNew }: Outside,
+  { clock, rng, log, absolute, work, refusesNew, memoryLimitBytes = Number.POSITIVE_INFINITY }: Outside,
 ): Promise<OpenedStore> {
   const classes = storageClassesOf(
     layouts.map((l) => l.setSize),
     { standard: options.standardClass, reduced: options.reducedClass },
   );
-  const tables = new SqliteTables(new CachedReads(codec));
+  const drives = layouts.flatMap(({ endpoints }) => endpoints).filter((one) => neighbours?.isOwn(one) ?? true).length;
+  checkMemoryLimit(memoryLimitBytes, { drives, isClustered: neighbours !== null }, log);
+  const budget = memoryBudget(memoryLimitBytes);
+  const keysMax = loggedKeysOfDrive(budget, drives);
+  const tables = new SqliteTables(new CachedReads(codec), budget.indexCacheBytes / drives);
   const warn = (message: string): void => log.warn("drive", { message });
   const place = (endpoint: string): string => neighbours?.pathOf(endpoint) ?? absolute(endpoint);
   const keeper = new TimeKeeper({ clock, log, acceptClock: options.acceptClock });
@@ -146,7 +151,7 @@ async function openOwned(
     allowRootDrive: options.allowRootDrive,
     refusesNew,
     acceptLoss: options.acceptLoss,
-    commitLog: { ...LOG_DEFAULTS, totalBytes: options.logSizeBytes, applyAfterMs: options.applyAfterMs },
+    commitLog: { ...LOG_DEFAULTS, totalBytes: options.logSizeBytes, applyAfterMs: options.applyAfterMs, keysMax },
     index: { tables, clock, summaries: new SummaryCache(), warn },
   };
   neighbours?.answer(native, ground);
@@ -154,8 +159,10 @@ async function openOwned(
     ...classes,
     inlineBytesMax: options.inlineBlockBytes ?? INLINE_BYTES_DEFAULT,
     parityGrows: options.storageClassOptimize === "availability",
-    writeBytesMax: WRITE_BYTES_MAX,
-    readBytesMax: READ_BYTES_MAX,
+    writeBytesMax: budget.writeBytes,
+    readBytesMax: budget.readBytes,
+    gatheringBytes: budget.gatheringBytes,
+    spareBytes: budget.spareBytes,
   });
   await keeper.start();
   const close = async (): Promise<void> => {

@@ -32,6 +32,7 @@ import { connectionsMaxOf } from "./descriptors.ts";
 import { entranceOf } from "./entrance.ts";
 import { frontOf } from "./front.ts";
 import { makeInitialBuckets } from "./initial-buckets.ts";
+import { memoryBudget } from "./memory-budget.ts";
 import { metricSources } from "./metric-sources.ts";
 import { type OpenedStore, type Outside, openStore, startCodec } from "./open-store.ts";
 
@@ -45,10 +46,15 @@ async function objectContext(
 ): Promise<ObjectContext> {
   const clock = namedWaits(withSharedTurns(outside.clock), work);
   const { codec, native, resources } = store;
+  const budget = memoryBudget(outside.memoryLimitBytes);
   const means = { codec, jobs: native, rng: resources.rng, lanes: resources.digests, senders: resources.senders, kms };
   return {
     store: store.pools,
-    buckets: new BucketCatalog(store.pools, clock, store.register, { log, readsAhead: store.pools.allSets.length > 1 }),
+    buckets: new BucketCatalog(store.pools, clock, store.register, {
+      log,
+      cacheBytes: budget.bucketCacheBytes,
+      readsAhead: store.pools.allSets.length > 1,
+    }),
     codec,
     clock,
     time: store.time,
@@ -58,7 +64,7 @@ async function objectContext(
     hasTiers: await hasTiers(store.pools),
     quotas: new QuotaLedger(),
     defaultChecksum: options.defaultChecksum ? "CRC64NVME" : null,
-    transforms: newTransforms(means, options, [resources.readBlocks]),
+    transforms: newTransforms(means, options, [resources.readBlocks], budget.transforms),
   };
 }
 
@@ -109,15 +115,15 @@ export async function startServer(
     certificates,
     codec,
     returns,
-    listen: (by) =>
-      listen(options, { ...by, tls: certificates, calls: codec, sendBulk, work, slowClients, clock, log }),
+    listen: (by) => listen(options, { ...outside, ...by, tls: certificates, calls: codec, sendBulk, slowClients }),
   });
   const store = await openStore(options, endpoints, outside, { codec, native }, neighbours);
   returns.listen(() => store.returns.emit());
   const objects = await objectContext(options, store, kms, { ...outside, work });
   await makeInitialBuckets(objects, options.initialBuckets, log);
   const { pools, register } = store;
-  const identities = await openIdentities({ pools, register, codec, clock, rng, log, kms, options });
+  const { derivations } = memoryBudget(given.memoryLimitBytes);
+  const identities = await openIdentities({ pools, register, codec, clock, rng, log, kms, options, derivations });
 
   const care = new Care({ store, settings: options, clock, clockOf: (job) => namedWaits(clock, work, job), log });
   const sources = metricSources(store, care, neighbours, counted);
@@ -163,7 +169,7 @@ function listen(
     HttpServerOptions,
     "tls" | "calls" | "sendBulk" | "clientAuthorities" | "handlerAt" | "work" | "slowClients" | "upgrade"
   > &
-    Pick<Outside, "clock" | "log">,
+    Pick<Outside, "clock" | "log" | "memoryLimitBytes">,
 ): RunningServer {
   return startHttpServer({
     host: options.address.host,
@@ -173,6 +179,7 @@ function listen(
     sendBulk: by.sendBulk,
     clientAuthorities: by.clientAuthorities,
     headerBytesMax: HEADER_BYTES_MAX,
+    heldBytesMax: memoryBudget(by.memoryLimitBytes).heldBytes,
     bodyIdleMs: options.bodyIdleMs,
     headerMs: options.headerMs,
     idleMs: options.idleMs,

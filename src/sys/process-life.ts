@@ -63,9 +63,26 @@ export const ENGINE_OPTIONS = {
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "2000",
 };
 
+/** Below this memory limit the engine is tuned for memory instead of processor time. */
+const TIGHT_BYTES = 1024 * 1024 * 1024;
+
+/**
+ * Buffers of finished requests stay until the next collection, and their pages until the allocator purges them. Both
+ * grow with the rate of requests, so a tight limit makes both come sooner (ADR 0071). The engine derives the size at
+ * which it collects from the size of the machine's memory.
+ */
+function tightOptions(limitBytes: number): Record<string, string> {
+  return {
+    BUN_JSC_forceRAMSize: String(Math.floor(limitBytes / 4)),
+    MIMALLOC_PURGE_DELAY: "100",
+    MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "100",
+  };
+}
+
 /** Restarts the process with the engine's options. An option that is set already keeps its value. */
-export function withEngineOptions(program: Program): void {
-  const unset = Object.entries(ENGINE_OPTIONS).filter(([name]) => program.env[name] === undefined);
+export function withEngineOptions(program: Program, memoryLimitBytes: number): void {
+  const options = { ...ENGINE_OPTIONS, ...(memoryLimitBytes < TIGHT_BYTES ? tightOptions(memoryLimitBytes) : {}) };
+  const unset = Object.entries(options).filter(([name]) => program.env[name] === undefined);
   if (unset.length > 0) replaceProcess(program, { ...program.env, ...Object.fromEntries(unset) });
 }
 

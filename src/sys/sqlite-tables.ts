@@ -43,11 +43,14 @@ interface Waiting {
 }
 
 export class SqliteTables implements Tables {
+  /** The page cache of each table. */
+  private readonly cacheKib: number;
   private readonly writers = new Map<string, TableWriter>();
   private readonly cached: CachedReads | null;
 
   /** Without `cached`, reads block the thread until the drive answers. `cached` has an effect on Linux only. */
-  constructor(cached: CachedReads | null = null) {
+  constructor(cached: CachedReads | null = null, cacheBytes = Number.POSITIVE_INFINITY) {
+    this.cacheKib = Math.min(CACHE_KIB, Math.ceil(cacheBytes / 1024));
     this.cached = process.platform === "linux" ? cached : null;
     if (this.cached === null) return;
     const any = new Database(":memory:");
@@ -77,7 +80,7 @@ export class SqliteTables implements Tables {
     const { result } = await writer.ask({ op: "open", path, fresh });
     if (result === "absent" || result === "damaged") return result;
     try {
-      return new SqliteTable(path, writer, this.cached);
+      return new SqliteTable(path, writer, this.cached, this.cacheKib);
     } catch (error) {
       await writer.ask({ op: "close" });
       if (meansDamage(error)) return "damaged";
@@ -116,7 +119,8 @@ class TableWriter {
   }
 
   private begin(): Worker {
-    const worker = new Worker(WORKER.href, { ref: false });
+    // Without `smol` the heap of each worker gathers tens of megabytes of garbage before its first collection.
+    const worker = new Worker(WORKER.href, { ref: false, smol: true });
     worker.onmessage = ({ data }: { data: Reply }): void => {
       const waiting = this.waiting.get(data.id);
       this.waiting.delete(data.id);
@@ -148,9 +152,10 @@ class SqliteTable implements OrderedTable {
     private readonly path: string,
     private readonly writer: TableWriter,
     private readonly cached: CachedReads | null,
+    cacheKib: number,
   ) {
     this.db = openDatabase(path, "read", cached?.layer);
-    this.db.run(`pragma cache_size = -${CACHE_KIB}`);
+    this.db.run(`pragma cache_size = -${cacheKib}`);
     this.begin = this.db.prepare("begin");
     this.commit = this.db.prepare("commit");
     const prepared = (

@@ -21,12 +21,12 @@ type FirstPage = () => Promise<ListPage>;
 /** The most versions that are counted one by one: a page, because writes to a bucket with a quota wait for it. */
 const COUNTED_MAX = 1000;
 /** Buckets that one call to a drive sums up. That blocks its thread for a millisecond or two. */
-const SUMMED_AT_ONCE = 250;
+export const SUMMED_AT_ONCE = 250;
 /** Up to so many buckets are asked one by one for a total, which is exact also while drives differ. */
 const SINGLY_MAX = 32;
 const ASKED_AT_ONCE = 16;
 
-type Usages = Pick<Store, "listBuckets" | "usage"> & { readonly allSets: readonly ErasureSet[] };
+type Usages = Pick<Store, "usage"> & { readonly allSets: readonly ErasureSet[] };
 
 /**
  * The usage of a bucket; null = some set has too few drives with a complete index. `page`: null = never count key by
@@ -162,6 +162,6 @@ export async function bucketNames(pools: Pick<Store, "listBuckets">): Promise<re
 }
 
 /** The usage of every bucket for which it is known. Empty while the drives cannot list the buckets. */
-export async function usageOfBuckets(pools: Usages): Promise<BucketUsageFacts[]> {
+export async function usageOfBuckets(pools: Usages & Pick<Store, "listBuckets">): Promise<BucketUsageFacts[]> {
   return (await usageOfEach(pools, (await bucketNames(pools)) ?? [])).buckets;
 }

@@ -14,10 +14,8 @@ import type { Rng } from "../../sys/rng.ts";
 import { KnownEtags } from "./known-etag.ts";
 import { KnownMembers } from "./zip-members.ts";
 
-const READ_BYTES = 64 * 1024 * 1024;
-const WRITE_BYTES = 128 * 1024 * 1024;
-/** The eighth that one user leaves to others holds a stream of any format. */
-const UNPACK_BYTES = 72 * 1024 * 1024;
+/** The sizes of the pools in bytes. The eighth of `unpackBytes` that one user leaves holds a stream of any format. */
+const POOL_SIZES = { readBytes: 64 * 1024 * 1024, writeBytes: 128 * 1024 * 1024, unpackBytes: 72 * 1024 * 1024 };
 
 export interface CompressionRules {
   /** Extensions with their dot, in any case. If `types` is empty, too, all objects are compressed. */
@@ -68,14 +66,15 @@ export function newTransforms(
   means: Pick<Transforms, "codec" | "jobs" | "rng" | "lanes" | "kms" | "senders">,
   options: TransformOptions,
   shardBlocks: readonly BlockPool[] = [],
+  sizes: Readonly<typeof POOL_SIZES> = POOL_SIZES,
 ): Transforms {
   const compression = {
     extensions: options.compressionExtensions,
     types: options.compressionTypes,
     encrypted: options.compressionEncrypted,
   };
-  const readBlocks = new BlockPool(READ_BYTES);
-  const writeBlocks = new BlockPool(WRITE_BYTES);
+  const readBlocks = new BlockPool(sizes.readBytes);
+  const writeBlocks = new BlockPool(sizes.writeBytes);
   return {
     ...means,
     etags: new KnownEtags(),
@@ -84,7 +83,7 @@ export function newTransforms(
     reads: new MemoryPressure([readBlocks, ...shardBlocks]),
     writeBlocks,
     senders: means.senders.beside([writeBlocks]),
-    unpackBlocks: new BlockPool(UNPACK_BYTES),
+    unpackBlocks: new BlockPool(sizes.unpackBytes),
     encryptAll: options.kmsAutoEncryption,
     compression: options.compressionEnable ? compression : null,
   };

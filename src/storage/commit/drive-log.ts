@@ -37,6 +37,8 @@ export interface LogOptions extends LogSize {
    * the drive is idle.
    */
   readonly applyAfterMs?: number;
+  /** The log counts as full when it holds so many keys, each of which takes memory. Default: only its bytes count. */
+  readonly keysMax?: number;
 }
 /** The defaults for each drive. */
 export const LOG_DEFAULTS: LogOptions = {
@@ -91,6 +93,7 @@ export class DriveLog {
       nextSequence: end.sequence + 1,
       mark,
       hurry: () => this.apply.hurry(),
+      keysFraction: () => overlay.settledSize / (options.size.keysMax ?? Number.POSITIVE_INFINITY),
     });
     this.log = log;
     this.apply = new ApplyLog({
@@ -297,7 +300,7 @@ async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>
     noteFile,
     segments,
     overlay,
-    memory: new KeyMemory(note.floor),
+    memory: new KeyMemory(note.floor, options.size.keysMax),
     images,
     damage,
     isKnown: found !== null,

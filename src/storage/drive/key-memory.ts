@@ -8,6 +8,8 @@ import { Generations } from "../../core/generations.ts";
 import type { Stamp } from "./drive.ts";
 
 const REMEMBERED_MAX = 2 * 16_384;
+/** Half of it must exceed the writes in flight, or the floor would refuse them. */
+const REMEMBERED_MIN = 4096;
 const ACCEPTED_MAX = 16;
 
 export interface Memory {
@@ -31,13 +33,17 @@ export function hasAccepted({ stamp, earlier }: Memory, accepted: Stamp): boolea
 }
 
 export class KeyMemory {
-  private readonly keys = new Generations<Memory>(REMEMBERED_MAX, (forgotten) => {
-    for (const { promised, last } of forgotten.values()) this.floor = later(this.floor, later(promised, last));
-  });
+  private readonly keys: Generations<Memory>;
   /** The highest stamp that any key promised or accepted. It is the floor after a restart. */
   highest: Stamp;
 
-  constructor(private floor: Stamp) {
+  constructor(
+    private floor: Stamp,
+    keysMax = REMEMBERED_MAX,
+  ) {
+    this.keys = new Generations<Memory>(Math.min(Math.max(keysMax, REMEMBERED_MIN), REMEMBERED_MAX), (forgotten) => {
+      for (const { promised, last } of forgotten.values()) this.floor = later(this.floor, later(promised, last));
+    });
     this.highest = floor;
   }
 

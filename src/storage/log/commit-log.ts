@@ -75,6 +75,8 @@ export interface CommitLogOptions {
   readonly mark: number;
   /** Called when the log needs space to go on. */
   readonly hurry: () => void;
+  /** How much of the memory for the keys of the log is used, from 0 to 1. */
+  readonly keysFraction?: () => number;
 }
 
 const NOTHING = (): void => undefined;
@@ -124,7 +126,8 @@ export class CommitLog {
     return this.options.segments.bytesUpTo(sequence);
   }
   get usedFraction(): number {
-    return this.options.segments.usedBytes / this.options.segments.totalBytes;
+    const { segments, keysFraction } = this.options;
+    return Math.max(segments.usedBytes / segments.totalBytes, Math.min(1, keysFraction?.() ?? 0));
   }
   get size(): { readonly usedBytes: number; readonly totalBytes: number } {
     const { usedBytes, totalBytes } = this.options.segments;

@@ -215,6 +215,7 @@ describe("values", () => {
       drainTimeoutMs: 30_000,
       driveWaitMs: null,
       logSizeBytes: 134_217_728,
+      memoryLimitBytes: null,
       applyAfterMs: 60_000,
       dryRun: false,
       rootIsDefault: true,
@@ -266,6 +267,8 @@ describe("values", () => {
   });
 
   test("the size of the commit logs", () => {
+    expect(serverOptions(["--memlimit", "512Mi"]).memoryLimitBytes).toBe(2 ** 29);
+    expect(serverOptions([], { MINIO_MEMLIMIT: "1.5G" }).memoryLimitBytes).toBe(1_500_000_000);
     expect(serverOptions(["--log-size", "1GiB"]).logSizeBytes).toBe(2 ** 30);
     expect(serverOptions([], { SHERD_LOG_SIZE: "100MB" }).logSizeBytes).toBe(100_000_000);
   });

@@ -1,0 +1,61 @@
+/**
+ * Divides a memory limit among the pools and caches of a node (ADR 0071). Each gets a share of the limit, up to the
+ * size that it has without one. Work that finds its pool empty waits.
+ */
+import type { Log } from "../observe/log.ts";
+
+const MIB = 1024 * 1024;
+/** The least limit: for a node with up to four drives, for each further drive, and for a node of a cluster on top. */
+const LEAST = { node: 256 * MIB, drives: 4, furtherDrive: 8 * MIB, cluster: 128 * MIB };
+/** What a key costs on one drive while the commit log has it, with its share of the garbage collector's headroom. */
+const KEY_BYTES = 2048;
+const KEYS_MIN = 1024;
+
+export interface MemoryBudget {
+  /** Blocks of shards that are being written and read. */
+  readonly writeBytes: number;
+  readonly readBytes: number;
+  /** Blocks for encryption, compression and archives. */
+  readonly transforms: { readonly readBytes: number; readonly writeBytes: number; readonly unpackBytes: number };
+  /** Bodies of slow clients. */
+  readonly gatheringBytes: number;
+  readonly spareBytes: number;
+  /** See HELD_BYTES_MAX in sys/http.ts. */
+  readonly heldBytes: { readonly signed: number; readonly unsigned: number; readonly unread: number };
+  readonly bucketCacheBytes: number;
+  /** For all drives together: the page cache of their key indexes, and the keys that only their commit logs have. */
+  readonly indexCacheBytes: number;
+  readonly loggedKeys: number;
+  /** Key derivations for the admin API that run at once. Each takes 64 MiB. */
+  readonly derivations: number;
+}
+
+export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudget {
+  const limit = Math.max(limitBytes, LEAST.node);
+  const share = (parts: number, mostMib: number): number => Math.min(Math.floor(limit / parts / MIB), mostMib) * MIB;
+  return {
+    writeBytes: share(8, 192),
+    readBytes: share(16, 96),
+    transforms: { readBytes: share(32, 64), writeBytes: share(16, 128), unpackBytes: share(16, 72) },
+    gatheringBytes: share(32, 128),
+    spareBytes: share(32, 32),
+    heldBytes: { signed: share(4, 1024), unsigned: share(16, 256), unread: share(8, 256) },
+    bucketCacheBytes: share(8, 128),
+    indexCacheBytes: limit / 64,
+    loggedKeys: limit / 8 / KEY_BYTES,
+    derivations: limit < 1024 * MIB ? 1 : 2,
+  };
+}
+
+/** The keys that the commit log of one drive may hold in memory. */
+export function loggedKeysOfDrive({ loggedKeys }: MemoryBudget, drives: number): number {
+  return Math.max(KEYS_MIN, Math.floor(loggedKeys / drives));
+}
+
+/** Warns if the limit is below what a node with so many drives of its own needs. */
+export function checkMemoryLimit(limitBytes: number, node: { drives: number; isClustered: boolean }, log: Log): void {
+  const further = Math.max(0, node.drives - LEAST.drives) * LEAST.furtherDrive;
+  const leastBytes = LEAST.node + further + (node.isClustered ? LEAST.cluster : 0);
+  if (limitBytes < leastBytes)
+    log.warn("the memory limit is too low", { limitMiB: Math.floor(limitBytes / MIB), leastMiB: leastBytes / MIB });
+}
