@@ -1,4 +1,4 @@
-/** Pages of uploads, from a store that has many more of them than a page and gives those of a key twice, in any order. */
+/** Pages of uploads, from a store that has many more of them than a page, each in two pools. */
 import { expect, test } from "bun:test";
 import type { UploadState } from "../../../src/erasure/read/store.ts";
 import type { ObjectContext } from "../../../src/object/context/context.ts";
