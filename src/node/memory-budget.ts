@@ -39,7 +39,7 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
     transforms: { readBytes: share(32, 64), writeBytes: share(16, 128), unpackBytes: share(16, 72) },
     gatheringBytes: share(32, 128),
     spareBytes: share(32, 32),
-    heldBytes: { signed: share(4, 1024), unsigned: share(16, 256), unread: share(8, 256) },
+    heldBytes: { signed: share(4, 2048), unsigned: share(4, 256), unread: share(8, 256) },
     bucketCacheBytes: share(8, 128),
     indexCacheBytes: limit / 64,
     loggedKeys: limit / 8 / KEY_BYTES,

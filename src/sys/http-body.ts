@@ -83,6 +83,7 @@ export class RequestBody implements ByteSource {
     this.waitsToBeAsked = false;
     if (this.lent !== null) freeReceived(this.lent);
     this.lent = null;
+    if (!this.isSmall) this.carrier.inbox.lend(0);
     for (;;) {
       this.rules.work?.enter(this.operation); // the work that follows belongs to the operation
       if (this.isUnwanted) throw new HttpError("ClientGone", "the body was refused");
@@ -91,7 +92,9 @@ export class RequestBody implements ByteSource {
       const waiting = this.pay("body") ?? this.more();
       if (waiting !== null) await waiting;
       else this.lent = this.take();
-      if (this.lent !== null) return this.lent;
+      if (this.lent === null) continue;
+      if (!this.isSmall) this.carrier.inbox.lend(this.lent.length);
+      return this.lent;
     }
   }
 

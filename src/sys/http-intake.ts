@@ -58,6 +58,8 @@ export class Inbox {
   private headBytes = 0;
   /** Bytes of the request that are kept elsewhere. */
   private keptBytes = 0;
+  /** Bytes of the piece that the reader of the body has. It keeps them while it waits for a block. */
+  private lentBytes = 0;
   private countedBytes = 0;
   /** Who signed the request that is under way, or "". */
   private user = "";
@@ -99,6 +101,7 @@ export class Inbox {
     this.pieces = [];
     this.bytes = 0;
     this.headBytes = 0;
+    this.lentBytes = 0;
     this.keep(0);
     return pieces;
   }
@@ -109,16 +112,22 @@ export class Inbox {
     this.count();
   }
 
+  lend(bytes: number): void {
+    this.lentBytes = this.isGone ? 0 : bytes;
+    this.count();
+  }
+
   /** Names the user whose share the inbox counts against. "" is the client's address. */
   signedBy(user: string): void {
     this.book(0);
+    this.lentBytes = 0;
     this.user = user;
     this.count();
   }
 
   /** A piece keeps all of its memory until its last byte is read. */
   private count(): void {
-    const bytes = this.bytes + (this.first?.byteOffset ?? 0) + this.headBytes + this.keptBytes;
+    const bytes = this.bytes + (this.first?.byteOffset ?? 0) + this.headBytes + this.keptBytes + this.lentBytes;
     this.book(bytes < COUNTED_BYTES_MIN ? 0 : bytes);
   }
 

@@ -42,7 +42,7 @@ const SENDING: Adaptation = {
  * What all connections together may hold: received bytes that were not read yet or that a handler keeps, of signed
  * requests and of others, and whole responses that their clients have not read.
  */
-export const HELD_BYTES_MAX = { signed: 1024 * 1024 * 1024, unsigned: 256 * 1024 * 1024, unread: 256 * 1024 * 1024 };
+export const HELD_BYTES_MAX = { signed: 2048 * 1024 * 1024, unsigned: 256 * 1024 * 1024, unread: 256 * 1024 * 1024 };
 /** A client whose body was refused may pause for so long before its connection is closed. */
 const UNWANTED_IDLE_MS = 5_000;
 /**
@@ -128,7 +128,7 @@ export interface HttpServerOptions extends ListenerOptions {
   readonly headerMs: number;
   /** A connection without a request is closed after so long. */
   readonly idleMs: number;
-  /** Default: HELD_BYTES_MAX. */
+  /** Lowers HELD_BYTES_MAX. */
   readonly heldBytesMax?: Partial<typeof HELD_BYTES_MAX>;
   /** Proxies whose headers name the client. Default: none. */
   readonly trustedProxies?: readonly IpRange[];
@@ -184,7 +184,8 @@ export function startHttpServer(options: HttpServerOptions): RunningServer {
 }
 
 function servingOptions(options: HttpServerOptions): ServingOptions {
-  const held = { ...HELD_BYTES_MAX, ...options.heldBytesMax };
+  const held = (kind: keyof typeof HELD_BYTES_MAX): number =>
+    Math.min(HELD_BYTES_MAX[kind], options.heldBytesMax?.[kind] ?? Number.POSITIVE_INFINITY);
   const watch = (ms: number): DeadlineWatch => new DeadlineWatch((after, run) => setTimeout(run, after).unref(), ms);
   return {
     ...options,
@@ -201,13 +202,13 @@ function servingOptions(options: HttpServerOptions): ServingOptions {
     stalled: watch(options.bodyIdleMs * STALLED),
     intake: {
       budget: new TurnBudget(COST.turn),
-      signed: new MemoryShares(held.signed),
-      unsigned: new MemoryShares(held.unsigned),
+      signed: new MemoryShares(held("signed")),
+      unsigned: new MemoryShares(held("unsigned")),
     },
     arrivals: new TurnQueue(ARRIVALS),
     answers: new TurnQueue(ANSWERS),
     sending: new TurnBudget(SENT_BYTES_MAX, SENDING),
-    unread: new MemoryShares(held.unread),
+    unread: new MemoryShares(held("unread")),
     standardHeaders: new StandardHeaders(options.idleMs),
   };
 }

@@ -155,6 +155,18 @@ test("a young change stays in the log until it is old enough", async () => {
   expect(drive.logStats().waiting).toBe(0);
 });
 
+test("a log with too many keys for its memory applies them, whatever their age and size", async () => {
+  const clock = new SimulatedClock();
+  const log = { ...SMALL_LOG, segmentBytes: 65_536, totalBytes: 262_144, applyAfterMs: 60_000, keysMax: 16 };
+  const { drive } = await opened({ clock, log });
+  for (let i = 0; i < 40; i++) {
+    await write(drive, `key-${i}`, BigInt(10 + i), "x");
+    await clock.advance(50);
+    expect(drive.logStats().waiting).toBeLessThanOrEqual(16);
+  }
+  expect(await tagAt(drive, "key-0")).toBe("x");
+});
+
 test("a full log applies its segments whatever their age", async () => {
   const clock = new SimulatedClock();
   const { drive, disk } = await opened({ clock, log: { ...SMALL_LOG, applyAfterMs: 60_000 } });
