@@ -49,6 +49,11 @@ export interface OpenedIdentities {
   readonly providers: StsProviders;
   readonly config: ConfigStore;
   readonly envelope: PasswordEnvelope;
+  /**
+   * Resolves if the server started while a set was lost, and the set has come back with the configuration of identity
+   * providers. Only a restart brings them into use.
+   */
+  readonly wantsRestart: Promise<"restart">;
   /** Returns the secret key of a user who may read the metrics. */
   metricsSecretOf(accessKey: string): string | undefined;
 }
@@ -69,11 +74,20 @@ export async function openIdentities(parts: IdentitiesOptions): Promise<OpenedId
   const providers = await openProviders(config, clock, log);
   const iam = new IamStore({ documents, register, root, clock, rng, log, roles: providers.openId.roles });
   await iam.start();
+  const wantsRestart = new Promise<"restart">((resolve, reject) => {
+    const check = async (): Promise<void> => {
+      if (hasNone(await openProviders(config, clock, log))) return;
+      log.info("restarting for the identity providers");
+      resolve("restart");
+    };
+    if (hasNone(providers)) iam.firstRead?.then(check).catch(reject);
+  });
   return {
     iam,
     providers,
     config,
     envelope,
+    wantsRestart,
     metricsSecretOf(accessKey) {
       const found = accessKey === rootUser || iam.isLoaded ? iam.find(accessKey) : null;
       if (found === null || found.sessionToken !== null) return undefined;
@@ -81,6 +95,10 @@ export async function openIdentities(parts: IdentitiesOptions): Promise<OpenedId
       return mayDo(found.principal, { action: "admin:Prometheus", resource: "", values }) ? found.secretKey : undefined;
     },
   };
+}
+
+function hasNone({ openId, ldap, certificates }: StsProviders): boolean {
+  return openId.isEmpty && ldap === null && !certificates;
 }
 
 /** Opens the configured identity providers. If their configuration cannot be read, there are none until a restart. */

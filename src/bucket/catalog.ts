@@ -100,7 +100,7 @@ export class UnreadableBucket extends QuorumError {
     const isQuorum = cause instanceof QuorumError;
     const message = `the settings of the bucket ${bucket} cannot be read: ${cause.message}`;
     super("ReadQuorum", message, { drives: isQuorum ? cause.detail["drives"] : undefined });
-    this.isDamaged = !isQuorum || isOfDamage(cause);
+    this.isDamaged = !isQuorum || isOfDamage(cause) || cause.code === "ShardsLost";
   }
 }
 

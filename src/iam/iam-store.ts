@@ -70,6 +70,7 @@ export class IamStore implements Identities, IamWriter {
   private current = new IamState();
   private principals: Principals;
   private loaded = false;
+  private readonly firstLoad = Promise.withResolvers<void>();
   private why = "the identities have not been read yet";
   private readonly locks = processLocks();
   /** Counts the times that changes of other nodes were missed. A reload that began before one does not count. */
@@ -114,6 +115,10 @@ export class IamStore implements Identities, IamWriter {
   get state(): IamState {
     if (!this.loaded) throw this.notLoaded();
     return this.current;
+  }
+  /** Resolves when the identities have been read for the first time. Null: they are in memory now. */
+  get firstRead(): Promise<void> | null {
+    return this.loaded ? null : this.firstLoad.promise;
   }
   get known(): Principals {
     return this.principals;
@@ -195,6 +200,7 @@ export class IamStore implements Identities, IamWriter {
     this.current = state;
     this.principals = this.principalsOf(state);
     this.loaded = true;
+    this.firstLoad.resolve();
     return true;
   }
 

@@ -22,6 +22,8 @@ const LOOK_MS = { format: 250, drives: 50 } as const;
 const TOLD_MS = 2_000;
 /** Nodes that are there and still start are waited for so long when a read quorum is there without them. */
 const GRACE_MS = 5_000;
+/** A set without a read quorum is waited for so long if another set of its pool has one (ADR 0070). */
+const LOST_SET_MS = 30_000;
 
 export interface NeighboursOptions extends ClusterOptions {
   readonly layouts: readonly PoolLayout[];
@@ -152,6 +154,7 @@ export class Neighbours implements OtherNodes, NodesSeen {
     this.cluster.belongsTo(deploymentId);
     this.cluster.serve(own);
     let readableMs: number | null = null;
+    let partlyReadableMs: number | null = null;
     for (;;) {
       const lacking = sets.find((set) => !setHealth(set).readable);
       if (lacking === undefined) {
@@ -160,7 +163,11 @@ export class Neighbours implements OtherNodes, NodesSeen {
         const knowsTime = this.cluster.time.isKnown || !this.cluster.others.some(({ isConnected }) => isConnected);
         const isEnough = isWhole || (sets.every((set) => setHealth(set).writable) && !this.someStart());
         if ((knowsTime && isEnough) || clock.elapsedMs() - readableMs > GRACE_MS) return;
-      } else this.tell(whatIsAway(lacking));
+      } else {
+        this.tell(whatIsAway(lacking));
+        if (sets.some((set) => setHealth(set).readable)) partlyReadableMs ??= clock.elapsedMs();
+        if (partlyReadableMs !== null && clock.elapsedMs() - partlyReadableMs > LOST_SET_MS) return;
+      }
       await this.unlessStopped(clock.sleep(LOOK_MS.drives));
     }
   }

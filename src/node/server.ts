@@ -143,7 +143,12 @@ export async function startServer(
 
   return {
     url: `${scheme}://${reachableHost(options.address)}:${http.port}`,
-    asked: Promise.race([asked.promise, driveTaken(store, log), neighbours?.mistaken ?? asked.promise]),
+    asked: Promise.race([
+      asked.promise,
+      identities.wantsRestart,
+      driveTaken(store, log),
+      neighbours?.mistaken ?? asked.promise,
+    ]),
     lookAtCertificates: () => watch?.lookNow(),
     async stop() {
       const finished = await http.stop(options.drainTimeoutMs);

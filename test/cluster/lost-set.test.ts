@@ -1,6 +1,15 @@
 /** A lost set, or a bucket with damaged settings, takes nothing else along. Settings are never guessed (ADR 0070). */
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, truncateSync } from "node:fs";
+import {
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { S3Client } from "./s3-client.ts";
@@ -69,7 +78,7 @@ test("a bucket with damaged settings is listed, read and deleted by root, and ke
   const force = { headers: { "x-minio-force-delete": "true" } };
   {
     await using server = await ServerProcess.start({ cwd, flags: FLAGS });
-    for (const bucket of ["healthy", "plain"]) await server.client.put(`/${bucket}`, "");
+    for (const bucket of ["healthy", "plain", "rotten"]) await server.client.put(`/${bucket}`, "");
     await server.client.call("PUT", "/plain", { query: "policy=", body: publicPolicy("plain") });
     await server.client.put("/plain/key", "content");
     await server.client.put("/locked", "", { "x-amz-bucket-object-lock-enabled": "true" });
@@ -84,11 +93,18 @@ test("a bucket with damaged settings is listed, read and deleted by root, and ke
   for (const bucket of ["plain", "locked"])
     for (const drive of ["d1", "d2", "d3"]) {
       const file = join(cwd, drive, ".minio.sys/buckets", bucket, ".metadata.bin/xl.meta");
-      truncateSync(file, Math.min(40, readFileSync(file).length));
+      truncateSync(file, 40);
     }
+  for (const drive of ["d1", "d2", "d3"]) {
+    const file = join(cwd, drive, ".minio.sys/buckets/rotten/.metadata.bin/xl.meta");
+    writeFileSync(file, readFileSync(file).fill(0x55, statSync(file).size - 8)); // the end of the inline shard
+  }
   await using server = await ServerProcess.start({ cwd, flags: FLAGS });
   const { client } = server;
-  expect(await listedBuckets(client)).toEqual(["healthy", "locked", "plain"]);
+  expect(await listedBuckets(client)).toEqual(["healthy", "locked", "plain", "rotten"]);
+  expect((await client.put("/rotten/key", "other")).status).toBe(503);
+  expect((await client.delete("/rotten")).status).toBe(204);
+  expect((await client.get("/rotten")).code).toBe("NoSuchBucket");
   for (const call of ["accountinfo", "info", "export-bucket-metadata"]) {
     const headers = { "x-amz-content-sha256": new Bun.CryptoHasher("sha256").digest("hex") };
     expect((await client.call("GET", `/minio/admin/v3/${call}`, { headers })).status).toBe(200);

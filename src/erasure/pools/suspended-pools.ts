@@ -15,20 +15,25 @@ export interface KnownPools {
 
 /**
  * Reads pool.bin. `each`: the formatted pools, one by one. `isAlone`: the command line names a single pool. Throws
- * QuorumError if it names several and a pool cannot read the file.
+ * QuorumError if it names several, a pool cannot read the file, and no other pool has it.
  */
 export async function knownPools(
   each: readonly Pools[],
   { isAlone, log }: { readonly isAlone: boolean; readonly log: Log },
 ): Promise<KnownPools> {
   const found: (Uint8Array | null)[] = [];
-  try {
-    for (const pool of each) found.push(await pool.readDocument(POOL_META_PATH));
-  } catch (error) {
-    // A single pool cannot be drained, and its objects can still be read with as many drives gone as there is parity.
-    if (!(error instanceof QuorumError) || !isAlone) throw error;
-    log.warn("pool.bin cannot be read", { message: error.message });
-    return { pools: [], isEverywhere: true };
+  let failure: QuorumError | null = null;
+  for (const pool of each)
+    try {
+      found.push(await pool.readDocument(POOL_META_PATH));
+    } catch (error) {
+      if (!(error instanceof QuorumError)) throw error;
+      failure = error;
+    }
+  if (failure !== null) {
+    // A single pool cannot be drained. Of several, each has a copy, so a lost set of one need not stop the start.
+    if (!isAlone && found.every((one) => one === null)) throw failure;
+    log.warn("pool.bin cannot be read", { message: failure.message });
   }
   const bytes = found.find((one) => one !== null) ?? null;
   return { pools: bytes === null ? [] : decodePoolMeta(bytes), isEverywhere: !found.includes(null) };
