@@ -115,6 +115,7 @@ function outsideOf({ options, name }: Extract<Command, { options: ServerOptions 
     memoryLimitBytes: memoryLimitOf(options),
     absolute: (path) => resolve(path),
     homeFolder: homeFolder(),
+    systemTrust: { file: process.env["SSL_CERT_FILE"], folders: process.env["SSL_CERT_DIR"] },
     owner: { ...processName(), command: name },
     refusesNew: name !== "server",
     driveWaitMs: options.driveWaitMs ?? driveWaitMs(name, options.drainTimeoutMs),

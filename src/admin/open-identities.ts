@@ -20,6 +20,7 @@ import type { Clock } from "../sys/clock.ts";
 import { fetchJson } from "../sys/fetch-json.ts";
 import { ldapDirectory } from "../sys/ldap-directory.ts";
 import type { Rng } from "../sys/rng.ts";
+import type { TrustStore } from "../sys/trust-store.ts";
 import { mayDo } from "./call.ts";
 import { ConfigStore } from "./config-store.ts";
 import { DEFAULT_TARGET } from "./config-table.ts";
@@ -37,6 +38,7 @@ export interface IdentitiesOptions {
   readonly kms: Kms | null;
   /** Key derivations that run at once. */
   readonly derivations?: number;
+  readonly trust: TrustStore;
   readonly options: {
     readonly rootUser: string;
     readonly rootPassword: string;
@@ -71,12 +73,12 @@ export async function openIdentities(parts: IdentitiesOptions): Promise<OpenedId
     parityMax: Math.min(...pools.allSets.map((set) => set.drives.length >> 1)),
   });
   const root = { accessKey: rootUser, secretKey: rootPassword };
-  const providers = await openProviders(config, clock, log);
+  const providers = await openProviders(config, parts);
   const iam = new IamStore({ documents, register, root, clock, rng, log, roles: providers.openId.roles });
   await iam.start();
   const wantsRestart = new Promise<"restart">((resolve, reject) => {
     const check = async (): Promise<void> => {
-      if (hasNone(await openProviders(config, clock, log))) return;
+      if (hasNone(await openProviders(config, parts))) return;
       log.info("restarting for the identity providers");
       resolve("restart");
     };
@@ -102,8 +104,8 @@ function hasNone({ openId, ldap, certificates }: StsProviders): boolean {
 }
 
 /** Opens the configured identity providers. If their configuration cannot be read, there are none until a restart. */
-async function openProviders(config: ConfigStore, clock: Clock, log: Log): Promise<StsProviders> {
-  const fetcher = fetchJson({ timeoutMs: PROVIDER_MS, bytesMax: PROVIDER_BYTES_MAX });
+async function openProviders(config: ConfigStore, { clock, log, trust }: IdentitiesOptions): Promise<StsProviders> {
+  const fetcher = fetchJson({ timeoutMs: PROVIDER_MS, bytesMax: PROVIDER_BYTES_MAX }, trust);
   try {
     const openId = [...(await config.effective("identity_openid"))].map(([name, values]) => openIdConfig(name, values));
     const configs = openId.filter((one) => one !== null);
@@ -111,7 +113,7 @@ async function openProviders(config: ConfigStore, clock: Clock, log: Log): Promi
     const tls = (await config.effective("identity_tls")).get(DEFAULT_TARGET);
     return {
       openId: new OpenIdProviders(configs, fetcher, clock),
-      ldap: ldap === null ? null : ldapDirectory(ldap),
+      ldap: ldap === null ? null : ldapDirectory(ldap, trust),
       certificates: tls?.get("enable") === "on",
     };
   } catch (error) {

@@ -12,6 +12,7 @@ import type { FoundDrive } from "../sys/drive-facts.ts";
 import { processOwner } from "../sys/file-errors.ts";
 import { openDrivesText, shortPaths } from "../sys/open-folders.ts";
 import type { Rng } from "../sys/rng.ts";
+import type { TrustStore } from "../sys/trust-store.ts";
 import { adviseTakeover } from "./takeover-advice.ts";
 
 export interface PlannedPool {
@@ -25,6 +26,7 @@ export interface PlannedPool {
 export interface PlanMeans {
   readonly codec: Codec;
   readonly rng: Rng;
+  readonly trust: TrustStore;
   readonly files: DriveFiles;
   readonly look: (path: string) => FoundDrive;
   /** Returns why a start would not format these unformatted drives, or null if it would. */
@@ -54,9 +56,9 @@ export async function planAdvice(pools: readonly PlannedPool[], means: PlanMeans
   const refused = isNew ? await means.whyNotFormatted(found.map(({ path }) => path)) : null;
   if (refused !== null) obstacles.push(refused);
   if (obstacles.length > 0 || isNew) return advice(notes, obstacles, isNew);
-  const { codec, rng, files, options, onProgress = () => undefined } = means;
+  const { codec, rng, trust, files, options, onProgress = () => undefined } = means;
   const { rootUser, rootPassword } = options;
-  const kms = await openKms(options, { codec, rng });
+  const kms = await openKms(options, { codec, rng, trust });
   const seal = new ConfigSeal({ codec, rng, kms, envelope: new PasswordEnvelope(codec, rng), rootUser, rootPassword });
   const sets = pools.flatMap(({ drives, setSize }) =>
     Array.from({ length: drives.length / setSize }, (_, i) => drives.slice(i * setSize, (i + 1) * setSize)),

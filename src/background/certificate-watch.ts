@@ -5,6 +5,7 @@
 import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
 import { CertificateError, CertificateFolder, type CertificatePair } from "../sys/tls.ts";
+import { type SystemTrust, TrustStore } from "../sys/trust-store.ts";
 
 const LOOK_EVERY_MS = 5000;
 
@@ -12,7 +13,7 @@ export interface CertificateWatchOptions {
   readonly folder: CertificateFolder;
   readonly clock: Clock;
   readonly log: Log;
-  /** Called after at least one certificate was renewed. */
+  /** Called after at least one certificate was renewed, or the authorities have changed. */
   readonly renewed: () => void;
   readonly everyMs?: number;
 }
@@ -38,13 +39,13 @@ export class CertificateWatch {
   lookNow(): void {
     const { folder, log } = this.options;
     folder.refresh().then(
-      ({ renewed, refused }) => {
+      ({ renewed, refused, hasNewAuthorities }) => {
         for (const pair of renewed) {
           log.info("certificate renewed", described(pair));
           tellExpired(pair, this.options);
         }
         for (const message of refused) log.error("certificate not renewed, the old one stays in use", { message });
-        if (renewed.length > 0) this.options.renewed();
+        if (renewed.length > 0 || hasNewAuthorities) this.options.renewed();
       },
       (error: unknown) => log.error("the folder of certificates cannot be read", { message: String(error) }),
     );
@@ -77,6 +78,7 @@ export interface CertificateOptions {
 export interface CertificateOutside {
   readonly absolute: (path: string) => string;
   readonly homeFolder?: string;
+  readonly systemTrust?: SystemTrust;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -87,20 +89,35 @@ export interface CertificateOutside {
  * and left out.
  */
 export async function certificatesOf(
-  { certsDir, configDir, certPassword }: CertificateOptions,
+  options: CertificateOptions,
   outside: CertificateOutside,
 ): Promise<CertificateFolder | null> {
-  const { absolute, homeFolder } = outside;
-  const named = certsDir ?? (configDir === null ? null : `${configDir}/certs`);
-  if (named !== null) return await openCertificates(absolute(named), certPassword, outside);
-  if (homeFolder === undefined) return null;
+  const folder = folderOf(options, outside);
+  if (folder === null) return null;
   try {
-    return await openCertificates(`${homeFolder}/.minio/certs`, certPassword, outside);
+    return await openCertificates(folder, options.certPassword, outside);
   } catch (error) {
     // The default folder may be out of reach: in a container, the home directory often belongs to root.
-    if (error instanceof CertificateError && error.code === "NotReadable") return null;
+    const isDefault = options.certsDir === null && options.configDir === null;
+    if (isDefault && error instanceof CertificateError && error.code === "NotReadable") return null;
     throw error;
   }
+}
+
+/**
+ * Returns whom this server trusts. `CAs` counts also for a server that speaks plain HTTP. Its own certificate is
+ * trusted, because all nodes may share one that nobody has issued.
+ */
+export function trustStoreOf(options: CertificateOptions, outside: CertificateOutside): TrustStore {
+  const folder = folderOf(options, outside);
+  const paths = folder === null ? [] : [`${folder}/CAs`, `${folder}/public.crt`];
+  return new TrustStore(outside.clock, outside.systemTrust ?? {}, paths);
+}
+
+function folderOf({ certsDir, configDir }: CertificateOptions, outside: CertificateOutside): string | null {
+  const named = certsDir ?? (configDir === null ? null : `${configDir}/certs`);
+  if (named !== null) return outside.absolute(named);
+  return outside.homeFolder === undefined ? null : `${outside.homeFolder}/.minio/certs`;
 }
 
 async function openCertificates(

@@ -8,6 +8,7 @@ import type { Peer, Peers } from "../core/peers.ts";
 import type { Log } from "../observe/log.ts";
 import type { OtherNodeFacts } from "../observe/node-families.ts";
 import type { Drive } from "../storage/drive/drive.ts";
+import type { TrustStore } from "../sys/trust-store.ts";
 import { CommonTime } from "./clock-difference.ts";
 import { DialBack } from "./dial-back.ts";
 import { type Hello, NO_FACTS, type NodeFacts } from "./hello.ts";
@@ -30,8 +31,8 @@ export interface ClusterHost {
 
 export interface ClusterOptions extends Omit<PeerOptions, "refused"> {
   readonly hosts: readonly ClusterHost[];
-  /** Authorities (PEM) for the certificates of the nodes, which may be renewed; null = they do not speak TLS. */
-  readonly authorities: () => readonly string[] | null;
+  /** Judges the certificates of the nodes; null = they do not speak TLS. */
+  readonly trust: TrustStore | null;
   /** The name of this node among the hosts; null = it finds itself. */
   readonly ownName: string | null;
   /** The name of the host that has the drive with this endpoint. */
@@ -62,7 +63,7 @@ export class Cluster implements Peers {
   private number = -1;
 
   constructor(private readonly options: ClusterOptions) {
-    const { hosts, authorities, ownName, facts, rng, clock, log } = options;
+    const { hosts, trust, ownName, facts, rng, clock, log } = options;
     this.self = {
       drives: this.drives,
       answers: this.answers,
@@ -81,7 +82,7 @@ export class Cluster implements Peers {
           ...options,
           name,
           time: this.time,
-          target: () => ({ host, port, authorities: authorities() }),
+          target: { host, port, trust },
           ownName: () => this.name,
           refused,
           reached: (id) => dialBack.reached(name, id),

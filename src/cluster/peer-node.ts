@@ -27,7 +27,7 @@ export interface Judgement {
 export interface PeerNodeOptions extends DialOptions {
   /** The host as the arguments name it. */
   readonly name: string;
-  readonly target: () => UpgradeTarget;
+  readonly target: UpgradeTarget;
   readonly log: Log;
   readonly time: CommonTime;
   /** The name of this node; "" = not known yet. */
@@ -100,7 +100,7 @@ export class PeerNode implements Peer {
     const { target, log, connected } = this.options;
     while (!this.isStopped) {
       this.metSelf = false;
-      const dialled = await dialNode(this.remote, target(), this.options);
+      const dialled = await dialNode(this.remote, target, this.options);
       if (this.isStopped) this.remote.close();
       this.isSelf = this.metSelf;
       this.first.resolve();

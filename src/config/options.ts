@@ -3,7 +3,7 @@
  * aliases, these over the default. An empty variable counts as not set. Unknown flags and `SHERD_*` variables are
  * errors. Unknown `MINIO_*` variables are reported, or refused if they protect something (`environment.ts`).
  */
-import type { z } from "zod";
+import { z } from "zod";
 import { CLUSTER_OPTIONS } from "./cluster-options.ts";
 import { IDENTITY_VARIABLE, ignoredEnvironment, refuseUnknownVariables } from "./environment.ts";
 import type { Environment } from "./environment-files.ts";
@@ -271,7 +271,19 @@ const OPTIONS = {
     schema: addressList,
     fallback: "",
     value: "ADDRESS,…",
-    help: "addresses and networks of trusted proxies, whose X-Forwarded-* and Forwarded headers name the client",
+    help: "addresses and networks of trusted proxies, whose headers name the client",
+  }),
+  proxyHeader: row({
+    flag: "proxy-header",
+    env: "PROXY_HEADER",
+    isOurs: true,
+    schema: z
+      .string()
+      .toLowerCase()
+      .pipe(oneOf(["x-forwarded-for", "x-real-ip", "forwarded"])),
+    fallback: "x-forwarded-for",
+    value: "NAME",
+    help: "the one header in which trusted proxies name the client: x-forwarded-for, x-real-ip or forwarded",
   }),
   headerMs: row({
     flag: "read-header-timeout",

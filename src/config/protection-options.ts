@@ -88,7 +88,7 @@ export const PROTECTION_OPTIONS = {
     schema: optionalText,
     fallback: "",
     value: "FILE",
-    help: "authorities for the certificates of KES servers; default: the system's",
+    help: "authorities for the certificates of KES servers, beside the system's and `certs/CAs`",
   }),
   vaultEndpoint: text("KMS_VAULT_ENDPOINT", "URL", "HashiCorp Vault whose Transit engine keeps the master keys"),
   vaultToken: row({
@@ -109,5 +109,9 @@ export const PROTECTION_OPTIONS = {
     value: "PATH",
     help: "where Vault's Transit engine is mounted",
   }),
-  vaultCaPath: text("KMS_VAULT_CAPATH", "FILE", "authorities for Vault's certificate; default: the system's"),
+  vaultCaPath: text(
+    "KMS_VAULT_CAPATH",
+    "FILE",
+    "authorities for Vault's certificate, beside the system's and `certs/CAs`",
+  ),
 } as const;

@@ -4,6 +4,7 @@
 import { trimEndOf } from "../core/trim.ts";
 import { openHttpClient } from "../sys/http-client.ts";
 import { PrivateKeyError } from "../sys/private-key.ts";
+import type { TrustStore } from "../sys/trust-store.ts";
 import { BuiltinKms, type KmsMeans } from "./builtin-kms.ts";
 import { identityOfApiKey } from "./kes-api-key.ts";
 import { KesKms } from "./kes-kms.ts";
@@ -29,12 +30,16 @@ export interface KmsOptions {
   readonly kmsAutoEncryption?: boolean;
 }
 
+interface KmsDeps extends KmsMeans {
+  readonly trust: TrustStore;
+}
+
 /** Returns null if no KMS is configured. Servers are not contacted, because they may start later. */
-export async function openKms(options: KmsOptions, means: KmsMeans): Promise<Kms | null> {
+export async function openKms(options: KmsOptions, means: KmsDeps): Promise<Kms | null> {
   const asked = [options.kmsSecretKey !== null, options.kesEndpoint !== null, options.vaultEndpoint !== null];
   if (asked.filter(Boolean).length > 1)
     throw refused("only one of MINIO_KMS_SECRET_KEY, MINIO_KMS_KES_ENDPOINT and SHERD_KMS_VAULT_ENDPOINT may be set");
-  if (options.kesEndpoint !== null) return await openKes(options, options.kesEndpoint);
+  if (options.kesEndpoint !== null) return await openKes(options, options.kesEndpoint, means.trust);
   if (options.vaultEndpoint !== null) return await openVault(options, options.vaultEndpoint, means);
   if (options.kmsSecretKey === null) {
     refuseRemains(options);
@@ -56,7 +61,7 @@ function refuseRemains(options: KmsOptions): void {
     throw refused("MINIO_KMS_AUTO_ENCRYPTION needs a KMS: MINIO_KMS_SECRET_KEY, or a server");
 }
 
-async function openKes(options: KmsOptions, endpoint: string): Promise<Kms> {
+async function openKes(options: KmsOptions, endpoint: string, trust: TrustStore): Promise<Kms> {
   const endpoints = endpoint
     .split(",")
     .map((e) => checkedUrl(e.trim()))
@@ -71,14 +76,14 @@ async function openKes(options: KmsOptions, endpoint: string): Promise<Kms> {
     throw refused("MINIO_KMS_KES_API_KEY must be an API key of KES: kes:v1: and base64 of 33 bytes");
   const keyPassword = options.kesKeyPassword ?? null;
   const files = { certFile: options.kesCertFile, keyFile: options.kesKeyFile, keyPassword, caFile: options.kesCaPath };
-  return new KesKms(endpoints, options.kesKeyName, await clientOf(files, identity));
+  return new KesKms(endpoints, options.kesKeyName, await clientOf(files, trust, identity));
 }
 
-async function openVault(options: KmsOptions, endpoint: string, { rng }: KmsMeans): Promise<Kms> {
+async function openVault(options: KmsOptions, endpoint: string, { rng, trust }: KmsDeps): Promise<Kms> {
   if (options.vaultToken === null || options.vaultKeyName === null)
     throw refused("SHERD_KMS_VAULT_TOKEN and SHERD_KMS_VAULT_KEY_NAME must be set with the endpoint");
   const { vaultToken: token, vaultKeyName: defaultKeyId, vaultMount: mount } = options;
-  const call = await clientOf({ certFile: null, keyFile: null, caFile: options.vaultCaPath });
+  const call = await clientOf({ certFile: null, keyFile: null, caFile: options.vaultCaPath }, trust);
   return new VaultKms({ endpoint: checkedUrl(endpoint), token, mount, defaultKeyId }, call, rng);
 }
 

@@ -7,15 +7,17 @@ import type { ServerOptions } from "../config/options.ts";
 import type { Emitter } from "../core/emitter.ts";
 import type { HttpHandler, HttpServerOptions, RunningServer } from "../sys/http.ts";
 import type { CertificateFolder } from "../sys/tls.ts";
+import type { TrustStore } from "../sys/trust-store.ts";
 import { neighboursOf } from "./find-neighbours.ts";
 import { FrontDoor } from "./front-door.ts";
 import type { Neighbours } from "./neighbours.ts";
 import type { Outside } from "./open-store.ts";
 
-type Listening = Pick<HttpServerOptions, "handlerAt" | "clientAuthorities" | "upgrade">;
+type Listening = Pick<HttpServerOptions, "handlerAt" | "asksForCertificates" | "upgrade">;
 
 export interface EntranceMeans extends Outside {
   readonly certificates: CertificateFolder | null;
+  readonly trust: TrustStore;
   readonly codec: Codec;
   readonly listen: (by: Listening) => RunningServer;
   /** Emits when drives of other nodes may answer again. */
@@ -34,17 +36,15 @@ export async function entranceOf(
   endpoints: readonly string[],
   means: EntranceMeans,
 ): Promise<Entrance> {
-  const authorities = means.certificates?.authorities ?? null;
   const door = new FrontDoor(() => neighbours?.cluster.refusesWrites() ?? null);
   const neighbours = await neighboursOf(options, endpoints, { ...means, connected: () => means.returns.emit() });
   if (neighbours === null)
     return {
       neighbours,
-      open: (handlerAt, knowsCertificates) =>
-        means.listen({ handlerAt, clientAuthorities: knowsCertificates ? authorities : undefined }),
+      open: (handlerAt, knowsCertificates) => means.listen({ handlerAt, asksForCertificates: knowsCertificates }),
     };
   const { listener: upgrade } = neighbours.cluster;
-  const http = means.listen({ upgrade, clientAuthorities: authorities, handlerAt: () => door.handle });
+  const http = means.listen({ upgrade, asksForCertificates: true, handlerAt: () => door.handle });
   await neighbours.find();
   return {
     neighbours,

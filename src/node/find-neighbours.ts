@@ -11,11 +11,13 @@ import { storageClassesOf } from "../config/storage-class.ts";
 import { VERSION } from "../config/version.ts";
 import { SpareBuffers } from "../core/spare-buffers.ts";
 import type { CertificateFolder } from "../sys/tls.ts";
+import type { TrustStore } from "../sys/trust-store.ts";
 import { Neighbours } from "./neighbours.ts";
 import type { Outside } from "./open-store.ts";
 
 export interface NeighboursMeans extends Outside {
   readonly certificates: CertificateFolder | null;
+  readonly trust: TrustStore;
   readonly codec: Codec;
   /** Another node is there, or has drives now that it did not have before. */
   readonly connected: () => void;
@@ -53,7 +55,7 @@ export async function neighboursOf(
     hostOfDrive: (endpoint) => nodes.hostOf(endpoint).name,
     room: new SpareBuffers(),
     facts: factsOf(options, layouts),
-    authorities: () => certificates?.authoritiesOfServers ?? null,
+    trust: nodes.isTls ? means.trust : null,
   });
 }
 

@@ -23,6 +23,7 @@ import { createS3Handler } from "../s3/pipeline.ts";
 import { errorCodeOf, errorMessageOf, errorStatusOf } from "../s3/wire/error-reply.ts";
 import type { HttpHandler } from "../sys/http.ts";
 import { plainHttpCall } from "../sys/http-client.ts";
+import type { TrustStore } from "../sys/trust-store.ts";
 import type { Care } from "./care.ts";
 import type { Neighbours } from "./neighbours.ts";
 import type { OpenedStore, Outside } from "./open-store.ts";
@@ -36,6 +37,7 @@ export interface FrontOptions {
   readonly identities: OpenedIdentities;
   readonly metrics: Metrics;
   readonly outside: Outside;
+  readonly trust: TrustStore;
   readonly scheme: "http" | "https";
   /** Called when an administrator asks for a restart or a stop through the admin API. */
   readonly asked: (action: "restart" | "stop") => void;
@@ -122,7 +124,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       nodeLocks: store.nodeLocks,
       heals: shared.care.heals,
       healReports: shared.care.reports,
-      httpCall: plainHttpCall,
+      httpCall: plainHttpCall(shared.trust),
       server: {
         deploymentId: store.pools.options.deploymentId,
         region: options.region,

@@ -18,6 +18,7 @@ import { SummaryCache } from "../storage/xl-meta/version-summary.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Rng } from "../sys/rng.ts";
 import { SqliteTables } from "../sys/sqlite-tables.ts";
+import type { SystemTrust } from "../sys/trust-store.ts";
 import { type AssembledStore, assembleStore, type Ground } from "./assemble-store.ts";
 import { keptFilesMaxOf } from "./descriptors.ts";
 import { checkMemoryLimit, loggedKeysOfDrive, memoryBudget } from "./memory-budget.ts";
@@ -40,6 +41,8 @@ export interface Outside {
   readonly absolute: (path: string) => string;
   /** Home directory of the user who runs the process. Certificates are looked for there if no option names a folder. */
   readonly homeFolder?: string;
+  /** Where the environment says that the authorities of the system are. Default: the usual places. */
+  readonly systemTrust?: SystemTrust;
   /** Written into the drives' lock files, so that a process that waits for the drives can say who has them. */
   readonly owner: OwnerIdentity;
   /** How long to wait for drives that another process has locked. */

@@ -3,7 +3,7 @@
 import { judgeIdentityEnvironment } from "../admin/identity-environment.ts";
 import { openIdentities } from "../admin/open-identities.ts";
 import { hasTiers, startTakeoverNotice } from "../admin/takeover-notice.ts";
-import { CertificateWatch, certificatesOf } from "../background/certificate-watch.ts";
+import { CertificateWatch, certificatesOf, trustStoreOf } from "../background/certificate-watch.ts";
 import { BucketCatalog } from "../bucket/catalog.ts";
 import { reachableHost } from "../config/option-values.ts";
 import type { ServerOptions } from "../config/options.ts";
@@ -70,10 +70,10 @@ async function objectContext(
 
 async function masterKeysOf(
   options: ServerOptions,
-  codec: OpenedStore["codec"],
-  { clock, rng }: Outside,
+  means: Parameters<typeof openKms>[1],
+  clock: Outside["clock"],
 ): Promise<{ readonly kms: Kms | null; readonly counted: CountedKms | null }> {
-  const master = await openKms(options, { codec, rng });
+  const master = await openKms(options, means);
   const counted = master === null ? null : new CountedKms(master);
   return { kms: withCache(counted, clock), counted };
 }
@@ -104,17 +104,16 @@ export async function startServer(
   // Settings are checked before a drive is touched.
   judgeIdentityEnvironment(options.identityEnvironment);
   const certificates = await certificatesOf(options, outside);
+  const trust = trustStoreOf(options, outside);
   const { codec, native } = startCodec(options, outside);
-  const { kms, counted } = await masterKeysOf(options, codec, outside);
+  const { kms, counted } = await masterKeysOf(options, { codec, rng, trust }, clock);
 
   const slowClients = new SlowClients([]);
   const sendBulk = threadSender(codec, native);
   const returns = new Emitter();
   const { neighbours, open } = await entranceOf(options, endpoints, {
     ...outside,
-    certificates,
-    codec,
-    returns,
+    ...{ certificates, trust, codec, returns },
     listen: (by) => listen(options, { ...outside, ...by, tls: certificates, calls: codec, sendBulk, slowClients }),
   });
   const store = await openStore(options, endpoints, outside, { codec, native }, neighbours);
@@ -123,7 +122,7 @@ export async function startServer(
   await makeInitialBuckets(objects, options.initialBuckets, log);
   const { pools, register } = store;
   const { derivations } = memoryBudget(given.memoryLimitBytes);
-  const identities = await openIdentities({ pools, register, codec, clock, rng, log, kms, options, derivations });
+  const identities = await openIdentities({ ...outside, pools, register, codec, kms, trust, options, derivations });
 
   const care = new Care({ store, settings: options, clock, clockOf: (job) => namedWaits(clock, work, job), log });
   const sources = metricSources(store, care, neighbours, counted);
@@ -133,7 +132,7 @@ export async function startServer(
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const asked = Promise.withResolvers<"restart" | "stop">();
   const parts = { store, care, neighbours, objects, identities, metrics };
-  const front = { ...parts, options, outside, scheme, asked: asked.resolve };
+  const front = { ...parts, options, outside, trust, scheme, asked: asked.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
   const handlerAt = (port: number): HttpHandler => care.load.counted(frontOf(front, port));
   const http = open(handlerAt, identities.providers.certificates);
@@ -172,7 +171,7 @@ function listen(
   options: ServerOptions,
   by: Pick<
     HttpServerOptions,
-    "tls" | "calls" | "sendBulk" | "clientAuthorities" | "handlerAt" | "work" | "slowClients" | "upgrade"
+    "tls" | "calls" | "sendBulk" | "asksForCertificates" | "handlerAt" | "work" | "slowClients" | "upgrade"
   > &
     Pick<Outside, "clock" | "log" | "memoryLimitBytes">,
 ): RunningServer {
@@ -182,7 +181,7 @@ function listen(
     tls: by.tls,
     calls: by.calls,
     sendBulk: by.sendBulk,
-    clientAuthorities: by.clientAuthorities,
+    asksForCertificates: by.asksForCertificates,
     headerBytesMax: HEADER_BYTES_MAX,
     heldBytesMax: memoryBudget(by.memoryLimitBytes).heldBytes,
     bodyIdleMs: options.bodyIdleMs,
@@ -191,6 +190,7 @@ function listen(
     connectionsMax: connectionsMaxOf(options, by.log),
     elapsedMs: () => by.clock.elapsedMs(),
     trustedProxies: options.trustedProxies,
+    proxyHeader: options.proxyHeader,
     slowClients: by.slowClients,
     cutOff: ({ user, address }, message) => by.log.warn("slow client cut off", { user, address, message }),
     handlerAt: by.handlerAt,

@@ -3,15 +3,19 @@
 import { OperatingError } from "../core/errors.ts";
 import { messageOf } from "../core/message-of.ts";
 import { boundedText } from "./http-client.ts";
+import type { TrustStore } from "./trust-store.ts";
 
 export class FetchError extends OperatingError<"Unreachable" | "BadAnswer"> {}
 
 export type FetchJson = (url: string, headers?: Readonly<Record<string, string>>) => Promise<unknown>;
 
-export function fetchJson(limits: { readonly timeoutMs: number; readonly bytesMax: number }): FetchJson {
+export function fetchJson(
+  limits: { readonly timeoutMs: number; readonly bytesMax: number },
+  trust: TrustStore,
+): FetchJson {
   return async (url, headers = {}) => {
     if (!/^https?:\/\//i.test(url)) throw new FetchError("BadAnswer", `${url} is not an HTTP address`);
-    const text = await fetchText(url, headers, limits);
+    const text = await fetchText(url, headers, limits, trust);
     try {
       return JSON.parse(text);
     } catch (cause) {
@@ -24,9 +28,11 @@ async function fetchText(
   url: string,
   headers: Readonly<Record<string, string>>,
   limits: { readonly timeoutMs: number; readonly bytesMax: number },
+  trust: TrustStore,
 ): Promise<string> {
   try {
-    const answer = await fetch(url, { headers, signal: AbortSignal.timeout(limits.timeoutMs) });
+    const tls = { ca: (await trust.current()).pem };
+    const answer = await fetch(url, { headers, tls, signal: AbortSignal.timeout(limits.timeoutMs) });
     if (!answer.ok) throw new FetchError("BadAnswer", `${url} answers ${answer.status}`);
     const text = await boundedText(answer, limits.bytesMax);
     if (text === null) throw new FetchError("BadAnswer", `${url} answers with too much`);

@@ -1,59 +1,56 @@
 /**
- * Finds the client's address and scheme behind reverse proxies, from `Forwarded` (RFC 7239) and the X-Forwarded
- * headers. Anyone can write these headers, so only those of trusted proxies count.
+ * Finds the client's address and scheme behind reverse proxies. Anyone can write these headers, and a proxy passes on
+ * those that it does not set. So only the one header that the operator names counts, and only from trusted proxies.
  */
 import { type IpRange, isIpAddress } from "../core/ip-range.ts";
 
+export const PROXY_HEADERS = ["x-forwarded-for", "x-real-ip", "forwarded"] as const;
+export type ProxyHeader = (typeof PROXY_HEADERS)[number];
+
+export interface Proxies {
+  readonly trustedProxies: readonly IpRange[];
+  /** Names the client. With `forwarded` (RFC 7239) it names the scheme too; otherwise X-Forwarded-Proto does. */
+  readonly proxyHeader: ProxyHeader;
+}
+
 type Headers = ReadonlyMap<string, string>;
+
+export function isTrustedProxy(address: string, { trustedProxies }: Proxies): boolean {
+  return trustedProxies.some((range) => range.contains(address));
+}
 
 /**
  * Returns the address of the client. `peer` is the address of the connection. Starting there, the chain of proxies is
- * followed backwards to the first address that is not a trusted proxy, or to its beginning. Invalid addresses in the
- * headers are ignored.
+ * followed backwards to the first address that is not a trusted proxy, or to its beginning. It ends at an entry that is
+ * no address, such as "unknown": the client may have written what stands before it.
  */
-export function clientAddress(peer: string, headers: Headers, trusted: readonly IpRange[]): string {
-  const isTrusted = (address: string): boolean => trusted.some((range) => range.contains(address));
+export function clientAddress(peer: string, headers: Headers, proxies: Proxies): string {
+  const entries = (headers.get(proxies.proxyHeader) ?? "").split(",");
   let client = peer;
-  const chain = chainOf(headers);
-  while (isTrusted(client)) {
-    const before = chain.pop();
-    if (before === undefined) break;
+  while (isTrustedProxy(client, proxies)) {
+    const entry = entries.pop() ?? "";
+    const before = addressIn(proxies.proxyHeader === "forwarded" ? parameterOf(entry, "for") : entry);
+    if (!isIpAddress(before)) break;
     client = before;
   }
   return client;
 }
 
 /** Whether the client used TLS towards the proxy. Null if `peer` is not a trusted proxy or does not say. */
-export function clientSpokeTls(peer: string, headers: Headers, trusted: readonly IpRange[]): boolean | null {
-  if (!trusted.some((range) => range.contains(peer))) return null;
-  const said = [
-    headers.get("x-forwarded-proto"),
-    headers.get("x-forwarded-scheme"),
-    ...forwarded(headers, "proto").slice(-1),
-  ];
-  for (const value of said) {
-    const scheme = value?.split(",").at(-1)?.trim().toLowerCase();
-    if (scheme === "https" || scheme === "http") return scheme === "https";
-  }
-  return null;
+export function clientSpokeTls(peer: string, headers: Headers, proxies: Proxies): boolean | null {
+  if (!isTrustedProxy(peer, proxies)) return null;
+  const isStandard = proxies.proxyHeader === "forwarded";
+  const value = headers.get(isStandard ? "forwarded" : "x-forwarded-proto") ?? "";
+  const last = value.slice(value.lastIndexOf(",") + 1);
+  const scheme = (isStandard ? parameterOf(last, "proto") : last).trim().toLowerCase();
+  return scheme === "https" || scheme === "http" ? scheme === "https" : null;
 }
 
-/** Returns the addresses from the client to the second last proxy, from the first header that has any. */
-function chainOf(headers: Headers): string[] {
-  const lists = [(headers.get("x-forwarded-for") ?? "").split(","), forwarded(headers, "for")];
-  for (const list of [...lists, [headers.get("x-real-ip") ?? ""]]) {
-    const addresses = list.map(addressIn).filter(isIpAddress);
-    if (addresses.length > 0) return addresses;
-  }
-  return [];
-}
-
-/** Returns the values of a parameter of the `Forwarded` header, in order. */
-function forwarded(headers: Headers, name: "for" | "proto"): string[] {
-  const pairs = (headers.get("forwarded") ?? "").split(/[,;]/).map((pair) => pair.trim());
-  return pairs
-    .filter((pair) => pair.slice(0, name.length + 1).toLowerCase() === `${name}=`)
-    .map((pair) => withoutQuotes(pair.slice(name.length + 1)));
+/** Returns a parameter of one entry of the `Forwarded` header, or "". */
+function parameterOf(entry: string, name: "for" | "proto"): string {
+  const pairs = entry.split(";").map((pair) => pair.trim());
+  const pair = pairs.findLast((one) => one.slice(0, name.length + 1).toLowerCase() === `${name}=`);
+  return withoutQuotes(pair?.slice(name.length + 1) ?? "");
 }
 
 function withoutQuotes(text: string): string {

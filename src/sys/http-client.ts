@@ -3,10 +3,11 @@
  * and time. Throws HttpClientError if the server cannot be reached; a response with any status is returned.
  */
 
-import { readFile } from "node:fs/promises";
+import { access, constants, readFile } from "node:fs/promises";
 import { OperatingError } from "../core/errors.ts";
 import { messageOf } from "../core/message-of.ts";
 import { openedPrivateKey } from "./private-key.ts";
+import type { TrustStore } from "./trust-store.ts";
 
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
 const TIMEOUT_MS = 10_000;
@@ -24,6 +25,7 @@ export interface ClientFiles {
   readonly keyFile: string | null;
   /** Password of the key file if it is encrypted. */
   readonly keyPassword?: string | null;
+  /** A file or a folder with authorities beside those of the TrustStore. */
   readonly caFile: string | null;
 }
 
@@ -40,14 +42,21 @@ export interface HttpRequestOptions {
 
 export type HttpCall = (method: string, url: string, options?: HttpRequestOptions) => Promise<HttpAnswer>;
 
-/** Calls without a client certificate. Servers are checked against the system's authorities. */
-export const plainHttpCall: HttpCall = (method, url, options = {}) => request(method, url, options, {});
+/** Calls without a client certificate. */
+export function plainHttpCall(trust: TrustStore): HttpCall {
+  return callWith(trust, {});
+}
 
-/** Reads the files once and returns a call that uses them. `pair` replaces the certificate and key files. */
-export async function openHttpClient(files: ClientFiles, pair: ClientPair | null = null): Promise<HttpCall> {
+/** Reads certificate and key once, and returns a call that uses them. `pair` replaces their files. */
+export async function openHttpClient(
+  files: ClientFiles,
+  trust: TrustStore,
+  pair: ClientPair | null = null,
+): Promise<HttpCall> {
   const read = async (path: string | null): Promise<string | undefined> =>
     path === null ? undefined : await readFile(path, "utf8");
-  const [cert, keyText, ca] = await Promise.all([read(files.certFile), read(files.keyFile), read(files.caFile)]);
+  const [cert, keyText] = await Promise.all([read(files.certFile), read(files.keyFile)]);
+  if (files.caFile !== null) await access(files.caFile, constants.R_OK);
   const key =
     keyText === undefined
       ? undefined
@@ -56,9 +65,13 @@ export async function openHttpClient(files: ClientFiles, pair: ClientPair | null
     ...(cert === undefined ? {} : { cert }),
     ...(key === undefined ? {} : { key }),
     ...(pair === null ? {} : { cert: pair.cert, key: pair.key }),
-    ...(ca === undefined ? {} : { ca }),
   };
-  return (method, url, options = {}) => request(method, url, options, tls);
+  return callWith(files.caFile === null ? trust : trust.with(files.caFile), tls);
+}
+
+function callWith(trust: TrustStore, tls: object): HttpCall {
+  return async (method, url, options = {}) =>
+    await request(method, url, options, { ...tls, ca: (await trust.current()).pem });
 }
 
 async function request(method: string, url: string, options: HttpRequestOptions, tls: object): Promise<HttpAnswer> {

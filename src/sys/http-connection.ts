@@ -40,7 +40,7 @@ export interface ConnectionOwner {
   /** A request has come. The connection waits for its `finish`. */
   requested(connection: HttpConnection, head: RequestHead, body: RequestBody | null): void;
   /** The response has left, or the connection was closed before. */
-  answered(): void;
+  answered(connection: HttpConnection): void;
   /** The connection has proved to be that of another node. */
   exempted(connection: HttpConnection): void;
   closed(connection: HttpConnection): void;
@@ -48,6 +48,8 @@ export interface ConnectionOwner {
 
 export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier {
   readonly inbox: Inbox;
+  /** Whether it comes from a trusted proxy. */
+  isOfProxy = false;
   isLast = false;
   isClosed = false;
   /** True from the start, because the first request may still be in the kernel's buffer when the connection is shed. */
@@ -102,7 +104,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
   closed(): void {
     if (this.isClosed) return;
     this.isClosed = true;
-    if (this.state === "serving") this.owner.answered();
+    if (this.state === "serving") this.owner.answered(this);
     this.endHttp().forEach(freeReceived);
     this.body?.clientLeft();
     this.drained();
@@ -140,7 +142,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
       this.onDrain = () => this.flush();
       return;
     }
-    this.owner.answered();
+    this.owner.answered(this);
     const goesOn = !this.isLast && this.body?.isComplete !== false;
     this.inbox.keep(0);
     this.inbox.signedBy("");

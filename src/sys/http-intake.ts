@@ -63,6 +63,8 @@ export class Inbox {
   private countedBytes = 0;
   /** Who signed the request that is under way, or "". */
   private user = "";
+  /** The network of the client for whom a proxy has sent the request that is under way, or "". */
+  private forwarded = "";
   private isPaused = false;
   private kind: InputKind = "first request";
 
@@ -125,6 +127,13 @@ export class Inbox {
     this.count();
   }
 
+  /** Names the client of a proxy whose turns and unsigned share the inbox uses. "" is the proxy itself. */
+  forwardedFor(network: string): void {
+    this.book(0);
+    this.forwarded = network;
+    this.count();
+  }
+
   /** A piece keeps all of its memory until its last byte is read. */
   private count(): void {
     const bytes = this.bytes + (this.first?.byteOffset ?? 0) + this.headBytes + this.keptBytes + this.lentBytes;
@@ -134,7 +143,7 @@ export class Inbox {
   private book(bytes: number): void {
     if (bytes === this.countedBytes) return;
     this.countedBytes = bytes;
-    if (this.user === "") this.intake.unsigned.set(this.network, this.holder, bytes);
+    if (this.user === "") this.intake.unsigned.set(this.forwarded || this.network, this.holder, bytes);
     else this.intake.signed.set(this.user, this.holder, bytes);
   }
 
@@ -164,6 +173,6 @@ export class Inbox {
 
   /** The place of the connection in the queue of the budget. */
   get client(): { readonly user: string; readonly address: string } {
-    return { user: this.network, address: this.kind };
+    return { user: this.forwarded || this.network, address: this.kind };
   }
 }

@@ -11,6 +11,7 @@ import type { Socket } from "./socket.ts";
 import { SocketConnection } from "./socket-connection.ts";
 import { StreamSocket } from "./stream-socket.ts";
 import { dialTcp } from "./tcp-socket.ts";
+import type { TrustStore } from "./trust-store.ts";
 
 export interface Upgrade {
   /** The byte that the protocol begins with. No HTTP request may begin with it. */
@@ -22,8 +23,8 @@ export interface Upgrade {
 export interface UpgradeTarget {
   readonly host: string;
   readonly port: number;
-  /** Authorities (PEM) for its certificate; null = it does not speak TLS. */
-  readonly authorities: readonly string[] | null;
+  /** Judges its certificate; null = it does not speak TLS. */
+  readonly trust: TrustStore | null;
 }
 
 /** Dials a server; `after` gives it up when the other side is silent. */
@@ -31,7 +32,7 @@ export function dialUpgrade(
   target: UpgradeTarget,
   after: (giveUp: () => void) => () => void,
 ): Promise<Outcome<SocketConnection, HttpError>> {
-  const { host, port } = target;
+  const { host, port, trust } = target;
   const { promise, resolve } = Promise.withResolvers<Outcome<SocketConnection, HttpError>>();
   const ending = new AbortController();
   const fail = (why: string): void => {
@@ -43,17 +44,19 @@ export function dialUpgrade(
     if (ending.signal.aborted) socket.close();
     else resolve(good(new SocketConnection(socket, [])));
   };
-  const dialled = target.authorities === null ? dialTcp(host, port) : dialTls(target, ending.signal);
+  const dialled = trust === null ? dialTcp(host, port) : dialTls(target, trust, ending.signal);
   dialled.then(connected, (error: unknown) => fail(messageOf(error)));
   return promise.finally(stop);
 }
 
 /** Connects and verifies the server's certificate. `ending` gives up a handshake that is under way. */
-function dialTls({ host, port, authorities }: UpgradeTarget, ending: AbortSignal): Promise<Socket> {
+async function dialTls({ host, port }: UpgradeTarget, trust: TrustStore, ending: AbortSignal): Promise<Socket> {
+  const { context: secureContext } = await trust.current();
+  ending.throwIfAborted();
   const name = isIP(host) === 0 ? { servername: host } : {};
-  const stream = connectTls({ host, port, ca: [...(authorities ?? [])], ...name });
+  const stream = connectTls({ host, port, secureContext, ...name });
   ending.addEventListener("abort", () => stream.destroy());
-  return new Promise((resolve, reject) => {
+  return await new Promise((resolve, reject) => {
     stream.on("error", reject);
     stream.on("close", () => reject(new Error("it closed the connection")));
     stream.once("secureConnect", () => resolve(new StreamSocket(stream)));

@@ -15,7 +15,7 @@ import { SlowClients } from "../core/slow-clients.ts";
 import type { TurnWatch } from "../core/turn-watch.ts";
 import { type BulkSender, NO_BULK_SENDER } from "./bulk-sender.ts";
 import { ConnectionShares } from "./connection-shares.ts";
-import { clientAddress, clientSpokeTls } from "./forwarded.ts";
+import { clientAddress, clientSpokeTls, isTrustedProxy, type ProxyHeader } from "./forwarded.ts";
 import type { RequestBody } from "./http-body.ts";
 import { type ConnectionOwner, type ConnectionRules, HttpConnection } from "./http-connection.ts";
 import { HttpError } from "./http-error.ts";
@@ -132,6 +132,8 @@ export interface HttpServerOptions extends ListenerOptions {
   readonly heldBytesMax?: Partial<typeof HELD_BYTES_MAX>;
   /** Proxies whose headers name the client. Default: none. */
   readonly trustedProxies?: readonly IpRange[];
+  /** Default: x-forwarded-for. */
+  readonly proxyHeader?: ProxyHeader;
   readonly elapsedMs?: () => number;
   /** Is told when work for a request begins or resumes. */
   readonly work?: TurnWatch | undefined;
@@ -151,6 +153,7 @@ export type HttpHandler = (exchange: HttpExchange) => Promise<void>;
 
 interface ServingOptions extends HttpServerOptions, ConnectionRules, AnswerRules {
   readonly trustedProxies: readonly IpRange[];
+  readonly proxyHeader: ProxyHeader;
   readonly elapsedMs: () => number;
   readonly slowClients: SlowClients;
   readonly sendBulk: BulkSender;
@@ -190,6 +193,7 @@ function servingOptions(options: HttpServerOptions): ServingOptions {
   return {
     ...options,
     trustedProxies: options.trustedProxies ?? [],
+    proxyHeader: options.proxyHeader ?? "x-forwarded-for",
     elapsedMs: options.elapsedMs ?? (() => Number.NaN),
     slowClients: options.slowClients ?? new SlowClients([]),
     calls: options.calls,
@@ -230,14 +234,20 @@ class HttpServer implements ConnectionOwner {
 
   accept(socket: Socket): void {
     const connection = new HttpConnection(socket, this, this.options);
+    connection.isOfProxy = isTrustedProxy(socket.remoteAddress, this.options);
     this.connections.add(connection);
     this.shares.add(connection);
   }
 
   requested(connection: HttpConnection, head: RequestHead, body: RequestBody | null): void {
+    const exchange = new Exchange(connection, head, body, this.options);
+    if (connection.isOfProxy) {
+      const client = networkOf(exchange.remoteAddress);
+      this.shares.lend(connection, client);
+      connection.inbox.forwardedFor(client);
+    }
     const isRefused = this.whenIdle !== null || this.shares.isRefused(connection);
     if (isRefused) connection.isLast = true;
-    const exchange = new Exchange(connection, head, body, this.options);
     this.unanswered++;
     this.runningHandlers++;
     this.options.arrivals.add(() => {
@@ -256,7 +266,11 @@ class HttpServer implements ConnectionOwner {
     }
   }
 
-  answered(): void {
+  answered(connection: HttpConnection): void {
+    if (connection.isOfProxy) {
+      this.shares.takeBack(connection);
+      connection.inbox.forwardedFor("");
+    }
     this.unanswered--;
     this.tellIfIdle();
   }
@@ -355,14 +369,12 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, Asked {
   }
 
   get remoteAddress(): string {
-    const { trustedProxies } = this.options;
-    return trustedProxies.length === 0 ? this.peer : clientAddress(this.peer, this.headers, trustedProxies);
+    return this.connection.isOfProxy ? clientAddress(this.peer, this.headers, this.options) : this.peer;
   }
 
   get isTls(): boolean {
-    const { trustedProxies, tls } = this.options;
-    const said = trustedProxies.length === 0 ? null : clientSpokeTls(this.peer, this.headers, trustedProxies);
-    return said ?? tls !== null;
+    const said = this.connection.isOfProxy ? clientSpokeTls(this.peer, this.headers, this.options) : null;
+    return said ?? this.options.tls !== null;
   }
 
   private get peer(): string {
@@ -371,7 +383,7 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, Asked {
   }
 
   get clientCertificate(): ClientCertificate | null {
-    if (this.options.clientAuthorities === undefined) return null;
+    if (this.options.asksForCertificates !== true) return null;
     return this.connection.socket.tls?.clientCertificate() ?? null;
   }
 

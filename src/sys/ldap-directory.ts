@@ -2,8 +2,11 @@
  * Looks up users and their groups in an LDAP server and checks their passwords. Each call opens its own connection.
  * Throws LdapError if the server cannot answer; a wrong password is not an error. Times are in milliseconds.
  */
+import { isIP } from "node:net";
+import type { ConnectionOptions } from "node:tls";
 import { Client, InvalidCredentialsError, NoSuchObjectError, type SearchResult } from "ldapts";
 import { OperatingError } from "../core/errors.ts";
+import type { TrustStore } from "./trust-store.ts";
 
 export class LdapError extends OperatingError<"Unreachable" | "Ambiguous"> {}
 
@@ -38,11 +41,11 @@ export interface LdapDirectory {
   login(name: string, password: string): Promise<LdapUser | null>;
 }
 
-export function ldapDirectory(options: LdapOptions): LdapDirectory {
+export function ldapDirectory(options: LdapOptions, trust: TrustStore): LdapDirectory {
   return {
-    find: (name) => asking(options, async (client) => await findUser(client, options, name)),
+    find: (name) => asking(options, trust, async (client) => await findUser(client, options, name)),
     login: (name, password) =>
-      asking(options, async (client) => {
+      asking(options, trust, async (client) => {
         if (password === "") return null; // LDAP takes an empty password for an anonymous bind, which succeeds
         const dn = await findDn(client, options, name);
         // A password is checked for unknown names, too. Otherwise the response time would reveal which users exist.
@@ -54,8 +57,18 @@ export function ldapDirectory(options: LdapOptions): LdapDirectory {
   };
 }
 
-async function asking<T>(options: LdapOptions, work: (client: Client) => Promise<T>): Promise<T> {
-  const tlsOptions = { rejectUnauthorized: options.verifiesCertificate };
+/** After StartTLS the library does not say whom it has dialled, so the host is named here. */
+async function tlsOptionsOf(
+  { server, verifiesCertificate }: LdapOptions,
+  trust: TrustStore,
+): Promise<ConnectionOptions> {
+  const host = (URL.parse(`ldap://${server}`)?.hostname ?? server).replace(/^\[|\]$/g, "");
+  const name = isIP(host) === 0 ? { servername: host } : {};
+  return { host, ...name, rejectUnauthorized: verifiesCertificate, secureContext: (await trust.current()).context };
+}
+
+async function asking<T>(options: LdapOptions, trust: TrustStore, work: (client: Client) => Promise<T>): Promise<T> {
+  const tlsOptions = options.transport === "plain" ? {} : await tlsOptionsOf(options, trust);
   const scheme = options.transport === "tls" ? "ldaps" : "ldap";
   const client = new Client({
     url: `${scheme}://${options.server}`,

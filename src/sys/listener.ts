@@ -22,11 +22,8 @@ export interface ListenerOptions {
   readonly host: string;
   readonly port: number;
   readonly tls: CertificateFolder | null;
-  /**
-   * Authorities (PEM) for client certificates; null means the system's. Undefined: clients are not asked for a
-   * certificate.
-   */
-  readonly clientAuthorities?: readonly string[] | null | undefined;
+  /** Whether clients are asked for a certificate. The authorities of `tls` judge it. Default: no. */
+  readonly asksForCertificates?: boolean | undefined;
   /** Limit for open connections. See ConnectionShares for what happens beyond it. */
   readonly connectionsMax: number;
   readonly calls: SocketCalls;
@@ -45,10 +42,10 @@ export class Listener {
     private readonly options: ListenerOptions,
     ready: (socket: Socket) => void,
   ) {
-    const { tls, clientAuthorities, connectionsMax } = options;
+    const { tls, asksForCertificates = false, connectionsMax } = options;
     const events = { ready, accepted: () => this.accepted() };
     this.acceptor =
-      tls === null ? tcpAcceptor(events) : new TlsAcceptor(tls, clientAuthorities, connectionsMax, events);
+      tls === null ? tcpAcceptor(events) : new TlsAcceptor(tls, asksForCertificates, connectionsMax, events);
     this.accept();
   }
 

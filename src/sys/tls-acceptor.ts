@@ -20,20 +20,20 @@ import { TlsBrake } from "./tls-brake.ts";
 const HANDSHAKE_MS = 30_000;
 /** Handshakes under way. For one more, the address that has the most loses its oldest. */
 const HANDSHAKES_MAX = 4_096;
+const LINGER_BYTES_MAX = 256 * 1024;
 
 export class TlsAcceptor implements Acceptor {
   readonly acceptedMax = 32;
   private readonly server: Server;
   /** Both ends of a connection → its handshake that is under way. */
   private readonly handshakes = new Map<string, SharedConnection & { readonly wire: Stream }>();
-  private readonly contexts = new WeakMap<CertificatePair, SecureContext>();
+  private contexts = new WeakMap<CertificatePair, SecureContext>();
   private readonly brake = new TlsBrake();
   private readonly shares: ConnectionShares;
 
-  /** `clientAuthorities` is that of ListenerOptions. */
   constructor(
     private readonly certificates: CertificateFolder,
-    private readonly clientAuthorities: readonly string[] | null | undefined,
+    private readonly asksForCertificates: boolean,
     connectionsMax: number,
     private readonly events: AcceptorEvents,
   ) {
@@ -43,7 +43,7 @@ export class TlsAcceptor implements Acceptor {
       ALPNProtocols: ["http/1.1"],
       handshakeTimeout: HANDSHAKE_MS,
       // A certificate is requested but not required: S3 clients without one sign their requests.
-      ...(clientAuthorities === undefined ? {} : { requestCert: true, rejectUnauthorized: false }),
+      ...(asksForCertificates ? { requestCert: true, rejectUnauthorized: false } : {}),
       SNICallback: (name, found) => found(null, this.contextOf(certificates.pairFor(name))),
     });
     this.server.on("secureConnection", (stream) => this.secured(stream));
@@ -59,8 +59,9 @@ export class TlsAcceptor implements Acceptor {
     return () => plain.close();
   }
 
-  /** Uses the folder's current main certificate for new handshakes without a known server name. */
+  /** Makes new handshakes use the folder's current certificates and authorities. */
   certificatesRenewed(): void {
+    this.contexts = new WeakMap();
     this.server.setSecureContext(this.optionsOf(this.certificates.main));
   }
 
@@ -77,8 +78,8 @@ export class TlsAcceptor implements Acceptor {
 
   /** Every context names the authorities of clients. One without them would trust those of the system. */
   private optionsOf({ cert, key }: CertificatePair): SecureContextOptions {
-    const { clientAuthorities } = this;
-    return { cert, key, minVersion: "TLSv1.2", ...(clientAuthorities == null ? {} : { ca: [...clientAuthorities] }) };
+    const authorities = this.asksForCertificates ? this.certificates.authorities : null;
+    return { cert, key, minVersion: "TLSv1.2", ...(authorities === null ? {} : { ca: [...authorities] }) };
   }
 
   private shakeHands(stream: Stream): void {
@@ -96,7 +97,19 @@ export class TlsAcceptor implements Acceptor {
     this.forget(ends);
     this.handshakes.set(ends, handshake);
     this.shares.add(handshake);
-    if (!stream.destroyed) this.server.emit("connection", stream);
+    if (stream.destroyed) return;
+    const timer = setTimeout(close, HANDSHAKE_MS).unref();
+    stream.on("close", () => clearTimeout(timer));
+    stream.once("data", (first: Buffer) => {
+      if (isPlainHttp(first)) {
+        refusePlainHttp(stream);
+        return;
+      }
+      clearTimeout(timer);
+      stream.pause().unshift(first);
+      this.server.emit("connection", stream);
+    });
+    stream.resume();
   }
 
   private secured(stream: Stream): void {
@@ -126,6 +139,21 @@ export class TlsAcceptor implements Acceptor {
     this.handshakes.delete(ends);
     if (handshake !== undefined) this.shares.remove(handshake);
   }
+}
+
+/** A method begins with a capital letter, and no record of TLS does. */
+function isPlainHttp([first = 0]: Buffer): boolean {
+  return first >= 0x41 && first <= 0x5a;
+}
+
+/** Reads on for a while: a socket that is closed with unread bytes is reset, and its client may lose the answer. */
+function refusePlainHttp(stream: Stream): void {
+  const text = "This port speaks TLS: write https:// in the address.\n";
+  const headers = `Connection: close\r\nContent-Type: text/plain\r\nContent-Length: ${text.length}`;
+  stream.on("data", () => {
+    if (stream.bytesRead > LINGER_BYTES_MAX) stream.destroy();
+  });
+  stream.end(`HTTP/1.1 400 Bad Request\r\n${headers}\r\n\r\n${text}`);
 }
 
 function endsOf({ remoteAddress, remotePort, localAddress }: Stream): string {

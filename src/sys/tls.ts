@@ -3,7 +3,7 @@
  * further pairs in sub-folders. The sub-folder `CAs` holds authorities. The names inside of the certificates, including
  * wildcards, decide which pair is used for a server name.
  *
- * `refresh` picks up renewed pairs. A broken pair is reported once, and the old one stays in use.
+ * `refresh` picks up renewed pairs and authorities. A broken pair is reported once, and the old one stays in use.
  *
  * Without any certificate the server speaks plain HTTP. If there are signs of a certificate but no usable pair, opening
  * the folder throws CertificateError.
@@ -12,7 +12,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { createSecureContext, rootCertificates } from "node:tls";
+import { createSecureContext } from "node:tls";
 import { OperatingError } from "../core/errors.ts";
 import { messageOf } from "../core/message-of.ts";
 import { ownerInWords } from "./file-errors.ts";
@@ -31,6 +31,7 @@ export interface CertificateNews {
   readonly renewed: readonly CertificatePair[];
   /** Why changed pairs are not used. Each reason is reported once. */
   readonly refused: readonly string[];
+  readonly hasNewAuthorities: boolean;
 }
 
 interface Known {
@@ -49,6 +50,7 @@ const OTHER_KEY = /^(?!client).*(?:\.key|key\.pem|\.pfx|\.p12)$/i;
 
 export class CertificateFolder {
   private readonly known = new Map<string, Known>();
+  private authoritiesTrouble = "";
   private refreshing: Promise<CertificateNews> | null = null;
 
   private constructor(
@@ -57,8 +59,8 @@ export class CertificateFolder {
   ) {}
 
   /**
-   * Authorities in `CAs` as PEM text, read once at the start. Null if there are none; then the system's authorities
-   * apply.
+   * Authorities in `CAs` as PEM text, for the certificates of clients. Null if there are none; then the public
+   * authorities apply.
    */
   authorities: readonly string[] | null = null;
 
@@ -71,7 +73,7 @@ export class CertificateFolder {
     password: string | null = null,
   ): Promise<{ readonly folder: CertificateFolder; readonly refused: readonly string[] } | null> {
     const folder = new CertificateFolder(directory, password);
-    const { refused } = await folder.refresh();
+    const { refused } = await folder.lookAtPairs();
     folder.authorities = await authoritiesOf(join(directory, "CAs"));
     if (folder.known.get(directory)?.pair instanceof Object) return { folder, refused };
     const why = refused[0] ?? (await whyIncomplete(directory, folder.known.size > 0));
@@ -90,11 +92,6 @@ export class CertificateFolder {
     return this.known.get(this.directory)?.pair as CertificatePair; // `open` requires it
   }
 
-  /** PEM texts. Other servers may have the same certificate, which nobody else needs to have issued. */
-  get authoritiesOfServers(): readonly string[] {
-    return [...(this.authorities ?? rootCertificates), this.main.cert];
-  }
-
   pairFor(serverName: string): CertificatePair {
     const { main } = this;
     if (hasName(main, serverName)) return main;
@@ -111,6 +108,19 @@ export class CertificateFolder {
   }
 
   private async look(): Promise<CertificateNews> {
+    const { renewed, refused } = await this.lookAtPairs();
+    const before = this.authorities;
+    const found = await authoritiesOf(join(this.directory, "CAs")).catch(messageOf);
+    // The old ones stay if none is left. Otherwise removing the last one would let in clients of public authorities.
+    const emptied = before === null ? "" : `${this.directory}/CAs is empty`;
+    const trouble = typeof found === "string" ? found : found === null ? emptied : "";
+    if (trouble !== "" && trouble !== this.authoritiesTrouble) refused.push(trouble);
+    this.authoritiesTrouble = trouble;
+    if (typeof found !== "string" && found !== null) this.authorities = found;
+    return { renewed, refused, hasNewAuthorities: this.authorities?.join() !== before?.join() };
+  }
+
+  private async lookAtPairs(): Promise<{ readonly renewed: CertificatePair[]; readonly refused: string[] }> {
     const renewed: CertificatePair[] = [];
     const refused: string[] = [];
     const folders = await this.folders();

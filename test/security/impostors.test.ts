@@ -87,13 +87,13 @@ test("T10: a relay between nodes reads neither names nor data", async () => {
 test("T13, T17: root's password makes nobody a node, no request is upgraded, and the log has the attempts", async () => {
   const options = peerOptions([await clusterKey(`${USER}:${SECRET}`)]);
   const intruder = new RemoteNode(options);
-  const dialling = dialNode(intruder, { ...addressOf(1), authorities: null }, options);
+  const dialling = dialNode(intruder, { ...addressOf(1), trust: null }, options);
 
   const upgrade = "GET / HTTP/1.1\r\nHost: h\r\nConnection: Upgrade, close\r\nUpgrade: sherd-rpc\r\n\r\n";
   expect(await answerTo(2, upgrade)).toStartWith("HTTP/1.1 403 ");
   const guessing = peerOptions([await clusterKey("a guess")]);
   for (let i = 0; i < 50; i++)
-    expect((await dialNode(new RemoteNode(guessing), { ...addressOf(2), authorities: null }, guessing)).ok).toBe(false);
+    expect((await dialNode(new RemoteNode(guessing), { ...addressOf(2), trust: null }, guessing)).ok).toBe(false);
   expect(await nodes.said(2, "node connection refused", "the same cluster secret")).not.toBeNull();
   expect(nodes.node(2).lines.filter((line) => line.includes("node connection refused")).length).toBeLessThan(50);
   const metrics = await (await fetch(`${nodes.urlOf(2)}/minio/v2/metrics/cluster`)).text();

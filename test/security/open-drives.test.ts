@@ -1,4 +1,5 @@
 /** Drives that others of the machine could read when they came, as MinIO and older builds leave them. */
+import { TrustStore } from "../../src/sys/trust-store.ts";
 import { afterAll, expect, test } from "bun:test";
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -87,7 +88,7 @@ test("`sherd plan` says both and changes nothing", async () => {
   const command = parseCommandLine(["plan", path], {});
   if (command.name !== "plan") throw new Error(JSON.stringify(command));
   const looks = { files: driveFiles, look: lookAtDrive, whyNotFormatted: () => Promise.resolve(null) };
-  const means = { codec, rng: realRng(), ...looks, options: command.options };
+  const means = { codec, rng: realRng(), trust: new TrustStore({ elapsedMs: () => 0 }, {}, []), ...looks, options: command.options };
   const { text } = await planAdvice([{ argument: "./d", drives: [path], setSize: 1 }], means);
   expect(text).toContain(`can read keys and passwords in .minio.sys on ${path}: a start closes it`);
   expect(text).toContain(`chmod o-rwx ${path}`);

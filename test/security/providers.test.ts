@@ -4,6 +4,7 @@ import { hmacHex } from "../../src/s3/auth/sigv4.ts";
 import { fetchJson } from "../../src/sys/fetch-json.ts";
 import { plainHttpCall } from "../../src/sys/http-client.ts";
 import { filterOf } from "../../src/sys/ldap-directory.ts";
+import { TrustStore } from "../../src/sys/trust-store.ts";
 import { bareServer } from "../unit/sys/bare-server.ts";
 
 test.each([
@@ -21,7 +22,8 @@ test("an answer of a provider or a KMS is given up at its limit, not at its end"
     await over.promise;
   });
   const url = `http://127.0.0.1:${server.port}/`;
-  const asked = [fetchJson({ timeoutMs: 600_000, bytesMax: 1_000 })(url), plainHttpCall("GET", url)];
+  const trust = new TrustStore({ elapsedMs: () => 0 }, {}, []);
+  const asked = [fetchJson({ timeoutMs: 600_000, bytesMax: 1_000 }, trust)(url), plainHttpCall(trust)("GET", url)];
   expect(await Promise.allSettled(asked)).toMatchObject([
     { reason: { code: "BadAnswer" } },
     { reason: { code: "AnswerTooLarge" } },

@@ -26,11 +26,7 @@ export async function census(
   const drives: Drive[] = [];
   for (const number of numbers) {
     const remote = open.adopt(new RemoteNode(options), (one) => one.close());
-    const dialled = await dialNode(
-      remote,
-      { host: nodes.hostOf(number), port: nodes.port, authorities: null },
-      options,
-    );
+    const dialled = await dialNode(remote, { host: nodes.hostOf(number), port: nodes.port, trust: null }, options);
     if (!dialled.ok) throw dialled.error;
     if (remote.drives.length < nodes.foldersOf(number).length) throw new Error(`node ${number} hides a drive`);
     drives.push(...remote.drives);

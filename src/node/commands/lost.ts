@@ -1,6 +1,7 @@
 /** `sherd lost`: asks a running server for the lost versions of the whole store. Exits with 1 if there may be any. */
 import { z } from "zod";
 import { signedHeaders } from "../../admin/remote-probe.ts";
+import { trustStoreOf } from "../../background/certificate-watch.ts";
 import type { Command } from "../../config/command-line.ts";
 import { OperatingError } from "../../core/errors.ts";
 import { plainHttpCall } from "../../sys/http-client.ts";
@@ -48,7 +49,7 @@ function lineOf({ bucket, key, versionId, modTime, found }: Page["versions"][num
 }
 
 async function* pages({ url, options }: LostCommand, outside: CommandOutside): AsyncGenerator<Page> {
-  const call = plainHttpCall;
+  const call = plainHttpCall(trustStoreOf(options, outside));
   const credentials = { accessKey: options.rootUser, secretKey: options.rootPassword, sessionToken: "" };
   const server = { endpoint: url.host, region: options.region, credentials };
   for (let marker = "0/"; marker !== ""; ) {

@@ -4,6 +4,7 @@
  */
 
 import { planAdvice } from "../../admin/plan-advice.ts";
+import { trustStoreOf } from "../../background/certificate-watch.ts";
 import { loadCodec } from "../../codec/native.ts";
 import { NativePool } from "../../codec/pool.ts";
 import { layoutPools } from "../../config/endpoints.ts";
@@ -18,7 +19,8 @@ import { countFolders } from "../../sys/folder-count.ts";
 import { planOfNode } from "../plan-of-node.ts";
 import { LOOK_THREADS_MAX, type RunCommand } from "./command.ts";
 
-export const plan: RunCommand = async ({ options, endpoints }, { absolute, cores, rng, progress }, say) => {
+export const plan: RunCommand = async ({ options, endpoints }, outside, say) => {
+  const { absolute, cores, rng, progress } = outside;
   const layouts = layoutPools(endpoints, options.setDriveCount);
   const nodes = nodeEndpoints(
     layouts.flatMap((layout) => layout.endpoints),
@@ -52,7 +54,8 @@ export const plan: RunCommand = async ({ options, endpoints }, { absolute, cores
     return await whyNotMounted(await Promise.all(looks));
   };
   const onProgress = (done: number, total: number): void => progress.show({ done, total, unit: "buckets" });
-  const means = { codec, rng, files: driveFiles, look: lookAtDrive, whyNotFormatted, options, onProgress };
+  const trust = trustStoreOf(options, outside);
+  const means = { codec, rng, trust, files: driveFiles, look: lookAtDrive, whyNotFormatted, options, onProgress };
   const { text, isPossible } = await planAdvice(pools, means);
   progress.end();
   say(text);

@@ -2,6 +2,7 @@
  * What `sherd plan` says about drives that MinIO wrote: that they can be taken over, or why not. It does not change the
  * drives, which are real ones.
  */
+import { TrustStore } from "../../../src/sys/trust-store.ts";
 import { afterAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -26,7 +27,7 @@ async function plan(
   const command = parseCommandLine(["plan", "./d"], env);
   if (command.name !== "plan") throw new Error(JSON.stringify(command));
   const looks = { files: driveFiles, look: lookAtDrive, whyNotFormatted: () => Promise.resolve(unmounted) };
-  const means = { codec, rng: realRng(), ...looks, options: command.options };
+  const means = { codec, rng: realRng(), trust: new TrustStore({ elapsedMs: () => 0 }, {}, []), ...looks, options: command.options };
   return await planAdvice([{ argument, drives, setSize: drives.length }], means);
 }
 

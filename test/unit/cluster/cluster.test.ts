@@ -63,7 +63,7 @@ function join(node: Node, hosts: readonly ClusterHost[], options: Partial<Cluste
     ...peerOptions([KEY]),
     hostOfDrive: () => "",
     hosts,
-    authorities: () => null,
+    trust: null,
     ownName: null,
     facts: { pools: POOLS, settings: new Map([["region", "us-east-1"]]), version: "1" },
     log: { info: say, warn: say, error: say } as unknown as Log,

@@ -1,7 +1,7 @@
 /** Nodes over real sockets on the port of the server, plain and with TLS; and others who knock there. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -14,6 +14,7 @@ import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { type Clock, realClock } from "../../../src/sys/clock.ts";
 import { type RunningServer, startHttpServer } from "../../../src/sys/http.ts";
 import { CertificateFolder } from "../../../src/sys/tls.ts";
+import { TrustStore } from "../../../src/sys/trust-store.ts";
 import { must } from "../../contract/drive-makers.ts";
 import { Relay } from "../../security/relay.ts";
 import { MemoryConnection } from "./memory-connection.ts";
@@ -49,7 +50,7 @@ const drive = {
 interface Served {
   readonly server: RunningServer;
   readonly listener: NodeListener;
-  readonly target: { readonly host: string; readonly port: number; readonly authorities: readonly string[] | null };
+  readonly target: { readonly host: string; readonly port: number; readonly trust: TrustStore | null };
 }
 
 async function served(isTls: boolean, options: ListenerOptions): Promise<Served> {
@@ -78,8 +79,8 @@ async function served(isTls: boolean, options: ListenerOptions): Promise<Served>
         await response.send(200, [], `${request.method} ${bytes}`);
       },
   });
-  const authorities = isTls ? [readFileSync(join(folder, "public.crt"), "utf8")] : null;
-  return { server, listener, target: { host: "127.0.0.1", port: server.port, authorities } };
+  const trust = isTls ? new TrustStore(options.clock, {}, [folder]) : null;
+  return { server, listener, target: { host: "127.0.0.1", port: server.port, trust } };
 }
 
 describe.each([false, true])("with TLS: %p", (isTls) => {

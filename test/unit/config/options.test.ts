@@ -209,6 +209,7 @@ describe("values", () => {
       vaultCaPath: null,
       connectionsMax: 16_384,
       trustedProxies: [],
+      proxyHeader: "x-forwarded-for",
       headerMs: 30_000,
       idleMs: 75_000,
       bodyIdleMs: 60_000,

@@ -15,6 +15,7 @@ import { type KmsOptions, openKms } from "../../../src/kms/open-kms.ts";
 import { VaultKms } from "../../../src/kms/vault-kms.ts";
 import { openHttpClient } from "../../../src/sys/http-client.ts";
 import { realRng } from "../../../src/sys/rng.ts";
+import { TrustStore } from "../../../src/sys/trust-store.ts";
 import { answer, type Json, Keys, kes, kesOverTls } from "./kes-server.ts";
 
 const context = new Map([["bucket", "bucket/key"]]);
@@ -44,6 +45,7 @@ async function vault(keys: Keys, request: Request): Promise<Response> {
 }
 
 const code = (error: unknown): string => (error instanceof KmsError ? error.code : String(error));
+const trust = new TrustStore({ elapsedMs: () => 0 }, {}, []);
 const noFiles = { certFile: null, keyFile: null, caFile: null };
 
 describe.each(["kes", "vault"] as const)("%s", (kind) => {
@@ -56,7 +58,7 @@ describe.each(["kes", "vault"] as const)("%s", (kind) => {
       hostname: "127.0.0.1",
       fetch: (r) => (kind === "kes" ? kes(keys, r) : vault(keys, r)),
     });
-    const call = await openHttpClient(noFiles);
+    const call = await openHttpClient(noFiles, trust);
     const endpoint = `http://127.0.0.1:${server.port}`;
     kms =
       kind === "kes"
@@ -91,7 +93,7 @@ describe.each(["kes", "vault"] as const)("%s", (kind) => {
 });
 
 test("an absent, refusing or broken server gives an error with the reason", async () => {
-  const call = await openHttpClient(noFiles);
+  const call = await openHttpClient(noFiles, trust);
   expect(await new KesKms(["http://127.0.0.1:1"], "k", call).generateKey(null, context).catch(code)).toBe(
     "Unavailable",
   );
@@ -102,7 +104,7 @@ test("an absent, refusing or broken server gives an error with the reason", asyn
     expect(await kms.generateKey(null, context).catch(code)).toBe(expected);
 });
 
-const means = { codec: loadCodec(), rng: realRng() };
+const means = { codec: loadCodec(), rng: realRng(), trust };
 const NONE: KmsOptions = {
   kmsSecretKey: null,
   kesEndpoint: null,

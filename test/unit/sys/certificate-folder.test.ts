@@ -81,3 +81,14 @@ test("authorities that say nothing do not leave the choice to the system's", asy
   folder("authorities/CAs", { "more.crt": "plain.crt" });
   expect((await CertificateFolder.open(path))?.folder.authorities?.length).toBe(1);
 });
+
+test("authorities for clients are read again, and the last one cannot be taken away", async () => {
+  const path = folder("changing", { "public.crt": "plain.crt", "private.key": "plain.key" });
+  const certificates = (await CertificateFolder.open(path))?.folder as CertificateFolder;
+  folder("changing/CAs", { "ours.crt": "plain.crt" });
+  expect((await certificates.refresh()).hasNewAuthorities).toBe(true);
+  expect((await certificates.refresh()).hasNewAuthorities).toBe(false);
+  rmSync(join(path, "CAs/ours.crt"));
+  expect((await certificates.refresh()).refused).toEqual([`${path}/CAs is empty`]);
+  expect([(await certificates.refresh()).refused, certificates.authorities?.length]).toEqual([[], 1]);
+});
