@@ -7,7 +7,18 @@ import type { DriveCalls, DriveOutcome, PartSendings } from "../storage/drive/dr
 import type { DriveUpkeep, QuarantinedVersion } from "../storage/drive/drive-upkeep.ts";
 import type { BucketUsage } from "../storage/drive/usage.ts";
 import { change, commitAnswer, fenceAnswer, keyState, terms } from "./commit-shapes.ts";
-import { name, objectPath, path, pathOrNone, shardFile, versionId } from "./name-shapes.ts";
+import {
+  changedKey,
+  name,
+  nameOrNone,
+  notePath,
+  objectPath,
+  path,
+  pathOrNone,
+  shardFile,
+  uploadPath,
+  versionId,
+} from "./name-shapes.ts";
 import {
   bytes,
   count,
@@ -57,18 +68,18 @@ const quarantined = record<QuarantinedVersion>({
   versionId,
   modTimeNs: nanoseconds,
   movedNs: nanoseconds,
-  dataDir: text,
+  dataDir: nameOrNone,
   meta: bytes,
 });
 
 /** A number is never given anew: nodes of two versions talk to each other during an update. */
 export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } = {
   read: { number: 1, args: [objectPath], answer: keyState },
-  commit: { number: 2, args: [objectPath, change, terms], answer: commitAnswer },
+  commit: { number: 2, args: [changedKey, change, terms], answer: commitAnswer },
   settle: { number: 3, args: [objectPath, nanoseconds], answer: nothing },
   fence: { number: 4, args: [objectPath, nanoseconds], answer: fenceAnswer },
   restore: { number: 5, args: [objectPath, nanoseconds, nanoseconds], answer: flag },
-  help: { number: 6, args: [objectPath, nanoseconds, nanoseconds, change], answer: flag },
+  help: { number: 6, args: [changedKey, nanoseconds, nanoseconds, change], answer: flag },
   doubts: { number: 7, args: [nullable(objectPath)], answer: list(objectPath) },
   hold: { number: 8, args: [objectPath, name], answer: flag },
   release: { number: 9, args: [objectPath], answer: nothing },
@@ -116,16 +127,16 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   readDirectory: { number: 32, args: [name, pathOrNone], answer: list(entry) },
   look: { number: 33, args: [objectPath], answer: record({ state: keyState, directories: list(text) }) },
 
-  readParts: { number: 40, args: [path, name, optional(partNumbers)], answer: mapOf(count, sendings) },
+  readParts: { number: 40, args: [uploadPath, name, optional(partNumbers)], answer: mapOf(count, sendings) },
   putPart: {
     number: 41,
-    args: [record({ op: name, uploadPath: path, dataDir: name, part: count, meta: bytes })],
+    args: [record({ op: name, uploadPath, dataDir: name, part: count, meta: bytes })],
     answer: nothing,
   },
-  removeUpload: { number: 42, args: [path], answer: nothing },
+  removeUpload: { number: 42, args: [uploadPath], answer: nothing },
 
-  readNote: { number: 50, args: [path], answer: nullable(bytes) },
-  writeNote: { number: 51, args: [path, nullable(bytes), flag], answer: nothing },
+  readNote: { number: 50, args: [notePath], answer: nullable(bytes) },
+  writeNote: { number: 51, args: [notePath, nullable(bytes), flag], answer: nothing },
   noteNames: { number: 52, args: [pathOrNone], answer: list(text) },
   indexRange: {
     number: 53,
@@ -145,8 +156,8 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
     args: [objectPath, name],
     answer: nullable(record({ changedNs: nanoseconds, onlyParts: flag })),
   },
-  discardData: { number: 58, args: [objectPath, name], answer: nothing },
-  leftovers: { number: 72, args: [objectPath, flag], answer: nullable(count) },
+  discardData: { number: 58, args: [changedKey, name], answer: nothing },
+  leftovers: { number: 72, args: [changedKey, flag], answer: nullable(count) },
   sweepStaging: { number: 59, args: [nanoseconds], answer: count },
   quarantine: { number: 60, args: [quarantined], answer: nothing },
   quarantined: { number: 61, args: [], answer: list(quarantined) },

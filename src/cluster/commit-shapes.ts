@@ -52,7 +52,7 @@ function readData(from: MsgpackReader, bulk: Uint8Array | null): DataSource {
   if (kind === DATA.none) return { kind: "none" };
   if (kind === DATA.staged) return { kind: "staged", op: names.name.read(from) };
   if (kind === DATA.upload) {
-    const [path, keepParts, sent] = [names.path.read(from), partNumbers.read(from), sendings.read(from)];
+    const [path, keepParts, sent] = [names.uploadPath.read(from), partNumbers.read(from), sendings.read(from)];
     return { kind: "upload", path, keepParts, ...(sent === undefined ? {} : { sendings: sent }) };
   }
   throw new FormatError(`data of an unknown kind ${kind}`);

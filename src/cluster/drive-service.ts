@@ -23,7 +23,7 @@ import { errorNumber, writeError } from "./drive-error-shape.ts";
 import { FRAME, type Frame, type FrameHead } from "./frame.ts";
 import { FrameLink, type LinkOptions, type LinkUser } from "./frame-link.ts";
 import { hello, NO_FACTS, type NodeFacts, PROTOCOL_VERSION, pulse } from "./hello.ts";
-import { objectPath } from "./name-shapes.ts";
+import { changedKey, objectPath } from "./name-shapes.ts";
 import { isNodeCall, NODE_CALL_BYTES, type NodeMeans, serveNodeCall } from "./node-calls.ts";
 import type { PeerAnswers } from "./peer-answers.ts";
 import { type CallAnswers, refuseStamp, ServedCall } from "./served-call.ts";
@@ -161,9 +161,7 @@ export class DriveService implements LinkUser, CallAnswers {
   ended(): void {
     this.stopLooking();
     this.files.end();
-    this.holds.end().catch((error: unknown) => {
-      throw error; // drives answer with values
-    });
+    this.holds.end().catch(() => undefined); // nobody is left to be told
     this.calls.clear();
     this.options.ended?.();
   }
@@ -179,6 +177,15 @@ export class DriveService implements LinkUser, CallAnswers {
       throw new FormatError(`${row.name} carries no data`);
     const held = frame.fields.remaining + (frame.region?.length ?? 0);
     const call = new ServedCall(this, frame.id, row?.answer ?? nothing, held);
+    try {
+      this.dispatch(drive, frame, call, row);
+    } catch (error) {
+      if (!this.calls.has(call.id)) throw error; // it could not be read, which closes the connection
+      call.failed(error);
+    }
+  }
+
+  private dispatch(drive: Drive, frame: Frame, call: ServedCall, row: Row | undefined): void {
     if (frame.number === read.number) this.read(drive, frame, call);
     else if (frame.number === commit.number) this.commit(drive, frame, call);
     else if (isNodeCall(frame.number))
@@ -223,7 +230,7 @@ export class DriveService implements LinkUser, CallAnswers {
   }
 
   private commit(drive: Drive, frame: Frame, call: ServedCall): void {
-    const key = objectPath.read(frame.fields);
+    const key = changedKey.read(frame.fields);
     const { region } = frame;
     const changed = readChange(frame.fields, this.puts, region);
     const isInline = changed.kind === "put" && changed.data.kind === "inline";

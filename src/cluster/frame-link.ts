@@ -2,7 +2,7 @@
  * FrameLink: frames over a connection, until one side closes it. Whatever is not a frame, or not one that its user
  * expects, closes it.
  */
-import { FormatError } from "../core/format-error.ts";
+import { messageOf } from "../core/message-of.ts";
 import type { SpareBuffers } from "../core/spare-buffers.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Connection, ConnectionEnd } from "../sys/connection.ts";
@@ -75,8 +75,8 @@ export class FrameLink implements ConnectionEnd {
     try {
       this.reader.push(bytes);
     } catch (error) {
-      if (!(error instanceof FormatError)) throw error;
-      this.close(error.message);
+      // Also an error that is no FormatError: what a peer sends costs its connection at most, never this process.
+      this.close(messageOf(error));
     }
   }
   drained(): void {

@@ -4,11 +4,14 @@
  */
 import { FormatError } from "../core/format-error.ts";
 import type { ObjectPath, ShardFile } from "../storage/drive/drive.ts";
+import { SYSTEM_BUCKET, SYSTEM_PATHS } from "../storage/drive/paths.ts";
 import { isUuidText } from "../storage/xl-meta/uuid.ts";
 import { type Shape, shape } from "./shape.ts";
 
 const NAME_MAX = 255;
 const PATH_MAX = 16 * 1024;
+/** In sherd's folder of a drive: the files of the process that has the drive. To lose them would end that process. */
+const OF_THE_OWNER = /^(?:owner|log|index\.db|rebuild)(?:$|[/.-])/;
 
 function checked(test: (value: string) => boolean, what: string): Shape<string> {
   return shape(
@@ -44,6 +47,16 @@ export const nameOrNone: Shape<string> = checked((value) => value === "" || isNa
 /** Of folders below one that the call means; "" = that one itself. */
 export const pathOrNone: Shape<string> = checked(isBelow, "a path");
 export const path: Shape<string> = checked((value) => value !== "" && isBelow(value), "a path");
+/** Below the system bucket. */
+export const uploadPath: Shape<string> = checked(
+  (value) => value.startsWith(`${SYSTEM_PATHS.multipart}/`) && isBelow(value),
+  "the path of an upload",
+);
+/** Of a note, below sherd's folder. */
+export const notePath: Shape<string> = checked(
+  (value) => value.length <= PATH_MAX && value.split("/").every(isName) && !OF_THE_OWNER.test(value),
+  "the path of a note",
+);
 export const versionId: Shape<string> = checked(
   (value) => value === "null" || value === "" || isUuidText(value),
   "a version id",
@@ -60,6 +73,14 @@ export const objectPath: Shape<ObjectPath> = shape(
     return { bucket, path: below, name: `${bucket}/${below}` };
   },
 );
+
+/** A key whose files a call changes. sherd's own folder has no keys. */
+export const changedKey: Shape<ObjectPath> = shape(objectPath.write, (from) => {
+  const key = objectPath.read(from);
+  if (key.bucket === SYSTEM_BUCKET && key.path.split("/", 1)[0] === SYSTEM_PATHS.sherd)
+    throw new FormatError("a key in the folder of sherd's own files");
+  return key;
+});
 
 export const shardFile: Shape<ShardFile> = shape(
   (to, file) => {

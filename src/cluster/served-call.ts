@@ -56,10 +56,10 @@ export class ServedCall implements CommitWaiter {
 
   /**
    * Metadata that another node sent may be no metadata: only the drive sees that. Any other error is a defect, which
-   * the other node is told. What a node sends never ends this process.
+   * the other node is told; the call may have had its effect. What a node sends never ends this process.
    */
   readonly failed = (error: unknown): void => {
-    const code = error instanceof FormatError ? "Corrupt" : "Faulty";
+    const code = error instanceof FormatError ? "Corrupt" : "Io";
     this.answered({ ok: false, error: new DriveError(code, messageOf(error)) });
   };
 }

@@ -29,7 +29,7 @@ function discard({ drive, op }: ServedWriter, file: ShardWriter): void {
   file
     .abort()
     .then(() => drive.unstage(op))
-    .then(undefined, broken);
+    .catch(ignored);
 }
 
 export class ServedFiles {
@@ -144,17 +144,18 @@ export class ServedFiles {
       if (outcome.ok && call.answeredWithBulk(region)) return;
       this.giveWhenFree(region, outcome);
       if (!outcome.ok) call.answered(outcome);
-    }, broken);
+    }, call.failed);
   }
 
   /** A drive that hangs may still read or fill it. */
   private giveWhenFree(region: Uint8Array, outcome: DriveOutcome<unknown>): void {
     const free = letGo(outcome);
     if (free === undefined) this.room.give(region);
-    else free.then(() => this.room.give(region), broken);
+    else free.then(() => this.room.give(region), ignored);
   }
 }
 
-function broken(error: unknown): never {
-  throw error;
+/** For failures that no call waits for. */
+function ignored(): void {
+  /* what a peer has left behind must not end this process */
 }

@@ -1,5 +1,5 @@
 /** Drives that others of the machine could read when they came, as MinIO and older builds leave them. */
-import { TrustStore } from "../../src/sys/trust-store.ts";
+
 import { afterAll, expect, test } from "bun:test";
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,6 +13,7 @@ import { type DriveDisk, Op } from "../../src/sys/disk.ts";
 import { driveFiles, lookAtDrive } from "../../src/sys/drive-facts.ts";
 import { shortPaths } from "../../src/sys/open-folders.ts";
 import { realRng } from "../../src/sys/rng.ts";
+import { TrustStore } from "../../src/sys/trust-store.ts";
 import { ServerProcess } from "../cluster/server-process.ts";
 
 const codec = loadCodec();
@@ -88,7 +89,13 @@ test("`sherd plan` says both and changes nothing", async () => {
   const command = parseCommandLine(["plan", path], {});
   if (command.name !== "plan") throw new Error(JSON.stringify(command));
   const looks = { files: driveFiles, look: lookAtDrive, whyNotFormatted: () => Promise.resolve(null) };
-  const means = { codec, rng: realRng(), trust: new TrustStore({ elapsedMs: () => 0 }, {}, []), ...looks, options: command.options };
+  const means = {
+    codec,
+    rng: realRng(),
+    trust: new TrustStore({ elapsedMs: () => 0 }, {}, []),
+    ...looks,
+    options: command.options,
+  };
   const { text } = await planAdvice([{ argument: "./d", drives: [path], setSize: 1 }], means);
   expect(text).toContain(`can read keys and passwords in .minio.sys on ${path}: a start closes it`);
   expect(text).toContain(`chmod o-rwx ${path}`);

@@ -255,12 +255,20 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     }
     this.inFlight++;
     const startedMs = this.options.clock.elapsedMs();
-    return new Promise((resolve) => {
+    return new Promise((resolve, reject) => {
       const call = this.watch.begin(() => resolve(this.hung(what)));
-      answer.then((outcome) => {
-        this.ended(call, outcome, { what, startedMs });
-        resolve(outcome);
-      }, this.broken);
+      answer.then(
+        (outcome) => {
+          this.ended(call, outcome, { what, startedMs });
+          resolve(outcome);
+        },
+        (error: unknown) => {
+          // The caller decides what a throw means. For a call of another node it must not end this process.
+          this.inFlight--;
+          this.watch.end(call);
+          reject(error);
+        },
+      );
     });
   }
 
@@ -287,22 +295,29 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
   /** Runs a "held" call. `running` is counted already. */
   private held<T>(running: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
-    const { promise, resolve } = Promise.withResolvers<DriveOutcome<T>>();
+    const { promise, resolve, reject } = Promise.withResolvers<DriveOutcome<T>>();
     const { deadlineMs } = this;
     const call = this.watch.begin(() => {
       this.timeouts++;
       this.become("faulty");
       const error = new DriveError("Timeout", `${this.endpoint}: data did not pass in ${deadlineMs} ms`);
       this.overdue++;
-      error.letsGo = running.then(() => {
+      const free = (): void => {
         this.overdue--;
-      }, this.broken);
+      };
+      error.letsGo = running.then(free, free);
       resolve(bad(error));
     });
-    running.then((outcome) => {
-      this.watch.end(call);
-      resolve(outcome);
-    }, this.broken);
+    running.then(
+      (outcome) => {
+        this.watch.end(call);
+        resolve(outcome);
+      },
+      (error: unknown) => {
+        this.watch.end(call);
+        reject(error);
+      },
+    );
     return promise;
   }
 

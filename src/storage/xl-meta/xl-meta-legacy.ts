@@ -93,7 +93,7 @@ export function readLegacy(reader: MsgpackReader): LegacyVersion {
     else if (key === "Meta") out.meta = readTextMap(reader);
     else if (key === "Parts") out.parts = readList(reader, () => readPartRecord(reader));
     else if (key === "VersionID") out.versionId = reader.str() || "null";
-    else if (key === "DataDir") out.dataDir = reader.str();
+    else if (key === "DataDir") out.dataDir = checkedDataDir(reader.str());
     else return false;
     return true;
   });
@@ -266,7 +266,7 @@ export function parseXlJson(bytes: Uint8Array): LegacyVersion {
   return {
     ...EMPTY,
     versionId: text(json, "versionId") || "null",
-    dataDir: text(json, "dataDir"),
+    dataDir: checkedDataDir(text(json, "dataDir")),
     modTime,
     sizeBytes: integer(stat, "size"),
     formatVersion: version,
@@ -302,4 +302,14 @@ function partFromJson(json: Json): PartRecord {
     index: null,
     checksums: new Map(),
   };
+}
+
+/** Whether the data directory of a legacy version, which is any text, stays inside of the key's directory. */
+export function isSafeDataDir(name: string): boolean {
+  return name !== "." && name !== ".." && !name.includes("/") && !name.includes("\0");
+}
+
+function checkedDataDir(name: string): string {
+  if (!isSafeDataDir(name)) throw new FormatError("the data directory of a legacy version is a path");
+  return name;
 }

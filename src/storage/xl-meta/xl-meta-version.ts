@@ -7,7 +7,7 @@ import { assert } from "../../core/assert.ts";
 import { FormatError } from "../../core/format-error.ts";
 import { encodedBytes, encodedKey, knownKeys, MsgpackReader, MsgpackWriter } from "../../core/msgpack.ts";
 import { NULL_VERSION_ID, UUID_BYTES, uuidBytes, uuidOfHex, uuidText, versionIdBytes } from "./uuid.ts";
-import { type LegacyVersion, readLegacy, writeLegacy } from "./xl-meta-legacy.ts";
+import { isSafeDataDir, type LegacyVersion, readLegacy, writeLegacy } from "./xl-meta-legacy.ts";
 
 export const VERSION_TYPE = { object: 1, deleteMarker: 2, legacy: 3 } as const;
 
@@ -356,7 +356,10 @@ export function dataDirOf(body: Uint8Array): string {
     for (let field = 0; field < fields; field++) {
       const name = reader.str();
       if (name === "DDir") return readUuid(reader);
-      if (name === "DataDir") return reader.str();
+      if (name === "DataDir") {
+        const dataDir = reader.str();
+        return isSafeDataDir(dataDir) ? dataDir : NO_DATA_DIR; // it is removed with its version
+      }
       reader.skip();
     }
   }

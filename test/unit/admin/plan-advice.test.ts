@@ -2,7 +2,7 @@
  * What `sherd plan` says about drives that MinIO wrote: that they can be taken over, or why not. It does not change the
  * drives, which are real ones.
  */
-import { TrustStore } from "../../../src/sys/trust-store.ts";
+
 import { afterAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,6 +12,7 @@ import { loadCodec } from "../../../src/codec/native.ts";
 import { parseCommandLine } from "../../../src/config/command-line.ts";
 import { driveFiles, lookAtDrive } from "../../../src/sys/drive-facts.ts";
 import { realRng } from "../../../src/sys/rng.ts";
+import { TrustStore } from "../../../src/sys/trust-store.ts";
 
 const FIXTURES = resolve(process.env["SHERD_FIXTURES"] ?? "../shared/fixtures", "takeover");
 const root = mkdtempSync(join(tmpdir(), "sherd-plan-"));
@@ -27,7 +28,13 @@ async function plan(
   const command = parseCommandLine(["plan", "./d"], env);
   if (command.name !== "plan") throw new Error(JSON.stringify(command));
   const looks = { files: driveFiles, look: lookAtDrive, whyNotFormatted: () => Promise.resolve(unmounted) };
-  const means = { codec, rng: realRng(), trust: new TrustStore({ elapsedMs: () => 0 }, {}, []), ...looks, options: command.options };
+  const means = {
+    codec,
+    rng: realRng(),
+    trust: new TrustStore({ elapsedMs: () => 0 }, {}, []),
+    ...looks,
+    options: command.options,
+  };
   return await planAdvice([{ argument, drives, setSize: drives.length }], means);
 }
 
