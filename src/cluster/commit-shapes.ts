@@ -15,6 +15,8 @@ import type {
   Stamp,
 } from "../storage/drive/drive.ts";
 import { ReceivedPuts } from "../storage/drive/put-template.ts";
+import { XlMeta } from "../storage/xl-meta/xl-meta.ts";
+import { decodeVersion } from "../storage/xl-meta/xl-meta-version.ts";
 import * as names from "./name-shapes.ts";
 import { bytes, count, flag, list, mapOf, nanoseconds, nullable, optional, type Shape, shape, text } from "./shape.ts";
 
@@ -112,6 +114,14 @@ export function readChange(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8A
   }
   if (kind !== CHANGE.replace) throw new FormatError(`a change of an unknown kind ${kind}`);
   return { kind: "replace", meta: from.bin(), op: names.name.read(from), dataDirs: directories.read(from) };
+}
+
+/**
+ * Throws FormatError if a change brings a version that cannot be decoded. Once stored, it would make every reader of
+ * the key throw, on all nodes. The version of a put is decoded when it is read.
+ */
+export function checkVersions(changed: Change): void {
+  if (changed.kind === "replace") for (const { body } of XlMeta.decode(changed.meta).versions) decodeVersion(body);
 }
 
 const NO_STAMPS: readonly Stamp[] = [];

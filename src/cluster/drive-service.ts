@@ -9,7 +9,7 @@ import { FormatError } from "../core/format-error.ts";
 import { MsgpackWriter } from "../core/msgpack.ts";
 import { QUESTION_BYTES_MAX } from "../core/peers.ts";
 import { CallerHolds } from "../storage/drive/caller-holds.ts";
-import { type Drive, DriveError, type DriveOutcome, type ObjectPath } from "../storage/drive/drive.ts";
+import { type Change, type Drive, DriveError, type DriveOutcome, type ObjectPath } from "../storage/drive/drive.ts";
 import { type AnyCalls, type CallName, DRIVE_CALLS } from "../storage/drive/drive-calls.ts";
 import { ReceivedPuts } from "../storage/drive/put-template.ts";
 import { isInRange } from "../storage/drive/stamp-range.ts";
@@ -17,7 +17,7 @@ import { MetaCopier } from "../storage/local/meta-copier.ts";
 import { untilBeat } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./call-shapes.ts";
-import { readChange, terms } from "./commit-shapes.ts";
+import { checkVersions, readChange, terms } from "./commit-shapes.ts";
 import { BULK_BYTES_MAX, DATA_CALL, WINDOW_BYTES } from "./data-calls.ts";
 import { errorNumber, writeError } from "./drive-error-shape.ts";
 import { FRAME, type Frame, type FrameHead } from "./frame.ts";
@@ -205,6 +205,7 @@ export class DriveService implements LinkUser, CallAnswers {
   private pass(drive: Drive, { name, isUpkeep }: Row, args: readonly unknown[]): Promise<DriveOutcome<unknown>> {
     if (name === "hold") return this.holds.hold(drive, args[0] as ObjectPath, args[1] as string);
     if (name === "release") return this.holds.release(drive, args[0] as ObjectPath);
+    if (name === "help") checkVersions(args[3] as Change);
     const calls = (isUpkeep ? drive.upkeep : drive) as unknown as AnyCalls;
     return calls[name as CallName](args[0], args[1], args[2], args[3]);
   }
@@ -238,6 +239,7 @@ export class DriveService implements LinkUser, CallAnswers {
       throw new FormatError("a commit with data that it does not name");
     const at = terms.read(frame.fields);
     this.begin(call);
+    checkVersions(changed);
     if (!isInRange(at.stamp, this.options.clock)) refuseStamp(call);
     else if (drive.near?.commitNow(key, changed, at, call) !== true) call.follow(drive.commit(key, changed, at));
     else if (region !== null) this.options.room.give(region);

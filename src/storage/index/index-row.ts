@@ -6,6 +6,7 @@
  * The fields of `value` are: a fingerprint of all versions, the most data shards of any version, the number of
  * versions, and the latest version (version-summary.ts).
  */
+import { FormatError } from "../../core/format-error.ts";
 import type { TableChange } from "../../sys/ordered-table.ts";
 import type { Stamp } from "../drive/drive.ts";
 import { decodeKey } from "../drive/key-path.ts";
@@ -58,7 +59,8 @@ export function indexRow(
   // All drives of a set share the object of a version that was put, and so its row.
   const known = only?.row;
   if (known?.own === own && known.key === name.key && known.group === name.group) return known;
-  const visible = meta.versions.filter((version) => !isHidden(version)).map((version) => summaries.of(version));
+  const visible = visibleIn(meta, summaries);
+  if (visible === null) return indexRow(key, "unreadable", stamp, summaries);
   const head = [fingerprint(meta), dataShardsMax(meta), visible.length].join(FIELD);
   const row = {
     ...name,
@@ -69,6 +71,16 @@ export function indexRow(
   };
   if (only !== undefined) only.row = row;
   return row;
+}
+
+/** Returns null if a version cannot be decoded, which a file with a good checksum does not rule out. */
+function visibleIn(meta: XlMeta, summaries: SummaryCache): Summarized[] | null {
+  try {
+    return meta.versions.filter((version) => !isHidden(version)).map((version) => summaries.of(version));
+  } catch (error) {
+    if (error instanceof FormatError) return null;
+    throw error;
+  }
 }
 
 const COUNT_AT = 2;
