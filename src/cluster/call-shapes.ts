@@ -135,7 +135,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   },
   removeUpload: { number: 42, args: [uploadPath], answer: nothing },
 
-  readNote: { number: 50, args: [notePath], answer: nullable(bytes) },
+  readNote: { number: 50, args: [path], answer: nullable(bytes) },
   writeNote: { number: 51, args: [notePath, nullable(bytes), flag], answer: nothing },
   noteNames: { number: 52, args: [pathOrNone], answer: list(text) },
   indexRange: {

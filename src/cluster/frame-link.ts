@@ -19,6 +19,8 @@ export interface LinkUser extends FrameReceiver {
 export interface LinkOptions {
   readonly clock: Clock;
   readonly room: SpareBuffers;
+  /** Called before the connection is closed because of a frame that cannot be served. */
+  readonly badFrame?: (why: string) => void;
 }
 
 export class FrameLink implements ConnectionEnd {
@@ -31,8 +33,9 @@ export class FrameLink implements ConnectionEnd {
   constructor(
     private readonly connection: Connection,
     private readonly user: LinkUser,
-    { clock, room }: LinkOptions,
+    private readonly options: LinkOptions,
   ) {
+    const { clock, room } = options;
     this.writer = new FrameWriter(connection, (run) => {
       clock.yieldNow().then(run, broken);
     });
@@ -76,6 +79,7 @@ export class FrameLink implements ConnectionEnd {
       this.reader.push(bytes);
     } catch (error) {
       // Also an error that is no FormatError: what a peer sends costs its connection at most, never this process.
+      this.options.badFrame?.(messageOf(error));
       this.close(messageOf(error));
     }
   }

@@ -11,7 +11,7 @@ import { type Shape, shape } from "./shape.ts";
 const NAME_MAX = 255;
 const PATH_MAX = 16 * 1024;
 /** In sherd's folder of a drive: the files of the process that has the drive. To lose them would end that process. */
-const OF_THE_OWNER = /^(?:owner|log|index\.db|rebuild)(?:$|[/.-])/;
+const OF_THE_OWNER = /^(?:owner|log|index\.db[^/]*)(?:\/|$)/;
 
 function checked(test: (value: string) => boolean, what: string): Shape<string> {
   return shape(
@@ -52,7 +52,7 @@ export const uploadPath: Shape<string> = checked(
   (value) => value.startsWith(`${SYSTEM_PATHS.multipart}/`) && isBelow(value),
   "the path of an upload",
 );
-/** Of a note, below sherd's folder. */
+/** Of a note that is written, below sherd's folder. */
 export const notePath: Shape<string> = checked(
   (value) => value.length <= PATH_MAX && value.split("/").every(isName) && !OF_THE_OWNER.test(value),
   "the path of a note",

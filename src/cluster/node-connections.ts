@@ -47,7 +47,8 @@ export class NodeListener implements Upgrade {
       }
       exempt();
       const ended = (): unknown => this.services.delete(service);
-      const service = new DriveService(peer.value.connection, { ...this.options, self: this.self, ended });
+      const badFrame = (why: string): void => this.options.refused(socket.remoteAddress, `a wrong call: ${why}`);
+      const service = new DriveService(peer.value.connection, { ...this.options, self: this.self, ended, badFrame });
       this.services.add(service);
     }, broken);
   }

@@ -34,7 +34,7 @@ export function nodeFamilies({ gauge, counter }: Families, others: readonly Othe
   );
   counter(
     "sherd_node_connections_refused_total",
-    "Connections that did not prove to be of a node, or whose bytes were changed on the way",
+    "Connections that did not prove to be of a node, or that carried changed bytes or a wrong call",
     [[{}, refused]],
   );
 }

@@ -76,7 +76,11 @@ class Attacker {
     if (oddity !== null) this.last = `${call.name}, value ${oddity.at}: ${String(oddity.value).slice(0, 60)}`;
     const { name, number, bulk = null } = call;
     const { fields } = encoded(call, oddity);
-    return (await lane.call({ name, number, bulk, isTimed: true, write: (to) => to.raw(fields), read: () => 0 })).ok;
+    const answer = await lane.call({ name, number, bulk, isTimed: true, write: (to) => to.raw(fields), read: () => 0 });
+    if (answer.ok || !answer.error.message.includes("out of use")) return answer.ok;
+    // Too many errors in a row. A drive that refuses everything would pass this test without having been tried.
+    await Bun.sleep(100);
+    return await this.send(call, oddity);
   }
 
   async ask(topic: number, question: Uint8Array): Promise<void> {

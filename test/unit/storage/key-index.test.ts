@@ -9,7 +9,9 @@ import { indexRow, isShown, olderVersions, parseIndexed } from "../../../src/sto
 import { answerRange, verifyRange } from "../../../src/storage/index/index-verify.ts";
 import { KeyIndex } from "../../../src/storage/index/key-index.ts";
 import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
-import { readMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
+import type { PutChange } from "../../../src/storage/drive/drive.ts";
+import { put } from "../../contract/changes.ts";
+import { readMeta, XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { SqliteTables } from "../../../src/sys/sqlite-tables.ts";
 import { MemoryTables } from "../../sim/memory-tables.ts";
 import { seededRng } from "../../sim/seeded.ts";
@@ -25,6 +27,12 @@ const summaries = new SummaryCache();
 const failed = (error: unknown): never => {
   throw error;
 };
+
+test("a file with a good checksum and a version that cannot be decoded is an unreadable row", () => {
+  const { header } = put(20n, "tag") as Required<PutChange>;
+  const meta = XlMeta.of({ header, body: new Uint8Array([0xc1]) });
+  expect(indexRow(pathOf("key"), meta, 1n, summaries)).toEqual(indexRow(pathOf("key"), "unreadable", 1n, summaries));
+});
 
 function randomVersions(rng: ReturnType<typeof seededRng>, clock: { ns: bigint }): ModelKey {
   return Array.from({ length: 1 + Math.floor(rng.next() * 3) }, (_, i) => ({
