@@ -1,8 +1,9 @@
 /** Arguments and an answer of every call of a drive: the compiler refuses a call that has none. */
 import type { DataCallName, PlainCallName } from "../../../src/cluster/call-shapes.ts";
-import type { Change, DriveCalls, DriveOutcome, KeyState } from "../../../src/storage/drive/drive.ts";
+import type { Change, DriveCalls, DriveOutcome, KeyState, PutChange } from "../../../src/storage/drive/drive.ts";
 import type { DriveUpkeep, QuarantinedVersion } from "../../../src/storage/drive/drive-upkeep.ts";
 import { usageOf } from "../../../src/storage/drive/usage.ts";
+import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { put } from "../../contract/changes.ts";
 
 type All = DriveCalls & DriveUpkeep;
@@ -20,6 +21,7 @@ const change: Change = put(20n, "tag", {
   dataDir: D1,
   data: { kind: "upload", path: "multipart/p/u", keepParts: [1, 3] },
 });
+const meta = XlMeta.of({ header: (change as Required<PutChange>).header, body: (change as PutChange).body }).encode();
 const quarantined: QuarantinedVersion = {
   id: "one",
   bucket: "bucket",
@@ -40,7 +42,7 @@ export const EVERY_CALL: Samples = {
   settle: { args: [KEY, STAMP], answer: undefined },
   fence: { args: [KEY, STAMP], answer: { promised: true, state } },
   restore: { args: [KEY, STAMP, 5n], answer: true },
-  help: { args: [KEY, STAMP, 7n, { kind: "replace", meta: bytes, op: "op", dataDirs: [D1] }], answer: false },
+  help: { args: [KEY, STAMP, 7n, { kind: "replace", meta, op: "op", dataDirs: [D1] }], answer: false },
   doubts: { args: [null], answer: [KEY] },
   hold: { args: [KEY, D1], answer: true },
   release: { args: [KEY], answer: undefined },
