@@ -6,6 +6,7 @@
 
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
+import { messageOf } from "../core/message-of.ts";
 import { MsgpackWriter } from "../core/msgpack.ts";
 import { QUESTION_BYTES_MAX } from "../core/peers.ts";
 import { CallerHolds } from "../storage/drive/caller-holds.ts";
@@ -108,13 +109,15 @@ export class DriveService implements LinkUser, CallAnswers {
   private isPaused = false;
   private silentLooks = 0;
   private stopLooking: () => void = () => undefined;
+  /** What a peer has left behind must not end this process. */
+  private readonly failed = (error: unknown): void => this.options.badFrame?.(messageOf(error));
 
   constructor(
     connection: Connection,
     private readonly options: ServiceOptions,
   ) {
     this.link = new FrameLink(connection, this, options);
-    this.files = new ServedFiles(options.room);
+    this.files = new ServedFiles(options.room, this.failed);
     const { clock, room } = options;
     this.nodeMeans = { clock, room, copier: new MetaCopier(room, clock) };
     this.link.start();
@@ -161,7 +164,7 @@ export class DriveService implements LinkUser, CallAnswers {
   ended(): void {
     this.stopLooking();
     this.files.end();
-    this.holds.end().catch(() => undefined); // nobody is left to be told
+    this.holds.end().catch(this.failed);
     this.calls.clear();
     this.options.ended?.();
   }

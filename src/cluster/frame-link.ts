@@ -19,7 +19,7 @@ export interface LinkUser extends FrameReceiver {
 export interface LinkOptions {
   readonly clock: Clock;
   readonly room: SpareBuffers;
-  /** Called before the connection is closed because of a frame that cannot be served. */
+  /** Called for a frame that closes the connection, and for a failure that no answer can report. */
   readonly badFrame?: (why: string) => void;
 }
 

@@ -25,18 +25,22 @@ interface ServedWriter {
   failure: DriveError | null;
 }
 
-function discard({ drive, op }: ServedWriter, file: ShardWriter): void {
+function discard({ drive, op }: ServedWriter, file: ShardWriter, failed: (error: unknown) => void): void {
   file
     .abort()
     .then(() => drive.unstage(op))
-    .catch(ignored);
+    .catch(failed);
 }
 
 export class ServedFiles {
   private readonly writers = new Map<number, ServedWriter>();
   private isOver = false;
 
-  constructor(private readonly room: SpareBuffers) {}
+  /** `failed` gets the errors that no call waits for. */
+  constructor(
+    private readonly room: SpareBuffers,
+    private readonly failed: (error: unknown) => void,
+  ) {}
 
   has(number: number): boolean {
     return number >= DATA_CALL.stage && number <= DATA_CALL.readFrames;
@@ -56,7 +60,7 @@ export class ServedFiles {
   /** The other node is gone. */
   end(): void {
     this.isOver = true;
-    for (const writer of this.writers.values()) if (writer.file !== null) discard(writer, writer.file);
+    for (const writer of this.writers.values()) if (writer.file !== null) discard(writer, writer.file, this.failed);
     this.writers.clear();
   }
 
@@ -75,7 +79,7 @@ export class ServedFiles {
     this.writers.set(id, writer);
     const opened = drive.stage(op, dataDir, part).then((outcome): DriveOutcome<void> => {
       if (!outcome.ok) this.writers.delete(id);
-      else if (this.isOver) discard(writer, outcome.value);
+      else if (this.isOver) discard(writer, outcome.value, this.failed);
       else writer.file = outcome.value;
       return outcome.ok ? good(undefined) : outcome;
     });
@@ -151,11 +155,6 @@ export class ServedFiles {
   private giveWhenFree(region: Uint8Array, outcome: DriveOutcome<unknown>): void {
     const free = letGo(outcome);
     if (free === undefined) this.room.give(region);
-    else free.then(() => this.room.give(region), ignored);
+    else free.then(() => this.room.give(region), this.failed);
   }
-}
-
-/** For failures that no call waits for. */
-function ignored(): void {
-  /* what a peer has left behind must not end this process */
 }
