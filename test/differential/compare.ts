@@ -81,7 +81,8 @@ function fieldsOf(method: string, answer: Received): Fields {
     )
       add(fields, `header ${name}`, value);
   const { text, json = /^\{/.test(text) ? JSON.parse(text) : null } = answer;
-  if (typeof json === "string") add(fields, "text", json);
+  if (text.includes(":message-type")) addEvents(fields, answer.body);
+  else if (typeof json === "string") add(fields, "text", json);
   else if (json !== null) addJson(fields, "json ", json);
   else if (text.startsWith("<")) addDocument(fields, readXml(text));
   else if (text !== "")
@@ -101,6 +102,18 @@ function add(fields: Fields, name: string, value: string): void {
 function addDocument(fields: Fields, root: XmlElement): void {
   add(fields, "xml root", root.name);
   addXml(fields, "xml ", { ...root, name: root.name.replace(/^./, (first) => first.toUpperCase()) });
+}
+
+/** Adds the records and errors of an event stream of S3 Select. How they are divided into frames is left out. */
+function addEvents(fields: Fields, stream: Buffer): void {
+  let records = "";
+  for (let at = 0; at < stream.length; at += stream.readUInt32BE(at)) {
+    const payloadAt = at + 12 + stream.readUInt32BE(at + 4); // two lengths and a CRC come before the headers
+    const headers = stream.toString("latin1", at + 12, payloadAt);
+    if (headers.includes("Records")) records += stream.toString("utf8", payloadAt, at + stream.readUInt32BE(at) - 4);
+    if (headers.includes(":error-code")) add(fields, "body error", "yes");
+  }
+  add(fields, "body", records);
 }
 
 function addXml(fields: Fields, above: string, { name, text, children }: XmlElement): void {

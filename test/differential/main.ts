@@ -5,6 +5,7 @@
  * expression; VERBOSE=1 prints the known differences, too.
  */
 import { Chance } from "../fuzz/fuzz.ts";
+import { ACCESS_CASES } from "./access-cases.ts";
 import { ADMIN_CASES } from "./admin-cases.ts";
 import { BUCKET_CASES } from "./bucket-cases.ts";
 import { compiled, KNOWN_DIFFERENCES } from "./known-differences.ts";
@@ -14,7 +15,7 @@ import { findMinio, type Server, startMinio, startSherd } from "./servers.ts";
 
 const CASES_PER_SEQUENCE = 12;
 const { SEED, SEEDS, ONLY, VERBOSE } = process.env;
-const CASES = [...OBJECT_CASES, ...BUCKET_CASES, ...ADMIN_CASES].filter(({ name }) =>
+const CASES = [...OBJECT_CASES, ...BUCKET_CASES, ...ACCESS_CASES, ...ADMIN_CASES].filter(({ name }) =>
   new RegExp(ONLY ?? "").test(name),
 );
 

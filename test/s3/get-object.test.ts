@@ -136,13 +136,16 @@ test("response-* parameters replace headers in any language, and cannot inject o
     );
 });
 
-test("an anonymous request cannot replace headers", async () => {
+test("an anonymous request can ask for a download, but not change how the content is shown", async () => {
   await s3.call("PUT", "/open");
   await s3.call("PUT", "/open/k", { body: CONTENT });
   const statement = { Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: "arn:aws:s3:::open/*" };
   const body = JSON.stringify({ Version: "2012-10-17", Statement: [statement] });
   expect((await s3.call("PUT", "/open", { query: "policy", body })).status).toBe(204);
   expect((await s3.call("GET", "/open/k", { anonymous: true })).text).toBe(CONTENT);
+  const disposed = (value: string) =>
+    s3.call("GET", "/open/k", { anonymous: true, query: `response-content-disposition=${value}` });
+  expect([(await disposed("attachment%3Bfilename%3Da")).status, (await disposed("inline")).status]).toEqual([200, 400]);
   for (const method of ["GET", "HEAD"]) {
     const query = "response-content-type=text%2Fhtml";
     const answer = await s3.call(method, "/open/k", { anonymous: true, query });

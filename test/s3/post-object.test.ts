@@ -330,3 +330,9 @@ test("the signature is checked before the policy, and the policy before the file
   expect((await post(changed("signature", "AAAA"), "too large")).code).toBe("SignatureDoesNotMatch");
   expect((await post([...signed, ["x-amz-meta-extra", "1"]], "too large")).code).toBe("AccessDenied");
 });
+
+test("as on MinIO, a policy may expire in any time zone, and a missing field equals the empty text", async () => {
+  const document = { expiration: "2100-01-01T00:00:00+01:00", conditions: [...BASE, ["eq", "$x-amz-meta-a", ""]] };
+  const policy = Buffer.from(JSON.stringify(document)).toString("base64");
+  expect((await post(signedV2([["key", "lenient"]], policy), "x")).status).toBe(204);
+});

@@ -39,7 +39,10 @@ export function parsePostPolicy(text: string): PostPolicy {
   const policy = parsed(text);
   if (typeof policy !== "object" || policy === null) throw invalid("The policy is not a JSON object.");
   const { expiration, conditions } = policy as { expiration?: unknown; conditions?: unknown };
-  if (typeof expiration !== "string" || !/^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}(\.\d{1,9})?Z$/.test(expiration))
+  if (
+    typeof expiration !== "string" ||
+    !/^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}(\.\d{1,9})?(Z|[+-]\d{2}:\d{2})$/.test(expiration)
+  )
     throw invalid("The policy's expiration is missing, or not a date like 2030-01-01T00:00:00Z.");
   const expiresMs = Date.parse(expiration);
   if (Number.isNaN(expiresMs)) throw invalid("The policy's expiration is not a valid date.");
@@ -119,9 +122,8 @@ export function demandAllowed(policy: PostPolicy, fields: ReadonlyMap<string, st
   const named = new Set<string>();
   for (const { kind, field, value } of policy.conditions) {
     named.add(field);
-    const given = fields.get(field);
-    // As in MinIO, a missing field counts as empty for starts-with.
-    const holds = kind === "eq" ? given === value : startsWith(field, given ?? "", value);
+    const given = fields.get(field) ?? ""; // as in MinIO, a missing field counts as empty
+    const holds = kind === "eq" ? given === value : startsWith(field, given, value);
     if (!holds) throw deny(`Policy Condition failed: [${kind}, $${field}, ${value}]`);
   }
   for (const field of fields.keys())

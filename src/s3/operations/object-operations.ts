@@ -247,11 +247,14 @@ const OVERRIDES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Throws if an anonymous request overrides response headers. Otherwise anybody could make a link that changes how
- * browsers treat the content.
+ * Throws if an anonymous request overrides how browsers show the content: anybody could make a link that runs it as a
+ * page. AWS refuses all overrides. Links that force a download are harmless, and common with MinIO.
  */
 function refuseOverridesOfAnonymous(call: Call): void {
-  if (call.identity.authType === "" && Object.keys(OVERRIDES).some((name) => call.query.has(name)))
+  const { identity, query } = call;
+  if (identity.authType !== "") return;
+  const mayShow = !/^attachment\s*(?:;|$)/i.test(query.get("response-content-disposition") ?? "attachment");
+  if (mayShow || query.has("response-content-type") || query.has("response-content-encoding"))
     throw new WireError(
       "InvalidRequest",
       "Request specific response headers cannot be used for anonymous GET requests.",
