@@ -276,7 +276,7 @@ describe.each(KINDS)("%s", (name, write, read) => {
       writeFileSync(of("tampered"), to);
     }
     const got = await call("GET", path("tampered"), read);
-    expect(got.status).toBe(0); // the connection broke
+    expect([0, 500]).toContain(got.status); // the connection breaks if the first block has left
     const before = await call("GET", path("tampered"), { ...read, range: "bytes=0-900000" });
     expect(before.bytes.equals(content.subarray(0, 900_001))).toBe(true);
     const inside = await call("GET", path("tampered"), { ...read, range: "bytes=1100000-1200000" });

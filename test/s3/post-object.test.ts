@@ -182,7 +182,7 @@ test.each([
     "AccessDenied",
   ],
   ["a field without a condition", [{ bucket: "bucket" }], 403, "AccessDenied"],
-  ["a condition for a field that is not there", [...BASE, ["eq", "$x-amz-meta-a", ""]], 403, "AccessDenied"],
+  ["a condition for a field that is not there", [...BASE, ["eq", "$x-amz-meta-a", "b"]], 403, "AccessDenied"],
   ["an empty condition", [...BASE, {}], 400, "InvalidPolicyDocument"],
   ["an operator that is none", [...BASE, ["ends-with", "$key", "x"]], 400, "InvalidPolicyDocument"],
   [

@@ -175,7 +175,7 @@ test("invalid documents are MalformedXML", async () => {
     ["an outer file", '<!DOCTYPE d SYSTEM "file:///etc/passwd"><Delete/>'],
     ["deep", deep],
     ["prototypes", "<Delete><__proto__><a>1</a></__proto__><Object><Key>k</Key></Object></Delete>"],
-    ["no keys", "<Delete><Object></Object></Delete>"],
+    ["no keys", "<Delete></Delete>"],
     ["too many keys", `<Delete>${"<Object><Key>q</Key></Object>".repeat(1001)}</Delete>`],
   ];
   for (const [name, body] of documents) {

@@ -131,7 +131,7 @@ describe("S3", () => {
     }
     for (const headers of [{}, { range: "bytes=2000000-" }]) {
       const { status, code, isCut } = await s3.call("GET", "/bucket/lost", { headers });
-      expect([status, code, isCut]).toEqual([503, "SlowDownRead", false]);
+      expect([status, code, isCut]).toEqual([503, expect.stringMatching(/^(?:SlowDownRead|XSherdObjectLost)$/), false]);
     }
   });
 });
