@@ -348,8 +348,10 @@ export class Pools implements Store {
     if (change === null) return null;
     const at = { key: path, located, above: located === null ? 0n : highestOf(located), background: this.background };
     if (change.kind === "put") {
-      const committed = await putVersion(at, change);
-      if (hasSeveralPools) this.dropLater(path, located, (change.staged as StagedShards).set, change.versionId);
+      if (!hasSeveralPools) return await putVersion(at, change);
+      const { set } = change.staged as StagedShards;
+      const committed = await this.chooser.watch(set, putVersion(at, change));
+      this.dropLater(path, located, set, change.versionId);
       return committed;
     }
     if (change.kind === "delete-marker") {

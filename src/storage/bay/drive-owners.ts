@@ -200,6 +200,8 @@ export class DriveOwners {
       step.writeFile(tmp, bytesOf(text), { exclusive: true, sync: true }),
       step.rename(tmp, ownerFile(root)),
     ]);
+    if (error !== 0) await mine.disk.run([step.unlink(tmp, Ignore.any)]);
+    if (error === Errno.ENOSPC && mine.isSure) return []; // the lock binds, and the file would only name the owner
     if (error !== 0) return error;
     mine.mark = bytesOf(id);
     if (mine.isSure) return [];

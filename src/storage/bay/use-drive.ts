@@ -8,6 +8,7 @@ import type { Clock } from "../../sys/clock.ts";
 import { Ignore, type Step, step } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
 import type { LogOptions } from "../commit/drive-log.ts";
+import { releaseStartSpace } from "../commit/space-reserve.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { GroupSyncs } from "../files/group-syncs.ts";
 import type { IndexOptions } from "../index/drive-index.ts";
@@ -164,6 +165,7 @@ export async function open(means: DriveMeans, root: Root, format: DriveFormat, i
   const { rng, clock, syncs, owners, index, commitLog, warn } = means;
   const claim = await owners?.take(root.path); // only a folder that was just created is not ours yet
   if (typeof claim === "object") return unused(inUse(["it"], claim.heldBy));
+  if (commitLog?.reservesSpace === true) await releaseStartSpace(root.disk, root.path);
   const guard = (await owners?.mark(root.path)) ?? [];
   if (typeof guard === "number") return unused(`its owner cannot be written there: ${await whyNot(root, guard)}`);
   const stillOpen = await closeSystemFolder(root.disk, root.path);

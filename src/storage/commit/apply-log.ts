@@ -22,6 +22,7 @@ import type { LogHealth } from "../log/log-health.ts";
 import type { LogImages } from "../log/log-images.ts";
 import type { Entry, Image, Overlay } from "../log/overlay.ts";
 import type { CommitSink } from "./commit-sink.ts";
+import type { SpaceReserve } from "./space-reserve.ts";
 
 /** A drive without a commit for so long is idle. */
 export const IDLE_MS = 200;
@@ -71,6 +72,7 @@ export interface ApplyParts {
    * reaches the tree.
    */
   readonly afterMs: number;
+  readonly reserve: SpaceReserve | null;
 }
 
 export class ApplyLog {
@@ -96,6 +98,8 @@ export class ApplyLog {
   /** The number of callers that wait for the present pass. It does not rest while there are any. */
   private awaited = 0;
   private isClosed = false;
+  /** The timer is set to IDLE_MS or less. */
+  private isDueSoon = false;
 
   constructor(private readonly parts: ApplyParts) {
     this.checkpointSequence = parts.checkpoint;
@@ -105,8 +109,10 @@ export class ApplyLog {
   /** Called when a commit was accepted or settled. */
   touched(): void {
     this.lastCommitMs = this.parts.clock.elapsedMs();
+    this.parts.reserve?.poll(this.lastCommitMs);
     if (this.hurrying !== null) return; // the end of that pass looks at what is left
-    this.ripen();
+    if (this.isTight) this.applySoon();
+    else this.ripen();
     if (this.parts.log.usedFraction > HURRY_FROM) this.hurry();
   }
 
@@ -123,6 +129,17 @@ export class ApplyLog {
     this.hurrying = this.pass(isNeeded, oldest, true).then(() => this.rest());
   }
 
+  private get isTight(): boolean {
+    return this.parts.reserve?.isTight === true;
+  }
+
+  /** On a drive that is nearly full nothing waits for age or idleness: deletes free space only when they are applied. */
+  applySoon(): void {
+    if (this.isClosed || (this.stopTimer !== null && this.isDueSoon)) return;
+    this.stopTimer?.();
+    this.wait(IDLE_MS);
+  }
+
   /** Plans to apply what the log holds now, when it is old enough. */
   private ripen(): void {
     if (this.stopTimer !== null || this.isClosed) return;
@@ -131,32 +148,38 @@ export class ApplyLog {
   }
 
   private wait(ms: number): void {
+    this.isDueSoon = ms <= IDLE_MS;
     this.stopTimer = this.parts.clock.after(ms, () => {
       this.stopTimer = null;
       if (this.isClosed) return;
       const idleMs = this.parts.clock.elapsedMs() - this.lastCommitMs;
-      if (idleMs < IDLE_MS && this.full === null) this.wait(IDLE_MS - idleMs);
+      if (idleMs < IDLE_MS && this.full === null && !this.isTight) this.wait(IDLE_MS - idleMs);
       else this.hurrying ??= this.idle();
     });
   }
 
   private async idle(): Promise<void> {
     const before = this.lastCommitMs;
+    const isUrgent = this.isTight || this.full !== null;
+    const limit = isUrgent ? this.parts.log.durableSequence : this.ripe;
     await this.pass(
-      () => this.lastCommitMs === before,
-      () => this.ripe,
+      () => isUrgent || this.lastCommitMs === before,
+      () => limit,
     );
     if (this.lastCommitMs === before) this.rest();
     else {
       this.hurrying = null; // the pass was cut short, and goes on when the drive is idle again
-      if (this.stopTimer === null && !this.isClosed) this.wait(IDLE_MS);
+      if (this.isTight) this.applySoon();
+      else if (this.stopTimer === null && !this.isClosed) this.wait(IDLE_MS);
     }
   }
 
   /** Called at the end of a pass. What is left is younger, or in doubt; its settling calls `touched`. */
   private rest(): void {
     this.hurrying = null;
-    if (this.parts.overlay.settledSize > 0) this.ripen();
+    if (this.parts.overlay.settledSize === 0) return;
+    if (this.isTight && this.full === null) this.applySoon();
+    else this.ripen();
   }
 
   /** Applies everything that is settled, and makes a checkpoint. True: the log is empty. */
@@ -200,6 +223,7 @@ export class ApplyLog {
   /** Applies records up to `last()` and makes checkpoints, as long as `goesOn` is true and there is progress. */
   private async pass(goesOn: () => boolean, last: () => number = everything, isSteady = false): Promise<void> {
     using _ = await this.turn.acquire("");
+    using _held = this.parts.reserve?.hold();
     this.isAway = false;
     for (let more = true; more && this.parts.log.failure === null; ) {
       const before = this.checkpointSequence;
@@ -210,7 +234,8 @@ export class ApplyLog {
       const reached = failed === null ? await this.checkpointAndLetGo(limit) : this.checkpointSequence;
       if (failed !== null) this.fail(failed);
       if (this.isAway) break;
-      const isAhead = reached > before || (this.full !== null && this.removed > removed);
+      const hasSpent = this.full !== null && this.parts.reserve !== null && (await this.parts.reserve.spend());
+      const isAhead = hasSpent || reached > before || (this.full !== null && this.removed > removed);
       more = goesOn() && isAhead && this.parts.overlay.size > 0;
     }
     if (this.full !== null && this.stopTimer === null && !this.isClosed) this.wait(FULL_RETRY_MS);
@@ -400,6 +425,7 @@ export class ApplyLog {
       this.presence(),
     ];
     const { error, failedStep } = await files.disk.run(steps);
+    if (error !== 0) await files.disk.run([step.unlink(tmp, Ignore.any)]);
     const isPresence = (error !== 0 && failedStep <= this.parts.guard.length) || failedStep === steps.length - 1;
     return error !== 0 && isPresence ? this.error(entry, error) : this.judge(entry, error);
   }

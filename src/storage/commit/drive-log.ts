@@ -8,7 +8,7 @@
  */
 import { bad, good } from "../../core/fan-out.ts";
 import type { Clock } from "../../sys/clock.ts";
-import { type Disk, Ignore, type Step, step } from "../../sys/disk.ts";
+import { type Disk, Errno, Ignore, type Step, step } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
 import { DriveError, type DriveOutcome } from "../drive/drive.ts";
 import { KeyMemory } from "../drive/key-memory.ts";
@@ -28,6 +28,7 @@ import type { CommitSink } from "./commit-sink.ts";
 import { KeyWrites } from "./key-writes.ts";
 import { LogRecovery } from "./log-recovery.ts";
 import { hadTwoOwners, TWO_OWNERS } from "./mixed-log.ts";
+import { logSizeFor, SpaceReserve } from "./space-reserve.ts";
 
 export interface LogOptions extends LogSize {
   /** The least time between two attempts to write a log that a full or read-only drive refused, in milliseconds. */
@@ -39,12 +40,15 @@ export interface LogOptions extends LogSize {
   readonly applyAfterMs?: number;
   /** The log counts as full when it holds so many keys, each of which takes memory. Default: only its bytes count. */
   readonly keysMax?: number;
+  /** Keeps space for starts and deletes, and fits the log to a small drive (space-reserve.ts). Default: no. */
+  readonly reservesSpace?: boolean;
 }
 /** The defaults for each drive. */
 export const LOG_DEFAULTS: LogOptions = {
   segmentBytes: 16 * 1024 * 1024,
   totalBytes: 128 * 1024 * 1024,
   applyAfterMs: 60_000,
+  reservesSpace: true,
 };
 const IMAGE_BYTES_MAX = 256 * 1024;
 
@@ -70,6 +74,7 @@ export class DriveLog {
   readonly commits: KeyWrites;
   readonly apply: ApplyLog;
   readonly health: LogHealth;
+  readonly reserve: SpaceReserve | null;
   private damagedAt = 0n;
 
   private constructor(
@@ -83,6 +88,9 @@ export class DriveLog {
     this.images = images;
     const retryMs = options.size.retryMs ?? LOG_RETRY_MS;
     this.health = new LogHealth({ endpoint: files.endpoint, clock, retryMs, warn });
+    const applying = { onTight: () => this.apply.applySoon(), backlog: () => overlay.size, drain: () => this.drain() };
+    const reserve = options.size.reservesSpace ? new SpaceReserve({ files, segments, clock, warn, ...applying }) : null;
+    this.reserve = reserve;
     const log = new CommitLog({
       disk,
       clock,
@@ -94,6 +102,7 @@ export class DriveLog {
       mark,
       hurry: () => this.apply.hurry(),
       keysFraction: () => overlay.settledSize / (options.size.keysMax ?? Number.POSITIVE_INFINITY),
+      onFull: reserve === null ? undefined : () => reserve.spend(),
     });
     this.log = log;
     this.apply = new ApplyLog({
@@ -113,6 +122,7 @@ export class DriveLog {
       warn,
       relocate: (name) => this.commits.relocate(name),
       checkpoint: note.sequence,
+      reserve,
       afterMs: options.size.applyAfterMs ?? 0,
     });
     this.commits = new KeyWrites({
@@ -123,6 +133,7 @@ export class DriveLog {
       images,
       gate: this.gate,
       health: this.health,
+      reserve,
       treeFull: () => this.apply.full,
       groupSync,
       changes,
@@ -145,7 +156,10 @@ export class DriveLog {
     const drive = new DriveLog(options, { ...opened.value, end: end.value, session, mark });
     if (end.value.damage === null) {
       const begun = await drive.begin();
-      return begun === null ? good(drive) : bad(begun);
+      if (begun?.code !== "NoSpace") return begun === null ? good(drive) : bad(begun);
+      const words = `${begun.message}: the drive takes no writes until there is space for its commit log; reads go on`;
+      drive.health.suspend(new DriveError("NoSpace", words, begun.detail), async () => (await drive.begin()) === null);
+      return good(drive);
     }
     const { endpoint } = options.files;
     drive.damagedAt = await drive.notedAt();
@@ -167,6 +181,7 @@ export class DriveLog {
       if (error !== 0) return files.error("wipe the torn end of the commit log", error);
     }
     if (end.segment !== null) segments.resume(end.segment);
+    if (this.health.failure !== null) await files.disk.run([step.mkdirPath(`${files.system}/sherd/log`, files.root)]);
     await images.sweep();
     // Data that the replay moved out of tmp must be durable before tmp is cleared.
     const moved = await groupSync.sync();
@@ -183,10 +198,14 @@ export class DriveLog {
       offset: isEmpty ? 0 : note.offset,
       mark,
     };
-    const noted = await noteFile.write(next);
+    // The second write allocates the note's other slot, so that no checkpoint needs a new block.
+    const isNew = this.reserve !== null && !this.at.isKnown;
+    const noted = (await noteFile.write(next)) || (isNew ? await noteFile.write(next) : 0);
     if (noted !== 0) return files.error("note the start", noted);
     const synced = await groupSync.sync();
-    return synced === 0 ? null : files.error("sync", synced);
+    if (synced !== 0) return files.error("sync", synced);
+    await this.reserve?.open();
+    return null;
   }
 
   /** True if a record in doubt names data of `op`, an operation or the path of an upload. They may still be moved. */
@@ -223,6 +242,7 @@ export class DriveLog {
     await this.log.quiet();
     await this.apply.close();
     await this.health.close();
+    await this.reserve?.close();
     await this.at.segments.close();
   }
 
@@ -236,6 +256,7 @@ export class DriveLog {
     const isEmpty = (await this.health.refusal()) === null && (await this.apply.drain());
     await this.apply.close();
     await this.health.close();
+    await this.reserve?.close();
     const { noteFile, segments, memory, session, mark } = this.at;
     const { files, disk } = this.options;
     if (isEmpty) {
@@ -266,14 +287,17 @@ interface Opened {
 }
 
 async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>> {
-  const { files, disk, rng, size, groupSync } = options;
+  const { files, disk, rng, groupSync } = options;
+  const space = options.size.reservesSpace === true ? await files.space() : null;
+  const size = space?.ok === true ? logSizeFor(options.size, space.value.totalBytes) : options.size;
   const system = `${files.root}/${SYSTEM_BUCKET}`;
   const directory = `${system}/sherd/log`;
   const { error } = await disk.run([
     step.mkdirPath(directory, files.root),
     step.removeTree(`${system}/sherd/undo`, Ignore.any), // left by versions without a commit log
   ]);
-  if (error !== 0) return bad(files.error("prepare the commit log", error));
+  // A full drive that has never had a log is opened for reading: `begin` makes the folder when it can.
+  if (error !== 0 && error !== Errno.ENOSPC) return bad(files.error("prepare the commit log", error));
   const noteFile = new NoteFile(disk, `${directory}/checkpoint`, options.guard);
   const found = await noteFile.read();
   if (typeof found === "number") return bad(files.error("read the checkpoint of the commit log", found));

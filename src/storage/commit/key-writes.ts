@@ -43,6 +43,7 @@ import type { CommitSink } from "./commit-sink.ts";
 import { tidyAfterRestore, tidyAfterSettle } from "./commit-tidy.ts";
 import { HeldKeys } from "./held-keys.ts";
 import { KeyReads, type KeyReadsParts, unfinished } from "./key-reads.ts";
+import { addsData, BACKLOG_MAX, type SpaceReserve } from "./space-reserve.ts";
 
 export interface KeyWritesParts extends KeyReadsParts {
   readonly changes: CommitSink | null;
@@ -50,6 +51,7 @@ export interface KeyWritesParts extends KeyReadsParts {
   readonly health: LogHealth;
   /** Why the tree takes no new xl.meta now; null = it does. */
   readonly treeFull: () => DriveError | null;
+  readonly reserve: SpaceReserve | null;
   readonly gate: BucketGate;
   /** Makes staged files and their names durable before a record refers to them. */
   readonly groupSync: GroupSync;
@@ -88,6 +90,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
   /** Implements NearDrive.commitNow. A heal is declined, because it may bring data. */
   commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean {
     const { log, changes, gate, files } = this.parts;
+    if (this.parts.reserve?.needsAdmission === true) return false;
     if (!log.isOpen || !gate.isKnown(key.bucket) || (changes?.room() ?? null) !== null) return false;
     if (change.kind === "replace" || files.sourceDirectories(change).length > 0 || !gate.enter(key.bucket))
       return false;
@@ -121,7 +124,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
     const state = unread ?? this.readToChange(key, name);
     if (state === null) return null;
     const applied = unread === null ? decideCommit(state, change, terms) : decideInlineRemoval(unread, terms);
-    if (typeof applied === "string" || this.full(applied) !== null) return null;
+    if (typeof applied === "string" || this.full(key, change) !== null) return null;
     const stored = this.imagesNow(key, applied, state);
     if (stored === null) return null;
     const record = commitRecord(key, change, { state, stamp: terms.stamp, stored, applied, newDirs: NO_DIRECTORIES });
@@ -160,9 +163,14 @@ export class KeyWrites extends KeyReads implements NearDrive {
     return this.parts.files.error(`read ${nameOf(key)}/xl.meta`, Errno.EBADMSG);
   }
 
-  /** Why the tree cannot take the change; null = it can, or the change removes the key. */
-  private full(applied: Applied): DriveError | null {
-    return applied.parsed === "absent" ? null : this.parts.treeFull();
+  /** Why the drive has no space for the change; null = it takes it. */
+  private full(key: ObjectPath, change: Change): DriveError | null {
+    const { treeFull, reserve, log } = this.parts;
+    const noSpace = treeFull();
+    const refusal = noSpace ?? reserve?.refusal ?? null;
+    if (refusal === null || addsData(key, change)) return refusal;
+    const isRemoval = change.kind !== "put" && change.kind !== "patch";
+    return isRemoval || log.usedFraction <= BACKLOG_MAX ? null : noSpace;
   }
 
   /**
@@ -405,15 +413,16 @@ export class KeyWrites extends KeyReads implements NearDrive {
     change: Change,
     at: { readonly state: KeyState; readonly stamp: Stamp; readonly applied: Applied },
   ): Promise<DriveOutcome<CommitAnswer>> {
-    const { files, gate, log, onCommit } = this.parts;
+    const { files, gate, log, onCommit, reserve } = this.parts;
     const { state, stamp, applied } = at;
-    const full = this.full(applied);
+    if (reserve?.needsAdmission === true && addsData(key, change)) await reserve.admit();
+    const full = this.full(key, change);
     if (full !== null) return bad(full);
     const newDirs = files.sourceDirectories(change);
     const ready = newDirs.length === 0 && gate.isKnown(key.bucket) ? null : await this.prepare(key, newDirs);
     if (ready !== null) return bad(ready);
     const now = this.imagesNow(key, applied, state);
-    const found = now === null ? await this.imagesOf(key, applied, state) : good(now);
+    const found = now === null ? await this.storeImages(key, change, applied, state) : good(now);
     if (!found.ok) return found;
     const stored = found.value;
     const record = commitRecord(key, change, { state, stamp, stored, applied, newDirs });
@@ -463,11 +472,26 @@ export class KeyWrites extends KeyReads implements NearDrive {
     return image === undefined || prev === undefined ? null : { image, prev };
   }
 
+  /** Stores images that are too large for a record. A change that adds no data may use the reserve for them. */
+  private async storeImages(
+    key: ObjectPath,
+    change: Change,
+    applied: Applied,
+    state: KeyState,
+  ): Promise<DriveOutcome<StoredImages>> {
+    const { reserve } = this.parts;
+    const stored = await this.imagesOf(key, applied, state);
+    if (stored.ok || stored.error.code !== "NoSpace" || addsData(key, change)) return stored;
+    using _ = reserve?.hold();
+    return (await reserve?.spend()) === true ? await this.imagesOf(key, applied, state) : stored;
+  }
+
   private async imagesOf(key: ObjectPath, applied: Applied, state: KeyState): Promise<DriveOutcome<StoredImages>> {
     const { images, overlay } = this.parts;
     const image = await images.store(applied.meta, null);
     if (!image.ok) return image;
     const prev = await images.store(state.meta, overlay.get(nameOf(key))?.image ?? null);
+    if (!prev.ok) await images.abandon(image.value);
     return prev.ok ? good({ image: image.value, prev: prev.value }) : prev;
   }
 }

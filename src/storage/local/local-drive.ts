@@ -251,8 +251,11 @@ export class LocalDrive implements Drive {
     await this.index?.settled();
   }
 
-  space(): Promise<DriveOutcome<DriveSpace>> {
-    return this.files.space();
+  /** A drive that refuses new data has no free space: what is left is its reserve. */
+  async space(): Promise<DriveOutcome<DriveSpace>> {
+    const isFull = this.log.reserve?.refusal != null && (await this.log.reserve.admit()) !== null;
+    const space = await this.files.space();
+    return isFull && space.ok ? good({ ...space.value, freeBytes: 0, usedBytes: space.value.totalBytes }) : space;
   }
 
   // ---- buckets
@@ -344,6 +347,8 @@ export class LocalDrive implements Drive {
   // ---- staging
 
   async stage(op: string, dataDir: string, part: number): Promise<DriveOutcome<ShardWriter>> {
+    const refusal = this.isRefusingData() ? await this.log.reserve?.admit() : null;
+    if (refusal != null) return bad(refusal);
     const directory = this.stageDirectory(op, dataDir);
     const file = { before: step.mkdir(directory, Ignore.eexist), path: `${directory}/part.${part}` };
     const made = await DirectWriter.create(this.disk, file, (error) => this.files.outcome(`write ${op}`, error));
@@ -351,6 +356,8 @@ export class LocalDrive implements Drive {
   }
 
   async stageWhole(op: string, dataDir: string, part: number, bytes: Uint8Array): Promise<DriveOutcome<void>> {
+    const refusal = this.isRefusingData() ? await this.log.reserve?.admit() : null;
+    if (refusal != null) return bad(refusal);
     const directory = this.stageDirectory(op, dataDir);
     const made = step.mkdir(directory, Ignore.eexist);
     const path = `${directory}/part.${part}`;
@@ -367,6 +374,13 @@ export class LocalDrive implements Drive {
       step.flush(tail, left, bytes.length - left),
     ]);
     return this.files.outcome(`stage ${op}`, error);
+  }
+
+  /** Parts of uploads fill a drive without any commit, so staging keeps the reserve up to date too. */
+  private isRefusingData(): boolean {
+    const { reserve } = this.log;
+    reserve?.poll(this.clock.elapsedMs());
+    return reserve?.refusal != null;
   }
 
   private stageDirectory(op: string, dataDir: string): string {

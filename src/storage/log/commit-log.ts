@@ -77,6 +77,8 @@ export interface CommitLogOptions {
   readonly hurry: () => void;
   /** How much of the memory for the keys of the log is used, from 0 to 1. */
   readonly keysFraction?: () => number;
+  /** Called when the drive has no space for another segment. Resolves when `segments` may have been capped. */
+  readonly onFull?: (() => Promise<unknown>) | undefined;
 }
 
 const NOTHING = (): void => undefined;
@@ -313,8 +315,12 @@ export class CommitLog {
     const isThere = active !== null && active.fill + Math.max(bytes, ROOM_BYTES_MIN) <= active.sizeBytes;
     if (isThere) this.fullSinceMs = null;
     if (isThere) return "there";
-    if (segments.freeCount >= (isUrgent ? 1 : 2)) {
+    if (segments.freeCount >= (isUrgent || (active === null && segments.isCapped) ? 1 : 2)) {
       const error = await segments.advance();
+      if (error === Errno.ENOSPC || error === Errno.EDQUOT) {
+        await this.options.onFull?.();
+        if (segments.isCapped && active !== null) return "wait"; // applying frees a segment that is there
+      }
       return error === 0 ? "wait" : this.stop(error, async () => (await segments.advance()) === 0);
     }
     this.fullSinceMs ??= clock.elapsedMs();

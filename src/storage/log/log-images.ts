@@ -53,7 +53,16 @@ export class LogImages {
       step.openRead(directory),
       step.fsync(),
     ]);
-    return error === 0 ? good({ kind: "file", name }) : bad(drive.error("write an image of xl.meta", error));
+    if (error === 0) return good({ kind: "file", name });
+    await this.abandon({ kind: "file", name });
+    return bad(drive.error("write an image of xl.meta", error));
+  }
+
+  /** Removes a file that `store` has just made, and that no record will name. */
+  async abandon(stored: StoredImage | null): Promise<void> {
+    if (stored?.kind !== "file") return;
+    this.files.delete(stored.name);
+    await this.remove([stored.name]);
   }
 
   /** The image of a record that has been written. `at`: where the image begins in the record. */

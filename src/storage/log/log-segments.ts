@@ -5,7 +5,8 @@
  * overwritten. Sizes are in bytes, errors are errnos.
  */
 import { assert } from "../../core/assert.ts";
-import { type Disk, step } from "../../sys/disk.ts";
+import { processLocks } from "../../core/process-locks.ts";
+import { type Disk, Errno, Ignore, step } from "../../sys/disk.ts";
 
 const ZERO_BYTES = 1024 * 1024;
 /** Blocks of zeros between two syncs. A record in the segment before waits for the disk no longer than these take. */
@@ -28,6 +29,10 @@ export interface Segment {
 }
 
 export class LogSegments {
+  /** The drive is full: the log makes do with the files that it has. */
+  isCapped = false;
+  /** Held while a file is made. */
+  private readonly making = processLocks();
   private readonly segments: Segment[] = [];
   private readonly zeros: Uint8Array;
   private current: Segment | null = null;
@@ -56,7 +61,7 @@ export class LogSegments {
     const log = new LogSegments(disk, directory, size, sync);
     const names = new Uint8Array(new ArrayBuffer(256 * 1024));
     const listed = await disk.run([step.readdir(directory, names)]);
-    if (listed.error !== 0) return listed.error;
+    if (listed.error !== 0) return listed.error === Errno.ENOENT ? log : listed.error;
     const text = Buffer.from(names.buffer, 0, listed.results[0] as number).toString("latin1");
     const found = [...text.matchAll(/segment-([0-9]{1,6})(?![0-9])/g)].map((match) => Number(match[1]));
     for (const index of found.sort((a, b) => a - b)) {
@@ -101,6 +106,7 @@ export class LogSegments {
     return bytes;
   }
   get totalBytes(): number {
+    if (this.isCapped) return this.limit * this.size.segmentBytes;
     return Math.max(this.size.totalBytes, this.segments.length * this.size.segmentBytes);
   }
   /** The number of segments that can be taken, including those that do not exist yet. */
@@ -109,6 +115,7 @@ export class LogSegments {
     return made + Math.max(0, this.limit - this.segments.length);
   }
   private get limit(): number {
+    if (this.isCapped) return Math.max(1, this.segments.length);
     return Math.floor(this.size.totalBytes / this.size.segmentBytes);
   }
 
@@ -126,18 +133,29 @@ export class LogSegments {
       (s) => s !== current && s.sizeBytes === this.size.segmentBytes && s.lastSequence === 0,
     );
     if (isThere || this.segments.length >= this.limit) return;
-    this.preparing = this.make().then(async (error) => {
-      if (error === 0) await this.enlarge(this.segments.at(-1) as Segment);
+    this.preparing = this.allocate(this.segments.length + 1).then(() => {
       this.preparing = null;
     });
+  }
+
+  /** Creates segments until there are `count`, or as many as the configured size allows. Returns the errno. */
+  async allocate(count: number): Promise<number> {
+    using _ = this.making.take("") ?? (await this.making.acquire(""));
+    while (this.segments.length < Math.min(count, Math.floor(this.size.totalBytes / this.size.segmentBytes))) {
+      const error = (await this.make()) || (await this.enlarge(this.segments.at(-1) as Segment));
+      if (error !== 0) return error;
+    }
+    return 0;
   }
 
   /** Makes a free segment the active one, and creates it if necessary. Returns the errno. */
   async advance(): Promise<number> {
     await this.preparing;
+    using _ = this.making.take("") ?? (await this.making.acquire(""));
     let next = this.segments.find((s) => s.lastSequence === 0 && s !== this.current);
     if (next === undefined) {
-      assert(this.segments.length < this.limit, "a free segment");
+      if (this.isCapped && this.current !== null) return Errno.ENOSPC;
+      assert(this.isCapped || this.segments.length < this.limit, "a free segment");
       const error = await this.make();
       if (error !== 0) return error;
       next = this.segments.at(-1) as Segment;
@@ -193,10 +211,17 @@ export class LogSegments {
   /** Fills the file with zeros to its full size, and makes the file and its name durable. */
   private async enlarge(segment: Segment): Promise<number> {
     const filled = await this.fillWithZeros(segment.descriptor, 0, this.size.segmentBytes);
+    if (filled === Errno.ENOSPC || filled === Errno.EDQUOT) await this.remove(segment);
     if (filled !== 0) return filled;
     const synced = await this.sync();
     if (synced === 0) segment.sizeBytes = this.size.segmentBytes; // until then `advance` repeats this
     return synced;
+  }
+
+  /** Removes a free segment that cannot be filled. It would take the last blocks of the drive, and hold no record. */
+  private async remove(segment: Segment): Promise<void> {
+    this.segments.splice(this.segments.indexOf(segment), 1);
+    await this.disk.run([step.use(segment.descriptor, true), step.unlink(this.path(segment.index), Ignore.any)]);
   }
 
   private async openSegment(index: number): Promise<number> {

@@ -1,0 +1,217 @@
+/**
+ * SpaceReserve: keeps a full drive able to start and to delete (ADR 0062). Both need space before they free any: a
+ * delete is a record in the commit log, and removing one version writes a new xl.meta.
+ *
+ * When free space gets low, the reserve allocates log segments and a ballast file. At the first ENOSPC the ballast is
+ * deleted, so that the log can be applied. From then on the drive refuses new data, until the ballast fits again.
+ * A second, small ballast is for the files that a start makes. Sizes are in bytes.
+ */
+import type { Clock } from "../../sys/clock.ts";
+import { type Disk, Ignore, step } from "../../sys/disk.ts";
+import { type Change, DriveError, type DriveSpace, type ObjectPath } from "../drive/drive.ts";
+import { SYSTEM_BUCKET } from "../drive/paths.ts";
+import type { DriveFiles } from "../files/drive-files.ts";
+import type { LogSegments, LogSize } from "../log/log-segments.ts";
+import { XlMeta } from "../xl-meta/xl-meta.ts";
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+/** With more free space than this, nothing is allocated. */
+const LOW_BYTES = 1024 * MIB;
+const CHECK_MS = 1_000;
+const SEGMENTS_KEPT = 4;
+const SEGMENT_BYTES_MIN = MIB;
+/** On a small drive a segment and the ballast take at most these shares, so that several can share a file system. */
+const SEGMENT_SHARE = 1 / 256;
+const BALLAST_SHARE = 1 / 64;
+const BALLAST_MIB = { min: 4, max: 64 };
+/** What a small key takes in the tree: a block for its directory, and one for its xl.meta. */
+const KEY_BYTES = 8 * KIB;
+const FREE_INODES_MIN = 64;
+/** Several files, because a start needs inodes too. */
+const START_FILES = 8;
+const START_FILE_BYTES = 32 * KIB;
+
+/**
+ * While the tree is full, delete markers, patches and documents may take this fraction of the log. They stay there, so
+ * the rest is kept for removals.
+ */
+export const BACKLOG_MAX = 0.25;
+
+/** False for what users need in order to delete: removals, delete markers, patches of locks, and documents. */
+export function addsData(key: ObjectPath, change: Change): boolean {
+  if (change.kind === "replace") return XlMeta.shared(change.meta).versions.length > 0;
+  if (change.kind !== "put" || change.data.kind === "none") return false;
+  return key.bucket !== SYSTEM_BUCKET || key.path.startsWith("multipart/");
+}
+
+function directoryOf(root: string): string {
+  return `${root}/${SYSTEM_BUCKET}/sherd/reserve`;
+}
+function startFiles(root: string): string[] {
+  return Array.from({ length: START_FILES }, (_, i) => `${directoryOf(root)}/start-${i}`);
+}
+
+/** Frees the space that opening the drive needs. `SpaceReserve.open` takes back what is left of it. */
+export async function releaseStartSpace(disk: Disk, root: string): Promise<void> {
+  await disk.run(startFiles(root).map((path) => step.unlink(path, Ignore.any)));
+}
+
+/** The size of the commit log on a drive of `driveBytes`: as configured, unless the drive is too small for that. */
+export function logSizeFor(wanted: LogSize, driveBytes: number): LogSize {
+  const fitting = Math.max(1, Math.floor((driveBytes * SEGMENT_SHARE) / SEGMENT_BYTES_MIN)) * SEGMENT_BYTES_MIN;
+  // Some file systems in user space report no size.
+  if (driveBytes <= 0 || fitting >= wanted.segmentBytes) return wanted;
+  return { segmentBytes: fitting, totalBytes: SEGMENTS_KEPT * fitting };
+}
+
+export interface SpaceReserveDeps {
+  readonly files: DriveFiles;
+  readonly segments: LogSegments;
+  readonly clock: Clock;
+  readonly warn: (message: string) => void;
+  /** Called when `isTight` becomes true. */
+  readonly onTight: () => void;
+  /** The number of keys that only the log has. */
+  readonly backlog: () => number;
+  /** Applies the log. */
+  readonly drain: () => Promise<unknown>;
+}
+
+export class SpaceReserve {
+  /** Why the drive takes no new data; null = it takes them. */
+  refusal: DriveError | null = null;
+  /** The drive is nearly full. The log must be applied without delay, so that its backlog fits into the ballast. */
+  isTight = false;
+  private hasBallast = false;
+  private ballastBytes = 0;
+  private draining: Promise<unknown> | null = null;
+  private checkedMs = 0;
+  private checking: Promise<void> | null = null;
+  private isOpen = false;
+  private holders = 0;
+
+  constructor(private readonly deps: SpaceReserveDeps) {}
+
+  private get ballast(): string {
+    return `${directoryOf(this.deps.files.root)}/ballast`;
+  }
+
+  /** Called when the log can be written. Failures are left to the next check or start: the drive works without. */
+  async open(): Promise<void> {
+    const { disk, root } = this.deps.files;
+    const zeros = new Uint8Array(new ArrayBuffer(START_FILE_BYTES));
+    const made = startFiles(root).map((path) => step.writeFile(path, zeros));
+    await disk.run([step.mkdir(directoryOf(root), Ignore.eexist), ...made]);
+    this.hasBallast = (await disk.run([step.stat(this.ballast)], true)).error === 0;
+    this.isOpen = true;
+    await this.check();
+  }
+
+  async close(): Promise<void> {
+    this.isOpen = false;
+    await this.checking;
+  }
+
+  /** Called for every write. Looks at the free space in the background, once a second at most. */
+  poll(nowMs: number): void {
+    if (nowMs - this.checkedMs >= CHECK_MS) this.checking ??= this.measure();
+  }
+
+  /** True if new data must pass `admit` first. */
+  get needsAdmission(): boolean {
+    return this.refusal !== null || this.isBehind;
+  }
+  private get isBehind(): boolean {
+    return this.isTight && this.hasBallast && 2 * this.deps.backlog() * KEY_BYTES > this.ballastBytes;
+  }
+
+  /** Why the drive takes no new data, after a fresh look; null = it takes them. Waits while the backlog is too large. */
+  async admit(): Promise<DriveError | null> {
+    if (this.isBehind) {
+      this.draining ??= this.deps.drain().finally(() => {
+        this.draining = null;
+      });
+      await this.draining;
+    }
+    if (this.refusal !== null) await this.check();
+    return this.refusal;
+  }
+
+  /** Called after ENOSPC. True: space was freed, and the step is worth a retry. */
+  async spend(): Promise<boolean> {
+    await this.checking;
+    if (!this.isOpen) return false;
+    const hadBallast = this.hasBallast;
+    this.hasBallast = false;
+    this.refuse();
+    if (hadBallast) await this.deps.files.disk.run([step.unlink(this.ballast, Ignore.any)]);
+    return hadBallast;
+  }
+
+  /** Until disposed, no check takes spent space back. */
+  hold(): Disposable {
+    this.holders++;
+    return { [Symbol.dispose]: () => void this.holders-- };
+  }
+
+  private check(): Promise<void> {
+    this.checking ??= this.measure();
+    return this.checking;
+  }
+
+  private async measure(): Promise<void> {
+    this.checkedMs = this.deps.clock.elapsedMs();
+    const space = await this.deps.files.space();
+    if (space.ok && space.value.totalBytes > 0 && this.isOpen) await this.adapt(space.value);
+    this.checking = null;
+  }
+
+  private async adapt({ totalBytes, freeBytes, totalInodes, freeInodes }: DriveSpace): Promise<void> {
+    const { segments } = this.deps;
+    const mib = Math.min(Math.max(Math.floor((totalBytes * BALLAST_SHARE) / MIB), BALLAST_MIB.min), BALLAST_MIB.max);
+    this.ballastBytes = mib * MIB;
+    const hasInodes = totalInodes === 0 || freeInodes >= FREE_INODES_MIN;
+    if (!this.hasBallast && (freeBytes < LOW_BYTES || !hasInodes)) {
+      if (this.holders > 0 && this.refusal !== null) return;
+      const missing = Math.max(0, SEGMENTS_KEPT - segments.all.length) * segments.segmentBytes;
+      const fits = hasInodes && freeBytes >= missing + (mib + 1) * MIB;
+      this.hasBallast = fits && (await segments.allocate(SEGMENTS_KEPT)) === 0 && (await this.writeBallast(mib));
+      if (!this.hasBallast) return this.refuse();
+    }
+    this.tighten(this.hasBallast && freeBytes < 4 * this.ballastBytes + 2 * this.deps.backlog() * KEY_BYTES);
+    if (this.refusal === null) return;
+    this.refusal = null;
+    segments.isCapped = false;
+    this.deps.warn(`${this.deps.files.endpoint}: takes new data again`);
+  }
+
+  private async writeBallast(mib: number): Promise<boolean> {
+    const { disk, root } = this.deps.files;
+    const zeros = new Uint8Array(new ArrayBuffer(MIB));
+    const partial = `${this.ballast}.new`;
+    let { error } = await disk.run([step.mkdir(directoryOf(root), Ignore.eexist)]);
+    for (let at = 0; at < mib && error === 0; at++)
+      ({ error } = await disk.run([step.openAppend(partial), step.pwrite(zeros, at * MIB)]));
+    if (error === 0) ({ error } = await disk.run([step.rename(partial, this.ballast)]));
+    if (error !== 0) await disk.run([step.unlink(partial, Ignore.any)]);
+    return error === 0;
+  }
+
+  private refuse(): void {
+    const { files, segments, warn } = this.deps;
+    const { endpoint } = files;
+    segments.isCapped = true;
+    this.tighten(true);
+    if (this.refusal !== null) return;
+    const words = `${endpoint}: the drive is full, and takes no new data until there is space. Deletes and reads go on`;
+    this.refusal = new DriveError("NoSpace", words, { endpoint });
+    warn(words);
+  }
+
+  private tighten(isTight: boolean): void {
+    const isNew = isTight && !this.isTight;
+    this.isTight = isTight;
+    if (isNew) this.deps.onTight();
+  }
+}

@@ -1,0 +1,191 @@
+/** Drives that are full to the last block: the store starts, its users delete, and it takes data again. */
+import { afterAll, expect, test } from "bun:test";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, mkdtempSync, rmdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { MountedDrive, mountRefusal } from "./mounted-drive.ts";
+import { NodeProcesses } from "./node-processes.ts";
+import type { Answer, S3Client } from "./s3-client.ts";
+import { ServerProcess } from "./server-process.ts";
+
+const root = mkdtempSync(join(tmpdir(), "sherd-full-"));
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+
+const MIB = 1024 * 1024;
+const DRIVE_BYTES = 20 * MIB;
+const FLAGS = ["--allow-root-drive"];
+const LARGE = randomBytes(2 * MIB);
+const INLINE = randomBytes(200_000);
+const SMALL = randomBytes(24_000);
+const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+const refusal = mountRefusal();
+if (refusal !== null) process.stdout.write(`full stores are not tried: mounting is refused: ${refusal}\n`);
+
+class Drives implements Disposable {
+  readonly cwd = mkdtempSync(join(root, "store-"));
+  private readonly mounted: MountedDrive[] = [];
+
+  mount(...names: readonly string[]): void {
+    for (const name of names) this.mounted.push(new MountedDrive(join(this.cwd, name), DRIVE_BYTES));
+  }
+  fill(): void {
+    for (const drive of this.mounted) drive.fill();
+  }
+  makeRoom(): void {
+    for (const drive of this.mounted) drive.makeRoom();
+  }
+  [Symbol.dispose](): void {
+    for (const drive of this.mounted) drive[Symbol.dispose]();
+  }
+}
+
+/** Space returns when the commit log has been applied, and no event tells a client of that. */
+async function eventually(request: () => Promise<Answer>): Promise<void> {
+  while ((await request()).status !== 200) await Bun.sleep(50);
+}
+
+/** Puts objects until one is refused. Returns the paths of those that were stored. */
+async function putUntilFull(client: S3Client, prefix: string, body: Uint8Array): Promise<string[]> {
+  const paths: string[] = [];
+  for (;;) {
+    const path = `${prefix}-${paths.length}`;
+    const { status } = await client.put(path, body);
+    if (status === 507) return paths;
+    expect(status).toBe(200);
+    paths.push(path);
+  }
+}
+
+interface Contents {
+  readonly plain: readonly string[];
+  /** Of one key, whose xl.meta is too large for a record of the log. */
+  readonly versions: readonly string[];
+}
+
+async function fillStore(client: S3Client, body: Uint8Array): Promise<Contents> {
+  for (const bucket of ["/plain", "/versioned", "/empty"]) await eventually(() => client.put(bucket, ""));
+  await client.call("PUT", "/versioned", { query: "versioning", body: VERSIONING });
+  const versions: string[] = [];
+  for (const bytes of [LARGE, ...new Array<Buffer>(body === LARGE ? 12 : 6).fill(SMALL)])
+    versions.push((await client.put("/versioned/key", bytes)).headers.get("x-amz-version-id") ?? "");
+  const plain = await putUntilFull(client, "/plain/many", body);
+  expect(plain.length).toBeGreaterThan(2);
+  return { plain, versions };
+}
+
+async function deleteAll(client: S3Client, { plain, versions }: Contents, body: Uint8Array): Promise<void> {
+  expect((await client.get(plain.at(-1) as string)).bytes.equals(body)).toBe(true);
+  const marker = await client.delete("/versioned/key");
+  expect([marker.status, (await client.get("/versioned/key")).status]).toEqual([204, 404]);
+  expect((await client.delete("/empty")).status).toBe(204);
+  for (const id of [...versions.toReversed(), marker.headers.get("x-amz-version-id")])
+    expect((await client.delete("/versioned/key", `versionId=${id}`)).text).toBe("");
+  expect((await client.get("/versioned", "versions")).text).not.toContain("<Key>");
+  for (const path of plain) expect((await client.delete(path)).text).toBe("");
+  expect((await client.get("/plain", "list-type=2")).text).not.toContain("<Key>");
+  await eventually(() => client.put("/plain/again", LARGE));
+}
+
+test.skipIf(refusal !== null).each([
+  ["large objects, after a stop", LARGE, "stop"],
+  ["inline objects, after a kill", INLINE, "kill"],
+] as const)("one node that is full of %s", async (_, body, end) => {
+  using drives = new Drives();
+  drives.mount("d1", "d2", "d3", "d4");
+  const options = { cwd: drives.cwd, flags: FLAGS };
+  await using first = await ServerProcess.start(options);
+  const contents = await fillStore(first.client, body);
+  await first[end]();
+  drives.fill();
+  await using second = await ServerProcess.start(options);
+  expect((await second.client.put("/plain/more", LARGE)).status).toBe(507);
+  await second[end]();
+  drives.fill();
+  await using third = await ServerProcess.start(options);
+  await deleteAll(third.client, contents, body);
+});
+
+test.skipIf(refusal !== null)(
+  "inline versions are deleted one by one from drives that many clients have filled",
+  async () => {
+    using drives = new Drives();
+    drives.mount("d1", "d2", "d3", "d4");
+    await using server = await ServerProcess.start({ cwd: drives.cwd, flags: FLAGS });
+    const { client } = server;
+    await client.put("/versioned", "");
+    await client.call("PUT", "/versioned", { query: "versioning", body: VERSIONING });
+    const stored: (readonly [path: string, id: string])[] = [];
+    const write = async (writer: number): Promise<void> => {
+      for (let n = 0; ; n++) {
+        const path = `/versioned/${writer}-${Math.floor(n / 12)}`;
+        const { status, headers } = await client.put(path, SMALL);
+        if (status !== 200) return;
+        stored.push([path, headers.get("x-amz-version-id") ?? ""]);
+      }
+    };
+    await Promise.all(Array.from({ length: 8 }, (_, writer) => write(writer)));
+    // One version of each key in turn, so that no key goes as a whole.
+    for (const [path, id] of new Map(stored)) expect((await client.delete(path, `versionId=${id}`)).text).toBe("");
+    for (const [path, id] of stored.slice(0, 200)) expect((await client.delete(path, `versionId=${id}`)).text).toBe("");
+    await eventually(() => client.put("/versioned/again", SMALL));
+  },
+);
+
+test.skipIf(refusal !== null)("four nodes that are full", async () => {
+  using drives = new Drives();
+  await using nodes = await NodeProcesses.create(drives.cwd);
+  for (const number of nodes.numbers) rmdirSync(join(drives.cwd, `d${number}`));
+  drives.mount("d1", "d2", "d3", "d4");
+  await nodes.start(...nodes.numbers);
+  const contents = await fillStore(nodes.client(1), LARGE);
+  await Promise.all(nodes.numbers.map((number) => nodes.node(number).stop()));
+  drives.fill();
+  await nodes.start(...nodes.numbers);
+  for (const number of nodes.numbers) await eventually(() => nodes.client(number).get("/minio/health/ready"));
+  await deleteAll(nodes.client(2), contents, LARGE);
+});
+
+test.skipIf(refusal !== null)(
+  "full drives that sherd has never used are read, and written when there is space",
+  async () => {
+    using drives = new Drives();
+    drives.mount("d1", "d2", "d3", "d4");
+    const options = { cwd: drives.cwd, flags: FLAGS };
+    await using first = await ServerProcess.start(options);
+    await first.client.put("/plain", "");
+    await first.client.put("/plain/key", LARGE);
+    await first.stop();
+    for (const name of ["d1", "d2", "d3", "d4"])
+      rmSync(join(drives.cwd, name, ".minio.sys/sherd"), { recursive: true });
+    for (const name of ["d1", "d2", "d3", "d4"]) rmSync(join(drives.cwd, name, ".minio.sys/tmp"), { recursive: true });
+    drives.fill();
+    await using second = await ServerProcess.start(options);
+    expect((await second.client.get("/plain/key")).bytes.equals(LARGE)).toBe(true);
+    drives.makeRoom();
+    await eventually(() => second.client.put("/plain/more", LARGE));
+  },
+);
+
+test.skipIf(refusal !== null)(
+  "a key of a full pool is overwritten into another pool, and frees its old copy",
+  async () => {
+    using drives = new Drives();
+    drives.mount("a1", "a2", "a3", "a4");
+    await using alone = await ServerProcess.start({ cwd: drives.cwd, flags: FLAGS, endpoints: ["./a{1...4}"] });
+    await alone.client.put("/plain", "");
+    const paths = await putUntilFull(alone.client, "/plain/many", LARGE);
+    await alone.stop();
+    drives.fill();
+    for (const number of [1, 2, 3, 4]) mkdirSync(join(drives.cwd, `b${number}`));
+    await using both = await ServerProcess.start({
+      cwd: drives.cwd,
+      flags: FLAGS,
+      endpoints: ["./a{1...4}", "./b{1...4}"],
+    });
+    for (const path of paths) expect((await both.client.put(path, INLINE)).text).toBe("");
+    for (const path of paths) expect((await both.client.get(path)).bytes.equals(INLINE)).toBe(true);
+    await both.stop();
+    expect(new Bun.Glob("a*/plain/**/part.1").scanSync(drives.cwd).next().done).toBe(true);
+  },
+);
