@@ -78,7 +78,7 @@ function remainsOf({ conditions }: DeleteObjectRequest, bucket: Bucket): Remains
 }
 
 /** Throws if the version is under retention or legal hold. */
-function demandUnlocked(ctx: ObjectContext, request: DeleteObjectRequest, current: StoredVersion): void {
+export function demandUnlocked(ctx: ObjectContext, request: DeleteObjectRequest, current: StoredVersion): void {
   if (isProtected(current.metaUsr, ctx.time.nowMs(), request.bypassGovernance)) throw locked(current);
 }
 
@@ -87,7 +87,7 @@ function demandUnlocked(ctx: ObjectContext, request: DeleteObjectRequest, curren
  * (docs/s3.md §4.1). Conditions on size and time hold if the key does not exist, as on AWS. A delete marker counts as
  * existing for `*`, but has no ETag, size or time that could match.
  */
-function demandDeletable(conditions: Conditions, current: StoredVersion | null, etagOf: EtagOf): void {
+export function demandDeletable(conditions: Conditions, current: StoredVersion | null, etagOf: EtagOf): void {
   if (current === null ? conditions.ifMatch === undefined : current.isDeleteMarker && isAnything(conditions)) return;
   const asksMore = conditions.ifMatchSizeBytes !== undefined || conditions.ifMatchModTimeMs !== undefined;
   const found =

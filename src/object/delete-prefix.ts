@@ -10,7 +10,7 @@ import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { checkKey } from "./context/names.ts";
 import type { ObjectTarget } from "./context/types.ts";
 import { refuseIfInTier } from "./context/version-info.ts";
-import { deleteObject } from "./delete-object.ts";
+import { deleteVersions } from "./delete-versions.ts";
 
 const KEYS_AT_ONCE = 1000;
 const DELETES_AT_ONCE = 16;
@@ -76,15 +76,15 @@ async function removeAll(ctx: ObjectContext, request: DeletePrefixRequest, keys:
       await request.demand(key, versionId);
     }
   await mapLimit(keys, DELETES_AT_ONCE, async ({ key, versions }) => {
-    for (const { versionId } of versions) await removeVersion(ctx, request, key, versionId);
+    const { bucket, by } = request;
+    const all = versions.map(({ versionId }) => ({
+      bucket,
+      key,
+      versionId,
+      by,
+      conditions: {},
+      bypassGovernance: false,
+    }));
+    for (const outcome of (await deleteVersions(ctx, all)).values()) if (outcome instanceof Error) throw outcome;
   });
-}
-
-async function removeVersion(
-  ctx: ObjectContext,
-  { bucket, by }: DeletePrefixRequest,
-  key: string,
-  versionId: string,
-): Promise<void> {
-  await deleteObject(ctx, { bucket, key, versionId, by, conditions: {}, bypassGovernance: false });
 }

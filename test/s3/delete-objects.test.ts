@@ -4,7 +4,7 @@ import { enableVersioning, md5Header, type S3Server, startServer, texts } from "
 
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await startServer({ MINIO_PROMETHEUS_AUTH_TYPE: "public" });
   await s3.call("PUT", "/bucket");
 });
 afterAll(() => s3.stop());
@@ -88,4 +88,53 @@ test("each invalid key has an error of its own", async () => {
   const answer = (await remove(["", "k".repeat(1025)].map((k) => object(k)).join(""))).text;
   expect(texts(answer, "Code")).toEqual(["XMinioInvalidObjectName", "KeyTooLongError"]);
   expect((await remove(object("k"), "missing")).code).toBe("NoSuchBucket");
+});
+
+const named = (key: string, id: string, rest = ""): string => object(key, `<VersionId>${id}</VersionId>${rest}`);
+async function putVersion(path: string, body: string | Uint8Array, headers = {}): Promise<string> {
+  const made = await s3.call("PUT", path, { body, headers });
+  expect(made.status).toBe(200);
+  return made.headers.get("x-amz-version-id") ?? "";
+}
+
+test("versions of one key are judged one by one: locks, conditions, markers, repeated and unknown ids", async () => {
+  await s3.call("PUT", "/batch", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
+  const large = await putVersion("/batch/k", new Uint8Array(300_000));
+  const held = await putVersion("/batch/k", "held", { "x-amz-object-lock-legal-hold": "ON" });
+  const [other, small] = [await putVersion("/batch/k", "other"), await putVersion("/batch/k", "small")];
+  const marker = (await s3.call("DELETE", "/batch/k")).headers.get("x-amz-version-id") ?? "";
+  const unknown = "11111111-1111-4111-8111-111111111111";
+  const entries = [large, held, small, unknown, marker, small, "no-id"].map((id) => named("k", id));
+  const answer = await remove([...entries, named("k", other, "<ETag>abc</ETag>")].join(""), "batch");
+  expect(texts(answer.text, "VersionId")).toEqual([large, held, small, unknown, marker, small, "no-id", other]);
+  expect(texts(answer.text, "Code")).toEqual(["AccessDenied", "NoSuchVersion", "PreconditionFailed"]);
+  expect(texts(answer.text, "DeleteMarkerVersionId")).toEqual([marker]);
+  await s3.restart();
+  expect(texts((await s3.call("GET", "/batch", { query: "versions" })).text, "VersionId")).toEqual([other, held]);
+  expect([...new Bun.Glob("*/batch/k/*/part.1").scanSync(s3.root)]).toEqual([]);
+});
+
+test("each version needs its own right, and those that are allowed go in one commit", async () => {
+  await s3.call("PUT", "/rights");
+  await enableVersioning(s3, "rights");
+  const ids: string[] = [];
+  for (let n = 0; n < 40; n++) ids.push(await putVersion("/rights/k", "x"));
+  const statement = {
+    Principal: "*",
+    Action: ["s3:DeleteObject", "s3:DeleteObjectVersion"],
+    Resource: "arn:aws:s3:::rights/*",
+  };
+  const denied = { ...statement, Effect: "Deny", Condition: { StringEquals: { "s3:versionid": ids[7] } } };
+  const policy = JSON.stringify({ Version: "2012-10-17", Statement: [{ ...statement, Effect: "Allow" }, denied] });
+  expect((await s3.call("PUT", "/rights", { query: "policy", body: policy })).text).toBe("");
+  const records = async (): Promise<number> => {
+    const { text } = await s3.call("GET", "/minio/v2/metrics/node", { anonymous: true });
+    return Number(/^sherd_commit_log_records_total\S* (\d+)/m.exec(text)?.[1]);
+  };
+  const before = await records();
+  const body = `<Delete>${ids.map((id) => named("k", id)).join("")}</Delete>`;
+  const answer = await s3.call("POST", "/rights", { query: "delete", body, headers: md5Header(body), anonymous: true });
+  expect(texts(answer.text, "Code")).toEqual(["AccessDenied"]);
+  expect((await records()) - before).toBeLessThan(10);
+  expect(texts((await s3.call("GET", "/rights", { query: "versions" })).text, "VersionId")).toEqual([ids[7] as string]);
 });

@@ -10,6 +10,7 @@ import type {
   AcceptedWrite,
   Conditions,
   CopySource,
+  DeleteObjectRequest,
   NewMetadata,
   OpenedObject,
   PutObjectResult,
@@ -18,6 +19,7 @@ import type {
 import { copyObject as copy } from "../../object/copy-object.ts";
 import { deleteObject as remove } from "../../object/delete-object.ts";
 import { deletePrefix } from "../../object/delete-prefix.ts";
+import { type DeletionOutcome, deleteVersions, type VersionDeletion } from "../../object/delete-versions.ts";
 import { openObject } from "../../object/get-object.ts";
 import { hasObjectLock } from "../../object/object-lock.ts";
 import { putObject as put } from "../../object/put-object.ts";
@@ -409,72 +411,87 @@ export async function deleteObjects(call: Call): Promise<Reply> {
   });
   call.keepAlive();
   const quiet = childText(root, "Quiet") === "true";
-  const answers: (XmlNode | null)[] = new Array<XmlNode | null>(asked.length).fill(null);
   const pause = pausesOf(call);
-  const lanes = Array.from({ length: Math.min(DELETES_AT_ONCE, asked.length) }, async (_, lane) => {
-    for (let i = lane; i < asked.length; i += DELETES_AT_ONCE) {
-      await pause(); // evaluating a policy for each key takes time
-      const item = asked[i] as (typeof asked)[number];
-      const key = child(item, "Key")?.text ?? "";
-      answers[i] = await deleteOne(
-        call,
-        {
-          key,
-          versionText: childText(item, "VersionId") ?? "",
-          etag: childText(item, "ETag"),
-          size: childText(item, "Size"),
-          time: childText(item, "LastModifiedTime"),
-        },
-        quiet,
-      );
-    }
+  const entries = asked.map(deleteEntryOf);
+  const outcomes = new Map<DeleteEntry, DeletionOutcome>();
+  // Entries that name versions of one key share a commit.
+  const groups = Map.groupBy(entries, (entry) => (entry.versionText === "" ? entry : entry.key)).values();
+  const lanes = Array.from({ length: Math.min(DELETES_AT_ONCE, entries.length) }, async () => {
+    for (const group of groups) await deleteGroup(call, group, { outcomes, pause });
   });
   await Promise.all(lanes);
+  const answers = entries.map((entry) => deleteAnswer(entry, outcomes.get(entry) as DeletionOutcome, quiet));
   return xmlReply(200, xmlDocument("DeleteResult", answers));
 }
 
-async function deleteOne(
+interface DeleteEntry {
+  readonly key: string;
+  /** "" = no version is named. */
+  readonly versionText: string;
+  readonly etag: string | undefined;
+  readonly size: string | undefined;
+  readonly time: string | undefined;
+}
+
+function deleteEntryOf(item: Parameters<typeof childText>[0]): DeleteEntry {
+  return {
+    key: child(item, "Key")?.text ?? "",
+    versionText: childText(item, "VersionId") ?? "",
+    etag: childText(item, "ETag"),
+    size: childText(item, "Size"),
+    time: childText(item, "LastModifiedTime"),
+  };
+}
+
+/** Deletes one entry, or several versions of one key, and notes the outcome of each entry. */
+async function deleteGroup(
   call: Call,
-  item: {
-    key: string;
-    versionText: string;
-    etag: string | undefined;
-    size: string | undefined;
-    time: string | undefined;
-  },
-  quiet: boolean,
-): Promise<XmlNode | null> {
-  const { key, versionText } = item;
-  const version: XmlNode | null = versionText === "" ? null : ["VersionId", versionText];
-  try {
-    const versionId = knownVersion(versionText);
-    const conditions = {
-      ...(item.etag === undefined ? {} : { ifMatch: [item.etag.replaceAll('"', "")] }),
-      ...deleteConditions(item.size, item.time),
-    };
-    const named = call.keyOf(key);
-    checkKey(named);
-    const by = await call.callerFor(() => demandDeletion(call, named, versionId));
-    const result = await remove(call.objects, {
-      bucket: call.bucket,
-      key: named,
-      by,
-      conditions,
-      bypassGovernance: bypassAsked(call),
-      ...(versionId === undefined ? {} : { versionId }),
-    });
-    if (quiet) return null;
-    const marker: XmlNode[] = result.isDeleteMarker
-      ? [
-          ["DeleteMarker", true],
-          ["DeleteMarkerVersionId", result.versionId ?? "null"],
-        ]
-      : [];
-    return ["Deleted", [["Key", key], version, ...marker]];
-  } catch (error) {
-    if (!(error instanceof OperatingError)) throw error;
-    return ["Error", [["Code", errorCodeOf(error)], ["Message", errorMessageOf(error)], ["Key", key], version]];
+  group: readonly DeleteEntry[],
+  { outcomes, pause }: { readonly outcomes: Map<DeleteEntry, DeletionOutcome>; readonly pause: () => unknown },
+): Promise<void> {
+  const batch = new Map<VersionDeletion, DeleteEntry>();
+  for (const entry of group) {
+    await pause(); // evaluating a policy for each entry takes time
+    try {
+      const request = await authorizedDeletion(call, entry);
+      const { versionId } = request;
+      if (group.length > 1 && versionId !== undefined) batch.set({ ...request, versionId }, entry);
+      else outcomes.set(entry, await remove(call.objects, request));
+    } catch (error) {
+      if (!(error instanceof OperatingError)) throw error;
+      outcomes.set(entry, error);
+    }
   }
+  if (batch.size === 0) return;
+  for (const [request, outcome] of await deleteVersions(call.objects, [...batch.keys()]))
+    outcomes.set(batch.get(request) as DeleteEntry, outcome);
+}
+
+async function authorizedDeletion(call: Call, entry: DeleteEntry): Promise<DeleteObjectRequest> {
+  const versionId = knownVersion(entry.versionText);
+  const conditions = {
+    ...(entry.etag === undefined ? {} : { ifMatch: [entry.etag.replaceAll('"', "")] }),
+    ...deleteConditions(entry.size, entry.time),
+  };
+  const key = call.keyOf(entry.key);
+  checkKey(key);
+  const by = await call.callerFor(() => demandDeletion(call, key, versionId));
+  const version = versionId === undefined ? {} : { versionId };
+  return { bucket: call.bucket, key, by, conditions, bypassGovernance: bypassAsked(call), ...version };
+}
+
+function deleteAnswer({ key, versionText }: DeleteEntry, outcome: DeletionOutcome, quiet: boolean): XmlNode | null {
+  const version: XmlNode | null = versionText === "" ? null : ["VersionId", versionText];
+  if (outcome instanceof OperatingError)
+    return ["Error", [["Code", errorCodeOf(outcome)], ["Message", errorMessageOf(outcome)], ["Key", key], version]];
+  if (quiet) return null;
+  const marker: XmlNode[] = outcome.isDeleteMarker
+    ? [
+        ["DeleteMarker", true],
+        ["DeleteMarkerVersionId", outcome.versionId ?? "null"],
+      ]
+    : [];
+  return ["Deleted", [["Key", key], version, ...marker]];
 }
 
 function knownVersion(text: string): string | undefined {
