@@ -332,7 +332,7 @@ const OPTIONS = {
     schema: sizeBetween("48MiB", "4GiB"),
     fallback: "128MiB",
     value: "SIZE",
-    help: "size of each drive's commit log; a larger one needs more memory and a longer start",
+    help: "size of each drive's commit log; a larger one needs more memory and a longer start. A drive below 4 GiB has a smaller one",
   }),
   memoryLimitBytes: row({
     flag: "memlimit",

@@ -54,7 +54,7 @@ function startFiles(root: string): string[] {
 
 /** Frees the space that opening the drive needs. `SpaceReserve.open` takes back what is left of it. */
 export async function releaseStartSpace(disk: Disk, root: string): Promise<void> {
-  await disk.run(startFiles(root).map((path) => step.unlink(path, Ignore.any)));
+  await Promise.all(startFiles(root).map((path) => disk.run([step.unlink(path, Ignore.any)])));
 }
 
 /** The size of the commit log on a drive of `driveBytes`: as configured, unless the drive is too small for that. */
@@ -101,8 +101,8 @@ export class SpaceReserve {
   async open(): Promise<void> {
     const { disk, root } = this.deps.files;
     const zeros = new Uint8Array(new ArrayBuffer(START_FILE_BYTES));
-    const made = startFiles(root).map((path) => step.writeFile(path, zeros));
-    await disk.run([step.mkdir(directoryOf(root), Ignore.eexist), ...made]);
+    await disk.run([step.mkdir(directoryOf(root), Ignore.eexist)]);
+    await Promise.all(startFiles(root).map((path) => disk.run([step.writeFile(path, zeros)])));
     this.hasBallast = (await disk.run([step.stat(this.ballast)], true)).error === 0;
     this.isOpen = true;
     await this.check();
