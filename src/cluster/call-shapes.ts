@@ -126,6 +126,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   usageSum: { number: 34, args: [list(name)], answer: nullable(usage) },
   readDirectory: { number: 32, args: [name, pathOrNone], answer: list(entry) },
   look: { number: 33, args: [objectPath], answer: record({ state: keyState, directories: list(text) }) },
+  removals: { number: 39, args: [name, nullable(text)], answer: record({ token: text, paths: nullable(list(text)) }) },
 
   readParts: { number: 40, args: [uploadPath, name, optional(partNumbers)], answer: mapOf(count, sendings) },
   putPart: {

@@ -5,14 +5,15 @@
 import type { Bucket } from "../bucket/catalog.ts";
 import { isProtected } from "../bucket/object-lock.ts";
 import { modeOf } from "../bucket/versioning.ts";
+import { OperatingError } from "../core/errors.ts";
 import type { CommitRequest, Remains, StoredVersion } from "../erasure/read/store.ts";
 import { isOfDamage } from "../erasure/repair/clear-damage.ts";
 import { bucketOf, knownBucket, type ObjectContext } from "./context/context.ts";
 import { type EtagOf, etagForConditions } from "./context/known-etag.ts";
 import { checkKey } from "./context/names.ts";
 import { hasWriteConditions, judgeWrite, preconditionFailed } from "./context/precondition.ts";
-import type { Conditions, DeleteObjectRequest, DeleteObjectResult } from "./context/types.ts";
-import { actualSize, modTimeMs } from "./context/version-info.ts";
+import type { Conditions, DeleteObjectRequest, DeleteObjectResult, Permit } from "./context/types.ts";
+import { actualSize, modTimeMs, refuseIfInTier } from "./context/version-info.ts";
 import { demandReplaceable, hasObjectLock, locked } from "./object-lock.ts";
 import { NULL_VERSION } from "./put-object.ts";
 import { VersionWrite } from "./write-version.ts";
@@ -78,7 +79,7 @@ function remainsOf({ conditions }: DeleteObjectRequest, bucket: Bucket): Remains
 }
 
 /** Throws if the version is under retention or legal hold. */
-export function demandUnlocked(ctx: ObjectContext, request: DeleteObjectRequest, current: StoredVersion): void {
+function demandUnlocked(ctx: ObjectContext, request: DeleteObjectRequest, current: StoredVersion): void {
   if (isProtected(current.metaUsr, ctx.time.nowMs(), request.bypassGovernance)) throw locked(current);
 }
 
@@ -87,7 +88,7 @@ export function demandUnlocked(ctx: ObjectContext, request: DeleteObjectRequest,
  * (docs/s3.md §4.1). Conditions on size and time hold if the key does not exist, as on AWS. A delete marker counts as
  * existing for `*`, but has no ETag, size or time that could match.
  */
-export function demandDeletable(conditions: Conditions, current: StoredVersion | null, etagOf: EtagOf): void {
+function demandDeletable(conditions: Conditions, current: StoredVersion | null, etagOf: EtagOf): void {
   if (current === null ? conditions.ifMatch === undefined : current.isDeleteMarker && isAnything(conditions)) return;
   const asksMore = conditions.ifMatchSizeBytes !== undefined || conditions.ifMatchModTimeMs !== undefined;
   const found =
@@ -102,4 +103,103 @@ export function demandDeletable(conditions: Conditions, current: StoredVersion |
 function isAnything({ ifMatch, ifNoneMatch, ifMatchSizeBytes, ifMatchModTimeMs }: Conditions): boolean {
   const asksMore = ifNoneMatch !== undefined || ifMatchSizeBytes !== undefined || ifMatchModTimeMs !== undefined;
   return !asksMore && ifMatch?.includes("*") === true;
+}
+
+// ---- several versions of one key
+
+/** Bounds the record in the commit log, which names the data directory of each version. */
+const VERSIONS_A_COMMIT_MAX = 1000;
+
+export type VersionDeletion = DeleteObjectRequest & { readonly versionId: string };
+export type DeletionOutcome = DeleteObjectResult | OperatingError<string>;
+
+/**
+ * Does for each request what `deleteObject` does, but usually in one commit (ADR 0063). They must have the same bucket
+ * and key. Rights, conditions and object locks are judged for each version, and one that is refused does not keep the
+ * others. Returns the outcome of every request.
+ */
+export async function deleteVersions(
+  ctx: ObjectContext,
+  requests: readonly VersionDeletion[],
+): Promise<ReadonlyMap<VersionDeletion, DeletionOutcome>> {
+  const batch = new Batch(ctx);
+  for (const request of requests) await batch.add(request);
+  try {
+    while (batch.pending.size > 0) await batch.commitSome();
+  } catch (error) {
+    // A single deletion knows how to get past a damaged key.
+    for (const request of [...batch.pending.keys()])
+      batch.end(request, isOfDamage(error) ? await deleteObject(ctx, request).catch(asOutcome) : asOutcome(error));
+  }
+  return batch.outcomes;
+}
+
+/** As a Permit it stands for those of all pending requests. */
+class Batch implements Permit {
+  readonly outcomes = new Map<VersionDeletion, DeletionOutcome>();
+  readonly pending = new Map<VersionDeletion, EtagOf>();
+
+  constructor(private readonly ctx: ObjectContext) {}
+
+  async add(request: VersionDeletion): Promise<void> {
+    try {
+      this.pending.set(request, await etagForConditions(this.ctx, request, request.conditions, request.versionId));
+    } catch (error) {
+      this.end(request, asOutcome(error));
+    }
+  }
+
+  end(request: VersionDeletion, outcome: DeletionOutcome): void {
+    this.pending.delete(request);
+    this.outcomes.set(request, outcome);
+  }
+
+  isCurrent(): boolean {
+    return [...this.pending.keys()].every(({ by }) => by.permit?.isCurrent() ?? true);
+  }
+
+  async renew(): Promise<void> {
+    for (const request of [...this.pending.keys()])
+      await request.by.permit?.renew().catch((error: unknown) => this.end(request, asOutcome(error)));
+  }
+
+  /** Makes one commit at most, and ends one request at least. */
+  async commitSome(): Promise<void> {
+    const { bucket, key, by, versionId } = this.pending.keys().next().value as VersionDeletion;
+    checkKey(key);
+    const target = { bucket, key, by: { accessKey: by.accessKey, signal: by.signal, permit: this } };
+    const write = new VersionWrite(this.ctx, await bucketOf(this.ctx, bucket), target);
+    // The key may be read several times. Only the verdicts on the last reading count.
+    let allowed = new Map<VersionDeletion, StoredVersion>();
+    let unchanged = new Map<VersionDeletion, DeletionOutcome>();
+    const change = await write.commit({ versionId }, (_, versionOf) => {
+      [allowed, unchanged] = [new Map(), new Map()];
+      for (const [request, etagOf] of this.pending)
+        try {
+          if (allowed.size === VERSIONS_A_COMMIT_MAX) break;
+          const current = versionOf(request.versionId);
+          demandDeletable(request.conditions, current, etagOf);
+          if (current === null) unchanged.set(request, { versionId: request.versionId, isDeleteMarker: false });
+          else {
+            demandUnlocked(this.ctx, request, current);
+            refuseIfInTier(current);
+            allowed.set(request, current);
+          }
+        } catch (error) {
+          unchanged.set(request, asOutcome(error));
+        }
+      const versionIds = [...new Set([...allowed.values()].map((version) => version.versionId))];
+      return versionIds.length === 0 ? null : { kind: "delete-versions", versionIds };
+    });
+    for (const [request, outcome] of unchanged) this.end(request, outcome);
+    const removed = new Set(change?.after.removed);
+    for (const [request, version] of allowed)
+      if (removed.has(version.versionId))
+        this.end(request, { versionId: request.versionId, isDeleteMarker: version.isDeleteMarker });
+  }
+}
+
+function asOutcome(error: unknown): OperatingError<string> {
+  if (error instanceof OperatingError) return error;
+  throw error;
 }

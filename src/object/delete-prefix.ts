@@ -10,7 +10,7 @@ import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { checkKey } from "./context/names.ts";
 import type { ObjectTarget } from "./context/types.ts";
 import { refuseIfInTier } from "./context/version-info.ts";
-import { deleteVersions } from "./delete-versions.ts";
+import { deleteVersions } from "./delete-object.ts";
 
 const KEYS_AT_ONCE = 1000;
 const DELETES_AT_ONCE = 16;

@@ -138,3 +138,15 @@ test("each version needs its own right, and those that are allowed go in one com
   expect((await records()) - before).toBeLessThan(10);
   expect(texts((await s3.call("GET", "/rights", { query: "versions" })).text, "VersionId")).toEqual([ids[7] as string]);
 });
+
+test("a key with many versions stops collecting inline data, and a forced delete frees all of them", async () => {
+  await s3.call("PUT", "/many");
+  await enableVersioning(s3, "many");
+  for (let n = 0; n < 30; n++) await putVersion("/many/k", new Uint8Array(30_000).fill(n));
+  const files = (pattern: string): string[] => [...new Bun.Glob(pattern).scanSync({ cwd: s3.root, absolute: true })];
+  expect(files("d1/many/k/*/part.1").length).toBeGreaterThan(10);
+  expect((await s3.call("GET", "/many/k")).text).toBe(String.fromCharCode(29).repeat(30_000));
+  expect((await s3.call("DELETE", "/many/k", { headers: { "x-minio-force-delete": "true" } })).status).toBe(204);
+  await s3.restart();
+  expect(files("*/many/k/*/part.1")).toEqual([]);
+});

@@ -9,6 +9,7 @@ import { QuorumError } from "../../core/quorum-error.ts";
 import type { ObjectPath } from "../../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { NULL_VERSION_ID } from "../../storage/xl-meta/uuid.ts";
+import { pageOverPools } from "../list/removed-meanwhile.ts";
 import { walkPage } from "../list/walk-page.ts";
 import type {
   CommitRequest,
@@ -144,7 +145,7 @@ export class Documents {
     const page = { ...where, delimiter: "", inclusive: false, limit: DOCUMENTS_A_PAGE, allVersions: false };
     const found: string[] = [];
     for (let after = ""; ; ) {
-      const { entries, isTruncated, next } = await walkPage(options, { ...page, after });
+      const { entries, isTruncated, next } = await pageOverPools(options, { ...page, after }, walkPage);
       found.push(...entries.map((entry) => entry.key));
       if (!isTruncated) return found;
       after = next;

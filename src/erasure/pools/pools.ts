@@ -20,6 +20,7 @@ import {
 import { dataDirectoryName, storedAs } from "../../storage/drive/key-path.ts";
 import { bucketUsage } from "../list/bucket-usage.ts";
 import { listPage } from "../list/list-page.ts";
+import { pageOverPools } from "../list/removed-meanwhile.ts";
 import { clearAfterDelete, recheckAfterMiss, recheckRow, removeLeftoversBelow } from "../list/stale-rows.ts";
 import {
   combine,
@@ -293,6 +294,7 @@ export class Pools implements Store {
       inlineAllowed:
         request.inline !== "never" &&
         request.sizeIsMax !== true &&
+        !(request.inline === "versioned" && hasLargeMeta(set, path)) &&
         inlineFits(set, request.inline, clientBytes, parity),
       isPart: pinned !== null,
       signal: request.signal,
@@ -413,7 +415,7 @@ export class Pools implements Store {
   list(request: ListRequest): Promise<ListPage> {
     const { bucket, prefix, signal } = request;
     const keys = { setsOf: (key: ObjectPath) => this.setsOf(key), allSets: this.allSets, bucket, prefix, signal };
-    return whenDecided(this, null, () => listPage(keys, request));
+    return whenDecided(this, null, () => pageOverPools(keys, request, listPage));
   }
 
   usage(bucket: string): Promise<StoredUsage | null> {
@@ -483,6 +485,11 @@ function decisionOf(request: CommitRequest, located: LocatedKey | null): Version
 /** Makes `writeOnRead` begin again. */
 function changed(path: ObjectPath): Overtaken {
   return new Overtaken(path, new QuorumError("WriteQuorum", `${nameOf(path)} keeps changing in several pools`));
+}
+
+/** Every change of a key writes the inline data of all its versions again, so a large xl.meta gets no more of them. */
+function hasLargeMeta(set: ErasureSet, path: ObjectPath): boolean {
+  return set.drives.some((drive) => drive?.near?.hasLargeMeta?.(path) === true);
 }
 
 /** True if the shards are small enough for xl.meta; see docs/format.md §5.9. */

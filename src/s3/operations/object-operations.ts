@@ -17,9 +17,13 @@ import type {
   VersionInfo,
 } from "../../object/context/types.ts";
 import { copyObject as copy } from "../../object/copy-object.ts";
-import { deleteObject as remove } from "../../object/delete-object.ts";
+import {
+  type DeletionOutcome,
+  deleteVersions,
+  deleteObject as remove,
+  type VersionDeletion,
+} from "../../object/delete-object.ts";
 import { deletePrefix } from "../../object/delete-prefix.ts";
-import { type DeletionOutcome, deleteVersions, type VersionDeletion } from "../../object/delete-versions.ts";
 import { openObject } from "../../object/get-object.ts";
 import { hasObjectLock } from "../../object/object-lock.ts";
 import { putObject as put } from "../../object/put-object.ts";

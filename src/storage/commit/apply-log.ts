@@ -133,7 +133,7 @@ export class ApplyLog {
     return this.parts.reserve?.isTight === true;
   }
 
-  /** On a drive that is nearly full nothing waits for age or idleness: deletes free space only when they are applied. */
+  /** On a nearly full drive nothing waits for age or idleness: deletes free space only when they are applied. */
   applySoon(): void {
     if (this.isClosed || (this.stopTimer !== null && this.isDueSoon)) return;
     this.stopTimer?.();

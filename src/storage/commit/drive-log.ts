@@ -141,6 +141,10 @@ export class DriveLog {
     });
   }
 
+  /** Names this opening of the drive. */
+  get session(): string {
+    return this.at.session;
+  }
   get hasGap(): boolean {
     return this.at.end.damage !== null;
   }

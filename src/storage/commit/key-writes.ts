@@ -43,6 +43,8 @@ import type { CommitSink } from "./commit-sink.ts";
 import { tidyAfterRestore, tidyAfterSettle } from "./commit-tidy.ts";
 import { HeldKeys } from "./held-keys.ts";
 import { KeyReads, type KeyReadsParts, unfinished } from "./key-reads.ts";
+import { RecentRemovals } from "./recent-removals.ts";
+import { RecordImages } from "./record-images.ts";
 import { addsData, BACKLOG_MAX, type SpaceReserve } from "./space-reserve.ts";
 
 export interface KeyWritesParts extends KeyReadsParts {
@@ -70,6 +72,8 @@ const NO_DIRECTORIES: readonly NewDirectory[] = [];
 
 export class KeyWrites extends KeyReads implements NearDrive {
   readonly held = new HeldKeys();
+  readonly removals = new RecentRemovals();
+  private readonly images: RecordImages;
   private readonly done = Promise.resolve(good(undefined));
   /**
    * Commits of a key that the terms of a later one settled. The next `settle` of the key removes what they replaced:
@@ -79,6 +83,12 @@ export class KeyWrites extends KeyReads implements NearDrive {
 
   constructor(protected override readonly parts: KeyWritesParts) {
     super(parts);
+    this.images = new RecordImages(parts);
+  }
+
+  /** Implements NearDrive.hasLargeMeta. */
+  hasLargeMeta(key: ObjectPath): boolean {
+    return this.images.isLarge(key);
   }
 
   doubts(only: ObjectPath | null): readonly ObjectPath[] {
@@ -119,13 +129,14 @@ export class KeyWrites extends KeyReads implements NearDrive {
     held: { readonly lock: Disposable; readonly waiter: CommitWaiter },
   ): QuickCommit | null {
     const name = nameOf(key);
+    this.removals.note(key, change);
     if (this.isRepeated(name, terms)) return null;
     const unread = change.kind === "delete-version" ? this.stateOfInline(name, change.versionId) : null;
     const state = unread ?? this.readToChange(key, name);
     if (state === null) return null;
     const applied = unread === null ? decideCommit(state, change, terms) : decideInlineRemoval(unread, terms);
     if (typeof applied === "string" || this.full(key, change) !== null) return null;
-    const stored = this.imagesNow(key, applied, state);
+    const stored = this.images.now(key, applied, state);
     if (stored === null) return null;
     const record = commitRecord(key, change, { state, stamp: terms.stamp, stored, applied, newDirs: NO_DIRECTORIES });
     return new QuickCommit(this.parts, { record, applied, wasAbsent: state.meta === null, arriving: null }, held);
@@ -149,6 +160,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
   }
 
   private async commitLocked(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitAnswer>> {
+    this.removals.note(key, change);
     if (this.isRepeated(nameOf(key), terms)) return ACCEPTED;
     const current = await this.wait(key, "commit");
     if (!current.ok) return current;
@@ -349,6 +361,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
       const current = await this.read(key);
       if (!current.ok) return current;
       const state = current.value;
+      this.removals.note(key, change);
       const applied = decideHelp(state, this.parts.memory.of(name), { fence, stamp, change });
       if (applied === "damaged") return bad(this.damaged(key));
       if (typeof applied === "string") return good(applied === "there");
@@ -421,8 +434,8 @@ export class KeyWrites extends KeyReads implements NearDrive {
     const newDirs = files.sourceDirectories(change);
     const ready = newDirs.length === 0 && gate.isKnown(key.bucket) ? null : await this.prepare(key, newDirs);
     if (ready !== null) return bad(ready);
-    const now = this.imagesNow(key, applied, state);
-    const found = now === null ? await this.storeImages(key, change, applied, state) : good(now);
+    const now = this.images.now(key, applied, state);
+    const found = now === null ? await this.images.store(key, change, applied, state) : good(now);
     if (!found.ok) return found;
     const stored = found.value;
     const record = commitRecord(key, change, { state, stamp, stored, applied, newDirs });
@@ -460,39 +473,6 @@ export class KeyWrites extends KeyReads implements NearDrive {
     if (error !== 0) return files.error(`staged data of ${key.bucket}/${key.path}`, error);
     const synced = await groupSync.sync();
     return synced === 0 ? null : files.error("sync", synced);
-  }
-
-  /** The images for a record; null = one of them is too large for it. */
-  private imagesNow(key: ObjectPath, applied: Applied, state: KeyState): StoredImages | null {
-    const { images, overlay } = this.parts;
-    const image = images.storeNow(applied.lone ?? applied.meta);
-    const before = overlay.get(nameOf(key));
-    const isLogged = before?.stamp === state.stamp && before.image?.kind === "segment";
-    const prev = isLogged ? { kind: "before" as const } : images.storeNow(state.meta);
-    return image === undefined || prev === undefined ? null : { image, prev };
-  }
-
-  /** Stores images that are too large for a record. A change that adds no data may use the reserve for them. */
-  private async storeImages(
-    key: ObjectPath,
-    change: Change,
-    applied: Applied,
-    state: KeyState,
-  ): Promise<DriveOutcome<StoredImages>> {
-    const { reserve } = this.parts;
-    const stored = await this.imagesOf(key, applied, state);
-    if (stored.ok || stored.error.code !== "NoSpace" || addsData(key, change)) return stored;
-    using _ = reserve?.hold();
-    return (await reserve?.spend()) === true ? await this.imagesOf(key, applied, state) : stored;
-  }
-
-  private async imagesOf(key: ObjectPath, applied: Applied, state: KeyState): Promise<DriveOutcome<StoredImages>> {
-    const { images, overlay } = this.parts;
-    const image = await images.store(applied.meta, null);
-    if (!image.ok) return image;
-    const prev = await images.store(state.meta, overlay.get(nameOf(key))?.image ?? null);
-    if (!prev.ok) await images.abandon(image.value);
-    return prev.ok ? good({ image: image.value, prev: prev.value }) : prev;
   }
 }
 

@@ -126,7 +126,7 @@ export class SpaceReserve {
     return this.isTight && this.hasBallast && 2 * this.deps.backlog() * KEY_BYTES > this.ballastBytes;
   }
 
-  /** Why the drive takes no new data, after a fresh look; null = it takes them. Waits while the backlog is too large. */
+  /** Why the drive takes no new data, after a fresh look; null = it takes them. Waits for a large backlog. */
   async admit(): Promise<DriveError | null> {
     if (this.isBehind) {
       this.draining ??= this.deps.drain().finally(() => {
@@ -152,7 +152,11 @@ export class SpaceReserve {
   /** Until disposed, no check takes spent space back. */
   hold(): Disposable {
     this.holders++;
-    return { [Symbol.dispose]: () => void this.holders-- };
+    return {
+      [Symbol.dispose]: () => {
+        this.holders--;
+      },
+    };
   }
 
   private check(): Promise<void> {

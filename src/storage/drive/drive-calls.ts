@@ -49,6 +49,7 @@ export const DRIVE_CALLS = {
   usageSum: "timed",
   readDirectory: "timed",
   look: "timed",
+  removals: "timed",
 
   readParts: "timed",
   putPart: "timed",

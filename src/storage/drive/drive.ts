@@ -295,6 +295,14 @@ export interface ListCalls {
   readDirectory(bucket: string, path: string): Promise<DriveOutcome<readonly DirectoryEntry[]>>;
   /** Reads a key and lists the directories below it in one step, for listings. An absent key has no directories. */
   look(key: ObjectPath): Promise<DriveOutcome<KeyLook>>;
+  /** Names the keys of a bucket for which the removal of a version has arrived since the answer that gave `token`. */
+  removals(bucket: string, token: string | null): Promise<DriveOutcome<Removals>>;
+}
+export interface Removals {
+  /** Stands for the moment of this answer. */
+  readonly token: string;
+  /** Null: no token was given, or the drive cannot tell, after a restart or very many removals. */
+  readonly paths: readonly string[] | null;
 }
 export interface KeyLook {
   readonly state: KeyState;
@@ -341,6 +349,8 @@ export interface NearDrive {
   holdNow(key: ObjectPath): KeyHold;
   /** Like `read`, if all that it needs is in memory, the kernel's page cache included. Null = declined. */
   readNow(key: ObjectPath): KeyState | null;
+  /** A hint: the xl.meta of the key was large when it was last written here. */
+  hasLargeMeta?(key: ObjectPath): boolean;
   /** Like `readFrames` for several frames, in one step. "Corrupt" does not say which of them is wrong. */
   readRun(file: ShardFile, run: FrameRun): Promise<DriveOutcome<void>>;
   /**

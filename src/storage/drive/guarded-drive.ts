@@ -213,6 +213,9 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   holdNow(key: ObjectPath): KeyHold {
     return this.drive?.near?.holdNow(key) ?? NO_HOLD;
   }
+  hasLargeMeta(key: ObjectPath): boolean {
+    return this.drive?.near?.hasLargeMeta?.(key) ?? false;
+  }
   readNow(key: ObjectPath): KeyState | null {
     if (this.state !== "ok" || this.lacksKeys) return null;
     const state = this.drive?.near?.readNow(key) ?? null;

@@ -59,6 +59,9 @@ export function indexRow(
   // All drives of a set share the object of a version that was put, and so its row.
   const known = only?.row;
   if (known?.own === own && known.key === name.key && known.group === name.group) return known;
+  const last = summaries.lastRow;
+  if (only === undefined && last?.row.key === name.key && last.row.group === name.group && last.matches(meta))
+    return { ...last.row, own };
   const visible = visibleIn(meta, summaries);
   if (visible === null) return indexRow(key, "unreadable", stamp, summaries);
   const head = [fingerprint(meta), dataShardsMax(meta), visible.length].join(FIELD);
@@ -70,6 +73,7 @@ export function indexRow(
     counts: countsOf(visible.map(({ summary }) => ({ ...summary, isNull: summary.versionId === "null" }))),
   };
   if (only !== undefined) only.row = row;
+  else summaries.lastRow = { row, matches: sameVersionsAs(meta) };
   return row;
 }
 
@@ -81,6 +85,27 @@ function visibleIn(meta: XlMeta, summaries: SummaryCache): Summarized[] | null {
     if (error instanceof FormatError) return null;
     throw error;
   }
+}
+
+/** Copies what it compares, because the versions are views of a file that may be large. */
+function sameVersionsAs({ versions }: XlMeta): (other: XlMeta) => boolean {
+  const known = versions.map(({ header: { versionId, modTime, signature, type } }) => ({
+    versionId,
+    modTime,
+    signature,
+    type,
+  }));
+  return (other) =>
+    other.versions.length === known.length &&
+    known.every(({ versionId, modTime, signature, type }, i) => {
+      const header = other.versions[i]?.header;
+      return (
+        header?.signature === signature &&
+        header.modTime === modTime &&
+        header.type === type &&
+        header.versionId === versionId
+      );
+    });
 }
 
 const COUNT_AT = 2;

@@ -28,6 +28,7 @@ import {
   type ObjectPath,
   type PartNumbers,
   type PartSendings,
+  type Removals,
   type ShardFile,
   type ShardWriter,
   type Stamp,
@@ -510,6 +511,13 @@ export class LocalDrive implements Drive {
 
   async usageSum(buckets: readonly string[]): Promise<DriveOutcome<BucketUsage | null>> {
     return good((await this.index?.usage(...buckets)) ?? null);
+  }
+
+  removals(bucket: string, token: string | null): Promise<DriveOutcome<Removals>> {
+    const { session, commits } = this.log;
+    const [askedIn, count] = token?.split(" ") ?? [];
+    const paths = commits.removals.since(askedIn === session ? Number(count) : -1, bucket);
+    return Promise.resolve(good({ token: `${session} ${commits.removals.count}`, paths }));
   }
 
   // ---- directories and uploads

@@ -4,6 +4,8 @@
  */
 import { decodeChecksumRecords } from "../../codec/checksum.ts";
 import { Generations } from "../../core/generations.ts";
+import type { TableChange } from "../../sys/ordered-table.ts";
+import type { XlMeta } from "./xl-meta.ts";
 import type { XlVersion } from "./xl-meta-container.ts";
 import { isTransitioned } from "./xl-meta-header.ts";
 import { type AnyVersion, decodeVersion } from "./xl-meta-version.ts";
@@ -161,6 +163,8 @@ export interface Summarized {
  * one.
  */
 export class SummaryCache {
+  /** The last index row of a key with several versions. The other drives of its set are about to make the same. */
+  lastRow: { readonly row: TableChange; matches(meta: XlMeta): boolean } | null = null;
   private readonly known = new Generations<Summarized>(CACHED_MAX);
 
   of({ header, body, decoded }: XlVersion): Summarized {

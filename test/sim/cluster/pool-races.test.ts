@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import { resolveDoubt } from "../../../src/erasure/write/resolve-doubt.ts";
+import { listRequest } from "../simulated-store.ts";
 import { DELAYED, key, LOST, PATH, Race, REFUSED } from "./race.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
@@ -197,3 +198,28 @@ test("a drive that hangs in the other pool does not delay a write", async () => 
   await at.put(1);
   at.expect("ok");
 });
+
+test.each(["", "/"])(
+  "a listing shows a key that changes its pool meanwhile, with the delimiter '%s'",
+  async (delimiter) => {
+    const at = await TwoPools.open();
+    const put = (name: string): Promise<void> => at.run(at.clients.put({ node: 1, key: name }, 900));
+    at.aim(1, 0);
+    for (const name of ["a", "b/moved", "c", "d"]) await put(name);
+    // Pool 1 is read at once, and pool 0 after the key has left it.
+    const slow = [at.in(0).disturb(2, "list", ALL, DELAYED), at.disturb(2, "readDirectory", ALL, DELAYED)];
+    const listing = at.all.store(2).pools.list(listRequest({ delimiter, limit: 2 }));
+    await at.run(listing);
+    at.aim(1, 1);
+    await put("b/moved");
+    for (const end of slow) await end();
+    const { entries, commonPrefixes, isTruncated, next } = await at.all.time.finish(listing);
+    const moved = delimiter === "" ? "b/moved" : "b/";
+    expect([...entries.map((entry) => entry.key), ...commonPrefixes, isTruncated, next]).toEqual([
+      "a",
+      moved,
+      true,
+      moved,
+    ]);
+  },
+);

@@ -459,4 +459,12 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     by: POOLS,
     test: "a GET that meets",
   },
+  {
+    name: "nodes: pools: a page that is not corrected",
+    file: "src/erasure/list/removed-meanwhile.ts",
+    find: "if (keys.length === 0) return page;",
+    replace: "if (keys.length >= 0) return page;",
+    by: POOLS,
+    test: "a listing shows",
+  },
 ];

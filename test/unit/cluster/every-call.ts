@@ -61,6 +61,7 @@ export const EVERY_CALL: Samples = {
       resumeInclusive: false,
     },
   },
+  removals: { args: ["bucket", "session 7"], answer: { token: "session 8", paths: ["a/b"] } },
   usage: { args: ["bucket"], answer: usageOf(new Map([[0, 5]])) },
   readDirectory: { args: ["bucket", ""], answer: [{ name: "a", isDirectory: true }] },
   look: { args: [KEY], answer: { state, directories: ["below"] } },

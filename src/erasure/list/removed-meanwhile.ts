@@ -1,0 +1,125 @@
+/**
+ * A page of a listing reads the pools at different instants. A key that is overwritten into a pool that was read
+ * already, and dropped from one that was not, would be missing although it existed all the time. So keys that lose a
+ * version while the page is made are read again (docs/protocol.md §3.7).
+ */
+import { compareKeys } from "../../core/key-order.ts";
+import { mapLimit } from "../../core/map-limit.ts";
+import { QuorumError } from "../../core/quorum-error.ts";
+import type { Drive } from "../../storage/drive/drive.ts";
+import { groupOf } from "../../storage/drive/index-page.ts";
+import { decodeKey } from "../../storage/drive/key-path.ts";
+import { listedVersions, locateKey, placeOf } from "../read/locate.ts";
+import type { ListedKey, ListPage, ListRequest } from "../read/store.ts";
+import { isOfDamage } from "../repair/clear-damage.ts";
+import { askDrives } from "../set/ask-drives.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+import { readQuorum } from "../set/quorum.ts";
+import type { WalkOptions } from "./walk-page.ts";
+
+const ATTEMPTS = 4;
+const READS_AT_ONCE = 32;
+
+type MakePage = (options: WalkOptions, request: ListRequest) => Promise<ListPage>;
+
+/** Returns the page that `make` makes, corrected if there are several pools. */
+export function pageOverPools(options: WalkOptions, request: ListRequest, make: MakePage): Promise<ListPage> {
+  const hasOnePool = options.allSets[0]?.poolIndex === options.allSets.at(-1)?.poolIndex;
+  return hasOnePool ? make(options, request) : correctedPage(options, request, make);
+}
+
+async function correctedPage(options: WalkOptions, request: ListRequest, make: MakePage): Promise<ListPage> {
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const watches = await Promise.all(options.allSets.map((set) => watchRemovals(set, request.bucket)));
+    const page = await make(options, request);
+    const removed = await Promise.all(watches.map((watch) => watch()));
+    if (!removed.every((paths) => paths !== null)) continue;
+    const keys = [...new Set(removed.flat())].map(decodeKey).filter((key) => isInRange(key, request, page));
+    if (keys.length === 0) return page;
+    const corrected = await withKeysReadAgain(options, request, page, keys);
+    if (!corrected.isTruncated || corrected.entries.length + corrected.commonPrefixes.length > 0) return corrected;
+    return await correctedPage(options, { ...request, after: corrected.next, inclusive: false }, make);
+  }
+  throw new QuorumError(
+    "ReadQuorum",
+    `too few drives can tell what was removed from ${request.bucket} during the listing`,
+  );
+}
+
+/** The function that it returns names the paths removed since; null = too few drives can tell to meet every removal. */
+async function watchRemovals(set: ErasureSet, bucket: string): Promise<() => Promise<readonly string[] | null>> {
+  const question = { needed: readQuorum(set.size), ofAll: true };
+  const tokens = new Map<Drive, string>();
+  let hasBegun = false;
+  await askDrives(set, {
+    ...question,
+    ask: async (drive) => {
+      const answer = await drive.removals(bucket, null);
+      if (answer.ok && !hasBegun) tokens.set(drive, answer.value.token); // a late token would hide earlier removals
+      return answer;
+    },
+    told: (outcome) => (outcome.ok ? outcome.value : null),
+  });
+  hasBegun = true;
+  return async () => {
+    const answers = await askDrives(set, {
+      ...question,
+      ask: (drive) => drive.removals(bucket, tokens.get(drive) ?? null),
+      told: (outcome) => (outcome.ok ? outcome.value.paths : null),
+    });
+    return answers.length < question.needed ? null : answers.flat();
+  };
+}
+
+function isInRange(key: string, request: ListRequest, page: ListPage): boolean {
+  if (!key.startsWith(request.prefix)) return false;
+  const group = groupOf(key, request);
+  if (group !== null && (group === request.after || page.commonPrefixes.includes(group))) return false;
+  const order = compareKeys(key, request.after);
+  if (order < 0 || (order === 0 && !request.inclusive)) return false;
+  return !page.isTruncated || compareKeys(group ?? key, page.next) <= 0;
+}
+
+async function withKeysReadAgain(
+  options: WalkOptions,
+  request: ListRequest,
+  page: ListPage,
+  keys: readonly string[],
+): Promise<ListPage> {
+  // By key or common prefix; null = a common prefix.
+  const items = new Map<string, ListedKey | null>(page.entries.map((entry) => [entry.key, entry]));
+  for (const group of page.commonPrefixes) items.set(group, null);
+  await mapLimit(keys, READS_AT_ONCE, async (key) => {
+    const versions = await versionsOf(options, request, key);
+    if (versions === null) return;
+    const [latest] = versions;
+    const isShown = latest !== undefined && (request.allVersions || !latest.isDeleteMarker);
+    const group = groupOf(key, request);
+    if (isShown)
+      items.set(group ?? key, group === null ? { key, versions: request.allVersions ? versions : [latest] } : null);
+    else if (group === null) items.delete(key);
+  });
+  const names = [...items.keys()].sort(compareKeys).slice(0, request.limit);
+  const isCut = names.length < items.size;
+  return {
+    entries: names.flatMap((name) => items.get(name) ?? []),
+    commonPrefixes: names.filter((name) => items.get(name) === null),
+    isTruncated: page.isTruncated || isCut,
+    next: isCut ? (names.at(-1) ?? page.next) : page.next,
+  };
+}
+
+/** Null: the key is damaged. The page has dealt with that already. */
+async function versionsOf(
+  options: WalkOptions,
+  request: ListRequest,
+  key: string,
+): Promise<ListedKey["versions"] | null> {
+  try {
+    const path = await placeOf(options, request.bucket, key);
+    return listedVersions(await locateKey(options.setsOf(path), path), request.allVersions);
+  } catch (error) {
+    if (isOfDamage(error)) return null;
+    throw error;
+  }
+}

@@ -1,0 +1,31 @@
+/**
+ * RecentRemovals: the last keys for which a drive was asked to remove a version, whatever it answered. Listings over
+ * several pools ask for them (docs/protocol.md §3.7). Nothing is kept before the first question.
+ */
+import type { Change, ObjectPath } from "../drive/drive.ts";
+
+const KEYS_MAX = 8192;
+
+export class RecentRemovals {
+  /** A ring. Null: nobody has asked yet. */
+  private keys: ObjectPath[] | null = null;
+  /** The number of removals that have been noted. */
+  count = 0;
+
+  note(key: ObjectPath, { kind }: Change): void {
+    if (this.keys !== null && (kind === "delete-version" || kind === "delete-versions"))
+      this.keys[this.count++ % KEYS_MAX] = key;
+  }
+
+  /** The paths in the bucket that were noted since `count` had this value; null = too many to remember. */
+  since(count: number, bucket: string): readonly string[] | null {
+    this.keys ??= [];
+    if (!(count >= 0 && count <= this.count && this.count - count <= KEYS_MAX)) return null;
+    const paths = new Set<string>();
+    for (let at = count; at < this.count; at++) {
+      const key = this.keys[at % KEYS_MAX];
+      if (key?.bucket === bucket) paths.add(key.path);
+    }
+    return [...paths];
+  }
+}

@@ -1,0 +1,58 @@
+/** RecordImages: stores the new and the old xl.meta for the record of a commit, and knows which are large. */
+import { good } from "../../core/fan-out.ts";
+import { type Change, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "../drive/drive.ts";
+import type { CommitRecord } from "../log/log-record.ts";
+import type { Applied } from "./commit-rules.ts";
+import type { KeyReadsParts } from "./key-reads.ts";
+import { addsData, type SpaceReserve } from "./space-reserve.ts";
+
+const LARGE_KEYS_MAX = 1024;
+
+type Images = Pick<CommitRecord, "image" | "prev">;
+
+export interface RecordImagesDeps extends Pick<KeyReadsParts, "images" | "overlay"> {
+  readonly reserve: SpaceReserve | null;
+}
+
+export class RecordImages {
+  /** Names of keys whose last xl.meta was too large for a record, the oldest first. */
+  private readonly large = new Set<string>();
+
+  constructor(private readonly deps: RecordImagesDeps) {}
+
+  isLarge(key: ObjectPath): boolean {
+    return this.large.size > 0 && this.large.has(nameOf(key));
+  }
+
+  /** The images for a record; null = one of them is too large for it. */
+  now(key: ObjectPath, applied: Applied, state: KeyState): Images | null {
+    const { images, overlay } = this.deps;
+    const image = images.storeNow(applied.lone ?? applied.meta);
+    const before = overlay.get(nameOf(key));
+    const isLogged = before?.stamp === state.stamp && before.image?.kind === "segment";
+    const prev = isLogged ? { kind: "before" as const } : images.storeNow(state.meta);
+    return image === undefined || prev === undefined ? null : { image, prev };
+  }
+
+  /** Stores images of any size. On a full drive, a change that adds no data may spend the reserve for them. */
+  async store(key: ObjectPath, change: Change, applied: Applied, state: KeyState): Promise<DriveOutcome<Images>> {
+    const { reserve } = this.deps;
+    const stored = await this.write(key, applied, state);
+    if (stored.ok || stored.error.code !== "NoSpace" || addsData(key, change)) return stored;
+    using _ = reserve?.hold();
+    return (await reserve?.spend()) === true ? await this.write(key, applied, state) : stored;
+  }
+
+  private async write(key: ObjectPath, applied: Applied, state: KeyState): Promise<DriveOutcome<Images>> {
+    const { images, overlay } = this.deps;
+    const name = nameOf(key);
+    const image = await images.store(applied.meta, null);
+    if (!image.ok) return image;
+    this.large.delete(name);
+    if (image.value?.kind === "file") this.large.add(name);
+    if (this.large.size > LARGE_KEYS_MAX) this.large.delete(this.large.values().next().value as string);
+    const prev = await images.store(state.meta, overlay.get(name)?.image ?? null);
+    if (!prev.ok) await images.abandon(image.value);
+    return prev.ok ? good({ image: image.value, prev: prev.value }) : prev;
+  }
+}
