@@ -15,7 +15,8 @@ import type { Clock } from "../sys/clock.ts";
 const EVERY_MS = 5_000;
 
 export interface DoubtSweepOptions {
-  readonly sets: readonly ErasureSet[];
+  /** Each set has a sweep of its own, so that one that hangs delays no other. */
+  readonly set: ErasureSet;
   readonly locks: Locks;
   readonly background: BackgroundWork;
   readonly clock: Clock;
@@ -40,15 +41,14 @@ export class DoubtSweep {
   }
 
   private async round(end: AbortSignal): Promise<void> {
-    const { locks, background } = this.options;
+    const { set, locks, background } = this.options;
     const now = new Map<string, Stamp>();
-    for (const set of this.options.sets)
-      for (const [name, { key, stamp }] of await doubtsOf(set)) {
-        now.set(name, stamp);
-        if (this.seen.get(name) !== stamp || end.aborted) continue;
-        using _ = await locks.acquire(name);
-        await new Contest(set, key).clear(background);
-      }
+    for (const [name, { key, stamp }] of await doubtsOf(set)) {
+      now.set(name, stamp);
+      if (this.seen.get(name) !== stamp || end.aborted) continue;
+      using _ = await locks.acquire(name);
+      await new Contest(set, key).clear(background);
+    }
     this.seen = now;
   }
 }

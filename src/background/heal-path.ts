@@ -10,6 +10,7 @@ import { lookAt, walkSet } from "../erasure/repair/walk-set.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Entry } from "../jobs/job.ts";
 import { runOnce } from "../jobs/job-run.ts";
+import { bucketsOfSet } from "../jobs/set-buckets.ts";
 import type { Log } from "../observe/log.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
 import { decodeKey, ESCAPED, encodeKey, isEscaped, keptAs, pathOf } from "../storage/drive/key-path.ts";
@@ -51,12 +52,9 @@ export interface HealItem {
 
 const NO_VERSION = { versionId: "", detail: "", dataShards: 0, sizeBytes: 0 };
 
-/** Takes one result. The heal waits for it. */
-export type Emit = (item: HealItem) => Promise<void>;
-
 /** Throws if the bucket does not exist, and on abort. A key or a set that fails is an item with a `detail`. */
 export async function healPath(store: HealStore, order: HealOrder, deps: PathHealDeps): Promise<void> {
-  const known = (await store.listBuckets()).map(({ name }) => name);
+  const known = await bucketNames(store, order.sets);
   const run = new PathHeal(store, order, deps);
   if (order.bucket === "" || order.bucket === SYSTEM_BUCKET) {
     await run.keys(SYSTEM_BUCKET, POOL_META_PATH);
@@ -71,10 +69,23 @@ export async function healPath(store: HealStore, order: HealOrder, deps: PathHea
   }
 }
 
+/** The store lists the buckets of its first pool. Without that pool, each set that has a quorum names its own. */
+async function bucketNames(store: HealStore, sets: readonly ErasureSet[]): Promise<readonly string[]> {
+  try {
+    return (await store.listBuckets()).map(({ name }) => name);
+  } catch (error) {
+    const listed = await Promise.allSettled(sets.map(bucketsOfSet));
+    const found = listed.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
+    if (found.length === 0) throw error;
+    return [...new Set(found.filter(({ isCertain }) => isCertain).map(({ name }) => name))].sort();
+  }
+}
+
 interface PathHealDeps {
   readonly signal: AbortSignal;
   readonly log: Log;
-  readonly emit: Emit;
+  /** Takes one result. The heal waits for it. */
+  readonly emit: (item: HealItem) => Promise<void>;
 }
 
 class PathHeal {

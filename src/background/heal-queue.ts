@@ -7,6 +7,7 @@
  * lose reports, because the scanner finds all damage on the drives.
  */
 import { Emitter } from "../core/emitter.ts";
+import { forEachLimit } from "../core/map-limit.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { DamageReport, DamageSink } from "../erasure/set/damage.ts";
 import { ToldCauses } from "../jobs/told-causes.ts";
@@ -168,26 +169,30 @@ export class HealQueue implements DamageSink {
 
   private async run(heal: Heal): Promise<void> {
     await this.clock.sleep(PAUSE_MS); // lets the write that reported the damage settle
-    await Promise.all(Array.from({ length: KEYS_AT_ONCE }, () => this.work(heal)));
+    await forEachLimit(this.takeDue(), KEYS_AT_ONCE, ([name, job]) => this.work(name, job, heal));
     this.running = null;
     this.runNow();
   }
 
-  private async work(heal: Heal): Promise<void> {
-    for (let next = this.due.entries().next(); next.done !== true && !this.stopped; next = this.due.entries().next()) {
-      const [name, job] = next.value;
+  /** Also yields the keys that become due meanwhile. */
+  private *takeDue(): Generator<readonly [string, Job]> {
+    for (const [name, job] of this.due) {
       this.take(this.due, name);
       this.underWay.set(name, job);
-      const again = await this.healOne(job, heal);
-      this.underWay.delete(name);
-      this.rest(name);
-      if (again === null || this.stopped) continue;
-      const known = this.later.get(name);
-      if (known === undefined) this.put(name, again);
-      else {
-        const { damage } = WEIGHT[again.damage.why] > WEIGHT[known.damage.why] ? again : known;
-        this.later.set(name, { ...known, damage, isRepeat: false });
-      }
+      yield [name, job];
+    }
+  }
+
+  private async work(name: string, job: Job, heal: Heal): Promise<void> {
+    const again = await this.healOne(job, heal);
+    this.underWay.delete(name);
+    this.rest(name);
+    if (again === null || this.stopped) return;
+    const known = this.later.get(name);
+    if (known === undefined) this.put(name, again);
+    else {
+      const { damage } = WEIGHT[again.damage.why] > WEIGHT[known.damage.why] ? again : known;
+      this.later.set(name, { ...known, damage, isRepeat: false });
     }
   }
 

@@ -74,10 +74,9 @@ export class RebuildJob extends DriveHeal implements Job {
   }
 
   begin({ status }: Pass): void {
-    const { poolIndex: pool, setIndex: set, clock } = this.set;
     this.progress = new HealProgress();
-    this.lines = new RebuildLog(this.deps.log, clock, { what: "replaced drive", pool, set });
-    this.startedMs = clock.elapsedMs();
+    this.lines = this.newLines();
+    this.startedMs = this.set.clock.elapsedMs();
     this.documents = 0;
     this.doneBefore = status.keys;
   }
@@ -116,13 +115,18 @@ export class RebuildJob extends DriveHeal implements Job {
     await this.kept.book.flush();
     this.requireTargets();
     await this.kept.markWhole(this.targets.map(({ bay }) => bay));
-    this.lines?.end(this.progress);
+    (this.lines ?? this.newLines()).end(this.progress); // after a restart only retries may have been left
     this.lines = null;
     this.repeats = 0;
   }
 
   protected override needsBuckets(position: number): boolean {
     return this.targets.some((target) => target.position === position);
+  }
+
+  private newLines(): RebuildLog {
+    const { poolIndex: pool, setIndex: set, clock } = this.set;
+    return new RebuildLog(this.deps.log, clock, { what: "replaced drive", pool, set });
   }
 
   private get id(): string {

@@ -16,11 +16,11 @@ export class TokenBucket {
 
   /**
    * Takes `amount` tokens, of which `perSecond` are earned each second. Returns the milliseconds that the caller has to
-   * wait.
+   * wait. `capacityMin` lets a rate that has grown save up more than the bucket was made for.
    */
-  spend(amount: number, perSecond: number, nowMs: number): number {
+  spend(amount: number, perSecond: number, nowMs: number, capacityMin = 0): number {
     const earned = ((nowMs - this.filledMs) / 1000) * perSecond;
-    this.tokens = Math.min(this.capacity, this.tokens + Math.max(0, earned)) - amount;
+    this.tokens = Math.min(Math.max(this.capacity, capacityMin), this.tokens + Math.max(0, earned)) - amount;
     this.filledMs = nowMs;
     return this.tokens >= 0 ? 0 : (-this.tokens / perSecond) * 1000;
   }

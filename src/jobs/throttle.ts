@@ -80,9 +80,12 @@ export class Throttle {
     const share = now < this.busyUntilMs ? BUSY_SHARE : 1;
     const speed = this.options.speed();
     const rate = (of: keyof Speed): number => Math.max(floor[of], speed[of] * share);
+    // A second of the floor can be saved up, or else each timer that fires late would be lost for the deadline.
     const ms = Math.max(
-      operations > 0 ? this.operations.spend(operations, rate("operationsPerSecond"), now) : 0,
-      bytes > 0 ? this.bytes.spend(bytes, rate("bytesPerSecond"), now) : 0,
+      operations > 0
+        ? this.operations.spend(operations, rate("operationsPerSecond"), now, floor.operationsPerSecond)
+        : 0,
+      bytes > 0 ? this.bytes.spend(bytes, rate("bytesPerSecond"), now, floor.bytesPerSecond) : 0,
     );
     if (ms > 0) await clock.sleep(ms, signal);
   }

@@ -326,10 +326,9 @@ function argumentsOf(seen: readonly SeenLayout[]): string[] {
 /** Heals the key of a damage report. The function returns how many drives were repaired. */
 function healerOf(pools: Pools, log: Log): (damage: DamageReport) => Promise<number> {
   return async (damage) => {
-    let healed = 0;
-    for (const set of pools.setsOf(damage))
-      healed += (await repairKey(set, damage, { locks: pools.locks, log }, { deep: damage.why === "shard" })).healed
-        .length;
-    return healed;
+    const how = { deep: damage.why === "shard" };
+    const repairs = pools.setsOf(damage).map((set) => repairKey(set, damage, { locks: pools.locks, log }, how));
+    await Promise.allSettled(repairs); // a pool without quorum must not keep the key from being healed in another
+    return (await Promise.all(repairs)).reduce((sum, { healed }) => sum + healed.length, 0);
   };
 }

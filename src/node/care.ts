@@ -41,8 +41,8 @@ export class Care {
   readonly readiness: Readiness;
   readonly heals: HealSequences;
   private readonly drives: DriveWatch;
-  /** Null: no other node writes to the drives. */
-  private readonly doubts: DoubtSweep | null;
+  /** Empty if no other node writes to the drives. */
+  private readonly doubts: readonly DoubtSweep[];
 
   constructor({ store, settings, clock, clockOf, log }: CareOptions) {
     const { pools, sets, background, returns, peers, healQueue: queue } = store;
@@ -77,8 +77,8 @@ export class Care {
       upkeep.replay.wake("forced");
       background.track(PAY_DEBTS.askAll(peers.others, {}, clock).then(() => undefined));
     });
-    const doubts = new DoubtSweep({ sets: pools.allSets, locks, background, clock: clockOf("doubts"), log });
-    this.doubts = pools.isShared ? doubts : null;
+    const shared = pools.isShared ? pools.allSets : [];
+    this.doubts = shared.map((set) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), log }));
   }
 
   start(): void {
@@ -86,7 +86,7 @@ export class Care {
     this.share.start();
     this.upkeep.start();
     this.drives.start();
-    this.doubts?.start();
+    for (const sweep of this.doubts) sweep.start();
     this.readiness.start();
   }
 
@@ -94,7 +94,7 @@ export class Care {
     this.drives.stop();
     await this.readiness.stop();
     await this.heals.stop();
-    await this.doubts?.stop();
+    await Promise.all(this.doubts.map((sweep) => sweep.stop()));
     await this.upkeep.stop();
     this.share.stop();
     this.lag.stop();

@@ -1,7 +1,9 @@
 /** Background jobs on several sets and pools, in virtual time: deadlines, independence of sets, cursors and retries. */
 import { expect, spyOn, test } from "bun:test";
+import { type HealItem, healPath } from "../../src/background/heal-path.ts";
 import type { RebuildJob } from "../../src/background/rebuild.ts";
 import type { Upkeep } from "../../src/background/upkeep.ts";
+import { sourceOf } from "../../src/core/byte-stream.ts";
 import { good } from "../../src/core/fan-out.ts";
 import { inspectKey } from "../../src/erasure/repair/inspect-key.ts";
 import type { ErasureSet } from "../../src/erasure/set/erasure-set.ts";
@@ -10,6 +12,7 @@ import type { Entry, Job } from "../../src/jobs/job.ts";
 import { JobRunner } from "../../src/jobs/runner.ts";
 import type { Drive } from "../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
+import { step } from "../../src/sys/disk.ts";
 import { quietLog, signal, upkeepOf } from "./kept-store.ts";
 import { getBytes, putBytes } from "./simulated-store.ts";
 import { BIG, SHAPES, TimedStore } from "./timed-store.ts";
@@ -47,6 +50,17 @@ test.each([0, 1])("four sets of 1 PB meet a deadline of 30 days under load, %i s
   }));
   await at.time.finish(runnerOf(at, jobs, lateness).round(signal), 30 * DAY_MS);
   expect(at.time.now / DAY_MS).toBeWithin(20, 28);
+});
+
+test("a deadline is met although visits come in bursts, with stalls between them", async () => {
+  const at = await TimedStore.open(SHAPES["one set"]);
+  const deadline = { withinMs: 20_000, bytes: 1e10, bytesPerSecondMax: Number.POSITIVE_INFINITY };
+  const job = jobOver(at.store.set, 20, async (_, pass) => {
+    await at.clock.sleep(700);
+    await pass.pace(1, 1e10 / 20);
+  });
+  await at.run(runnerOf(at, [{ ...job, concurrency: 1, deadline: () => Promise.resolve(deadline) }]).round(signal));
+  expect(at.time.now).toBeLessThan(17_000);
 });
 
 test.each(["two sets", "two pools"] as const)("the scrub of %s keeps its period under load", async (shape) => {
@@ -96,6 +110,50 @@ test.each(["two sets", "two pools"] as const)(
     await at.run(upkeep.stop());
   },
 );
+
+test("an operator's heal reports a pool without quorum, and heals the other one", async () => {
+  const at = await TimedStore.open(SHAPES["two pools"]);
+  for (const key of KEYS) await at.run(putBytes(at.store.pools, key, Buffer.alloc(900)));
+  const keys = await at.keysIn(at.store.sets[1] as ErasureSet, KEYS);
+  await at.restart(["/d5"]);
+  for (const bay of at.store.kept.bays) bay.guard.takeOut();
+  const items: HealItem[] = [];
+  const emit = (item: HealItem): Promise<void> => Promise.resolve(void items.push(item));
+  const order = { bucket: "bucket", prefix: "", isRecursive: true, isDryRun: false, isDeep: false };
+  await at.run(healPath(at.store.pools, { ...order, sets: at.store.sets }, { signal, log: quietLog, emit }));
+  const healed = items.filter(({ type, after }) => type === "object" && after.every((state) => state === "ok"));
+  expect(healed.map(({ key }) => key)).toEqual([...keys]);
+  expect(items.some(({ sets, detail }) => sets[0] === 0 && detail !== "")).toBe(true);
+});
+
+test("a rebuild and the scanner give a drive the parts of an open upload", async () => {
+  const at = await TimedStore.open(SHAPES["one set"]);
+  const common = { bucket: "bucket", key: "up", storageClass: "STANDARD" };
+  const { pools } = at.store;
+  const { ref } = await at.run(
+    pools.createUpload({ ...common, versionId: "null", metaUsr: new Map(), metaSys: new Map() }),
+  );
+  const body = {
+    body: sourceOf(BIG),
+    sizeBytes: BIG.length,
+    digests: 1,
+    inline: "never",
+    signal,
+    upload: ref,
+  } as const;
+  const staged = await at.run(pools.stage({ ...common, ...body }));
+  const part = { number: 1, etag: "p", sizeBytes: BIG.length, actualBytes: BIG.length, checksums: new Map() };
+  await at.run(pools.putPart(ref, staged, part));
+  await at.run(Promise.resolve(staged[Symbol.asyncDispose]()));
+  const parts = (): string[] => at.disk.tree("/d3/.minio.sys/multipart").filter((name) => name.endsWith("/part.1"));
+  await at.restart(["/d3"]);
+  await at.run(upkeepOf(at.store).rebuild.round(signal));
+  expect(parts()).toHaveLength(1);
+  await at.restart([], () => at.disk.run([step.removeTree("/d3/.minio.sys/multipart")]));
+  expect(parts()).toHaveLength(0);
+  await at.run(upkeepOf(at.store).scanner.round(signal));
+  expect(parts()).toHaveLength(1);
+});
 
 test("a lost version holds up neither a rebuild, nor a replay, nor the other versions of its key", async () => {
   const at = await TimedStore.open(SHAPES["one set"]);
