@@ -68,6 +68,7 @@ class Scene {
     const body = (): Promise<Uint8Array> => Promise.resolve(Buffer.from(JSON.stringify(options)));
     const request = { query: Object.entries(query), address: "client", body };
     const call = new AdminCall(context as unknown as AdminContext, request as unknown as AdminRequest, [path]);
+    call.confirm = () => undefined; // the caller's rights are not what is tested here
     return all.time.finish(heal(call)).then(
       (reply) => JSON.parse(reply.body as string),
       ({ code }: AdminError) => ({ code }),
