@@ -32,8 +32,8 @@ deb: setup ## a Debian package with a unit for systemd, in dist/: ARCH=arm64
 release: setup ## all files of a release in dist/release: KEY=FILE signs them (docs/release.md)
 	@scripts/codec.sh && KEY='$(KEY)' packaging/release.sh
 
-packages: setup ## image, Debian package and chart, each tried as a user would: SUITES="image debian chart" picks some
-	@test/compat/run.sh $(or $(SUITES),image debian chart)
+packages: setup ## entry point, image, Debian package and chart, each tried as a user would: SUITES="entrypoint image debian chart" picks some
+	@test/compat/run.sh $(or $(SUITES),entrypoint image debian chart)
 
 bench: build ## micro benchmarks, then load against a running server
 	@scripts/bench.sh $(ARGS)

@@ -39,9 +39,12 @@ bucketRoot: ""          # mountPath when empty
 rootUser: ""
 rootPassword: ""
 existingSecret: ""      # has the keys rootUser and rootPassword
+# Not in MinIO's chart. Several pods know each other by a secret, which is made up unless this names one with the key clusterSecret.
+# Name one if the chart is rendered without a look at the cluster (`helm template`, Argo CD).
+existingClusterSecret: ""
 
 # --- Settings of the server.
-environment: {}
+environment: {}         # names with SECRET, PASSWORD or TOKEN are kept in a secret
 extraSecret: ~          # has the key config.env, with lines KEY=value
 extraArgs: []
 minioAPIPort: "9000"
@@ -114,7 +117,9 @@ policies: []
 users: []               # MinIO's chart makes an administrator `console` with a published password. This one makes none
 svcaccts: []
 customCommands: []
-postJob:
+postJob:                # runs with securityContext and containerSecurityContext
+  host: ""              # not in MinIO's chart: a name in the server's certificate; the name of the service when empty
+  insecure: false       # true: the certificate is not verified, as in MinIO's chart
   podAnnotations: {}
   annotations: {}
   nodeSelector: {}
@@ -164,7 +169,7 @@ metrics:
   serviceMonitor:
     enabled: false
     includeNode: false
-    public: true        # no token is needed
+    public: false       # true in MinIO's chart. False needs the secret RELEASE-minio-prometheus with the key token
     namespace: ~
     interval: ~
     scrapeTimeout: ~

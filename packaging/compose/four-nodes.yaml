@@ -6,6 +6,9 @@ x-node: &node
   environment:
     SHERD_ROOT_USER: ${SHERD_ROOT_USER:?the name of the administrator}
     SHERD_ROOT_PASSWORD: ${SHERD_ROOT_PASSWORD:?at least 8 characters}
+    SHERD_CLUSTER_SECRET_FILE: /cluster/secret
+  depends_on:
+    secret: { condition: service_completed_successfully }
   healthcheck:
     test: [CMD, mc, ready, local]
     interval: 10s
@@ -14,24 +17,31 @@ x-node: &node
   stop_grace_period: 60s
   restart: unless-stopped
 services:
+  # Makes the secret by which the nodes know each other, once. On real machines, copy one such file to all of them.
+  secret:
+    image: sherd:0.1.0
+    entrypoint: [/bin/bash, -ec]
+    command:
+      - '[ -s /cluster/secret ] || printf %08x $$SRANDOM $$SRANDOM $$SRANDOM $$SRANDOM $$SRANDOM $$SRANDOM > /cluster/secret'
+    volumes: [cluster:/cluster]
   node1:
     <<: *node
     hostname: node1
     ports: ["9000:9000"]
-    volumes: [node1-1:/data1, node1-2:/data2]
+    volumes: [node1-1:/data1, node1-2:/data2, cluster:/cluster:ro]
   node2:
     <<: *node
     hostname: node2
     ports: ["9001:9000"]
-    volumes: [node2-1:/data1, node2-2:/data2]
+    volumes: [node2-1:/data1, node2-2:/data2, cluster:/cluster:ro]
   node3:
     <<: *node
     hostname: node3
     ports: ["9002:9000"]
-    volumes: [node3-1:/data1, node3-2:/data2]
+    volumes: [node3-1:/data1, node3-2:/data2, cluster:/cluster:ro]
   node4:
     <<: *node
     hostname: node4
     ports: ["9003:9000"]
-    volumes: [node4-1:/data1, node4-2:/data2]
-volumes: { node1-1: , node1-2: , node2-1: , node2-2: , node3-1: , node3-2: , node4-1: , node4-2: }
+    volumes: [node4-1:/data1, node4-2:/data2, cluster:/cluster:ro]
+volumes: { cluster: , node1-1: , node1-2: , node2-1: , node2-2: , node3-1: , node3-2: , node4-1: , node4-2: }

@@ -4,6 +4,7 @@
 #
 # Where it starts as root, sherd runs as the user to whom the data on the drives belongs: the server, and commands such as `heal`.
 # A server gives empty drives of root to user 1000, or to MINIO_UID and MINIO_GID. Another user (--user, runAsUser) stays that user.
+# That user can rename and link all that lies in its folders. So only what it cannot forge makes the server root, and doubt ends the start.
 trap 'exit 143' TERM # the first process of a container ignores signals that it does not handle
 shopt -s nullglob dotglob globstar
 case ${1:-} in minio | sherd) shift ;; esac
@@ -26,7 +27,7 @@ if [ "$*" = "server /data" ]; then
   fi
 fi
 
-drives=()
+drives=() missing=()
 certificates=~/.minio/certs
 
 # Finds the folders of drives in arguments, also those of this node in http://node{1...4}/data{1...2}.
@@ -39,62 +40,110 @@ find_drives() {
     # Only braces, and letters that mean nothing to the shell, reach eval: {1...4} is {1..4} there.
     [[ $argument =~ ^(https?://[^/]+)?(/[A-Za-z0-9/._{}-]*)$ ]] || continue
     for folder in $(eval "echo ${BASH_REMATCH[2]//.../..}"); do
-      [ ! -d "$folder" ] || drives+=("$folder")
+      if [ -d "$folder" ]; then drives+=("$folder"); else missing+=("$folder"); fi
     done
+  done
+}
+
+say() { echo "docker-entrypoint.sh: $*" >&2; }
+
+# Whether nobody but root can have changed what folder $1 is, or the names in it.
+is_roots() {
+  local path=${1%/} mode
+  while [ -n "$path" ]; do
+    [ "$(stat -c %u "$path") $(stat -L -c %u "$path")" = "0 0" ] || return 1
+    mode=$(stat -L -c %a "$path")
+    # Others cannot rename root's folder in a sticky one above it.
+    ((!(8#$mode & 0022) || (8#$mode & 01000 && ${#path} < ${#1} - 1))) || return 1
+    path=${path%/*}
   done
 }
 
 # Prints "UID:GID" of the data on drive $1, nothing if it is empty. What the server wrote first speaks for all of it.
 owner_of_data() {
-  if [ -e "$1/.minio.sys/format.json" ]; then
-    stat -c %u:%g "$1/.minio.sys/format.json"
-  else
-    find "$1" -mindepth 1 -maxdepth 1 ! -name lost+found -exec stat -c %u:%g {} +
+  local system=$1/.minio.sys owner
+  if [ -f "$system/format.json" ] && [ ! -L "$system" ] && [ ! -L "$system/format.json" ]; then
+    owner=$(stat -c %u:%g "$system/format.json")
+    # A file of root's can be moved into a folder of the user's.
+    case $owner in 0:*) stat -c %u:%g "$system" ;; *) echo "$owner" ;; esac
+    return
   fi
+  for owner in $(find "$1" -mindepth 1 -maxdepth 1 ! -name lost+found -exec stat -c %u:%g {} + | sort -u); do
+    if [ "${owner%:*}" != 0 ] || is_roots "$1"; then echo "$owner"; fi
+  done
 }
 
-# Prints a certificate or secret that user $1 may not read, if there is one.
+# Prints "UID:GID" for empty folders: their owners but root. Folders of root alone go to the default user.
+owner_of_folders() {
+  if stat -c %u:%g "$@" | grep -v '^0:'; then return; fi
+  # Root of a user namespace is an ordinary user outside, to whom the files shall belong.
+  if grep -qE '^ *0 +0 ' /proc/self/uid_map; then echo "${MINIO_UID:-1000}:${MINIO_GID:-1000}"; else echo 0:0; fi
+}
+
+# Prints a certificate or secret that user $1 may not read, and that it cannot have made so itself, if there is one.
 unreadable_for() {
   local name files=("$certificates"/** /run/secrets/**)
   for name in ${!MINIO_@} ${!SHERD_@}; do
     case $name in *_FILE) files+=("${!name}") ;; esac
   done
   # shellcheck disable=SC2016
-  chroot --userspec="$1" --groups= / /bin/bash -c \
-    'for file; do [ ! -e "$file" ] || [ -r "$file" ] || { echo "$file"; exit; }; done' bash "${files[@]}"
+  chroot --userspec="$1" --groups= / /bin/bash -c 'for file; do
+    [ ! -e "$file" ] || [ -r "$file" ] || [ -O "$file" ] || [ -w "${file%/*}" ] || { echo "$file"; exit; }
+  done' bash "${files[@]}"
 }
 
 # Goes on as the owner of the drives. Returns if it has to be root.
 run_as_owner() {
-  local drive user file empty=()
+  local drive user file owners is_new=false empty=()
   for drive in "${drives[@]}"; do
     [ -n "$(owner_of_data "$drive")" ] || empty+=("$drive")
   done
-  user=$(for drive in "${drives[@]}"; do owner_of_data "$drive"; done | sort -u)
-  if [ ${#empty[@]} = ${#drives[@]} ]; then
-    user=$(stat -c %u:%g "${drives[@]}" | sort -u)
-    # Root of a user namespace is an ordinary user outside, to whom the files shall belong.
-    if [ "$user" = 0:0 ] && grep -qE '^ *0 +0 ' /proc/self/uid_map; then user=${MINIO_UID:-1000}:${MINIO_GID:-1000}; fi
+  [ ${#empty[@]} != ${#drives[@]} ] || is_new=true
+  if $is_new; then
+    owners=$(owner_of_folders "${drives[@]}" | sort -u)
+  else
+    owners=$(for drive in "${drives[@]}"; do owner_of_data "$drive"; done | sort -u)
   fi
-  # Several owners have a line each.
-  case $user in 0:* | *[!0-9:]*) return ;; esac
+  user=${owners%%$'\n'*}
+  if grep -qv "^${user%:*}:" <<< "$owners"; then
+    say "the drives belong to several users (${owners//$'\n'/, }). Give them to one: chown -R UID:GID DRIVE"
+    exit 1
+  fi
+  if [ "${user%:*}" = 0 ]; then
+    say "going on as root, the owner of the drives"
+    return
+  fi
 
   file=$(unreadable_for "$user")
   if [ -n "$file" ]; then
-    echo "docker-entrypoint.sh: going on as root, because user ${user%:*}, the owner of the drives, may not read $file" >&2
+    say "user ${user%:*}, the owner of the drives, may not read $file"
+    $is_new || exit 1
+    say "going on as root, because the drives are new"
     return
   fi
   [ "$1" = server ] || empty=() # nobody else begins something on a drive
   for drive in "${empty[@]}"; do
-    [ "$(stat -c %u:%g "$drive")" = "$user" ] || chown "$user" "$drive" || return
+    [ "$(stat -c %u "$drive")" = "${user%:*}" ] || chown -h "$user" "$drive" || ! $is_new || ! is_roots "$drive" || {
+      say "going on as root, because $drive cannot be given to user ${user%:*}"
+      return
+    }
   done
   exec chroot --userspec="$user" --groups= / /usr/bin/sherd "$@"
+}
+
+# Where no drive exists yet, goes on as the user who can have moved them away, if there is one.
+run_as_owner_above() {
+  local folder
+  for folder in "${missing[@]}"; do
+    while [ -n "$folder" ] && [ ! -d "$folder" ]; do folder=${folder%/*}; done
+    is_roots "$folder" || exec chroot --userspec="$(owner_of_folders "$folder")" --groups= / /usr/bin/sherd "$@"
+  done
 }
 
 if [ "$(id -u)" = 0 ]; then
   # The variables are words: a drive each.
   # shellcheck disable=SC2086
   find_drives "$@" ${MINIO_VOLUMES:-} ${SHERD_VOLUMES:-}
-  [ ${#drives[@]} = 0 ] || run_as_owner "$@"
+  if [ ${#drives[@]} = 0 ]; then run_as_owner_above "$@"; else run_as_owner "$@"; fi
 fi
 exec /usr/bin/sherd "$@"

@@ -35,6 +35,7 @@ const SECRET_FILES = {
   KMS_KES_KEY_PASSWORD_FILE: "KMS_KES_KEY_PASSWORD",
   KMS_VAULT_TOKEN_FILE: "KMS_VAULT_TOKEN",
   CERT_PASSWD_FILE: "CERT_PASSWD",
+  CLUSTER_SECRET_FILE: "CLUSTER_SECRET",
 } as const;
 
 /** Variables that MinIO's images always set. Their files may be missing. */

@@ -88,6 +88,39 @@ def objections(chart, values):
             yield f"{key}: {error.message}"
 
 
+SECRETS = """
+    {mode: distributed, replicas: 4, rootPassword: HIDDEN-root, persistence: {enabled: false}, tls: {enabled: true, certSecret: x},
+     environment: {MINIO_KMS_SECRET_KEY: "k:HIDDEN", MINIO_IDENTITY_LDAP_LOOKUP_BIND_PASSWORD: HIDDEN-ldap, MINIO_REGION: here},
+     oidc: {enabled: true, configUrl: "http://x", clientId: a, clientSecret: HIDDEN-oidc},
+     users: [{accessKey: alice, secretKey: HIDDEN-user}], svcaccts: [{accessKey: service, secretKey: HIDDEN-key, user: alice}],
+     customCommands: [{command: admin user add myminio bob HIDDEN-command}]}"""
+VALUES["secrets in the values"] = SECRETS
+
+
+def weaknesses(chart):
+    """Yields what the chart leaves open with values that are full of secrets."""
+    objects = render(chart, SECRETS)
+    for key, one in objects.items():
+        text = yaml.dump(one, width=10000)
+        if key[0] != "Secret" and "HIDDEN" in text:
+            yield f"{key} shows a secret"
+        for word in ("--insecure", "MINIO_PROMETHEUS_AUTH_TYPE"):
+            if word in text:
+                yield f"{key} has {word}"
+        if key[0] not in ("StatefulSet", "Job"):
+            continue
+        pod = one["spec"]["template"]["spec"]
+        container = pod["containers"][0]
+        if not pod.get("securityContext", {}).get("runAsUser") or not container.get("securityContext"):
+            yield f"{key} may run as root"
+        sources = {one["name"]: one["valueFrom"]["secretKeyRef"] for one in container["env"] if "valueFrom" in one}
+        wanted = ["USER_0", "KEY_0"] if key[0] == "Job" else ["SHERD_CLUSTER_SECRET", "MINIO_KMS_SECRET_KEY", "MINIO_IDENTITY_OPENID_CLIENT_SECRET"]
+        for name in wanted:
+            secret = objects.get(("Secret", sources.get(name, {}).get("name")), {})
+            if sources.get(name, {}).get("key") not in {**secret.get("data", {}), **secret.get("stringData", {})}:
+                yield f"{key} gets {name} from no secret of the chart"
+
+
 def main(chart, other=None):
     passed = failed = skipped = 0
 
@@ -101,6 +134,7 @@ def main(chart, other=None):
         check(f"{name}: Kubernetes takes each object", objections(chart, values))
         if other:
             check(f"{name}: it goes on with what MinIO's chart made", differences(chart, other, values))
+    check("T27, T28: secrets are in Secrets only, and nothing is open by default", weaknesses(chart))
     if not other:
         skipped = 1
         print("skip the comparison with MinIO's chart: MINIO_CHART names none")

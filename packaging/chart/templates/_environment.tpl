@@ -18,9 +18,38 @@
       key: {{ index . 2 }}
 {{- end }}
 
+{{/* "true" if the pods need a secret to know each other, and `environment` does not give one. */}}
+{{- define "sherd.setsClusterSecret" -}}
+{{- $given := pick (.Values.environment | default dict) "SHERD_CLUSTER_SECRET" "SHERD_CLUSTER_SECRET_FILE" }}
+{{- if and (ne (include "sherd.pods" .) "1") (not $given) }}true{{ end }}
+{{- end }}
+
+{{/* Variables that are secrets by their names, as JSON. Kubernetes expands $(NAME) only in values that the pod has. */}}
+{{- define "sherd.secretSettings" -}}
+{{- $found := dict }}
+{{- if and .Values.oidc.enabled .Values.oidc.clientSecret (not (and .Values.oidc.existingClientSecretName .Values.oidc.existingClientSecretKey)) }}
+{{- $_ := set $found "MINIO_IDENTITY_OPENID_CLIENT_SECRET" (toString .Values.oidc.clientSecret) }}
+{{- end }}
+{{- range $name, $value := .Values.environment }}
+{{- $text := tpl (toString $value) $ }}
+{{- if and (regexMatch "SECRET|PASSWORD|TOKEN|API_KEY|CONNECTION_STRING|DSN" $name) (not (regexMatch "\\$\\([A-Z0-9_]+\\)" $text)) }}
+{{- $_ := set $found $name $text }}
+{{- end }}
+{{- end }}
+{{- toJson $found }}
+{{- end }}
+
 {{- define "sherd.environment" -}}
+{{- $secrets := include "sherd.secretSettings" . | fromJson -}}
 {{ include "sherd.fromSecret" (list "MINIO_ROOT_USER" (include "sherd.secret" .) "rootUser") }}
 {{ include "sherd.fromSecret" (list "MINIO_ROOT_PASSWORD" (include "sherd.secret" .) "rootPassword") }}
+{{- if include "sherd.setsClusterSecret" . }}
+{{- $secret := .Values.existingClusterSecret | default (printf "%s-cluster" (include "sherd.fullname" .)) }}
+{{ include "sherd.fromSecret" (list "SHERD_CLUSTER_SECRET" $secret "clusterSecret") }}
+{{- end }}
+{{- range $name, $_ := $secrets }}
+{{ include "sherd.fromSecret" (list $name (printf "%s-settings" (include "sherd.fullname" $)) $name) }}
+{{- end }}
 {{- if .Values.extraSecret }}
 - name: MINIO_CONFIG_ENV_FILE
   value: /tmp/minio-config-env/config.env
@@ -33,8 +62,10 @@
 {{- include "sherd.openid" .Values.oidc }}
 {{- end }}
 {{- range $name, $value := .Values.environment }}
+{{- if not (hasKey $secrets $name) }}
 - name: {{ $name }}
   value: {{ tpl (toString $value) $ | quote }}
+{{- end }}
 {{- end }}
 {{- end }}
 
@@ -51,9 +82,9 @@
 {{- $secretKey := index $ (printf "existingClient%sKey" $key) }}
 {{- if and $.existingClientSecretName $secretKey }}
 {{ include "sherd.fromSecret" (list (printf "MINIO_IDENTITY_OPENID_%s" $variable) $.existingClientSecretName $secretKey) }}
-{{- else }}
-- name: MINIO_IDENTITY_OPENID_{{ $variable }}
-  value: {{ index $ (printf "client%s" $key) | default "" | quote }}
+{{- else if eq $key "Id" }}
+- name: MINIO_IDENTITY_OPENID_CLIENT_ID
+  value: {{ $.clientId | default "" | quote }}
 {{- end }}
 {{- end }}
 {{- end }}

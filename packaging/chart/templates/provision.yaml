@@ -3,11 +3,19 @@ upgrade. Doing it again changes nothing. */}}
 {{- if or .Values.buckets .Values.policies .Values.users .Values.svcaccts .Values.customCommands }}
 {{- $full := include "sherd.fullname" . }}
 apiVersion: v1
-kind: ConfigMap
+kind: Secret # custom commands may hold secrets, too
 metadata:
   name: {{ $full }}-provision
   labels: {{- include "sherd.labels" . | nindent 4 }}
-data:
+type: Opaque
+stringData:
+  {{- range $kind, $all := dict "USER" .Values.users "KEY" .Values.svcaccts }}
+  {{- range $i, $one := $all }}
+  {{- if not $one.existingSecret }}
+  {{ $kind }}_{{ $i }}: {{ $one.secretKey | quote }}
+  {{- end }}
+  {{- end }}
+  {{- end }}
   {{- range .Values.policies }}
   policy-{{ .name }}.json: {{ include "sherd.policy" .statements | quote }}
   {{- end }}
@@ -18,7 +26,7 @@ data:
   {{- end }}
   run.sh: |
     set -eu
-    mc() { command mc --insecure --config-dir /tmp/mc "$@"; }
+    mc() { command mc {{ if .Values.postJob.insecure }}--insecure {{ end }}--config-dir /tmp/mc "$@"; }
     until mc alias set myminio "$URL" "$ROOT_USER" "$ROOT_PASSWORD" > /dev/null; do sleep 2; done
     {{- range .Values.buckets }}
     {{- $bucket := printf "myminio/%s" (tpl .name $) | squote }}
@@ -71,6 +79,10 @@ spec:
       {{- end }}
     spec:
       restartPolicy: OnFailure
+      automountServiceAccountToken: false
+      {{- if .Values.securityContext.enabled }}
+      securityContext: {{- omit .Values.securityContext "enabled" | toYaml | nindent 8 }}
+      {{- end }}
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -84,9 +96,16 @@ spec:
           image: {{ .Values.mcImage.repository }}:{{ .Values.mcImage.tag }}
           imagePullPolicy: {{ .Values.mcImage.pullPolicy }}
           command: [/bin/sh, /config/run.sh]
+          {{- with .Values.containerSecurityContext }}
+          securityContext: {{- toYaml . | nindent 12 }}
+          {{- end }}
           env:
+            {{- if .Values.tls.enabled }}
+            - name: SSL_CERT_DIR # beside the bundle of the image
+              value: /authorities
+            {{- end }}
             - name: URL
-              value: {{ include "sherd.scheme" . }}://{{ $full }}:{{ .Values.service.port }}
+              value: {{ include "sherd.scheme" . }}://{{ .Values.postJob.host | default $full }}:{{ .Values.service.port }}
             {{- include "sherd.fromSecret" (list "ROOT_USER" (include "sherd.secret" .) "rootUser") | nindent 12 }}
             {{- include "sherd.fromSecret" (list "ROOT_PASSWORD" (include "sherd.secret" .) "rootPassword") | nindent 12 }}
             {{- range $kind, $all := dict "USER" .Values.users "KEY" .Values.svcaccts }}
@@ -95,8 +114,7 @@ spec:
             {{- if $one.existingSecret }}
             {{- include "sherd.fromSecret" (list $variable (tpl $one.existingSecret $) $one.existingSecretKey) | nindent 12 }}
             {{- else }}
-            - name: {{ $variable }}
-              value: {{ $one.secretKey | quote }}
+            {{- include "sherd.fromSecret" (list $variable (printf "%s-provision" $full) $variable) | nindent 12 }}
             {{- end }}
             {{- end }}
             {{- end }}
@@ -105,10 +123,31 @@ spec:
               mountPath: /config
             - name: tmp
               mountPath: /tmp
+            {{- if .Values.tls.enabled }}
+            - name: authorities
+              mountPath: /authorities
+            {{- end }}
       volumes:
         - name: config
-          configMap:
-            name: {{ $full }}-provision
+          secret:
+            secretName: {{ $full }}-provision
+        {{- if .Values.tls.enabled }}
+        - name: authorities
+          projected:
+            sources:
+              - secret:
+                  name: {{ include "sherd.certificate" . }}
+                  optional: true # not every secret has ca.crt
+                  items:
+                    - key: {{ ternary "tls.crt" .Values.tls.publicCrt (eq (include "sherd.certManager" .) "true") }}
+                      path: server-certificate.crt
+                    - key: ca.crt
+                      path: server-authority.crt
+              {{- with .Values.trustedCertsSecret }}
+              - secret:
+                  name: {{ . }}
+              {{- end }}
+        {{- end }}
         - name: tmp
           emptyDir: {}
 {{- end }}

@@ -42,7 +42,8 @@ spec:
       annotations:
         {{- if not .Values.ignoreChartChecksums }}
         {{- $settings := list .Values.rootUser .Values.rootPassword .Values.existingSecret .Values.environment .Values.oidc }}
-        checksum/settings: {{ $settings | toJson | sha256sum }}
+        {{- /* Short, because a whole hash would confirm a guessed password to whoever may read pods. */}}
+        checksum/settings: {{ $settings | toJson | sha256sum | trunc 4 | quote }}
         {{- end }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
@@ -57,7 +58,7 @@ spec:
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- if and .Values.securityContext.enabled .Values.persistence.enabled }}
+      {{- if .Values.securityContext.enabled }}
       securityContext: {{- omit .Values.securityContext "enabled" | toYaml | nindent 8 }}
       {{- end }}
       {{- if .Values.serviceAccount.create }}

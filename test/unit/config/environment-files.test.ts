@@ -51,6 +51,12 @@ describe("credentials in files", () => {
     });
   });
 
+  test("the secret of the nodes", () => {
+    const secret = "a-secret-of-the-nodes-that-is-long";
+    const { clusterSecret } = options({ SHERD_CLUSTER_SECRET_FILE: "/s" }, { "/s": `${secret}\n` });
+    expect(clusterSecret).toEqual([secret]);
+  });
+
   test("the files that MinIO's image names by default count only if they exist", () => {
     expect(options(IMAGE)).toMatchObject({ rootIsDefault: true, kmsSecretKey: null, ignoredEnvironment: [] });
     const secrets = { access_key: "anna", secret_key: "anna-secret", kms_master_key: `${KEY}\n` };
