@@ -110,7 +110,7 @@ async function untilReady(endpoint: string, child: Bun.Subprocess): Promise<void
   throw new Error(`the server was not ready after ${READY_MS / 1000} s`);
 }
 
-async function freePort(): Promise<number> {
+export async function freePort(): Promise<number> {
   const { promise, resolve: found } = Promise.withResolvers<number>();
   const server = createServer();
   server.listen(0, "127.0.0.1", () => {

@@ -16,6 +16,7 @@ import {
 import { removeSessions, sessionsOf } from "../iam/sessions.ts";
 import { type AdminCall, type AdminReply, emptyReply, textField } from "./call.ts";
 import { AdminError } from "./errors.ts";
+import { jsonArrayOf, jsonObjectOf } from "./long-json.ts";
 import { bucketStatements, demandDocument, demandToActAs, demandToRemoveKeysOf, holderOf } from "./rights.ts";
 
 const NEVER = "1970-01-01T00:00:00Z";
@@ -111,13 +112,14 @@ export async function changeServiceAccount(call: AdminCall): Promise<AdminReply>
     ...(status === "" ? {} : { isEnabled: status === "on" || status === "enabled" }),
     ...(expiration === "" ? {} : { expiresNs }),
   };
-  const granted = await bucketStatements(call);
+  // A restricted key can neither widen its own rights, nor take over another key of its owner.
+  const isTakeover = ({ parentUser }: StoredIdentity): boolean =>
+    parentUser !== call.ownUser || call.principal.sessionPolicy !== null;
+  const granted = isTakeover(demandServiceAccount(call.context.iam.state, accessKey)) ? await bucketStatements(call) : null;
   await call.change(async (change) => {
     call.demand("UpdateServiceAccount", false, withDuration(call, expiresNs));
     const known = demandServiceAccount(change.state, accessKey);
-    // A restricted key can neither widen its own rights, nor take over another key of its owner.
-    if (known.parentUser !== call.ownUser || call.principal.sessionPolicy !== null)
-      demandToActAs(call, holderOf(known), granted);
+    if (isTakeover(known)) demandToActAs(call, holderOf(known), granted);
     await updateServiceAccount(change, accessKey, wanted);
   });
   return emptyReply(204);
@@ -188,7 +190,8 @@ export async function listServiceAccounts(call: AdminCall): Promise<AdminReply> 
   const isOther = user !== "" && user !== call.principal.accessKey;
   if (isOther) call.demand("ListServiceAccounts");
   const { state } = call.context.iam;
-  const accounts = state.childrenOf("service", isOther ? user : call.ownUser).map((account) => ({
+  const found = state.childrenOf("service", isOther ? user : call.ownUser);
+  const accounts = await jsonArrayOf(call, found, (account) => ({
     parentUser: account.parentUser,
     accountStatus: account.isEnabled ? "on" : "off",
     impliedPolicy: inlineDocument({ ...tokenClaims(account.sessionToken), ...account.claims }) === null,
@@ -197,7 +200,7 @@ export async function listServiceAccounts(call: AdminCall): Promise<AdminReply> 
     ...(account.description === "" ? {} : { description: account.description }),
     expiration: expirationText(account),
   }));
-  return await call.sealed({ accounts: accounts.length === 0 ? null : accounts });
+  return await call.sealedText(`{"accounts":${found.length === 0 ? "null" : accounts}}`);
 }
 
 function expirationText({ expiresNs }: StoredIdentity): string {
@@ -249,14 +252,19 @@ export async function listAccessKeys(call: AdminCall): Promise<AdminReply> {
       expiration: expirationText(key),
     }));
   };
-  const result: [string, JsonObject][] = [];
-  for (const user of asked.sort()) {
+  const shown = (user: string): JsonObject | undefined => {
     const serviceAccounts = type === "svcacc-only" || type === "all" ? keys("service", user) : null;
     const stsKeys = type === "sts-only" || type === "all" ? keys("sts", user) : null;
-    if (type.endsWith("-only") && type !== "users-only" && serviceAccounts === null && stsKeys === null) continue;
-    result.push([user, { serviceAccounts, stsKeys }]);
-  }
-  return await call.sealed(Object.fromEntries(result));
+    const isLeftOut = type.endsWith("-only") && type !== "users-only" && serviceAccounts === null && stsKeys === null;
+    return isLeftOut ? undefined : { serviceAccounts, stsKeys };
+  };
+  return await call.sealedText(
+    await jsonObjectOf(
+      call,
+      asked.map((user) => [user, user] as const),
+      shown,
+    ),
+  );
 }
 
 export async function revokeTokens(call: AdminCall): Promise<AdminReply> {

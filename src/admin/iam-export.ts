@@ -3,6 +3,7 @@
  * that cannot be imported are reported by name, and the others are imported. Source: docs/admin.md §3.3.
  */
 import { formatRfc3339, parseRfc3339 } from "../core/go-time.ts";
+import { Pace } from "../core/pace.ts";
 import { isObject, type JsonObject, policyNames, tokenClaims } from "../iam/documents.ts";
 import type { IamChange } from "../iam/iam-change.ts";
 import { IamError } from "../iam/iam-error.ts";
@@ -13,6 +14,7 @@ import { addServiceAccount, inlinePolicy, updateServiceAccount } from "../iam/se
 import { addMembers, putUser, setGroupStatus } from "../iam/users.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
+import { jsonObjectOf } from "./long-json.ts";
 import { demandAttachingNotDenied, storePolicy } from "./policy-attachment.ts";
 import {
   type BucketStatements,
@@ -34,20 +36,14 @@ const MAPPING_FILES: readonly (readonly [file: string, kind: MappingKind, result
 ];
 
 /** Exports all identities. The archive contains the secret keys of all users, so the caller needs all rights. */
-export function exportIam(call: AdminCall): Promise<AdminReply> {
+export async function exportIam(call: AdminCall): Promise<AdminReply> {
   demandEverything(call);
   const { state, options } = call.context.iam;
-  const files = new Map<string, string>();
-  const put = <T>(
-    name: string,
-    entries: Iterable<readonly [string, T]>,
-    shown: (value: T, key: string) => unknown,
-  ): void => {
-    const sorted = [...entries].sort(([a], [b]) => (a < b ? -1 : 1));
-    files.set(
-      FOLDER + name,
-      JSON.stringify(Object.fromEntries(sorted.map(([key, value]) => [key, shown(value, key)]))),
-    );
+  // All entries are taken in one turn, so that the files fit each other. They are written in many.
+  const writers = new Map<string, () => Promise<string>>();
+  const put = <T>(name: string, entries: Iterable<readonly [string, T]>, shown: (value: T) => unknown): void => {
+    const taken = [...entries];
+    writers.set(FOLDER + name, () => jsonObjectOf(call, taken, shown));
   };
   put("policies.json", state.policies, ({ document }) => document);
   put("users.json", state.identities.user, ({ secretKey, isEnabled }) => ({
@@ -83,7 +79,9 @@ export function exportIam(call: AdminCall): Promise<AdminReply> {
       policy: policies.join(","),
       updatedAt: formatRfc3339(updatedNs),
     }));
-  return Promise.resolve({ status: 200, headers: [["Content-Type", "application/zip"]], body: zipped(files) });
+  const files = new Map<string, string>();
+  for (const [name, write] of writers) files.set(name, await write());
+  return { status: 200, headers: [["Content-Type", "application/zip"]], body: zipped(files) };
 }
 
 interface Outcome {
@@ -107,12 +105,14 @@ export async function importIamV2(call: AdminCall): Promise<AdminReply> {
 async function imported(call: AdminCall): Promise<Outcome> {
   const files = unzipped(await call.body(ARCHIVE_BYTES_MAX));
   const outcome: Outcome = { added: {}, failed: {} };
+  const pace = new Pace(call.context.clock);
   const each = async (
     file: string,
     result: string,
     take: (name: string, value: JsonObject) => Promise<unknown>,
   ): Promise<void> => {
     for (const [name, value] of entriesOf(files.get(FOLDER + file))) {
+      await pace.pause(); // entries that are refused wait for nothing
       try {
         await take(name, value);
         (outcome.added[result] ??= []).push(name);

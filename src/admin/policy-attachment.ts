@@ -1,8 +1,9 @@
 /** Admin API: canned policies, and the users and groups to which they are attached. Source: docs/admin.md §3.3. */
 import { formatRfc3339 } from "../core/go-time.ts";
+import { Pace } from "../core/pace.ts";
 import { type JsonObject, policyNames } from "../iam/documents.ts";
 import { IamError } from "../iam/iam-error.ts";
-import type { IamState } from "../iam/iam-state.ts";
+import type { IamState, MappingKind } from "../iam/iam-state.ts";
 import { isDn, normalDn } from "../iam/ldap.ts";
 import {
   attachedTo,
@@ -16,6 +17,7 @@ import {
 import { POLICY_BYTES_MAX } from "../iam/policy.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField, textsField } from "./call.ts";
 import { AdminError } from "./errors.ts";
+import { jsonObjectOf } from "./long-json.ts";
 import { demandDocument, demandPoliciesNamed } from "./rights.ts";
 
 export async function addCannedPolicy(call: AdminCall): Promise<AdminReply> {
@@ -53,9 +55,9 @@ export function infoCannedPolicy(call: AdminCall): Promise<AdminReply> {
   );
 }
 
-export function listCannedPolicies(call: AdminCall): Promise<AdminReply> {
-  const found = [...call.context.iam.state.policies].sort(([a], [b]) => (a < b ? -1 : 1));
-  return Promise.resolve(jsonReply(Object.fromEntries(found.map(([name, { document }]) => [name, document]))));
+export async function listCannedPolicies(call: AdminCall): Promise<AdminReply> {
+  const body = await jsonObjectOf(call, call.context.iam.state.policies, ({ document }) => document);
+  return { status: 200, headers: [["Content-Type", "application/json"]], body };
 }
 
 export async function removeCannedPolicy(call: AdminCall): Promise<AdminReply> {
@@ -156,7 +158,7 @@ export async function policyEntities(call: AdminCall): Promise<AdminReply> {
         )
       : {}),
     ...(groups.length > 0 ? listed("groupMappings", ofGroups(state, groups.sort())) : {}),
-    ...(policies.length > 0 || asksAll ? listed("policyMappings", ofPolicies(state, policies)) : {}),
+    ...(policies.length > 0 || asksAll ? listed("policyMappings", await ofPolicies(call, policies)) : {}),
   });
 }
 
@@ -189,18 +191,18 @@ function ofGroups(state: IamState, groups: readonly string[]): readonly unknown[
 }
 
 /** Returns the holders of the wanted policies, or of all policies if none is named. */
-function ofPolicies(state: IamState, wanted: readonly string[]): readonly unknown[] {
-  const found = new Map<string, { users: Set<string>; groups: Set<string> }>();
-  for (const kind of ["user", "sts", "group"] as const)
-    for (const [name, { policies }] of state.mappings[kind])
-      for (const policy of policies) {
-        if (wanted.length > 0 && !wanted.includes(policy)) continue;
-        const entry = found.get(policy) ?? { users: new Set(), groups: new Set() };
-        found.set(policy, entry);
-        entry[kind === "group" ? "groups" : "users"].add(name);
-      }
-  const names = (set: ReadonlySet<string>): readonly string[] | null => (set.size === 0 ? null : [...set].sort());
-  return [...found]
-    .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([policy, { users, groups }]) => ({ policy, users: names(users), groups: names(groups) }));
+async function ofPolicies(call: AdminCall, wanted: readonly string[]): Promise<readonly unknown[]> {
+  const { state } = call.context.iam;
+  const pace = new Pace(call.context.clock);
+  const found: unknown[] = [];
+  for (const policy of [...new Set(wanted.length > 0 ? wanted : state.attachedPolicies())].sort()) {
+    await pace.pause();
+    const names = (...kinds: MappingKind[]): readonly string[] | null => {
+      const holders = new Set(kinds.flatMap((kind) => [...state.holdersOf(kind, policy)]));
+      return holders.size === 0 ? null : [...holders].sort();
+    };
+    const [users, groups] = [names("user", "sts"), names("group")];
+    if (users !== null || groups !== null) found.push({ policy, users, groups });
+  }
+  return found;
 }

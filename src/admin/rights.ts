@@ -91,7 +91,9 @@ export function demandToActAs(call: AdminCall, holder: Holder, granted: BucketSt
   );
 }
 
-/** The statements of each bucket policy. Null if they were not read, because the caller had all rights. */
+/**
+ * The statements of each bucket policy. Null if they were not read: a check that needs them then requires all rights.
+ */
 export type BucketStatements = readonly (readonly Statement[])[] | null;
 
 /** Reads the policies of all buckets. That takes long with many, so it is done before the change that needs them. */

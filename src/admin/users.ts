@@ -1,6 +1,7 @@
 /** Admin API: users and groups. Source: docs/admin.md §3.3. */
 import { formatRfc3339, GO_ZERO_TIME } from "../core/go-time.ts";
-import { policyNames } from "../iam/documents.ts";
+import { policyNames, type StoredIdentity } from "../iam/documents.ts";
+import type { IamState } from "../iam/iam-state.ts";
 import { setAttached } from "../iam/policies.ts";
 import {
   addMembers,
@@ -14,6 +15,7 @@ import {
 } from "../iam/users.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField, textsField } from "./call.ts";
 import { AdminError } from "./errors.ts";
+import { jsonObjectOf } from "./long-json.ts";
 import { bucketStatements, demandGroupRights, demandPoliciesNamed, demandRightsOf, demandToActAs } from "./rights.ts";
 
 function isEnabledFrom(status: string): boolean {
@@ -60,9 +62,8 @@ export async function deleteUser(call: AdminCall): Promise<AdminReply> {
   return emptyReply();
 }
 
-function userInfo(call: AdminCall, accessKey: string): Readonly<Record<string, unknown>> {
-  const { state } = call.context.iam;
-  const user = demandUser(call.context.iam, state, accessKey);
+function userInfo(state: IamState, user: StoredIdentity): Readonly<Record<string, unknown>> {
+  const { accessKey } = user;
   const mapping = state.mappings.user.get(accessKey);
   const memberOf = state.groupsOf(accessKey);
   return {
@@ -76,12 +77,13 @@ function userInfo(call: AdminCall, accessKey: string): Readonly<Record<string, u
 export function getUserInfo(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.parameter("accessKey");
   call.demand("GetUser", accessKey === call.principal.accessKey);
-  return Promise.resolve(jsonReply(userInfo(call, accessKey)));
+  const { iam } = call.context;
+  return Promise.resolve(jsonReply(userInfo(iam.state, demandUser(iam, iam.state, accessKey))));
 }
 
 export async function listUsers(call: AdminCall): Promise<AdminReply> {
-  const users = [...call.context.iam.state.identities.user.keys()].sort();
-  return await call.sealed(Object.fromEntries(users.map((name) => [name, userInfo(call, name)])));
+  const { state } = call.context.iam;
+  return await call.sealedText(await jsonObjectOf(call, state.identities.user, (user) => userInfo(state, user)));
 }
 
 /** Requires the action for the status that is asked for, and returns whether that is "enabled". */

@@ -48,7 +48,8 @@ export class ConfigDocuments {
     return (await this.store.readVersion(SYSTEM, path))?.modTimeNs ?? null;
   }
 
-  async list(prefix: string): Promise<readonly string[]> {
-    return await this.store.listDocuments(prefix);
+  /** See Store.listDocuments. */
+  async list(prefix: string, isLeaf?: (path: string) => boolean): Promise<readonly string[]> {
+    return await this.store.listDocuments(prefix, isLeaf);
   }
 }

@@ -86,6 +86,17 @@ function writtenNs({ type }: DocumentName, bytes: Uint8Array): bigint {
   }
 }
 
+function link(index: Map<string, Set<string>>, key: string, value: string): void {
+  const values = index.get(key);
+  if (values === undefined) index.set(key, new Set([value]));
+  else values.add(value);
+}
+
+function unlink(index: Map<string, Set<string>>, key: string, value: string): void {
+  const values = index.get(key);
+  if (values?.delete(value) === true && values.size === 0) index.delete(key);
+}
+
 export class IamState {
   private readonly known: Readonly<Record<IdentityKind, Map<string, StoredIdentity>>> = {
     user: new Map(),
@@ -111,13 +122,27 @@ export class IamState {
     group: new Map(),
     sts: new Map(),
   };
+  /** Names of users that are mail addresses, by their lower case. */
+  private readonly mailNames = new Map<string, Set<string>>();
   /** User → groups, derived from `groups`. */
   private memberships = new Map<string, Set<string>>();
+  /** Kind → policy → names that it is attached to, derived from `mappings`. */
+  private readonly holders: Readonly<Record<MappingKind, Map<string, Set<string>>>> = {
+    user: new Map(),
+    group: new Map(),
+    sts: new Map(),
+  };
   /** Is told of each change of the state, in the same turn. */
   onChange: (name: DocumentName) => void = () => undefined;
 
   get identities(): Readonly<Record<IdentityKind, ReadonlyMap<string, StoredIdentity>>> {
     return this.known;
+  }
+
+  /** The number of documents. */
+  get size(): number {
+    const all = [...Object.values(this.known), ...Object.values(this.mappings), this.groups, this.policies];
+    return all.reduce((sum, { size }) => sum + size, 0);
   }
 
   /** Takes a document in. Throws FormatError if it is damaged. */
@@ -166,6 +191,7 @@ export class IamState {
     const { accessKey, parentUser } = identity;
     this.dropIdentity(kind, accessKey);
     this.known[kind].set(accessKey, identity);
+    if (kind === "user" && accessKey.includes("@")) link(this.mailNames, accessKey.toLowerCase(), accessKey);
     const siblings = this.children[kind].get(parentUser);
     if (siblings === undefined) this.children[kind].set(parentUser, new Map([[accessKey, identity]]));
     else siblings.set(accessKey, identity);
@@ -176,6 +202,7 @@ export class IamState {
     const identity = this.known[kind].get(accessKey);
     if (identity === undefined) return;
     this.known[kind].delete(accessKey);
+    if (kind === "user") unlink(this.mailNames, accessKey.toLowerCase(), accessKey);
     const siblings = this.children[kind].get(identity.parentUser);
     siblings?.delete(accessKey);
     if (siblings?.size === 0) this.children[kind].delete(identity.parentUser);
@@ -184,6 +211,8 @@ export class IamState {
 
   /** Null removes the mapping. */
   setMapping(kind: MappingKind, name: string, mapping: StoredMapping | null): void {
+    for (const policy of this.mapped(kind, name)) unlink(this.holders[kind], policy, name);
+    for (const policy of mapping?.policies ?? []) link(this.holders[kind], policy, name);
     if (mapping === null) this.mappings[kind].delete(name);
     else this.mappings[kind].set(name, mapping);
     this.onChange({ type: "mapping", kind, name });
@@ -243,23 +272,21 @@ export class IamState {
     return null;
   }
 
+  /** Returns a user whose name is this mail address, in any case. */
+  userByMail(address: string): string | undefined {
+    return [...(this.mailNames.get(address.toLowerCase()) ?? [])].sort()[0];
+  }
+
   groupsOf(user: string): readonly string[] {
     return [...(this.memberships.get(user) ?? [])].sort();
   }
 
   setGroup(name: string, group: StoredGroup | null): void {
     this.onChange({ type: "group", name });
-    for (const member of this.groups.get(name)?.members ?? []) this.memberships.get(member)?.delete(name);
-    if (group === null) {
-      this.groups.delete(name);
-      return;
-    }
-    this.groups.set(name, group);
-    for (const member of group.members) {
-      const known = this.memberships.get(member);
-      if (known === undefined) this.memberships.set(member, new Set([name]));
-      else known.add(name);
-    }
+    for (const member of this.groups.get(name)?.members ?? []) unlink(this.memberships, member, name);
+    if (group === null) this.groups.delete(name);
+    else this.groups.set(name, group);
+    for (const member of group?.members ?? []) link(this.memberships, member, name);
   }
 
   setPolicy(name: string, policy: StoredPolicy | null): void {
@@ -271,6 +298,15 @@ export class IamState {
     const canned = CANNED_POLICIES.get(name);
     if (canned === undefined) this.policies.delete(name);
     else this.policies.set(name, { document: canned, createdNs: GO_ZERO_TIME, updatedNs: GO_ZERO_TIME });
+  }
+
+  holdersOf(kind: MappingKind, policy: string): Iterable<string> {
+    return this.holders[kind].get(policy) ?? [];
+  }
+
+  /** Returns the names of all policies that are attached to somebody, some of them repeatedly. */
+  attachedPolicies(): readonly string[] {
+    return Object.values(this.holders).flatMap((byPolicy) => [...byPolicy.keys()]);
   }
 
   mapped(kind: MappingKind, name: string): readonly string[] {

@@ -36,6 +36,8 @@ import type { Account, FoundIdentity, Identities } from "./principal.ts";
 import { Principals, type RootCredentials } from "./principals.ts";
 
 const RELOAD_MS = 10 * 60_000;
+/** With more documents, reloads are rarer in proportion, so that they cost the same share of the processor. */
+const DOCUMENTS_PER_PERIOD = 10_000;
 const RETRY_MS = 5_000;
 /** Other nodes may be in the way of a change so often. */
 const ATTEMPTS = 32;
@@ -77,6 +79,8 @@ export class IamStore implements Identities, IamWriter {
   private gaps = 0;
   /** Paths that have changed while a reload reads. Null if none does. */
   private changedDuringReload: Set<string> | null = null;
+  /** Periods of RELOAD_MS that pass without a reload. */
+  private periodsToSkip = 0;
   private cancelTimer: (() => void) | null = null;
   private background: Promise<void> = Promise.resolve();
   private stopped = false;
@@ -161,8 +165,8 @@ export class IamStore implements Identities, IamWriter {
     if (this.stopped) return;
     this.cancelTimer?.();
     this.cancelTimer = this.options.clock.after(ms, () => {
-      const reloading = this.reload().then(() => this.schedule());
-      this.background = Promise.all([this.background, reloading]).then(() => undefined);
+      const work = this.loaded && this.periodsToSkip-- > 0 ? this.removeExpired() : this.reload();
+      this.background = Promise.all([this.background, work.then(() => this.schedule())]).then(() => undefined);
     });
   }
 
@@ -200,6 +204,7 @@ export class IamStore implements Identities, IamWriter {
     this.current = state;
     this.principals = this.principalsOf(state);
     this.loaded = true;
+    this.periodsToSkip = Math.floor(state.size / DOCUMENTS_PER_PERIOD);
     this.firstLoad.resolve();
     return true;
   }
@@ -224,9 +229,9 @@ export class IamStore implements Identities, IamWriter {
   private async readInto(state: IamState, paths: readonly string[]): Promise<void> {
     const pace = new Pace(this.options.clock);
     await inBatches(paths, async (path) => {
+      await pace.pause(); // drives that answer from memory never end the turn
       const name = documentName(path);
       if (name === null || this.stopped) return;
-      await pace.pause(); // drives that answer from memory never end the turn
       const bytes = await this.options.documents.read(path);
       // A damaged group or mapping throws, and what was known of it stays.
       if (bytes === null || name.type === "identity") state.drop(name);
@@ -236,7 +241,9 @@ export class IamStore implements Identities, IamWriter {
 
   private async readAll(): Promise<IamState> {
     const state = new IamState();
-    const paths = await this.options.documents.list(IAM_FOLDER);
+    const { documents } = this.options;
+    // The name of a mapping may go on after ".json", because it may contain slashes.
+    const paths = await documents.list(IAM_FOLDER, (path) => (documentName(path)?.type ?? "mapping") !== "mapping");
     if (!paths.includes(FORMAT_PATH)) await this.markFormat();
     await this.readInto(state, paths);
     await this.dateBarePolicies(state);

@@ -67,8 +67,8 @@ export async function removePolicy(iam: IamWriter, name: string): Promise<void> 
     const { state } = change;
     if (!state.policies.has(name)) return; // as on MinIO, so that a script can be run again
     for (const kind of ["user", "group", "sts"] as const)
-      for (const [mapped, { policies }] of state.mappings[kind])
-        if (policies.includes(name) && isThere(state, kind, mapped))
+      for (const holder of state.holdersOf(kind, name))
+        if (isThere(state, kind, holder))
           throw new IamError("PolicyInUse", "The policy cannot be removed, as it is in use");
     await change.putPolicy(name, null);
   });

@@ -89,12 +89,8 @@ export class Principals implements Identities {
 
   accountByName(userName: string): Account | null {
     if (userName === this.root.accessKey) return this.accountById(ROOT_ACCOUNT_ID);
-    const exact = this.accountById(canonicalIdOf(userName));
-    if (exact !== null || !userName.includes("@")) return exact;
-    const wanted = userName.toLowerCase();
-    for (const name of this.state.identities.user.keys())
-      if (name.toLowerCase() === wanted) return this.accountById(canonicalIdOf(name));
-    return null;
+    const name = this.state.identities.user.has(userName) ? userName : this.state.userByMail(userName);
+    return name === undefined ? null : { canonicalId: canonicalIdOf(name), displayName: name };
   }
 
   /**

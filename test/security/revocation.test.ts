@@ -1,5 +1,7 @@
 /** Revocation under races, on one node and on four simulated ones, and the tokens of temporary keys. */
 import { expect, test } from "bun:test";
+import type { Bucket, Buckets } from "../../src/bucket/catalog.ts";
+import { sourceOf } from "../../src/core/byte-stream.ts";
 import { IamError } from "../../src/iam/iam-error.ts";
 import { identityPath } from "../../src/iam/iam-state.ts";
 import type { IamStore } from "../../src/iam/iam-store.ts";
@@ -8,9 +10,13 @@ import { clientTokenOf, isSignedBy, signToken } from "../../src/iam/session-toke
 import { addSession, removeSessions, sessionsOf } from "../../src/iam/sessions.ts";
 import { assumeRole, type StsMeans } from "../../src/iam/sts.ts";
 import { putUser, removeUser, setUserStatus } from "../../src/iam/users.ts";
+import type { ObjectContext } from "../../src/object/context/context.ts";
+import { VersionWrite } from "../../src/object/write-version.ts";
 import { wholeBody } from "../../src/s3/auth/signed-call.ts";
 import type { HttpRequest } from "../../src/sys/http.ts";
 import { type IdentityCluster, identityCluster, ROOT } from "../sim/cluster/identity-cluster.ts";
+import type { NodeProcess } from "../sim/cluster/simulated-cluster.ts";
+import { NO_SIGNAL } from "../sim/simulated-store.ts";
 
 const ANNA = { secretKey: "anna-secret" };
 const ALL = { Version: "2012-10-17", Statement: [{ Effect: "Allow", Action: ["s3:*"], Resource: ["*"] }] };
@@ -188,6 +194,58 @@ test("a user's queue of changes does not delay its revocation", async () => {
   const queued = Promise.allSettled(Array.from({ length: 30 }, () => session(one)));
   await at.do(setUserStatus(one, "anna", false));
   expect((await at.do(queued)).filter(({ status }) => status === "fulfilled").length).toBeLessThan(3);
+});
+
+test.each([
+  ["is refused if its right was taken", false, null],
+  ["is made if its right is still there", true, 5000],
+])("a write that has waited for its key %s", async (_, isAllowed, sizeBytes) => {
+  const at = await identityCluster();
+  const { store, catalog } = at.all.node(1).process as NodeProcess;
+  const place = { bucket: "bucket", key: "k", signal: NO_SIGNAL };
+  const write = async (): Promise<number | null> => {
+    await catalog.create(place.bucket);
+    const content = { body: sourceOf(new Uint8Array(5000)), sizeBytes: 5000, digests: 1 };
+    await using staged = await store.pools.stage({
+      ...place,
+      ...content,
+      storageClass: "STANDARD",
+      inline: "unversioned",
+    });
+    const answers = [true, false]; // current before the lock, outdated under it
+    const permit = {
+      isCurrent: () => answers[0] !== false && (answers.shift() ?? true),
+      renew: () =>
+        isAllowed ? Promise.resolve(void answers.shift()) : Promise.reject(new IamError("ActionNotAllowed", "")),
+    };
+    const ctx = { store: store.pools, buckets: catalog } as unknown as ObjectContext;
+    const target = { ...place, by: { accessKey: "anna", signal: NO_SIGNAL, permit } };
+    const put = { kind: "put", versionId: "null", staged, metaUsr: new Map(), metaSys: new Map() } as const;
+    const writing = new VersionWrite(ctx, (await catalog.get(place.bucket)) as Bucket, target).commit(
+      "none",
+      () => put,
+    );
+    await writing.catch((error: unknown) => expect(error).toBeInstanceOf(IamError));
+    await using reader = await store.pools.openVersion(place.bucket, place.key);
+    await reader?.stream({ write: () => Promise.resolve() }, 0, 5000);
+    return reader?.version.sizeBytes ?? null;
+  };
+  expect(await at.do(write())).toBe(sizeBytes);
+});
+
+test("a change of a bucket's settings is confirmed against what another node has just stored", async () => {
+  const at = await identityCluster();
+  const [one, two] = [1, 2].map((node) => (at.all.node(node).process as NodeProcess).catalog) as [Buckets, Buckets];
+  await at.do(one.create("bucket"));
+  const seen: string[] = [];
+  const confirm = async ({ metadata }: Bucket): Promise<void> => {
+    seen.push(Buffer.from(metadata.documents.policy).toString());
+    if (seen.length > 1) throw new Error("denied");
+    await one.setDocument({ name: "bucket" }, "policy", Buffer.from("root's"));
+  };
+  await at.do(two.setDocument({ name: "bucket", confirm }, "policy", Buffer.from("thief's")).catch(() => undefined));
+  const stored = (await at.do(two.get("bucket")))?.metadata.documents.policy ?? [];
+  expect([...seen, Buffer.from(stored).toString()]).toEqual(["", "root's", "root's"]);
 });
 
 test("a body of the admin API that trickles in is refused after a minute", async () => {

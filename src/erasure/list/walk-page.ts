@@ -337,6 +337,12 @@ async function* walkEscaped(options: WalkOptions, cursor: WalkCursor, folder: Fo
   }
 }
 
+/** Returns the escaped keys with the prefix. */
+export async function escapedKeys(options: WalkOptions): Promise<string[]> {
+  const walk = walkEscaped(options, { after: "", inclusive: false }, { path: ESCAPED, start: "" });
+  return await Array.fromAsync(walk, ({ key }) => key);
+}
+
 /** True if the cursor is past every key with this beginning. */
 function isBehind({ after }: WalkCursor, start: string): boolean {
   return compareKeys(start, after) < 0 && !after.startsWith(start);

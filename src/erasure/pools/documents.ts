@@ -10,6 +10,7 @@ import type { ObjectPath } from "../../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { NULL_VERSION_ID } from "../../storage/xl-meta/uuid.ts";
 import { pageOverPools } from "../list/removed-meanwhile.ts";
+import { candidateKeys } from "../list/walk-directories.ts";
 import { walkPage } from "../list/walk-page.ts";
 import type {
   CommitRequest,
@@ -137,11 +138,12 @@ export class Documents {
     return await this.host.commit({ bucket: SYSTEM_BUCKET, key: path, reads, signal: NO_SIGNAL, decide });
   }
 
-  /** Walks the directories, because no key index contains documents. */
-  async list(prefix: string): Promise<readonly string[]> {
+  /** Walks the directories, because no key index contains documents. See Store.listDocuments. */
+  async list(prefix: string, isLeaf?: (path: string) => boolean): Promise<readonly string[]> {
     const { host } = this;
     const where = { bucket: SYSTEM_BUCKET, prefix, signal: NO_SIGNAL };
     const options = { ...where, setsOf: (key: ObjectPath) => host.setsOf(key), allSets: host.allSets };
+    if (isLeaf !== undefined) return await candidateKeys(options, isLeaf);
     const page = { ...where, delimiter: "", inclusive: false, limit: DOCUMENTS_A_PAGE, allVersions: false };
     const found: string[] = [];
     for (let after = ""; ; ) {

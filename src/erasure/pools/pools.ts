@@ -210,8 +210,8 @@ export class Pools implements Store {
   changeDocument(path: string, change: DocumentChange): Promise<Committed | null> {
     return this.documents.change(path, change);
   }
-  listDocuments(prefix: string): Promise<readonly string[]> {
-    return whenDecided(this, null, () => this.documents.list(prefix));
+  listDocuments(prefix: string, isLeaf?: (path: string) => boolean): Promise<readonly string[]> {
+    return whenDecided(this, null, () => this.documents.list(prefix, isLeaf));
   }
 
   // ---- versions

@@ -266,8 +266,12 @@ export interface Store {
    * Any number of nodes may change a document at once. Returns null if `change` changed nothing.
    */
   changeDocument(path: string, change: DocumentChange): Promise<Committed | null>;
-  /** Paths of the documents below a folder; `prefix` ends in "/". */
-  listDocuments(prefix: string): Promise<readonly string[]>;
+  /**
+   * Returns the paths of the documents with a prefix, in order. With `isLeaf` it is much cheaper, for callers that read
+   * them all: the prefix is a folder, the order is arbitrary, the result also has paths without a document, and nothing
+   * below a leaf is listed.
+   */
+  listDocuments(prefix: string, isLeaf?: (path: string) => boolean): Promise<readonly string[]>;
 
   // ---- versions
   /** The version with this id, or the latest one without an id, delete markers included; null = there is none. */

@@ -3,6 +3,7 @@
  * lose nothing, and a node that is cut off serves root alone after five seconds.
  */
 import { expect, test } from "bun:test";
+import { BATCH } from "../../../src/iam/iam-change.ts";
 import type { IamStore } from "../../../src/iam/iam-store.ts";
 import { putPolicy, removePolicy, setAttached } from "../../../src/iam/policies.ts";
 import { addServiceAccount, updateServiceAccount } from "../../../src/iam/service-accounts.ts";
@@ -101,4 +102,29 @@ test("while a changed group cannot be read, root alone is served, and buckets ar
   await at.do(pools.writeDocument(GROUP, whole));
   await at.all.time.pass(3_000);
   expect(at.told("anna")).toEqual(onAll("0 policies"));
+});
+
+test("a reload finds names with slashes and long ones, and reads a bounded number of documents at a time", async () => {
+  const at = await identityCluster();
+  const [one, two] = at.iam as [IamStore, IamStore];
+  const groups = ["a", "a/b", "a.json/b", "x".repeat(400), ...Array.from({ length: 40 }, (_, i) => `group-${i}`)];
+  await at.do(
+    one.change(async (change) => {
+      for (const name of groups) {
+        await change.putGroup(name, { isEnabled: true, members: [], updatedNs: 1n });
+        await change.putMapping("group", name, { policies: ["readonly"], updatedNs: 1n });
+      }
+    }),
+  );
+  const { documents } = two.options;
+  const read = documents.read.bind(documents);
+  let [reading, most] = [0, 0];
+  documents.read = (path) => {
+    most = Math.max(most, ++reading);
+    return read(path).finally(() => reading--);
+  };
+  expect(await at.do(two.reload())).toBe(true);
+  expect([...two.state.groups.keys()].sort()).toEqual(groups.toSorted());
+  expect([...two.state.holdersOf("group", "readonly")].sort()).toEqual(groups.toSorted());
+  expect(most).toBeLessThanOrEqual(BATCH);
 });
