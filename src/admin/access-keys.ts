@@ -115,7 +115,9 @@ export async function changeServiceAccount(call: AdminCall): Promise<AdminReply>
   // A restricted key can neither widen its own rights, nor take over another key of its owner.
   const isTakeover = ({ parentUser }: StoredIdentity): boolean =>
     parentUser !== call.ownUser || call.principal.sessionPolicy !== null;
-  const granted = isTakeover(demandServiceAccount(call.context.iam.state, accessKey)) ? await bucketStatements(call) : null;
+  const granted = isTakeover(demandServiceAccount(call.context.iam.state, accessKey))
+    ? await bucketStatements(call)
+    : null;
   await call.change(async (change) => {
     call.demand("UpdateServiceAccount", false, withDuration(call, expiresNs));
     const known = demandServiceAccount(change.state, accessKey);
