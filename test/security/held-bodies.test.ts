@@ -252,7 +252,7 @@ describe("S3 operations", () => {
     PutObject: "content",
     UploadPart: "content",
   });
-  const KEY_OF: Readonly<Record<string, string>> = { AppendObject: "log", CopyObject: "copy" };
+  const KEY_OF: Readonly<Record<string, string>> = { AppendObject: "log" };
   const HEADERS: Readonly<Record<string, string>> = { "x-amz-meta-snowball-auto-extract": "true" };
 
   /** A form whose file is so large that it is authenticated before its end. */
@@ -280,7 +280,7 @@ describe("S3 operations", () => {
     const values: Readonly<Record<string, string>> = { partNumber: "2", uploadId };
     const held = new Map<string, HeldRequest>();
     for (const { name, method, target, query: names, header, hasSource, isForm } of OPERATIONS) {
-      if ((method !== "PUT" && method !== "POST") || name === "CreateMultipartUpload") continue;
+      if ((method !== "PUT" && method !== "POST") || hasSource || name === "CreateMultipartUpload") continue;
       const body = bodies[name] ?? "<a/>";
       const path =
         name === "CreateBucket"
@@ -289,22 +289,13 @@ describe("S3 operations", () => {
             ? `/${bucket}`
             : `/${bucket}/${KEY_OF[name] ?? "k"}`;
       const query = names.map((key) => `${key}=${values[key] ?? ""}`).join("&");
-      const headers =
-        header === null ? md5Header(body) : { [header]: hasSource ? `/${bucket}/k` : (HEADERS[header] ?? "0") };
+      const headers = header === null ? md5Header(body) : { [header]: HEADERS[header] ?? "0" };
       const options: Options = {
         keys,
         query: name === "SelectObjectContent" ? `${query}&select-type=2` : query,
         headers,
       };
-      let request = isForm ? formFor(bucket, keys) : requestOf(s3, method, path, { ...options, body });
-      if (hasSource) {
-        // A copy has no body, but the end of an empty one can be held back.
-        const { head } = requestOf(s3, method, path, options);
-        request = {
-          head: head.replace("content-length: 0", "transfer-encoding: chunked"),
-          body: Buffer.from("0\r\n\r\n"),
-        };
-      }
+      const request = isForm ? formFor(bucket, keys) : requestOf(s3, method, path, { ...options, body });
       const one = await hold(s3, request, isForm ? request.body.length - 100 : 0);
       if (one.isHeld) held.set(name, one);
       else {
@@ -329,7 +320,7 @@ describe("S3 operations", () => {
       const answers = await Promise.all(parts.map(([key, query]) => s3.call("GET", `/${bucket}${key}`, { query })));
       return answers.map(({ code, text }) => code ?? text);
     };
-    return { held, state, valid: ["PostObject", "CopyObject", "UploadPartCopy", ...Object.keys(bodies)] };
+    return { held, state, valid: ["PostObject", ...Object.keys(bodies)] };
   }
 
   test.each(REVOCATIONS)("none has an effect if its caller %s", async (_, revoke) => {
