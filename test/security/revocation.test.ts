@@ -235,7 +235,8 @@ test.each([
 
 test("a change of a bucket's settings is confirmed against what another node has just stored", async () => {
   const at = await identityCluster();
-  const [one, two] = [1, 2].map((node) => (at.all.node(node).process as NodeProcess).catalog) as [Buckets, Buckets];
+  const catalogOf = (node: number): Buckets => (at.all.node(node).process as NodeProcess).catalog;
+  const [one, two] = [catalogOf(1), catalogOf(2)];
   await at.do(one.create("bucket"));
   const seen: string[] = [];
   const confirm = async ({ metadata }: Bucket): Promise<void> => {
