@@ -219,7 +219,10 @@ export class Uploads {
       if (!skips(folder.key)) yield* this.uploadsIn(folder, pause);
   }
 
-  /** The folders of the wanted keys. `guess`: a name to try for MinIO's uploads, which do not record theirs. */
+  /**
+   * The folders of the wanted keys. `guess`: a name to try for MinIO's uploads, which do not record theirs. The sweep
+   * has none, and skips folders that cannot be read.
+   */
   private async folders(
     isWanted: (found: Named) => boolean,
     guess: Named | null,
@@ -241,7 +244,8 @@ export class Uploads {
       for (let at = 0; at < unknown.length; at += READS_AT_ONCE) {
         await pause();
         const some = unknown.slice(at, at + READS_AT_ONCE);
-        await Promise.all(some.map(async (parent) => add(parent, await this.learnName(set, parent))));
+        const learning = some.map(async (parent) => add(parent, await this.learnName(set, parent)));
+        await Promise.all(guess === null ? learning.map((one) => one.catch(skipUnavailable)) : learning);
       }
     }
     return folders;
@@ -296,9 +300,11 @@ export class Uploads {
         this.doomed = new Map();
         const isWanted = ({ bucket }: Named): boolean => batch.has(bucket);
         const pause = (): Promise<void> => clock.yieldNow();
-        for (const folder of await this.folders(isWanted, null, pause))
+        const abortIn = async (folder: Folder): Promise<void> => {
           for await (const upload of this.uploadsIn(folder, pause))
-            if (batch.get(upload.ref.bucket)?.some((isDoomed) => isDoomed(upload))) await this.abort(upload.ref);
+            if (batch.get(folder.bucket)?.some((isDoomed) => isDoomed(upload))) await this.abort(upload.ref);
+        };
+        for (const folder of await this.folders(isWanted, null, pause)) await abortIn(folder).catch(skipUnavailable);
       }
     } finally {
       this.isSweeping = false;
@@ -481,6 +487,11 @@ export class Uploads {
 export function initiatedNsOf(uploadId: string): bigint | null {
   const uploadDir = decodeUploadId(uploadId);
   return uploadDir === null ? null : uploadInitiatedNs(uploadDir);
+}
+
+/** An upload without a quorum does not end a sweep. The scanner removes it later as stale. */
+function skipUnavailable(error: unknown): void {
+  if (!(error instanceof QuorumError)) throw error;
 }
 
 function systemKey(path: string): ObjectPath {
