@@ -1,5 +1,6 @@
 /** Parts of an upload that reach a slow drive at the same time, and the removal of the upload under them. */
 import { expect, test } from "bun:test";
+import type { PutChange } from "../../../src/storage/drive/drive.ts";
 import type { LocalDrive } from "../../../src/storage/local/local-drive.ts";
 import { decodePartMeta, encodePartMeta } from "../../../src/storage/xl-meta/part-meta.ts";
 import { Op } from "../../../src/sys/disk.ts";
@@ -70,4 +71,30 @@ test("an upload is removed after the parts under way, together with their staged
     const left = ["multipart", "tmp"].flatMap((folder) => disk.tree(`${ROOT}/.minio.sys/${folder}`));
     expect([seed, left.filter((name) => !name.startsWith("."))]).toEqual([seed, []]);
   }
+});
+
+test("a part that comes while a Complete is in doubt costs no part when that is rolled back", async () => {
+  const { clock, drive } = await withUpload(1);
+  await stagedAll(drive, 2);
+  must(await drive.makeBucket("bucket"));
+  must((await timed(clock, send(drive, 1))).value);
+  const object = { bucket: "bucket", path: "k" };
+  const data = { kind: "upload", path: UPLOAD, keepParts: [1] } as const;
+  const complete = { ...(put(20n, "object") as PutChange), dataDir: DATA_DIR, data };
+  expect(must((await timed(clock, drive.commit(object, complete, terms(20n)))).value).accepted).toBe(true);
+  expect((await timed(clock, send(drive, 2))).value.ok).toBe(false);
+  expect(must((await timed(clock, drive.restore(object, 20n, 20n))).value)).toBe(true);
+  const [record] = must((await timed(clock, drive.readParts(UPLOAD, DATA_DIR))).value).values();
+  expect(decodePartMeta(record?.inPlace as Uint8Array).etag).toBe("1");
+});
+
+test("staged data that nobody commits or unstages are swept after a week", async () => {
+  const clock = new SimulatedClock();
+  let elapsedMs = 0;
+  const drive = await openDrive(simulatedDisk(1), { clock: Object.assign(clock, { elapsedMs: () => elapsedMs }) });
+  must(await drive.stageWhole(DATA_DIR, DATA_DIR, 1, new Uint8Array(1)));
+  const sweep = async (): Promise<number> => must(await drive.upkeep.sweepStaging(2n ** 62n));
+  expect(await sweep()).toBe(0);
+  elapsedMs = 8 * 86_400_000;
+  expect(await sweep()).toBe(1);
 });
