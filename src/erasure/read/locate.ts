@@ -101,15 +101,22 @@ function located(set: ErasureSet, reading: KeyReading): LocatedKey {
 function combineAll(sets: readonly ErasureSet[], readings: readonly KeyReading[]): LocatedKey {
   const pools = sets.map((set, i) => ({ set, reading: readings[i] as KeyReading }));
   const byId = new Map<string, PlacedVersion>();
+  const hiddenCopies: XlHeader[] = [];
   for (const pool of pools) {
     const hidden = hiddenIds(pool.reading);
     for (const merged of pool.reading.merged.versions) {
-      if (hidden.has(merged.header.versionId)) continue;
+      if (hidden.has(merged.header.versionId)) {
+        hiddenCopies.push(merged.header);
+        continue;
+      }
       const other = byId.get(merged.header.versionId);
       if (other === undefined || outranks({ ...pool, merged }, other))
         byId.set(merged.header.versionId, { ...pool, merged });
     }
   }
+  // An unfinished decommission leaves a version in two pools, and MinIO marks its purge in only one of them.
+  for (const { versionId, modTime } of hiddenCopies)
+    if ((byId.get(versionId)?.merged.header.modTime ?? modTime) <= modTime) byId.delete(versionId);
   const versions = [...byId.values()];
   if (pools.length > 1) versions.sort((a, b) => compareHeaders(a.merged.header, b.merged.header));
   return { pools, versions };
