@@ -310,7 +310,9 @@ for (const maker of DRIVE_MAKERS) {
       expect(decodePartMeta(inPlace as Uint8Array).etag).toBe("30");
       const terms = { stamp: 20n, prior: null, settles: [] };
       expect(codeOf(await drive.commit(KEY, naming(15n), terms))).toBe("NotFound");
-      const [completed] = await Promise.all([commit(drive, naming(20n), 20n), send(drive, 40)]);
+      const completing = commit(drive, naming(20n), 20n);
+      expect(await send(drive, 40).catch((error: { code: string }) => error.code)).toBe("NotFound");
+      const completed = await completing;
       const repeated = await commit(drive, naming(20n), 20n);
       expect([completed, repeated]).toEqual(["accepted", "accepted"]);
       must(await drive.settle(KEY, 20n));

@@ -321,7 +321,8 @@ export interface UploadCalls {
   ): Promise<DriveOutcome<ReadonlyMap<number, PartSendings>>>;
   /**
    * Moves the staged part.1 of `op` into an upload and writes its record. Of several sendings of a part the newest is
-   * in place, by the time in its record. The others are kept aside until the upload ends.
+   * in place, by the time in its record. The others are kept aside until the upload ends. Answers "NotFound" if there
+   * is no such upload, or while a commit in doubt has its data.
    */
   putPart(request: {
     readonly op: string;
