@@ -17,7 +17,6 @@ import {
   pathOrNone,
   shardFile,
   uploadPath,
-  versionId,
 } from "./name-shapes.ts";
 import {
   bytes,
@@ -65,7 +64,7 @@ const quarantined = record<QuarantinedVersion>({
   id: name,
   bucket: name,
   path,
-  versionId,
+  versionId: nameOrNone, // "damaged" for data without a readable version
   modTimeNs: nanoseconds,
   movedNs: nanoseconds,
   dataDir: nameOrNone,

@@ -113,7 +113,8 @@ export function readChange(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8A
     };
   }
   if (kind !== CHANGE.replace) throw new FormatError(`a change of an unknown kind ${kind}`);
-  return { kind: "replace", meta: from.bin(), op: names.name.read(from), dataDirs: directories.read(from) };
+  // A change that stages no data has no operation.
+  return { kind: "replace", meta: from.bin(), op: names.nameOrNone.read(from), dataDirs: directories.read(from) };
 }
 
 /**
