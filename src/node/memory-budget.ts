@@ -34,12 +34,12 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
   const limit = Math.max(limitBytes, LEAST.node);
   const share = (parts: number, mostMib: number): number => Math.min(Math.floor(limit / parts / MIB), mostMib) * MIB;
   return {
-    writeBytes: share(8, 192),
+    writeBytes: share(16, 192),
     readBytes: share(16, 96),
     transforms: { readBytes: share(32, 64), writeBytes: share(16, 128), unpackBytes: share(16, 72) },
     gatheringBytes: share(32, 128),
     spareBytes: share(32, 32),
-    heldBytes: { signed: share(4, 2048), unsigned: share(4, 256), unread: share(8, 256) },
+    heldBytes: { signed: share(4, 2048), unsigned: share(8, 256), unread: share(8, 256) },
     bucketCacheBytes: share(8, 128),
     indexCacheBytes: limit / 64,
     loggedKeys: limit / 8 / KEY_BYTES,

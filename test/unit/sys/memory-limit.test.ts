@@ -24,7 +24,7 @@ test("without a limit it is infinite", () => {
 
 test("budgets are shares of the limit, up to their size without one", () => {
   expect([256 * MIB, 8192 * MIB, undefined].map((limit) => memoryBudget(limit).writeBytes / MIB)).toEqual([
-    32, 192, 192,
+    16, 192, 192,
   ]);
   expect(loggedKeysOfDrive(memoryBudget(256 * MIB), 4)).toBe(4096);
   expect(loggedKeysOfDrive(memoryBudget(), 4)).toBe(Number.POSITIVE_INFINITY);
