@@ -25,6 +25,7 @@ import { type WalkOptions, walkPage } from "./walk-page.ts";
 const READS_AT_ONCE = 32;
 /** The most attempts for a page if one drive after the other hangs. */
 const TRIES_MAX = 4;
+const GROWN_PAGE_MAX = 1000;
 
 interface SetItem {
   /** The key or common prefix, by which items are ordered. */
@@ -330,6 +331,7 @@ function sameEntry(a: IndexEntry, b: IndexEntry): boolean {
 class DriveEntries {
   private entries: readonly IndexEntry[] = [];
   private at = 0;
+  private pages = 0;
   private next: { readonly after: string; readonly inclusive: boolean } | null;
 
   constructor(
@@ -356,7 +358,9 @@ class DriveEntries {
    */
   async fill(): Promise<DriveOutcome<DriveEntries | null>> {
     while (this.isDry && this.next !== null) {
-      const { bucket, prefix, delimiter, limit, allVersions } = this.request;
+      const { bucket, prefix, delimiter, allVersions } = this.request;
+      // Further pages mean that entries are hidden, such as deleted keys. Small pages would cross them slowly.
+      const limit = Math.max(this.request.limit, Math.min(this.request.limit * 4 ** this.pages++, GROWN_PAGE_MAX));
       const answer = await this.drive.list({ bucket, prefix, delimiter, limit, allVersions, ...this.next });
       if (!answer.ok) return answer;
       if (answer.value === null) return good(null);

@@ -24,9 +24,14 @@ export interface SetVersionResult {
   readonly freedDataDir: string;
 }
 
+const SCANS_MAX = 32;
+
 export class XlMeta {
   readonly #versions: XlVersion[];
   readonly #inline: InlineSection;
+  /** Version id -> its first position, built after SCANS_MAX lookups without a change. */
+  #positions: Map<string, number> | null = null;
+  #scans = 0;
 
   private constructor(container: Container) {
     this.#versions = container.versions;
@@ -113,6 +118,7 @@ export class XlMeta {
     const at = this.#indexOf(versionId);
     if (at < 0) return undefined;
     this.#inline.delete(versionId);
+    this.#forgetPositions();
     return this.#versions.splice(at, 1)[0];
   }
 
@@ -194,11 +200,22 @@ export class XlMeta {
 
   #indexOf(versionId: string): number {
     const versions = this.#versions;
+    // A listing looks up every version. Scanning for each would be quadratic.
+    if (versions.length > SCANS_MAX && ++this.#scans > SCANS_MAX) {
+      this.#positions ??= new Map(versions.map(({ header }, at) => [header.versionId, at] as const).reverse());
+      return this.#positions.get(versionId) ?? -1;
+    }
     for (let at = 0; at < versions.length; at++) if (versions[at]?.header.versionId === versionId) return at;
     return -1;
   }
 
+  #forgetPositions(): void {
+    this.#positions = null;
+    this.#scans = 0;
+  }
+
   #put(version: XlVersion): void {
+    this.#forgetPositions();
     const versions = this.#versions;
     const at = versions.findIndex(({ header }) => sameId(header, version.header));
     if (at >= 0) {
