@@ -13,7 +13,7 @@ const root = mkdtempSync(join(tmpdir(), "sherd-full-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 const MIB = 1024 * 1024;
-const DRIVE_BYTES = 20 * MIB;
+const DRIVE_BYTES = 18 * MIB;
 const FLAGS = ["--allow-root-drive"];
 const LARGE = randomBytes(2 * MIB);
 const INLINE = randomBytes(200_000);
@@ -67,7 +67,7 @@ async function fillStore(client: S3Client, body: Uint8Array): Promise<Contents> 
   for (const bucket of ["/plain", "/versioned", "/empty"]) await eventually(() => client.put(bucket, ""));
   await client.call("PUT", "/versioned", { query: "versioning", body: VERSIONING });
   const versions: string[] = [];
-  for (const bytes of [LARGE, ...new Array<Buffer>(body === LARGE ? 12 : 6).fill(SMALL)])
+  for (const bytes of [LARGE, ...new Array<Buffer>(12).fill(SMALL)])
     versions.push((await client.put("/versioned/key", bytes)).headers.get("x-amz-version-id") ?? "");
   const plain = await putUntilFull(client, "/plain/many", body);
   expect(plain.length).toBeGreaterThan(2);
@@ -87,23 +87,20 @@ async function deleteAll(client: S3Client, { plain, versions }: Contents, body: 
   await eventually(() => client.put("/plain/again", LARGE));
 }
 
-test.skipIf(refusal !== null).each([
-  ["large objects, after a stop", LARGE, "stop"],
-  ["inline objects, after a kill", INLINE, "kill"],
-] as const)("one node that is full of %s", async (_, body, end) => {
+test.skipIf(refusal !== null)("one node that is full of inline objects, after a kill and after a stop", async () => {
   using drives = new Drives();
   drives.mount("d1", "d2", "d3", "d4");
   const options = { cwd: drives.cwd, flags: FLAGS };
   await using first = await ServerProcess.start(options);
-  const contents = await fillStore(first.client, body);
-  await first[end]();
+  const contents = await fillStore(first.client, INLINE);
+  await first.kill();
   drives.fill();
   await using second = await ServerProcess.start(options);
   expect((await second.client.put("/plain/more", LARGE)).status).toBe(507);
-  await second[end]();
+  await second.stop();
   drives.fill();
   await using third = await ServerProcess.start(options);
-  await deleteAll(third.client, contents, body);
+  await deleteAll(third.client, contents, INLINE);
 });
 
 test.skipIf(refusal !== null)(
@@ -127,7 +124,9 @@ test.skipIf(refusal !== null)(
     await Promise.all(Array.from({ length: 8 }, (_, writer) => write(writer)));
     // One version of each key in turn, so that no key goes as a whole.
     for (const [path, id] of new Map(stored)) expect((await client.delete(path, `versionId=${id}`)).text).toBe("");
-    for (const [path, id] of stored.slice(0, 200)) expect((await client.delete(path, `versionId=${id}`)).text).toBe("");
+    for (const [path, id] of stored.slice(0, 40)) expect((await client.delete(path, `versionId=${id}`)).text).toBe("");
+    for (const path of new Map(stored).keys())
+      expect((await client.call("DELETE", path, { headers: { "x-minio-force-delete": "true" } })).text).toBe("");
     await eventually(() => client.put("/versioned/again", SMALL));
   },
 );

@@ -37,10 +37,13 @@ export class RecordImages {
   /** Stores images of any size. On a full drive, a change that adds no data may spend the reserve for them. */
   async store(key: ObjectPath, change: Change, applied: Applied, state: KeyState): Promise<DriveOutcome<Images>> {
     const { reserve } = this.deps;
-    const stored = await this.write(key, applied, state);
+    let stored: DriveOutcome<Images> = await this.write(key, applied, state);
     if (stored.ok || stored.error.code !== "NoSpace" || addsData(key, change)) return stored;
-    using _ = reserve?.hold();
-    return (await reserve?.spend()) === true ? await this.write(key, applied, state) : stored;
+    await reserve?.retryWithSpace(async () => {
+      stored = await this.write(key, applied, state);
+      return stored.ok;
+    });
+    return stored;
   }
 
   private async write(key: ObjectPath, applied: Applied, state: KeyState): Promise<DriveOutcome<Images>> {

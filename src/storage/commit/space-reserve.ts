@@ -4,7 +4,8 @@
  *
  * When free space gets low, the reserve allocates log segments and a ballast file. At the first ENOSPC the ballast is
  * deleted, so that the log can be applied. From then on the drive refuses new data, until the ballast fits again.
- * A second, small ballast is for the files that a start makes. Sizes are in bytes.
+ * Smaller ballasts are for the large xl.meta files of deletes, and for the files that a start makes.
+ * Sizes are in bytes.
  */
 import type { Clock } from "../../sys/clock.ts";
 import { type Disk, Ignore, step } from "../../sys/disk.ts";
@@ -97,6 +98,10 @@ export class SpaceReserve {
     return `${directoryOf(this.deps.files.root)}/ballast`;
   }
 
+  private get imageBallast(): string {
+    return `${directoryOf(this.deps.files.root)}/ballast-images`;
+  }
+
   /** Called when the log can be written. Failures are left to the next check or start: the drive works without. */
   async open(): Promise<void> {
     const { disk, root } = this.deps.files;
@@ -128,12 +133,7 @@ export class SpaceReserve {
 
   /** Why the drive takes no new data, after a fresh look; null = it takes them. Waits for a large backlog. */
   async admit(): Promise<DriveError | null> {
-    if (this.isBehind) {
-      this.draining ??= this.deps.drain().finally(() => {
-        this.draining = null;
-      });
-      await this.draining;
-    }
+    if (this.isBehind) await this.drain();
     if (this.refusal !== null) await this.check();
     return this.refusal;
   }
@@ -147,6 +147,26 @@ export class SpaceReserve {
     this.refuse();
     if (hadBallast) await this.deps.files.disk.run([step.unlink(this.ballast, Ignore.any)]);
     return hadBallast;
+  }
+
+  /**
+   * Retries storing the images of a delete after ENOSPC, until `isStored`. Applying the log frees the images of earlier
+   * deletes. The last resort is a ballast of their own, which no backlog can use up.
+   */
+  async retryWithSpace(isStored: () => Promise<boolean>): Promise<void> {
+    using _ = this.hold();
+    if ((await this.spend()) && (await isStored())) return;
+    await this.drain();
+    if (await isStored()) return;
+    await this.deps.files.disk.run([step.unlink(this.imageBallast, Ignore.any)]);
+    await isStored();
+  }
+
+  private drain(): Promise<unknown> {
+    this.draining ??= this.deps.drain().finally(() => {
+      this.draining = null;
+    });
+    return this.draining;
   }
 
   /** Until disposed, no check takes spent space back. */
@@ -178,9 +198,14 @@ export class SpaceReserve {
     const hasInodes = totalInodes === 0 || freeInodes >= FREE_INODES_MIN;
     if (!this.hasBallast && (freeBytes < LOW_BYTES || !hasInodes)) {
       if (this.holders > 0 && this.refusal !== null) return;
+      const imageMib = Math.ceil(mib / 4);
       const missing = Math.max(0, SEGMENTS_KEPT - segments.all.length) * segments.segmentBytes;
-      const fits = hasInodes && freeBytes >= missing + (mib + 1) * MIB;
-      this.hasBallast = fits && (await segments.allocate(SEGMENTS_KEPT)) === 0 && (await this.writeBallast(mib));
+      const fits = hasInodes && freeBytes >= missing + (mib + imageMib + 1) * MIB;
+      this.hasBallast =
+        fits &&
+        (await segments.allocate(SEGMENTS_KEPT)) === 0 &&
+        (await this.writeBallast(this.imageBallast, imageMib)) &&
+        (await this.writeBallast(this.ballast, mib));
       if (!this.hasBallast) return this.refuse();
     }
     this.tighten(this.hasBallast && freeBytes < 4 * this.ballastBytes + 2 * this.deps.backlog() * KEY_BYTES);
@@ -190,14 +215,14 @@ export class SpaceReserve {
     this.deps.warn(`${this.deps.files.endpoint}: takes new data again`);
   }
 
-  private async writeBallast(mib: number): Promise<boolean> {
+  private async writeBallast(path: string, mib: number): Promise<boolean> {
     const { disk, root } = this.deps.files;
     const zeros = new Uint8Array(new ArrayBuffer(MIB));
-    const partial = `${this.ballast}.new`;
+    const partial = `${path}.new`;
     let { error } = await disk.run([step.mkdir(directoryOf(root), Ignore.eexist)]);
     for (let at = 0; at < mib && error === 0; at++)
       ({ error } = await disk.run([step.openAppend(partial), step.pwrite(zeros, at * MIB)]));
-    if (error === 0) ({ error } = await disk.run([step.rename(partial, this.ballast)]));
+    if (error === 0) ({ error } = await disk.run([step.rename(partial, path)]));
     if (error !== 0) await disk.run([step.unlink(partial, Ignore.any)]);
     return error === 0;
   }
