@@ -38,11 +38,11 @@ async function portOf(server: Server): Promise<number> {
 
 /** Returns the clients that got through the handshake with a server of the private authority. */
 async function clientsThatConnect(trust: TrustStore): Promise<string[]> {
-  let hasSpoken = false;
+  let spoken = Promise.withResolvers<true>();
   const secure = createServer(pair, (socket) => {
     socket.on("error", () => undefined);
     socket.once("data", () => {
-      hasSpoken = true;
+      spoken.resolve(true);
       socket.end("HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 2\r\n\r\n{}");
     });
   });
@@ -66,15 +66,15 @@ async function clientsThatConnect(trust: TrustStore): Promise<string[]> {
     startTls: () => find("starttls", plainPort),
     node: async () => {
       const dialled = await dialUpgrade({ host: "127.0.0.1", port, trust }, () => () => undefined);
-      hasSpoken = dialled.ok;
-      if (dialled.ok) dialled.value.close();
+      if (!dialled.ok) return;
+      spoken.resolve(true);
+      dialled.value.close();
     },
   };
   const connected: string[] = [];
   for (const [name, client] of Object.entries(clients)) {
-    hasSpoken = false;
-    await client().catch(() => undefined);
-    if (hasSpoken) connected.push(name);
+    spoken = Promise.withResolvers();
+    if ((await Promise.race([spoken.promise, client().catch(() => false)])) === true) connected.push(name);
   }
   for (const server of [secure, startTls]) server.close();
   return connected;
