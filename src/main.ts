@@ -102,6 +102,7 @@ function outsideOf({ options, name }: Extract<Command, { options: ServerOptions 
   const log = createLog({
     json: options.json,
     quiet: options.quiet || name === "quarantine",
+    debug: options.debug,
     hasColours,
     clock,
     write: (line) => progress.aside(() => process.stdout.write(line)),

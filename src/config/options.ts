@@ -72,6 +72,14 @@ const OPTIONS = {
     value: null,
     help: "no start-up text",
   }),
+  debug: row({
+    flag: "debug",
+    env: "DEBUG",
+    schema: onOff,
+    fallback: "off",
+    value: null,
+    help: "log each refused write, fence and rollback, with key and stamp",
+  }),
   allowRootDrive: row({
     flag: "allow-root-drive",
     env: "ALLOW_ROOT_DRIVE",
@@ -195,7 +203,7 @@ const OPTIONS = {
     schema: oneOf(["availability", "capacity"]),
     fallback: "availability",
     value: "availability|capacity",
-    help: "availability raises the parity of objects written while drives are offline",
+    help: "extra parity: one for each offline drive, or the least",
   }),
   inlineBlockBytes: row({
     flag: null,
@@ -332,7 +340,7 @@ const OPTIONS = {
     schema: sizeBetween("48MiB", "4GiB"),
     fallback: "128MiB",
     value: "SIZE",
-    help: "size of each drive's commit log; a larger one needs more memory and a longer start. A drive below 4 GiB has a smaller one",
+    help: "size of each drive's commit log, less on drives below 4 GiB; more needs more memory and a longer start",
   }),
   memoryLimitBytes: row({
     flag: "memlimit",

@@ -4,10 +4,12 @@
  */
 import type { Clock } from "../sys/clock.ts";
 
-export type LogLevel = "info" | "warn" | "error";
+export type LogLevel = "debug" | "info" | "warn" | "error";
 export type LogFields = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
 export interface Log {
+  /** Written only with `--debug`. */
+  debug(event: string, fields?: LogFields): void;
   info(event: string, fields?: LogFields): void;
   warn(event: string, fields?: LogFields): void;
   error(event: string, fields?: LogFields): void;
@@ -16,6 +18,7 @@ export interface Log {
 export interface LogOptions {
   readonly json: boolean;
   readonly quiet: boolean;
+  readonly debug?: boolean;
   /** Whether WARN and ERROR are coloured. */
   readonly hasColours?: boolean;
   readonly clock: Clock;
@@ -25,7 +28,7 @@ export interface LogOptions {
 export function createLog(options: LogOptions): Log {
   const marks = options.hasColours === true ? COLOURED : PLAIN;
   const emit = (level: LogLevel, event: string, fields: LogFields): void => {
-    if (options.quiet && level === "info") return;
+    if ((options.quiet && level === "info") || (level === "debug" && options.debug !== true)) return;
     const time = new Date(options.clock.nowMs()).toISOString();
     options.write(
       options.json
@@ -34,14 +37,15 @@ export function createLog(options: LogOptions): Log {
     );
   };
   return {
+    debug: (event, fields = {}) => emit("debug", event, fields),
     info: (event, fields = {}) => emit("info", event, fields),
     warn: (event, fields = {}) => emit("warn", event, fields),
     error: (event, fields = {}) => emit("error", event, fields),
   };
 }
 
-const PLAIN = { info: "", warn: "WARN ", error: "ERROR " };
-const COLOURED = { info: "", warn: "\u001b[33mWARN\u001b[0m ", error: "\u001b[31mERROR\u001b[0m " };
+const PLAIN = { debug: "DEBUG ", info: "", warn: "WARN ", error: "ERROR " };
+const COLOURED = { debug: "DEBUG ", info: "", warn: "\u001b[33mWARN\u001b[0m ", error: "\u001b[31mERROR\u001b[0m " };
 
 function human(time: string, mark: string, event: string, fields: LogFields): string {
   const rest = Object.entries(fields).filter(([, value]) => value !== undefined);

@@ -39,7 +39,12 @@ async function openIam(): Promise<{ iam: IamStore; warnings: string[] }> {
   const by = { codec, rng, kms: null, envelope, rootUser: root.accessKey, rootPassword: root.secretKey };
   const documents = new ConfigDocuments(store, new ConfigSeal(by));
   const warnings: string[] = [];
-  const log = { info: () => undefined, warn: (event: string) => void warnings.push(event), error: () => undefined };
+  const log = {
+    debug: () => undefined,
+    info: () => undefined,
+    warn: (event: string) => void warnings.push(event),
+    error: () => undefined,
+  };
   const register = new ChangeRegister({ documents: store, peers: NO_PEERS, clock, log });
   const iam = new IamStore({ documents, register, root, clock, rng, log, roles: new Map() });
   expect(await iam.reload()).toBe(true);

@@ -7,7 +7,7 @@ import { ChangeRegister } from "../../../src/erasure/pools/change-register.ts";
 import type { DocumentChange, Store } from "../../../src/erasure/read/store.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 
-const SILENT = { info: () => undefined, warn: () => undefined, error: () => undefined };
+const SILENT = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 
 function catalogOf(name: string, files: ReadonlyMap<string, Uint8Array> = new Map()) {
   const clock = { ms: 0, yields: 0 };

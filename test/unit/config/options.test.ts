@@ -159,6 +159,7 @@ describe("values", () => {
       initialBuckets: [],
       json: false,
       quiet: false,
+      debug: false,
       allowRootDrive: false,
       acceptClock: false,
       acceptLoss: false,

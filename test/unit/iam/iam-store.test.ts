@@ -21,7 +21,7 @@ import { realRng } from "../../../src/sys/rng.ts";
 
 const codec = loadCodec({ tier: -1 });
 const rng = realRng();
-const SILENT = { info: () => undefined, warn: () => undefined, error: () => undefined };
+const SILENT = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 const ALLOW_ALL = { Version: "2012-10-17", Statement: [{ Effect: "Allow", Action: ["s3:*"], Resource: ["*"] }] };
 const START_MS = Date.UTC(2026, 0, 1);
 
