@@ -2,9 +2,9 @@
  * CopiedBody makes the content of a version the body of another write, which computes the digests again.
  */
 import { checksumAlgorithmOf, checksumToBase64 } from "../../codec/checksum.ts";
+import { type PipedContent, pipeContent } from "../../core/pipe-content.ts";
 import type { ChecksumName, Digests, ObjectBody } from "../context/types.ts";
 import type { Content } from "./content.ts";
-import { type PipedContent, pipeContent } from "./pipe-content.ts";
 
 export class CopiedBody implements ObjectBody, AsyncDisposable {
   readonly digests: number;

@@ -4,8 +4,8 @@
  */
 import { createGunzip } from "node:zlib";
 import type { ByteSink } from "../../../core/byte-stream.ts";
+import { pipeContent } from "../../../core/pipe-content.ts";
 import { type Packing, type UnpackMeans, unpackStream } from "../../archive/unpack-stream.ts";
-import { pipeContent } from "../../coding/pipe-content.ts";
 import { SelectError } from "../values/errors.ts";
 
 /**

@@ -3,14 +3,17 @@
  * lets the reader continue, so that blocks do not accumulate. Disposing it also ends the reader, so that a failed copy
  * does not hold the reader's memory.
  */
-import type { ByteSource } from "../../core/byte-stream.ts";
-import type { Content } from "./content.ts";
+import type { ByteSink, ByteSource } from "./byte-stream.ts";
 
 export interface PipedContent extends ByteSource, AsyncDisposable {}
 
+interface Streamed {
+  stream(sink: ByteSink, offset: number, length: number): Promise<void>;
+}
+
 class Ended extends Error {}
 
-export function pipeContent(reader: Pick<Content, "stream">, offset: number, length: number): PipedContent {
+export function pipeContent(reader: Streamed, offset: number, length: number): PipedContent {
   let ready: Uint8Array | null = null;
   let taken: PromiseWithResolvers<void> | null = null;
   let waiting: (() => void) | null = null;
