@@ -79,6 +79,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   fence: { number: 4, args: [objectPath, nanoseconds], answer: fenceAnswer },
   restore: { number: 5, args: [objectPath, nanoseconds, nanoseconds], answer: flag },
   help: { number: 6, args: [changedKey, nanoseconds, nanoseconds, change], answer: flag },
+  precommit: { number: 16, args: [changedKey, nanoseconds, nanoseconds], answer: flag },
   doubts: { number: 7, args: [nullable(objectPath)], answer: list(objectPath) },
   hold: { number: 8, args: [objectPath, name], answer: flag },
   release: { number: 9, args: [objectPath], answer: nothing },

@@ -14,6 +14,7 @@ import type {
   PutChange,
   Stamp,
 } from "../storage/drive/drive.ts";
+import { PRECOMMITTED } from "../storage/drive/drive.ts";
 import { ReceivedPuts } from "../storage/drive/put-template.ts";
 import { XlMeta } from "../storage/xl-meta/xl-meta.ts";
 import { decodeVersion } from "../storage/xl-meta/xl-meta-version.ts";
@@ -127,12 +128,19 @@ export function checkVersions(changed: Change): void {
 
 const NO_STAMPS: readonly Stamp[] = [];
 
+function readFastQuorum(from: MsgpackReader): number {
+  const quorum = from.uint();
+  if (quorum > PRECOMMITTED) throw new FormatError(`a fast quorum of ${quorum} drives`);
+  return quorum;
+}
+
 export const terms: Shape<CommitTerms> = shape(
   (to, value) => {
     to.int64(value.stamp);
     stampOrNull.write(to, value.prior);
     stampOrNull.write(to, value.promised ?? null);
     to.bool(value.overDamage === true);
+    to.uint(value.fastQuorum ?? 0);
     to.arrayHeader(value.settles.length);
     for (const stamp of value.settles) to.int64(stamp);
   },
@@ -141,9 +149,10 @@ export const terms: Shape<CommitTerms> = shape(
     const prior = stampOrNull.read(from);
     const promised = stampOrNull.read(from);
     const overDamage = from.bool();
+    const fastQuorum = readFastQuorum(from);
     const settled = from.arrayHeader();
     const settles = settled === 0 ? NO_STAMPS : Array.from({ length: settled }, () => from.int64());
-    return { stamp, prior, promised, settles, overDamage };
+    return { stamp, prior, promised, settles, overDamage, fastQuorum };
   },
 );
 
@@ -172,7 +181,7 @@ export const commitAnswer: Shape<CommitAnswer> = shape(
 const metaOrNull = nullable(bytes);
 
 export const keyState: Shape<KeyState> = shape(
-  (to, { meta, stamp, prev, promised, lacksKeys = false }) => {
+  (to, { meta, stamp, prev, promised, lacksKeys = false, fastQuorum = 0 }) => {
     metaOrNull.write(to, meta);
     to.int64(stamp);
     to.int64(promised);
@@ -181,6 +190,7 @@ export const keyState: Shape<KeyState> = shape(
     if (prev === null) return;
     metaOrNull.write(to, prev.meta);
     to.int64(prev.stamp);
+    to.uint(fastQuorum);
   },
   (from) => {
     const meta = metaOrNull.read(from);
@@ -188,7 +198,9 @@ export const keyState: Shape<KeyState> = shape(
     const promised = from.int64();
     const lacksKeys = from.bool();
     const prev = from.bool() ? { meta: metaOrNull.read(from), stamp: from.int64() } : null;
-    return lacksKeys ? { meta, stamp, prev, promised, lacksKeys } : { meta, stamp, prev, promised };
+    const state = lacksKeys ? { meta, stamp, prev, promised, lacksKeys } : { meta, stamp, prev, promised };
+    const fastQuorum = prev === null ? 0 : readFastQuorum(from);
+    return fastQuorum === 0 ? state : { ...state, fastQuorum };
   },
 );
 

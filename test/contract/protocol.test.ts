@@ -1,6 +1,14 @@
 /** The commit protocol that every single drive keeps, whatever it is made of (docs/protocol.md §1 to §3). */
 import { describe, expect, test } from "bun:test";
-import type { Change, CommitAnswer, CommitTerms, Drive, DriveOutcome, Stamp } from "../../src/storage/drive/drive.ts";
+import {
+  type Change,
+  type CommitAnswer,
+  type CommitTerms,
+  type Drive,
+  type DriveOutcome,
+  PRECOMMITTED,
+  type Stamp,
+} from "../../src/storage/drive/drive.ts";
 import { LocalDrive } from "../../src/storage/local/local-drive.ts";
 import { turns } from "../sim/seeded.ts";
 import { commit, KEY, marker, NO_CHANGES, put, remove, said, settled, shown, tags, terms } from "./changes.ts";
@@ -298,6 +306,21 @@ for (const maker of DRIVE_MAKERS) {
       expect(must(await drive.help(KEY, 40n, 20n, put(20n, "new")))).toBe(true);
       expect(await shown(drive)).toEqual({ tags: ["new"], stamp: 20n, prev: ["old"] });
       expect(must(await drive.help(KEY, 40n, 20n, put(20n, "new")))).toBe(true); // it has it
+    });
+
+    on("the fast quorum and a precommit under the newest fence survive a restart", async (first, reopen) => {
+      await settled(first, 10n, "old");
+      must(await first.commit(KEY, put(20n, "new"), { ...terms(20n), fastQuorum: 13 }));
+      const drive = await reopen();
+      must(await drive.fence(KEY, 30n));
+      must(await drive.fence(KEY, 40n));
+      expect(must(await drive.precommit(KEY, 30n, 20n))).toBe(false);
+      expect(must(await drive.precommit(KEY, 40n, 15n))).toBe(false);
+      expect(must(await drive.read(KEY)).fastQuorum).toBe(13);
+      expect(must(await drive.precommit(KEY, 40n, 20n))).toBe(true);
+      const again = await reopen();
+      expect(must(await again.read(KEY)).fastQuorum).toBe(PRECOMMITTED);
+      expect(await shown(again)).toEqual({ tags: ["new"], stamp: 20n, prev: ["old"] });
     });
 
     on("a restore that comes before its commit refuses that commit, also after a restart", async (drive, reopen) => {

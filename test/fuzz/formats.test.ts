@@ -268,6 +268,7 @@ function logSample(image: Uint8Array | null, kind: "file" | "before" = "file"): 
       image: image === null ? null : { kind: "bytes", bytes: image },
       prev,
       heals: false,
+      fastQuorum: 0,
       newDirs: [{ name: "n", from: "f", keepParts: [1] }],
       oldDirs: ["o"],
     },

@@ -2,7 +2,15 @@
  * The rules by which one drive answers the commit protocol (docs/protocol.md §3). Each is a pure function of what the
  * drive has of the key and of what it is asked. KeyWrites calls them.
  */
-import type { Change, CommitAnswer, CommitTerms, KeyState, LoneVersion, Stamp } from "../drive/drive.ts";
+import {
+  type Change,
+  type CommitAnswer,
+  type CommitTerms,
+  type KeyState,
+  type LoneVersion,
+  PRECOMMITTED,
+  type Stamp,
+} from "../drive/drive.ts";
 import { hasAccepted, later, type Memory } from "../drive/key-memory.ts";
 import { isReadable, readMeta, versionsIn, XlMeta } from "../xl-meta/xl-meta.ts";
 
@@ -86,6 +94,21 @@ export function decideHelp(
   if (state.stamp === stamp) return "there";
   if (fenced !== fence || state.stamp > stamp || promised > fence || state.prev !== null) return "refused";
   return decideChange(state.meta, change, true);
+}
+
+/**
+ * PRECOMMIT: "mark" = the drive records it. Only the newest fence counts: a later resolver may have seen this drive
+ * without the mark, and may be rolling the operation back.
+ */
+export function decidePrecommit(
+  state: KeyState,
+  { fenced }: Memory,
+  asked: { readonly fence: Stamp; readonly stamp: Stamp },
+): "mark" | "there" | "refused" {
+  if (state.stamp !== asked.stamp) return "refused";
+  if (state.prev === null) return "there";
+  if (fenced !== asked.fence) return "refused";
+  return state.fastQuorum === PRECOMMITTED ? "there" : "mark";
 }
 
 // ---- a change on the drive's own xl.meta, so that drives with different old versions need not agree

@@ -49,7 +49,9 @@ export function stateShown(
 ): KeyState {
   if (entry === undefined) return { meta, stamp: later(known, stampOf(meta)), prev: null, promised };
   const { stamp, doubt } = entry;
-  return { meta, stamp, prev: doubt === null ? null : { meta: before, stamp: doubt.prev.stamp }, promised };
+  if (doubt === null) return { meta, stamp, prev: null, promised };
+  const state = { meta, stamp, prev: { meta: before, stamp: doubt.prev.stamp }, promised };
+  return doubt.fastQuorum === 0 ? state : { ...state, fastQuorum: doubt.fastQuorum };
 }
 
 export class KeyReads {

@@ -3,6 +3,7 @@
  * decides whether the drive takes a change. A commit is one record. When that is durable, the overlay shows the change,
  * its data directories are renamed into place, and the drive answers. A replay after a crash repeats the renames.
  */
+import { assert } from "../../core/assert.ts";
 import { bad, good } from "../../core/fan-out.ts";
 import { Errno, step } from "../../sys/disk.ts";
 import {
@@ -19,55 +20,54 @@ import {
   type NewDirectory,
   nameOf,
   type ObjectPath,
+  PRECOMMITTED,
   type Stamp,
 } from "../drive/drive.ts";
 import { later } from "../drive/key-memory.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { GroupSync } from "../files/group-sync.ts";
-import type { BucketGate } from "../log/bucket-gate.ts";
-import type { CommitLog, Placed, Recorded } from "../log/commit-log.ts";
+import type { CommitLog } from "../log/commit-log.ts";
 import type { LogHealth } from "../log/log-health.ts";
-import type { CommitRecord, ImageOffsets, StoredImage, StoredPrev } from "../log/log-record.ts";
+import type { StoredImage } from "../log/log-record.ts";
 import type { Doubt, Entry } from "../log/overlay.ts";
 import { readMeta } from "../xl-meta/xl-meta.ts";
 import {
-  type Applied,
   decideCommit,
   decideHelp,
   decideInlineRemoval,
+  decidePrecommit,
   decideRestore,
   mayFence,
   type Refusal,
 } from "./commit-rules.ts";
-import type { CommitSink } from "./commit-sink.ts";
 import { tidyAfterRestore, tidyAfterSettle } from "./commit-tidy.ts";
 import { HeldKeys } from "./held-keys.ts";
-import { KeyReads, type KeyReadsParts, unfinished } from "./key-reads.ts";
+import { KeyReads, unfinished } from "./key-reads.ts";
+import {
+  ACCEPTED,
+  type Acceptance,
+  type CommitParts,
+  commitRecord,
+  PendingCommit,
+  QuickCommit,
+} from "./pending-commit.ts";
 import { RecentRemovals } from "./recent-removals.ts";
+
 import { RecordImages } from "./record-images.ts";
 import { addsData, BACKLOG_MAX, type SpaceReserve } from "./space-reserve.ts";
 
-export interface KeyWritesParts extends KeyReadsParts {
-  readonly changes: CommitSink | null;
+export interface KeyWritesParts extends CommitParts {
   readonly log: CommitLog;
   readonly health: LogHealth;
   /** Why the tree takes no new xl.meta now; null = it does. */
   readonly treeFull: () => DriveError | null;
   readonly reserve: SpaceReserve | null;
-  readonly gate: BucketGate;
   /** Makes staged files and their names durable before a record refers to them. */
   readonly groupSync: GroupSync;
-  /** Called when a commit was accepted or settled. */
-  readonly onCommit: () => void;
-}
-interface StoredImages {
-  readonly image: StoredImage | null;
-  readonly prev: StoredPrev | null;
 }
 interface Cleanup extends Pick<Doubt, "newDirs" | "oldDirs"> {
   readonly stamp: Stamp;
 }
-const ACCEPTED = good({ accepted: true } as const);
 const NO_DIRECTORIES: readonly NewDirectory[] = [];
 
 export class KeyWrites extends KeyReads implements NearDrive {
@@ -138,7 +138,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
     if (typeof applied === "string" || this.full(key, change) !== null) return null;
     const stored = this.images.now(key, applied, state);
     if (stored === null) return null;
-    const record = commitRecord(key, change, { state, stamp: terms.stamp, stored, applied, newDirs: NO_DIRECTORIES });
+    const record = commitRecord(key, change, { state, terms, stored, applied, newDirs: NO_DIRECTORIES });
     return new QuickCommit(this.parts, { record, applied, wasAbsent: state.meta === null, arriving: null }, held);
   }
 
@@ -168,7 +168,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
     const applied = decideCommit(state, change, terms);
     if (applied === "damaged") return bad(this.damaged(key));
     if (typeof applied === "string") return await this.refuse(key, terms.stamp, state, applied);
-    return await this.accept(key, change, { state, stamp: terms.stamp, applied });
+    return await this.accept(key, change, { state, terms, applied });
   }
 
   private damaged(key: ObjectPath): DriveError {
@@ -304,7 +304,9 @@ export class KeyWrites extends KeyReads implements NearDrive {
       if (failed !== null) return bad(failed);
     }
     const current = await this.read(key);
-    return current.ok ? good({ promised, state: current.value }) : current;
+    if (!current.ok) return current;
+    assert(!promised || current.value.promised >= stamp, "a promise never decreases");
+    return good({ promised, state: current.value });
   }
 
   restore(key: ObjectPath, stamp: Stamp, expect: Stamp): Promise<DriveOutcome<boolean>> {
@@ -365,8 +367,18 @@ export class KeyWrites extends KeyReads implements NearDrive {
       const applied = decideHelp(state, this.parts.memory.of(name), { fence, stamp, change });
       if (applied === "damaged") return bad(this.damaged(key));
       if (typeof applied === "string") return good(applied === "there");
-      const answer = await this.accept(key, change, { state, stamp, applied });
+      const answer = await this.accept(key, change, { state, terms: { stamp }, applied });
       return answer.ok ? good(true) : answer;
+    });
+  }
+
+  precommit(key: ObjectPath, fence: Stamp, stamp: Stamp): Promise<DriveOutcome<boolean>> {
+    return this.alone(key, async (name) => {
+      const current = await this.read(key);
+      if (!current.ok) return current;
+      const decision = decidePrecommit(current.value, this.parts.memory.of(name), { fence, stamp });
+      const failed = decision === "mark" ? await this.recordAgain(name, PRECOMMITTED) : null;
+      return failed === null ? good(decision !== "refused") : bad(failed);
     });
   }
 
@@ -383,13 +395,17 @@ export class KeyWrites extends KeyReads implements NearDrive {
 
   /** Writes the record of an operation in doubt again, so that its old segment can be freed. */
   async relocate(name: string): Promise<DriveError | null> {
-    const { log, overlay, images } = this.parts;
     using lock = this.locks.take(name);
     // Whoever holds the key decides its doubt, or waits for the space that this would free.
-    if (lock === null) return null;
+    return lock === null ? null : await this.recordAgain(name);
+  }
+
+  /** Appends the record of the operation in doubt again, optionally with a new fast quorum. The key must be locked. */
+  private async recordAgain(name: string, fastQuorum?: number): Promise<DriveError | null> {
+    const { log, overlay, images } = this.parts;
     const entry = overlay.get(name);
     if (entry === undefined || entry.doubt === null) return null;
-    const { doubt } = entry;
+    const doubt = { ...entry.doubt, fastQuorum: fastQuorum ?? entry.doubt.fastQuorum };
     const image = await this.storedAgain(entry.image);
     const prev = await this.storedAgain(doubt.prev.image);
     if (!image.ok) return image.error;
@@ -402,6 +418,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
       prev: prev.value,
       prevStamp: doubt.prev.stamp,
       heals: false,
+      fastQuorum: doubt.fastQuorum,
       newDirs: doubt.newDirs,
       oldDirs: doubt.oldDirs,
     };
@@ -424,10 +441,10 @@ export class KeyWrites extends KeyReads implements NearDrive {
   private async accept(
     key: ObjectPath,
     change: Change,
-    at: { readonly state: KeyState; readonly stamp: Stamp; readonly applied: Applied },
+    at: Pick<Acceptance, "state" | "terms" | "applied">,
   ): Promise<DriveOutcome<CommitAnswer>> {
     const { files, gate, log, onCommit, reserve } = this.parts;
-    const { state, stamp, applied } = at;
+    const { state, terms, applied } = at;
     if (reserve?.needsAdmission === true && addsData(key, change)) await reserve.admit();
     const full = this.full(key, change);
     if (full !== null) return bad(full);
@@ -438,7 +455,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
     const found = now === null ? await this.images.store(key, change, applied, state) : good(now);
     if (!found.ok) return found;
     const stored = found.value;
-    const record = commitRecord(key, change, { state, stamp, stored, applied, newDirs });
+    const record = commitRecord(key, change, { state, terms, stored, applied, newDirs });
     const moved = newDirs.length > 0 ? Promise.withResolvers<DriveError | null>() : null;
     const facts = { record, applied, wasAbsent: state.meta === null, arriving: moved?.promise ?? null };
     const pending = new PendingCommit(this.parts, facts);
@@ -452,7 +469,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
     moved.resolve(failure);
     if (failure !== null) return bad(failure);
     const entry = this.parts.overlay.get(nameOf(key));
-    if (entry?.stamp === stamp) this.parts.overlay.set({ ...entry, arriving: null }, false);
+    if (entry?.stamp === terms.stamp) this.parts.overlay.set({ ...entry, arriving: null }, false);
     return good({ accepted: true });
   }
 
@@ -474,104 +491,6 @@ export class KeyWrites extends KeyReads implements NearDrive {
     const synced = await groupSync.sync();
     return synced === 0 ? null : files.error("sync", synced);
   }
-}
-
-interface CommitFacts {
-  readonly record: CommitRecord;
-  readonly applied: Applied;
-  /** The key had no xl.meta before. */
-  readonly wasAbsent: boolean;
-  /** Resolves when the data are in place; null = there is nothing to move. */
-  readonly arriving: Promise<DriveError | null> | null;
-}
-
-/**
- * A commit that the drive has accepted and that is on its way into the log. When its record is durable, it is entered
- * into the overlay and the key memory and told to the CommitSink, before anybody gets an answer.
- */
-class PendingCommit {
-  constructor(
-    protected readonly parts: KeyWritesParts,
-    private readonly facts: CommitFacts,
-  ) {}
-
-  get record(): CommitRecord {
-    return this.facts.record;
-  }
-
-  absorb(placed: Placed, offsets: ImageOffsets): void {
-    const { record, applied, wasAbsent, arriving } = this.facts;
-    const { overlay, memory, images, changes } = this.parts;
-    const name = nameOf(record.key);
-    const known = overlay.get(name);
-    const { image: prev, needed } = images.ofPrev(record, placed, offsets.prev, known);
-    const entry: Entry = {
-      name,
-      key: record.key,
-      stamp: record.stamp,
-      image: images.of(record.image, placed, offsets.image),
-      placed: needed ?? placed,
-      doubt: {
-        sequence: placed.sequence,
-        prev: { image: prev, stamp: record.prevStamp },
-        newDirs: record.newDirs,
-        oldDirs: record.oldDirs,
-        replaces: record.heals,
-      },
-      isNew: known?.isNew ?? wasAbsent,
-      arriving,
-    };
-    overlay.set(entry, needed === undefined);
-    memory.accept(name, record.stamp);
-    changes?.changed(placed.sequence, record.key, applied.parsed, record.stamp);
-  }
-}
-
-/**
- * A commit that waits only for its record. It holds the key's lock and the bucket's gate until the record is durable.
- */
-class QuickCommit extends PendingCommit implements Recorded {
-  constructor(
-    parts: KeyWritesParts,
-    facts: CommitFacts,
-    private readonly held: { readonly lock: Disposable; readonly waiter: CommitWaiter },
-  ) {
-    super(parts, facts);
-  }
-
-  over(failure: DriveError | null): void {
-    const { lock, waiter } = this.held;
-    lock[Symbol.dispose]();
-    this.parts.gate.leave(this.record.key.bucket);
-    if (failure === null) this.parts.onCommit();
-    waiter.answered(failure === null ? ACCEPTED : bad(failure));
-  }
-}
-
-function commitRecord(
-  key: ObjectPath,
-  change: Change,
-  at: {
-    readonly state: KeyState;
-    readonly stamp: Stamp;
-    readonly stored: StoredImages;
-    readonly applied: Applied;
-    readonly newDirs: readonly NewDirectory[];
-  },
-): CommitRecord {
-  return {
-    type: "commit",
-    key,
-    stamp: at.stamp,
-    image: at.stored.image,
-    prev: at.stored.prev,
-    prevStamp: at.state.stamp,
-    // A heal is valid without being settled. Otherwise a restart would take its record, which only this drive has, for
-    // a write that missed its quorum, and roll it back.
-    heals: change.kind === "replace",
-    newDirs: at.newDirs,
-    oldDirs: at.applied.freedDirs,
-  };
 }
 
 /** The data directories that a key refers to, also if an operation in doubt is taken back. */

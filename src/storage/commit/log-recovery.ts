@@ -100,6 +100,7 @@ export class LogRecovery {
       newDirs: record.newDirs,
       oldDirs: record.oldDirs,
       replaces: record.heals,
+      fastQuorum: record.fastQuorum,
     };
     const { sequence, segment, offset } = found;
     const entry: Entry = {

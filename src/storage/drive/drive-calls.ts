@@ -42,6 +42,7 @@ export const DRIVE_CALLS = {
   hold: "timed",
   release: "timed",
   help: "timed",
+  precommit: "timed",
   doubts: "timed",
 
   list: "timed",

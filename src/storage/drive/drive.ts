@@ -62,9 +62,14 @@ export interface KeyState {
   /** Set while the operation `stamp` is in doubt: the state that it replaced. */
   readonly prev: { readonly meta: Uint8Array | null; readonly stamp: Stamp } | null;
   readonly promised: Stamp;
+  /** Of the operation in doubt: the `fastQuorum` of its terms, or PRECOMMITTED. Absent: its writer named none. */
+  readonly fastQuorum?: number;
   /** True if a missing key or version proves nothing: the drive came empty and is not rebuilt, or its log has a gap. */
   readonly lacksKeys?: boolean;
 }
+
+/** In `KeyState.fastQuorum`: the drive has taken a `precommit` of the operation. */
+export const PRECOMMITTED = 255;
 
 /** Where the data directory of a new version comes from. */
 export type DataSource =
@@ -143,6 +148,11 @@ export interface CommitTerms {
    * True: a put may replace an xl.meta that cannot be decoded. Otherwise the answer is "Corrupt", and nothing changes.
    */
   readonly overDamage?: boolean;
+  /**
+   * How many drives must take the change to commit it in one round, if that is more than its write quorum; else 0. The
+   * drive keeps the number for those who judge the operation while it is in doubt (docs/protocol.md §3.1).
+   */
+  readonly fastQuorum?: number;
 }
 export type CommitAnswer =
   | { readonly accepted: true }
@@ -279,6 +289,11 @@ export interface KeyCalls {
   release(key: ObjectPath): Promise<DriveOutcome<void>>;
   /** Gives the drive the operation `stamp`, which may have been acknowledged, under the fence `fence`. */
   help(key: ObjectPath, fence: Stamp, stamp: Stamp, change: Change): Promise<DriveOutcome<boolean>>;
+  /**
+   * Records that the operation `stamp` may commit without its fast quorum. True: the drive has done so, or has settled
+   * the operation. False: it lacks the operation, or `fence` is not its newest fence.
+   */
+  precommit(key: ObjectPath, fence: Stamp, stamp: Stamp): Promise<DriveOutcome<boolean>>;
 }
 
 export interface ListCalls {

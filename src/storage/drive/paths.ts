@@ -93,3 +93,8 @@ export function decodeUploadId(uploadId: string): string | null {
   const uuid = UPLOAD_DIR.exec(name)?.[1];
   return uuid !== undefined && isUuidText(uuid) ? name : null;
 }
+
+/** The folder of the shard files that `op` has staged, in the form in which a drive is asked to read them. */
+export function stagedFolder(op: string, dataDir: string): { bucket: string; path: string; dataDir: string } {
+  return { bucket: SYSTEM_BUCKET, path: "tmp", dataDir: `${op}.${dataDir}` };
+}

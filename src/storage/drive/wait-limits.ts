@@ -21,13 +21,18 @@ export const WAIT_MS = {
   copy: 100,
   /** A read that other drives can answer. A disk under load may take this long, and a client hardly notices. */
   read: 200,
-  /** A commit. A drive hangs if it has answered none of its late commits for this long. */
+  /** A commit, fence or rollback. A drive hangs if it has answered none of its late commits for this long. */
   commit: 500,
   /**
-   * Storing data, parts and buckets. What a drive misses must be rebuilt, so the limit is longer than a sync on a busy
-   * disk.
+   * A commit that needs the drive for its spare shards, counted from the drive's last answer to any commit. Without the
+   * drive the object must be coded again.
    */
-  transfer: 5_000,
+  spare: 800,
+  /**
+   * Storing data, parts and buckets. What a drive misses must be rebuilt, so the limit is longer than a sync on a busy
+   * disk. It leaves time to code the object again before the request has taken three seconds.
+   */
+  transfer: 1_600,
   /** Any call (guarded-drive.ts). A drive that exceeds it is out of use until it answers again. */
   call: 30_000,
 } as const;

@@ -17,7 +17,7 @@ import {
 import { driveError } from "../drive/drive-errors.ts";
 import { errnoWords } from "../drive/errno-words.ts";
 import { ESCAPED, ESCAPED_FOLDER, escapedFolder, isEscaped, storedAs } from "../drive/key-path.ts";
-import { SYSTEM_BUCKET, SYSTEM_PATHS } from "../drive/paths.ts";
+import { SYSTEM_BUCKET, SYSTEM_PATHS, stagedFolder } from "../drive/paths.ts";
 
 const META_BUFFER_BYTES = 16 * 1024;
 const DIRECTORY_BUFFER_BYTES = 64 * 1024;
@@ -335,7 +335,8 @@ export class DriveFiles {
 
 /** The path of staged data, relative to the drive's root. */
 function stagePath(op: string, dataDir: string): string {
-  return `${SYSTEM_BUCKET}/tmp/${op}.${dataDir}`;
+  const folder = stagedFolder(op, dataDir);
+  return `${folder.bucket}/${folder.path}/${folder.dataDir}`;
 }
 
 function parseEntries(bytes: Uint8Array): DirectoryEntry[] {

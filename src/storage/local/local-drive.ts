@@ -478,6 +478,9 @@ export class LocalDrive implements Drive {
     const staged = op === null ? undefined : this.staged.get(op);
     return op === null || staged === undefined ? help() : this.commitStaged(op, staged, help);
   }
+  precommit(key: ObjectPath, fence: Stamp, stamp: Stamp): Promise<DriveOutcome<boolean>> {
+    return this.log.commits.precommit(key, fence, stamp);
+  }
   doubts(only: ObjectPath | null): Promise<DriveOutcome<readonly ObjectPath[]>> {
     return Promise.resolve(good(this.log.commits.doubts(only)));
   }

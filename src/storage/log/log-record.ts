@@ -21,6 +21,8 @@ const HAS_PREV = 4;
 const PREV_IN_FILE = 8;
 const HEALS = 16;
 const PREV_IN_LOG = 32;
+/** The second byte of the flags is the fast quorum. */
+const FAST_QUORUM_SHIFT = 8;
 /** The most bytes that an escaped key needs beside its bucket and path. */
 const ESCAPED_BYTES_MAX = 32;
 
@@ -46,6 +48,8 @@ export interface CommitRecord {
   readonly prevStamp: Stamp;
   /** The record comes from a heal. It is valid without being settled, and is never in doubt after a restart. */
   readonly heals: boolean;
+  /** As in KeyState; 0 = none. */
+  readonly fastQuorum: number;
   readonly newDirs: readonly NewDirectory[];
   /** Data directories that no version refers to after the change. */
   readonly oldDirs: readonly string[];
@@ -180,7 +184,8 @@ export class RecordWriter {
         (prev === null ? 0 : HAS_PREV) |
         (prev?.kind === "file" ? PREV_IN_FILE : 0) |
         (prev?.kind === "before" ? PREV_IN_LOG : 0) |
-        (record.heals ? HEALS : 0),
+        (record.heals ? HEALS : 0) |
+        (record.fastQuorum << FAST_QUORUM_SHIFT),
     );
     this.u16(record.newDirs.length);
     this.u16(record.oldDirs.length);
@@ -394,7 +399,11 @@ class RecordReader {
     const prev = known ?? this.image(prevLength, flags & HAS_PREV, flags & PREV_IN_FILE);
     if (this.isShort || this.at !== this.bytes.length) return null;
     const heals = (flags & HEALS) !== 0;
-    return { record: { type: "commit", key, stamp, prevStamp, image, prev, heals, newDirs, oldDirs }, images };
+    const fastQuorum = (flags >>> FAST_QUORUM_SHIFT) & 255;
+    return {
+      record: { type: "commit", key, stamp, prevStamp, image, prev, heals, fastQuorum, newDirs, oldDirs },
+      images,
+    };
   }
 
   private newDirectory(): NewDirectory {

@@ -33,6 +33,8 @@ export interface Doubt {
   readonly oldDirs: readonly string[];
   /** The new directories replace damaged ones. */
   readonly replaces: boolean;
+  /** As in KeyState; 0 = none. */
+  readonly fastQuorum: number;
 }
 export interface Entry {
   readonly name: string;

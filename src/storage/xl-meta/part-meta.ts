@@ -20,6 +20,8 @@ export interface PartRecord {
   readonly index: Uint8Array | null;
   /** Checksum algorithm -> checksum in base64. */
   readonly checksums: ReadonlyMap<string, string>;
+  /** The number of parity shards, if it is not that of the upload (ADR 0057). */
+  readonly parity?: number;
 }
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
@@ -42,8 +44,13 @@ export function decodePartMeta(bytes: Uint8Array): PartRecord {
 
 export function writePartRecord(writer: MsgpackWriter, part: PartRecord): void {
   const hasChecksums = part.checksums.size > 0;
-  writer.mapHeader(5 + (part.index === null ? 0 : 1) + (hasChecksums ? 1 : 0));
-  writer.str("e");
+  writer.mapHeader(5 + (part.index === null ? 0 : 1) + (hasChecksums ? 1 : 0) + (part.parity === undefined ? 0 : 1));
+  if (part.parity !== undefined) {
+    writer.str("sherd-parity");
+    writer.int(part.parity);
+  }
+  // MinIO would complete the upload with shards of the wrong size. Without its ETag it refuses the part.
+  writer.str(part.parity === undefined ? "e" : "sherd-etag");
   writer.str(part.etag);
   writer.str("n");
   writer.int(part.number);
@@ -87,7 +94,11 @@ function readField(reader: MsgpackReader, out: Mutable<PartRecord>, key: string)
   switch (key) {
     case "e":
     case "ETag":
+    case "sherd-etag":
       out.etag = reader.str();
+      return;
+    case "sherd-parity":
+      out.parity = reader.int();
       return;
     case "n":
     case "Number":

@@ -43,6 +43,7 @@ export const EVERY_CALL: Samples = {
   fence: { args: [KEY, STAMP], answer: { promised: true, state } },
   restore: { args: [KEY, STAMP, 5n], answer: true },
   help: { args: [KEY, STAMP, 7n, { kind: "replace", meta, op: "", dataDirs: [D1] }], answer: false },
+  precommit: { args: [KEY, STAMP, 7n], answer: true },
   doubts: { args: [null], answer: [KEY] },
   hold: { args: [KEY, D1], answer: true },
   release: { args: [KEY], answer: undefined },

@@ -129,7 +129,14 @@ describe("READ", () => {
     doubt:
       doubt === null
         ? null
-        : { sequence: 1, prev: { image: null, stamp: doubt }, newDirs: [], oldDirs: [], replaces: false },
+        : {
+            sequence: 1,
+            prev: { image: null, stamp: doubt },
+            newDirs: [],
+            oldDirs: [],
+            replaces: false,
+            fastQuorum: 0,
+          },
   });
   test("without a log entry, the newer of memory and file counts", () => {
     expect(stateShown(undefined, OLD, null, 0n, 5n)).toEqual({ meta: OLD, stamp: 10n, prev: null, promised: 5n });

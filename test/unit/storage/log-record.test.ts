@@ -30,6 +30,7 @@ const RECORDS: readonly LogRecord[] = [
     prev: { kind: "bytes", bytes: bytes(7) },
     prevStamp: 9n,
     heals: false,
+    fastQuorum: 0,
     newDirs: [
       { name: "d1", from: ".minio.sys/tmp/op.d1", keepParts: null },
       { name: "d2", from: ".minio.sys/multipart/x/d2", keepParts: [1, 2, 10_000] },
@@ -44,6 +45,7 @@ const RECORDS: readonly LogRecord[] = [
     prev: { kind: "file", name: "image-1" },
     prevStamp: 0n,
     heals: true,
+    fastQuorum: 13,
     newDirs: [],
     oldDirs: [],
   },
@@ -55,6 +57,7 @@ const RECORDS: readonly LogRecord[] = [
     prev: { kind: "before" },
     prevStamp: 1n,
     heals: false,
+    fastQuorum: 255,
     newDirs: [],
     oldDirs: ["old"],
   },
