@@ -53,7 +53,7 @@ export function doubtQuorum({ shape: { size }, plant }: Setting, doubt: State): 
   return Math.max(majority(size), ...brought(doubt).map((version) => quorumOf(version, size)));
 }
 export function doubtCopies({ shape: { size } }: Setting, doubt: State): number {
-  return Math.max(holdersMin(size), ...brought(doubt).map((version) => copiesOf(version, size)));
+  return Math.max(holdersMin(size), ...brought(doubt).map(({ k }) => k));
 }
 /** No operation is rolled forward from fewer drives, so that a writer can give up its write on one that hangs. */
 export function holdersMin(size: number): number {

@@ -3,18 +3,7 @@
  * and src/erasure/write/fate.ts.
  */
 import type { Change, CommitAnswer, Fenced, Stamp, State, Terms, Version } from "./drive.ts";
-import {
-  allOf,
-  copiesOf,
-  count,
-  fastRule,
-  half,
-  hasCopy,
-  highestOf,
-  holdersMin,
-  isLevel,
-  type Reading,
-} from "./judge.ts";
+import { allOf, count, fastRule, half, hasCopy, highestOf, holdersMin, isLevel, type Reading } from "./judge.ts";
 import { look } from "./read.ts";
 import { fenceAll, mayBeHelped, precommit, resolve, settleAll } from "./resolve.ts";
 import type { Answers, Coordinator, Steps } from "./world.ts";
@@ -257,7 +246,7 @@ function* isGone(
     (has === false || back[position] === true) &&
     (plan.removes === null || plan.removes.every((id) => fenced && allOf(fenced.state).some((held) => held.id === id)));
   const change = plan.changeAt(stamp, 0);
-  const copies = change.kind === "put" ? copiesOf(change.version, witnesses.length) : holdersMin(witnesses.length);
+  const copies = Math.max(holdersMin(witnesses.length), change.kind === "put" ? change.version.k : 0);
   const areFew = witnesses.length - count(witnesses, isClean) < copies || by.world.plant === "writer-abandons-holders";
   if (areFew && keepers.every(({ fenced }) => fenced === undefined)) return true;
   if (keepers.some(({ fenced, isInDoubt }) => fenced === undefined || isInDoubt)) return false;
