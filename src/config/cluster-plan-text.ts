@@ -1,7 +1,7 @@
 /** Prints what `sherd plan` shows of drives that several nodes have: sets, parity, and how many nodes may be away. */
 import type { PoolLayout } from "./endpoints.ts";
 import type { NodeEndpoints } from "./node-endpoints.ts";
-import { type PlanClasses, protectionLines } from "./plan-text.ts";
+import { type PlanClasses, protectionLines, spareForWrites } from "./plan-text.ts";
 
 /** `stateOf`: what was found at a drive of this node; null = the drive is not known to be one. */
 export function clusterPlanText(
@@ -25,7 +25,7 @@ function poolLines(
   const sets = Array.from({ length: setCount }, (_, s) => endpoints.slice(s * setSize, (s + 1) * setSize));
   const nodes = new Set(endpoints.map((endpoint) => hostOf(endpoint).name)).size;
   const parity = classes.standardParity;
-  const spare = 2 * parity === setSize ? parity - 1 : parity;
+  const spare = spareForWrites(setSize, parity);
   /** How many nodes may be away, whichever they are, so that no set lacks more drives than that. */
   const awayMax = (drives: number): number => Math.min(...sets.map((set) => nodesWithin(drives, set, hostOf)));
   const named = (endpoint: string): string => {

@@ -82,12 +82,11 @@ function poolLines(
 export function protectionLines({ setSize }: Pick<PoolLayout, "setSize">, classes: PlanClasses): readonly string[] {
   const parity = classes.standardParity;
   const data = setSize - parity;
-  const write = data === parity ? data + 1 : data;
   const percent = ((100 * data) / setSize).toFixed(0);
   return [
     `  EC:${parity}: ${data} data + ${parity} parity shards, ${percent} % of the bytes usable` +
       ` (REDUCED_REDUNDANCY EC:${classes.reducedParity})`,
-    `  of each set ${parity} drive${parity === 1 ? "" : "s"} may fail for reads, ${setSize - write} for writes`,
+    `  of each set ${parity} drive${parity === 1 ? "" : "s"} may fail for reads, ${spareForWrites(setSize, parity)} for writes`,
   ];
 }
 
@@ -104,4 +103,10 @@ export function bytesText(bytes: number): string {
   let unit = 0;
   for (; value >= 1024 && unit < UNITS.length - 1; unit++) value /= 1024;
   return `${value.toFixed(unit === 0 || value >= 100 ? 0 : 1)} ${UNITS[unit]}`;
+}
+
+/** How many drives of a set may be offline while it takes writes. A write needs a majority, and a shard to spare. */
+export function spareForWrites(setSize: number, parity: number): number {
+  const fewest = setSize >= 4 ? Math.ceil(setSize / 2) + 1 : Math.floor(setSize / 2) + 1;
+  return Math.min(parity, setSize - fewest);
 }

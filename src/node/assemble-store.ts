@@ -220,6 +220,7 @@ function resourcesOf(
     clock,
     rng,
     time: ground.time,
+    log,
     stamps: new Stamps(stampClock(ground), rng, ground.node),
     ...by,
     inlineBytesMax: settings.inlineBytesMax,

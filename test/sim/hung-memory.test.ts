@@ -58,11 +58,11 @@ test("reads go on if the drive that stands in for a hanging one is slow for a mo
   await expectAllBack(store, [lift]);
 });
 
-test("writes go on while as many drives as there is parity begin to hang, one after the other", async () => {
+test("writes go on while drives begin to hang one after the other, as long as a shard is spare", async () => {
   const store = await scene();
   const { pools, clock, disk } = store;
   const lifts: (() => void)[] = [];
-  for (const prefix of DRIVES.slice(0, 4)) {
+  for (const prefix of DRIVES.slice(0, 3)) {
     lifts.push(disk.fail({ prefix, effect: "hang" }));
     const puts = Array.from({ length: MANY / 2 }, (_, i) => putBytes(pools, `key-${i}`, BODY));
     const { ms } = await timed(clock, Promise.all(puts), 50);

@@ -67,7 +67,7 @@ describe("1: an overwrite that drives refuse at the commit leaves the old object
     ["of data files", Buffer.alloc(1_500_000, "OLD!"), Buffer.alloc(1_300_000, "NEW!")],
   ] as const;
   const LAYOUTS = [
-    { drives: 16, parity: 4, quorum: 12 },
+    { drives: 16, parity: 4, quorum: 9 }, // below 13 drives the object is coded again with more parity
     { drives: 8, parity: 4, quorum: 5 },
   ] as const;
   test.each(LAYOUTS.flatMap((layout) => SIZES.map(([what, old, next]) => ({ ...layout, what, old, next }))))(

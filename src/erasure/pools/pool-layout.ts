@@ -2,6 +2,7 @@
 import type { Locks } from "../../core/locks.ts";
 import type { ObjectPath } from "../../storage/drive/drive.ts";
 import type { LocatedKey } from "../read/locate.ts";
+import type { CommitRequest, Committed } from "../read/store.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { PlacementAlgorithm } from "../set/placement.ts";
@@ -25,13 +26,7 @@ export interface UploadHost {
   setsOf(key: ObjectPath): readonly ErasureSet[];
   /** Chooses the set for a new key. */
   placeNew(path: ObjectPath): Promise<ErasureSet>;
-  readonly hasSeveralPools: boolean;
   /** Reads the key for a reader. */
   locate(path: ObjectPath): Promise<LocatedKey>;
-  /** See Pools.decideOn. Called under the key's lock. */
-  decideOn<T>(path: ObjectPath, located: LocatedKey | null, decide: () => T | null): Promise<T | null>;
-  /** Drops, in the background, the copies that a version has shadowed by its commit in `set`. */
-  dropLater(path: ObjectPath, before: LocatedKey | null, set: ErasureSet, versionId: string): void;
-  /** Reads the key from every drive. Called under the key's lock. */
-  locateLocked(path: ObjectPath): Promise<LocatedKey>;
+  commit(request: CommitRequest): Promise<Committed | null>;
 }

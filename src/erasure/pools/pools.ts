@@ -55,22 +55,26 @@ import type {
   VersionReader,
 } from "../read/store.ts";
 import { clearDamage } from "../repair/clear-damage.ts";
+import { partParityFor, type UploadPlace } from "../repair/upload-parts.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { SetChooser } from "../set/placement.ts";
 import { deleteQuorum } from "../set/quorum.ts";
 import { ReadPin } from "../set/read-pin.ts";
+import { parityFor } from "../set/redundancy.ts";
 import { hasTaken, tellDrives, tellEnough } from "../set/tell-drives.ts";
-import { changeOld, putDeleteMarker, putVersion, removeVersions } from "../write/change-version.ts";
+import { changeOld, putDeleteMarker, putVersion, removeVersions, Underreplicated } from "../write/change-version.ts";
 import { Overtaken, writeOnRead } from "../write/commit-version.ts";
+import { madeRedundant, StagedShards } from "../write/staged-shards.ts";
 import { readLocked, whenDecided } from "../write/when-decided.ts";
-import { BLOCK_BYTES, type StagedShards, stageShards } from "../write/write-shards.ts";
+import { BLOCK_BYTES, stageShards } from "../write/write-shards.ts";
 import { bucketDirectoryTime, listBucketDirectories } from "./bucket-directories.ts";
 import { Documents } from "./documents.ts";
 import { removePlainly } from "./plain-removal.ts";
 import { PoolChooser } from "./pool-choice.ts";
 import type { PoolsOptions } from "./pool-layout.ts";
+import { recommit } from "./recommit.ts";
 import { dropShadowed, mayHold } from "./shadowed-copies.ts";
 import { Uploads } from "./uploads.ts";
 
@@ -277,19 +281,20 @@ export class Pools implements Store {
   async stage(request: StageRequest): Promise<Staged> {
     const place = placeOf(this, request.bucket, request.key);
     const path = place instanceof Promise ? await place : place;
-    const pinned = request.upload === undefined ? null : this.uploads.placeOf(request.upload);
+    const pinned = request.upload === undefined ? null : (request.upload.handle as UploadPlace);
     const clientBytes = request.clientBytes?.() ?? request.sizeBytes ?? 0;
     const set = pinned?.set ?? (await this.setForWrite(path, clientBytes));
-    const parity = pinned?.parity ?? set.parityFor(request.bucket, request.storageClass);
+    const classParity = pinned?.parity ?? set.classParity(request.bucket, request.storageClass);
+    const parity = pinned === null ? parityFor(set, classParity) : partParityFor(pinned);
+    const dist = pinned?.dist ?? set.distribution(path);
     const staging = stageShards(set, {
       body: request.body,
       sizeBytes: request.sizeBytes,
       sizeIsMax: request.sizeIsMax === true,
-      clientBytes: request.clientBytes ?? null,
       digests: request.digests,
       parity,
-      dist: pinned?.dist ?? set.distribution(path),
-      part: pinned === null ? 1 : pinned.nextPart,
+      classParity,
+      dist,
       dataDir: pinned?.dataDir ?? dataDirectoryName(set.resources.rng.uuid()),
       inlineAllowed:
         request.inline !== "never" &&
@@ -299,7 +304,11 @@ export class Pools implements Store {
       isPart: pinned !== null,
       signal: request.signal,
     });
-    return await (this.hasSeveralPools ? this.chooser.watch(set, staging) : staging);
+    const body = await (this.hasSeveralPools ? this.chooser.watch(set, staging) : staging);
+    const parts = [{ number: 1, sizeBytes: body.sizeBytes, actualBytes: request.clientBytes?.() ?? body.sizeBytes }];
+    const content = { classParity, dist, parts, digests: body.digest.final(), keepsDataDir: pinned !== null };
+    const staged = new StagedShards(set, content, body);
+    return body.inline === null ? await madeRedundant(staged) : staged;
   }
 
   async clearAbsent(bucket: string, key: string): Promise<void> {
@@ -327,11 +336,17 @@ export class Pools implements Store {
     const sets = this.isShared ? this.setsOf(path) : NO_SETS;
     const onReading = (asked: CommitRequest): Promise<Committed | null> =>
       writeOnRead(sets, name, () => this.commitLocked(asked, path, null));
-    if (request.isPlainRemoval !== true || sets.length !== 1) return await onReading(request);
-    return await removePlainly(sets[0] as ErasureSet, path, request, {
-      onReading,
-      onGuess: (asked, guess) => this.commitLocked(asked, path, combine(sets, [guess])),
-    });
+    if (request.isPlainRemoval === true && sets.length === 1)
+      return await removePlainly(sets[0] as ErasureSet, path, request, {
+        onReading,
+        onGuess: (asked, guess) => this.commitLocked(asked, path, combine(sets, [guess])),
+      });
+    try {
+      return await onReading(request);
+    } catch (error) {
+      if (!(error instanceof Underreplicated)) throw error;
+      return await recommit(request, error, onReading);
+    }
   }
 
   /** `guess`: stands for a reading of the key; null = the key is read if the request needs that. */
@@ -376,7 +391,7 @@ export class Pools implements Store {
    * Returns what `decide` makes of a writer's reading. A request that ends without a change (null, or an error) sends
    * no fence that would confirm the reading, so it reads the pools again. Throws Overtaken if they differ then.
    */
-  async decideOn<T>(path: ObjectPath, located: LocatedKey | null, decide: () => T | null): Promise<T | null> {
+  private async decideOn<T>(path: ObjectPath, located: LocatedKey | null, decide: () => T | null): Promise<T | null> {
     const confirm = async (): Promise<void> => {
       if (located === null || !this.hasSeveralPools) return;
       if (!isSameReading(located, await this.locateLocked(path))) throw changed(path);
@@ -393,7 +408,7 @@ export class Pools implements Store {
   }
 
   /** Drops the copies in other pools that a version has shadowed by its commit in `set`. The client does not wait. */
-  dropLater(path: ObjectPath, before: LocatedKey | null, set: ErasureSet, versionId: string): void {
+  private dropLater(path: ObjectPath, before: LocatedKey | null, set: ErasureSet, versionId: string): void {
     if (before?.pools.some((pool) => pool.set !== set && mayHold(pool, versionId)) !== true) return;
     const name = nameOf(path);
     const step = async (): Promise<void> => {
@@ -463,7 +478,7 @@ export class Pools implements Store {
   placeNew(path: ObjectPath): Promise<ErasureSet> {
     return this.setForWrite(path, 0);
   }
-  locateLocked(path: ObjectPath): Promise<LocatedKey> {
+  private locateLocked(path: ObjectPath): Promise<LocatedKey> {
     const sets = this.setsOf(path);
     return this.isShared || this.hasSeveralPools
       ? whenDecided(this, nameOf(path), () => readPools(sets, path, true))

@@ -25,22 +25,22 @@ import {
 import { encodePartMeta } from "../../storage/xl-meta/part-meta.ts";
 import { INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { decodeVersion, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import { findVersion, highestOf, locateKey, placeOf, storedVersion, versionIn } from "../read/locate.ts";
+import { findVersion, locateKey, placeOf, storedVersion } from "../read/locate.ts";
 import type { Committed, Staged, Store, StoredVersion, UploadPart, UploadRef, UploadState } from "../read/store.ts";
 import { UPLOAD_ENDED } from "../repair/heal-upload.ts";
-import { agreedParts, type Told, type UploadPlace } from "../repair/upload-parts.ts";
+import { agreedParts, layoutOf, type Told, type UploadPlace, verifyUnchanged } from "../repair/upload-parts.ts";
 import { hearDrives } from "../set/ask-drives.ts";
 import { namesInTime } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum, writeQuorum } from "../set/quorum.ts";
+import { parityFor } from "../set/redundancy.ts";
 import { tellEnough } from "../set/tell-drives.ts";
-import { putChanges } from "../write/change-version.ts";
-import { commitChange, writeOnRead } from "../write/commit-version.ts";
+import { putChanges, quorumsWithoutShards } from "../write/change-version.ts";
+import { commitChange } from "../write/commit-version.ts";
 import { Contest } from "../write/contest.ts";
-import { otherPools } from "../write/other-pools.ts";
-import type { StagedShards } from "../write/write-shards.ts";
+import { isCodingOf, type StagedShards } from "../write/staged-shards.ts";
 import type { PoolsOptions, UploadHost } from "./pool-layout.ts";
-import { type WholeHolders, wholeHolders } from "./upload-holders.ts";
+import { stageUpload } from "./stage-upload.ts";
 
 const BUCKET_KEY = "x-minio-internal-sherd-upload-bucket";
 const KEY_KEY = "x-minio-internal-sherd-upload-key";
@@ -65,11 +65,6 @@ interface Folder extends Named {
   readonly parent: string;
 }
 
-export interface StagePlace extends UploadPlace {
-  /** The part number of the staged file, always 1. `putPart` gives the part its real number. */
-  readonly nextPart: number;
-}
-
 export class Uploads {
   /** Paths of uploads that ended lately. A drive that is slow or away may still show them. */
   private readonly ended = new Set<string>();
@@ -84,10 +79,6 @@ export class Uploads {
     private readonly options: PoolsOptions,
   ) {}
 
-  placeOf(ref: UploadRef): StagePlace {
-    return { ...(ref.handle as UploadPlace), nextPart: 1 };
-  }
-
   async create(request: Parameters<Store["createUpload"]>[0]): Promise<UploadState> {
     const object = await placeOf(this.pools, request.bucket, request.key);
     const set = await this.pools.placeNew(object);
@@ -95,7 +86,7 @@ export class Uploads {
     const initiatedNs = stamps.above(0n);
     const uuid = rng.uuid();
     const uploadDir = uploadDirName(uuid, initiatedNs);
-    const m = set.parityFor(request.bucket, request.storageClass);
+    const m = parityFor(set, set.classParity(request.bucket, request.storageClass));
     const place: UploadPlace = {
       set,
       path: uploadPath(request.bucket, request.key, uploadDir),
@@ -126,7 +117,7 @@ export class Uploads {
       set,
       {
         key: systemKey(place.path),
-        quorum: writeQuorum(place.k, m),
+        ...quorumsWithoutShards(set, writeQuorum(place.k, m)),
         removes: false,
         wantsAll: true,
         changesAt,
@@ -166,7 +157,7 @@ export class Uploads {
     const { versions } = await this.pools.locate(object);
     for (const [i, { reading, merged }] of versions.entries()) {
       const version = storedVersion(reading, merged, { isLatest: i === 0, versionCount: versions.length });
-      if (version.dataDir === dataDir) return version;
+      if (isCodingOf(version.dataDir, dataDir)) return version;
     }
     return null;
   }
@@ -314,26 +305,22 @@ export class Uploads {
   async putPart(ref: UploadRef, staged: Staged, part: Omit<UploadPart, "modTimeNs">): Promise<UploadPart> {
     const place = ref.handle as UploadPlace;
     const shards = staged as StagedShards;
-    const record: UploadPart = { ...part, modTimeNs: place.set.resources.stamps.above(0n) };
-    const meta = encodePartMeta({
-      etag: part.etag,
-      number: part.number,
-      sizeBytes: part.sizeBytes,
-      actualBytes: part.actualBytes,
-      modTime: record.modTimeNs,
-      index: null,
-      checksums: part.checksums,
-    });
     using _ = await this.pools.locks.acquire(`${SYSTEM_BUCKET}/${place.path}`);
     this.demandOpen(place);
-    const holders = await tellEnough(place.set, `part ${part.number}`, {
-      positions: [...shards.holders],
-      needed: writeQuorum(place.k, place.parity),
-      tell: (drive) =>
-        drive.putPart({ op: shards.op, uploadPath: place.path, dataDir: place.dataDir, part: part.number, meta }),
-    });
-    noteMissed(place, holders, []);
-    return record;
+    for (;;) {
+      const wanted = await shards.makeRedundant();
+      const { record, holders } = await sendPart(place, shards, part, wanted);
+      noteMissed(place, holders, []);
+      if (holders.length >= wanted) return record;
+      // Drives dropped out after the part was staged. It is sent again with more parity, if that gains a spare shard.
+      shards.exclude([...place.set.positions].filter((position) => !holders.includes(position)));
+      const left = shards.drivesWanted();
+      if (left !== null && holders.length >= left) return record;
+      if (left !== null)
+        throw new QuorumError("WriteQuorum", `part ${part.number}: ${holders.length} of ${left} needed drives`);
+      const verify = (): Promise<void> => verifyUnchanged(place, [record], () => holders);
+      shards.movedTo({ layoutOf: () => layoutOf(place, record, holders), verify });
+    }
   }
 
   /**
@@ -357,17 +344,17 @@ export class Uploads {
     ref: UploadRef,
     only?: PartNumbers,
   ): Promise<{ readonly parts: readonly UploadPart[]; readonly isPlain: boolean }> {
-    const { set, path, dataDir, k, parity } = ref.handle as UploadPlace;
+    const place = ref.handle as UploadPlace;
+    const { set, path, dataDir } = place;
     const told: Told[] = [];
     const take = (_: number, outcome: DriveOutcome<Told>): void => {
       if (outcome.ok) told.push(outcome.value);
     };
     const slow = await hearDrives(set, (drive) => drive.readParts(path, dataDir, only), take);
-    const need = { read: k, write: writeQuorum(k, parity) };
-    let parts = agreedParts(set, need, told);
+    let parts = agreedParts(place, told);
     if (parts === null) {
       for (const { position, answer } of slow) take(position, await answer);
-      parts = agreedParts(set, need, told);
+      parts = agreedParts(place, told);
     }
     if (parts === null)
       throw new QuorumError("ReadQuorum", `too few drives answer for the parts of ${ref.bucket}/${ref.key}`);
@@ -403,66 +390,21 @@ export class Uploads {
     this.ended.add(path);
   }
 
-  /** Called under the upload's lock. */
+  /** A Complete is a put whose data are an upload. Called under the upload's lock. */
   private async commitParts(request: Parameters<Store["completeUpload"]>[0], place: UploadPlace): Promise<Committed> {
-    const object = await placeOf(this.pools, request.ref.bucket, request.ref.key);
-    const sizeBytes = request.parts.reduce((sum, p) => sum + p.sizeBytes, 0);
-    const quorum = writeQuorum(place.k, place.parity);
-    const holders = sizeBytes === 0 ? null : await wholeHolders(place, request.parts, quorum);
-    const name = `${object.bucket}/${object.path}`;
-    using _ = await this.pools.locks.acquire(name, request.signal);
-    return await writeOnRead(this.pools.setsOf(object), name, () => this.commitAs(object, request, place, holders));
-  }
-
-  private async commitAs(
-    object: ObjectPath,
-    request: Parameters<Store["completeUpload"]>[0],
-    place: UploadPlace,
-    holders: WholeHolders | null,
-  ): Promise<Committed> {
-    const located = request.readsLatest || this.pools.hasSeveralPools ? await this.pools.locateLocked(object) : null;
-    const seen = request.readsLatest ? located : null;
-    await this.pools.decideOn(object, located, () => {
-      request.check(versionIn(seen, undefined), (versionId) => versionIn(seen, versionId));
-      return true;
-    });
-    const reading = located?.pools.find((p) => p.set === place.set)?.reading ?? null;
-    const version = {
-      versionId: request.versionId,
-      dataDir: place.dataDir,
-      k: place.k,
-      m: place.parity,
-      dist: place.dist,
-      sizeBytes: request.parts.reduce((sum, p) => sum + p.sizeBytes, 0),
-      parts: request.parts,
-      metaUsr: request.metaUsr,
-      metaSys: request.metaSys,
-    };
-    const keepParts = request.parts.map((p) => p.number);
-    // Another node may send a part until the drive takes the upload.
-    const isNamed = holders?.hasSeveral === true || place.set.isShared;
-    const sendings = isNamed ? { sendings: request.parts.map((p) => p.modTimeNs) } : {};
-    const changesAt = putChanges(version, (position) => {
-      if (holders === null) return { kind: "inline", bytes: new Uint8Array(0) };
-      return holders.positions.has(position) ? { kind: "upload", path: place.path, keepParts, ...sendings } : null;
-    });
-    const above = located === null ? 0n : highestOf(located);
-    const stamp = await commitChange(
-      place.set,
-      {
-        key: object,
-        quorum: writeQuorum(place.k, place.parity),
-        removes: false,
-        wantsAll: true,
-        changesAt,
-        reading,
-        above,
-        elsewhere: otherPools(located, place.set),
+    const { ref, versionId, metaUsr, metaSys, signal } = request;
+    await using staged = await stageUpload(place, request.parts);
+    const committed = await this.pools.commit({
+      bucket: ref.bucket,
+      key: ref.key,
+      reads: request.readsLatest ? "latest" : "none",
+      signal,
+      decide(current, versionOf) {
+        request.check(current, versionOf);
+        return { kind: "put", versionId, staged, metaUsr, metaSys };
       },
-      this.pools.background,
-    );
-    this.pools.dropLater(object, located, place.set, request.versionId);
-    return { versionId: request.versionId, modTimeNs: stamp };
+    });
+    return present(committed, "the version of a Complete");
   }
 
   async abort(ref: UploadRef): Promise<void> {
@@ -481,6 +423,28 @@ export class Uploads {
     });
     noteMissed(place, done, [UPLOAD_ENDED]);
   }
+}
+
+/**
+ * Moves a staged part into its upload. `holders`: the drives that took it. Throws QuorumError below the write quorum.
+ */
+async function sendPart(
+  { set, path, dataDir, parity }: UploadPlace,
+  { shards, k }: StagedShards,
+  part: Omit<UploadPart, "modTimeNs">,
+  wanted: number,
+): Promise<{ readonly record: UploadPart; readonly holders: readonly number[] }> {
+  const modTime = set.resources.stamps.above(0n);
+  const coding = shards.parity === parity ? {} : { parity: shards.parity };
+  const { etag, number, sizeBytes, actualBytes, checksums } = part;
+  const meta = encodePartMeta({ etag, number, sizeBytes, actualBytes, modTime, index: null, checksums, ...coding });
+  const holders = await tellEnough(set, `part ${number}`, {
+    positions: [...shards.holders],
+    needed: writeQuorum(k, shards.parity),
+    wanted,
+    tell: (drive) => drive.putPart({ op: shards.op, uploadPath: path, dataDir, part: number, meta }),
+  });
+  return { record: { ...part, modTimeNs: modTime, ...coding }, holders };
 }
 
 /** The time when an upload began, in ns since 1970; null = the id is not valid. */

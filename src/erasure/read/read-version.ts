@@ -10,9 +10,10 @@ import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { PendingAnswer } from "../set/patience.ts";
 import { deleteQuorum, readQuorum, writeQuorum } from "../set/quorum.ts";
-import { agreeing, judgeKey, type KeyReading, Restless } from "./judge-key.ts";
+import { agreeing, InDoubt, judgeKey, type KeyReading, Restless } from "./judge-key.ts";
 
 const LOOKS_MAX = 16;
+const POLL_MS = 5;
 const NOBODY: ReadonlySet<number> = new Set();
 
 /** How a drive is asked for its state of a key: by `read`, or by a call that tells more about the key besides. */
@@ -115,38 +116,45 @@ async function verdict(set: ErasureSet, asked: Asked): Promise<KeyReading> {
   const { key, states, how, slow, needed } = asked;
   if (slow.length > 0) {
     const answered = states.filter((state) => state !== undefined).length;
-    const early = answered < needed ? null : without(set, asked);
+    const early = answered < needed ? null : await withoutSlow(set, asked);
     if (early !== null) return early;
-    const isSilence = answered >= needed && slow.every(({ position }) => set.drives[position]?.isSilent === true);
-    const still = isSilence ? await standingStill(set, asked) : null;
-    if (still !== null) return still;
     await answersOf(set, slow, states);
   }
   return await settled(set, judge(set, key, states), how);
 }
 
-/** The verdict without the slow drives. Null if there is none, or if a slow drive could change it. */
-function without(set: ErasureSet, { key, states }: Asked): KeyReading | null {
-  try {
-    const reading = judge(set, key, states);
-    return reading.merged.undecided.length === 0 && !mayBeMoving(set, reading) ? reading : null;
-  } catch (error) {
-    if (error instanceof QuorumError) return null;
-    throw error;
+/**
+ * The verdict without the slow drives. While the key is changing, the others are read again. Null: only a slow drive
+ * can tell. Among several nodes it throws InDoubt for a write that stays in doubt, because a resolver needs no slow
+ * drive to decide it.
+ */
+async function withoutSlow(set: ErasureSet, { key, states: first, how }: Asked): Promise<KeyReading | null> {
+  const heard = [...first.keys()].filter((position) => first[position] !== undefined);
+  let [before, states]: [readonly (KeyState | undefined)[] | null, (KeyState | undefined)[]] = [null, first];
+  for (let look = 0; look <= LOOKS_MAX; look++) {
+    const found = tryToJudge(set, key, states);
+    const isStill = before?.every((state, i) => isUnchanged(state, states[i])) === true;
+    if (found instanceof InDoubt && set.isShared && heard.length >= deleteQuorum(set.size)) throw found;
+    if (found instanceof QuorumError) {
+      if (!(found instanceof InDoubt) || set.isShared) return null;
+      await set.clock.sleep(look * POLL_MS); // the write of this node is about to end
+    } else if (found.merged.undecided.length === 0 && (isStill || !mayBeMoving(set, found))) return found;
+    else if (isStill) return null;
+    [before, states] = [states, silence(set)];
+    await ask(set, key, heard, { into: states, how });
   }
+  return null;
 }
 
-/** The verdict without silent nodes, if the other drives show the same at a second look and can tell. Else null. */
-async function standingStill(set: ErasureSet, { key, states, how }: Asked): Promise<KeyReading | null> {
-  const again = silence(set);
-  const heard = [...states.keys()].filter((position) => states[position] !== undefined);
-  await ask(set, key, heard, { into: again, how });
-  if (heard.some((position) => !isUnchanged(again[position], states[position]))) return null;
+function tryToJudge(
+  set: ErasureSet,
+  key: ObjectPath,
+  states: readonly (KeyState | undefined)[],
+): KeyReading | QuorumError {
   try {
-    const second = judge(set, key, again);
-    return second.merged.undecided.length > 0 ? null : second;
+    return judge(set, key, states);
   } catch (error) {
-    if (error instanceof QuorumError) return null;
+    if (error instanceof QuorumError) return error;
     throw error;
   }
 }
@@ -202,8 +210,13 @@ async function lookAgain(set: ErasureSet, first: KeyReading, how: Ask, by: typeo
   let before = first;
   for (let look = 1; look <= LOOKS_MAX; look++) {
     const states = silence(set);
-    await answersOf(set, await ask(set, before.key, [...states.keys()], { into: states, how }), states);
-    const now = by(set, before.key, states);
+    const { key } = before;
+    const slow = await ask(set, key, [...states.keys()], { into: states, how });
+    const early =
+      slow.length > 0 && by === judge ? await withoutSlow(set, { key, states, how, slow, needed: 0 }) : null;
+    if (early !== null) return early;
+    await answersOf(set, slow, states);
+    const now = by(set, key, states);
     const isSame = states.every((state, i) => isUnchanged(state, before.states[i]));
     if (isSame || !mayBeMoving(set, now)) return now;
     before = now;

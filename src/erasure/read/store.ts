@@ -223,6 +223,8 @@ export interface UploadPart {
   readonly modTimeNs: bigint;
   /** Checksum algorithm -> checksum in base64. */
   readonly checksums: ReadonlyMap<string, string>;
+  /** The number of parity shards, if drives were unavailable and it is not that of the upload. */
+  readonly parity?: number | undefined;
 }
 
 /**

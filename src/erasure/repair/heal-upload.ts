@@ -10,7 +10,6 @@ import type { KeyReading } from "../read/judge-key.ts";
 import { readKeyUnreported } from "../read/read-version.ts";
 import type { HealOutcome } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { writeQuorum } from "../set/quorum.ts";
 import { agreedParts, heldOf, restorePart, type UploadPlace } from "./upload-parts.ts";
 
 /** Stands in a hint for the removed version: the drive missed the end of the upload. */
@@ -58,10 +57,10 @@ function placeIn(set: ErasureSet, { key, merged, metas }: KeyReading): UploadPla
 
 /** Adds to `meta`, the outcome for the upload's xl.meta. */
 async function healParts(place: UploadPlace, meta: HealOutcome): Promise<HealOutcome> {
-  const { set, path, dataDir, k, parity } = place;
+  const { set, path, dataDir } = place;
   const read = await set.each((drive) => drive.readParts(path, dataDir));
   const answers = read.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
-  const parts = agreedParts(set, { read: k, write: writeQuorum(k, parity) }, answers);
+  const parts = agreedParts(place, answers);
   if (parts === null) throw new QuorumError("ReadQuorum", `too few drives answer for the parts of ${path}`);
   const wanted = new Map(parts.map((part) => [part.number, part]));
   const held = read.map((outcome) => heldOf(outcome, wanted));

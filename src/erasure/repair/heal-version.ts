@@ -5,7 +5,7 @@
  */
 import { framedFileBytes, HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
 import { present } from "../../core/assert.ts";
-import type { Locks } from "../../core/locks.ts";
+import type { Lease, Locks } from "../../core/locks.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import {
   type Drive,
@@ -17,6 +17,7 @@ import {
 } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { isUploadKey } from "../../storage/drive/paths.ts";
+import { WAIT_MS } from "../../storage/drive/wait-limits.ts";
 import { hasLocalData } from "../../storage/xl-meta/version-state.ts";
 import { isReadable, XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { decodeVersion, encodeVersion, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
@@ -26,6 +27,7 @@ import { readKeyUnreported } from "../read/read-version.ts";
 import type { HealOutcome, LostVersion } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { type MergedVersion, versionName } from "../set/quorum.ts";
+import { callDrives } from "../set/tell-drives.ts";
 import { rebuildFiles, rebuildInline, withoutShards } from "../write/rebuild-shards.ts";
 import { isInDoubt, resolveDoubt } from "../write/resolve-doubt.ts";
 import { goneVersions } from "./gone-versions.ts";
@@ -284,11 +286,11 @@ async function healDrives(heal: Heal, targets: readonly Target[]): Promise<void>
     for (const { meta, gone } of stagings) for (const id of gone) meta.removeVersion(id);
     const gaining = stagings.filter((staging) => canGain(heal, staging));
     if (gaining.length === 0) return;
-    using lease = await heal.locks.acquire(nameOf(key));
+    using lease = briefly(set, await heal.locks.acquire(nameOf(key)));
     const states = await unchanged(set, reading, gaining);
     for (const [i, staging] of gaining.entries()) {
       const now = states?.[i];
-      if (now === undefined || lease.lost.aborted) {
+      if (now === undefined || lease.isOver) {
         set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" }); // to be healed again later
         return;
       }
@@ -299,6 +301,28 @@ async function healDrives(heal: Heal, targets: readonly Target[]): Promise<void>
   } finally {
     await Promise.all(targets.map(({ drive }) => drive.unstage(op)));
   }
+}
+
+/**
+ * Releases the key's lock after `WAIT_MS.commit` at the latest, so that a drive that hangs in a heal stops no client. A
+ * commit that is on its way then stays safe: the drive refuses it if a write of the key arrives first.
+ */
+function briefly(set: ErasureSet, lease: Lease): Disposable & { readonly isOver: boolean } {
+  let isReleased = false;
+  const release = (): void => {
+    if (!isReleased) lease[Symbol.dispose]();
+    isReleased = true;
+  };
+  const cancel = set.clock.after(WAIT_MS.commit, release);
+  return {
+    get isOver() {
+      return isReleased || lease.lost.aborted;
+    },
+    [Symbol.dispose]() {
+      cancel();
+      release();
+    },
+  };
 }
 
 /** For each version, the drives that lack it. */
@@ -395,7 +419,7 @@ async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly 
     const isLevel = after.states.every((state) => state === undefined || state.promised >= promised);
     if (isLevel || !set.isShared) return now;
     const fence = set.resources.stamps.above(later(after.highest, promised));
-    await set.each((one) => one.fence(key, fence));
+    await callDrives(set, (one) => one.fence(key, fence));
   }
   return null;
 }

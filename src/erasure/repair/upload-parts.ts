@@ -11,6 +11,8 @@ import { decodePartMeta, type PartRecord } from "../../storage/xl-meta/part-meta
 import type { ShardLayout, ShardPlace } from "../read/read-shards.ts";
 import type { UploadPart } from "../read/store.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { writeQuorum } from "../set/quorum.ts";
+import { countAvailable, parityFor, spareOf } from "../set/redundancy.ts";
 import { rebuildPart } from "../write/rebuild-shards.ts";
 import { BLOCK_BYTES } from "../write/write-shards.ts";
 
@@ -34,11 +36,8 @@ export type Told = ReadonlyMap<number, PartSendings>;
  * The newest sending of each part that enough drives have. `told`: what each drive that answered has. Null: silent
  * drives may have a newer one that was acknowledged.
  */
-export function agreedParts(
-  set: ErasureSet,
-  need: { readonly read: number; readonly write: number },
-  told: readonly Told[],
-): readonly UploadPart[] | null {
+export function agreedParts(place: UploadPlace, told: readonly Told[]): readonly UploadPart[] | null {
+  const { set } = place;
   const votes = new Map<string, { readonly part: UploadPart; count: number }>();
   for (const parts of told)
     for (const { inPlace, aside } of parts.values())
@@ -51,13 +50,14 @@ export function agreedParts(
         else vote.count++;
       }
   const silent = set.size - told.length;
-  if (silent > set.size - need.read) return null;
+  if (silent > set.size - place.k) return null;
   const newest = new Map<number, UploadPart>();
   const sorted = [...votes.values()].sort((a, b) => (a.part.modTimeNs > b.part.modTimeNs ? -1 : 1));
   for (const { part, count } of sorted) {
     if (newest.has(part.number)) continue;
-    if (count >= need.read) newest.set(part.number, part);
-    else if (count + silent >= need.write) return null;
+    const parity = parityOf(place, part);
+    if (count >= set.size - parity) newest.set(part.number, part);
+    else if (count + silent >= writeQuorum(set.size - parity, parity)) return null;
   }
   return [...newest.values()].sort((a, b) => a.number - b.number);
 }
@@ -65,8 +65,23 @@ export function agreedParts(
 function readRecord(bytes: Uint8Array): UploadPart | null {
   const record = readPartRecord(bytes);
   if (record === null) return null;
-  const { etag, number, sizeBytes, actualBytes, modTime: modTimeNs, checksums } = record;
-  return { number, etag, sizeBytes, actualBytes, modTimeNs, checksums };
+  const { etag, number, sizeBytes, actualBytes, modTime: modTimeNs, checksums, parity } = record;
+  return { number, etag, sizeBytes, actualBytes, modTimeNs, checksums, ...(parity === undefined ? {} : { parity }) };
+}
+
+export function parityOf({ set, parity }: UploadPlace, part: Pick<UploadPart, "parity">): number {
+  return part.parity !== undefined && part.parity > parity && 2 * part.parity <= set.size ? part.parity : parity;
+}
+
+/** The parity of a part that is sent now: that of its upload, unless too few drives are available for spare shards. */
+export function partParityFor({ set, k, parity }: UploadPlace): number {
+  const available = countAvailable(set);
+  return available >= k + spareOf(set, parity) ? parity : parityFor(set, parity, available);
+}
+
+/** Positions of the drives that have the part in place. */
+export function sourcesOf(part: Pick<UploadPart, "number">, held: readonly (Held | null)[]): readonly number[] {
+  return [...held.keys()].filter((i) => held[i]?.get(part.number)?.isInPlace === true);
 }
 
 /** Decodes the record of a part. Null: it is damaged on this drive, and the other drives have it. */
@@ -111,10 +126,11 @@ export async function restorePart(
   { held, targets }: { readonly held: readonly (Held | null)[]; readonly targets: readonly number[] },
 ): Promise<number> {
   const { set, path, dataDir, dist } = place;
-  const sources = [...held.keys()].filter((i) => held[i]?.get(part.number)?.isInPlace === true);
+  const sources = sourcesOf(part, held);
+  const layout = layoutOf(place, part, sources);
   const meta = held[sources[0] ?? -1]?.get(part.number)?.meta;
-  if (meta === undefined || sources.length < place.k)
-    throw new QuorumError("ReadQuorum", `${sources.length} of ${place.k} needed drives have part ${part.number}`);
+  if (meta === undefined || sources.length < layout.k)
+    throw new QuorumError("ReadQuorum", `${sources.length} of ${layout.k} needed drives have part ${part.number}`);
   const op = set.resources.rng.uuid();
   const drives = targets.map((position) => driveAt(set, position));
   const open: { readonly writer: ShardWriter; readonly shard: number }[] = [];
@@ -123,9 +139,9 @@ export async function restorePart(
       const shard = present(dist[targets[i] as number], "a shard") - 1;
       open.push({ writer: must(await drive.stage(op, dataDir, 1)), shard });
     }
-    const bytes = await rebuildPart(set, layoutOf(place, sources), part, open);
+    const bytes = await rebuildPart(set, layout, part, open);
     for (const closed of await Promise.all(open.splice(0).map(({ writer }) => writer.close()))) must(closed);
-    await verifyUnchanged(place, part, sources);
+    await verifyUnchanged(place, [part], () => sources);
     const request = { op, uploadPath: path, dataDir, part: part.number, meta };
     for (const put of await Promise.all(drives.map((drive) => drive.putPart(request)))) must(put);
     return bytes;
@@ -139,15 +155,24 @@ export async function restorePart(
  * A client may send the part again during the rebuild. Shards of two sendings pass their own hashes and would decode to
  * garbage, so the result counts only if every source still has the same sending in place.
  */
-async function verifyUnchanged(place: UploadPlace, part: UploadPart, sources: readonly number[]): Promise<void> {
-  const only = { first: part.number, last: part.number };
-  const wanted = new Map([[part.number, part]]);
-  const isUnchanged = async (position: number): Promise<boolean> => {
+export async function verifyUnchanged(
+  place: UploadPlace,
+  parts: readonly UploadPart[],
+  sourcesFor: (part: UploadPart) => readonly number[],
+): Promise<void> {
+  const wanted = new Map(parts.map((part) => [part.number, part]));
+  const only = { first: Math.min(...wanted.keys()), last: Math.max(...wanted.keys()) };
+  const partsOn = Map.groupBy(
+    parts.flatMap((part) => sourcesFor(part).map((position) => ({ position, part }))),
+    ({ position }) => position,
+  );
+  const isUnchanged = async ([position, those]: [number, readonly { part: UploadPart }[]]): Promise<boolean> => {
     const read = await place.set.drives[position]?.readParts(place.path, place.dataDir, only);
-    return read !== undefined && heldOf(read, wanted)?.get(part.number)?.isInPlace === true;
+    const held = read === undefined ? null : heldOf(read, wanted);
+    return those.every(({ part }) => held?.get(part.number)?.isInPlace === true);
   };
-  if ((await Promise.all(sources.map(isUnchanged))).includes(false))
-    throw new QuorumError("ReadQuorum", `part ${part.number} changed, or a drive failed, while it was rebuilt`);
+  if ((await Promise.all([...partsOn].map(isUnchanged))).includes(false))
+    throw new QuorumError("ReadQuorum", "a part was sent again, or a drive failed, while the part was read");
 }
 
 function driveAt(set: ErasureSet, position: number): Drive {
@@ -156,12 +181,15 @@ function driveAt(set: ErasureSet, position: number): Drive {
   return drive;
 }
 
-function layoutOf(place: UploadPlace, holders: readonly number[]): ShardLayout {
-  const { k, parity: m, dataDir, dist } = place;
+/** Where the shards of one part lie. */
+export function layoutOf(place: UploadPlace, part: UploadPart, holders: Iterable<number>): ShardLayout {
+  const { dataDir, dist } = place;
+  const m = parityOf(place, part);
+  const k = place.set.size - m;
   const key: ObjectPath = { bucket: SYSTEM_BUCKET, path: place.path };
   const places = new Array<ShardPlace | null>(k + m).fill(null);
   for (const position of holders) places[(dist[position] as number) - 1] = { position, dataDir };
-  return { key, k, m, blockBytes: BLOCK_BYTES, places, parts: [] };
+  return { key, k, m, blockBytes: BLOCK_BYTES, places, parts: [part] };
 }
 
 function must<T>(outcome: DriveOutcome<T>): T {

@@ -6,8 +6,8 @@
  * - `hearDrives` and `askDrives` serve reads. A drive that hangs (storage/drive/wait-limits.ts) is waited for only
  *   where the others cannot answer in its place.
  * - `tellDrives` (tell-drives.ts) takes one step of a write. A drive that hangs is left out once enough others have
- *   taken the step, and is given later what it misses. COMMIT has a form of its own, `CommitRound`, because small
- *   writes consist of little else.
+ *   taken the step, and is given later what it misses. `callDrives` does the same for fences and rollbacks. COMMIT has
+ *   a form of its own, `CommitRound`, because small writes consist of little else.
  */
 import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
 import type { ErasureSet } from "./erasure-set.ts";

@@ -1,12 +1,13 @@
 /**
  * CommitRound: one COMMIT to the drives of a set. The round ends when enough drives have taken the commit and the
- * others had a moment to answer, or when all have answered. A drive that can take the commit at once is called without
+ * others had a moment to answer, when all have answered, or when only drives that hang are left and the protocol can go
+ * on without them. A drive that can take the commit at once is called without
  * promises, because small writes consist of little else.
  *
  * A drive that answers after the end of the round is late. LateAnswers follows the late drives of one write, and its
- * subclass decides what each answer means. Lateness counts the bytes that each drive is late with: a write waits a
- * little for a drive that is behind, and a drive that hangs is sent no more than memory may hold (ADR 0023).
+ * subclass decides what each answer means (ADR 0023).
  */
+import type { Watched } from "../../core/deadline-watch.ts";
 import { bad, good, isAnswered } from "../../core/fan-out.ts";
 import {
   type Change,
@@ -21,11 +22,7 @@ import {
 import { WAIT_MS } from "../../storage/drive/wait-limits.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { BackgroundWork, Unfinished } from "./background-work.ts";
-
-/** A drive that is late with more bytes than this is behind: a write waits for it a little longer. */
-const BEHIND_BYTES = 1024 * 1024;
-/** A drive that is late with more bytes than this is not asked. The commits that it misses are owed to it. */
-const FULL_BYTES = 16 * 1024 * 1024;
+import { type Lateness, type Leaver, STRAGGLER_POLL_MS } from "./lateness.ts";
 
 /** Between two looks of a patient round whether the nodes that it waits for are silent. */
 const SILENCE_MS = 50;
@@ -36,6 +33,11 @@ export type RoundAnswer = DriveOutcome<CommitAnswer | null>;
 export interface RoundRules {
   /** The number of drives that must have done their part. The size of the set: every drive is waited for. */
   readonly enough: number;
+  /**
+   * The write quorum, if drives that hang may be given up: once so many drives have done their part, or have answered
+   * while one of them refused. Absent: every drive is waited for until `enough` are done.
+   */
+  readonly quorum?: number;
   /** The commit removes a version: a drive that does not have it has done its part. */
   readonly removes: boolean;
   /** The other drives are waited for until they hang, and not for a moment only. */
@@ -57,7 +59,8 @@ export interface LateListener {
 
 export const NOT_ASKED = good(null);
 
-export class CommitRound implements Leaver {
+export class CommitRound implements Leaver, Watched {
+  ticks = 0;
   /**
    * Resolves at the end of the round with the answers by position; null = no answer yet. Late answers are still written
    * into this array until `tellLate` names a listener.
@@ -66,6 +69,11 @@ export class CommitRound implements Leaver {
   private readonly answers: (RoundAnswer | null)[] = [];
   private left: number;
   private done = 0;
+  private isRefused = false;
+  private isWatched = false;
+  /** For each straggler: its count of answered commits at the last poll, and for how many ms that has not changed. */
+  private stalls: Map<number, { answered: number; ms: number }> | null = null;
+  private isGivenUp = false;
   private isLeaving = false;
   private isOver = false;
   private listener: LateListener | null = null;
@@ -90,7 +98,7 @@ export class CommitRound implements Leaver {
   ask(drive: Drive, position: number, change: Change, terms: CommitTerms): void {
     if (drive.near?.commitNow(this.key, change, terms, new Asked(this, position)) === true) return;
     drive.commit(this.key, change, terms).then(
-      (answer) => this.answered(position, answer),
+      (answer) => this.heard(position, answer),
       (error: unknown) => this.broken(position, error),
     );
   }
@@ -101,9 +109,18 @@ export class CommitRound implements Leaver {
     this.answered(position, bad(new DriveError("Io", `a commit was broken off: ${String(error)}`)));
   }
 
+  /** Records an answer that the drive itself gave. */
+  heard(position: number, answer: DriveOutcome<CommitAnswer>): void {
+    const { answered, isFailing } = this.place.lateness;
+    answered[position] = (answered[position] as number) + 1;
+    isFailing[position] = !answer.ok && (answer.error.code === "NoSpace" || answer.error.code === "ReadOnly");
+    this.answered(position, answer);
+  }
+
   /** Records the answer of the drive at a position. */
   answered(position: number, answer: RoundAnswer): void {
     this.left--;
+    if (this.isGivenUp) this.countGivenUp(position, -1);
     if (this.listener !== null) {
       this.listener.answered(position, answer);
       return;
@@ -111,8 +128,50 @@ export class CommitRound implements Leaver {
     this.answers[position] = answer;
     if (this.isOver) return;
     if (hasDone(answer, this.rules.removes)) this.done++;
+    else if (answer.ok && answer.value !== null) this.isRefused = true;
     if (this.left === 0) this.end();
     else if (this.done >= this.rules.enough) this.leave();
+    else if (!this.isWatched && this.mayGoOn) {
+      this.isWatched = true;
+      this.place.lateness.stragglers.watch(this);
+    }
+  }
+
+  /** Whether a precommit or a rollback could decide the write without the drives that have not answered. */
+  private get mayGoOn(): boolean {
+    const { quorum = Number.POSITIVE_INFINITY } = this.rules;
+    return this.done >= quorum || (this.isRefused && this.place.size - this.left >= quorum);
+  }
+
+  /** Polls the stragglers, and gives them up if all of them hang. */
+  late(): void {
+    if (this.isOver || this.isLeaving) return;
+    const stragglers = [...this.answers.keys()].filter((position) => this.answers[position] === null);
+    if (stragglers.map((position) => this.hangs(position)).includes(false)) {
+      this.ticks = 0;
+      this.place.lateness.stragglers.watch(this);
+      return;
+    }
+    this.isGivenUp = true;
+    for (const position of stragglers) this.countGivenUp(position, 1);
+    this.end();
+  }
+
+  /** A silent node is waited for: within two seconds it answers again, or is offline and its calls fail. */
+  private hangs(position: number): boolean {
+    const { lateness, drives } = this.place;
+    const answered = lateness.answered[position] as number;
+    this.stalls ??= new Map();
+    const before = this.stalls.get(position) ?? { answered, ms: 0 };
+    const isSilent = drives?.[position]?.isSilent === true;
+    const ms = before.answered === answered && !isSilent ? before.ms + STRAGGLER_POLL_MS : 0;
+    this.stalls.set(position, { answered, ms });
+    return ms >= WAIT_MS.spare || (ms >= 2 * STRAGGLER_POLL_MS && lateness.isHanging(position));
+  }
+
+  private countGivenUp(position: number, more: 1 | -1): void {
+    const { givenUp } = this.place.lateness;
+    givenUp[position] = (givenUp[position] as number) + more;
   }
 
   /** Hands every later answer to the listener. */
@@ -150,6 +209,7 @@ export class CommitRound implements Leaver {
 
   private end(): void {
     this.isOver = true;
+    if (this.isWatched) this.place.lateness.stragglers.end(this);
     this.stopWaiting?.();
     this.resolve(this.answers);
   }
@@ -168,62 +228,7 @@ class Asked implements CommitWaiter {
   ) {}
 
   answered(answer: DriveOutcome<CommitAnswer>): void {
-    this.round.answered(this.position, answer);
-  }
-}
-
-/** Something that leaves the late drives behind when its moment is over. */
-interface Leaver {
-  leaveNow(): void;
-}
-
-export class Lateness {
-  private leaving: Leaver[] = [];
-  private readonly bytes: number[] = [];
-  /** By position: when the drive answered last, or began to be late. Milliseconds of `Clock.elapsedMs`. */
-  private readonly movedMs: number[] = [];
-
-  /** `size`: the number of drives in the set. */
-  constructor(
-    size: number,
-    private readonly clock: Clock,
-  ) {
-    for (let i = 0; i < size; i++) {
-      this.bytes.push(0);
-      this.movedMs.push(0);
-    }
-  }
-
-  /** Calls `leaveNow` after `WAIT_MS.commitGrace`. One timer serves everybody who waits. */
-  leaveSoon(leaver: Leaver): void {
-    if (this.leaving.push(leaver) > 1) return;
-    this.clock.after(WAIT_MS.commitGrace, () => {
-      const now = this.leaving;
-      this.leaving = [];
-      for (const each of now) each.leaveNow();
-    });
-  }
-
-  add(position: number, bytes: number): void {
-    if (this.of(position) === 0) this.movedMs[position] = this.clock.elapsedMs();
-    this.bytes[position] = this.of(position) + bytes;
-  }
-  take(position: number, bytes: number): void {
-    this.bytes[position] = this.of(position) - bytes;
-    this.movedMs[position] = this.clock.elapsedMs();
-  }
-  of(position: number): number {
-    return this.bytes[position] as number;
-  }
-  /** The drive is late with much, and still answers. */
-  isBehind(position: number): boolean {
-    return this.of(position) > BEHIND_BYTES && !this.isHanging(position);
-  }
-  isHanging(position: number): boolean {
-    return this.of(position) > 0 && this.clock.elapsedMs() - (this.movedMs[position] as number) >= WAIT_MS.commit;
-  }
-  isFull(position: number): boolean {
-    return this.of(position) > FULL_BYTES;
+    this.round.heard(this.position, answer);
   }
 }
 

@@ -4,13 +4,13 @@
  *
  * Stamps prove what a drive took, but a drive forgets those of settled operations. Then its versions are the evidence.
  */
-import type { KeyState, Stamp } from "../../storage/drive/drive.ts";
+import { type KeyState, PRECOMMITTED, type Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { changedAt } from "../../storage/xl-meta/version-stamp.ts";
 import { versionsIn } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
-import { ackQuorum, deleteQuorum, versionName, versionQuorum } from "./quorum.ts";
+import { ackQuorum, deleteQuorum, holdersMin, versionName, versionQuorum } from "./quorum.ts";
 
 /**
  * The write quorum of the operation that is in doubt, derived from the versions that it brought: an object needs the
@@ -20,9 +20,37 @@ export function doubtQuorum(state: KeyState, drives: number, defaultData: number
   return Math.max(deleteQuorum(drives), ...brought(state).map((header) => ackQuorum(header, drives, defaultData)));
 }
 
-/** Drives that must hold what the operation in doubt brought for a read to see it. */
+/** Drives that must hold the operation in doubt so that it can be rolled forward on others. */
 export function doubtCopies(state: KeyState, drives: number, defaultData: number): number {
-  return Math.max(1, ...brought(state).map((header) => versionQuorum(header, drives, defaultData)));
+  const objects = brought(state).filter(({ type }) => type !== 2);
+  return Math.max(holdersMin(drives), ...objects.map((header) => versionQuorum(header, drives, defaultData)));
+}
+
+/** What the holders of an operation in doubt say about the two ways in which it can commit (docs/protocol.md §3.1). */
+export interface Rounds {
+  /**
+   * So many drives commit it in one round. W if its writer named no more, or if no holder knows the number any more.
+   */
+  readonly fastQuorum: number;
+  readonly precommitted: number;
+  /** W holders prove nothing by themselves: a resolver may still roll the operation back. */
+  readonly needsPrecommit: boolean;
+  /** The holders are enough to commit it without a further round. */
+  readonly isCommitted: boolean;
+}
+
+/** `quorum`: W of the operation. `others`: drives that count for it without holding it, as for a removal. */
+export function roundsOf(holders: readonly KeyState[], quorum: number, others = 0): Rounds {
+  const named = holders.map(({ fastQuorum = 0 }) => fastQuorum);
+  const fastQuorum = Math.max(quorum, ...named.filter((one) => one !== PRECOMMITTED));
+  const precommitted = named.filter((one) => one === PRECOMMITTED).length;
+  const needsPrecommit = fastQuorum > quorum || precommitted > 0;
+  // Drives that got the operation from a resolver name no quorum. They must not complete the fast one, because another
+  // resolver has seen them without the operation and may be rolling it back.
+  const isCommitted = needsPrecommit
+    ? fastQuorum > quorum && named.filter((one) => one === fastQuorum).length >= fastQuorum
+    : holders.length + others >= quorum;
+  return { fastQuorum, precommitted, needsPrecommit, isCommitted };
 }
 
 function brought(state: KeyState): readonly XlHeader[] {
@@ -38,6 +66,10 @@ export function removedBy(state: KeyState): readonly string[] {
   return versionsOf(state.prev?.meta ?? null).flatMap(({ header: { versionId } }) =>
     left.has(versionId) ? [] : [versionId],
   );
+}
+
+export function versionIdsOf(meta: Uint8Array | null): readonly string[] {
+  return versionsOf(meta).map(({ header }) => header.versionId);
 }
 
 /** The versions in an `xl.meta`; none if it is absent or cannot be read. */
@@ -82,9 +114,18 @@ export function hasVersion(meta: Uint8Array | null, versionIds: ReadonlySet<stri
   return versionsOf(meta).some(({ header }) => versionIds.has(header.versionId));
 }
 
-/** True if the drive has nothing newer than `holder` had before the operation that it has in doubt. */
-export function mayBeHelped(state: KeyState, holder: KeyState): boolean {
-  return holder.prev !== null && lastChange(state) <= lastChange(holder.prev);
+/**
+ * True if the drive has nothing newer than `holder` had before the operation that it has in doubt. A heal gives a drive
+ * a newer stamp for the same versions, so equal versions suffice too.
+ */
+export function mayBeHelped(state: KeyState, { prev }: KeyState): boolean {
+  if (prev === null) return false;
+  const [own, before] = [state.meta, prev.meta].map((meta) =>
+    versionsOf(meta)
+      .map(({ header }) => `${versionName(header)} ${header.signature}`)
+      .join(),
+  );
+  return (own !== "" && own === before) || lastChange(state) <= lastChange(prev);
 }
 
 /** A drive that has forgotten the stamp of a change of metadata still has it in the version. */
@@ -133,9 +174,9 @@ export type DoubtVerdict =
   | { readonly kind: "unknown"; readonly stamp: Stamp };
 
 /**
- * Decides, newest first, which operations in doubt count. One that W drives took, or that a drive has settled, counts.
- * One that can no longer reach W is to be rolled back, and the state before it is judged next. If silent drives could
- * still complete W, the verdict is "unknown". `quorumOf`: W of the operation in doubt.
+ * Decides, newest first, which operations in doubt count. One that has its fast quorum, or that a drive has settled,
+ * counts. One that has neither its fast quorum nor W precommits is rolled back, and the state before it is judged next.
+ * If silent drives could complete either, the verdict is "unknown". `quorumOf`: W of the operation in doubt.
  *
  * `isShared`: other nodes write. A drive that lacks a version may then still take a write that rests on it, so that
  * only a resolver's fence makes it count for a removal.
@@ -151,11 +192,14 @@ export function judgeDoubts(
   const rollBack = new Set<Stamp>();
   for (const [stamp, doubt] of [...doubtful].sort(([a], [b]) => (a > b ? -1 : 1))) {
     const evidence = known.map((state) => evidenceOf(state, doubt));
-    const holders = evidence.filter((found) => found === "taken" || (found === "absent" && !isShared)).length;
+    const holders = known.filter((_, i) => evidence[i] === "taken");
+    const absent = isShared ? 0 : evidence.filter((found) => found === "absent").length;
     const untold = evidence.filter((found) => found === "untold" || (found === "absent" && isShared)).length;
     const quorum = quorumOf(doubt);
-    if (holders >= quorum || evidence.includes("settled")) continue;
-    if (holders + untold + silent >= quorum) return { kind: "unknown", stamp };
+    const { isCommitted, fastQuorum, precommitted } = roundsOf(holders, quorum, absent);
+    if (isCommitted || evidence.includes("settled")) continue;
+    if (holders.length + absent + untold + silent >= fastQuorum) return { kind: "unknown", stamp };
+    if (precommitted + untold + silent >= quorum) return { kind: "unknown", stamp };
     rollBack.add(stamp);
     known = known.map((s) => (s.stamp === stamp && s.prev !== null ? { ...s, ...s.prev, prev: null } : s));
   }

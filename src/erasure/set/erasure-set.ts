@@ -10,6 +10,7 @@ import type { ContendedKeys } from "../../core/contended-keys.ts";
 import { bad, fanOut } from "../../core/fan-out.ts";
 import type { SlowSenders } from "../../core/slow-senders.ts";
 import type { SpareBuffers } from "../../core/spare-buffers.ts";
+import type { Log, LogFields } from "../../observe/log.ts";
 import {
   type Drive,
   DriveError,
@@ -26,9 +27,9 @@ import type { Clock } from "../../sys/clock.ts";
 import type { Disk } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
 import type { BackgroundWork } from "./background-work.ts";
-import { Lateness } from "./commit-round.ts";
 import type { DamageSink, DebtSink } from "./damage.ts";
 import type { DigestLanes } from "./digest-lanes.ts";
+import { Lateness } from "./lateness.ts";
 import { Patience } from "./patience.ts";
 import { distributionFrom, distributionStart } from "./placement.ts";
 import { ReadPin } from "./read-pin.ts";
@@ -57,6 +58,7 @@ export interface SetResources {
   /** The time by which old data are removed (core/cautious-time.ts). Default: that of `clock`. */
   readonly time?: Pick<Clock, "nowMs"> | undefined;
   readonly rng: Rng;
+  readonly log: Pick<Log, "debug">;
   readonly stamps: Stamps;
   readonly damage: DamageSink;
   readonly background: BackgroundWork;
@@ -64,7 +66,7 @@ export interface SetResources {
   readonly inlineBytesMax: number;
   /**
    * Adds a parity shard for each drive that is offline at the time of the write, as MinIO does for
-   * `optimize=availability`.
+   * `optimize=availability`. Otherwise parity is added only where the spare shards need it.
    */
   readonly parityGrows?: boolean;
   /** Whether the store has more than one pool, so that writes to other pools fence keys in this set. */
@@ -109,6 +111,10 @@ export class ErasureSet {
   readonly patience: Patience;
   /** Decides how long a write waits for a drive to take data, parts or a bucket. */
   readonly writePatience: Patience;
+  /** Decides how long a fence, a precommit or a rollback waits for a drive. */
+  readonly stepPatience: Patience;
+  /** Positions of the drives of each node, if the set spans several nodes; else empty. */
+  readonly nodes: readonly (readonly number[])[];
 
   constructor(
     readonly poolIndex: number,
@@ -127,6 +133,9 @@ export class ErasureSet {
       : null;
     this.patience = new Patience(drives.length, standardParity, resources.clock, WAIT_MS.read, isSilent);
     this.writePatience = new Patience(drives.length, standardParity, resources.clock, WAIT_MS.transfer, isSilent);
+    this.stepPatience = new Patience(drives.length, standardParity, resources.clock, WAIT_MS.commit, isSilent);
+    const nodes = [...Map.groupBy(this.byNode, (position) => drives[position]?.node).values()];
+    this.nodes = nodes.length > 1 ? nodes : [];
     this.distributions = drives.map((_, start) => distributionFrom(start, drives.length));
     assert(standardParity * 2 <= drives.length, "parity is at most half of the set");
   }
@@ -150,14 +159,25 @@ export class ErasureSet {
     return this.size - this.standardParity;
   }
 
-  /** The number of parity shards for an object that is written now. */
-  parityFor(bucket: string, storageClass: string): number {
-    const half = Math.floor(this.size / 2);
-    if (bucket === ".minio.sys") return half;
-    let parity = storageClass === "REDUCED_REDUNDANCY" ? this.reducedParity : this.standardParity;
-    if (this.resources.parityGrows !== true) return parity;
-    for (const drive of this.drives) if (drive === null || drive.state === "faulty") parity++;
-    return Math.min(parity, half);
+  /** The number of parity shards of a storage class while all drives are online; see redundancy.ts. */
+  classParity(bucket: string, storageClass: string): number {
+    if (bucket === ".minio.sys") return Math.floor(this.size / 2);
+    return storageClass === "REDUCED_REDUNDANCY" ? this.reducedParity : this.standardParity;
+  }
+
+  /** True while a change that was sent to the drive is overdue. Drives of silent nodes count too. */
+  isHanging(position: number): boolean {
+    return (
+      this.lateness.isHanging(position) ||
+      this.stepPatience.isHanging(position) ||
+      this.writePatience.isHanging(position)
+    );
+  }
+
+  /** Logs a step of the commit protocol at debug level. */
+  trace(event: string, key: ObjectPath, stamp: Stamp, fields: LogFields = {}): void {
+    const where = { key: nameOf(key), stamp: String(stamp), pool: this.poolIndex + 1, set: this.setIndex + 1 };
+    this.resources.log.debug(event, { ...where, ...fields });
   }
 
   /** dist[i] = 1-based shard number of the drive at position i. */

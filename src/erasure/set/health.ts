@@ -5,7 +5,7 @@
  */
 import type { Drive } from "../../storage/drive/drive.ts";
 import type { ErasureSet } from "./erasure-set.ts";
-import { writeQuorum } from "./quorum.ts";
+import { readQuorum, spareMin, writeQuorum } from "./quorum.ts";
 
 /** The parts of an ErasureSet that the judgement needs. */
 export type SetShape = Pick<ErasureSet, "poolIndex" | "setIndex" | "standardParity"> & {
@@ -62,7 +62,7 @@ export function setHealth(set: SetShape, question: HealthQuestion = {}): SetHeal
     (drive) => drive !== null && isOnline(drive) && question.without?.(drive.id) !== true,
   );
   const healing = present.filter((drive) => drive !== null && question.isHealing?.(drive.id) === true).length;
-  const write = writeQuorum(k, set.standardParity);
+  const write = Math.max(writeQuorum(k, set.standardParity), readQuorum(drives) + spareMin(drives, set.standardParity));
   const online = present.length;
   return {
     poolIndex: set.poolIndex,

@@ -3,6 +3,7 @@
  * needs W = k drives, or k + 1 if k = m. Deletes and changes of metadata need W = floor(N/2) + 1. With these numbers
  * any two writes share a drive, and any k answers contain a copy of every committed write.
  */
+import { assert } from "../../core/assert.ts";
 import type { DriveError, Stamp } from "../../storage/drive/drive.ts";
 import { changedAt } from "../../storage/xl-meta/version-stamp.ts";
 import type { XlMeta } from "../../storage/xl-meta/xl-meta.ts";
@@ -19,10 +20,22 @@ export function deleteQuorum(drives: number): number {
 export function readQuorum(drives: number): number {
   return drives - Math.floor(drives / 2);
 }
+/** Shards beyond k that every acknowledged version has. Sets of under four drives have no room for that. */
+export function spareMin(drives: number, parity: number): number {
+  return drives >= 4 && parity > 0 ? 1 : 0;
+}
 /** Drives that must hold a version so that it can be read: k for an object, the read quorum for a delete marker. */
 export function versionQuorum(header: Pick<XlHeader, "type" | "ecM">, drives: number, defaultData: number): number {
   if (header.type === 2) return readQuorum(drives);
   return header.ecM > 0 ? header.ecM : defaultData;
+}
+
+/**
+ * No operation is rolled forward from fewer drives. So a writer may leave a refused write on one drive that hangs, and
+ * try again without the risk that both attempts take effect.
+ */
+export function holdersMin(drives: number): number {
+  return drives >= 4 ? 2 : 1;
 }
 
 /** Drives that must have taken a version before its write was acknowledged. */
@@ -194,6 +207,7 @@ export type CommitVerdict = "committed" | "refused" | "unknown";
 
 /** "committed": W drives have it. "refused": W can no longer be reached. "unknown": neither is certain. */
 export function judgeCommit(votes: readonly CommitVote[], quorum: number): CommitVerdict {
+  assert(2 * quorum > votes.length, "any two write quorums share a drive");
   let done = 0;
   let never = 0;
   for (const vote of votes) {

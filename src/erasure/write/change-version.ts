@@ -5,6 +5,7 @@
  */
 
 import { present } from "../../core/assert.ts";
+import { QuorumError } from "../../core/quorum-error.ts";
 import type { Change, DataSource, ObjectPath, Stamp } from "../../storage/drive/drive.ts";
 import { PutTemplate } from "../../storage/drive/put-template.ts";
 import { headerOf, INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
@@ -14,12 +15,15 @@ import type { LocatedKey, PlacedVersion, PoolReading } from "../read/locate.ts";
 import type { Committed, StoredPart, VersionChange } from "../read/store.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { deleteQuorum, writeQuorum } from "../set/quorum.ts";
-import { commitChange } from "./commit-version.ts";
+import { deleteQuorum, readQuorum, writeQuorum } from "../set/quorum.ts";
+import { ackFloor, ackWanted, countAvailable } from "../set/redundancy.ts";
+import { tellDrives } from "../set/tell-drives.ts";
+import { commitChange, Overtaken } from "./commit-version.ts";
 import { otherPools } from "./other-pools.ts";
 import { patchChanges } from "./patch-changes.ts";
 import type { CommitPlan } from "./settle-write.ts";
-import { BLOCK_BYTES, type StagedShards } from "./write-shards.ts";
+import type { StagedShards } from "./staged-shards.ts";
+import { BLOCK_BYTES } from "./write-shards.ts";
 
 const TRUE = new TextEncoder().encode("true");
 
@@ -33,24 +37,76 @@ export interface LockedKey {
   readonly background: BackgroundWork;
 }
 
-/** Commits a new version in the set on which its data are staged. */
-export async function putVersion(
-  { key, located, above, background }: LockedKey,
-  change: Extract<VersionChange, { kind: "put" }>,
-): Promise<Committed> {
+export type Put = Extract<VersionChange, { kind: "put" }>;
+
+/** The version is committed, but on too few drives to be acknowledged. `Pools.commit` codes it again. */
+export class Underreplicated extends QuorumError {
+  constructor(
+    readonly put: Put,
+    readonly committed: Committed,
+  ) {
+    super("OutcomeUnknown", "the write has too few spare shards; the outcome is unknown");
+  }
+}
+
+/**
+ * Commits a new version in the set on which its data are staged, with spare shards (ADR 0057). Throws Overtaken if it
+ * is to be tried again on other drives, and Underreplicated.
+ */
+export async function putVersion({ key, located, above, background }: LockedKey, change: Put): Promise<Committed> {
   const staged = change.staged as StagedShards;
+  const { set } = staged;
+  const reading = readingOf(located, set);
+  if (set.isShared && reading?.states.includes(undefined) === true) await waitForUnread(staged, reading);
+  const fastQuorum = staged.drivesWanted() ?? (await staged.makeRedundant());
+  let missed: readonly number[] | null = null;
   const plan: CommitPlan = {
     key,
-    quorum: writeQuorum(staged.k, staged.m),
+    quorum: writeQuorum(staged.k, staged.shards.parity),
+    fastQuorum,
     removes: false,
+    wantsAll: staged.isUpload,
     changesAt: putStaged(staged, change),
-    reading: readingOf(located, staged.set),
+    reading,
     above,
-    elsewhere: otherPools(located, staged.set),
-    takenByAll: staged.recycle,
+    elsewhere: otherPools(located, set),
+    takenByAll: staged.shards.recycle,
+    giveUpOn: (positions, mayPass) => staged.exclude(mayPass ? staged.noteRefusals(positions) : positions),
+    missedBy: (positions) => {
+      missed = positions;
+    },
   };
-  const stamp = await commitChange(staged.set, plan, background);
-  return { versionId: change.versionId, modTimeNs: change.modTimeNs ?? stamp };
+  const stamp = await commitChange(set, plan, background);
+  const committed = { versionId: change.versionId, modTimeNs: change.modTimeNs ?? stamp };
+  if (missed === null || isEnoughWithout(staged, plan, missed)) return committed;
+  const layout = staged.layoutIn(key);
+  staged.movedTo({ layoutOf: (part) => ({ ...layout, parts: [part] }) });
+  throw new Underreplicated(change, committed);
+}
+
+/** True if a version that these drives missed can be acknowledged, because no other coding would do better. */
+function isEnoughWithout(staged: StagedShards, { quorum, fastQuorum }: CommitPlan, missed: readonly number[]): boolean {
+  if (fastQuorum === quorum) return true;
+  staged.exclude(missed);
+  return staged.set.size - missed.length >= (staged.drivesWanted() ?? Number.POSITIVE_INFINITY);
+}
+
+/**
+ * A drive that did not answer the reading is not asked to commit. If the spare shards need it, it is waited for once
+ * and the key is read again, which is cheaper than more parity.
+ */
+async function waitForUnread(staged: StagedShards, { key, states }: KeyReading): Promise<void> {
+  const { set } = staged;
+  const available = staged.available();
+  const unread = available.filter((position) => states[position] === undefined);
+  if (available.length - unread.length >= (staged.drivesWanted() ?? set.size)) return;
+  const positions = unread.filter((position) => !set.rebuilding.has(position));
+  if (!staged.hasWaitedForReads && positions.length > 0) {
+    staged.hasWaitedForReads = true;
+    const answers = await tellDrives(set, { positions, needed: 0, wanted: set.size, tell: (drive) => drive.read(key) });
+    if (answers.some(({ ok }) => ok)) throw new Overtaken(key, new QuorumError("WriteQuorum", "drives were slow"));
+  }
+  staged.exclude(unread);
 }
 
 export async function putDeleteMarker(
@@ -60,7 +116,7 @@ export async function putDeleteMarker(
 ): Promise<Committed> {
   const plan: CommitPlan = {
     key,
-    quorum: deleteQuorum(set.size),
+    ...quorumsWithoutShards(set, deleteQuorum(set.size)),
     removes: false,
     changesAt: deleteMarkerChanges(versionId, set.size),
     reading: readingOf(located, set),
@@ -68,6 +124,23 @@ export async function putDeleteMarker(
     elsewhere: otherPools(located, set),
   };
   return { versionId, modTimeNs: await commitChange(set, plan, background) };
+}
+
+/**
+ * For a delete marker, or the xl.meta of an upload. It exists while a read quorum has it, so its spare copies count
+ * from there. `quorum`: its W.
+ */
+export function quorumsWithoutShards(
+  set: ErasureSet,
+  quorum: number,
+): Pick<CommitPlan, "quorum" | "fastQuorum" | "wanted" | "missedBy"> {
+  const copies = readQuorum(set.size);
+  const fastQuorum = Math.max(quorum, ackFloor(set, set.standardParity));
+  const missedBy = (missed: readonly number[]): void => {
+    if (fastQuorum > quorum && set.size - missed.length < fastQuorum)
+      throw new QuorumError("OutcomeUnknown", "the write has no spare copy; the outcome is unknown");
+  };
+  return { quorum, fastQuorum, wanted: ackWanted(set, copies, set.standardParity, countAvailable(set)), missedBy };
 }
 
 /** Patches or removes the shown copy of a version. Before a removal the caller has dropped all other copies. */
@@ -186,34 +259,23 @@ function objectVersion(version: NewVersion, modTime: bigint): ObjectVersion {
   };
 }
 
-/** The change that puts a staged object of one part. */
-function putStaged(
-  staged: StagedShards,
-  version: {
-    readonly versionId: string;
-    readonly metaUsr: ReadonlyMap<string, string>;
-    readonly metaSys: ReadonlyMap<string, Uint8Array>;
-    readonly modTimeNs?: bigint | undefined;
-  },
-): ChangesAt {
-  const metaSys = staged.inline === null ? version.metaSys : new Map(version.metaSys).set(INLINE_DATA_KEY, TRUE);
+/** The change that puts staged data. */
+function putStaged(staged: StagedShards, version: Put): ChangesAt {
+  const { dataDir, parity, inline } = staged.shards;
+  const { dist, parts } = staged.content;
   const object: NewVersion = {
     versionId: version.versionId,
     metaUsr: version.metaUsr,
-    metaSys,
+    metaSys: inline === null ? version.metaSys : new Map(version.metaSys).set(INLINE_DATA_KEY, TRUE),
     modTimeNs: version.modTimeNs,
-    dataDir: staged.dataDir,
+    dataDir,
     k: staged.k,
-    m: staged.m,
-    dist: staged.dist,
+    m: parity,
+    dist,
     sizeBytes: staged.sizeBytes,
-    parts: [{ number: 1, sizeBytes: staged.sizeBytes, actualBytes: staged.clientBytes }],
+    parts,
   };
-  return putChanges(object, (position) => {
-    const { inline } = staged;
-    if (inline !== null) return { kind: "inline", bytes: inline[(staged.dist[position] as number) - 1] as Uint8Array };
-    return staged.holders.has(position) ? { kind: "staged", op: staged.op } : null;
-  });
+  return putChanges(object, (position) => staged.dataFor(position));
 }
 
 function deleteMarkerChanges(versionId: string, drives: number): ChangesAt {

@@ -3,13 +3,14 @@
  * when the write quorum has accepted. Settling goes on in the background, and drives that missed the change are owed
  * it.
  *
- * If the quorum is not reached, it waits for all answers and takes the change back. It tries again only if every drive
- * confirmed that it has nothing of the change. Most callers hold the key's lock to avoid conflicts; the rules of the
+ * If the quorum is not reached, the change is rolled back, or finished under a fence (fate.ts). It is tried again only
+ * if the first attempt can never take effect. Most callers hold the key's lock to avoid conflicts; the rules of the
  * drives guarantee correctness without it.
  */
 import { bad, good } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import {
+  type CommitAnswer,
   type CommitTerms,
   type Drive,
   DriveError,
@@ -25,16 +26,20 @@ import type { BackgroundWork } from "../set/background-work.ts";
 import { CommitRound, NOT_ASKED, type RoundAnswer } from "../set/commit-round.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet, Unsettled } from "../set/erasure-set.ts";
-import { type CommitVote, judgeCommit, type MergedVersion } from "../set/quorum.ts";
+import { type CommitVerdict, type CommitVote, judgeCommit, type MergedVersion, readQuorum } from "../set/quorum.ts";
+import { ackFloor } from "../set/redundancy.ts";
+import { callDrives } from "../set/tell-drives.ts";
 import { Contest } from "./contest.ts";
 import { type Asking, type Fate, fateOf } from "./fate.ts";
+import { type NextStep, nextStep } from "./next-step.ts";
 import { keepUnchanged } from "./other-pools.ts";
 import {
   type CommitPlan,
+  mayHold,
   oweMissed,
   removedIn,
   settle,
-  settleDecided,
+  settleInBackground,
   settleWithLate,
   voteOf,
 } from "./settle-write.ts";
@@ -51,7 +56,7 @@ export class Overtaken extends QuorumError {
     super(code, message, detail);
   }
 }
-/** So many tries follow each other at once. Further ones pause, and only rivals on other nodes are worth them. */
+/** Retries without backoff after a conflict. Later retries back off, and only in a cluster. */
 const OVERTAKEN_MAX = 50;
 
 /**
@@ -82,72 +87,132 @@ export async function writeOnRead<T>(sets: readonly ErasureSet[], name: string, 
 }
 
 /**
- * Returns the stamp of the committed change. Throws QuorumError: "OutcomeUnknown" if the change may become visible,
- * "WriteQuorum" or "StorageFull" if it was taken back, and then Overtaken if the key was changed since `plan.reading`.
+ * Returns the stamp of the committed change. Throws QuorumError: "OutcomeUnknown" if the change may become visible.
+ * If it was rolled back, "WriteQuorum" or "StorageFull", and then Overtaken if it is to be planned again.
  */
 export async function commitChange(set: ErasureSet, plan: CommitPlan, background: BackgroundWork): Promise<Stamp> {
-  const { key } = plan;
-  const name = nameOf(key);
+  const { key, reading } = plan;
   let contest: Contest | null = null;
-  let floor = later(plan.reading?.highest ?? 0n, plan.above ?? 0n);
-  if (set.isShared && plan.reading !== null && plan.reading.merged.differing.length > 0)
-    await demandLevel(set, plan.reading, floor);
+  let floor = later(reading?.highest ?? 0n, plan.above ?? 0n);
+  if (set.isShared && reading !== null && reading.merged.differing.length > 0) await demandLevel(set, reading, floor);
   try {
     for (;;) {
       const stamp = set.resources.stamps.above(floor);
       if (plan.elsewhere !== undefined) await demandUnchanged(plan.elsewhere, stamp, background);
-      const known = set.unsettled.get(name);
-      const settles = committedStamps(plan.reading, known?.stamp);
-      const at: CommitTerms = { stamp, prior: null, settles, overDamage: false };
-      const askedMs = set.isShared ? set.clock.elapsedMs() : 0;
-      const asking = { plan, changes: plan.changesAt(stamp), terms: at, askedMs };
-      const round = askAll(set, asking, known);
-      const first = await round.over;
-      const anew = damagedNeeded(plan, first);
-      const outcomes = anew.size === 0 ? first : await askAnew(set, asking, anew, first);
-      const votes = votesOf(plan, outcomes);
-      const verdict = judgeCommit(votes, plan.quorum);
-      if (verdict === "committed") {
-        const done = {
-          plan,
-          name,
-          stamp,
-          votes,
-          changes: asking.changes,
-          isFirstTry: contest === null && anew.size === 0,
-        };
-        oweMissed(set, done, anew);
-        if (votes.includes("late")) settleWithLate(set, done, { round, answers: outcomes }, background);
-        else settle(set, done, background);
-        return stamp;
-      }
+      const failed = await attempt(set, plan, { stamp, isFirst: contest === null, background });
+      if (failed === null) return stamp;
       contest ??= new Contest(set, key);
-      let fate: Fate = verdict === "refused" && (await takeBack(set, key, stamp, votes)) ? "gone" : "unknown";
-      if (fate === "unknown" && contest.isShared) fate = await fateOf(set, asking, votes, contest);
-      if (fate === "committed") {
-        oweMissed(set, { plan, name, stamp, votes, changes: asking.changes, isFirstTry: false }, anew);
-        background.track(settleDecided(set, key, stamp, removedIn(asking.changes)), key.bucket);
-        return stamp;
-      }
-      const refusedBy = outcomes.flatMap((o) => (o?.ok === true && o.value?.accepted === false ? [o.value] : []));
-      if (refusedBy.some((r) => r.reason === "doubt" || r.reason === "prior")) set.contended?.note(name);
-      if (fate === "gone" && plan.reading === null) await contest.queue(); // other writes queue before they read again
-      const mayRetry = refusedBy.some((r) => r.reason === "doubt")
-        ? await contest.clear(background)
-        : refusedBy.some((r) => r.reason === "stale");
-      const error = failureOf(plan, outcomes, votes, fate);
-      if (fate === "unknown") {
-        set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
-        throw error;
-      }
-      const wantsUnread = !mayRetry && outcomes.every((o) => o?.ok === true) && hasSlowDrive(set, plan.reading);
-      if (wantsUnread || refusedBy.some((r) => r.reason === "prior")) throw new Overtaken(key, error);
-      if (!mayRetry || !(await contest.mayTryAgain())) throw error;
-      for (const refused of refusedBy) if (refused.stamp > floor) floor = refused.stamp;
+      const fate = await finishOrRollBack(set, failed, contest, background);
+      if (fate === "committed") return stamp;
+      const step = await afterFailure(set, failed, { fate, contest, background });
+      if (step !== "retry" || !(await contest.mayTryAgain())) throw errorFor(set, step, failed, fate);
+      for (const refused of refusalsIn(failed)) floor = later(floor, refused.stamp);
     }
   } finally {
     contest?.leave();
   }
+}
+
+/** A round of COMMIT that missed its fast quorum. */
+interface FailedRound {
+  readonly asking: Asking;
+  readonly outcomes: readonly (RoundAnswer | null)[];
+  /** A drive that was given up has the vote "unknown". */
+  readonly votes: readonly CommitVote[];
+  readonly verdict: CommitVerdict;
+  /** Positions of the drives that replaced a damaged xl.meta. */
+  readonly anew: ReadonlySet<number>;
+}
+
+/** Sends COMMIT to all drives. Null: the change has its fast quorum, and is being settled. */
+async function attempt(
+  set: ErasureSet,
+  plan: CommitPlan,
+  { stamp, isFirst, background }: { stamp: Stamp; isFirst: boolean; background: BackgroundWork },
+): Promise<FailedRound | null> {
+  const { quorum, fastQuorum = quorum } = plan;
+  const name = nameOf(plan.key);
+  const known = set.unsettled.get(name);
+  const settles = committedStamps(plan.reading, known?.stamp);
+  const named = fastQuorum > quorum ? fastQuorum : 0;
+  const terms: CommitTerms = { stamp, prior: null, settles, overDamage: false, fastQuorum: named };
+  const asking = { plan, changes: plan.changesAt(stamp), terms, askedMs: set.isShared ? set.clock.elapsedMs() : 0 };
+  const round = askAll(set, asking, known);
+  const first = await round.over;
+  const anew = damagedNeeded(plan, first);
+  const outcomes = anew.size === 0 ? first : await askAnew(set, asking, anew, first);
+  const votes = votesOf(plan, outcomes);
+  const verdict = judgeCommit(votes, fastQuorum);
+  if (verdict !== "committed")
+    return { asking, outcomes: [...outcomes], votes: votes.map((v) => (v === "late" ? "unknown" : v)), verdict, anew };
+  const done = { plan, name, stamp, votes, changes: asking.changes, isFirstTry: isFirst && anew.size === 0 };
+  oweMissed(set, done, anew);
+  if (votes.includes("late")) settleWithLate(set, done, { round, answers: outcomes }, background);
+  else settle(set, done, background);
+  return null;
+}
+
+/** Decides a write that missed its fast quorum, as far as the drives allow. A committed one is being settled. */
+async function finishOrRollBack(
+  set: ErasureSet,
+  { asking, outcomes, votes, verdict, anew }: FailedRound,
+  contest: Contest,
+  background: BackgroundWork,
+): Promise<Fate> {
+  const { plan, changes } = asking;
+  const { key, quorum, fastQuorum = quorum } = plan;
+  const { stamp } = asking.terms;
+  if (verdict === "refused" && (await takeBack(set, key, stamp, votes))) return "gone";
+  // On a single node nobody else decides writes, so a fence reveals nothing new about a plain one that all drives met.
+  if (!set.isShared && fastQuorum === quorum && !outcomes.includes(null)) return "unknown";
+  const fate = await fateOf(set, asking, votes, contest);
+  if (fate !== "committed") return fate;
+  oweMissed(set, { plan, name: nameOf(key), stamp, votes, changes, isFirstTry: false }, anew);
+  settleInBackground(set, { key, stamp, removed: removedIn(changes) }, background);
+  plan.missedBy?.(missedIn(votes));
+  return fate;
+}
+
+/** Removes what stood in the way of an attempt, as far as a writer can, and says how to go on. */
+async function afterFailure(
+  set: ErasureSet,
+  failed: FailedRound,
+  { fate, contest, background }: { fate: "gone" | "unknown"; contest: Contest; background: BackgroundWork },
+): Promise<NextStep> {
+  const { asking, outcomes, votes } = failed;
+  const { key, reading, quorum, giveUpOn } = asking.plan;
+  const reasons = new Set(refusalsIn(failed).map(({ reason }) => reason));
+  if (reasons.has("doubt") || reasons.has("prior")) set.contended?.note(nameOf(key));
+  if (fate === "gone" && reading === null) await contest.queue(); // other writes queue before they read again
+  const isCleared = reasons.has("doubt") && (await contest.clear(background));
+  const hasUnreadDrive = outcomes.every((o) => o?.ok === true) && hasSlowDrive(set, reading);
+  const isConflict = reasons.size > 0;
+  const mayGiveUp = fate === "gone" && (!isConflict || judgeCommit(votes, quorum) === "committed");
+  const hasNewPlan = mayGiveUp && giveUpOn?.(missedIn(votes), isConflict || hasUnreadDrive) === true;
+  const step = nextStep({ fate, reasons, isCleared, hasUnreadDrive, hasNewPlan });
+  set.trace("write refused", key, asking.terms.stamp, {
+    votes: votes.join(),
+    reasons: [...reasons].join(),
+    fate,
+    step,
+  });
+  return step;
+}
+
+function refusalsIn({ outcomes }: FailedRound): readonly Extract<CommitAnswer, { accepted: false }>[] {
+  return outcomes.flatMap((o) => (o?.ok === true && o.value?.accepted === false ? [o.value] : []));
+}
+
+function missedIn(votes: readonly CommitVote[]): readonly number[] {
+  return [...votes.keys()].filter((position) => votes[position] !== "accepted");
+}
+
+function errorFor(set: ErasureSet, step: NextStep, { asking, outcomes, votes }: FailedRound, fate: Fate): QuorumError {
+  const { key } = asking.plan;
+  const error = failureOf(asking.plan, outcomes, votes, fate);
+  if (step === "reread") return new Overtaken(key, error);
+  if (step === "unknown") set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
+  return error;
 }
 
 /**
@@ -157,7 +222,7 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
  */
 async function demandLevel(set: ErasureSet, { key, states, merged }: KeyReading, floor: Stamp): Promise<void> {
   const fence = set.resources.stamps.above(floor);
-  const half = set.size - Math.floor(set.size / 2);
+  const half = readQuorum(set.size);
   const promises = states.map((state) => (state === undefined ? 0n : later(state.promised, state.stamp)));
   const isLevel = ({ copies }: MergedVersion): boolean => {
     // A drive that has promised what no stamp can exceed takes no write.
@@ -165,9 +230,10 @@ async function demandLevel(set: ErasureSet, { key, states, merged }: KeyReading,
     return copies.filter((i) => (promises[i] as Stamp) >= most).length >= Math.min(half, copies.length);
   };
   if (merged.versions.every(isLevel)) return;
-  const fenced = await set.each((drive, i) =>
-    states[i] === undefined ? Promise.resolve(good(null)) : drive.fence(key, fence),
+  const fenced = await callDrives<unknown>(set, (drive, i) =>
+    states[i] === undefined ? good(null) : drive.fence(key, fence),
   );
+  set.trace("fence", key, fence, { found: "drives differ" });
   const failures = fenced.flatMap((answer, i) => (answer.ok || states[i] === undefined ? [] : [answer.error]));
   const { words, detail } = reasonsOf(failures);
   const error = new QuorumError("WriteQuorum", `the drives differ in ${nameOf(key)}${words}`, detail);
@@ -192,10 +258,11 @@ function failureOf(
   const reasons = reasonsOf(outcomes.flatMap((o) => (o === null || o.ok ? [] : [o.error])));
   const accepted = votes.filter((v) => v === "accepted").length;
   const full = outcomes.some((o) => o?.ok === false && o.error.code === "NoSpace");
-  const words = `${accepted} of ${plan.quorum} needed drives accepted the write${reasons.words}`;
+  const needed = plan.fastQuorum ?? plan.quorum;
+  const words = `${accepted} of ${needed} needed drives accepted the write${reasons.words}`;
   const detail = {
     accepted,
-    needed: plan.quorum,
+    needed,
     ...reasons.detail,
     refused: votes.filter((v) => v === "refused").length,
     isDamaged: outcomes.some(isDamaged),
@@ -207,8 +274,10 @@ function failureOf(
 
 /** Sends COMMIT to every drive, on the condition that the drive still has what it showed. */
 function askAll(set: ErasureSet, asking: Asking, known: Unsettled | undefined): CommitRound {
-  const { key, quorum: enough, removes, wantsAll: isPatient = false } = asking.plan;
-  const round = new CommitRound(set, key, { enough, removes, isPatient });
+  const { key, quorum, fastQuorum = quorum, wanted = 0, removes, wantsAll: isPatient = false } = asking.plan;
+  const enough = Math.max(fastQuorum, wanted);
+  const fewest = Math.max(quorum, Math.min(fastQuorum, ackFloor(set, set.standardParity)));
+  const round = new CommitRound(set, key, { enough, quorum: fewest, removes, isPatient });
   // Of several nodes, another one may have written since the write that this node knows of.
   const own = set.isShared ? undefined : known;
   for (let i = 0; i < set.size; i++) ask(round, set, asking, i, priorOf(asking.plan.reading, i, own));
@@ -339,9 +408,7 @@ async function takeBack(
   stamp: Stamp,
   votes: readonly CommitVote[],
 ): Promise<boolean> {
-  const gone = await set.each((drive, i) => {
-    const vote = votes[i];
-    return vote === "accepted" || vote === "unknown" ? drive.restore(key, stamp, stamp) : Promise.resolve(good(true));
-  });
+  set.trace("roll back", key, stamp);
+  const gone = await callDrives(set, (drive, i) => (mayHold(votes[i]) ? drive.restore(key, stamp, stamp) : good(true)));
   return gone.every((o, i) => votes[i] === "untouched" || (o.ok && o.value));
 }

@@ -6,10 +6,14 @@
 import { type DriveOutcome, type KeyState, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { deleteQuorum } from "../set/quorum.ts";
+import { callDrives, isLeftOut } from "../set/tell-drives.ts";
 import { decideDoubt } from "./settle-write.ts";
 
 /** Tries against what this node left itself. Another one would meet the same. */
 const TRIES = 4;
+/** Retries of a resolver while drives are offline, which may be what keeps it from deciding. */
+const DEGRADED_TRIES = 5;
 /** How long a request tries against writes of other nodes, in ms. */
 const CONTEST_MS = 20_000;
 /**
@@ -75,8 +79,9 @@ export class Contest {
     const { clock, stamps } = this.set.resources;
     let seen: Stamp = 0n;
     let seenMs = 0;
+    let failures = 0;
     for (;;) {
-      const states = await this.set.each((drive) => drive.read(this.key));
+      const states = await callDrives(this.set, (drive) => drive.read(this.key));
       const newest = newestDoubt(states);
       if (newest === null) return true;
       if (newest !== seen) {
@@ -89,8 +94,12 @@ export class Contest {
         continue;
       }
       if (await decideDoubt(this.set, this.key, background)) return true;
-      // Where all drives answer, only the fence of another node keeps a doubt from being decided.
-      if (!states.every(({ ok }) => ok) || !(await this.mayTryAgain())) return false;
+      // Where no drive has failed, only the fence of another node or a slow drive keeps a doubt from being decided.
+      // With a majority online that is the likely cause too, so a few tries are made.
+      const online = states.filter((state) => state.ok || isLeftOut(state)).length;
+      const isHopeless =
+        online < this.set.size && (online < deleteQuorum(this.set.size) || ++failures > DEGRADED_TRIES);
+      if (isHopeless || !(await this.mayTryAgain())) return false;
     }
   }
 }

@@ -7,13 +7,15 @@
  * later one has replaced or removed its version, because they cannot tell the difference.
  */
 import { good } from "../../core/fan-out.ts";
-import type { CommitTerms, Drive, FenceAnswer, Stamp } from "../../storage/drive/drive.ts";
+import type { CommitTerms, Drive, FenceAnswer, KeyState, Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
-import { hasVersion, keepsVersion, mayBeHelped, settledOf } from "../set/doubts.ts";
+import { hasVersion, keepsVersion, mayBeHelped, roundsOf, settledOf, versionIdsOf } from "../set/doubts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { type CommitVote, deleteQuorum } from "../set/quorum.ts";
+import { type CommitVote, deleteQuorum, holdersMin, readQuorum } from "../set/quorum.ts";
+import { callDrives } from "../set/tell-drives.ts";
 import type { Contest } from "./contest.ts";
+import { precommit } from "./resolve-doubt.ts";
 import { type Changes, type CommitPlan, mayHold, removedIn } from "./settle-write.ts";
 
 /** How often the drives are asked, unless rivals are in the way. */
@@ -66,18 +68,21 @@ export async function fateOf(
   const removed = new Set(removedIn(asking.changes));
   let isRivalled = false;
   for (let look = 0; look < LOOKS || (isRivalled && (await contest.mayTryAgain())); look++) {
-    await contest.pause();
+    if (look > 0 || votes.includes("refused")) await contest.pause();
     const hearing = await hear(set, asking, votes);
     const { witnesses } = hearing;
     const found = removed.size === 0 ? judgeWrite(asking, witnesses) : judgeRemoval(asking, removed, witnesses);
+    set.trace("fence", asking.plan.key, asking.terms.stamp, { fence: String(hearing.fence), found });
     if (found === "committed") return found;
     if (found === "short" && (await isGone(set, asking, hearing))) return "gone";
     if (found === "open" && (await finish(set, asking, hearing))) return "committed";
     const answered = count(witnesses, ({ fenced }) => fenced !== null);
     const mayFinish = answered >= asking.plan.quorum && isHalf(witnesses, ({ isInDoubt }) => isInDoubt);
+    const isOvertaken = witnesses.some(({ fenced }) => fenced?.promised === false);
+    const mayDecide = mayFinish || (isOvertaken && answered >= deleteQuorum(set.size));
     isRivalled =
-      (answered === set.size || (mayFinish && look < FINISHING_LOOKS)) &&
-      witnesses.some(({ fenced, isInDoubt }) => isInDoubt || fenced?.promised === false);
+      (answered === set.size || (mayDecide && look < FINISHING_LOOKS)) &&
+      (isOvertaken || witnesses.some(({ isInDoubt }) => isInDoubt));
   }
   return "unknown";
 }
@@ -88,7 +93,7 @@ function count(witnesses: readonly Witness[], isCounted: (witness: Witness, posi
 
 /** No write passes half of the drives without deciding what these have in doubt. */
 function isHalf(witnesses: readonly Witness[], isCounted: (witness: Witness) => boolean): boolean {
-  return count(witnesses, isCounted) > witnesses.length - deleteQuorum(witnesses.length);
+  return count(witnesses, isCounted) >= readQuorum(witnesses.length);
 }
 
 function isHolder({ has }: Witness): boolean {
@@ -98,10 +103,18 @@ function hasSettled({ has, isInDoubt }: Witness): boolean {
   return has === true && !isInDoubt;
 }
 
-function judgeWrite({ plan: { quorum } }: Asking, witnesses: readonly Witness[]): Finding {
-  if (count(witnesses, isHolder) >= quorum) return "committed";
+/** The states of the drives that have the write in doubt, and have promised. */
+function fencedHolders(witnesses: readonly Witness[]): readonly KeyState[] {
+  return witnesses.flatMap(({ fenced, isInDoubt }) => (isInDoubt && fenced?.promised === true ? [fenced.state] : []));
+}
+
+function judgeWrite({ plan: { quorum, fastQuorum = quorum } }: Asking, witnesses: readonly Witness[]): Finding {
+  if (fastQuorum === quorum && count(witnesses, isHolder) >= quorum) return "committed";
   if (isHalf(witnesses, isHolder) && witnesses.some(hasSettled)) return "committed";
-  return count(witnesses, ({ has }) => has === false) > witnesses.length - quorum ? "short" : "open";
+  const without = count(witnesses, ({ has }) => has === false);
+  const holders = fencedHolders(witnesses);
+  const notPrecommitted = without + holders.length - roundsOf(holders, quorum).precommitted;
+  return without > witnesses.length - fastQuorum && notPrecommitted > witnesses.length - quorum ? "short" : "open";
 }
 
 /**
@@ -145,14 +158,14 @@ function hadVersion({ plan: { reading }, changes }: Asking, position: number): b
 async function hear(set: ErasureSet, asking: Asking, votes: readonly CommitVote[]): Promise<Hearing> {
   const { plan, changes, terms } = asking;
   let highest = terms.stamp;
-  for (const state of await set.each((drive) => drive.read(plan.key)))
+  for (const state of await callDrives(set, (drive) => drive.read(plan.key)))
     if (state.ok) highest = later(highest, later(state.value.promised, state.value.stamp));
   const fence = set.resources.stamps.above(highest);
-  const fences = await set.each((drive) => drive.fence(plan.key, fence));
-  const answers = await set.each(async (drive, position) => {
+  const fences = await callDrives(set, (drive) => drive.fence(plan.key, fence));
+  const answers = await callDrives<boolean | null>(set, (drive, position) => {
     const fenced = fences[position];
     if (fenced?.ok !== true || !isClosedTo(fenced.value, terms.stamp)) return good(null);
-    return good(fenced.value.state.stamp === terms.stamp || (await hasWrite(drive, position, asking)));
+    return fenced.value.state.stamp === terms.stamp ? good(true) : hasWrite(drive, position, asking).then(good);
   });
   const removed = new Set(removedIn(changes));
   const witnesses = answers.map((answer, i): Witness => {
@@ -173,8 +186,7 @@ async function hasWrite(drive: Drive, position: number, asking: Asking): Promise
   const { plan, changes, terms } = asking;
   const change = changes[position] ?? null;
   const again = change === null ? null : await drive.commit(plan.key, change, terms);
-  if (again?.ok !== true) return null;
-  if (again.value.accepted) return true;
+  if (again?.ok === true && again.value.accepted) return true;
   // A drive that has forgotten the write refuses it too. A restore tells the difference. It does not name the fence:
   // if it came late, it would undo the help that is given under that fence.
   const isWithout = await drive.restore(plan.key, terms.stamp, terms.stamp);
@@ -188,17 +200,24 @@ function isClosedTo({ promised, state }: FenceAnswer, stamp: Stamp): boolean {
 
 /**
  * Takes back a write that too few drives have. It is gone if every drive that may have taken it confirms that: others
- * may count a drive that came back empty for it. It is also gone if it is in doubt nowhere, and so many drives that
+ * may count a drive that came back empty for it. Drives that do not answer may keep it if they are too few for a
+ * resolver to roll it forward. It is also gone if it is in doubt nowhere, and so many drives that
  * refused it, or that keep the version which it removes, show that it never had its quorum.
  */
 async function isGone(set: ErasureSet, asking: Asking, { fence, witnesses }: Hearing): Promise<boolean> {
   const { plan, terms, askedMs } = asking;
   const mayKeep = ({ vote, has }: Witness): boolean => mayHold(vote) && has !== false;
-  const answers = await set.each((drive, i) =>
-    mayKeep(witnesses[i] as Witness) ? drive.restore(plan.key, fence, terms.stamp) : Promise.resolve(good(true)),
+  const answers = await callDrives(set, (drive, i) =>
+    mayKeep(witnesses[i] as Witness) ? drive.restore(plan.key, fence, terms.stamp) : good(false),
   );
-  const keepers = witnesses.filter((witness, i) => mayKeep(witness) && !(answers[i]?.ok === true && answers[i].value));
+  set.trace("roll back", plan.key, terms.stamp);
+  const isRestored = (position: number): boolean => answers[position]?.ok === true && answers[position].value;
+  const keepers = witnesses.filter((witness, i) => mayKeep(witness) && !isRestored(i));
   if (keepers.length === 0) return true;
+  const isClean = (witness: Witness, i: number): boolean =>
+    (witness.has === false || isRestored(i)) && keepsAll(witness, removedIn(asking.changes));
+  const areSilent = keepers.every(({ fenced }) => fenced === null);
+  if (areSilent && set.size - count(witnesses, isClean) < copiesToFinish(set, asking)) return true;
   if (keepers.some(({ fenced, isInDoubt }) => fenced === null || isInDoubt)) return false;
   const isRecent = set.clock.elapsedMs() - askedMs < REFUSAL_MS;
   const isRefuser = ({ vote, has, fenced }: Witness, position: number): boolean =>
@@ -209,25 +228,42 @@ async function isGone(set: ErasureSet, asking: Asking, { fence, witnesses }: Hea
   return count(witnesses, (one, i) => one.keeps || (isRecent && isRefuser(one, i))) > set.size - plan.quorum;
 }
 
+/** A drive that lacks a version counts for its removal, even if it never took the removal. */
+function keepsAll({ fenced }: Witness, removed: readonly string[]): boolean {
+  if (fenced === null) return removed.length === 0;
+  const held = new Set([settledOf(fenced.state), fenced.state.meta].flatMap(versionIdsOf));
+  return removed.every((id) => held.has(id));
+}
+
+/** A resolver rolls the write forward only from so many drives. No object has fewer data shards than a read quorum. */
+function copiesToFinish({ size }: ErasureSet, { changes }: Asking): number {
+  return changes.some((change) => change?.kind === "put" && change.data.kind !== "none")
+    ? readQuorum(size)
+    : holdersMin(size);
+}
+
 /**
  * Helps drives to a write that half of the drives have in doubt. A resolver may find too few shards for that, but the
- * writer has all of them. True: the quorum has the write.
+ * writer has all of them. True: the write is committed.
  */
 async function finish(set: ErasureSet, { plan, changes, terms }: Asking, hearing: Hearing): Promise<boolean> {
   const { fence, witnesses } = hearing;
-  const isFencedHolder = ({ fenced, isInDoubt }: Witness): boolean => isInDoubt && fenced?.promised === true;
-  const holder = witnesses.find(isFencedHolder)?.fenced?.state;
-  if (holder === undefined || !isHalf(witnesses, isFencedHolder)) return false;
+  const { key, quorum, fastQuorum = quorum } = plan;
+  const holders = fencedHolders(witnesses);
+  if (holders.length < readQuorum(set.size)) return false;
+  const wanted = quorum - holders.length;
   const given = witnesses.map(({ has, fenced }, position) =>
-    has === false && fenced?.promised === true && mayBeHelped(fenced.state, holder)
+    wanted > 0 && has === false && fenced?.promised === true && holders.some((one) => mayBeHelped(fenced.state, one))
       ? (changes[position] ?? null)
       : null,
   );
-  const wanted = plan.quorum - count(witnesses, isFencedHolder);
   if (given.filter((change) => change !== null).length < wanted) return false;
-  const answers = await set.each((drive, position) => {
+  const answers = await callDrives(set, (drive, position) => {
     const change = given[position] ?? null;
-    return change === null ? Promise.resolve(good(false)) : drive.help(plan.key, fence, terms.stamp, change);
+    return change === null ? good(false) : drive.help(key, fence, terms.stamp, change);
   });
-  return answers.filter((answer) => answer.ok && answer.value).length >= wanted;
+  if (answers.filter((answer) => answer.ok && answer.value).length < wanted) return false;
+  if (fastQuorum > quorum && !(await precommit(set, key, { fence, stamp: terms.stamp, quorum }))) return false;
+  set.trace("roll forward", key, terms.stamp);
+  return true;
 }

@@ -2,14 +2,16 @@
  * What follows when a write has its quorum: the drives are told that it is settled, now or when they answer, and what a
  * drive missed is owed to it. The client does not wait for any of it.
  */
+import { assert } from "../../core/assert.ts";
 import { isAnswered } from "../../core/fan-out.ts";
 import { type Change, type DriveOutcome, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 import type { KeyReading } from "../read/judge-key.ts";
 import type { PoolReading } from "../read/locate.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import { type CommitRound, LateAnswers, type RoundAnswer } from "../set/commit-round.ts";
+import type { Committed } from "../set/damage.ts";
 import { type ErasureSet, groupByNode, type Unsettled } from "../set/erasure-set.ts";
-import { type CommitVote, voteOfError } from "../set/quorum.ts";
+import { type CommitVote, judgeCommit, voteOfError } from "../set/quorum.ts";
 import { decideNewest } from "./resolve-doubt.ts";
 
 /** The memory for a drive's record without inline data, roughly. */
@@ -19,7 +21,21 @@ export type Changes = readonly (Change | null)[];
 
 export interface CommitPlan {
   readonly key: ObjectPath;
+  /** W: so many drives must take the change. */
   readonly quorum: number;
+  /**
+   * So many drives commit it in one round, with shards to spare. With fewer it takes a precommit. Default: `quorum`.
+   */
+  readonly fastQuorum?: number;
+  /** So many drives are waited for unless they hang, although fewer would do. Default: `fastQuorum`. */
+  readonly wanted?: number;
+  /**
+   * Called after a rollback with the drives that did not take the change. `mayPass`: they have not failed, and may take
+   * the next attempt. True: the change is to be planned again without them.
+   */
+  readonly giveUpOn?: (positions: readonly number[], mayPass: boolean) => boolean;
+  /** Called if the change was committed after its first round, with the positions of the drives that missed that. */
+  readonly missedBy?: (positions: readonly number[]) => void;
   /** The change removes a version: a drive that does not have it has done its part. */
   readonly removes: boolean;
   /** The client is told the same whether this removal took the version or another one did. */
@@ -92,14 +108,20 @@ export function removedIn(changes: Changes): readonly string[] {
 export async function decideDoubt(set: ErasureSet, key: ObjectPath, background: BackgroundWork): Promise<boolean> {
   const { kind, stamp, removed } = await decideNewest(set, key);
   if (kind !== "settled") return kind !== "waiting";
-  set.unsettled.set(nameOf(key), answeredByAll(stamp));
-  background.track(settleDecided(set, key, stamp, removed), key.bucket);
+  settleInBackground(set, { key, stamp, removed }, background);
   return true;
+}
+
+/** Settles a write that was decided under a fence. Until the drives know, the next commit of the key tells them. */
+export function settleInBackground(set: ErasureSet, decided: Committed, background: BackgroundWork): void {
+  set.unsettled.set(nameOf(decided.key), answeredByAll(decided.stamp));
+  background.track(settleDecided(set, decided), decided.key.bucket);
 }
 
 /** Tells the drives that the write is settled. What they cannot do at once goes on after the client's answer. */
 export function settle(set: ErasureSet, done: Acknowledged, background: BackgroundWork): void {
   const { plan, name, stamp, votes } = done;
+  assert(judgeCommit(votes, plan.quorum) === "committed", "no write is settled below its quorum");
   if (!votes.every(isDone)) reportMissed(set, plan.key);
   else if (done.isFirstTry) plan.takenByAll?.();
   const told = tellSettled(set, done);
@@ -135,6 +157,7 @@ export function settleWithLate(
   background: BackgroundWork,
 ): void {
   const { plan, name, votes } = done;
+  assert(judgeCommit(votes, plan.quorum) === "committed", "no write is settled below its quorum");
   if (votes.some((vote) => vote !== "late" && !isDone(vote))) reportMissed(set, plan.key);
   const late = new LateVotes(set, done, background);
   set.unsettled.set(name, late);
@@ -207,20 +230,13 @@ function tellSettled(set: ErasureSet, { plan, stamp, votes }: Acknowledged): rea
   return answers;
 }
 
-/**
- * Settles a write that was decided only after its own request had ended. A drive that does not answer now is owed the
- * write.
- */
-export async function settleDecided(
-  set: ErasureSet,
-  key: ObjectPath,
-  stamp: Stamp,
-  removed: readonly string[],
-): Promise<void> {
+/** A drive that does not answer now is owed the write. */
+async function settleDecided(set: ErasureSet, decided: Committed): Promise<void> {
+  const { key, stamp } = decided;
   set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
   const settled = await set.each((drive) => drive.settle(key, stamp));
   const silent = [...settled.keys()].filter((i) => settled[i]?.ok === false);
-  if (silent.length > 0) set.debt?.owe({ key, stamp, removed }, silent);
+  if (silent.length > 0) set.debt?.owe(decided, silent);
   forgetUnsettled(set, nameOf(key), stamp);
 }
 

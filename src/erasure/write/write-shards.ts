@@ -5,11 +5,12 @@
  * uploads.
  *
  * Small bodies stay in memory and go into xl.meta with the commit. A drive that fails or hangs is left out. If fewer
- * drives than the write quorum are left, staging fails with a QuorumError. Source: docs/format.md §3, §4, §8.1.
+ * drives than the write quorum are left, staging fails with a QuorumError. staged-shards.ts sees to the spare shards.
+ * Source: docs/format.md §3, §4, §8.1.
  */
 
 import { encodeInline, HASH_BYTES } from "../../codec/bitrot.ts";
-import { Digest, type DigestResult } from "../../codec/checksum.ts";
+import { Digest } from "../../codec/checksum.ts";
 import { assert, present } from "../../core/assert.ts";
 import type { Block } from "../../core/block-pool.ts";
 import { type ByteSource, sourceOf } from "../../core/byte-stream.ts";
@@ -19,11 +20,11 @@ import { good } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, DriveError, type DriveOutcome, type ShardWriter } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
-import type { Staged } from "../read/store.ts";
 import type { DigestLane } from "../set/digest-lanes.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { writeQuorum } from "../set/quorum.ts";
+import { ackFloor, spareOf } from "../set/redundancy.ts";
 import { tellDrives } from "../set/tell-drives.ts";
 
 export const BLOCK_BYTES = 1024 * 1024;
@@ -32,6 +33,7 @@ const FIRST_BYTES = { usual: 64 * 1024, scarce: 128 * 1024 };
 const EMPTY = new Uint8Array(0);
 const DIGEST_INLINE_BYTES = 64 * 1024;
 const NOTHING_STAGED = good(undefined);
+const NO_SIGNAL = new AbortController().signal;
 
 export interface StageOptions {
   readonly body: ByteSource;
@@ -42,12 +44,11 @@ export interface StageOptions {
   readonly sizeBytes: number | null;
   /** The body may be shorter than `sizeBytes`. Such an object is never stored inline. */
   readonly sizeIsMax: boolean;
-  /** The number of bytes that the client sent, asked for when the body has ended. Null: it equals the stored bytes. */
-  readonly clientBytes: (() => number) | null;
   readonly digests: number;
   readonly parity: number;
+  /** The parity of the storage class, which `parity` exceeds while drives are unavailable. */
+  readonly classParity: number;
   readonly dist: readonly number[];
-  readonly part: number;
   readonly dataDir: string;
   readonly inlineAllowed: boolean;
   /** The data are a part of an upload. An empty part gets a file too. */
@@ -55,76 +56,87 @@ export interface StageOptions {
   readonly signal: Cancellation;
 }
 
-export async function stageShards(set: ErasureSet, options: StageOptions): Promise<StagedShards> {
-  const k = set.size - options.parity;
+/** One coding of an object's data that is ready for a commit. */
+export interface Shards {
+  readonly op: string;
+  readonly dataDir: string;
+  readonly parity: number;
+  /** Positions of the drives that hold their shard. */
+  readonly holders: ReadonlySet<number>;
+  /** The shards for xl.meta, by shard number - 1. Null: they are staged as files. */
+  readonly inline: readonly Uint8Array[] | null;
+  /** Lets the memory of `inline` be used for other objects. Only to be called when no drive reads it any more. */
+  readonly recycle?: (() => void) | undefined;
+  /** Removes the staged files that no commit has taken. */
+  readonly files?: { discard(): Promise<void> };
+}
+
+export interface StagedBody extends Shards {
+  /** Bytes as stored. */
+  readonly sizeBytes: number;
+  readonly digest: Digest;
+}
+
+export async function stageShards(set: ErasureSet, options: StageOptions): Promise<StagedBody> {
+  const { dataDir, parity } = options;
   const op = set.resources.rng.uuid();
   const digest = new Digest(set.resources.codec, options.digests);
   if (options.inlineAllowed || (options.sizeBytes === 0 && !options.isPart)) {
     const { sizeBytes, inline, recycle } = await readWhole(set, options, digest);
-    return new StagedShards(set, op, options, { sizeBytes, digest, inline, recycle });
+    return { op, dataDir, parity, holders: set.positions, inline, recycle, sizeBytes, digest };
   }
   const files = new ShardFiles(set, op, options);
   let sizeBytes = 0;
   try {
-    if (options.sizeBytes === 0) {
-      assert((await options.body.next()) === null, "an empty body is empty");
-    } else sizeBytes = await streamBlocks(set, files, { k, m: options.parity, digest, options });
-    if (sizeBytes === 0 && options.isPart) await files.writeOnly(() => EMPTY);
-    await files.close();
+    sizeBytes = await stageFile(set, files, options, digest);
   } catch (error) {
     await files.discard();
     throw error;
   }
   if (sizeBytes === 0 && !options.isPart)
-    return new StagedShards(set, op, options, { sizeBytes, digest, inline: emptyOnEach(set) });
-  return new StagedShards(set, op, options, { sizeBytes, digest, inline: null }, files);
+    return { op, dataDir, parity, holders: set.positions, inline: emptyOnEach(set), sizeBytes, digest };
+  return { op, dataDir, parity, holders: files.holders(), inline: null, files, sizeBytes, digest };
 }
 
-/** What is staged, as a commit needs it. The layers above see it as Staged. */
-export class StagedShards implements Staged {
-  readonly dataDir: string;
-  readonly k: number;
-  readonly m: number;
-  /** dist[i] = 1-based shard number of the drive at position i. */
-  readonly dist: readonly number[];
+/** Stages one part, and returns the number of stored bytes. */
+async function stageFile(set: ErasureSet, files: ShardFiles, options: StageOptions, digest: Digest): Promise<number> {
+  const m = options.parity;
+  let sizeBytes = 0;
+  if (options.sizeBytes === 0) assert((await options.body.next()) === null, "an empty body is empty");
+  else sizeBytes = await streamBlocks(set, files, { k: set.size - m, m, digest, options });
+  if (sizeBytes === 0 && options.isPart) await files.writeOnly(() => EMPTY);
+  await files.close();
+  return sizeBytes;
+}
+
+export interface PartSource {
+  readonly number: number;
   /** Bytes as stored. */
   readonly sizeBytes: number;
-  readonly clientBytes: number;
-  readonly digests: DigestResult;
-  /** The shards for xl.meta, by shard number - 1. Null: they are staged as files. */
-  readonly inline: readonly Uint8Array[] | null;
-  /** Lets the memory of `inline` be used for other objects. Only to be called when no drive reads it any more. */
-  readonly recycle: (() => void) | undefined;
-  /** Positions of the drives that hold their shard. */
-  readonly holders: ReadonlySet<number>;
+  open(): ByteSource & AsyncDisposable;
+}
 
-  /** `files`: null = the shards stay in memory, and go into xl.meta. */
-  constructor(
-    readonly set: ErasureSet,
-    readonly op: string,
-    options: StageOptions,
-    content: Pick<StagedShards, "sizeBytes" | "inline"> & {
-      readonly digest: Digest;
-      readonly recycle?: (() => void) | undefined;
-    },
-    private readonly files: ShardFiles | null = null,
-  ) {
-    this.dataDir = options.dataDir;
-    this.k = set.size - options.parity;
-    this.m = options.parity;
-    this.dist = options.dist;
-    this.sizeBytes = content.sizeBytes;
-    this.clientBytes = options.clientBytes?.() ?? content.sizeBytes;
-    this.digests = content.digest.final();
-    this.inline = content.inline;
-    this.recycle = content.recycle;
-    this.holders = files?.holders() ?? set.positions;
+/** Stages the parts of one object in one data directory, on the drives at the positions `on`. */
+export async function stageParts(
+  set: ErasureSet,
+  coding: Pick<StageOptions, "parity" | "classParity" | "dist" | "dataDir">,
+  parts: readonly PartSource[],
+  on: ReadonlySet<number>,
+): Promise<Shards> {
+  const op = set.resources.rng.uuid();
+  const files = new ShardFiles(set, op, coding, on);
+  const plain = { ...coding, sizeIsMax: false, digests: 0, inlineAllowed: false, isPart: true, signal: NO_SIGNAL };
+  try {
+    for (const { number, sizeBytes, open } of parts) {
+      await using body = open();
+      files.beginPart(number);
+      await stageFile(set, files, { ...plain, body, sizeBytes }, new Digest(set.resources.codec, 0));
+    }
+  } catch (error) {
+    await files.discard();
+    throw error;
   }
-
-  /** Removes the staged files that no commit has taken. */
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.files?.discard() ?? Promise.resolve();
-  }
+  return { op, dataDir: coding.dataDir, parity: coding.parity, holders: files.holders(), inline: null, files };
 }
 
 function emptyOnEach(set: ErasureSet): Uint8Array[] {
@@ -212,7 +224,7 @@ async function readToEnd(body: ByteSource): Promise<Uint8Array> {
   return content;
 }
 
-/** The shard files of one part on all drives of the set. */
+/** The shard files of one data directory on all drives of the set. */
 class ShardFiles {
   private readonly writers: (ShardWriter | null)[];
   private readonly failures: DriveError[] = [];
@@ -222,17 +234,22 @@ class ShardFiles {
   private readonly lettingGo: (Promise<void> | null)[];
   private alive: number;
   private opened = false;
+  private part = 1;
+  /** While fewer drives are left, a silent node is waited for: without it the body must be coded again. */
+  private readonly wanted: number;
 
   constructor(
     private readonly set: ErasureSet,
     private readonly op: string,
-    private readonly options: StageOptions,
+    private readonly options: Pick<StageOptions, "parity" | "classParity" | "dataDir">,
+    on: ReadonlySet<number> = set.positions,
   ) {
     this.writers = new Array<ShardWriter | null>(set.size).fill(null);
     this.lettingGo = new Array<Promise<void> | null>(set.size).fill(null);
-    this.quorum = writeQuorum(set.size - options.parity, options.parity);
-    this.alive = set.drives.filter((d) => d !== null).length;
-    this.failed = set.drives.map((d) => d === null);
+    this.quorum = Math.max(writeQuorum(set.size - options.parity, options.parity), ackFloor(set, options.classParity));
+    this.wanted = set.size - options.parity + spareOf(set, options.classParity);
+    this.failed = set.drives.map((drive, position) => drive === null || !on.has(position));
+    this.alive = this.positions().length;
     this.leaveOutHanging();
     this.check();
   }
@@ -243,9 +260,20 @@ class ShardFiles {
    * block that it is given, until none is left for other writes.
    */
   private leaveOutHanging(): void {
-    for (const [i, drive] of this.set.drives.entries())
-      if (drive !== null && !this.failed[i] && this.alive > this.quorum && this.set.writePatience.isHanging(i))
-        this.fail(i, new DriveError("Faulty", `${drive.endpoint} hangs`));
+    const { set } = this;
+    const hanging = this.positions().filter((position) => set.writePatience.isHanging(position));
+    for (const position of hanging) {
+      const isSilent = set.drives[position]?.isSilent === true;
+      const fewest = isSilent ? Math.max(this.wanted, this.quorum) : this.quorum;
+      // The drives of a silent node go together or not at all: they would be waited for anyway.
+      if (this.alive - (isSilent ? hanging.filter((i) => !this.failed[i]).length : 1) >= fewest)
+        this.fail(position, new DriveError("Faulty", `${set.drives[position]?.endpoint} hangs`));
+    }
+  }
+
+  beginPart(number: number): void {
+    this.part = number;
+    this.opened = false;
   }
 
   /** Returns, and forgets, the promises of drives that still use the block that was written last. */
@@ -263,9 +291,7 @@ class ShardFiles {
   /** Writes the only block of a part in one step for each drive. It becomes durable with the commit. */
   async writeOnly(slotOf: (shard: number) => Uint8Array): Promise<void> {
     this.leaveOutHanging();
-    await this.each(
-      async (drive, i) => await drive.stageWhole(this.op, this.options.dataDir, this.options.part, slotOf(i)),
-    );
+    await this.each(async (drive, i) => await drive.stageWhole(this.op, this.options.dataDir, this.part, slotOf(i)));
   }
 
   /** Appends a frame to every shard file. `regionOf`: the memory with the frame and `lead` bytes of room before it. */
@@ -274,7 +300,7 @@ class ShardFiles {
     if (!this.opened) {
       this.opened = true;
       await this.each(async (drive, i) => {
-        const writer = await drive.stage(this.op, this.options.dataDir, this.options.part);
+        const writer = await drive.stage(this.op, this.options.dataDir, this.part);
         if (writer.ok) this.writers[i] = writer.value;
         return writer;
       });
@@ -294,7 +320,7 @@ class ShardFiles {
   /** Removes what is staged. A drive that hangs does so when it no longer uses its buffers; nobody waits for it. */
   async discard(): Promise<void> {
     const asked = this.set.present().map((position) => ({ position, answer: this.discardOn(position) }));
-    const waited = asked.filter(({ position }) => this.lettingGo[position] === null);
+    const waited = asked.filter(({ position }) => this.lettingGo[position] === null && !this.set.isHanging(position));
     await this.set.writePatience.hear(waited, () => undefined);
   }
 
@@ -306,7 +332,7 @@ class ShardFiles {
 
   private async each(work: (drive: Drive, position: number) => Promise<DriveOutcome<unknown>>): Promise<void> {
     const positions = this.positions();
-    const outcomes = await tellDrives(this.set, { positions, needed: this.quorum, tell: work });
+    const outcomes = await tellDrives(this.set, { positions, needed: this.quorum, wanted: this.wanted, tell: work });
     for (const [at, outcome] of outcomes.entries()) if (!outcome.ok) this.fail(positions[at] as number, outcome.error);
     this.check();
   }

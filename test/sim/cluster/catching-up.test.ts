@@ -75,7 +75,7 @@ test("the drives of a node catch up together: each shard is read once, and each 
   all.node(2).disk.fail({ prefix: "/n2d1/bucket/k", ops: [Op.readFrame], effect: slowly });
   await all.time.finish(all.node(4).start());
   await all.time.pass(20_000);
-  expect(reads.flatMap(({ mock }) => mock.calls)).toHaveLength(12);
+  expect(reads.flatMap(({ mock }) => mock.calls)).toHaveLength(11); // it was written as 11 + 5
   for (const drive of all.store(4).drives()) {
     expect(await drive.read({ bucket: "bucket", path: "k" })).toMatchObject({ value: { meta: expect.anything() } });
     expect(await drive.makeBucket("empty")).toMatchObject({ error: { code: "Exists" } });

@@ -176,12 +176,12 @@ export class Trouble {
   }
 
   /**
-   * A drive comes back empty, once in a run. Only where a write is on a drive more than its data need: else one that
-   * another drive missed is lost with this one, whatever the protocol does.
+   * A drive comes back empty, once in a run, and half of the time right after an acknowledgement. Only in sets of four
+   * drives or more: smaller ones have no room for a spare shard while a drive is offline.
    */
   private replace(node: SimulatedNode): Ending {
-    const { shape } = this.cluster;
-    if (this.hasReplaced || node.process === null || 2 * shape.parity < shape.nodes * shape.drivesEach) return nothing;
+    const { setSize = 0 } = this.cluster.layouts[0] ?? {};
+    if (this.hasReplaced || node.process === null || setSize < 4) return nothing;
     this.hasReplaced = true;
     return restart(this.cluster, node, () => {
       node.kill();

@@ -1,4 +1,7 @@
-/** No request waits until a frozen node counts as away, wherever in the request the node freezes. */
+/**
+ * No request waits until a frozen node counts as offline, wherever in the request the node freezes, unless it needs the
+ * node for its spare shards.
+ */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
@@ -35,7 +38,7 @@ const REQUESTS: Record<string, (all: SimulatedCluster) => Promise<() => Promise<
   },
 };
 
-test.each(Object.entries(REQUESTS))("%s", async (_, prepare) => {
+test.each(Object.entries(REQUESTS))("%s", async (name, prepare) => {
   const all = await SimulatedCluster.start(loadCodec(), 1, { ...FOUR, tellsSilence: true });
   const { clock } = all.node(1);
   for (let afterMs = 0; afterMs < 16; afterMs += 2) {
@@ -45,7 +48,8 @@ test.each(Object.entries(REQUESTS))("%s", async (_, prepare) => {
     const took = request().then(() => clock.elapsedMs() - beganMs);
     await all.time.pass(afterMs);
     all.node(4).freeze();
-    expect(await all.time.finish(took)).toBeLessThan(300); // silence takes 200 ms more to show
+    // Silence takes 200 ms more to show.
+    expect(await all.time.finish(took)).toBeLessThan(name === "a Complete" ? 2_500 : 300);
     all.node(4).thaw();
     await all.time.pass(3_000);
   }

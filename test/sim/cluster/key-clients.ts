@@ -272,6 +272,9 @@ export class KeyClients {
     if (error === null) {
       op.outcome = "ok";
       op.seen = told.seen;
+      const isObject = op.action.kind === "put" && op.action.content !== BUCKET;
+      const shortage = isObject ? this.cluster.ledger.shortage(key, op.action.content) : null;
+      if (shortage !== null) this.problems.push(shortage);
     } else if (error instanceof Refused) op.outcome = "refused";
     else if (error instanceof QuorumError) {
       if (error.code !== "OutcomeUnknown") op.outcome = "failed";

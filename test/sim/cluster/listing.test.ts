@@ -8,19 +8,22 @@ import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const FOUR = { nodes: 4, drivesEach: 1, parity: 1, inlineBytesMax: 4096, hasCare: false };
 
-test.each(["k", "a//b"])("a listing fails rather than leave out %s, which too few drives can show now", async (key) => {
-  const all = await SimulatedCluster.start(loadCodec(), 1, FOUR);
-  all.network.hasLateCalls = false;
-  all.network.cut(1, 4);
-  await all.time.finish(putBytes(all.store(1).pools, key, Buffer.from("acknowledged")));
-  await all.time.pass(5_000);
-  all.node(1).kill();
-  const asked = { bucket: "bucket", prefix: "", delimiter: "", after: "", inclusive: false, limit: 9 };
-  for (const allVersions of [false, true]) {
-    const listing = all.store(2).pools.list({ ...asked, allVersions, signal: NO_SIGNAL });
-    expect(await all.time.finish(listing.catch((error: { code: string }) => error.code))).toBe("ReadQuorum");
-  }
-});
+test.each(["k", "a//b"])(
+  "a listing shows %s, which was written without one node, while another is dead",
+  async (key) => {
+    const all = await SimulatedCluster.start(loadCodec(), 1, FOUR);
+    all.network.hasLateCalls = false;
+    all.network.cut(1, 4);
+    await all.time.finish(putBytes(all.store(1).pools, key, Buffer.from("acknowledged")));
+    await all.time.pass(5_000);
+    all.node(1).kill();
+    const asked = { bucket: "bucket", prefix: "", delimiter: "", after: "", inclusive: false, limit: 9 };
+    for (const allVersions of [false, true]) {
+      const listing = all.store(2).pools.list({ ...asked, allVersions, signal: NO_SIGNAL });
+      expect((await all.time.finish(listing)).entries).toMatchObject([{ key }]);
+    }
+  },
+);
 
 test("a listing fails rather than leave out a key that only drives show which are yet to be compared", async () => {
   const all = await SimulatedCluster.start(loadCodec(), 1, FOUR);

@@ -14,6 +14,7 @@ test("a read that meets a refused change of metadata and an overwrite does not s
   const [second, ...others] = [1, 2, 3, 4].filter((drive) => drive !== first) as [number, ...number[]];
   const commit = at.disturb(1, "commit", others, DELAYED);
   await at.run(at.clients.tag({ node: 1, key }, 7));
+  at.waitsForReads(4);
   const read = at.disturb(4, "read", [second], DELAYED);
   await at.run(at.clients.get({ node: 4, key }));
   at.disturb(3, "restore", [second], REFUSED);
@@ -42,10 +43,11 @@ test("drives that are helped to a change of metadata get the earlier one that th
   const at = await Race.start({ nodes: 5 });
   at.disturb(1, "commit", [4, 5], REFUSED);
   await at.run(at.clients.tag({ node: 1, key }, 7));
-  at.disturb(2, "commit", [2, 3, 4, 5], DELAYED);
+  at.disturb(2, "commit", [3, 4, 5], DELAYED);
   await at.run(at.clients.tag({ node: 2, key }, 8, "note"));
-  await at.get(3, [2, 3]);
-  at.expect("ok ok unknown 1");
+  await at.get(3, [3]);
+  await at.get(3, [1, 2]);
+  at.expect("ok ok unknown 1 1");
   expect(lastSeen(at)).toEqual({ content: 1, tag: 7, note: 8 });
 });
 

@@ -3,8 +3,10 @@ import { expect } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { bad } from "../../../src/core/fan-out.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import { Patience } from "../../../src/erasure/set/patience.ts";
 import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
 import { type AnyCalls, type CallName, DRIVE_CALLS } from "../../../src/storage/drive/drive-calls.ts";
+import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
 import { KeyClients } from "./key-clients.ts";
 import { canBe, describe } from "./key-history.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -35,12 +37,29 @@ export class Race {
     const shape = { nodes, drivesEach: 1, parity, inlineBytesMax: 4096, hasCare: false, hasKeyLocks: false };
     const at = new Race(await SimulatedCluster.start(codec, 1, shape));
     await at.all.time.finish(Promise.all(at.all.nodes.map((node) => node.rest())));
+    for (const { number } of at.all.nodes) at.neverGivesUp(number);
     if (!isEmpty) await at.put(1);
     return at;
   }
 
   set(node: number): ErasureSet {
     return this.all.store(node).pools.allSets[0] as ErasureSet;
+  }
+
+  /**
+   * A test holds calls back to fix their order, however long that takes. So the node must not take them for hanging.
+   */
+  private neverGivesUp(node: number): void {
+    const set = this.set(node);
+    Object.assign(set, { nodes: [] }); // so that W drives of three commit a write, as they do while a node is offline
+    Object.assign(set, { stepPatience: new Patience(set.size, set.standardParity, set.clock, WAIT_MS.call) });
+    Object.assign(set.lateness.stragglers, { watch: () => undefined });
+    Object.assign(set, { isHanging: () => false });
+  }
+
+  waitsForReads(node: number): void {
+    const set = this.set(node);
+    Object.assign(set, { patience: new Patience(set.size, set.standardParity, set.clock, WAIT_MS.call) });
   }
 
   /** Disturbs the calls of a node to some drives, until the returned function is called. */
@@ -87,6 +106,7 @@ export class Race {
     await this.all.time.finish(this.all.store(node).flush());
     await this.all.time.finish(this.all.node(node).stop());
     await this.all.time.finish(this.all.node(node).start());
+    this.neverGivesUp(node);
     await this.all.time.pass(2_000);
   }
 

@@ -274,7 +274,7 @@ test("a removal that one drive has settled is not acknowledged while its version
   await at.run(drive.settle(PATH, state.ok ? state.value.stamp : 0n));
   await restore();
   await at.get(3);
-  at.expect("ok unknown 1");
+  at.expect("ok failed 1");
 });
 
 test("a removal that readers have counted is not taken back because a drive without the version refuses it", async () => {
@@ -402,5 +402,5 @@ test("with no drive to spare, of two writes at once the one that has half of the
   await commit();
   await Promise.all(timeouts.map((timeout) => timeout()));
   await at.get(3);
-  at.expect("ok ok unknown 2");
+  at.expect("ok ok ok 2");
 });

@@ -18,6 +18,7 @@ import type { Drive } from "../../../src/storage/drive/drive.ts";
 import type { Rng } from "../../../src/sys/rng.ts";
 import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
+import { ShardLedger } from "./shard-ledger.ts";
 import { SimulatedNetwork } from "./simulated-network.ts";
 import { SimulatedPeers } from "./simulated-peers.ts";
 import { NodeClock, SimulatedTime } from "./simulated-time.ts";
@@ -51,6 +52,8 @@ export interface ClusterShape {
   readonly hasTwinStamps?: boolean;
   /** False: writes of a contended key take no lock, so that the rules of the drives meet every race. Default: true. */
   readonly hasKeyLocks?: boolean;
+  /** As `--debug`. */
+  readonly logsDebug?: boolean;
 }
 
 /** What one process of a node has; all of it ends with the process. */
@@ -115,6 +118,7 @@ export class SimulatedNode {
     const log = createLog({
       json: true,
       quiet: false,
+      debug: cluster.shape.logsDebug === true,
       clock,
       write: (line) => cluster.log.push(`node ${number} ${line}`),
     });
@@ -158,6 +162,7 @@ export class SimulatedNode {
         if (this.endpoints.includes(drive.endpoint)) {
           const served = this.served.get(drive.endpoint) ?? Promise.withResolvers<Drive>();
           this.served.set(drive.endpoint, served);
+          cluster.ledger.watch(drive);
           served.resolve(drive);
         }
         return drive;
@@ -212,6 +217,7 @@ export class SimulatedNode {
 
 export class SimulatedCluster {
   readonly time = new SimulatedTime();
+  readonly ledger = new ShardLedger();
   readonly rng: Rng;
   readonly network: SimulatedNetwork;
   readonly nodes: readonly SimulatedNode[];

@@ -85,8 +85,9 @@ test("a Complete whose outcome was unknown can be repeated on another node at on
   await all.time.finish(sendPart(on(1), upload, 1, filled("a")));
   await all.time.finish(sendPart(on(1), upload, 2, filled("2")));
   await all.store(1).healQueue.stop();
+  const lost = (): Promise<unknown> => Promise.resolve(bad(new DriveError("Timeout", "lost on its way")));
   for (const drive of on(1).allSets[0]?.drives.slice(2) ?? [])
-    Object.assign(drive ?? {}, { commit: () => Promise.resolve(bad(new DriveError("Timeout", "lost on its way"))) });
+    Object.assign(drive ?? {}, { commit: lost, fence: lost });
   const first = completeUpload(on(1), upload).catch((error: { code: string }) => error.code);
   expect(await all.time.finish(first)).toBe("OutcomeUnknown");
   expect(await all.time.finish(completeUpload(on(3), upload))).toBe(true);

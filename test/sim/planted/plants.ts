@@ -45,15 +45,8 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "settled-early",
-    file: LOG,
-    find: `      doubt: {
-        sequence: placed.sequence,
-        prev: { image: prev, stamp: record.prevStamp },
-        newDirs: record.newDirs,
-        oldDirs: record.oldDirs,
-        replaces: record.heals,
-      },
-      isNew:`,
+    file: "src/storage/commit/pending-commit.ts",
+    find: "      doubt: {\n        sequence: placed.sequence,\n        prev: { image: prev, stamp: record.prevStamp },\n        newDirs: record.newDirs,\n        oldDirs: record.oldDirs,\n        replaces: record.heals,\n        fastQuorum: record.fastQuorum,\n      },\n      isNew:",
     replace: "      doubt: prev === null ? null : null,\n      isNew:",
     ...CLIENTS,
     isQuick: true,
@@ -117,9 +110,9 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "retry-unclean",
-    file: COMMIT,
-    find: 'if (fate === "unknown") {',
-    replace: 'if (fate === "unknown" && refusedBy.length === 0) {',
+    file: "src/erasure/write/next-step.ts",
+    find: 'if (fate === "unknown") return',
+    replace: 'if (fate === "unknown" && reasons.size === 0) return',
     by: "test/sim/commit-rules.test.ts",
     test: "is not tried again",
     isQuick: true,
@@ -143,8 +136,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "undo dropped (of a failed write)",
     file: COMMIT,
-    find: 'return vote === "accepted" || vote === "unknown" ? drive.restore(key, stamp, stamp) : Promise.resolve(good(true));',
-    replace: "return Promise.resolve(good(true || drive === null || vote === stamp.toString()));",
+    find: "mayHold(votes[i]) ? drive.restore(key, stamp, stamp)",
+    replace: "false ? drive.restore(key, stamp, stamp)",
     ...CLIENTS,
   },
   {
@@ -188,7 +181,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a record lets go what it refers to",
-    file: LOG,
+    file: "src/storage/commit/pending-commit.ts",
     find: "placed: needed ?? placed,",
     replace: "placed,",
     by: "test/sim/commit-log-crash.test.ts",
@@ -378,8 +371,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a drive that hangs is waited for by those who have something for it",
     file: "src/erasure/set/tell-drives.ts",
-    find: "isEnough ? leftOut",
-    replace: "isEnough && slow.length > 99 ? leftOut",
+    find: "isEnough && !silent.includes(call)",
+    replace: "false",
     by: "test/sim/hung-writes.test.ts",
     test: "in the middle of a body",
   },
@@ -394,8 +387,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "an upload begins, or ends, while a drive is late with it",
     file: COMMIT,
-    find: "{ enough, removes, isPatient }",
-    replace: "{ enough, removes }",
+    find: "{ enough, quorum: fewest, removes, isPatient }",
+    replace: "{ enough, quorum: fewest, removes }",
     by: "test/sim/late-drives.test.ts",
     test: "an upload waits for all",
     isQuick: true,

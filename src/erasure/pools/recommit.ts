@@ -1,0 +1,45 @@
+/**
+ * recommit: replaces a version that was committed with too few spare shards by a coding with more parity, before its
+ * client is answered (ADR 0057). Readers may have seen the first commit, so the second one must change nothing that
+ * they could notice but the time: it applies only while the first is still the key's latest version, and unchanged.
+ */
+import { QuorumError } from "../../core/quorum-error.ts";
+import { STAMP_KEY } from "../../storage/xl-meta/version-stamp.ts";
+import type { CommitRequest, Committed } from "../read/store.ts";
+import { Underreplicated } from "../write/change-version.ts";
+import type { StagedShards } from "../write/staged-shards.ts";
+
+/** The second attempt is for a further drive that fails during the first. */
+const ATTEMPTS = 2;
+const NO_SIGNAL = new AbortController().signal;
+
+/** `commit` runs a request under the key's lock, which the caller holds. Throws QuorumError "OutcomeUnknown". */
+export async function recommit(
+  { bucket, key }: Pick<CommitRequest, "bucket" | "key">,
+  first: Underreplicated,
+  commit: (request: CommitRequest) => Promise<Committed | null>,
+  attempts = ATTEMPTS,
+): Promise<Committed> {
+  const { committed, put } = first;
+  const decide: CommitRequest["decide"] = (latest, versionOf) => {
+    const own = versionOf(committed.versionId);
+    if (own?.modTimeNs !== committed.modTimeNs) return null; // replaced or removed: nothing is left to protect
+    if (latest?.versionId !== own.versionId || patchStamp(own) !== patchStamp(put)) throw first;
+    // Drives tell the copies of a version apart by its time.
+    return put.modTimeNs === undefined ? put : { ...put, modTimeNs: put.modTimeNs + 1n };
+  };
+  try {
+    await (put.staged as StagedShards).makeRedundant();
+    return (await commit({ bucket, key, reads: "latest", decide, signal: NO_SIGNAL })) ?? committed;
+  } catch (error) {
+    if (error instanceof Underreplicated && error !== first && attempts > 1)
+      return await recommit({ bucket, key }, error, commit, attempts - 1);
+    if (!(error instanceof QuorumError) || error instanceof Underreplicated) throw error;
+    throw new QuorumError("OutcomeUnknown", `${first.message}: ${error.message}`, error.detail);
+  }
+}
+
+/** The stamp of the last change of a version's metadata, as text; "" = there was none. */
+function patchStamp({ metaSys }: { readonly metaSys: ReadonlyMap<string, Uint8Array> }): string {
+  return Buffer.from(metaSys.get(STAMP_KEY) ?? []).toString();
+}

@@ -1,0 +1,82 @@
+/**
+ * Lateness: how each drive of a set keeps up with commits. A write waits a little for a drive that is behind, and a
+ * drive that hangs is sent no more than memory may hold (ADR 0023).
+ */
+import { DeadlineWatch } from "../../core/deadline-watch.ts";
+import { WAIT_MS } from "../../storage/drive/wait-limits.ts";
+import type { Clock } from "../../sys/clock.ts";
+
+/** A drive that is late with more bytes than this is behind: a write waits for it a little longer. */
+const BEHIND_BYTES = 1024 * 1024;
+/** A drive that is late with more bytes than this is not asked. The commits that it misses are owed to it. */
+const FULL_BYTES = 16 * 1024 * 1024;
+
+/** The interval at which a commit that waits for spare shards checks its remaining drives, in ms. */
+export const STRAGGLER_POLL_MS = 100;
+
+/** Something that leaves the late drives behind when its moment is over. */
+export interface Leaver {
+  leaveNow(): void;
+}
+
+export class Lateness {
+  private leaving: Leaver[] = [];
+  private readonly bytes: number[] = [];
+  /** By position: when the drive answered last, or began to be late. Milliseconds of `Clock.elapsedMs`. */
+  private readonly movedMs: number[] = [];
+  /** By position: how many commits the drive has answered. It tells a slow drive from one that hangs. */
+  readonly answered: number[];
+  /** By position: the drive failed its last commit, so the next one is planned without it. */
+  readonly isFailing: boolean[];
+  /** By position: commits that were given up and are still unanswered. */
+  readonly givenUp: number[];
+  readonly stragglers: DeadlineWatch;
+
+  /** `size`: the number of drives in the set. */
+  constructor(
+    size: number,
+    private readonly clock: Clock,
+  ) {
+    this.answered = new Array<number>(size).fill(0);
+    this.isFailing = new Array<boolean>(size).fill(false);
+    this.givenUp = new Array<number>(size).fill(0);
+    this.stragglers = new DeadlineWatch((ms, run) => clock.after(ms, run), STRAGGLER_POLL_MS);
+    for (let i = 0; i < size; i++) {
+      this.bytes.push(0);
+      this.movedMs.push(0);
+    }
+  }
+
+  /** Calls `leaveNow` after `WAIT_MS.commitGrace`. One timer serves everybody who waits. */
+  leaveSoon(leaver: Leaver): void {
+    if (this.leaving.push(leaver) > 1) return;
+    this.clock.after(WAIT_MS.commitGrace, () => {
+      const now = this.leaving;
+      this.leaving = [];
+      for (const each of now) each.leaveNow();
+    });
+  }
+
+  add(position: number, bytes: number): void {
+    if (this.of(position) === 0) this.movedMs[position] = this.clock.elapsedMs();
+    this.bytes[position] = this.of(position) + bytes;
+  }
+  take(position: number, bytes: number): void {
+    this.bytes[position] = this.of(position) - bytes;
+    this.movedMs[position] = this.clock.elapsedMs();
+  }
+  of(position: number): number {
+    return this.bytes[position] as number;
+  }
+  /** The drive is late with much, and still answers. */
+  isBehind(position: number): boolean {
+    return this.of(position) > BEHIND_BYTES && !this.isHanging(position);
+  }
+  isHanging(position: number): boolean {
+    if ((this.givenUp[position] as number) > 0) return true;
+    return this.of(position) > 0 && this.clock.elapsedMs() - (this.movedMs[position] as number) >= WAIT_MS.commit;
+  }
+  isFull(position: number): boolean {
+    return this.of(position) > FULL_BYTES;
+  }
+}

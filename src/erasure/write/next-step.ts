@@ -1,0 +1,28 @@
+/** nextStep: what a writer does after an attempt that did not commit (docs/protocol.md §3.1, §3.6). Pure. */
+import type { Refusal } from "../../storage/commit/commit-rules.ts";
+
+export interface FailedAttempt {
+  /** "gone": the attempt has no effect, and never will have one. */
+  readonly fate: "gone" | "unknown";
+  /** Why drives refused it. */
+  readonly reasons: ReadonlySet<Refusal>;
+  /** The earlier write that drives had in doubt has been decided since. */
+  readonly isCleared: boolean;
+  /** No drive failed, but one was not asked because it answered the reading too late. */
+  readonly hasUnreadDrive: boolean;
+  /** The writer has given up on some drives, and can do without them. */
+  readonly hasNewPlan: boolean;
+}
+
+/**
+ * "retry": the same change with a higher stamp. "reread": read the key again and decide anew. "fail": answer with an
+ * error; nothing has changed. "unknown": answer with an error; the change may still take effect.
+ */
+export type NextStep = "retry" | "reread" | "fail" | "unknown";
+
+export function nextStep({ fate, reasons, isCleared, hasUnreadDrive, hasNewPlan }: FailedAttempt): NextStep {
+  if (fate === "unknown") return "unknown"; // a second attempt could make the write happen twice
+  if (hasNewPlan || reasons.has("prior")) return "reread";
+  if (reasons.has("doubt") ? isCleared : reasons.has("stale")) return "retry";
+  return hasUnreadDrive ? "reread" : "fail";
+}

@@ -1,0 +1,203 @@
+/**
+ * StagedShards: the data of a new version between staging and its acknowledgement. When drives drop out in that time
+ * and too few spare shards are left, it codes the data again with more parity (ADR 0057). The layers above see it as
+ * Staged.
+ */
+import { decodeInline, encodeInline } from "../../codec/bitrot.ts";
+import type { DigestResult } from "../../codec/checksum.ts";
+import { present } from "../../core/assert.ts";
+import type { ByteSink } from "../../core/byte-stream.ts";
+import { pipeContent } from "../../core/pipe-content.ts";
+import type { DataSource, ObjectPath } from "../../storage/drive/drive.ts";
+import { stagedFolder } from "../../storage/drive/paths.ts";
+import { type ShardLayout, streamShards } from "../read/read-shards.ts";
+import type { Staged, StoredPart } from "../read/store.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+import { ackFloor, ackWanted, countAvailable, isAvailable, parityFor, spareOf } from "../set/redundancy.ts";
+import { BLOCK_BYTES, type PartSource, type Shards, stageParts } from "./write-shards.ts";
+
+/** The hex digits at the end of a data directory's name that tell its codings apart. */
+const CODING_DIGITS = 2;
+const REFUSALS_MAX = 3;
+
+export interface Content {
+  /** The parity of the storage class. */
+  readonly classParity: number;
+  /** dist[i] = 1-based shard number of the drive at position i. */
+  readonly dist: readonly number[];
+  readonly parts: readonly StoredPart[];
+  readonly digests: DigestResult;
+  /** A part of an upload keeps the upload's data directory in every coding. */
+  readonly keepsDataDir?: boolean;
+}
+
+/** Shard files that are not where `stage` puts them. */
+export interface Elsewhere {
+  /** The layout that has only this part. */
+  layoutOf(part: StoredPart): ShardLayout;
+  /** Throws QuorumError if the files may have been exchanged while they were read. */
+  readonly verify?: () => Promise<void>;
+  /** How a commit takes the files. Absent: no commit can, so they must be coded again. */
+  readonly source?: DataSource;
+}
+
+export class StagedShards implements Staged {
+  readonly sizeBytes: number;
+  /** A commit has waited once for drives that its reading missed. It does not do so again. */
+  hasWaitedForReads = false;
+  /** Positions of the holders that commits still count on. */
+  private usable: ReadonlySet<number>;
+  /** By position: how many attempts in a row the drive has refused while a write quorum took them. */
+  private refusals: number[] | null = null;
+
+  constructor(
+    readonly set: ErasureSet,
+    readonly content: Content,
+    private current: Shards,
+    private elsewhere: Elsewhere | null = null,
+  ) {
+    this.sizeBytes = content.parts.reduce((sum, part) => sum + part.sizeBytes, 0);
+    this.usable = current.holders;
+  }
+
+  get shards(): Shards {
+    return this.current;
+  }
+  get digests(): DigestResult {
+    return this.content.digests;
+  }
+  get k(): number {
+    return this.set.size - this.current.parity;
+  }
+  /** The commit takes the data directory of an upload. */
+  get isUpload(): boolean {
+    return this.elsewhere?.source !== undefined;
+  }
+
+  /** What the drive at a position commits; null = it has no shard. */
+  dataFor(position: number): DataSource | null {
+    const { inline, holders, op } = this.current;
+    if (inline !== null)
+      return { kind: "inline", bytes: inline[(this.content.dist[position] as number) - 1] as Uint8Array };
+    return holders.has(position) ? (this.elsewhere?.source ?? { kind: "staged", op }) : null;
+  }
+
+  /** Positions of the drives that a commit counts on now. */
+  available(): number[] {
+    return [...this.usable].filter((position) => isAvailable(this.set, position));
+  }
+
+  /** How many drives must hold the version before it is acknowledged. Null: it must be coded again first. */
+  drivesWanted(): number | null {
+    const { set, k } = this;
+    const { classParity } = this.content;
+    if (this.elsewhere !== null && this.elsewhere.source === undefined) return null;
+    const available = countAvailable(set, this.usable);
+    const isShort = available < k + spareOf(set, classParity) && available >= this.fewest;
+    const mayGain = isShort && parityFor(set, classParity, available) > this.current.parity;
+    return mayGain ? null : ackWanted(set, k, classParity, available);
+  }
+
+  private get fewest(): number {
+    return ackFloor(this.set, this.content.classParity);
+  }
+
+  /** Stops counting on these drives. False: that changes nothing, or too few are left for any coding. */
+  exclude(positions: readonly number[]): boolean {
+    const left = this.usable.difference(new Set(positions));
+    if (left.size === this.usable.size || left.size < this.fewest) return false;
+    this.usable = left;
+    return true;
+  }
+
+  /** Counts a refusal of these drives. Returns those that have refused so often that no rival can be the cause. */
+  noteRefusals(positions: readonly number[]): readonly number[] {
+    const refusals = (this.refusals ??= new Array<number>(this.set.size).fill(0));
+    for (const position of this.set.positions)
+      refusals[position] = positions.includes(position) ? (refusals[position] as number) + 1 : 0;
+    return positions.filter((position) => (refusals[position] as number) >= REFUSALS_MAX);
+  }
+
+  /** Notes that the files have been moved, so that they must be coded again for another commit. */
+  movedTo(elsewhere: Elsewhere): void {
+    if (this.current.inline === null) this.elsewhere = elsewhere;
+  }
+
+  /** Where the shards of the current coding lie, if the drives that are counted on have them in this folder. */
+  layoutIn(key: ObjectPath, dataDir = this.current.dataDir, holders = this.usable): ShardLayout {
+    const places = new Array<ShardLayout["places"][number]>(this.set.size).fill(null);
+    for (const position of holders) places[(this.content.dist[position] as number) - 1] = { position, dataDir };
+    return { key, k: this.k, m: this.current.parity, blockBytes: BLOCK_BYTES, places, parts: [] };
+  }
+
+  /** Codes the data again until they have enough spare shards. Returns `drivesWanted`. Throws QuorumError. */
+  async makeRedundant(): Promise<number> {
+    for (;;) {
+      const wanted = this.drivesWanted();
+      if (wanted !== null) return wanted;
+      const old = this.current;
+      const on = new Set(this.available());
+      const parity = parityFor(this.set, this.content.classParity, on.size);
+      const dataDir = this.content.keepsDataDir === true ? old.dataDir : nextDataDir(old.dataDir);
+      const next =
+        old.inline === null ? await this.recodeFiles(parity, dataDir, on) : this.recodeInline(parity, dataDir);
+      const verified = this.elsewhere?.verify;
+      [this.current, this.elsewhere, this.usable] = [next, null, next.holders.intersection(this.usable)];
+      await old.files?.discard();
+      await verified?.();
+    }
+  }
+
+  private recodeInline(parity: number, dataDir: string): Shards {
+    const { codec } = this.set.resources;
+    const { sizeBytes, current } = this;
+    const old = present(current.inline, "inline shards");
+    if (sizeBytes === 0) return { ...current, parity, dataDir };
+    const { data } = decodeInline(codec, old, { sizeBytes, k: this.k, m: current.parity, blockBytes: BLOCK_BYTES });
+    const coding = { k: this.set.size - parity, m: parity, blockBytes: BLOCK_BYTES };
+    const inline = encodeInline(codec, present(data, "the data of shards in memory"), coding);
+    return { ...current, parity, dataDir, inline, recycle: undefined };
+  }
+
+  private recodeFiles(parity: number, dataDir: string, on: ReadonlySet<number>): Promise<Shards> {
+    const { set, content, current } = this;
+    const folder = stagedFolder(current.op, current.dataDir);
+    const staged = this.layoutIn(folder, folder.dataDir, current.holders);
+    const parts = content.parts.map((part): PartSource => {
+      const layout = this.elsewhere?.layoutOf(part) ?? { ...staged, parts: [part] };
+      const stream = (sink: ByteSink, offset: number, length: number): Promise<void> =>
+        streamShards(set, layout, { offset, length }, sink);
+      return { ...part, open: () => pipeContent({ stream }, 0, part.sizeBytes) };
+    });
+    return stageParts(set, { parity, classParity: content.classParity, dist: content.dist, dataDir }, parts, on);
+  }
+
+  /** Removes the staged files that no commit has taken. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.current.files?.discard() ?? Promise.resolve();
+  }
+}
+
+/** Codes the data again if that is needed, before the key is locked. If it fails, what was staged is removed. */
+export async function madeRedundant(staged: StagedShards): Promise<StagedShards> {
+  try {
+    await staged.makeRedundant();
+    return staged;
+  } catch (error) {
+    await staged[Symbol.asyncDispose]();
+    throw error;
+  }
+}
+
+/**
+ * Shards of two codings must never meet in one directory: each passes its hash, and together they decode to garbage.
+ */
+function nextDataDir(dataDir: string): string {
+  const next = (Number.parseInt(dataDir.slice(-CODING_DIGITS), 16) + 1) % 16 ** CODING_DIGITS;
+  return dataDir.slice(0, -CODING_DIGITS) + next.toString(16).padStart(CODING_DIGITS, "0");
+}
+
+/** True if the two data directories are the same, or codings of the same data. */
+export function isCodingOf(dataDir: string, original: string): boolean {
+  return dataDir.slice(0, -CODING_DIGITS) === original.slice(0, -CODING_DIGITS);
+}

@@ -1,0 +1,75 @@
+/**
+ * ShardLedger: which drives have accepted which version. It watches the drives themselves, so it checks the invariant
+ * "spare shards at the acknowledgement" without trusting the coordinator's count.
+ */
+import type { Change, Drive, NearDrive, ObjectPath } from "../../../src/storage/drive/drive.ts";
+import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
+import { decodeVersion } from "../../../src/storage/xl-meta/xl-meta-version.ts";
+import type { Content } from "./key-history.ts";
+
+/** One coding of a content. */
+interface Coding {
+  readonly content: Content;
+  readonly dataShards: number;
+  readonly drives: number;
+  readonly holders: Set<string>;
+}
+
+export class ShardLedger {
+  /** By key, and by the time of the version. */
+  private readonly codings = new Map<string, Map<bigint, Coding>>();
+  /** By key: the highest stamp of a client's change that any drive has accepted. */
+  private readonly newest = new Map<string, bigint>();
+
+  /** Records from now on what the guard of a drive accepts. */
+  watch(guard: Drive): void {
+    const drive = guard as Drive & NearDrive;
+    const [commit, commitNow, help] = [drive.commit.bind(drive), drive.commitNow.bind(drive), drive.help.bind(drive)];
+    drive.commit = async (key, change, terms) => {
+      const answer = await commit(key, change, terms);
+      if (answer.ok && answer.value.accepted) this.note(drive, key, change, terms.stamp);
+      return answer;
+    };
+    drive.commitNow = (key, change, terms, waiter) =>
+      commitNow(key, change, terms, {
+        answered: (answer) => {
+          if (answer.ok && answer.value.accepted) this.note(drive, key, change, terms.stamp);
+          waiter.answered(answer);
+        },
+      });
+    drive.help = async (key, fence, stamp, change) => {
+      const answer = await help(key, fence, stamp, change);
+      if (answer.ok && answer.value) this.note(drive, key, change, stamp);
+      return answer;
+    };
+  }
+
+  private note({ endpoint }: Drive, { bucket, path }: ObjectPath, change: Change, stamp: bigint): void {
+    if (bucket !== "bucket") return;
+    if (change.kind !== "replace" && stamp > (this.newest.get(path) ?? 0n)) this.newest.set(path, stamp);
+    const healed = change.kind === "replace" ? XlMeta.decode(change.meta).versions : [];
+    for (const { body } of change.kind === "put" ? [change] : healed) {
+      const version = decodeVersion(body);
+      if (version.type !== 1) continue;
+      const { dataShards, parityShards, modTime, metaUsr } = version;
+      const ofKey = this.codings.get(path) ?? new Map<bigint, Coding>();
+      const coding = ofKey.get(modTime) ?? {
+        content: Number(metaUsr.get("content")),
+        dataShards,
+        drives: dataShards + parityShards,
+        holders: new Set(),
+      };
+      coding.holders.add(endpoint);
+      this.codings.set(path, ofKey.set(modTime, coding));
+    }
+  }
+
+  /** Called when a put is acknowledged. Returns what is wrong with its redundancy; null = nothing. */
+  shortage(key: string, content: Content): string | null {
+    const own = [...(this.codings.get(key) ?? [])].filter(([, coding]) => coding.content === content);
+    const [modTime, last] = own.reduce((a, b) => (a[0] > b[0] ? a : b));
+    const isReplaced = (this.newest.get(key) ?? 0n) > modTime;
+    if (isReplaced || last.drives < 4 || last.holders.size > last.dataShards) return null;
+    return `content ${content} of ${key} was acknowledged with ${last.holders.size} shards, and needs ${last.dataShards}`;
+  }
+}

@@ -1,0 +1,216 @@
+/**
+ * What is acknowledged has spare shards, whenever in a request a node pauses or dies (ADR 0057). Four nodes with two
+ * drives each and 6 + 2: without one node, no shard is spare.
+ */
+import { expect, test } from "bun:test";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { bad, good } from "../../../src/core/fan-out.ts";
+import type { Pools } from "../../../src/erasure/pools/pools.ts";
+import { healKey } from "../../../src/erasure/repair/heal-version.ts";
+import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import { DriveError } from "../../../src/storage/drive/drive.ts";
+import { Errno } from "../../../src/sys/disk.ts";
+import { deleteKey, getBytes, listRequest, putBytes } from "../simulated-store.ts";
+import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
+
+const SHAPE = { nodes: 4, drivesEach: 2, parity: 2, inlineBytesMax: 4096, hasCare: false, tellsSilence: true };
+const [SMALL, LARGE] = [Buffer.alloc(900, "small"), Buffer.alloc(60_000, "large")];
+const key = "k";
+const KEY = { bucket: "bucket", path: key };
+
+/** No heal runs, so that the drives keep what the request left. */
+async function start(shape = {}): Promise<SimulatedCluster> {
+  const all = await SimulatedCluster.start(loadCodec(), 1, { ...SHAPE, ...shape });
+  await all.time.finish(Promise.all(all.nodes.map((node) => node.rest())));
+  return all;
+}
+
+type Request = () => Promise<unknown>;
+/** Each prepares a request, and returns it with the content that it writes. */
+const WRITES: Record<string, (pools: Pools) => Promise<readonly [Request, Buffer]>> = {
+  "a small PUT": (pools) => Promise.resolve([() => putBytes(pools, key, SMALL), SMALL]),
+  "a large PUT": (pools) => Promise.resolve([() => putBytes(pools, key, LARGE), LARGE]),
+  "the rest of an upload": async (pools) => {
+    const upload = { key, id: await beginUpload(pools, key) };
+    await sendPart(pools, upload, 1, LARGE);
+    const rest = () => sendPart(pools, upload, 2, SMALL).then(() => completeUpload(pools, upload));
+    return [rest, Buffer.concat([LARGE, SMALL])];
+  },
+  "a Complete": async (pools) => {
+    const upload = { key, id: await beginUpload(pools, key) };
+    for (const number of [1, 2]) await sendPart(pools, upload, number, LARGE);
+    return [() => completeUpload(pools, upload), Buffer.concat([LARGE, LARGE])];
+  },
+};
+const MOMENTS_MS = [0, 1, 2, 4, 6, 8, 10];
+
+/** Runs a write through node 1, with a fault that begins `atMs` into it. Returns its content and its duration in ms. */
+async function writeUnder(all: SimulatedCluster, name: string, atMs: number, fault: () => void) {
+  const [request, content] = await all.time.finish((WRITES[name] as (typeof WRITES)[string])(all.store(1).pools));
+  await all.time.pass(100);
+  const beganMs = all.time.now;
+  let isOver = false;
+  all.time.after(atMs, () => isOver || fault());
+  await all.time.finish(request());
+  isOver = true;
+  const tookMs = all.time.now - beganMs;
+  // Node 4 comes back with what it had at the acknowledgement, and without what was still on its way to it.
+  if (all.node(4).process !== null) all.node(4).kill();
+  await all.time.finish(all.node(4).start());
+  await all.time.pass(2_000);
+  return { content, tookMs };
+}
+
+async function expectReadable(all: SimulatedCluster, content: Buffer, atMs: number): Promise<void> {
+  const read = await all.time.finish(getBytes(all.store(1).pools, key)).catch(String);
+  expect([atMs, Buffer.isBuffer(read) ? read.equals(content) : read]).toEqual([atMs, true]);
+}
+
+test.each(Object.keys(WRITES))("%s during which a node dies survives the loss of one more drive", async (name) => {
+  for (const atMs of MOMENTS_MS) {
+    const all = await start();
+    const { content } = await writeUnder(all, name, atMs, () => all.node(4).kill());
+    all.node(2).disk.fail({ prefix: "/n2d1", effect: Errno.EIO });
+    await expectReadable(all, content, atMs);
+  }
+});
+
+test.each(Object.keys(WRITES))("%s during which a node pauses survives the loss of another node", async (name) => {
+  for (const atMs of [0, 2, 4, 8]) {
+    const all = await start();
+    const { content } = await writeUnder(all, name, atMs, () => {
+      all.node(4).freeze();
+      all.time.after(600, () => all.node(4).thaw());
+    });
+    all.node(2).kill();
+    await expectReadable(all, content, atMs);
+    expect((await all.time.finish(all.store(1).pools.readVersion("bucket", key)))?.parityShards).toBe(2);
+  }
+});
+
+test.each(Object.keys(WRITES))("%s that meets a hanging drive takes under 3 s, and survives a node", async (name) => {
+  for (const atMs of [0, 2, 4, 8]) {
+    const all = await start();
+    const hang = (): void => void all.node(4).disk.fail({ prefix: "/n4d1", effect: "hang" });
+    const { content, tookMs } = await writeUnder(all, name, atMs, hang);
+    expect(tookMs).toBeLessThan(3_000);
+    all.node(2).kill();
+    await expectReadable(all, content, atMs);
+  }
+});
+
+test("a part that is acknowledged while a node is dead survives the loss of one more drive", async () => {
+  const all = await start();
+  const { pools } = all.store(1);
+  const upload = { key, id: await all.time.finish(beginUpload(pools, key)) };
+  all.node(4).kill();
+  for (const number of [1, 2]) await all.time.finish(sendPart(pools, upload, number, LARGE));
+  await all.time.finish(all.node(4).start());
+  await all.time.pass(2_000);
+  all.node(2).disk.fail({ prefix: "/n2d1", effect: Errno.EIO });
+  await all.time.finish(completeUpload(pools, upload));
+  await expectReadable(all, Buffer.concat([LARGE, LARGE]), 0);
+});
+
+test("a drive that refuses every write of a key stops none of them", async () => {
+  const all = await start();
+  const [{ drives }] = all.store(1).pools.allSets as [ErasureSet];
+  const refusal = good({ accepted: false, reason: "stale", stamp: 1n });
+  Object.assign(drives[7] as object, { commit: () => Promise.resolve(refusal) });
+  await all.time.finish(putBytes(all.store(1).pools, key, LARGE));
+  all.node(2).kill();
+  await expectReadable(all, LARGE, 0);
+});
+
+test("a set of five drives acknowledges nothing on three", async () => {
+  const all = await start({ nodes: 5, drivesEach: 1 });
+  for (const node of [4, 5]) all.node(node).kill();
+  await expect(all.time.finish(putBytes(all.store(1).pools, key, SMALL))).rejects.toMatchObject({
+    code: "WriteQuorum",
+  });
+});
+
+const LAYOUTS = [
+  { nodes: 4, drivesEach: 2, parity: 2 },
+  { nodes: 4, drivesEach: 1, parity: 2 },
+  { nodes: 3, drivesEach: 2, parity: 3 },
+];
+
+test.each(LAYOUTS)("$nodes x $drivesEach: a writer that dies in its commit leaves the key usable", async (layout) => {
+  for (const body of [SMALL, LARGE])
+    for (let reached = 0; reached < layout.nodes; reached++) {
+      const all = await start(layout);
+      await all.time.finish(putBytes(all.store(2).pools, key, Buffer.from("old")));
+      await all.time.pass(100);
+      // The COMMIT reaches only so many of the other nodes.
+      const { drives } = all.store(1).pools.allSets[0] as ErasureSet;
+      for (const drive of drives.slice((1 + reached) * layout.drivesEach))
+        Object.assign(drive as object, { commit: () => new Promise(() => undefined) });
+      for (const drive of drives) Object.assign(drive as object, { settle: () => new Promise(() => undefined) });
+      for (const drive of drives) Object.assign(drive?.node ?? {}, { settle: () => new Promise(() => undefined) });
+      putBytes(all.store(1).pools, key, body).catch(String);
+      await all.time.pass(50);
+      all.node(1).kill();
+      const { pools } = all.store(2);
+      expect((await all.time.finish(pools.list(listRequest()))).entries).toHaveLength(1);
+      const read = await all.time.finish(getBytes(pools, key));
+      expect(read?.equals(body) === true || read?.toString() === "old").toBe(true);
+      await all.time.finish(putBytes(pools, key, Buffer.from("new")));
+      expect(String(await all.time.finish(getBytes(all.store(3).pools, key)))).toBe("new");
+    }
+});
+
+test("a write that was read without its fast quorum is not rolled back by a node that hears other drives", async () => {
+  const all = await start();
+  const never = (): Promise<never> => new Promise(() => undefined);
+  const drivesOf = (node: number) => (all.store(node).pools.allSets[0] as ErasureSet).drives;
+  await all.time.finish(putBytes(all.store(1).pools, key, Buffer.from("old")));
+  await all.time.pass(100);
+  // The write reaches nodes 1 to 3, and its writer gets no further. Only node 1 learns that it is settled.
+  for (const drive of drivesOf(1).slice(6)) Object.assign(drive as object, { commit: never });
+  for (const drive of drivesOf(1).slice(2)) Object.assign(drive as object, { read: never });
+  for (const drive of drivesOf(2).slice(2)) Object.assign(drive as object, { settle: never });
+  putBytes(all.store(1).pools, key, SMALL).catch(String);
+  await all.time.pass(50);
+  const offline = (): Promise<unknown> => Promise.resolve(bad(new DriveError("Faulty", "offline")));
+  for (const drive of drivesOf(2).slice(6)) Object.assign(drive as object, { read: offline, fence: offline });
+  expect(await all.time.finish(getBytes(all.store(2).pools, key))).toEqual(SMALL);
+  all.node(1).kill();
+  await all.time.pass(2_000);
+  expect(String(await all.time.finish(getBytes(all.store(3).pools, key)).catch(String))).not.toBe("old");
+});
+
+test("a heal that hangs on a drive does not hold the key", async () => {
+  const all = await start();
+  const { pools } = all.store(1);
+  await all.time.finish(all.node(4).stop());
+  await all.time.finish(putBytes(pools, key, SMALL));
+  await all.time.finish(all.node(4).start());
+  await all.time.pass(2_000);
+  const set = pools.allSets[0] as ErasureSet;
+  Object.assign(set.drives[7] as object, { commit: () => new Promise(() => undefined) });
+  healKey(set, KEY, pools.locks, { deep: false }).catch(String);
+  await all.time.pass(100);
+  const beganMs = all.time.now;
+  await all.time.finish(deleteKey(pools, key));
+  expect(all.time.now - beganMs).toBeLessThan(3_000);
+});
+
+test("writers that refuse each other do not wait for a drive that hangs, and log each step", async () => {
+  const all = await start({ logsDebug: true });
+  all.node(4).disk.fail({ prefix: "/n4d1", effect: "hang" });
+  const writer = async (node: number): Promise<number> => {
+    let slowestMs = 0;
+    for (let i = 0; i < 6; i++) {
+      const beganMs = all.time.now;
+      await putBytes(all.store(node).pools, key, SMALL);
+      await getBytes(all.store(node).pools, key);
+      slowestMs = Math.max(slowestMs, all.time.now - beganMs);
+    }
+    return slowestMs;
+  };
+  expect(Math.max(...(await all.time.finish(Promise.all([1, 2, 3].map(writer)))))).toBeLessThan(3_000);
+  for (const event of ["write refused", "fence", "roll back"])
+    expect(all.log.join()).toMatch(new RegExp(`"debug","event":"${event}","key":"bucket/k","stamp":"\\d{19}"`));
+});

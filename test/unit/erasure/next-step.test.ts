@@ -1,0 +1,29 @@
+/** The truth table of what a writer does after an attempt that did not commit. */
+import { expect, test } from "bun:test";
+import { type NextStep, nextStep } from "../../../src/erasure/write/next-step.ts";
+import type { Refusal } from "../../../src/storage/commit/commit-rules.ts";
+
+type Row = readonly [
+  fate: "gone" | "unknown",
+  reasons: readonly Refusal[],
+  isCleared: boolean,
+  hasUnreadDrive: boolean,
+];
+
+test.each<readonly [...Row, NextStep]>([
+  ["unknown", ["stale"], false, false, "unknown"],
+  ["unknown", ["prior", "doubt"], true, true, "unknown"],
+  ["gone", ["prior"], false, false, "reread"],
+  ["gone", ["prior", "doubt"], true, false, "reread"],
+  ["gone", ["stale"], false, true, "retry"],
+  ["gone", ["doubt"], true, false, "retry"],
+  ["gone", ["doubt", "stale"], false, false, "fail"],
+  ["gone", ["doubt"], false, true, "reread"],
+  ["gone", ["missing"], false, false, "fail"],
+  ["gone", [], false, true, "reread"],
+  ["gone", [], false, false, "fail"],
+])("%s, refused for %j, cleared %p, unread drive %p: %s", (fate, reasons, isCleared, hasUnreadDrive, step) => {
+  expect(nextStep({ fate, reasons: new Set(reasons), isCleared, hasUnreadDrive, hasNewPlan: false })).toBe(step);
+  const replanned = nextStep({ fate, reasons: new Set(reasons), isCleared, hasUnreadDrive, hasNewPlan: true });
+  expect(replanned).toBe(fate === "gone" ? "reread" : "unknown");
+});
