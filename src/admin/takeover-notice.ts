@@ -5,9 +5,9 @@
 import { decodeBucketMetadata } from "../bucket/metadata-format.ts";
 import { messageOf } from "../core/message-of.ts";
 import { QuorumError } from "../core/quorum-error.ts";
-import type { Store } from "../erasure/read/store.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { clusterHealth } from "../erasure/set/health.ts";
+import type { Store } from "../erasure/store.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Log } from "../observe/log.ts";
 import type { ConfigStore } from "./config-store.ts";

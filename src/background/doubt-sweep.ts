@@ -4,9 +4,9 @@
  * decides at its start, and when a drive returns.
  */
 import type { Locks } from "../core/locks.ts";
+import { Contest } from "../erasure/protocol/contest.ts";
 import type { BackgroundWork } from "../erasure/set/background-work.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
-import { Contest } from "../erasure/write/contest.ts";
 import { RoundWorker } from "../jobs/worker.ts";
 import type { Log } from "../observe/log.ts";
 import { nameOf, type ObjectPath, type Stamp } from "../storage/drive/drive.ts";

@@ -5,9 +5,9 @@
  */
 import type { Locks } from "../core/locks.ts";
 import { messageOf } from "../core/message-of.ts";
+import { resolveDoubtsOf } from "../erasure/protocol/resolve-doubt.ts";
 import type { BackgroundWork } from "../erasure/set/background-work.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
-import { resolveDoubtsOf } from "../erasure/write/resolve-doubt.ts";
 import type { Log } from "../observe/log.ts";
 import type { Arrival } from "../storage/bay/drive-bay.ts";
 import { type Clock, untilBeat } from "../sys/clock.ts";

@@ -4,11 +4,11 @@
  */
 import { z } from "zod";
 import { QuorumError } from "../core/quorum-error.ts";
-import type { KeyReading } from "../erasure/read/judge-key.ts";
-import { readKeyUnreported } from "../erasure/read/read-version.ts";
+import type { KeyReading } from "../erasure/protocol/judge-key.ts";
+import type { MergedVersion } from "../erasure/protocol/merge-versions.ts";
+import { readKeyUnreported } from "../erasure/protocol/read-version.ts";
 import type { LostVersion } from "../erasure/set/damage.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
-import type { MergedVersion } from "../erasure/set/quorum.ts";
 import { parseNote } from "../jobs/status.ts";
 import type { Log } from "../observe/log.ts";
 import { nameOf, type ObjectPath } from "../storage/drive/drive.ts";

@@ -2,7 +2,7 @@
  * ConfigDocuments reads and writes the encrypted documents in `.minio.sys/config`. Paths are relative to `.minio.sys`.
  * Throws SealError if a document cannot be decrypted, QuorumError if too few drives answer.
  */
-import type { Store } from "../erasure/read/store.ts";
+import type { Store } from "../erasure/store.ts";
 import type { ConfigSeal } from "./config-seal.ts";
 
 /** The part of the store that ConfigDocuments uses. */

@@ -14,7 +14,7 @@ import {
   compositeChecksum,
   isCombinable,
 } from "../codec/checksum.ts";
-import type { StoredVersion, UploadPart } from "../erasure/read/store.ts";
+import type { StoredVersion, UploadPart } from "../erasure/store.ts";
 import { encryptionInfo } from "./coding/content.ts";
 import { completionCoding, shownPartEtags } from "./coding/upload-coding.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";

@@ -5,7 +5,7 @@
  */
 import { mapLimit } from "../core/map-limit.ts";
 import { Pace } from "../core/pace.ts";
-import type { ListedKey } from "../erasure/read/store.ts";
+import type { ListedKey } from "../erasure/store.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { checkKey } from "./context/names.ts";
 import type { ObjectTarget } from "./context/types.ts";

@@ -4,7 +4,7 @@
 import type { Bucket } from "../bucket/catalog.ts";
 import { expiryOf, hasExpiration } from "../bucket/lifecycle.ts";
 import { compareKeys } from "../core/key-order.ts";
-import type { ListedKey, ListPage, ListRequest } from "../erasure/read/store.ts";
+import type { ListedKey, ListPage, ListRequest } from "../erasure/store.ts";
 import { withShownEtags } from "./coding/listed-etags.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { isPrefix } from "./context/names.ts";

@@ -4,7 +4,7 @@
  */
 import { compareKeys } from "../core/key-order.ts";
 import { initiatedNsOf } from "../erasure/pools/uploads.ts";
-import type { UploadState } from "../erasure/read/store.ts";
+import type { UploadState } from "../erasure/store.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { ObjectError } from "./context/errors.ts";
 import type { ListUploadsRequest, ListUploadsResult, UploadInfo } from "./context/types.ts";

@@ -12,7 +12,7 @@ import {
   isKnownToMinio,
 } from "../codec/checksum.ts";
 import { QuorumError } from "../core/quorum-error.ts";
-import type { UploadPart, UploadState } from "../erasure/read/store.ts";
+import type { UploadPart, UploadState } from "../erasure/store.ts";
 import { CopiedBody } from "./coding/copied-body.ts";
 import { newCoding, stageContent } from "./coding/new-coding.ts";
 import { shownPartEtags, uploadCoding } from "./coding/upload-coding.ts";

@@ -14,7 +14,7 @@ import {
   type Retention,
   retentionOf,
 } from "../bucket/object-lock.ts";
-import type { CommitRequest, StoredVersion, VersionLookup } from "../erasure/read/store.ts";
+import type { CommitRequest, StoredVersion, VersionLookup } from "../erasure/store.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { ObjectError } from "./context/errors.ts";
 import { checkKey } from "./context/names.ts";

@@ -2,7 +2,7 @@
  * Changes metadata of an existing version. Tags, ACLs and object lock use it.
  */
 import { present } from "../core/assert.ts";
-import type { StoredVersion } from "../erasure/read/store.ts";
+import type { StoredVersion } from "../erasure/store.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { notFound } from "./context/errors.ts";
 import { checkKey } from "./context/names.ts";

@@ -6,7 +6,7 @@
 import type { Bucket } from "../bucket/catalog.ts";
 import { modeOf } from "../bucket/versioning.ts";
 import { type ChecksumName, type ChecksumRecord, checksumFromBase64, DIGEST } from "../codec/checksum.ts";
-import type { StoredVersion } from "../erasure/read/store.ts";
+import type { StoredVersion } from "../erasure/store.ts";
 import { newCoding, stageContent } from "./coding/new-coding.ts";
 import { bucketOf, knownBucket, type ObjectContext } from "./context/context.ts";
 import { withDefaultChecksum } from "./context/default-checksum.ts";

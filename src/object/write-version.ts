@@ -4,7 +4,7 @@
  */
 import type { Bucket } from "../bucket/catalog.ts";
 import { QuorumError } from "../core/quorum-error.ts";
-import type { CommitRequest, Committed, Remains, Store, StoredVersion, VersionLookup } from "../erasure/read/store.ts";
+import type { CommitRequest, Committed, Remains, Store, StoredVersion, VersionLookup } from "../erasure/store.ts";
 import { noSuchBucket, type ObjectContext } from "./context/context.ts";
 import { expiryOfVersion, isExpired } from "./context/expiry.ts";
 import { NO_ROOM, type Room, takeRoom } from "./context/quota.ts";

@@ -1,7 +1,7 @@
 /**
  * What a write to another pool does to this set: it reads the key and fences it (docs/protocol.md §3.7). That write
  * then rests on the reading, so no change with a lower stamp may take effect here afterwards. The code is
- * src/erasure/write/other-pools.ts.
+ * src/erasure/protocol/other-pools.ts.
  */
 import type { Change, Fenced, Stamp, Version, Versions } from "./drive.ts";
 import { areSame, count, half, hasCopy, highestOf, isSame, majority, type Reading } from "./judge.ts";

@@ -1,4 +1,4 @@
-/** How a coordinator reads the key (docs/protocol.md §3.3, §3.6). The code is src/erasure/read/read-version.ts. */
+/** How a coordinator reads the key (docs/protocol.md §3.3, §3.6). The code is src/erasure/protocol/read-version.ts. */
 import type { State } from "./drive.ts";
 import { agreeing, half, judgeKey, mayBeMoving, type Reading } from "./judge.ts";
 import { resolve } from "./resolve.ts";

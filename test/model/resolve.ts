@@ -1,6 +1,6 @@
 /**
  * How a coordinator decides the newest operation in doubt (docs/protocol.md §3.4). The code is
- * src/erasure/write/resolve-doubt.ts and src/erasure/write/help-drives.ts.
+ * src/erasure/protocol/resolve-doubt.ts and src/erasure/protocol/help-drives.ts.
  */
 import type { Change, Fenced, Held, Stamp, State, Version } from "./drive.ts";
 import {

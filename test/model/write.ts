@@ -1,6 +1,6 @@
 /**
- * How a coordinator commits one change (docs/protocol.md §3.1, §3.6). The code is src/erasure/write/commit-version.ts
- * and src/erasure/write/fate.ts.
+ * How a coordinator commits one change (docs/protocol.md §3.1, §3.6). The code is
+ * src/erasure/protocol/commit-version.ts and src/erasure/protocol/fate.ts.
  */
 import type { Change, CommitAnswer, Fenced, Stamp, State, Terms, Version } from "./drive.ts";
 import { allOf, count, fastRule, half, hasCopy, highestOf, holdersMin, isLevel, type Reading } from "./judge.ts";

@@ -10,7 +10,7 @@ import { loadCodec } from "../../src/codec/native.ts";
 import { NativePool } from "../../src/codec/pool.ts";
 import { layoutPools } from "../../src/config/endpoints.ts";
 import { walkPage } from "../../src/erasure/list/walk-page.ts";
-import type { ListRequest } from "../../src/erasure/read/store.ts";
+import type { ListRequest } from "../../src/erasure/store.ts";
 import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
 import { type Clock, realClock } from "../../src/sys/clock.ts";
 import { realRng } from "../../src/sys/rng.ts";

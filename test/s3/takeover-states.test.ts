@@ -10,7 +10,7 @@ import { encodeBucketMetadata, newBucketMetadata, withDocument } from "../../src
 import { loadCodec } from "../../src/codec/native.ts";
 import { NativePool } from "../../src/codec/pool.ts";
 import type { Pools } from "../../src/erasure/pools/pools.ts";
-import type { VersionChange } from "../../src/erasure/read/store.ts";
+import type { VersionChange } from "../../src/erasure/store.ts";
 import { LOG_DEFAULTS } from "../../src/storage/commit/drive-log.ts";
 import { realClock } from "../../src/sys/clock.ts";
 import { realRng } from "../../src/sys/rng.ts";

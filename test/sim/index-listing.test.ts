@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
 import type { Pools } from "../../src/erasure/pools/pools.ts";
-import type { ListRequest } from "../../src/erasure/read/store.ts";
+import type { ListRequest } from "../../src/erasure/store.ts";
 import type { IndexOptions } from "../../src/storage/index/drive-index.ts";
 import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
 import { type Clock, realClock } from "../../src/sys/clock.ts";

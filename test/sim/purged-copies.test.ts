@@ -1,8 +1,8 @@
 /** A version whose purge is marked in one pool does not come back from a copy in another one. */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
+import { readKey } from "../../src/erasure/protocol/read-version.ts";
 import { combine } from "../../src/erasure/read/locate.ts";
-import { readKey } from "../../src/erasure/read/read-version.ts";
 import { realClock } from "../../src/sys/clock.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";

@@ -11,9 +11,9 @@ import type { BucketUsageFacts } from "../../observe/usage-families.ts";
 import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
 import { addUsage, type BucketUsage, countsOf, usageOf } from "../../storage/drive/usage.ts";
 import { NULL_VERSION_ID } from "../../storage/xl-meta/uuid.ts";
-import type { ListedKey, ListPage, Store } from "../read/store.ts";
 import { askDrives } from "../set/ask-drives.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import type { ListedKey, ListPage, Store } from "../store.ts";
 
 /** Lists the first keys of the bucket with all their versions. */
 type FirstPage = () => Promise<ListPage>;

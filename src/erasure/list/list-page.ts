@@ -14,11 +14,11 @@ import { groupOf, type IndexEntry, type IndexListRequest, type IndexPage } from 
 import { type IndexedKey, olderVersions, parseIndexed } from "../../storage/index/index-row.ts";
 import type { VersionSummary } from "../../storage/xl-meta/version-summary.ts";
 import { listedVersions, locateKey, placeOf } from "../read/locate.ts";
-import type { ListedKey, ListPage, ListRequest } from "../read/store.ts";
 import { isBeyondReading, isOfDamage, REMAINS } from "../repair/clear-damage.ts";
 import { askDrives, listersOf } from "../set/ask-drives.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { readQuorum } from "../set/quorum.ts";
+import type { ListedKey, ListPage, ListRequest } from "../store.ts";
 import { type WalkOptions, walkPage } from "./walk-page.ts";
 
 /** The most keys that are read at the same time because their drives differ. */

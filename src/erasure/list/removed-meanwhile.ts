@@ -10,11 +10,11 @@ import type { Drive } from "../../storage/drive/drive.ts";
 import { groupOf } from "../../storage/drive/index-page.ts";
 import { decodeKey } from "../../storage/drive/key-path.ts";
 import { listedVersions, locateKey, placeOf } from "../read/locate.ts";
-import type { ListedKey, ListPage, ListRequest } from "../read/store.ts";
 import { isOfDamage } from "../repair/clear-damage.ts";
 import { askDrives } from "../set/ask-drives.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { readQuorum } from "../set/quorum.ts";
+import type { ListedKey, ListPage, ListRequest } from "../store.ts";
 import type { WalkOptions } from "./walk-page.ts";
 
 const ATTEMPTS = 4;

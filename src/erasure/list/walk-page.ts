@@ -21,13 +21,13 @@ import {
   unescaped,
 } from "../../storage/drive/key-path.ts";
 import type { VersionSummary } from "../../storage/xl-meta/version-summary.ts";
-import type { KeyReading } from "../read/judge-key.ts";
+import type { KeyReading } from "../protocol/judge-key.ts";
+import { readKey } from "../protocol/read-version.ts";
 import { combine, isSameReading, listedVersions, locateKey, readPools } from "../read/locate.ts";
-import { readKey } from "../read/read-version.ts";
-import type { ListedKey, ListPage, ListRequest } from "../read/store.ts";
 import { isBeyondReading, isOfDamage, REMAINS } from "../repair/clear-damage.ts";
 import { namesOnEnough } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import type { ListedKey, ListPage, ListRequest } from "../store.ts";
 
 const READS_AT_ONCE = 32;
 const LOOK_AHEAD = 64;

@@ -14,7 +14,7 @@ import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import type { Log } from "../../observe/log.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { type Clock, untilBeat } from "../../sys/clock.ts";
-import type { Store } from "../read/store.ts";
+import type { Store } from "../store.ts";
 import type { Pools } from "./pools.ts";
 
 const PATH = "config/.sherd-changes";

@@ -12,6 +12,8 @@ import { NULL_VERSION_ID } from "../../storage/xl-meta/uuid.ts";
 import { pageOverPools } from "../list/removed-meanwhile.ts";
 import { candidateKeys } from "../list/walk-directories.ts";
 import { walkPage } from "../list/walk-page.ts";
+import { isOfDamage } from "../repair/clear-damage.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
 import type {
   CommitRequest,
   Committed,
@@ -20,9 +22,7 @@ import type {
   Store,
   StoredVersion,
   VersionChange,
-} from "../read/store.ts";
-import { isOfDamage } from "../repair/clear-damage.ts";
-import type { ErasureSet } from "../set/erasure-set.ts";
+} from "../store.ts";
 
 const NO_SIGNAL = new AbortController().signal;
 const MD5 = 1;

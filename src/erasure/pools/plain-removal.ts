@@ -6,10 +6,10 @@
 import { OperatingError } from "../../core/errors.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type KeyState, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
-import { agreeing, type KeyReading } from "../read/judge-key.ts";
-import { isWhole } from "../read/read-version.ts";
-import type { CommitRequest, Committed } from "../read/store.ts";
+import { agreeing, type KeyReading } from "../protocol/judge-key.ts";
+import { isWhole } from "../protocol/read-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import type { CommitRequest, Committed } from "../store.ts";
 
 /** The two ways to commit a request. The caller holds the key's lock. */
 export interface RemovalWays {

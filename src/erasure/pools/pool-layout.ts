@@ -2,10 +2,10 @@
 import type { Locks } from "../../core/locks.ts";
 import type { ObjectPath } from "../../storage/drive/drive.ts";
 import type { LocatedKey } from "../read/locate.ts";
-import type { CommitRequest, Committed } from "../read/store.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { PlacementAlgorithm } from "../set/placement.ts";
+import type { CommitRequest, Committed } from "../store.ts";
 
 export interface Pool {
   readonly sets: readonly ErasureSet[];

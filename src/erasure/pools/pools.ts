@@ -22,6 +22,8 @@ import { bucketUsage } from "../list/bucket-usage.ts";
 import { listPage } from "../list/list-page.ts";
 import { pageOverPools } from "../list/removed-meanwhile.ts";
 import { clearAfterDelete, recheckAfterMiss, recheckRow, removeLeftoversBelow } from "../list/stale-rows.ts";
+import { Overtaken, writeOnRead } from "../protocol/commit-version.ts";
+import { readLocked, whenDecided } from "../protocol/when-decided.ts";
 import {
   combine,
   findVersion,
@@ -36,6 +38,17 @@ import {
 } from "../read/locate.ts";
 import { NO_DATA, openData, PinnedVersion } from "../read/open-version.ts";
 import { quickRead } from "../read/quick-read.ts";
+import { clearDamage } from "../repair/clear-damage.ts";
+import { partParityFor, type UploadPlace } from "../repair/upload-parts.ts";
+import type { BackgroundWork } from "../set/background-work.ts";
+import { reasonsOf } from "../set/drive-reasons.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+import { SetChooser } from "../set/placement.ts";
+import { deleteQuorum } from "../set/quorum.ts";
+import { ReadPin } from "../set/read-pin.ts";
+import { parityFor } from "../set/redundancy.ts";
+import { hasTaken, tellDrives, tellEnough } from "../set/tell-drives.ts";
+import { BLOCK_BYTES, stageShards } from "../shards/write-shards.ts";
 import type {
   CommitRequest,
   Committed,
@@ -53,22 +66,9 @@ import type {
   UploadState,
   VersionChange,
   VersionReader,
-} from "../read/store.ts";
-import { clearDamage } from "../repair/clear-damage.ts";
-import { partParityFor, type UploadPlace } from "../repair/upload-parts.ts";
-import type { BackgroundWork } from "../set/background-work.ts";
-import { reasonsOf } from "../set/drive-reasons.ts";
-import type { ErasureSet } from "../set/erasure-set.ts";
-import { SetChooser } from "../set/placement.ts";
-import { deleteQuorum } from "../set/quorum.ts";
-import { ReadPin } from "../set/read-pin.ts";
-import { parityFor } from "../set/redundancy.ts";
-import { hasTaken, tellDrives, tellEnough } from "../set/tell-drives.ts";
+} from "../store.ts";
 import { changeOld, putDeleteMarker, putVersion, removeVersions, Underreplicated } from "../write/change-version.ts";
-import { Overtaken, writeOnRead } from "../write/commit-version.ts";
 import { madeRedundant, StagedShards } from "../write/staged-shards.ts";
-import { readLocked, whenDecided } from "../write/when-decided.ts";
-import { BLOCK_BYTES, stageShards } from "../write/write-shards.ts";
 import { bucketDirectoryTime, listBucketDirectories } from "./bucket-directories.ts";
 import { Documents } from "./documents.ts";
 import { removePlainly } from "./plain-removal.ts";

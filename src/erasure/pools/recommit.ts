@@ -5,7 +5,7 @@
  */
 import { QuorumError } from "../../core/quorum-error.ts";
 import { STAMP_KEY } from "../../storage/xl-meta/version-stamp.ts";
-import type { CommitRequest, Committed } from "../read/store.ts";
+import type { CommitRequest, Committed } from "../store.ts";
 import { Underreplicated } from "../write/change-version.ts";
 import type { StagedShards } from "../write/staged-shards.ts";
 

@@ -4,7 +4,8 @@
  */
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
-import type { LocatedKey, PoolReading } from "../read/locate.ts";
+import type { PoolReading } from "../protocol/read-version.ts";
+import type { LocatedKey } from "../read/locate.ts";
 import { type LockedKey, removeIn } from "../write/change-version.ts";
 
 interface Hidden {

@@ -8,7 +8,6 @@ import { Digest } from "../../codec/checksum.ts";
 import { present } from "../../core/assert.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, DriveError } from "../../storage/drive/drive.ts";
-import type { UploadPart } from "../read/store.ts";
 import {
   type Held,
   heldOf,
@@ -22,6 +21,7 @@ import {
 import { writeQuorum } from "../set/quorum.ts";
 import { isAvailable, spareOf } from "../set/redundancy.ts";
 import { tellDrives } from "../set/tell-drives.ts";
+import type { UploadPart } from "../store.ts";
 import { type Elsewhere, madeRedundant, StagedShards } from "../write/staged-shards.ts";
 
 const EMPTY = new Uint8Array(0);

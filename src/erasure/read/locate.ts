@@ -4,7 +4,6 @@
  * is shown, and the others are shadowed (docs/protocol.md §3.7). pools.ts decides where a new version goes.
  */
 
-import { present } from "../../core/assert.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { ObjectPath, Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
@@ -12,22 +11,20 @@ import { formerPath, pathOf } from "../../storage/drive/key-path.ts";
 import { changedAt } from "../../storage/xl-meta/version-stamp.ts";
 import { isHidden } from "../../storage/xl-meta/version-state.ts";
 import { summarize, type VersionSummary } from "../../storage/xl-meta/version-summary.ts";
-import { decodedVersion, type XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
+import { decodedVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { compareHeaders, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import type { AnyVersion } from "../../storage/xl-meta/xl-meta-version.ts";
+import { type KeyReading, pickVersion, Restless } from "../protocol/judge-key.ts";
+import type { MergedVersion } from "../protocol/merge-versions.ts";
+import { type PoolReading, readKey } from "../protocol/read-version.ts";
+import { storedParts, versionOn } from "../protocol/shard-sources.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { type MergedVersion, versionQuorum } from "../set/quorum.ts";
-import { type KeyReading, pickVersion, Restless } from "./judge-key.ts";
-import { readKey } from "./read-version.ts";
-import type { StoredPart, StoredVersion } from "./store.ts";
+import { versionQuorum } from "../set/quorum.ts";
+import type { StoredVersion } from "../store.ts";
 
 /** How often the pools are read again before the reader takes the key's lock. */
 const REREADS_MAX = 4;
 
-export interface PoolReading {
-  readonly set: ErasureSet;
-  readonly reading: KeyReading;
-}
 export interface PlacedVersion extends PoolReading {
   readonly merged: MergedVersion;
 }
@@ -238,24 +235,6 @@ export function asStored(header: XlHeader, body: AnyVersion, place: VersionPlace
   };
 }
 
-export function storedParts(body: AnyVersion): StoredPart[] {
-  const parts: StoredPart[] = [];
-  if (body.type === 1)
-    for (let i = 0; i < body.partNumbers.length; i++) {
-      const sizeBytes = body.partSizes[i] ?? 0;
-      const actualBytes = body.partActualSizes[i] ?? sizeBytes;
-      parts.push({
-        number: body.partNumbers[i] as number,
-        sizeBytes,
-        actualBytes,
-        index: body.partIndices?.[i] ?? null,
-      });
-    }
-  else if (body.type === 3)
-    for (const { number, sizeBytes, actualBytes } of body.parts) parts.push({ number, sizeBytes, actualBytes });
-  return parts;
-}
-
 /** False if all drives answer, and too few of them have the version. */
 function mayBeReadable({ set, reading }: PoolReading, header: XlHeader): boolean {
   const copies = reading.metas.filter((meta) => meta?.find(header.versionId)?.header.modTime === header.modTime);
@@ -271,12 +250,6 @@ export function listedVersions(located: LocatedKey, allVersions: boolean): reado
   return located.versions.map(({ reading, merged }) =>
     summarize(decodedOn(reading, merged, merged.holders[0] as number)),
   );
-}
-
-/** The version as the drive at this position has it. */
-export function versionOn(reading: KeyReading, merged: MergedVersion, position: number): XlVersion {
-  const meta = present(reading.metas[position], "the xl.meta of a holder");
-  return present(meta.find(merged.header.versionId), "the version of a holder");
 }
 
 function decodedOn(reading: KeyReading, merged: MergedVersion, position: number): AnyVersion {

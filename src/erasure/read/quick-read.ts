@@ -21,11 +21,11 @@ import type { Copied } from "../../storage/local/meta-copier.ts";
 import { isPurged } from "../../storage/xl-meta/version-state.ts";
 import { readHeader, VERSION_FLAG, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { type AnyVersion, isReadable, type ObjectVersion, readVersion } from "../../storage/xl-meta/xl-meta-version.ts";
+import { fewOf, isWhole, witnessesOf } from "../protocol/read-version.ts";
 import { type ErasureSet, groupByNode } from "../set/erasure-set.ts";
+import type { StoredVersion } from "../store.ts";
 import { asStored } from "./locate.ts";
 import { DataInMemory, NO_DATA, type OpenedData } from "./open-version.ts";
-import { fewOf, isWhole, witnessesOf } from "./read-version.ts";
-import type { StoredVersion } from "./store.ts";
 
 const HEADER_VERSION = 3;
 const NOTHING = new Uint8Array(0);

@@ -14,11 +14,11 @@ import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { isUuidText, NULL_VERSION_ID } from "../../storage/xl-meta/uuid.ts";
 import { deleteMarkerSummary, type VersionSummary } from "../../storage/xl-meta/version-summary.ts";
 import { isReadable, XlMeta } from "../../storage/xl-meta/xl-meta.ts";
-import { copiesMin } from "../read/judge-key.ts";
-import { readKey } from "../read/read-version.ts";
-import type { Remains } from "../read/store.ts";
+import { copiesMin } from "../protocol/judge-key.ts";
+import { readKey } from "../protocol/read-version.ts";
 import { hearDrives } from "../set/ask-drives.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import type { Remains } from "../store.ts";
 import { healKey } from "./heal-version.ts";
 import { quarantineId, replaceOn } from "./quarantine-version.ts";
 

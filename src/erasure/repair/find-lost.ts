@@ -2,7 +2,7 @@
  * lostWithoutVerdict: tells a key whose metadata may be readable later from one that never will be. Changes nothing.
  */
 import type { ObjectPath } from "../../storage/drive/drive.ts";
-import { readKeyUnreported } from "../read/read-version.ts";
+import { readKeyUnreported } from "../protocol/read-version.ts";
 import type { LostVersion } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 

@@ -13,8 +13,9 @@
  */
 import type { Stamp } from "../../storage/drive/drive.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
-import type { KeyReading } from "../read/judge-key.ts";
-import { deleteQuorum, readQuorum, versionName } from "../set/quorum.ts";
+import type { KeyReading } from "../protocol/judge-key.ts";
+import { versionName } from "../protocol/merge-versions.ts";
+import { deleteQuorum, readQuorum } from "../set/quorum.ts";
 
 export interface Missed {
   /** Version id -> stamp of the missed operation that removed it; null = the drive is owed nothing. */

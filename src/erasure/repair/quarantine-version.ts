@@ -10,10 +10,10 @@ import { type Drive, nameOf, type ObjectPath, type Stamp } from "../../storage/d
 import type { QuarantinedVersion } from "../../storage/drive/drive-upkeep.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { isReadable, XlMeta } from "../../storage/xl-meta/xl-meta.ts";
-import type { KeyReading } from "../read/judge-key.ts";
-import { readKeyPatiently } from "../read/read-version.ts";
+import type { KeyReading } from "../protocol/judge-key.ts";
+import { readKeyPatiently } from "../protocol/read-version.ts";
+import { isInDoubt } from "../protocol/resolve-doubt.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { isInDoubt } from "../write/resolve-doubt.ts";
 import { type Dangling, danglingVersions, dataDirOfVersion } from "./inspect-key.ts";
 
 /** The id of a version in quarantine. It is the same on every drive that holds a part of the version. */

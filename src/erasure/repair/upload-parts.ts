@@ -8,13 +8,13 @@ import { QuorumError } from "../../core/quorum-error.ts";
 import type { Drive, DriveOutcome, ObjectPath, PartSendings, ShardWriter } from "../../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { decodePartMeta, type PartRecord } from "../../storage/xl-meta/part-meta.ts";
-import type { ShardLayout, ShardPlace } from "../read/read-shards.ts";
-import type { UploadPart } from "../read/store.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { writeQuorum } from "../set/quorum.ts";
 import { countAvailable, parityFor, spareOf } from "../set/redundancy.ts";
-import { rebuildPart } from "../write/rebuild-shards.ts";
-import { BLOCK_BYTES } from "../write/write-shards.ts";
+import type { ShardLayout, ShardPlace } from "../shards/read-shards.ts";
+import { rebuildPart } from "../shards/rebuild-shards.ts";
+import { BLOCK_BYTES } from "../shards/write-shards.ts";
+import type { UploadPart } from "../store.ts";
 
 /** Where an upload lies. It is the `handle` of UploadRef. */
 export interface UploadPlace {

@@ -1,11 +1,12 @@
 /** versionCopies: the state of each version of a key on each drive of a set, for an operator. It changes nothing. */
 import type { ObjectPath } from "../../storage/drive/drive.ts";
 import { decodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import { isFree, type KeyReading } from "../read/judge-key.ts";
-import { readKeyUnreported } from "../read/read-version.ts";
+import { isFree, type KeyReading } from "../protocol/judge-key.ts";
+import type { MergedVersion } from "../protocol/merge-versions.ts";
+import { readKeyUnreported } from "../protocol/read-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { isOnline } from "../set/health.ts";
-import { type MergedVersion, versionQuorum } from "../set/quorum.ts";
+import { versionQuorum } from "../set/quorum.ts";
 import { dataState, type HealHow } from "./heal-version.ts";
 
 /** "missing": the drive lacks the version, its last metadata, or a file of it. "corrupt": what it has is damaged. */

@@ -10,20 +10,21 @@ import type { Change, DataSource, ObjectPath, Stamp } from "../../storage/drive/
 import { PutTemplate } from "../../storage/drive/put-template.ts";
 import { headerOf, INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { encodeDeleteMarker, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import type { KeyReading } from "../read/judge-key.ts";
-import type { LocatedKey, PlacedVersion, PoolReading } from "../read/locate.ts";
-import type { Committed, StoredPart, VersionChange } from "../read/store.ts";
+import { commitChange, Overtaken } from "../protocol/commit-version.ts";
+import type { KeyReading } from "../protocol/judge-key.ts";
+import { otherPools } from "../protocol/other-pools.ts";
+import { patchChanges } from "../protocol/patch-changes.ts";
+import type { PoolReading } from "../protocol/read-version.ts";
+import type { CommitPlan } from "../protocol/settle-write.ts";
+import type { LocatedKey, PlacedVersion } from "../read/locate.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum, readQuorum, writeQuorum } from "../set/quorum.ts";
 import { ackFloor, ackWanted, countAvailable } from "../set/redundancy.ts";
 import { tellDrives } from "../set/tell-drives.ts";
-import { commitChange, Overtaken } from "./commit-version.ts";
-import { otherPools } from "./other-pools.ts";
-import { patchChanges } from "./patch-changes.ts";
-import type { CommitPlan } from "./settle-write.ts";
+import { BLOCK_BYTES } from "../shards/write-shards.ts";
+import type { Committed, StoredPart, VersionChange } from "../store.ts";
 import type { StagedShards } from "./staged-shards.ts";
-import { BLOCK_BYTES } from "./write-shards.ts";
 
 const TRUE = new TextEncoder().encode("true");
 

@@ -10,11 +10,11 @@ import type { ByteSink } from "../../core/byte-stream.ts";
 import { pipeContent } from "../../core/pipe-content.ts";
 import type { DataSource, ObjectPath } from "../../storage/drive/drive.ts";
 import { stagedFolder } from "../../storage/drive/paths.ts";
-import { type ShardLayout, streamShards } from "../read/read-shards.ts";
-import type { Staged, StoredPart } from "../read/store.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { ackFloor, ackWanted, countAvailable, isAvailable, parityFor, spareOf } from "../set/redundancy.ts";
-import { BLOCK_BYTES, type PartSource, type Shards, stageParts } from "./write-shards.ts";
+import { type ShardLayout, streamShards } from "../shards/read-shards.ts";
+import { BLOCK_BYTES, type PartSource, type Shards, stageParts } from "../shards/write-shards.ts";
+import type { Staged, StoredPart } from "../store.ts";
 
 /** The hex digits at the end of a data directory's name that tell its codings apart. */
 const CODING_DIGITS = 2;

@@ -7,7 +7,7 @@ import { PACKAGE_BYTES, plainSize, SEALED_PACKAGE_BYTES } from "../../codec/dare
 import { startFor } from "../../codec/s2.ts";
 import type { Block } from "../../core/block-pool.ts";
 import type { ByteSink } from "../../core/byte-stream.ts";
-import type { StoredVersion, VersionReader } from "../../erasure/read/store.ts";
+import type { StoredVersion, VersionReader } from "../../erasure/store.ts";
 import type { ObjectContext } from "../context/context.ts";
 import { ObjectError } from "../context/errors.ts";
 import {

@@ -3,7 +3,7 @@
  * concurrent reads is limited.
  */
 import { mapLimit } from "../../core/map-limit.ts";
-import type { StoredVersion } from "../../erasure/read/store.ts";
+import type { StoredVersion } from "../../erasure/store.ts";
 import type { ObjectContext } from "../context/context.ts";
 import type { EncryptionInfo, ListedObject } from "../context/types.ts";
 import { TAGGING_KEY } from "../context/version-info.ts";

@@ -2,7 +2,7 @@
  * Opens the coding of an upload that is in progress: for a new part, for the ETags of parts, and for the checksum of
  * the whole object. Source: docs/s3.md §4.14, docs/format.md §5.13, §6.
  */
-import type { UploadPart, UploadState } from "../../erasure/read/store.ts";
+import type { UploadPart, UploadState } from "../../erasure/store.ts";
 import type { ObjectContext } from "../context/context.ts";
 import { ObjectError } from "../context/errors.ts";
 import { encryptionKind, isSealedEtag, opaqueEtag, openObjectKey, shownEtag } from "../context/object-key.ts";

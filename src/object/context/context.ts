@@ -4,7 +4,7 @@
 import type { Bucket, Buckets, SettingsTarget } from "../../bucket/catalog.ts";
 import type { Codec } from "../../codec/native.ts";
 import type { Locks } from "../../core/locks.ts";
-import type { Store } from "../../erasure/read/store.ts";
+import type { Store } from "../../erasure/store.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { Rng } from "../../sys/rng.ts";
 import { ObjectError } from "./errors.ts";

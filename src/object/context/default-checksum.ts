@@ -3,7 +3,7 @@
  * off. Source: docs/s3.md §3.2.
  */
 import { type ChecksumAlgorithm, checksumAlgorithmOf, checksumToBase64 } from "../../codec/checksum.ts";
-import type { StagedDigests, UploadPart } from "../../erasure/read/store.ts";
+import type { StagedDigests, UploadPart } from "../../erasure/store.ts";
 import type { ObjectContext } from "./context.ts";
 import type { ChecksumName, ChecksumType, Digests, ObjectBody } from "./types.ts";
 

@@ -5,7 +5,7 @@
 import type { Bucket } from "../../bucket/catalog.ts";
 import { type Due, expiryOf, hasExpiration } from "../../bucket/lifecycle.ts";
 import { isProtected } from "../../bucket/object-lock.ts";
-import type { StoredVersion } from "../../erasure/read/store.ts";
+import type { StoredVersion } from "../../erasure/store.ts";
 import type { ObjectContext } from "./context.ts";
 import { notFound } from "./errors.ts";
 import { actualSize, modTimeMs } from "./version-info.ts";

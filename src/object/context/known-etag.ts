@@ -3,7 +3,7 @@
  * encrypted. It is decrypted before the write takes the key's lock, because no KMS may be asked under the lock.
  * Versions that are committed in the meantime are compared by their stored ETag.
  */
-import type { StoredVersion } from "../../erasure/read/store.ts";
+import type { StoredVersion } from "../../erasure/store.ts";
 import type { ObjectContext } from "./context.ts";
 import { encryptionKind, isSealedEtag, opaqueEtag, openObjectKey, shownEtag } from "./object-key.ts";
 import type { Conditions, ObjectTarget } from "./types.ts";

@@ -9,7 +9,7 @@ import type { LockWish } from "../../bucket/object-lock.ts";
 import type { ChecksumName as Algorithm, DigestResult, ChecksumType as Extent } from "../../codec/checksum.ts";
 import type { ByteSink, ByteSource } from "../../core/byte-stream.ts";
 import type { Cancellation } from "../../core/cancellation.ts";
-import type { ListedVersion, StoredVersion } from "../../erasure/read/store.ts";
+import type { ListedVersion, StoredVersion } from "../../erasure/store.ts";
 
 /** Digests to compute, as flags of codec.h. */
 export type DigestFlags = number;

@@ -4,7 +4,7 @@
  */
 import type { Bucket } from "../../bucket/catalog.ts";
 import { GO_ZERO_TIME } from "../../core/go-time.ts";
-import type { UploadState } from "../../erasure/read/store.ts";
+import type { UploadState } from "../../erasure/store.ts";
 
 /** MetaSys entry of an upload: `Bucket.storedCreated` in decimal. */
 export const BUCKET_CREATED_KEY = "x-minio-internal-sherd-upload-bucket-created";

@@ -2,7 +2,7 @@
  * Converts a stored version to what clients see. Source: docs/format.md §5.10, §5.11.
  */
 import { type ChecksumRecord, checksumToBase64, decodeChecksumRecords } from "../../codec/checksum.ts";
-import type { StoredVersion } from "../../erasure/read/store.ts";
+import type { StoredVersion } from "../../erasure/store.ts";
 import { ObjectError } from "./errors.ts";
 import { opaqueEtag } from "./object-key.ts";
 import type { Checksum, EncryptionInfo, VersionInfo } from "./types.ts";

@@ -5,13 +5,7 @@
 import { sourceOf } from "../../../src/core/byte-stream.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import type { Pools } from "../../../src/erasure/pools/pools.ts";
-import type {
-  CommitRequest,
-  Committed,
-  Staged,
-  StoredVersion,
-  VersionChange,
-} from "../../../src/erasure/read/store.ts";
+import type { CommitRequest, Committed, Staged, StoredVersion, VersionChange } from "../../../src/erasure/store.ts";
 import { NO_SIGNAL } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 import { type Action, type Content, type KeyOperation, NOBODYS, NOTHING, type Seen } from "./key-history.ts";

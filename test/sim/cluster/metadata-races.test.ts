@@ -1,6 +1,6 @@
 /** Changes of metadata that meet other requests, or that drives have missed (docs/protocol.md §3.3, §3.4). */
 import { expect, test } from "bun:test";
-import { resolveDoubt } from "../../../src/erasure/write/resolve-doubt.ts";
+import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
 import { DELAYED, key, PATH, Race, REFUSED } from "./race.ts";
 
 function lastSeen(at: Race): unknown {

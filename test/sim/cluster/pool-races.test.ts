@@ -1,8 +1,8 @@
 /** Races between pools, each as one order of calls (docs/protocol.md §3.7). */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
+import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
-import { resolveDoubt } from "../../../src/erasure/write/resolve-doubt.ts";
 import { listRequest } from "../simulated-store.ts";
 import { DELAYED, key, LOST, PATH, Race, REFUSED } from "./race.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";

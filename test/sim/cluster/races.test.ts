@@ -5,8 +5,8 @@
 import { expect, test } from "bun:test";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { removePlainly } from "../../../src/erasure/pools/plain-removal.ts";
-import type { CommitRequest } from "../../../src/erasure/read/store.ts";
-import { resolveDoubt } from "../../../src/erasure/write/resolve-doubt.ts";
+import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
+import type { CommitRequest } from "../../../src/erasure/store.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { NO_SIGNAL } from "../simulated-store.ts";
 import { DELAYED, key, LOST, PATH, Race, REFUSED, UNANSWERED } from "./race.ts";

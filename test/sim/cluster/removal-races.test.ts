@@ -3,7 +3,7 @@
  * keeps nothing of it but a promise. Each test is the order of calls that breaks without one rule about that.
  */
 import { expect, test } from "bun:test";
-import { resolveDoubt } from "../../../src/erasure/write/resolve-doubt.ts";
+import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
 import { DELAYED, key, PATH, Race, REFUSED } from "./race.ts";
 
 /** Three drives. The first two have the content 1. */

@@ -2,11 +2,10 @@
 import type { Plant } from "./plants.ts";
 
 const RULES = "src/storage/commit/commit-rules.ts";
-const COMMIT = "src/erasure/write/commit-version.ts";
-const RESOLVE = "src/erasure/write/resolve-doubt.ts";
-const DOUBTS = "src/erasure/set/doubts.ts";
-const QUORUM = "src/erasure/set/quorum.ts";
-const FATE = "src/erasure/write/fate.ts";
+const COMMIT = "src/erasure/protocol/commit-version.ts";
+const RESOLVE = "src/erasure/protocol/resolve-doubt.ts";
+const DOUBTS = "src/erasure/protocol/doubts.ts";
+const FATE = "src/erasure/protocol/fate.ts";
 const HEAL = "src/erasure/repair/heal-version.ts";
 const CATALOG = "src/bucket/catalog.ts";
 const RACES = "test/sim/cluster/races.test.ts";
@@ -21,7 +20,7 @@ const HEALING = "test/sim/cluster/healing.test.ts";
 export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: no-tombstone (one copy counts)",
-    file: QUORUM,
+    file: "src/erasure/protocol/merge-versions.ts",
     find: "votes.length < Math.min(needed, readQuorum(drives));",
     replace: "false;",
     by: RACES,
@@ -45,7 +44,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: a reader counts a drive without the version for its removal",
-    file: "src/erasure/read/judge-key.ts",
+    file: "src/erasure/protocol/judge-key.ts",
     find: ", set.isShared);",
     replace: ");",
     by: REMOVALS,
@@ -93,7 +92,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: committed without a precommit",
-    file: "src/erasure/write/resolve-doubt.ts",
+    file: "src/erasure/protocol/resolve-doubt.ts",
     find: "if (!roundsOf(takers, quorum).needsPrecommit) return true;",
     replace: "return true;",
     by: "test/sim/cluster/spare-shards.test.ts",
@@ -118,7 +117,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: half of the drives need no second look",
-    file: "src/erasure/read/read-version.ts",
+    file: "src/erasure/protocol/read-version.ts",
     find: "holders.length < deleteQuorum(set.size)",
     replace: "holders.length < 0",
     by: METADATA,
@@ -126,7 +125,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: metadata are changed over those that a drive has missed",
-    file: "src/erasure/write/patch-changes.ts",
+    file: "src/erasure/protocol/patch-changes.ts",
     find: "first === null ? patch : joined(first, patch)",
     replace: "patch",
     by: METADATA,
@@ -134,7 +133,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: help brings only the last change of metadata",
-    file: "src/erasure/write/help-drives.ts",
+    file: "src/erasure/protocol/help-drives.ts",
     find: "held?.header.modTime === modTime ? held : before",
     replace: "before",
     by: METADATA,
@@ -182,7 +181,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: stale-counts (old metadata win)",
-    file: QUORUM,
+    file: "src/erasure/protocol/merge-versions.ts",
     find: "if (a.changedNs !== b.changedNs) return a.changedNs > b.changedNs;",
     replace: "",
     by: WRITERS,
@@ -198,7 +197,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: read-no-quorum",
-    file: "src/erasure/read/judge-key.ts",
+    file: "src/erasure/protocol/judge-key.ts",
     find: "silent >= smallest",
     replace: "silent >= set.size",
     by: RACES,
@@ -206,7 +205,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: no-second-look",
-    file: "src/erasure/read/read-version.ts",
+    file: "src/erasure/protocol/read-version.ts",
     find: "if (merged.hasTraces || !set.isShared) return merged.hasTraces;",
     replace: "return false;",
     by: RACES,
@@ -446,7 +445,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: pools: a change without its fences",
-    file: "src/erasure/write/other-pools.ts",
+    file: "src/erasure/protocol/other-pools.ts",
     find: "located.pools.filter((pool) => pool.set !== set)",
     replace: "[]",
     by: POOLS,
@@ -470,7 +469,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: pools: a fence on half of the drives",
-    file: "src/erasure/write/other-pools.ts",
+    file: "src/erasure/protocol/other-pools.ts",
     find: "const needed = deleteQuorum(set.size);",
     replace: "const needed = Math.ceil(set.size / 2);",
     by: POOLS,
@@ -478,7 +477,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: pools: help from few drives",
-    file: "src/erasure/write/resolve-doubt.ts",
+    file: "src/erasure/protocol/resolve-doubt.ts",
     find: "set.resources.hasSeveralPools && holders < readQuorum(set.size)",
     replace: "false",
     by: POOLS,

@@ -23,7 +23,7 @@ const CLIENTS = { by: "test/sim/clients.test.ts", test: "what clients see" };
 const LOG = "src/storage/commit/key-writes.ts";
 const RULES = "src/storage/commit/commit-rules.ts";
 const READS = "src/storage/commit/key-reads.ts";
-const COMMIT = "src/erasure/write/commit-version.ts";
+const COMMIT = "src/erasure/protocol/commit-version.ts";
 
 export const PLANTS: readonly Plant[] = [
   {
@@ -53,7 +53,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "read-no-quorum",
-    file: "src/erasure/read/judge-key.ts",
+    file: "src/erasure/protocol/judge-key.ts",
     find: "if (merged.versions.length === 0 && silent >= smallest) {",
     replace: "if (merged.versions.length === 0 && silent > set.size) {",
     by: "test/sim/commit-crash.test.ts",
@@ -110,7 +110,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "retry-unclean",
-    file: "src/erasure/write/next-step.ts",
+    file: "src/erasure/protocol/next-step.ts",
     find: 'if (fate === "unknown") return',
     replace: 'if (fate === "unknown" && reasons.size === 0) return',
     by: "test/sim/commit-rules.test.ts",
@@ -142,7 +142,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "acknowledged below the quorum",
-    file: "src/erasure/set/quorum.ts",
+    file: "src/erasure/protocol/commit-round.ts",
     find: 'if (done >= quorum) return "committed";',
     replace: 'if (done >= quorum - 1) return "committed";',
     ...CLIENTS,
@@ -189,7 +189,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "purge on read",
-    file: "src/erasure/read/read-version.ts",
+    file: "src/erasure/protocol/read-version.ts",
     find: "  let before = first;\n",
     replace:
       '  let before = first;\n  const purge = { stamp: set.resources.clock.nowNs(), prior: null, settles: [] };\n  for (const drive of set.drives) await drive?.commit(first.key, { kind: "delete-version", versionId: "null" }, purge);\n',
@@ -206,7 +206,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a drive with a gap votes against what it lost",
-    file: "src/erasure/write/resolve-doubt.ts",
+    file: "src/erasure/protocol/resolve-doubt.ts",
     find: 'if (evidence === "untold") lost++;',
     replace: 'if (evidence === "untold" && state.meta === null) lost++;',
     by: "test/sim/log-repair.test.ts",
@@ -259,7 +259,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a stale drive counts as one that took a delete",
-    file: "src/erasure/set/doubts.ts",
+    file: "src/erasure/protocol/doubts.ts",
     find: "hasVersion(settledOf(state), ids) || hasVersion(state.meta, ids)",
     replace:
       "versionsOf(doubt.prev?.meta ?? null).some((one) => versionsOf(state.meta).some((v) => isOrFollows(v, one, stamp)))",
@@ -269,7 +269,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a newer operation elsewhere proves an older one",
-    file: "src/erasure/set/doubts.ts",
+    file: "src/erasure/protocol/doubts.ts",
     find: 'if (state.prev?.stamp === stamp) return "settled";',
     replace: 'if (state.prev?.stamp === stamp || (state.prev === null && state.stamp > stamp)) return "settled";',
     by: "test/unit/erasure/doubts.test.ts",
@@ -278,7 +278,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "the metadata of most drives count",
-    file: "src/erasure/set/quorum.ts",
+    file: "src/erasure/protocol/merge-versions.ts",
     find: "if (a.changedNs !== b.changedNs) return a.changedNs > b.changedNs;",
     replace: "",
     by: "test/sim/cluster/several-writers.test.ts",
@@ -307,7 +307,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a refusal counts as a drive that took the write",
-    file: "src/erasure/set/commit-round.ts",
+    file: "src/erasure/protocol/commit-round.ts",
     find: "if (hasDone(answer, this.rules.removes)) this.done++;",
     replace: "this.done++;",
     by: "test/unit/erasure/commit-round.test.ts",
@@ -316,7 +316,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a drive that answers late and did not take the write is owed nothing",
-    file: "src/erasure/write/settle-write.ts",
+    file: "src/erasure/protocol/settle-write.ts",
     find: "      owe(set, done, [position]);\n",
     replace: "",
     by: "test/sim/late-drives.test.ts",
@@ -378,7 +378,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "the memory that a drive still holds is given to others",
-    file: "src/erasure/write/write-shards.ts",
+    file: "src/erasure/shards/write-shards.ts",
     find: "    if (error.letsGo !== null) this.stragglers.push(error.letsGo);\n",
     replace: "",
     by: "test/sim/hung-writes.test.ts",
@@ -422,7 +422,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "reads of data wait for a drive that hangs",
-    file: "src/erasure/read/read-shards.ts",
+    file: "src/erasure/shards/read-shards.ts",
     find: "as ShardPlace).position);\n      const outcomes = m === 0 ?",
     replace: "as ShardPlace).position);\n      const outcomes = m >= 0 ?",
     by: "test/sim/slow-reads.test.ts",
@@ -431,7 +431,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a slow drive counts as silent where it is needed",
-    file: "src/erasure/read/read-version.ts",
+    file: "src/erasure/protocol/read-version.ts",
     find: "    await answersOf(set, slow, states);\n  }\n",
     replace: "  }\n",
     by: "test/sim/slow-reads.test.ts",
@@ -440,7 +440,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "memory that a slow drive still fills is sent",
-    file: "src/erasure/read/read-shards.ts",
+    file: "src/erasure/shards/read-shards.ts",
     find: "    this.share(reading.then(letGo));\n",
     replace: "",
     by: "test/sim/slow-reads.test.ts",
@@ -487,7 +487,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "pools: half of a set proves absence",
-    file: "src/erasure/read/judge-key.ts",
+    file: "src/erasure/protocol/judge-key.ts",
     find: "silent >= smallest",
     replace: "silent > smallest",
     by: "test/sim/known-losses.test.ts",

@@ -4,7 +4,7 @@ import { BucketCatalog } from "../../../src/bucket/catalog.ts";
 import { encodeBucketMetadata, newBucketMetadata, withDocument } from "../../../src/bucket/metadata-format.ts";
 import { NO_PEERS } from "../../../src/core/peers.ts";
 import { ChangeRegister } from "../../../src/erasure/pools/change-register.ts";
-import type { DocumentChange, Store } from "../../../src/erasure/read/store.ts";
+import type { DocumentChange, Store } from "../../../src/erasure/store.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 
 const SILENT = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };

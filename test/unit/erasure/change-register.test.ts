@@ -4,7 +4,7 @@ import { bad, good } from "../../../src/core/fan-out.ts";
 import type { Peers } from "../../../src/core/peers.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { ChangeRegister } from "../../../src/erasure/pools/change-register.ts";
-import type { DocumentChange } from "../../../src/erasure/read/store.ts";
+import type { DocumentChange } from "../../../src/erasure/store.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 
 const SILENT = { info: () => undefined, warn: () => undefined, error: () => undefined, debug: () => undefined };

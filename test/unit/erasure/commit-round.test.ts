@@ -1,7 +1,7 @@
 /** How long a commit waits for the answers of its drives: until enough have accepted it, or all have answered. */
 import { expect, test } from "bun:test";
 import { bad, good } from "../../../src/core/fan-out.ts";
-import { CommitRound, type RoundAnswer, type RoundRules } from "../../../src/erasure/set/commit-round.ts";
+import { CommitRound, type RoundAnswer, type RoundRules } from "../../../src/erasure/protocol/commit-round.ts";
 import { Lateness } from "../../../src/erasure/set/lateness.ts";
 import {
   type Change,

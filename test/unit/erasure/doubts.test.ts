@@ -1,6 +1,6 @@
 /** What drives tell of operations in doubt: truth tables. */
 import { describe, expect, test } from "bun:test";
-import { doubtQuorum, type Evidence, evidenceOf, judgeDoubts } from "../../../src/erasure/set/doubts.ts";
+import { doubtQuorum, type Evidence, evidenceOf, judgeDoubts } from "../../../src/erasure/protocol/doubts.ts";
 import { applyChange } from "../../../src/storage/commit/commit-rules.ts";
 import type { Change, KeyState } from "../../../src/storage/drive/drive.ts";
 import { STAMP_KEY, stampEntry } from "../../../src/storage/xl-meta/version-stamp.ts";

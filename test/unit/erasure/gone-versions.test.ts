@@ -1,8 +1,8 @@
 /** Which versions are proven to be gone from a drive, on four drives, 2+2. */
 import { expect, test } from "bun:test";
-import type { KeyReading } from "../../../src/erasure/read/judge-key.ts";
+import type { KeyReading } from "../../../src/erasure/protocol/judge-key.ts";
+import { mergeVersions } from "../../../src/erasure/protocol/merge-versions.ts";
 import { goneVersions } from "../../../src/erasure/repair/gone-versions.ts";
-import { mergeVersions } from "../../../src/erasure/set/quorum.ts";
 import { applyChange } from "../../../src/storage/commit/commit-rules.ts";
 import type { KeyState } from "../../../src/storage/drive/drive.ts";
 import { readMeta } from "../../../src/storage/xl-meta/xl-meta.ts";

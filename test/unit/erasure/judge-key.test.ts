@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
-import { agreeing, copiesMin, judgeKey, pickVersion } from "../../../src/erasure/read/judge-key.ts";
+import { agreeing, copiesMin, judgeKey, pickVersion } from "../../../src/erasure/protocol/judge-key.ts";
 import { applyChange } from "../../../src/storage/commit/commit-rules.ts";
 import type { KeyState } from "../../../src/storage/drive/drive.ts";
 import type { XlHeader } from "../../../src/storage/xl-meta/xl-meta-header.ts";

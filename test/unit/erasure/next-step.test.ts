@@ -1,6 +1,6 @@
 /** The truth table of what a writer does after an attempt that did not commit. */
 import { expect, test } from "bun:test";
-import { type NextStep, nextStep } from "../../../src/erasure/write/next-step.ts";
+import { type NextStep, nextStep } from "../../../src/erasure/protocol/next-step.ts";
 import type { Refusal } from "../../../src/storage/commit/commit-rules.ts";
 
 type Row = readonly [

@@ -1,14 +1,8 @@
 /** Truth tables of the quorum rules: who counts, what is committed, what is looked behind, what is not known. */
 import { describe, expect, test } from "bun:test";
-import {
-  type CommitVote,
-  deleteQuorum,
-  judgeCommit,
-  mergeVersions,
-  versionQuorum,
-  voteOfError,
-  writeQuorum,
-} from "../../../src/erasure/set/quorum.ts";
+import { type CommitVote, judgeCommit, voteOfError } from "../../../src/erasure/protocol/commit-round.ts";
+import { mergeVersions } from "../../../src/erasure/protocol/merge-versions.ts";
+import { deleteQuorum, versionQuorum, writeQuorum } from "../../../src/erasure/set/quorum.ts";
 import { applyChange } from "../../../src/storage/commit/commit-rules.ts";
 import { DriveError, type DriveErrorCode } from "../../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { BlockPool } from "../../../src/core/block-pool.ts";
-import { appendStrideOf } from "../../../src/erasure/write/write-shards.ts";
+import { appendStrideOf } from "../../../src/erasure/shards/block-slots.ts";
 import { PAGE_BYTES } from "../../../src/sys/disk.ts";
 
 test("the slots of a block begin at pages, whatever the size of a shard", async () => {

@@ -1,6 +1,6 @@
 /** Pages of uploads, from a store that has many more of them than a page, each in two pools. */
 import { expect, test } from "bun:test";
-import type { UploadState } from "../../../src/erasure/read/store.ts";
+import type { UploadState } from "../../../src/erasure/store.ts";
 import type { ObjectContext } from "../../../src/object/context/context.ts";
 import { listUploads } from "../../../src/object/list-uploads.ts";
 

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { Bucket } from "../../../src/bucket/catalog.ts";
 import { GO_ZERO_TIME } from "../../../src/core/go-time.ts";
-import type { UploadState } from "../../../src/erasure/read/store.ts";
+import type { UploadState } from "../../../src/erasure/store.ts";
 import { belongsTo, ownerEntry } from "../../../src/object/context/upload-owner.ts";
 
 const bucket = (storedCreated: bigint): Bucket => ({ storedCreated }) as Bucket;

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { Bucket } from "../../../src/bucket/catalog.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
-import type { CommitRequest, Committed, StoredVersion } from "../../../src/erasure/read/store.ts";
+import type { CommitRequest, Committed, StoredVersion } from "../../../src/erasure/store.ts";
 import type { ObjectContext } from "../../../src/object/context/context.ts";
 import { VersionWrite } from "../../../src/object/write-version.ts";
 

@@ -9,23 +9,21 @@
  * Source: docs/format.md §3, §4, §8.1.
  */
 
-import { encodeInline, HASH_BYTES } from "../../codec/bitrot.ts";
+import { encodeInline } from "../../codec/bitrot.ts";
 import { Digest } from "../../codec/checksum.ts";
 import { assert, present } from "../../core/assert.ts";
-import type { Block } from "../../core/block-pool.ts";
 import { type ByteSource, sourceOf } from "../../core/byte-stream.ts";
 import type { Cancellation } from "../../core/cancellation.ts";
-import type { Client } from "../../core/client-queue.ts";
 import { good } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, DriveError, type DriveOutcome, type ShardWriter } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
-import type { DigestLane } from "../set/digest-lanes.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { writeQuorum } from "../set/quorum.ts";
 import { ackFloor, spareOf } from "../set/redundancy.ts";
 import { tellDrives } from "../set/tell-drives.ts";
+import { BlockInSlots } from "./block-slots.ts";
 
 export const BLOCK_BYTES = 1024 * 1024;
 const BLOCKS_IN_FLIGHT = 2;
@@ -367,6 +365,7 @@ interface Coding {
 /** Stages the body block by block, and returns the number of stored bytes. */
 async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding): Promise<number> {
   const { options } = coding;
+  const shape = { k: coding.k, m: coding.m, dist: options.dist };
   const only = options.sizeBytes !== null && options.sizeBytes <= BLOCK_BYTES && !options.sizeIsMax;
   let coded = Promise.resolve(); // coding and appending, in the order of the blocks
   let hashed = Promise.resolve(); // digests, in the order of the blocks
@@ -400,7 +399,7 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
         break;
       }
       if (lane !== null) hashed = after(hashed, () => block.digest(lane));
-      coded = after(coded, () => block.encodeAndWrite(files, coding, only));
+      coded = after(coded, () => block.encodeAndWrite(files, shape, only));
       inFlight.push(Promise.all([settled(hashed), settled(coded)]).then(() => block.release()));
       stored += block.bytes;
       hasEnded = block.bytes < bytes;
@@ -490,124 +489,4 @@ function noop(): void {
 }
 async function settled(work: Promise<void>): Promise<void> {
   await work.then(noop, noop);
-}
-
-/**
- * Bytes from one slot to the next if shards are appended to files: whole pages, with room in front of the frame for the
- * part of a page that the file ends with. See `Codec.diskMemory`.
- */
-export function appendStrideOf(shardBytes: number): number {
-  return Math.ceil((PAGE_BYTES + HASH_BYTES + shardBytes) / PAGE_BYTES) * PAGE_BYTES;
-}
-
-/** One block of up to 1 MiB in n slots of [room for a part of a page][hash][shard]. */
-class BlockInSlots {
-  private constructor(
-    private readonly set: ErasureSet,
-    private readonly block: Block,
-    private shape: {
-      readonly k: number;
-      readonly bytes: number;
-      /** Bytes of room before the frame: the frame's offset in its file, modulo a page. */
-      readonly lead: number;
-      readonly shardBytes: number;
-      readonly stride: number;
-    },
-  ) {}
-
-  static async acquire(
-    set: ErasureSet,
-    piece: { readonly k: number; readonly bytes: number; readonly lead: number },
-    client: Client | undefined,
-  ): Promise<BlockInSlots> {
-    const shardBytes = Math.ceil(piece.bytes / piece.k);
-    const stride = appendStrideOf(shardBytes);
-    const block = await set.resources.blocks.acquire(stride * set.size, client);
-    return new BlockInSlots(set, block, { ...piece, shardBytes, stride });
-  }
-
-  /** Bytes of the body in this block. */
-  get bytes(): number {
-    return this.shape.bytes;
-  }
-
-  get frameBytes(): number {
-    return HASH_BYTES + this.shape.shardBytes;
-  }
-
-  /** The memory from the first frame on, without the room before it. */
-  private get frames(): Uint8Array {
-    return this.block.bytes.subarray(this.shape.lead);
-  }
-
-  /**
-   * Copies body bytes into the data slots. Returns the rest of the last chunk. `mayEnd`: the body may end within the
-   * block.
-   */
-  async fill(body: ByteSource, from: Uint8Array | null, mayEnd: boolean): Promise<Uint8Array | null> {
-    const { k, bytes, shardBytes, stride } = this.shape;
-    const { frames } = this;
-    let chunk = from;
-    for (let at = 0; at < bytes; ) {
-      chunk ??= await body.next();
-      if (chunk === null && mayEnd) {
-        await this.shrinkTo(at);
-        return null;
-      }
-      assert(chunk !== null, "a body is no shorter than it says");
-      const shard = Math.floor(at / shardBytes);
-      const inShard = at - shard * shardBytes;
-      const take = Math.min(chunk.length, shardBytes - inShard, bytes - at);
-      frames.set(take === chunk.length ? chunk : chunk.subarray(0, take), shard * stride + HASH_BYTES + inShard);
-      at += take;
-      chunk = take === chunk.length ? null : chunk.subarray(take);
-    }
-    for (let at = bytes; at < k * shardBytes; ) {
-      const shard = Math.floor(at / shardBytes);
-      const start = shard * stride + HASH_BYTES + (at - shard * shardBytes);
-      const length = (shard + 1) * shardBytes - at;
-      frames.fill(0, start, start + length);
-      at += length;
-    }
-    return chunk;
-  }
-
-  /** Lays the slots out anew for a body that ended after `bytes` bytes of this block. */
-  private async shrinkTo(bytes: number): Promise<void> {
-    const { k, shardBytes, stride } = this.shape;
-    const content = new Uint8Array(bytes);
-    for (let at = 0; at < bytes; at += shardBytes) {
-      const start = (at / shardBytes) * stride + HASH_BYTES;
-      content.set(this.frames.subarray(start, start + Math.min(shardBytes, bytes - at)), at);
-    }
-    const smaller = Math.ceil(bytes / k);
-    this.shape = { ...this.shape, bytes, shardBytes: smaller, stride: appendStrideOf(smaller) };
-    if (bytes > 0) await this.fill(sourceOf(content), null, false);
-  }
-
-  async digest(lane: DigestLane): Promise<void> {
-    const { bytes, shardBytes, stride } = this.shape;
-    await lane.update(this.frames.subarray(HASH_BYTES), { totalBytes: bytes, pieceBytes: shardBytes, stride });
-  }
-
-  async encodeAndWrite(files: ShardFiles, coding: Coding, only: boolean): Promise<void> {
-    const { shardBytes, stride, lead } = this.shape;
-    const plan = this.set.resources.codec.plan(coding.k, coding.m);
-    const { error } = await this.set.resources.jobs.run([step.encode(plan, this.frames, stride, shardBytes)]);
-    assert(error === 0, "a block of valid shape is coded");
-    const regionOf = (position: number): Uint8Array => {
-      const start = ((coding.options.dist[position] as number) - 1) * stride;
-      return this.block.bytes.subarray(start, start + lead + HASH_BYTES + shardBytes);
-    };
-    try {
-      if (only) await files.writeOnly(regionOf);
-      else await files.append(regionOf, lead);
-    } finally {
-      for (const letsGo of files.takeStragglers()) this.block.holdUntil(letsGo);
-    }
-  }
-
-  release(): void {
-    this.block[Symbol.dispose]();
-  }
 }

@@ -2,10 +2,9 @@
 import { decodeInline, encodeInline, HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
 import { type Drive, type Frame, letGo, type ShardWriter } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
-import type { ShardSources } from "../read/open-version.ts";
-import { isShardGone, type ShardLayout, tooFewShards } from "../read/read-shards.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { appendStrideOf } from "./write-shards.ts";
+import { appendStrideOf } from "./block-slots.ts";
+import { isShardGone, type ShardLayout, type ShardSources, tooFewShards } from "./read-shards.ts";
 
 /** The sources without the shards that are to be rebuilt, which may be damaged. */
 export function withoutShards(sources: ShardSources, shards: readonly number[]): ShardSources {

@@ -10,7 +10,8 @@ import { changedAt } from "../../storage/xl-meta/version-stamp.ts";
 import { versionsIn } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
-import { ackQuorum, deleteQuorum, holdersMin, versionName, versionQuorum } from "./quorum.ts";
+import { ackQuorum, deleteQuorum, holdersMin, versionQuorum } from "../set/quorum.ts";
+import { versionName } from "./merge-versions.ts";
 
 /**
  * The write quorum of the operation that is in doubt, derived from the versions that it brought: an object needs the

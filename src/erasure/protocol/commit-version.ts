@@ -20,19 +20,27 @@ import {
   type Stamp,
 } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
-import type { KeyReading } from "../read/judge-key.ts";
-import type { PoolReading } from "../read/locate.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
-import { CommitRound, NOT_ASKED, type RoundAnswer } from "../set/commit-round.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet, Unsettled } from "../set/erasure-set.ts";
-import { type CommitVerdict, type CommitVote, judgeCommit, type MergedVersion, readQuorum } from "../set/quorum.ts";
+import { readQuorum } from "../set/quorum.ts";
 import { ackFloor } from "../set/redundancy.ts";
 import { callDrives } from "../set/tell-drives.ts";
+import {
+  CommitRound,
+  type CommitVerdict,
+  type CommitVote,
+  judgeCommit,
+  NOT_ASKED,
+  type RoundAnswer,
+} from "./commit-round.ts";
 import { Contest } from "./contest.ts";
 import { type Asking, type Fate, fateOf } from "./fate.ts";
+import type { KeyReading } from "./judge-key.ts";
+import type { MergedVersion } from "./merge-versions.ts";
 import { type NextStep, nextStep } from "./next-step.ts";
 import { keepUnchanged } from "./other-pools.ts";
+import type { PoolReading } from "./read-version.ts";
 import {
   type CommitPlan,
   mayHold,

@@ -6,12 +6,12 @@
  * value for "not there", and throws QuorumError when too few drives can answer or can keep a change.
  */
 
-import type { DigestResult } from "../../codec/checksum.ts";
-import type { ByteSink, ByteSource } from "../../core/byte-stream.ts";
-import type { Cancellation } from "../../core/cancellation.ts";
-import type { PartNumbers, Stamp } from "../../storage/drive/drive.ts";
-import type { BucketUsage } from "../../storage/drive/usage.ts";
-import type { VersionSummary } from "../../storage/xl-meta/version-summary.ts";
+import type { DigestResult } from "../codec/checksum.ts";
+import type { ByteSink, ByteSource } from "../core/byte-stream.ts";
+import type { Cancellation } from "../core/cancellation.ts";
+import type { PartNumbers, Stamp } from "../storage/drive/drive.ts";
+import type { BucketUsage } from "../storage/drive/usage.ts";
+import type { VersionSummary } from "../storage/xl-meta/version-summary.ts";
 
 /** The number and size of what a bucket holds. */
 export type StoredUsage = BucketUsage;

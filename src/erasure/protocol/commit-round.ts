@@ -7,6 +7,7 @@
  * A drive that answers after the end of the round is late. LateAnswers follows the late drives of one write, and its
  * subclass decides what each answer means (ADR 0023).
  */
+import { assert } from "../../core/assert.ts";
 import type { Watched } from "../../core/deadline-watch.ts";
 import { bad, good, isAnswered } from "../../core/fan-out.ts";
 import {
@@ -21,8 +22,8 @@ import {
 } from "../../storage/drive/drive.ts";
 import { WAIT_MS } from "../../storage/drive/wait-limits.ts";
 import type { Clock } from "../../sys/clock.ts";
-import type { BackgroundWork, Unfinished } from "./background-work.ts";
-import { type Lateness, type Leaver, STRAGGLER_POLL_MS } from "./lateness.ts";
+import type { BackgroundWork, Unfinished } from "../set/background-work.ts";
+import { type Lateness, type Leaver, STRAGGLER_POLL_MS } from "../set/lateness.ts";
 
 /** Between two looks of a patient round whether the nodes that it waits for are silent. */
 const SILENCE_MS = 50;
@@ -292,5 +293,43 @@ export abstract class LateAnswers implements Unfinished {
   private async waitForRest(): Promise<void> {
     await Promise.all(this.waiting);
     this.over();
+  }
+}
+
+/**
+ * What a drive's answer says about a commit. "untouched": the drive failed before anything changed on it. "late": it
+ * has not answered yet.
+ */
+export type CommitVote = "accepted" | "missing" | "refused" | "untouched" | "unknown" | "late";
+export type CommitVerdict = "committed" | "refused" | "unknown";
+
+/** "committed": W drives have it. "refused": W can no longer be reached. "unknown": neither is certain. */
+export function judgeCommit(votes: readonly CommitVote[], quorum: number): CommitVerdict {
+  assert(2 * quorum > votes.length, "any two write quorums share a drive");
+  let done = 0;
+  let never = 0;
+  for (const vote of votes) {
+    if (vote === "accepted" || vote === "missing") done++;
+    else if (vote === "refused" || vote === "untouched") never++;
+  }
+  if (done >= quorum) return "committed";
+  return never > votes.length - quorum ? "refused" : "unknown";
+}
+
+/** Translates a drive's error during a commit: could it have changed anything on the drive? */
+export function voteOfError(error: DriveError): CommitVote {
+  switch (error.code) {
+    case "NoSpace":
+    case "ReadOnly":
+    case "NotFound":
+    case "Denied":
+    case "Faulty":
+    case "Exists":
+    case "NotEmpty":
+    case "Corrupt":
+      return "untouched";
+    case "Io":
+    case "Timeout":
+      return "unknown";
   }
 }

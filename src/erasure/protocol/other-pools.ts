@@ -12,19 +12,22 @@ import {
   nameOf,
   type Stamp,
 } from "../../storage/drive/drive.ts";
-import type { KeyReading } from "../read/judge-key.ts";
-import type { LocatedKey, PoolReading } from "../read/locate.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum } from "../set/quorum.ts";
 import { Contest } from "./contest.ts";
+import type { KeyReading } from "./judge-key.ts";
+import type { PoolReading } from "./read-version.ts";
 
 /** Writes that overtook each other pause by chance for up to so many ms. */
 const PAUSE_MS = 32;
 
 /** What was read in the pools beside that of `set`. Undefined: there is only one pool. */
-export function otherPools(located: LocatedKey | null, set: ErasureSet): readonly PoolReading[] | undefined {
+export function otherPools(
+  located: { readonly pools: readonly PoolReading[] } | null,
+  set: ErasureSet,
+): readonly PoolReading[] | undefined {
   if (located === null || located.pools.length === 1) return undefined;
   return located.pools.filter((pool) => pool.set !== set);
 }

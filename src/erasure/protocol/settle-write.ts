@@ -5,13 +5,19 @@
 import { assert } from "../../core/assert.ts";
 import { isAnswered } from "../../core/fan-out.ts";
 import { type Change, type DriveOutcome, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
-import type { KeyReading } from "../read/judge-key.ts";
-import type { PoolReading } from "../read/locate.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
-import { type CommitRound, LateAnswers, type RoundAnswer } from "../set/commit-round.ts";
 import type { Committed } from "../set/damage.ts";
 import { type ErasureSet, groupByNode, type Unsettled } from "../set/erasure-set.ts";
-import { type CommitVote, judgeCommit, voteOfError } from "../set/quorum.ts";
+import {
+  type CommitRound,
+  type CommitVote,
+  judgeCommit,
+  LateAnswers,
+  type RoundAnswer,
+  voteOfError,
+} from "./commit-round.ts";
+import type { KeyReading } from "./judge-key.ts";
+import type { PoolReading } from "./read-version.ts";
 import { decideNewest } from "./resolve-doubt.ts";
 
 /** The memory for a drive's record without inline data, roughly. */

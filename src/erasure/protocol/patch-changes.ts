@@ -4,9 +4,9 @@ import { STAMP_KEY, stampEntry } from "../../storage/xl-meta/version-stamp.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { type AnyVersion, decodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import type { KeyReading } from "../read/judge-key.ts";
-import type { VersionChange } from "../read/store.ts";
-import type { MergedVersion } from "../set/quorum.ts";
+import type { VersionChange } from "../store.ts";
+import type { KeyReading } from "./judge-key.ts";
+import type { MergedVersion } from "./merge-versions.ts";
 
 type Patch = Extract<Change, { kind: "patch" }>;
 

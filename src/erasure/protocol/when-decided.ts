@@ -5,10 +5,10 @@
  */
 import type { Locks } from "../../core/locks.ts";
 import { nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
-import { InDoubt, Restless } from "../read/judge-key.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { Contest } from "./contest.ts";
+import { InDoubt, Restless } from "./judge-key.ts";
 
 /** How long a reading is begun again: a page of a listing may meet many such writes. In ms. */
 const DECIDING_MS = 20_000;

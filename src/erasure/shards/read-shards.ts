@@ -510,3 +510,10 @@ class ReadBlock {
     this.block[Symbol.dispose]();
   }
 }
+
+export interface ShardSources {
+  readonly layout: ShardLayout;
+  /** Inline shards by shard index; undefined = the drive has none inline. */
+  readonly inline: readonly (Uint8Array | undefined)[];
+  readonly sizeBytes: number;
+}

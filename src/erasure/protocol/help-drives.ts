@@ -15,13 +15,13 @@ import {
 import { readMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { decodeVersion, encodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import type { KeyReading } from "../read/judge-key.ts";
-import { shardSources } from "../read/open-version.ts";
-import { changeOf } from "../set/doubts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import type { MergedVersion } from "../set/quorum.ts";
+import { rebuildFiles, rebuildInline } from "../shards/rebuild-shards.ts";
+import { changeOf } from "./doubts.ts";
+import type { KeyReading } from "./judge-key.ts";
+import type { MergedVersion } from "./merge-versions.ts";
 import { patchBetween } from "./patch-changes.ts";
-import { rebuildFiles, rebuildInline } from "./rebuild-shards.ts";
+import { shardSources } from "./shard-sources.ts";
 
 export interface Helping {
   readonly key: ObjectPath;

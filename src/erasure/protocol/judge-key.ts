@@ -8,8 +8,9 @@ import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { readMeta, type XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
-import { doubtQuorum, judgeDoubts } from "../set/doubts.ts";
-import { deleteQuorum, type Merged, type MergedVersion, mergeVersions, readQuorum, type View } from "../set/quorum.ts";
+import { deleteQuorum, readQuorum } from "../set/quorum.ts";
+import { doubtQuorum, judgeDoubts } from "./doubts.ts";
+import { type Merged, type MergedVersion, mergeVersions, type View } from "./merge-versions.ts";
 
 export interface KeyReading {
   readonly key: ObjectPath;

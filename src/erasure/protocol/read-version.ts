@@ -330,3 +330,8 @@ function judge(set: ErasureSet, key: ObjectPath, states: readonly (KeyState | un
     set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" });
   return reading;
 }
+
+export interface PoolReading {
+  readonly set: ErasureSet;
+  readonly reading: KeyReading;
+}

@@ -10,11 +10,12 @@ import { good } from "../../core/fan-out.ts";
 import type { CommitTerms, Drive, FenceAnswer, KeyState, Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
-import { hasVersion, keepsVersion, mayBeHelped, roundsOf, settledOf, versionIdsOf } from "../set/doubts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { type CommitVote, deleteQuorum, holdersMin, readQuorum } from "../set/quorum.ts";
+import { deleteQuorum, holdersMin, readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/tell-drives.ts";
+import type { CommitVote } from "./commit-round.ts";
 import type { Contest } from "./contest.ts";
+import { hasVersion, keepsVersion, mayBeHelped, roundsOf, settledOf, versionIdsOf } from "./doubts.ts";
 import { precommit } from "./resolve-doubt.ts";
 import { type Changes, type CommitPlan, mayHold, removedIn } from "./settle-write.ts";
 

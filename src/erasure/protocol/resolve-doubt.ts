@@ -17,10 +17,10 @@ import {
 } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import type { Committed } from "../set/damage.ts";
-import { doubtCopies, doubtQuorum, evidenceOf, hasRival, mayBeHelped, removedBy, roundsOf } from "../set/doubts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/tell-drives.ts";
+import { doubtCopies, doubtQuorum, evidenceOf, hasRival, mayBeHelped, removedBy, roundsOf } from "./doubts.ts";
 import { type Helping, helpDrives } from "./help-drives.ts";
 
 export type Resolution = "settled" | "restored" | "clear" | "waiting";

@@ -1,0 +1,161 @@
+/** mergeVersions: which versions of a key count, from what its drives hold (docs/protocol.md §3.3). Pure. */
+
+import type { Stamp } from "../../storage/drive/drive.ts";
+import { changedAt } from "../../storage/xl-meta/version-stamp.ts";
+import type { XlMeta } from "../../storage/xl-meta/xl-meta.ts";
+import { decodedVersion, type XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
+import { compareHeaders, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
+import { ackQuorum, readQuorum, versionQuorum } from "../set/quorum.ts";
+
+/** What one drive said of a key. A drive that was not asked, failed or timed out has no view. */
+export interface View {
+  readonly drive: number;
+  readonly stamp: Stamp;
+  readonly inDoubt: boolean;
+  /** The drive missed a write of the key. What it holds may be out of date, and counts only if another drive agrees. */
+  readonly isBehind?: boolean;
+  readonly meta: XlMeta | null;
+}
+interface Vote {
+  readonly version: XlVersion;
+  readonly drive: number;
+  readonly isBehind: boolean;
+}
+
+export function versionName(header: XlHeader): string {
+  return `${header.versionId} ${header.type} ${header.modTime}`;
+}
+
+export interface MergedVersion {
+  readonly header: XlHeader;
+  /** Drives that hold this version with this signature. */
+  readonly holders: readonly number[];
+  /** Drives that hold the data of this version, including those that missed a change of its metadata. */
+  readonly copies: readonly number[];
+}
+export interface Merged {
+  /** Newest first, free versions included. */
+  readonly versions: readonly MergedVersion[];
+  /** Versions of which too few drives answered to tell whether they are committed. */
+  readonly undecided: readonly XlHeader[];
+  /** Drives whose own versions differ from the outcome. */
+  readonly differing: readonly number[];
+  /**
+   * Some drive shows a version that does not count and is newer than every counted one of its id: the trace of a write
+   * that failed, or a write that went on while the drives were asked.
+   */
+  readonly hasTraces: boolean;
+}
+
+/**
+ * The versions that a read quorum holds. No committed removal can have missed that many drives, so such a version
+ * exists even if fewer than k drives have it: it is listed, and reading its data fails. Entries with the same id, type
+ * and time count together even if their signatures differ, which happens when some drives missed a change of metadata:
+ * the last change wins.
+ *
+ * A drive that is behind supports what others say and proves nothing alone. What it holds may never have been
+ * committed, and what it lacks may have been: it may have begun anew over an `xl.meta` that it could not read.
+ * `replaced`: how many of the drives without a view came back empty.
+ */
+export function mergeVersions(views: readonly View[], drives: number, defaultData: number, replaced = 0): Merged {
+  const silent = drives - views.length;
+  const groups = new Map<string, Vote[]>();
+  for (const { meta, drive, isBehind = false } of views) {
+    for (const version of meta?.versions ?? []) {
+      const key = versionName(version.header);
+      const group = groups.get(key);
+      if (group === undefined) groups.set(key, [{ version, drive, isBehind }]);
+      else group.push({ version, drive, isBehind });
+    }
+  }
+  const accepted = new Map<string, MergedVersion>();
+  const undecided: XlHeader[] = [];
+  const dropped: XlHeader[] = [];
+  for (const votes of groups.values()) {
+    const { header, holders } = lastChanged(votes);
+    const needed = versionQuorum(header, drives, defaultData);
+    const isShort = votes.length < Math.min(needed, readQuorum(drives));
+    if (
+      votes.every((vote) => vote.isBehind) ||
+      (isShort && !isLeftByLoss(votes, views, { needed, replaced, drives }))
+    ) {
+      dropped.push(header);
+      const untold = silent + views.filter(({ drive, isBehind }) => isBehind === true && !holds(votes, drive)).length;
+      if (votes.length + untold >= ackQuorum(header, drives, defaultData)) undecided.push(header);
+      continue;
+    }
+    const other = accepted.get(header.versionId);
+    if (other === undefined || other.header.modTime < header.modTime)
+      accepted.set(header.versionId, { header, holders, copies: votes.map((vote) => vote.drive) });
+  }
+  const versions = [...accepted.values()].sort((a, b) => compareHeaders(a.header, b.header));
+  const differing = views.filter((view) => !holdsExactly(view, versions)).map((view) => view.drive);
+  const hasTraces = dropped.some((header) => (accepted.get(header.versionId)?.header.modTime ?? -1n) < header.modTime);
+  return { versions, undecided, differing, hasTraces };
+}
+
+/**
+ * True if an object that few drives hold is what the loss of the other drives has left, and not a leftover on drives
+ * that missed its removal. Every drive must answer or be replaced, holders and replaced drives together must be enough
+ * for an acknowledged write, and no drive may show a later change.
+ */
+function isLeftByLoss(
+  votes: readonly Vote[],
+  views: readonly View[],
+  { needed, replaced, drives }: Readonly<Record<"needed" | "replaced" | "drives", number>>,
+): boolean {
+  const [{ version }] = votes as readonly [Vote];
+  if (views.length + replaced < drives || votes.length + replaced <= needed || !hasShards(version)) return false;
+  return views.every(({ drive, stamp }) => holds(votes, drive) || stamp < version.header.modTime);
+}
+
+/** A version without shards would be readable from one copy, so a leftover of it must never be taken for lost. */
+function hasShards(version: XlVersion): boolean {
+  const body = decodedVersion(version);
+  return body.type === 1 && body.sizeBytes > 0;
+}
+
+function holds(votes: readonly Vote[], drive: number): boolean {
+  return votes.some((vote) => vote.drive === drive);
+}
+
+interface Wording {
+  readonly header: XlHeader;
+  readonly holders: number[];
+  readonly changedNs: bigint;
+  isBehind: boolean;
+}
+
+/**
+ * The metadata that count, of drives that hold the same version with different ones: those that were changed last. If
+ * no time tells, because another server changed them, those that most drives hold.
+ */
+function lastChanged(votes: readonly Vote[]): Pick<Wording, "header" | "holders"> {
+  const [first] = votes as readonly [Vote];
+  if (votes.every(({ version }) => version.header.signature === first.version.header.signature))
+    return { header: first.version.header, holders: votes.map(({ drive }) => drive) };
+  const bySignature = new Map<number, Wording>();
+  for (const { version, drive, isBehind } of votes) {
+    const { header } = version;
+    const entry = bySignature.get(header.signature);
+    if (entry === undefined)
+      bySignature.set(header.signature, { header, holders: [drive], changedNs: changedAt(version), isBehind });
+    else {
+      entry.holders.push(drive);
+      entry.isBehind &&= isBehind;
+    }
+  }
+  return [...bySignature.values()].reduce((best, one) => (outranks(one, best) ? one : best));
+}
+
+function outranks(a: Wording, b: Wording): boolean {
+  if (a.changedNs !== b.changedNs) return a.changedNs > b.changedNs;
+  if (a.isBehind !== b.isBehind) return b.isBehind;
+  if (a.holders.length !== b.holders.length) return a.holders.length > b.holders.length;
+  return a.header.signature > b.header.signature;
+}
+
+function holdsExactly(view: View, versions: readonly MergedVersion[]): boolean {
+  const own = view.meta?.versions ?? [];
+  return own.length === versions.length && versions.every((version) => version.holders.includes(view.drive));
+}

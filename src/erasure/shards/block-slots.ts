@@ -1,0 +1,141 @@
+/** BlockInSlots: one block of a body in the memory from which its shards are written to the drives. */
+import { HASH_BYTES } from "../../codec/bitrot.ts";
+import { assert } from "../../core/assert.ts";
+import type { Block } from "../../core/block-pool.ts";
+import { type ByteSource, sourceOf } from "../../core/byte-stream.ts";
+import type { Client } from "../../core/client-queue.ts";
+import { PAGE_BYTES, step } from "../../sys/disk.ts";
+import type { DigestLane } from "../set/digest-lanes.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+
+/**
+ * Bytes from one slot to the next if shards are appended to files: whole pages, with room in front of the frame for the
+ * part of a page that the file ends with. See `Codec.diskMemory`.
+ */
+export function appendStrideOf(shardBytes: number): number {
+  return Math.ceil((PAGE_BYTES + HASH_BYTES + shardBytes) / PAGE_BYTES) * PAGE_BYTES;
+}
+
+/** The files that take the shards of a block. `regionOf`: the memory with the frame of the drive at a position. */
+interface ShardSink {
+  writeOnly(regionOf: (position: number) => Uint8Array): Promise<void>;
+  append(regionOf: (position: number) => Uint8Array, lead: number): Promise<void>;
+  takeStragglers(): Promise<void>[];
+}
+
+/** One block of up to 1 MiB in n slots of [room for a part of a page][hash][shard]. */
+export class BlockInSlots {
+  private constructor(
+    private readonly set: ErasureSet,
+    private readonly block: Block,
+    private shape: {
+      readonly k: number;
+      readonly bytes: number;
+      /** Bytes of room before the frame: the frame's offset in its file, modulo a page. */
+      readonly lead: number;
+      readonly shardBytes: number;
+      readonly stride: number;
+    },
+  ) {}
+
+  static async acquire(
+    set: ErasureSet,
+    piece: { readonly k: number; readonly bytes: number; readonly lead: number },
+    client: Client | undefined,
+  ): Promise<BlockInSlots> {
+    const shardBytes = Math.ceil(piece.bytes / piece.k);
+    const stride = appendStrideOf(shardBytes);
+    const block = await set.resources.blocks.acquire(stride * set.size, client);
+    return new BlockInSlots(set, block, { ...piece, shardBytes, stride });
+  }
+
+  /** Bytes of the body in this block. */
+  get bytes(): number {
+    return this.shape.bytes;
+  }
+
+  get frameBytes(): number {
+    return HASH_BYTES + this.shape.shardBytes;
+  }
+
+  /** The memory from the first frame on, without the room before it. */
+  private get frames(): Uint8Array {
+    return this.block.bytes.subarray(this.shape.lead);
+  }
+
+  /**
+   * Copies body bytes into the data slots. Returns the rest of the last chunk. `mayEnd`: the body may end within the
+   * block.
+   */
+  async fill(body: ByteSource, from: Uint8Array | null, mayEnd: boolean): Promise<Uint8Array | null> {
+    const { k, bytes, shardBytes, stride } = this.shape;
+    const { frames } = this;
+    let chunk = from;
+    for (let at = 0; at < bytes; ) {
+      chunk ??= await body.next();
+      if (chunk === null && mayEnd) {
+        await this.shrinkTo(at);
+        return null;
+      }
+      assert(chunk !== null, "a body is no shorter than it says");
+      const shard = Math.floor(at / shardBytes);
+      const inShard = at - shard * shardBytes;
+      const take = Math.min(chunk.length, shardBytes - inShard, bytes - at);
+      frames.set(take === chunk.length ? chunk : chunk.subarray(0, take), shard * stride + HASH_BYTES + inShard);
+      at += take;
+      chunk = take === chunk.length ? null : chunk.subarray(take);
+    }
+    for (let at = bytes; at < k * shardBytes; ) {
+      const shard = Math.floor(at / shardBytes);
+      const start = shard * stride + HASH_BYTES + (at - shard * shardBytes);
+      const length = (shard + 1) * shardBytes - at;
+      frames.fill(0, start, start + length);
+      at += length;
+    }
+    return chunk;
+  }
+
+  /** Lays the slots out anew for a body that ended after `bytes` bytes of this block. */
+  private async shrinkTo(bytes: number): Promise<void> {
+    const { k, shardBytes, stride } = this.shape;
+    const content = new Uint8Array(bytes);
+    for (let at = 0; at < bytes; at += shardBytes) {
+      const start = (at / shardBytes) * stride + HASH_BYTES;
+      content.set(this.frames.subarray(start, start + Math.min(shardBytes, bytes - at)), at);
+    }
+    const smaller = Math.ceil(bytes / k);
+    this.shape = { ...this.shape, bytes, shardBytes: smaller, stride: appendStrideOf(smaller) };
+    if (bytes > 0) await this.fill(sourceOf(content), null, false);
+  }
+
+  async digest(lane: DigestLane): Promise<void> {
+    const { bytes, shardBytes, stride } = this.shape;
+    await lane.update(this.frames.subarray(HASH_BYTES), { totalBytes: bytes, pieceBytes: shardBytes, stride });
+  }
+
+  /** Codes the block, and hands its shards to the files. `only`: it is the only block of its part. */
+  async encodeAndWrite(
+    files: ShardSink,
+    coding: { k: number; m: number; dist: readonly number[] },
+    only: boolean,
+  ): Promise<void> {
+    const { shardBytes, stride, lead } = this.shape;
+    const plan = this.set.resources.codec.plan(coding.k, coding.m);
+    const { error } = await this.set.resources.jobs.run([step.encode(plan, this.frames, stride, shardBytes)]);
+    assert(error === 0, "a block of valid shape is coded");
+    const regionOf = (position: number): Uint8Array => {
+      const start = ((coding.dist[position] as number) - 1) * stride;
+      return this.block.bytes.subarray(start, start + lead + HASH_BYTES + shardBytes);
+    };
+    try {
+      if (only) await files.writeOnly(regionOf);
+      else await files.append(regionOf, lead);
+    } finally {
+      for (const letsGo of files.takeStragglers()) this.block.holdUntil(letsGo);
+    }
+  }
+
+  release(): void {
+    this.block[Symbol.dispose]();
+  }
+}
