@@ -462,6 +462,10 @@ export class BucketCatalog {
     const hasTime = stored !== null && stored.created !== GO_ZERO_TIME;
     const directoryNs = hasTime ? null : await this.store.statBucket(name);
     if (stored === null && directoryNs === null) return null;
+    // A removal takes the directories before the file, and a creation writes the file first. So a copy of the file of a
+    // bucket with directories is no leftover of a removal, and the defaults would drop its policy and object lock.
+    if (stored === null && (await this.store.hasStrayCopy(documentPath(name))))
+      throw new QuorumError("ReadQuorum", `${documentPath(name)} is missing on most drives`, { isDamaged: true });
     const createdNs = hasTime ? stored.created : (directoryNs ?? 0n);
     const metadata = stored === null ? newBucketMetadata(name, createdNs) : withLegacyLock(stored);
     const storedCreated = stored?.created ?? GO_ZERO_TIME;

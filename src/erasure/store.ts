@@ -255,6 +255,11 @@ export interface Store {
 
   // ---- small system objects, path below .minio.sys (e.g. "buckets/b/.metadata.bin")
   readDocument(path: string): Promise<Uint8Array | null>;
+  /**
+   * True if the document reads as absent although a drive has a settled copy. Either that drive missed the removal, or
+   * the other drives lost the file: only the caller can know whether the document may have been removed.
+   */
+  hasStrayCopy(path: string): Promise<boolean>;
   /** Replaces the document, whatever it is. */
   writeDocument(path: string, bytes: Uint8Array): Promise<void>;
   removeDocument(path: string): Promise<void>;

@@ -1,6 +1,7 @@
 /** A lost set, or a bucket with damaged settings, takes nothing else along. Settings are never guessed (ADR 0070). */
 import { afterAll, expect, test } from "bun:test";
 import {
+  cpSync,
   existsSync,
   mkdtempSync,
   readFileSync,
@@ -122,4 +123,41 @@ test("a bucket with damaged settings is listed, read and deleted by root, and ke
   expect(await listedBuckets(client)).toEqual(["healthy", "locked"]);
   expect((await client.put("/plain", "")).status).toBe(200);
   expect((await client.put("/plain/key", "new")).status).toBe(200);
+});
+
+test("settings that most drives have lost count as damaged, unlike those that never were or were removed", async () => {
+  const cwd = mkdtempSync(join(root, "missing-"));
+  const settings = (drive: string, bucket: string): string =>
+    join(cwd, drive, ".minio.sys/buckets", bucket, ".metadata.bin");
+  {
+    await using server = await ServerProcess.start({ cwd, flags: FLAGS });
+    for (const bucket of ["again", "gone", "lost", "old"])
+      await server.client.put(`/${bucket}`, "", { "x-amz-bucket-object-lock-enabled": "true" });
+    await server.client.put("/lost/key", "content");
+    expect(await server.stop()).toBe(0);
+  }
+  cpSync(join(cwd, "d4"), join(cwd, "before"), { recursive: true });
+  {
+    await using server = await ServerProcess.start({ cwd, flags: FLAGS });
+    for (const bucket of ["again", "gone"]) expect((await server.client.delete(`/${bucket}`)).status).toBe(204);
+    await server.client.put("/again", "");
+    expect(await server.stop()).toBe(0);
+  }
+  // The fourth drive has missed all that.
+  rmSync(join(cwd, "d4"), { recursive: true });
+  renameSync(join(cwd, "before"), join(cwd, "d4"));
+  for (const drive of ["d1", "d2", "d3"]) rmSync(join(settings(drive, "lost"), "xl.meta"));
+  for (const drive of ["d1", "d2", "d3", "d4"]) rmSync(settings(drive, "old"), { recursive: true });
+
+  await using server = await ServerProcess.start({ cwd, flags: FLAGS });
+  const { client } = server;
+  expect(await listedBuckets(client)).toEqual(["again", "lost", "old"]);
+  expect((await client.put("/lost/key", "other")).status).toBe(503);
+  expect((await client.call("PUT", "/lost", { query: "policy=", body: publicPolicy("lost") })).status).toBe(503);
+  expect((await client.get("/lost/key")).text).toBe("content");
+  expect((await client.get("/gone")).code).toBe("NoSuchBucket");
+  expect((await client.call("DELETE", "/lost", { headers: { "x-minio-force-delete": "true" } })).status).toBe(204);
+  for (const bucket of ["gone", "lost"]) expect((await client.put(`/${bucket}`, "")).status).toBe(200);
+  for (const bucket of ["again", "gone", "lost", "old"])
+    expect((await client.put(`/${bucket}/key`, "new")).status).toBe(200);
 });

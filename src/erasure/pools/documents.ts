@@ -12,6 +12,7 @@ import { NULL_VERSION_ID } from "../../storage/xl-meta/uuid.ts";
 import { pageOverPools } from "../list/removed-meanwhile.ts";
 import { candidateKeys } from "../list/walk-directories.ts";
 import { walkPage } from "../list/walk-page.ts";
+import { readKeyInTime } from "../protocol/read-version.ts";
 import { isOfDamage } from "../repair/clear-damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type {
@@ -72,6 +73,15 @@ export class Documents {
     };
     await reader.stream({ write }, 0, bytes.length);
     return { bytes, dataDir, modTimeNs };
+  }
+
+  /** See Store.hasStrayCopy. */
+  async hasStrayCopy(path: string): Promise<boolean> {
+    const key = { bucket: SYSTEM_BUCKET, path };
+    const readings = await Promise.all(this.host.setsOf(key).map((set) => readKeyInTime(set, key)));
+    if (readings.some(({ merged }) => merged.versions.length > 0)) return false;
+    // A copy in doubt does not count: it may be of a first write that is under way, or has failed.
+    return readings.some(({ states }) => states.some((state) => state?.prev === null && state.meta !== null));
   }
 
   async write(path: string, bytes: Uint8Array): Promise<void> {

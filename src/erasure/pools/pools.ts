@@ -202,6 +202,9 @@ export class Pools implements Store {
   readDocument(path: string): Promise<Uint8Array | null> {
     return this.documents.read(path);
   }
+  hasStrayCopy(path: string): Promise<boolean> {
+    return whenDecided(this, null, () => this.documents.hasStrayCopy(path));
+  }
   writeDocument(path: string, bytes: Uint8Array): Promise<void> {
     return this.documents.write(path, bytes);
   }

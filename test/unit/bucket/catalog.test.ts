@@ -15,6 +15,7 @@ function catalogOf(name: string, files: ReadonlyMap<string, Uint8Array> = new Ma
     listBuckets: () => Promise.resolve([{ name }]),
     statBucket: (asked: string) => Promise.resolve(asked === name ? 1n : null),
     readDocument: (path: string) => Promise.resolve(files.get(path) ?? null),
+    hasStrayCopy: () => Promise.resolve(false),
     changeDocument: async (_: string, change: DocumentChange) => {
       await change(null, 0n);
       return null;
