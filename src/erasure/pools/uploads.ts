@@ -28,6 +28,7 @@ import { decodeVersion, type ObjectVersion } from "../../storage/xl-meta/xl-meta
 import { commitChange } from "../protocol/commit-version.ts";
 import { Contest } from "../protocol/contest.ts";
 import { findVersion, locateKey, placeOf, storedVersion } from "../read/locate.ts";
+import { isBeyondReading, isOfDamage } from "../repair/clear-damage.ts";
 import { UPLOAD_ENDED } from "../repair/heal-upload.ts";
 import { agreedParts, layoutOf, type Told, type UploadPlace, verifyUnchanged } from "../repair/upload-parts.ts";
 import { hearDrives } from "../set/ask-drives.ts";
@@ -245,7 +246,8 @@ export class Uploads {
   /** Reads the name of a folder from one of its uploads. */
   private async learnName(set: ErasureSet, parent: string): Promise<Named | null> {
     for (const uploadDir of await namesInTime(set, SYSTEM_BUCKET, `multipart/${parent}`)) {
-      const named = await this.nameOf(set, `multipart/${parent}/${uploadDir}`);
+      const path = `multipart/${parent}/${uploadDir}`;
+      const named = await this.nameOf(set, path).catch((error: unknown) => skipDestroyed(set, path, error));
       if (named === null) continue;
       this.names.set(parent, named);
       return named;
@@ -258,7 +260,9 @@ export class Uploads {
     for (const uploadDir of await namesInTime(set, SYSTEM_BUCKET, `multipart/${parent}`)) {
       await pause();
       const uploadId = encodeUploadId(this.options.deploymentId, uploadDir);
-      const state = await this.readUpload(set, { bucket, key, uploadId, path: `multipart/${parent}/${uploadDir}` });
+      const path = `multipart/${parent}/${uploadDir}`;
+      const reading = this.readUpload(set, { bucket, key, uploadId, path });
+      const state = await reading.catch((error: unknown) => skipDestroyed(set, path, error));
       if (state !== null) yield state;
     }
   }
@@ -456,6 +460,15 @@ export function initiatedNsOf(uploadId: string): bigint | null {
 /** An upload without a quorum does not end a sweep. The scanner removes it later as stale. */
 function skipUnavailable(error: unknown): void {
   if (!(error instanceof QuorumError)) throw error;
+}
+
+/**
+ * Listings leave out an upload whose xl.meta is damaged beyond repair: nobody can continue it, and the uploads of all
+ * buckets share one folder, so it would fail them all. Any other error is thrown. The scanner removes it as stale.
+ */
+async function skipDestroyed(set: ErasureSet, path: string, error: unknown): Promise<null> {
+  if (isOfDamage(error) && (await isBeyondReading([set], systemKey(path)))) return null;
+  throw error;
 }
 
 function systemKey(path: string): ObjectPath {

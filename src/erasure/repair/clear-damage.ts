@@ -10,7 +10,7 @@ import { present } from "../../core/assert.ts";
 import type { Locks } from "../../core/locks.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
-import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
+import { isUploadKey, SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { isUuidText, NULL_VERSION_ID } from "../../storage/xl-meta/uuid.ts";
 import { deleteMarkerSummary, type VersionSummary } from "../../storage/xl-meta/version-summary.ts";
 import { isReadable, XlMeta } from "../../storage/xl-meta/xl-meta.ts";
@@ -81,7 +81,7 @@ async function removeRests(
  * that is damaged may hold a restriction and must not pass for deleted.
  */
 export async function isBeyondReading(sets: readonly ErasureSet[], key: ObjectPath): Promise<boolean> {
-  if (key.bucket === SYSTEM_BUCKET) return false;
+  if (key.bucket === SYSTEM_BUCKET && !isUploadKey(key)) return false;
   let isDamaged = false;
   for (const set of sets) {
     if ((await damageOf(set, key)).rests.length > 0) isDamaged = true;
