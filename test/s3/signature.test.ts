@@ -80,6 +80,14 @@ test("a presigned URL is valid only for its time", async () => {
   expect(await at({ presignSeconds: 604_800 })).toEqual([200, undefined]);
 });
 
+test("a presigned URL alone decides beside a Basic header", async () => {
+  const options = { presignSeconds: 60, unsignedHeaders: { authorization: "Basic YTpi" } };
+  const bearer = await s3.call("GET", "/bucket/k", { ...options, unsignedHeaders: { authorization: "Bearer abc" } });
+  expect(bearer.code).toBe("InvalidRequest");
+  expect((await s3.call("GET", "/bucket/k", options)).text).toBe("secret");
+  expect((await s3.call("GET", "/bucket/k", { ...options, dateMs: Date.now() - 2 * MINUTE })).status).toBe(403);
+});
+
 test("a presigned URL is valid only for its method, path and query", async () => {
   expect(
     (await s3.call("PUT", "/bucket/put", { presignSeconds: 60, body: "put", query: "x-amz-meta-a=1" })).status,

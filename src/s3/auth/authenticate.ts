@@ -87,7 +87,9 @@ export function authenticate(request: HttpRequest, query: Query, options: AuthOp
   const authorization = request.headers.get("authorization");
   const presigned = query.length > 0 && query.some(([k]) => k === "X-Amz-Credential" || k === "X-Amz-Signature");
   const v2 = query.length > 0 && query.some(([k]) => k === "AWSAccessKeyId");
-  if (Number(authorization !== undefined) + Number(presigned) + Number(v2) > 1)
+  // A browser behind a proxy with Basic authentication sends that with every presigned URL. MinIO ignores it too.
+  const isHeaderSigned = authorization !== undefined && !((presigned || v2) && authorization.startsWith("Basic "));
+  if (Number(isHeaderSigned) + Number(presigned) + Number(v2) > 1)
     throw new WireError("InvalidRequest", "Only one authentication mechanism is allowed.");
   if (v2 || authorization?.startsWith("AWS ")) return authenticateV2(request, query, options, hostBucket);
   if (presigned) return authenticatePresigned(request, query, options);
