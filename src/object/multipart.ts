@@ -21,6 +21,7 @@ import { partChecksums, withChecksum } from "./context/default-checksum.ts";
 import { ObjectError } from "./context/errors.ts";
 import { checkKey } from "./context/names.ts";
 import { preconditionFailed } from "./context/precondition.ts";
+import { takeRoom } from "./context/quota.ts";
 import type {
   CreateUploadRequest,
   CreateUploadResult,
@@ -190,6 +191,8 @@ async function storePart(
   const body = wanted === null ? request.body : withChecksum(request.body, wanted);
   if (body.sizeBytes > OBJECT_BYTES_MAX)
     throw new ObjectError("EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.");
+  // Complete reserves the room. A part that does not fit even alone is refused now, so that a full bucket takes no data.
+  (await takeRoom(ctx, await bucketOf(ctx, request.bucket), body.sizeBytes))[Symbol.dispose]();
 
   using coding = await uploadCoding(ctx, state, request.customerKey);
   request.onAccepted?.({ versionId: null, encryption: coding.encryption });

@@ -126,7 +126,12 @@ test("a quota holds for every way of writing", async () => {
   const copy = await s3.call("PUT", "/limited/c", { headers: { "x-amz-copy-source": "/bucket/k" } });
   expect(copy.code).toBe("XMinioAdminBucketQuotaExceeded");
   const id = await beginUpload(s3, "/limited/d");
-  const part = await s3.call("PUT", "/limited/d", { query: `partNumber=1&uploadId=${id}`, body: "1234567" });
+  const query = `partNumber=1&uploadId=${id}`;
+  expect((await s3.call("PUT", "/limited/d", { query, body: "123456" })).code).toBe("XMinioAdminBucketQuotaExceeded");
+  const copiedPart = await s3.call("PUT", "/limited/d", { query, headers: { "x-amz-copy-source": "/bucket/k" } });
+  expect(copiedPart.code).toBe("XMinioAdminBucketQuotaExceeded");
+  const part = await s3.call("PUT", "/limited/d", { query, body: "12345" });
+  expect((await s3.call("PUT", "/limited/e", { body: "1" })).status).toBe(200);
   const list = completeDocument([{ number: 1, etag: part.headers.get("etag") as string }]);
   const completed = await s3.call("POST", "/limited/d", { query: `uploadId=${id}`, body: list });
   expect(completed.code).toBe("XMinioAdminBucketQuotaExceeded");
