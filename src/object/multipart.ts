@@ -191,7 +191,7 @@ async function storePart(
   const body = wanted === null ? request.body : withChecksum(request.body, wanted);
   if (body.sizeBytes > OBJECT_BYTES_MAX)
     throw new ObjectError("EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.");
-  // Complete reserves the room. A part that does not fit even alone is refused now, so that a full bucket takes no data.
+  // Complete reserves the room. A part that does not fit even alone is refused now: a full bucket takes no data.
   (await takeRoom(ctx, await bucketOf(ctx, request.bucket), body.sizeBytes))[Symbol.dispose]();
 
   using coding = await uploadCoding(ctx, state, request.customerKey);
