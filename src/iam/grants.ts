@@ -9,7 +9,7 @@
  * denied right. STEPS_MAX bounds the work.
  */
 import type { Condition } from "./condition.ts";
-import type { Statement } from "./policy.ts";
+import { LISTING_ACTIONS, type Statement } from "./policy.ts";
 import { isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "./principal.ts";
 
 /** All rights of root, or the rights that the statements name. */
@@ -110,7 +110,17 @@ function deniesSome({ actions, actionNames, resources }: Statement, piece: Piece
   if (--steps.left < 0 || actions.negated) return true;
   if (!actionNames.some((name) => meets(name.toLowerCase(), piece.action, steps))) return false;
   if (piece.action.startsWith("admin:") || resources === null || resources.negated) return true;
-  return resources.list.some(({ source }) => meets(widened(source), piece.resource, steps));
+  const denied = resources.list.map(({ source }) => widened(source));
+  if (denied.some((source) => meets(source, piece.resource, steps))) return true;
+  // `bucket` and `bucket/*` both name the listing, so a Deny of one must keep its holder from giving the other.
+  const isListing = LISTING_ACTIONS.some(
+    (action) =>
+      covers(piece.action, action, steps) && actionNames.some((name) => covers(name.toLowerCase(), action, steps)),
+  );
+  return (
+    isListing &&
+    denied.some((source) => meets(`${source}/`, piece.resource, steps) || meets(source, `${piece.resource}/`, steps))
+  );
 }
 
 /** Whether the value of a condition key depends on who asks. */

@@ -13,6 +13,17 @@ export const POLICY_BYTES_MAX = 20 * 1024;
 const STATEMENTS_MAX = 400;
 const VERSIONS: readonly unknown[] = [undefined, "", "2012-10-17", "2008-10-17"];
 
+/**
+ * In an identity policy, `bucket/*` names the bucket too for these actions (in lower case). MinIO does so for every
+ * action on a bucket, and policies that were written for it rely on that to list. The others stay as on AWS.
+ */
+export const LISTING_ACTIONS: readonly string[] = [
+  "s3:listbucket",
+  "s3:listbucketversions",
+  "s3:listbucketmultipartuploads",
+  "s3:getbucketlocation",
+];
+
 export type PolicyKind = "identity" | "resource";
 
 /** Matches what is in the list, or, if negated, everything else. */
@@ -92,7 +103,9 @@ function applies(statement: Statement, action: string, question: Question): bool
     if (isMeant === principals.negated) return false;
   }
   if (resources !== null && !isAdmin && !action.startsWith("sts:")) {
-    const isNamed = resources.list.some((text) => text.matches(question.resource, question.values));
+    const names = (resource: string): boolean => resources.list.some((text) => text.matches(resource, question.values));
+    const isListing = principals === null && !resources.negated && LISTING_ACTIONS.includes(action);
+    const isNamed = names(question.resource) || (isListing && names(`${question.resource}/`));
     if (isNamed === resources.negated) return false;
   }
   return conditions.every((condition) => condition.holds(question.values));

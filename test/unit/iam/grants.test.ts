@@ -84,3 +84,13 @@ test("documents that would take forever to compare are refused", () => {
   const right = parsePolicy(JSON.stringify({ Statement: [{ Effect: "Allow", Action: "s3:*", Resource: wanted }] }));
   expect(mayBringAbout(who({ policies: [made] }), right.statements)).toBe(false);
 });
+
+test.each([
+  ["arn:aws:s3:::b", BUCKET],
+  [BUCKET, "arn:aws:s3:::b"],
+])("a caller who is denied the listing of %s cannot give it as %s", (denied, given) => {
+  const maker = who({ policies: [policy(allow("s3:*", "*"), deny("s3:ListBucket", denied))] });
+  expect(mayBringAbout(maker, policy(allow("s3:List*", given)).statements)).toBe(false);
+  expect(mayBringAbout(maker, policy(allow("s3:GetObject", BUCKET)).statements)).toBe(true);
+  expect(mayBringAbout(maker, policy(allow("s3:List*", "arn:aws:s3:::other/*")).statements)).toBe(true);
+});

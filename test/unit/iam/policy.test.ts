@@ -248,3 +248,14 @@ test.each([
   expect(verdict("admin:ListUsers", "")).toBe(administration);
   expect(verdict("s3:GetObject", "arn:aws:s3:::b/k")).toBe(object);
 });
+
+test("in an identity policy, bucket/* covers the listing of the bucket and nothing else of it", () => {
+  const Resource = "arn:aws:s3:::bucket/*";
+  const listing = { action: "s3:ListBucket", resource: "arn:aws:s3:::bucket" };
+  expect(asked(statement({ Resource }), listing)).toBe("allow");
+  expect(asked(statement({ Resource }, "Deny"), listing)).toBe("deny");
+  expect(asked(statement({ Resource }), { ...listing, action: "s3:PutBucketPolicy" })).toBe("none");
+  expect(asked(statement({ Resource }), { ...listing, resource: "arn:aws:s3:::bucket2" })).toBe("none");
+  expect(asked(statement({ Resource: "arn:aws:s3:::bucket/folder/*" }), listing)).toBe("none");
+  expect(asked(statement({ Resource, Principal: "*" }), listing)).toBe("none");
+});
