@@ -41,8 +41,8 @@ export interface Merged {
   /** Drives whose own versions differ from the outcome. */
   readonly differing: readonly number[];
   /**
-   * Some drive shows a version that does not count and is newer than every counted one of its id: the trace of a write
-   * that failed, or a write that went on while the drives were asked.
+   * A version lacks shards, or some drive shows one that does not count and is newer than every counted one of its id:
+   * the trace of a loss or a failed write, or a write that went on while the drives were asked.
    */
   readonly hasTraces: boolean;
 }
@@ -90,7 +90,10 @@ export function mergeVersions(views: readonly View[], drives: number, defaultDat
   }
   const versions = [...accepted.values()].sort((a, b) => compareHeaders(a.header, b.header));
   const differing = views.filter((view) => !holdsExactly(view, versions)).map((view) => view.drive);
-  const hasTraces = dropped.some((header) => (accepted.get(header.versionId)?.header.modTime ?? -1n) < header.modTime);
+  const hasTraces =
+    dropped.some((header) => (accepted.get(header.versionId)?.header.modTime ?? -1n) < header.modTime) ||
+    // Drives that answered before a write reached them must not make its version look lost.
+    versions.some(({ header, copies }) => copies.length < versionQuorum(header, drives, defaultData));
   return { versions, undecided, differing, hasTraces };
 }
 

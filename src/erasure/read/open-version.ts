@@ -10,7 +10,7 @@ import { decodeInline } from "../../codec/bitrot.ts";
 import type { ByteSink } from "../../core/byte-stream.ts";
 import { bad, good } from "../../core/fan-out.ts";
 import type { DriveOutcome } from "../../storage/drive/drive.ts";
-import type { KeyReading } from "../protocol/judge-key.ts";
+import { InDoubt, type KeyReading, Restless } from "../protocol/judge-key.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";
 import { readKeyInTime, readKeyPatiently } from "../protocol/read-version.ts";
 import { shardSources } from "../protocol/shard-sources.ts";
@@ -220,9 +220,12 @@ async function streamFiles(
       // The drives that were asked first hold the data shards. The places of the other shards become known only when
       // more drives answer.
       if (!canAskMore || isSending || sent === range.length) throw error;
-      const more = await ask(set, reading.key);
-      const again = findVersion(combine([set], [more]), merged.header.versionId)?.merged;
-      if (again?.header.modTime === merged.header.modTime) {
+      const more = await ask(set, reading.key).catch((failure: unknown) => {
+        if (failure instanceof InDoubt || failure instanceof Restless) return null; // a newer write is under way
+        throw failure;
+      });
+      const again = more?.merged.versions.find(({ header }) => header.versionId === merged.header.versionId);
+      if (more !== null && again?.header.modTime === merged.header.modTime) {
         known = more;
         found = again;
       } else isReplaced = true;

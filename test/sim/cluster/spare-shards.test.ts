@@ -6,9 +6,10 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { bad, good } from "../../../src/core/fan-out.ts";
 import type { Pools } from "../../../src/erasure/pools/pools.ts";
+import { readKey } from "../../../src/erasure/protocol/read-version.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
-import { DriveError } from "../../../src/storage/drive/drive.ts";
+import { type Drive, DriveError, type ObjectPath } from "../../../src/storage/drive/drive.ts";
 import { Errno } from "../../../src/sys/disk.ts";
 import { deleteKey, getBytes, listRequest, putBytes } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
@@ -179,6 +180,24 @@ test("a write that was read without its fast quorum is not rolled back by a node
   all.node(1).kill();
   await all.time.pass(2_000);
   expect(String(await all.time.finish(getBytes(all.store(3).pools, key)).catch(String))).not.toBe("old");
+});
+
+test("a read whose answers are from before and after a write does not take the new version for lost", async () => {
+  const all = await start();
+  const [{ drives }] = all.store(2).pools.allSets as [ErasureSet];
+  const written = Promise.withResolvers<void>();
+  // Node 4 and one drive of node 3 answer at once. The others answer their first read after the write.
+  for (const drive of drives.slice(0, 5) as Drive[]) {
+    const read = drive.read.bind(drive);
+    Object.defineProperty(drive, "near", { value: null });
+    Object.assign(drive, { read: (path: ObjectPath) => written.promise.then(() => read(path)) });
+  }
+  const reading = readKey(all.store(2).pools.allSets[0] as ErasureSet, KEY, true);
+  await all.time.pass(20);
+  await all.time.finish(putBytes(all.store(1).pools, key, LARGE));
+  await all.time.pass(20);
+  written.resolve();
+  expect((await all.time.finish(reading)).merged.versions[0]?.copies).toHaveLength(8);
 });
 
 test("a heal that hangs on a drive does not hold the key", async () => {
