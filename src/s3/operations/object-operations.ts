@@ -1,7 +1,9 @@
 /**
  * Operations on objects: put, append, get, head, copy, delete. Source: docs/s3.md §4.2 to §4.8.
  */
+
 import { OperatingError } from "../../core/errors.ts";
+import { forEachLimit } from "../../core/map-limit.ts";
 import { appendObject as append } from "../../object/append-object.ts";
 import { bucketOf } from "../../object/context/context.ts";
 import { ObjectError } from "../../object/context/errors.ts";
@@ -420,10 +422,7 @@ export async function deleteObjects(call: Call): Promise<Reply> {
   const outcomes = new Map<DeleteEntry, DeletionOutcome>();
   // Entries that name versions of one key share a commit.
   const groups = Map.groupBy(entries, (entry) => (entry.versionText === "" ? entry : entry.key)).values();
-  const lanes = Array.from({ length: Math.min(DELETES_AT_ONCE, entries.length) }, async () => {
-    for (const group of groups) await deleteGroup(call, group, { outcomes, pause });
-  });
-  await Promise.all(lanes);
+  await forEachLimit(groups, DELETES_AT_ONCE, (group) => deleteGroup(call, group, { outcomes, pause }));
   const answers = entries.map((entry) => deleteAnswer(entry, outcomes.get(entry) as DeletionOutcome, quiet));
   return xmlReply(200, xmlDocument("DeleteResult", answers));
 }
