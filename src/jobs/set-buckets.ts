@@ -1,8 +1,10 @@
 /** The buckets of one erasure set, so that work on a set does not depend on any other set. */
+
 import { compareKeys } from "../core/key-order.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import { askDrives } from "../erasure/set/ask-drives.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import { readQuorum } from "../erasure/set/quorum.ts";
 
 export interface SetBucket {
   readonly name: string;
@@ -12,7 +14,7 @@ export interface SetBucket {
 
 /** Every bucket that exists or may exist, in key order. Throws QuorumError if fewer than half of the drives answer. */
 export async function bucketsOfSet(set: ErasureSet): Promise<readonly SetBucket[]> {
-  const needed = Math.ceil(set.size / 2);
+  const needed = readQuorum(set.size);
   const listed = await askDrives(set, {
     needed,
     ofAll: true,

@@ -13,6 +13,7 @@ import { addUsage, type BucketUsage, countsOf, usageOf } from "../../storage/dri
 import { NULL_VERSION_ID } from "../../storage/xl-meta/uuid.ts";
 import { askDrives } from "../set/ask-drives.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { readQuorum } from "../set/quorum.ts";
 import type { ListedKey, ListPage, Store } from "../store.ts";
 
 /** Lists the first keys of the bucket with all their versions. */
@@ -71,7 +72,7 @@ async function usageOnSet(
   set: ErasureSet,
   ask: (drive: Drive) => Promise<DriveOutcome<BucketUsage | null>>,
 ): Promise<{ readonly usage: BucketUsage; readonly isAgreed: boolean } | null> {
-  const needed = set.size - Math.floor(set.size / 2);
+  const needed = readQuorum(set.size);
   const answers = await askDrives(set, {
     needed,
     ofAll: true,

@@ -3,11 +3,13 @@
  * lost set hides no bucket. Callers pass the sets of the first pool: a pool that was added later gets the directories
  * only over time.
  */
+
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
 import { askDrives } from "../set/ask-drives.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { isOnline } from "../set/health.ts";
+import { readQuorum } from "../set/quorum.ts";
 
 /** The buckets, sorted by name. Throws QuorumError if no set has a read quorum. */
 export async function listBucketDirectories(sets: readonly ErasureSet[]): Promise<readonly { name: string }[]> {
@@ -33,7 +35,7 @@ async function askOneSet<T>(
   sets: readonly ErasureSet[],
   ask: (drive: Drive) => Promise<DriveOutcome<T>>,
 ): Promise<{ readonly answers: readonly T[]; readonly needed: number }> {
-  const needed = Math.ceil((sets[0] as ErasureSet).size / 2);
+  const needed = readQuorum((sets[0] as ErasureSet).size);
   let most = 0;
   for (const set of [...sets].sort((a, b) => usableDrives(b) - usableDrives(a))) {
     const answers = await askDrives(set, { needed, ofAll: true, ask, told: (one) => (one.ok ? one : null) });

@@ -32,8 +32,6 @@ const UNTOLD = "?";
 export interface IndexedKey {
   /** The number of versions that clients may see; the first is `latest`. */
   readonly versionCount: number;
-  /** The most data shards of any version: so many drives must hold that version for it to count. */
-  readonly dataShardsMax: number;
   readonly latest: VersionSummary | null;
 }
 
@@ -118,7 +116,6 @@ export function parseIndexed(value: string): IndexedKey | null {
   const versionCount = Number(fields[COUNT_AT]);
   return {
     versionCount,
-    dataShardsMax: Number(fields[1]),
     latest: versionCount === 0 ? null : summaryOfFields(fields, LATEST_AT),
   };
 }
@@ -159,6 +156,7 @@ function fingerprint(meta: XlMeta): string {
   return (Bun.hash.xxHash64(text) as bigint).toString(36);
 }
 
+/** No reader needs this field any more. It stays so that existing indexes need no rebuild. */
 function dataShardsMax(meta: XlMeta): number {
   let most = 0;
   for (const { header } of meta.versions) if (header.ecM > most) most = header.ecM;
