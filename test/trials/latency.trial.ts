@@ -2,8 +2,12 @@
 import { expect, test } from "bun:test";
 import { Trial, tell } from "./trial.ts";
 
-for (const signal of ["SIGKILL", "SIGSTOP"] as const)
-  test(`9: when a node gets ${signal}, no request to another one fails or takes half a second`, async () => {
+// With 12 + 4 a write needs every node for its spare shards, so it waits until a frozen one is offline (ADR 0057).
+for (const [signal, limitMs] of [
+  ["SIGKILL", 500],
+  ["SIGSTOP", 3_000],
+] as const)
+  test(`9: when a node gets ${signal}, no request to another one fails or takes ${limitMs} ms`, async () => {
     await using trial = await Trial.start();
     const warming = trial.traffic([1, 2, 3, 4], 3, 0);
     await trial.goesOn(warming, 50);
@@ -16,6 +20,6 @@ for (const signal of ["SIGKILL", "SIGSTOP"] as const)
     await traffic.stop();
     tell(`slowest request: ${beforeMs} ms before, ${traffic.slowest.ms} ms with the fault`);
     expect(traffic.refused).toEqual([]);
-    expect(traffic.slowest.ms, traffic.slowest.request).toBeLessThan(500);
+    expect(traffic.slowest.ms, traffic.slowest.request).toBeLessThan(limitMs);
     await trial.audit([2, 3, 4]);
   });

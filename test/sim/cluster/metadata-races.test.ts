@@ -10,8 +10,8 @@ function lastSeen(at: Race): unknown {
 test("a read that meets a refused change of metadata and an overwrite does not show the refused metadata", async () => {
   const at = await Race.start();
   // A read that begins at a drive in doubt asks all drives.
-  const first = at.set(4).distribution(PATH).indexOf(1) + 1;
-  const [second, ...others] = [1, 2, 3, 4].filter((drive) => drive !== first) as [number, ...number[]];
+  const [first, second] = [1, 3].map((shard) => at.set(4).distribution(PATH).indexOf(shard) + 1) as [number, number];
+  const others = [1, 2, 3, 4].filter((drive) => drive !== first && drive !== second);
   const commit = at.disturb(1, "commit", others, DELAYED);
   await at.run(at.clients.tag({ node: 1, key }, 7));
   at.waitsForReads(4);

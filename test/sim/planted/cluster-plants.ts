@@ -176,8 +176,8 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     file: FATE,
     find: 'found === "open" && ',
     replace: "false && ",
-    by: RACES,
-    test: "no drive to spare",
+    by: "test/sim/cluster/spare-shards.test.ts",
+    test: "a small PUT that meets a hanging drive",
   },
   {
     name: "nodes: stale-counts (old metadata win)",
@@ -222,10 +222,10 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: one-quorum",
     file: DOUBTS,
-    find: "...brought(state).map((header) => ackQuorum(header, drives, defaultData))",
-    replace: "0",
-    by: RACES,
-    test: "shards need more",
+    find: "fastQuorum > quorum || precommitted > 0;",
+    replace: "false;",
+    by: "test/sim/cluster/spare-shards.test.ts",
+    test: "is not rolled back",
   },
   {
     name: "nodes: commit-over-doubt",

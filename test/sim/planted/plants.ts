@@ -309,7 +309,7 @@ export const PLANTS: readonly Plant[] = [
     name: "a refusal counts as a drive that took the write",
     file: "src/erasure/protocol/commit-round.ts",
     find: "if (hasDone(answer, this.rules.removes)) this.done++;",
-    replace: "this.done++;",
+    replace: "if (true) this.done++;",
     by: "test/unit/erasure/commit-round.test.ts",
     test: "",
     isQuick: true,
