@@ -288,16 +288,17 @@ async function healDrives(heal: Heal, targets: readonly Target[]): Promise<void>
     if (gaining.length === 0) return;
     using lease = briefly(set, await heal.locks.acquire(nameOf(key)));
     const states = await unchanged(set, reading, gaining);
-    for (const [i, staging] of gaining.entries()) {
-      const now = states?.[i];
-      if (now === undefined || lease.isOver) {
-        set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" }); // to be healed again later
-        return;
-      }
-      if (!(await commitHealed(set, key, staging, now))) continue;
+    // Among several nodes the conditions of the commit are what protects it, with the lock or without.
+    if (states === null || (lease.isOver && !set.isShared)) {
+      set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" }); // to be healed again later
+      return;
+    }
+    const commits = gaining.map(async (staging, i) => {
+      if (!(await commitHealed(set, key, staging, states[i] as KeyState))) return;
       heal.healed.push(staging.position);
       heal.bytes += staging.bytes;
-    }
+    });
+    for (const commit of await Promise.allSettled(commits)) if (commit.status === "rejected") throw commit.reason;
   } finally {
     await Promise.all(targets.map(({ drive }) => drive.unstage(op)));
   }
