@@ -41,9 +41,19 @@ export async function stageUpload(place: UploadPlace, parts: readonly UploadPart
   const byNumber = new Map(parts.map((part) => [part.number, part]));
   // Another node may send a part until the drive takes the upload.
   const sendings = hasSeveral || set.isShared ? { sendings: parts.map((part) => part.modTimeNs) } : {};
+  // Every drive that a part is read from must confirm its sending afterwards, so drives that have dropped out are not
+  // read.
+  const readFrom = new Map<number, readonly number[]>();
   const elsewhere: Elsewhere = {
-    layoutOf: ({ number }) => layoutOf(place, present(byNumber.get(number), "a part"), sourcesOf({ number }, held)),
-    verify: () => verifyUnchanged(place, parts, (part) => sourcesOf(part, held)),
+    layoutOf({ number }) {
+      const part = present(byNumber.get(number), "a part");
+      const all = sourcesOf(part, held);
+      const available = all.filter((position) => isAvailable(set, position));
+      const sources = available.length >= set.size - parityOf(place, part) ? available : all;
+      readFrom.set(number, sources);
+      return layoutOf(place, part, sources);
+    },
+    verify: () => verifyUnchanged(place, parts, ({ number }) => readFrom.get(number) ?? []),
     ...(others.length > 0 ? {} : { source: { kind: "upload", path, keepParts: [...byNumber.keys()], ...sendings } }),
   };
   return await madeRedundant(

@@ -381,6 +381,7 @@ export class Uploads {
       if (!(error instanceof QuorumError)) throw error;
       this.pools.background.track(this.remove(place)); // the object is committed already
     }
+    if (committed === null) throw new QuorumError("WriteQuorum", "the upload has ended");
     return committed;
   }
 
@@ -394,21 +395,26 @@ export class Uploads {
     this.ended.add(path);
   }
 
-  /** A Complete is a put whose data are an upload. Called under the upload's lock. */
-  private async commitParts(request: Parameters<Store["completeUpload"]>[0], place: UploadPlace): Promise<Committed> {
+  /** A Complete is a put whose data are an upload. Null: it is completed already. Called under the upload's lock. */
+  private async commitParts(
+    request: Parameters<Store["completeUpload"]>[0],
+    place: UploadPlace,
+  ): Promise<Committed | null> {
     const { ref, versionId, metaUsr, metaSys, signal } = request;
     await using staged = await stageUpload(place, request.parts);
-    const committed = await this.pools.commit({
+    return await this.pools.commit({
       bucket: ref.bucket,
       key: ref.key,
-      reads: request.readsLatest ? "latest" : "none",
+      reads: "latest",
       signal,
       decide(current, versionOf) {
-        request.check(current, versionOf);
+        // Parts that were coded again stay in the upload, so the drives do not stop a second Complete on another node.
+        if (isCodingOf(versionOf(versionId)?.dataDir ?? "", place.dataDir)) return null;
+        if (request.readsLatest) request.check(current, versionOf);
+        else request.check(null, () => null);
         return { kind: "put", versionId, staged, metaUsr, metaSys };
       },
     });
-    return present(committed, "the version of a Complete");
   }
 
   async abort(ref: UploadRef): Promise<void> {

@@ -8,6 +8,7 @@ import type { DigestResult } from "../../codec/checksum.ts";
 import { present } from "../../core/assert.ts";
 import type { ByteSink } from "../../core/byte-stream.ts";
 import { pipeContent } from "../../core/pipe-content.ts";
+import { QuorumError } from "../../core/quorum-error.ts";
 import type { DataSource, ObjectPath } from "../../storage/drive/drive.ts";
 import { stagedFolder } from "../../storage/drive/paths.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -17,7 +18,7 @@ import { BLOCK_BYTES, type PartSource, type Shards, stageParts } from "../shards
 import type { Staged, StoredPart } from "../store.ts";
 
 /** The hex digits at the end of a data directory's name that tell its codings apart. */
-const CODING_DIGITS = 2;
+const CODING_DIGITS = 10;
 const REFUSALS_MAX = 3;
 
 export interface Content {
@@ -138,7 +139,8 @@ export class StagedShards implements Staged {
       const old = this.current;
       const on = new Set(this.available());
       const parity = parityFor(this.set, this.content.classParity, on.size);
-      const dataDir = this.content.keepsDataDir === true ? old.dataDir : nextDataDir(old.dataDir);
+      const dataDir =
+        this.content.keepsDataDir === true ? old.dataDir : nextDataDir(old.dataDir, this.set.resources.rng.uuid());
       const next =
         old.inline === null ? await this.recodeFiles(parity, dataDir, on) : this.recodeInline(parity, dataDir);
       const verified = this.elsewhere?.verify;
@@ -169,7 +171,12 @@ export class StagedShards implements Staged {
         streamShards(set, layout, { offset, length }, sink);
       return { ...part, open: () => pipeContent({ stream }, 0, part.sizeBytes) };
     });
-    return stageParts(set, { parity, classParity: content.classParity, dist: content.dist, dataDir }, parts, on);
+    const coding = { parity, classParity: content.classParity, dist: content.dist, dataDir };
+    return stageParts(set, coding, parts, on).catch((error: unknown) => {
+      // No version is lost: a client has sent a part again, or another request has taken the files.
+      if (!(error instanceof QuorumError) || error.code !== "ShardsLost") throw error;
+      throw new QuorumError("WriteQuorum", `the data cannot be coded again: ${error.message}`, error.detail);
+    });
   }
 
   /** Removes the staged files that no commit has taken. */
@@ -190,11 +197,11 @@ export async function madeRedundant(staged: StagedShards): Promise<StagedShards>
 }
 
 /**
- * Shards of two codings must never meet in one directory: each passes its hash, and together they decode to garbage.
+ * Every coding gets a directory of its own, also when two nodes complete one upload at once. Otherwise the metadata of
+ * one coding could meet the files of another.
  */
-function nextDataDir(dataDir: string): string {
-  const next = (Number.parseInt(dataDir.slice(-CODING_DIGITS), 16) + 1) % 16 ** CODING_DIGITS;
-  return dataDir.slice(0, -CODING_DIGITS) + next.toString(16).padStart(CODING_DIGITS, "0");
+function nextDataDir(dataDir: string, uuid: string): string {
+  return dataDir.slice(0, -CODING_DIGITS) + uuid.slice(-CODING_DIGITS);
 }
 
 /** True if the two data directories are the same, or codings of the same data. */

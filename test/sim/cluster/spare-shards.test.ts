@@ -9,9 +9,10 @@ import type { Pools } from "../../../src/erasure/pools/pools.ts";
 import { readKey } from "../../../src/erasure/protocol/read-version.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import type { UploadState } from "../../../src/erasure/store.ts";
 import { type Drive, DriveError, type ObjectPath } from "../../../src/storage/drive/drive.ts";
 import { Errno } from "../../../src/sys/disk.ts";
-import { deleteKey, getBytes, listRequest, putBytes } from "../simulated-store.ts";
+import { deleteKey, getBytes, listRequest, NO_SIGNAL, putBytes } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
@@ -112,6 +113,27 @@ test("a part that is acknowledged while a node is dead survives the loss of one 
   all.node(2).disk.fail({ prefix: "/n2d1", effect: Errno.EIO });
   await all.time.finish(completeUpload(pools, upload));
   await expectReadable(all, Buffer.concat([LARGE, LARGE]), 0);
+});
+
+test("of two Completes with different parts while a node is dead, one makes the object", async () => {
+  const all = await start();
+  const upload = { key, id: await all.time.finish(beginUpload(all.store(1).pools, key)) };
+  const bodies = [LARGE, SMALL, Buffer.alloc(700, "third")];
+  for (const [i, body] of bodies.entries()) await all.time.finish(sendPart(all.store(1).pools, upload, i + 1, body));
+  all.node(4).kill();
+  await all.time.pass(3_000);
+  const complete = async (node: number): Promise<Buffer> => {
+    const { pools } = all.store(node);
+    const { ref, ...state } = (await pools.openUpload("bucket", key, upload.id)) as UploadState;
+    const parts = (await pools.listParts(ref)).filter(({ number }) => number === 1 || number === node + 1);
+    await pools.completeUpload({ ...state, ref, parts, check: () => undefined, readsLatest: false, signal: NO_SIGNAL });
+    return Buffer.concat([LARGE, bodies[node] as Buffer]);
+  };
+  const results = await all.time.finish(Promise.allSettled([1, 2].map(complete)));
+  const acknowledged = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+  expect(acknowledged).toHaveLength(1);
+  await all.time.pass(1_000);
+  await expectReadable(all, acknowledged[0] as Buffer, 0);
 });
 
 test("a drive that refuses every write of a key stops none of them", async () => {
