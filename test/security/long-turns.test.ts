@@ -20,7 +20,7 @@ async function figure(name: string, operation: string): Promise<number> {
   const series = `sherd_event_loop_long_turns_${name}{operation="${operation}"`;
   return Number(/ ([\d.]+)$/.exec(text.split("\n").find((line) => line.startsWith(series)) ?? " 0")?.[1]);
 }
-const POLICY = JSON.stringify({ Id: "hold 150 ms", Version: "2012-10-17", Statement: [] });
+const POLICY = JSON.stringify({ Id: "hold 150 ms", Version: "2012-10-17", Statement: [{}] });
 
 test.each([
   ["PutBucketPolicy", () => s3.call("PUT", "/bucket", { query: "policy", body: POLICY })],
