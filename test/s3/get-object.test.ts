@@ -99,8 +99,7 @@ test("the parts of a multipart object are read by their numbers", async () => {
   expect(tail.headers.get("content-range")).toBe("bytes 5242880-5242883/5242884");
   const head = await s3.call("HEAD", "/bucket/parts", { query: "partNumber=3" });
   expect([head.status, head.headers.get("content-length")]).toEqual([206, "5242880"]);
-  expect((await s3.call("GET", "/bucket/parts", { query: "partNumber=2" })).text).toBe("tail");
-  for (const number of [4, 10]) {
+  for (const number of [2, 4, 10]) {
     const missing = await s3.call("GET", "/bucket/parts", { query: `partNumber=${number}` });
     expect([number, missing.status, missing.code]).toEqual([number, 416, "InvalidPartNumber"]);
   }

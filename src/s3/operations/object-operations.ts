@@ -216,14 +216,13 @@ function askedPart(call: Call): number | null {
 }
 
 /**
- * Returns the byte range of a part. Parts count from 1 even if their upload left gaps, because clients ask for each up
- * to `x-amz-mp-parts-count`. A higher number means the part that was uploaded with it. Throws InvalidPartNumber.
+ * Returns the byte range of the part that was uploaded with this number. As on MinIO, 1 is the first part whatever its
+ * number: clients ask for it to learn how many there are. Throws InvalidPartNumber.
  */
 function partOf(info: VersionInfo, number: number): { first: number; last: number; index: number } {
   let first = 0;
   for (const [index, part] of info.parts.entries()) {
-    if (number <= info.parts.length ? index === number - 1 : part.number === number)
-      return { first, last: first + part.sizeBytes - 1, index };
+    if (part.number === number || number === 1) return { first, last: first + part.sizeBytes - 1, index };
     first += part.sizeBytes;
   }
   throw new WireError("InvalidPartNumber", "The requested partnumber is not satisfiable.");
