@@ -61,6 +61,7 @@ export class ScanJob implements Job {
   /** By position: objects of one bucket in the drive's tree that are yet to be looked up in its index. */
   private readonly unchecked: readonly string[][];
   private uncheckedBucket = "";
+  private readonly createdAtElapsedMs: number;
 
   constructor(
     readonly set: ErasureSet,
@@ -69,6 +70,7 @@ export class ScanJob implements Job {
     private readonly deps: RepairDeps,
   ) {
     this.unchecked = set.drives.map(() => []);
+    this.createdAtElapsedMs = set.clock.elapsedMs();
   }
 
   /** `isForced`: the heal queue has lost a report. */
@@ -135,7 +137,7 @@ export class ScanJob implements Job {
     const damaged = checked.filter((o) => o.ok && !o.value).length;
     const swept = await set.each((drive) => drive.upkeep.sweepStaging(this.nsAgo(settings.scanGraceMs)));
     const staged = swept.reduce((sum, o) => sum + (o.ok ? o.value : 0), 0);
-    const uploads = await removeStaleUploads(set, deps.locks, this.nsAgo(settings.staleUploadMs));
+    const uploads = await this.expireUploads();
     totals.staged += staged;
     totals.uploads += uploads;
     totals.rounds++;
@@ -143,6 +145,14 @@ export class ScanJob implements Job {
     const { round, keys, found, startedMs } = status;
     const seconds = Math.round((set.clock.nowMs() - startedMs) / 1000);
     deps.log.info("scan round done", { pool: set.poolIndex, set: set.setIndex, round, keys, found, seconds });
+  }
+
+  /** Nobody could add a part while the server was down, so after a start clients get time to resume their uploads. */
+  private async expireUploads(): Promise<number> {
+    const { scanGraceMs, staleUploadMs } = this.settings;
+    const uptimeMs = this.set.clock.elapsedMs() - this.createdAtElapsedMs;
+    if (uptimeMs < Math.min(scanGraceMs, staleUploadMs)) return 0;
+    return removeStaleUploads(this.set, this.deps.locks, this.nsAgo(staleUploadMs));
   }
 
   /** Notes dangling versions, and moves those to quarantine that were already noted before the grace period. */

@@ -1,5 +1,5 @@
 /** Scanner, scrub and quarantine on simulated drives: they repair what is damaged and leave the rest alone. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { HealQueue } from "../../src/background/heal-queue.ts";
 import { quarantineText } from "../../src/background/quarantine-report.ts";
 import type { ScannerTotals } from "../../src/background/scanner.ts";
@@ -349,6 +349,10 @@ test("an upload expires some time after its last part, however old its beginning
     uploads: 0,
     length: 2,
   });
+  const uptime = spyOn(store.set.clock, "elapsedMs").mockReturnValue(clock.elapsedMs());
+  const restarted = store.scanner(FOR_EVER, 1);
+  await restarted.round(signal).finally(() => uptime.mockRestore());
+  expect(restarted.totals.uploads, "after a start, clients get time to resume").toBe(0);
   const old = store.scanner(0, -1000);
   await old.round(signal);
   expect({
