@@ -13,6 +13,9 @@ async function fail(trial: Trial, drives: number, at: "commit" | "rename"): Prom
   await trial.afflict(3, { failing: { drives: drives - 4, at } });
 }
 
+/** If five drives refuse the commit, the version is coded again for the other eleven (ADR 0057). */
+const succeeds = (drives: number, at: "commit" | "rename"): boolean => drives <= (at === "commit" ? 5 : 4);
+
 test("1: an overwrite that fails on 4, 5 or 8 of 16 drives leaves the old object or the new one", async () => {
   await using trial = await Trial.start();
   await trial.makeBucket("/versioned");
@@ -32,11 +35,11 @@ test("1: an overwrite that fails on 4, 5 or 8 of 16 drives leaves the old object
     await trial.put(2, path, old);
     await trial.becomesWhole([path]);
     await fail(trial, drives, at);
-    if (drives === 4) await trial.put(1, path, fresh);
+    if (succeeds(drives, at)) await trial.put(1, path, fresh);
     else expect((await trial.client(1).put(path, bytesOf(fresh))).status, path).toBe(503);
     const meanwhile = await trial.client(2).get(path);
     await fail(trial, 0, at);
-    const content = await trial.shows(ALL, path, fresh, ...(drives === 4 ? [] : [old]));
+    const content = await trial.shows(ALL, path, fresh, ...(succeeds(drives, at) ? [] : [old]));
     if (meanwhile.status !== 503) expect(contentOf(meanwhile, old, fresh), path).toBeOneOf([content, old]);
     shown.set(path, content);
   }
@@ -158,7 +161,8 @@ test("8: a Complete that fails on 5 of 16 drives can be repeated on another node
     );
     const complete = { query, body: completion(await Promise.all(parts)) };
     await fail(trial, 5, at);
-    expect((await trial.client(1).call("POST", path, complete)).text).toContain("<Error>");
+    const first = await trial.client(1).call("POST", path, complete);
+    expect(first.text, path).toContain(succeeds(5, at) ? "<CompleteMultipartUploadResult" : "<Error>");
     await fail(trial, 0, at);
     expect((await trial.insist(2, "POST", path, complete)).text).toContain("<CompleteMultipartUploadResult");
     await trial.becomesWhole([path]);
