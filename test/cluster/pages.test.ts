@@ -78,8 +78,8 @@ test
     "docs/migrate-from-minio.md",
     "docs/durability.md",
     "docs/encryption.md",
-    "docs/care/monitoring.md",
-    ...(LEFT_OUT.includes("mc") ? [] : ["docs/identities.md", "docs/care/backup.md"]),
+    "docs/operations/monitoring.md",
+    ...(LEFT_OUT.includes("mc") ? [] : ["docs/identities.md", "docs/operations/backup.md"]),
   ])("%s", async (page) => {
   const drives = join(FIXTURES, "takeover/set4.tar.gz");
   const cwd = join(folder, page.replaceAll("/", "-"));

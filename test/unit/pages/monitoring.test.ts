@@ -5,13 +5,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "./reference.ts";
 
-const alerts = join(ROOT, "docs/care/alerts.yaml");
+const alerts = join(ROOT, "docs/operations/alerts.yaml");
 const folder = mkdtempSync(join(tmpdir(), "sherd-alerts-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 test("alerts and dashboard name metrics that exist", () => {
   const reference = readFileSync(join(ROOT, "docs/reference/metrics.md"), "utf8");
-  const asked = [alerts, join(ROOT, "docs/care/dashboard.json")].flatMap((path) => [
+  const asked = [alerts, join(ROOT, "docs/operations/dashboard.json")].flatMap((path) => [
     ...readFileSync(path, "utf8").matchAll(/\b(?:minio|sherd)_\w+/g),
   ]);
   const names = new Set(asked.map(([name]) => name));

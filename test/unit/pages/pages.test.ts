@@ -23,8 +23,8 @@ test.each([...(await referencePages())])("%s is what `make reference` makes from
   expect(readFileSync(join(ROOT, path), "utf8")).toBe(text);
 });
 
-describe("docs/care/troubleshooting.md", () => {
-  const page = readFileSync(join(ROOT, "docs/care/troubleshooting.md"), "utf8");
+describe("docs/operations/troubleshooting.md", () => {
+  const page = readFileSync(join(ROOT, "docs/operations/troubleshooting.md"), "utf8");
   const [, afterStart = ""] = page.split("## Lines that need you");
   const [needed = "", calm = ""] = afterStart.split("## Lines that need nobody");
   const named = (part: string): string[] =>

@@ -125,7 +125,7 @@ async function metricsPage(): Promise<string> {
     "",
     MADE,
     "",
-    "Prometheus reads them at `/minio/v2/metrics/` and the name of a section: [how](../care/monitoring.md#prometheus).",
+    "Prometheus reads them at `/minio/v2/metrics/` and the name of a section: [how](../operations/monitoring.md#prometheus).",
     "Names that begin with `minio_` are those of MinIO, so that its dashboards work. Each has the label `server`.",
     "",
     ...sections,
