@@ -1,11 +1,8 @@
-/**
- * closeDrives: closes drives at the end of a run. Settled commits are synced first, and a drive that hangs is not
- * waited for.
- */
+/** Closes drives at shutdown. Settled commits are synced first. A hung drive is not waited for. */
 import type { Clock } from "../../sys/clock.ts";
 import type { DriveDisk } from "../../sys/disk.ts";
 import { boxed, type GroupSyncs } from "../files/group-syncs.ts";
-import { whileItAnswers } from "../files/while-it-answers.ts";
+import { whileResponsive } from "../files/while-responsive.ts";
 import type { LocalDrive } from "../local/local-drive.ts";
 
 export interface OpenedDrive {
@@ -16,22 +13,22 @@ export interface OpenedDrive {
 }
 
 /**
- * Syncs every file system, and then closes the drives. Returns those that do not answer. They are left as they are, and
- * their commit logs say at the next start what they have.
+ * Syncs every file system, then closes the drives. Returns the unresponsive drives, which are left as they are and
+ * recover from their commit logs at the next start.
  */
 export async function closeDrives(
   opened: readonly OpenedDrive[],
   syncs: GroupSyncs,
   clock: Clock,
 ): Promise<readonly LocalDrive[]> {
-  const silent: LocalDrive[] = [];
-  const silentDevices = await syncs.syncAll(clock);
+  const unresponsive: LocalDrive[] = [];
+  const hungDevices = await syncs.syncAll(clock);
   const close = async ({ drive, disk, device }: OpenedDrive): Promise<void> => {
     if (drive === null) return;
     const isClosed =
-      !silentDevices.has(device) && (await whileItAnswers(disk, clock, drive.close().then(boxed))) !== null;
-    if (!isClosed) silent.push(drive);
+      !hungDevices.has(device) && (await whileResponsive(disk, clock, drive.close().then(boxed))) !== null;
+    if (!isClosed) unresponsive.push(drive);
   };
   await Promise.all(opened.map(close));
-  return silent;
+  return unresponsive;
 }

@@ -1,16 +1,15 @@
 /**
- * DriveBay: the place of a drive in a running server, with or without a drive in it. `look` finds out whether the drive
- * is still the one at its path. If the place is empty, `look` opens the drive as a start does, as soon as nothing
- * stands against it.
+ * DriveBay: a drive's slot in a running server, occupied or empty. `poll` checks that the open drive is still the one
+ * at its path. If the slot is empty, `poll` tries to open the drive, with the same checks as at startup.
  *
- * A drive that leaves is left as if the process had been killed, and one that comes is opened as after a crash. The
- * bay's set is told of it before it serves, and gives it what it missed.
+ * A detached drive is abandoned as if the process had been killed, and an attached one goes through crash recovery. The
+ * erasure set is notified before the drive serves requests, so that it can replay the writes that the drive missed.
  */
 import type { Clock } from "../../sys/clock.ts";
 import type { Drive, DriveState } from "../drive/drive.ts";
 import { GuardedDrive } from "../drive/guarded-drive.ts";
 import { boxed, type GroupSyncs } from "../files/group-syncs.ts";
-import { SILENT_MS, whileItAnswers } from "../files/while-it-answers.ts";
+import { SILENT_MS, whileResponsive } from "../files/while-responsive.ts";
 import type { LocalDrive } from "../local/local-drive.ts";
 import { closeDrives, type OpenedDrive } from "./close-drives.ts";
 import { inUse } from "./drive-owners.ts";
@@ -19,15 +18,12 @@ import { type DriveFormat, formatAt, judgeDrive } from "./format.ts";
 import type { OpenedPlace } from "./open-pool.ts";
 import { type DriveMeans, type Used, useDrive } from "./use-drive.ts";
 
+/** Exponential backoff after a formatted drive failed to open. An attempt may read the whole commit log. */
+const BACKOFF_MS_MIN = 1_000;
+const BACKOFF_MS_MAX = 8_000;
 /**
- * How long the bay waits after a formatted drive could not be opened. An attempt may read a whole log, so the time is
- * doubled after each.
- */
-const REST_MS_MIN = 1_000;
-const REST_MS_MAX = 8_000;
-/**
- * How long a drive must have served before it is opened again because it takes no writes. The time is doubled after
- * each attempt, because it may fail again at the next write.
+ * Minimum uptime before a drive that rejects writes is reopened. Doubles after each attempt, because the next write may
+ * fail again.
  */
 const REOPEN_MS_MIN = 2_000;
 const REOPEN_MS_MAX = 600_000;
@@ -44,41 +40,41 @@ export interface BayOptions {
   readonly set: SetOfBay;
 }
 
-/** What a bay asks its set and tells it. */
+/** The bay's view of its erasure set. */
 export interface SetOfBay {
-  /** True if the other drives can give an empty drive what this place had. */
+  /** True if the set has enough intact drives to rebuild an empty drive in this bay. */
   canRebuild(bay: DriveBay): boolean;
-  /** A drive has come. It serves when this resolves. */
+  /** Called when a drive is attached. The drive serves requests once this resolves. */
   arrives(bay: DriveBay, arrival: Arrival): Promise<void>;
-  /** The drive serves. */
+  /** Called once the drive serves requests. */
   arrived(bay: DriveBay, arrival: Arrival): Promise<void>;
 }
 
 export interface Arrival {
   readonly drive: LocalDrive;
-  /** The drive came empty, and is to be rebuilt. */
+  /** The drive was empty and must be rebuilt. */
   readonly isReplaced: boolean;
 }
 
 export class DriveBay implements OpenedDrive {
-  /** The drive as its set sees it, also while the place is empty. */
+  /** The drive as its set sees it, even while the bay is empty. */
   readonly guard: GuardedDrive;
-  /** Set if the drive is one of another node, which looks after it; null = a drive of this machine. */
+  /** Set for a remote drive, which its own node manages; null = a local drive. */
   readonly distant: Drive | null;
   drive: LocalDrive | null;
   device: number;
-  /** The drive came empty, and is not rebuilt yet. */
+  /** The drive was empty and its rebuild has not finished. */
   isReplaced: boolean;
-  private looking: Promise<void> | null;
-  private lookedMs = 0;
+  private polling: Promise<void> | null;
+  private polledMs = 0;
   private why: string | null;
-  private isLeaving = false;
+  private isDetaching = false;
   private isClosed = false;
   private triedMs = 0;
-  private restMs = 0;
+  private backoffMs = 0;
   private attachedMs: number;
   private reopenMs = REOPEN_MS_MIN;
-  /** True if an empty drive was there at the last look. */
+  /** True if the last poll found an empty drive. */
   private wasEmpty = false;
 
   constructor(private readonly options: BayOptions) {
@@ -98,13 +94,13 @@ export class DriveBay implements OpenedDrive {
       ...(deadlineMs === undefined ? {} : { deadlineMs }),
       place: { id: driveId, endpoint: place.endpoint },
     });
-    this.looking =
+    this.polling =
       place.opening?.finally(() => {
-        this.looking = null;
+        this.polling = null;
       }) ?? null;
   }
 
-  /** True if a missing key proves nothing: the drive came empty, or its commit log lacks records. */
+  /** True if the absence of a key proves nothing: the drive is being rebuilt, or its commit log has lost records. */
   get lacksKeys(): boolean {
     return this.isReplaced || this.drive?.hasGap === true;
   }
@@ -118,68 +114,68 @@ export class DriveBay implements OpenedDrive {
     return this.options.place.disk;
   }
 
-  /** Looks at the drive, unless the last look is still under way: a drive that hangs is not asked twice. */
+  /** Polls the drive, unless the previous poll is still running, so that calls do not pile up on a hung drive. */
   look(): Promise<void> {
-    if (this.looking !== null || this.isClosed || this.distant !== null) return Promise.resolve();
-    this.lookedMs = this.options.means.clock.elapsedMs();
-    this.looking = this.lookOnce().finally(() => {
-      this.looking = null;
+    if (this.polling !== null || this.isClosed || this.distant !== null) return Promise.resolve();
+    this.polledMs = this.options.means.clock.elapsedMs();
+    this.polling = this.pollOnce().finally(() => {
+      this.polling = null;
     });
-    return this.looking;
+    return this.polling;
   }
 
-  /** Prevents further looks, and waits for the present one. False: the drive does not answer. */
+  /** Stops polling and waits for the current poll. Returns false if the drive is unresponsive. */
   async stop(): Promise<boolean> {
     this.isClosed = true;
-    if (this.looking === null) return true;
-    // The look was waited for already.
-    if (this.options.means.clock.elapsedMs() - this.lookedMs > SILENT_MS) return false;
-    return (await whileItAnswers(this.disk, this.options.means.clock, this.looking.then(boxed))) !== null;
+    if (this.polling === null) return true;
+    // The poll has already timed out.
+    if (this.options.means.clock.elapsedMs() - this.polledMs > SILENT_MS) return false;
+    return (await whileResponsive(this.disk, this.options.means.clock, this.polling.then(boxed))) !== null;
   }
 
-  private async lookOnce(): Promise<void> {
+  private async pollOnce(): Promise<void> {
     if (this.drive === null) await this.tryToAttach();
-    else if (this.isLeaving || (await this.mustLeave(this.drive))) await this.leave(this.drive);
+    else if (this.isDetaching || (await this.mustDetach(this.drive))) await this.detach(this.drive);
   }
 
-  // ---- a drive that goes
+  // ---- detaching
 
-  private async mustLeave(drive: LocalDrive): Promise<boolean> {
+  private async mustDetach(drive: LocalDrive): Promise<boolean> {
     // The server writes nothing to this drive, so `sherd drive repair` may take it.
     if (drive.hasGap) await this.options.means.owners?.release(this.path);
     const missing = await drive.missing();
     if (missing !== null) {
-      this.tell(`${missing.message} It is used again as soon as it is there`);
+      this.warn(`${missing.message} It is used again as soon as it is there`);
       return true;
     }
     if (!(await drive.wantsReopening())) return false;
     const servedMs = this.options.means.clock.elapsedMs() - this.attachedMs;
     if (servedMs < this.reopenMs) return false;
     this.reopenMs = servedMs > REOPEN_MS_MAX ? REOPEN_MS_MIN : Math.min(REOPEN_MS_MAX, 2 * this.reopenMs);
-    this.tell(`${this.endpoint} takes no writes and is opened anew`);
+    this.warn(`${this.endpoint} takes no writes and is opened anew`);
     return true;
   }
 
-  /** Leaves the drive if no call is under way. Otherwise the next look tries again. */
-  private async leave(drive: LocalDrive): Promise<void> {
-    if (!this.isLeaving) this.guard.takeOut();
-    this.isLeaving = true;
+  /** Detaches the drive if no call is in flight. Otherwise the next poll retries. */
+  private async detach(drive: LocalDrive): Promise<void> {
+    if (!this.isDetaching) this.guard.takeOut();
+    this.isDetaching = true;
     if (!this.guard.isIdle) return;
     await drive.abandon();
     await this.options.means.owners?.release(this.path);
     this.guard.leaveEmpty();
     this.drive = null;
-    this.isLeaving = false;
+    this.isDetaching = false;
     this.wasEmpty = false;
   }
 
-  // ---- a drive that comes
+  // ---- attaching
 
   private async tryToAttach(): Promise<void> {
     const { means, place, format, position } = this.options;
     const { clock, owners } = means;
-    if (this.restMs > 0 && clock.elapsedMs() - this.triedMs < this.restMs) return;
-    await owners?.release(place.path); // the lock may be on the folder below a mount that came since
+    if (this.backoffMs > 0 && clock.elapsedMs() - this.triedMs < this.backoffMs) return;
+    await owners?.release(place.path); // the lock may be on the directory underneath a newer mount
     const claim = (await owners?.take(place.path)) ?? "ours";
     if (typeof claim === "object") {
       this.refuse(inUse(["it"], claim.heldBy));
@@ -191,7 +187,7 @@ export class DriveBay implements OpenedDrive {
     this.wasEmpty = verdict.kind === "heal";
     if (this.wasEmpty && !wasEmpty) {
       await owners?.release(place.path);
-      return; // wait for the next look, because a mount may be about to come
+      return; // wait one more poll, because a mount may be in progress
     }
     const used = await useDrive(means, root, verdict, {
       endpoints: this.options.endpoints,
@@ -200,7 +196,8 @@ export class DriveBay implements OpenedDrive {
     });
     this.triedMs = clock.elapsedMs();
     if (used.drive === null) {
-      this.restMs = verdict.kind === "accepted" ? Math.min(REST_MS_MAX, Math.max(REST_MS_MIN, 2 * this.restMs)) : 0;
+      this.backoffMs =
+        verdict.kind === "accepted" ? Math.min(BACKOFF_MS_MAX, Math.max(BACKOFF_MS_MIN, 2 * this.backoffMs)) : 0;
       await owners?.release(place.path);
       this.refuse(used.why);
       return;
@@ -209,7 +206,7 @@ export class DriveBay implements OpenedDrive {
   }
 
   private refuse(why: string | null): void {
-    if (why !== this.why) this.tell(`${this.endpoint} is not used: ${why}`);
+    if (why !== this.why) this.warn(`${this.endpoint} is not used: ${why}`);
     this.why = why;
   }
 
@@ -222,7 +219,7 @@ export class DriveBay implements OpenedDrive {
     this.device = device;
     this.isReplaced = isReplaced;
     this.why = null;
-    this.restMs = 0;
+    this.backoffMs = 0;
     this.attachedMs = this.options.means.clock.elapsedMs();
     try {
       await this.options.set.arrives(this, { drive, isReplaced });
@@ -232,28 +229,28 @@ export class DriveBay implements OpenedDrive {
       throw error;
     }
     this.guard.attach(drive);
-    this.tell(isReplaced ? `${this.endpoint} is used, and rebuilt from the others` : `${this.endpoint} is used again`);
+    this.warn(isReplaced ? `${this.endpoint} is used, and rebuilt from the others` : `${this.endpoint} is used again`);
     await this.options.set.arrived(this, { drive, isReplaced });
   }
 
-  private tell(message: string): void {
+  private warn(message: string): void {
     this.options.means.warn(message);
   }
 }
 
-/** Stops all bays: no drive comes or leaves any more. Returns the bays whose drives do not answer. */
+/** Stops attaching and detaching drives in all bays. Returns the bays whose drives are unresponsive. */
 export async function stopBays(bays: readonly DriveBay[]): Promise<readonly DriveBay[]> {
   const ended = await Promise.all(bays.map((bay) => bay.stop()));
   return bays.filter((_, i) => ended[i] === false);
 }
 
-/** Closes all drives. Returns the endpoints of those that do not answer. */
+/** Closes all drives. Returns the endpoints of the unresponsive ones. */
 export async function closeBays(
   bays: readonly DriveBay[],
-  silent: readonly DriveBay[],
+  unresponsive: readonly DriveBay[],
   syncs: GroupSyncs,
   clock: Clock,
 ): Promise<readonly string[]> {
-  const others = bays.filter((bay) => !silent.includes(bay));
-  return [...silent, ...(await closeDrives(others, syncs, clock))].map(({ endpoint }) => endpoint);
+  const others = bays.filter((bay) => !unresponsive.includes(bay));
+  return [...unresponsive, ...(await closeDrives(others, syncs, clock))].map(({ endpoint }) => endpoint);
 }

@@ -1,7 +1,7 @@
 /**
- * Closes a drive to other users of the machine. sherd closes the system folder, which holds keys, passwords and fresh
- * data. The drive's top folder belongs to the operator, and is only checked. A MinIO server that takes the drive back
- * runs as the same user, and does not need the rights of others.
+ * Restricts other local users' access to a drive. sherd restricts the system directory, which holds keys, passwords and
+ * staged data. The drive's root belongs to the operator and is only checked. Going back to MinIO is unaffected, because
+ * it runs as the same user.
  */
 import { type DriveDisk, step } from "../../sys/disk.ts";
 import { BUCKETS_LOOKED_AT, isChangedByOthers, isOpenToAny, isOpenToOthers } from "../../sys/open-folders.ts";
@@ -19,12 +19,12 @@ async function modeOf(disk: DriveDisk, path: string): Promise<number> {
   return error === 0 ? Number(BigInt.asUintN(32, out[0] as bigint)) : 0;
 }
 
-/** Closes the system folder. Returns why others can still read it; null = they cannot. */
+/** Sets the system directory to mode 0700. Returns a warning if other users can still read it, else null. */
 export async function closeSystemFolder(disk: DriveDisk, root: string): Promise<string | null> {
   const folder = `${root}/${SYSTEM_BUCKET}`;
   if (!isOpenToAny(await modeOf(disk, folder))) return null;
   await disk.run([step.chmod(folder, CLOSED)]);
-  // Some file systems have no modes, and report success all the same.
+  // Some file systems ignore modes but report success.
   if (!isOpenToAny(await modeOf(disk, folder))) return null;
   return `other users of this machine can read ${folder}, which holds keys and passwords, and sherd may not close it: chmod 700 ${folder} as its owner, or mount a file system without permissions with umask=077`;
 }

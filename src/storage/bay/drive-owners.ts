@@ -1,12 +1,11 @@
 /**
- * DriveOwners: makes sure that one process uses a drive at a time (ADR 0035). The owner holds the exclusive lock of the
- * drive's root folder, which the kernel releases when the process ends in any way. `.minio.sys/sherd/owner` names the
- * owner.
+ * DriveOwners: ensures that one process uses a drive at a time (ADR 0035). The owner holds an exclusive flock on the
+ * drive's root directory, which the kernel releases when the process exits. `.minio.sys/sherd/owner` names the owner.
  *
- * Some file systems (NFS, FUSE, CIFS and others) have no locks, or locks that bind one machine only. There the owner's
- * file serves as a mark too. The owner renews it, and a second process waits to see whether it is renewed. Each write
- * checks the mark before and after (`guard`), so that an acknowledged write was made before another owner read the
- * drive.
+ * On some file systems (NFS, FUSE, CIFS and others) locks are missing or apply to one machine only. There the owner
+ * file also serves as a lease. The owner renews it with a heartbeat, and a second process waits to see whether it is
+ * renewed. Every write checks the file before and after (`guard`), so an acknowledged write always precedes the next
+ * owner's recovery.
  */
 import { OperatingError } from "../../core/errors.ts";
 import type { Clock } from "../../sys/clock.ts";
@@ -14,16 +13,16 @@ import { type DriveDisk, Errno, Ignore, type SharedDisk, type Step, step } from 
 import type { Rng } from "../../sys/rng.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import { boxed } from "../files/group-syncs.ts";
-import { whileItAnswers } from "../files/while-it-answers.ts";
+import { whileResponsive } from "../files/while-responsive.ts";
 
-/** Names this process to others. */
+/** Identifies this process in the owner file. */
 export interface OwnerIdentity {
   readonly host: string;
   readonly pid: number;
   /** For example `server` or `heal`. */
   readonly command: string;
 }
-/** The message says who has which drive, and what to do. */
+/** The message names the drive, its owner and the remedy. */
 export class OwnerError extends OperatingError<"InUse" | "SameDriveTwice" | "Stopped"> {}
 
 export interface DriveOwnersOptions {
@@ -43,28 +42,28 @@ const LOCAL_TYPES: ReadonlySet<number> = new Set([
   0xef53, 0x58465342, 0x9123683e, 0x01021994, 0xf2f52010, 0x2fc12fc1, 0x794c7630, 0xca451a4e, 0x3153464a,
 ]);
 const ONE_AT_A_TIME = "One process may use a drive at a time: stop the other one first";
-const BEAT_MS = 2_000;
-/** A mark that was not renewed for so many beats has no owner any more. */
-const SILENT_BEATS = 4;
+const HEARTBEAT_MS = 2_000;
+/** The lease expires after this many missed heartbeats. */
+const MISSED_HEARTBEATS_MAX = 4;
 const RETRY_MS = 250;
 const MARK_BYTES_MAX = 1024;
-/** What flock(2) answers if the file system has no locks, or none for folders. */
+/** The errnos of flock(2) on a file system without locks, or without locks on directories. */
 const UNLOCKABLE: readonly number[] = [9, 22, 37, 38, 95]; // EBADF EINVAL ENOLCK ENOSYS EOPNOTSUPP
 
 interface Owned {
   readonly disk: DriveDisk;
   /** Descriptors of the open files that hold the locks. */
   readonly descriptors: number[];
-  /** True if the kernel's lock binds every process that can reach the drive. */
-  readonly isSure: boolean;
-  /** Another process had the drive and gave no sign of life. It may wake up with its files open. */
+  /** True if the kernel lock excludes every process that can reach the drive. */
+  readonly isEnforced: boolean;
+  /** The previous owner's lease expired. That process may resume with its files still open. */
   isTakeover: boolean;
-  /** The beginning of the mark; null = it is not written yet. */
+  /** The prefix of the owner file that identifies this claim; null = not written yet. */
   mark: Uint8Array | null;
   beats: number;
-  stopBeat: () => void;
+  stopHeartbeat: () => void;
 }
-/** The owner of a drive in words, for example `sherd server, process 7 on host, since …`. */
+/** Describes the owner of a drive, for example `sherd server, process 7 on host, since …`. */
 export interface Held {
   readonly heldBy: string;
 }
@@ -74,7 +73,7 @@ export type Claim = "ours" | "absent" | Held;
 export class DriveOwners {
   private readonly owned = new Map<string, Owned>();
   private readonly lanes = new Map<string, DriveDisk>();
-  /** Roots of drives that did not answer when they were claimed. */
+  /** Roots of the drives that timed out when they were claimed. */
   private readonly silent = new Set<string>();
   private readonly taken = Promise.withResolvers<string>();
   private readonly since: string;
@@ -84,8 +83,8 @@ export class DriveOwners {
   }
 
   /**
-   * Resolves with a message when another process has taken a drive for lack of binding locks. What this process knows
-   * of the drive may then be out of date.
+   * Resolves with a message when another process has taken over a drive whose locks are not enforced. This process's
+   * cached state of the drive may then be stale.
    */
   get lost(): Promise<string> {
     return this.taken.promise;
@@ -102,19 +101,19 @@ export class DriveOwners {
   }
 
   /**
-   * Claims all of these drives that exist, or none. If another process has one of them, it says so once and waits up to
-   * `waitMs`. Throws OwnerError after that, or when `stop` is aborted. `roots`: absolute paths.
+   * Claims all of these drives that exist, or none. If another process owns one, logs that once and waits up to
+   * `waitMs`. Throws OwnerError on timeout or when `stop` is aborted. `roots`: absolute paths.
    */
   async takeAll(
     roots: readonly string[],
     waitMs: number,
-    say: (message: string) => void,
+    log: (message: string) => void,
     stop?: AbortSignal,
   ): Promise<void> {
     const { clock } = this.options;
     await this.refuseTwice(roots);
     const untilMs = clock.elapsedMs() + waitMs;
-    for (let isTold = false; ; ) {
+    for (let isLogged = false; ; ) {
       const held = new Map<string, string[]>();
       const each = roots.map(async (root) => {
         const who = await this.heldBy(root);
@@ -125,8 +124,8 @@ export class DriveOwners {
       await Promise.all(roots.map((root) => this.release(root)));
       const who = [...held].map(([other, theirs]) => inUse(theirs, other)).join("; ");
       if (clock.elapsedMs() >= untilMs) throw new OwnerError("InUse", `${who}. ${ONE_AT_A_TIME}`);
-      if (!isTold) say(`${who}: waiting up to ${Math.ceil(waitMs / 1000)} s for it to end`);
-      isTold = true;
+      if (!isLogged) log(`${who}: waiting up to ${Math.ceil(waitMs / 1000)} s for it to end`);
+      isLogged = true;
       if (stop?.aborted === true) throw new OwnerError("Stopped", "told to stop while its drives were in use");
       await clock.sleep(RETRY_MS + (this.options.rng.fill(new Uint8Array(1))[0] as number));
     }
@@ -139,9 +138,9 @@ export class DriveOwners {
     const places = roots.map(async (root) => {
       const facts = new BigUint64Array(new ArrayBuffer(32));
       const disk = this.laneOf(root);
-      const looked = await whileItAnswers(disk, clock, disk.run([step.stat(root, new Uint8Array(facts.buffer))]));
-      if (looked === null) this.silent.add(root);
-      return looked?.error === 0 ? `${facts[2]}:${facts[3]}` : root;
+      const stat = await whileResponsive(disk, clock, disk.run([step.stat(root, new Uint8Array(facts.buffer))]));
+      if (stat === null) this.silent.add(root);
+      return stat?.error === 0 ? `${facts[2]}:${facts[3]}` : root;
     });
     for (const [i, place] of (await Promise.all(places)).entries()) {
       const [root, other] = [roots[i] as string, seen.get(place)];
@@ -151,11 +150,11 @@ export class DriveOwners {
     }
   }
 
-  /** Claims one drive. Returns its other owner; null = the drive is ours, absent or silent. */
+  /** Claims one drive. Returns its current owner; null = the drive is ours, absent or unresponsive. */
   private async heldBy(root: string): Promise<string | null> {
-    if (this.silent.has(root)) return null; // a silent drive is waited for only once
+    if (this.silent.has(root)) return null; // wait for an unresponsive drive only once
     const { clock } = this.options;
-    const claimed = await whileItAnswers(this.laneOf(root), clock, this.take(root).then(boxed));
+    const claimed = await whileResponsive(this.laneOf(root), clock, this.take(root).then(boxed));
     if (claimed === null) this.silent.add(root);
     return claimed === null || typeof claimed.value === "string" ? null : claimed.value.heldBy;
   }
@@ -167,12 +166,20 @@ export class DriveOwners {
     const locked = await disk.run([step.openRead(root), step.lock(), step.keep()]);
     const [, type, descriptor] = locked.results as [number, number, number];
     if (locked.failedStep === 0) return "absent";
-    if (locked.error === Errno.EAGAIN) return { heldBy: await this.words(root) };
+    if (locked.error === Errno.EAGAIN) return { heldBy: await this.describeOwner(root) };
     if (locked.error !== 0 && !UNLOCKABLE.includes(locked.error)) return "absent";
-    const isSure = locked.error === 0 && (this.options.localTypes ?? LOCAL_TYPES).has(type);
+    const isEnforced = locked.error === 0 && (this.options.localTypes ?? LOCAL_TYPES).has(type);
     const descriptors = locked.error === 0 ? [descriptor] : [];
-    const mine = { disk, descriptors, isSure, isTakeover: false, mark: null, beats: 0, stopBeat: () => undefined };
-    const other = isSure ? null : await this.otherMachine(root, mine);
+    const mine = {
+      disk,
+      descriptors,
+      isEnforced,
+      isTakeover: false,
+      mark: null,
+      beats: 0,
+      stopHeartbeat: () => undefined,
+    };
+    const other = isEnforced ? null : await this.otherMachine(root, mine);
     if (other !== null) {
       await this.unlock(mine);
       return { heldBy: other };
@@ -182,9 +189,8 @@ export class DriveOwners {
   }
 
   /**
-   * Writes the owner's file durably on a drive that is ours. Returns the steps that must run before and after each
-   * write; they fail with ESTALE if another process has taken the drive. No steps are needed where the lock is enough.
-   * A number is an errno.
+   * Durably writes the owner file of a drive that we own. Returns the guard steps to run before and after each write,
+   * which fail with ESTALE if another process has taken the drive; none where the lock suffices. A number is an errno.
    */
   async mark(root: string): Promise<readonly Step[] | number> {
     const mine = this.owned.get(root);
@@ -193,7 +199,7 @@ export class DriveOwners {
     const { host, pid, command } = identity;
     const id = `sherd owner 1\nid ${rng.uuid()}\n`;
     const who = `sherd ${command}, process ${pid} on ${host.slice(0, 255)}, since ${this.since}`;
-    const text = `${id}${who}\n${beatText(0)}`;
+    const text = `${id}${who}\n${heartbeatText(0)}`;
     const tmp = `${ownerFile(root)}-${rng.uuid()}`;
     const { error } = await mine.disk.run([
       step.mkdirPath(`${root}/${SYSTEM_BUCKET}/sherd`, root),
@@ -201,33 +207,33 @@ export class DriveOwners {
       step.rename(tmp, ownerFile(root)),
     ]);
     if (error !== 0) await mine.disk.run([step.unlink(tmp, Ignore.any)]);
-    if (error === Errno.ENOSPC && mine.isSure) return []; // the lock binds, and the file would only name the owner
+    if (error === Errno.ENOSPC && mine.isEnforced) return []; // the lock is enforced, so the file is only informational
     if (error !== 0) return error;
     mine.mark = bytesOf(id);
-    if (mine.isSure) return [];
-    mine.stopBeat = this.beat(root, mine, bytesOf(text).length);
-    await clock.sleep(RETRY_MS); // if two processes came at once, the later mark stays
+    if (mine.isEnforced) return [];
+    mine.stopHeartbeat = this.beat(root, mine, bytesOf(text).length);
+    await clock.sleep(RETRY_MS); // if two processes race, the later file wins
     const guard = step.expect(ownerFile(root), mine.mark);
     const { error: lost } = await mine.disk.run([guard]);
     return lost === 0 ? [guard] : lost;
   }
 
-  /** Releases a drive. The owner's file is removed first, if it is still ours. */
+  /** Releases a drive, removing the owner file first if it is still ours. */
   async release(root: string): Promise<void> {
     const mine = this.owned.get(root);
     if (mine === undefined) return;
     this.owned.delete(root);
-    mine.stopBeat();
+    mine.stopHeartbeat();
     if (mine.mark !== null)
       await mine.disk.run([step.expect(ownerFile(root), mine.mark), step.unlink(ownerFile(root))]);
     await this.unlock(mine);
   }
 
-  /** Releases all drives. The end of the process releases one that hangs. */
+  /** Releases all drives. A hung drive is released when the process exits. */
   async releaseAll(): Promise<void> {
     const { clock } = this.options;
     const each = [...this.owned.keys()].map((root) =>
-      whileItAnswers(this.laneOf(root), clock, this.release(root).then(boxed)),
+      whileResponsive(this.laneOf(root), clock, this.release(root).then(boxed)),
     );
     await Promise.all(each);
   }
@@ -237,20 +243,20 @@ export class DriveOwners {
   }
 
   /**
-   * Looks for an owner on another machine, where the folder's lock does not bind: the owner's file may be locked, or
-   * its mark renewed. Null: there is none.
+   * Detects an owner on another machine, where the directory lock is not enforced: the owner file is locked, or its
+   * heartbeat advances. Returns null if there is none.
    */
   private async otherMachine(root: string, mine: Owned): Promise<string | null> {
     const { disk, descriptors } = mine;
     const locked = await disk.run([step.openReadWrite(ownerFile(root)), step.lock(), step.keep()]);
-    if (locked.error === Errno.EAGAIN) return await this.words(root);
+    if (locked.error === Errno.EAGAIN) return await this.describeOwner(root);
     if (locked.error === 0) descriptors.push(locked.results[2] as number);
     const before = await this.read(root);
     if (before === null) return null;
     mine.isTakeover = true;
-    for (let beat = 0; beat < SILENT_BEATS; beat++) {
-      await this.options.clock.sleep(BEAT_MS);
-      if ((await this.read(root)) !== before) return await this.words(root);
+    for (let beat = 0; beat < MISSED_HEARTBEATS_MAX; beat++) {
+      await this.options.clock.sleep(HEARTBEAT_MS);
+      if ((await this.read(root)) !== before) return await this.describeOwner(root);
     }
     return null;
   }
@@ -260,14 +266,14 @@ export class DriveOwners {
     let isOver = false;
     const { clock } = this.options;
     const next = (): void => {
-      stop = clock.after(BEAT_MS, () => {
-        const text = bytesOf(beatText(++mine.beats));
+      stop = clock.after(HEARTBEAT_MS, () => {
+        const text = bytesOf(heartbeatText(++mine.beats));
         const steps = [step.expect(ownerFile(root), mine.mark as Uint8Array), step.openReadWrite(ownerFile(root))];
         const renewed = mine.disk.run([...steps, step.pwrite(text, end - text.length), step.fdatasync()]);
         renewed.then(
           async ({ error }) => {
             if (isOver) return;
-            if (error === Errno.ESTALE) this.taken.resolve(inUse([root], await this.words(root)));
+            if (error === Errno.ESTALE) this.taken.resolve(inUse([root], await this.describeOwner(root)));
             else next();
           },
           () => undefined, // disk tasks never reject
@@ -281,7 +287,7 @@ export class DriveOwners {
     };
   }
 
-  private async words(root: string): Promise<string> {
+  private async describeOwner(root: string): Promise<string> {
     const text = await this.read(root);
     const who = (text?.split("\n")[2] ?? "").replaceAll(/[^ -~]/g, "?");
     return who === "" ? "another process" : who;
@@ -300,7 +306,7 @@ export class DriveOwners {
   }
 }
 
-/** A sentence for the operator: who has these drives. */
+/** The message that says who owns these drives. */
 export function inUse(roots: readonly string[], who: string): string {
   const named = roots.length > 4 ? [...roots.slice(0, 3), `${roots.length - 3} more drives`] : roots;
   return `${named.join(", ")} ${roots.length > 1 ? "are" : "is"} in use by ${who}`;
@@ -309,8 +315,8 @@ export function inUse(roots: readonly string[], who: string): string {
 function ownerFile(root: string): string {
   return `${root}/${SYSTEM_BUCKET}/sherd/owner`;
 }
-/** The last line of the mark. It always has the same length, so that it can be overwritten. */
-function beatText(beats: number): string {
+/** The last line of the owner file. Its length is fixed, so it can be overwritten in place. */
+function heartbeatText(beats: number): string {
   return `renewed ${String(beats).padStart(10, "0")}\n`;
 }
 function bytesOf(text: string): Uint8Array {

@@ -1,10 +1,10 @@
 /**
- * lookAtRoot: finds out what is at the path of a drive: a formatted drive, an empty one, a mount point without its
- * mount, or nothing. Only reads.
+ * Determines what is at a drive's path: a formatted drive, an empty one, an unmounted mount point, or nothing.
+ * Read-only.
  *
- * An unformatted folder on the root file system is probably a drive that is not mounted. So is a missing folder whose
- * parent is such a folder (`/mnt/disk1/data`). Mounts are told apart by their mount ids and not only by devices,
- * because a bind mount may have the device of the root file system, like volumes of some containers.
+ * An unformatted directory on the root file system is probably an unmounted drive. So is a missing directory whose
+ * parent is one (`/mnt/disk1/data`). Mounts are compared by mount id as well as by device, because a bind mount, such
+ * as a container volume, may share the root file system's device.
  */
 import { FormatError } from "../../core/format-error.ts";
 import { type DriveDisk, Errno, step } from "../../sys/disk.ts";
@@ -27,21 +27,21 @@ export interface Place {
   /** The absolute path. */
   readonly path: string;
   readonly disk: DriveDisk;
-  /** Set for a drive of another node. Absent: the drive is one of this machine. */
+  /** Set for a remote drive; absent for a local one. */
   readonly distant?: DistantDrive | null;
 }
 
-/** A drive of another node, which opens, formats and guards it. */
+/** A remote drive. Its own node opens, formats and monitors it. */
 export interface DistantDrive {
-  /** The drive with the id that the format of its pool has for its place. */
+  /** Returns the drive, given the id that the pool's format assigns to this position. */
   drive(id: string): Drive;
-  /** Asks the drive's node what is at its place now. */
+  /** Reads the drive's current format from its node. */
   readFormat(): Promise<FormatReading>;
-  /** Has its node write a first format aside. Returns why that is not possible; null = it is done. */
+  /** Has the node write the initial format to a temporary file. Returns the reason for a failure, or null. */
   prepareFormat(format: DriveFormat): Promise<string | null>;
 }
 
-/** The kind of place of an unformatted drive. */
+/** Where an unformatted drive's directory is located. */
 export type Ground =
   /** The folder is on a file system that is mounted at it or above. */
   | "mounted"
@@ -62,21 +62,21 @@ export interface Root extends Place {
   readonly ground: Ground | null;
   /** If the folder does not exist: the nearest existing folder above it. */
   readonly above: string;
-  /** The drive does not answer. */
+  /** The drive is unresponsive. */
   readonly isSilent: boolean;
   /** Why the drive cannot be read, and what to do. */
   readonly trouble: string | null;
   readonly reading: FormatReading;
 }
 
-interface Facts {
+interface Stat {
   readonly error: number;
   readonly device: number;
   readonly inode: number;
   readonly owner: number;
 }
 
-async function factsOf(disk: DriveDisk, path: string): Promise<Facts> {
+async function statOf(disk: DriveDisk, path: string): Promise<Stat> {
   const out = new BigUint64Array(new ArrayBuffer(32));
   const { error } = await disk.run([step.stat(path, new Uint8Array(out.buffer))]);
   return { error, device: Number(out[2]), inode: Number(out[3]), owner: Number((out[0] as bigint) >> 32n) };
@@ -94,10 +94,10 @@ export async function lookAtRoot(place: Place): Promise<Root> {
     const trouble = reading.kind === "offline" ? "its node does not answer" : null;
     return { ...unreadable(place, { trouble }), reading };
   }
-  const folder = await factsOf(disk, path);
+  const folder = await statOf(disk, path);
   if (folder.error === Errno.ENOENT) return await absent(place);
-  // Looks through the folder and not only at it, which makes an automounter mount it.
-  const inside = folder.error === 0 ? await factsOf(disk, `${path}/.`) : folder;
+  // Stat through the directory, not just the directory itself, to trigger an automounter.
+  const inside = folder.error === 0 ? await statOf(disk, `${path}/.`) : folder;
   if (inside.error !== 0) return unreadable(place, { trouble: await whyNot(place, inside.error) });
   const { error, bytes } = await readFormat(disk, `${path}/${SYSTEM_BUCKET}/format.json`);
   const found = { ...place, device: inside.device, inode: inside.inode, above: "", isSilent: false, trouble: null };
@@ -118,7 +118,7 @@ async function readFormat(
   return { error, bytes: buffer.subarray(0, Math.max(0, results[0] ?? 0)) };
 }
 
-/** Files with a format that an interrupted start has written and not renamed, by their paths. */
+/** Temporary format files that an interrupted start wrote but did not rename, by path. */
 export async function preparedFormats({ disk, path }: Place): Promise<ReadonlyMap<string, FormatReading>> {
   const found = new Map<string, FormatReading>();
   for (const name of (await namesIn(disk, `${path}/${SYSTEM_BUCKET}`)) ?? []) {
@@ -144,7 +144,7 @@ async function absent(place: Place): Promise<Root> {
   const { disk, path } = place;
   const parent = parentOf(path);
   let above = parent;
-  while (above !== "/" && (await factsOf(disk, above)).error === Errno.ENOENT) above = parentOf(above);
+  while (above !== "/" && (await statOf(disk, above)).error === Errno.ENOENT) above = parentOf(above);
   const names = above === "/" ? null : await namesIn(disk, above);
   const isEmpty = names?.every((name) => OF_FILE_SYSTEMS.has(name)) === true;
   const isMounted = (await groundOf(disk, above)) === "mounted";
@@ -179,17 +179,17 @@ export async function namesIn(
 }
 
 export async function groundOf(disk: DriveDisk, path: string): Promise<"mounted" | "root"> {
-  const [own, root] = [await factsOf(disk, path), await factsOf(disk, "/")];
+  const [own, root] = [await statOf(disk, path), await statOf(disk, "/")];
   if (own.device !== root.device) return "mounted";
   return (await mountOf(disk, path)) === (await mountOf(disk, "/")) ? "root" : "mounted";
 }
 
 async function isTopOfMount(disk: DriveDisk, path: string): Promise<boolean> {
-  const [own, above] = [await factsOf(disk, path), await factsOf(disk, parentOf(path))];
+  const [own, above] = [await statOf(disk, path), await statOf(disk, parentOf(path))];
   return own.device !== above.device || (await mountOf(disk, path)) !== (await mountOf(disk, parentOf(path)));
 }
 
-/** The kernel's id of the mount on which a folder lies; "" = unknown. */
+/** The kernel's id of the mount that contains a directory; "" = unknown. */
 async function mountOf(disk: DriveDisk, path: string): Promise<string> {
   const opened = await disk.run([step.openRead(path), step.keep()]);
   if (opened.error !== 0) return "";
@@ -203,14 +203,12 @@ async function mountOf(disk: DriveDisk, path: string): Promise<string> {
   return /^mnt_id:\s*(\d+)/m.exec(Buffer.from(buffer.buffer, 0, read.results[1]).toString("latin1"))?.[1] ?? "";
 }
 
-/**
- * What the errno means, and what to do. For errors about permissions it names the owner and the user of this process.
- */
+/** Explains an errno and its remedy. For permission errors, names the file's owner and this process's user. */
 export async function whyNot({ disk, path }: Pick<Place, "disk" | "path">, errno: number): Promise<string> {
   if (errno !== Errno.EACCES && errno !== Errno.EPERM) return `${errnoWords(errno)}: ${errnoRemedy(errno)}`;
-  const own = (await factsOf(disk, "/proc/self")).owner;
+  const own = (await statOf(disk, "/proc/self")).owner;
   for (const part of [path, `${path}/${SYSTEM_BUCKET}`, `${path}/${SYSTEM_BUCKET}/format.json`]) {
-    const { error, owner } = await factsOf(disk, part);
+    const { error, owner } = await statOf(disk, part);
     if (error !== 0 || owner === own) continue;
     const who = `${part} belongs to user ${userName(owner)}, sherd runs as user ${userName(own)}`;
     return `${errnoWords(errno)}: ${who}: chown -R ${own} ${path}`;

@@ -1,6 +1,6 @@
 /**
- * flushDrives: applies what the commit logs hold, so that another program can use the drives. Returns a sentence for
- * each drive whose log is not empty then.
+ * Applies the commit logs, so that another program can use the drives. Returns a message for each drive whose log is
+ * still not empty.
  */
 import type { LocalDrive } from "../local/local-drive.ts";
 

@@ -1,8 +1,8 @@
 /**
- * format.json: which drive this is, and its position in its pool. Parses, writes and judges; no I/O. All drives of a
- * pool must agree on it, and the position in `sets` is authoritative. Throws FormatError for a file that no drive of an
- * erasure-coded pool can have; `judgeFormats` returns its verdict on a whole pool as a value. Source: docs/format.md
- * §1.1, §1.2.
+ * format.json: a drive's identity and its position in its pool. Parsing, serialization and validation; no I/O. All
+ * drives of a pool must agree on it, and the position in `sets` is authoritative. Throws FormatError for a file that is
+ * invalid for an erasure-coded pool; `judgeFormats` returns its verdict on a whole pool as a value. Source:
+ * docs/format.md §1.1, §1.2.
  */
 import { FormatError } from "../../core/format-error.ts";
 import { FILE_SYSTEM_MODE } from "../../sys/drive-facts.ts";
@@ -20,12 +20,11 @@ export interface DriveFormat {
   readonly distribution: DistributionAlgorithm;
 }
 
-/** Stands for a drive that is absent. It is never a drive's own id. */
+/** Placeholder for an offline drive. Never a drive's own id. */
 export const OFFLINE_DRIVE_ID = "ffffffff-ffff-ffff-ffff-ffffffffffff";
 
 /**
- * The drive is from MinIO's file system mode, from before everything was erasure-coded. It is not damaged, and the
- * message says what to do.
+ * The drive is from MinIO's legacy FS mode, which had no erasure coding. It is not corrupt; the message has the remedy.
  */
 export class OldModeError extends FormatError {}
 
@@ -153,7 +152,7 @@ export function positionOf(reference: DriveFormat, driveId: string): number {
   return reference.sets.flat().indexOf(driveId);
 }
 
-// ---- a pool's drives together
+// ---- the drives of a pool
 
 /** The result of reading the format of one endpoint. */
 export type FormatReading =
@@ -167,10 +166,10 @@ export type FormatReading =
 
 export type DriveVerdict =
   | { readonly kind: "accepted"; readonly format: DriveFormat }
-  /** The drive is empty: `format` is to be written there, and the drive rebuilt. */
+  /** The drive is empty: write `format` to it, then rebuild it. */
   | { readonly kind: "heal"; readonly format: DriveFormat }
   | { readonly kind: "offline" }
-  /** The drive is of another deployment, or in the wrong place: it is left alone, and the operator is told. */
+  /** The drive belongs to another deployment or position. It is left untouched, and a warning is logged. */
   | {
       readonly kind: "refused";
       readonly reason: string /** Its position, if it is another. */;
@@ -180,7 +179,7 @@ export type DriveVerdict =
 export type PoolVerdict =
   /** Every drive is empty, and may be formatted. */
   | { readonly kind: "fresh" }
-  /** Too few drives are known to judge. */
+  /** Too few drives are readable to decide. */
   | { readonly kind: "wait"; readonly reason: string }
   | { readonly kind: "fatal"; readonly reason: string }
   | { readonly kind: "ready"; readonly reference: DriveFormat; readonly drives: readonly DriveVerdict[] };

@@ -1,18 +1,18 @@
 /**
- * A pool that no node has formatted yet: what stands against formatting it, and its first formats. Every drive has its
- * format written aside before the first one counts as formatted. So a failure leaves all of them as they were, and a
- * drive with such a file completes the first start as soon as another drive of the pool is formatted.
+ * Formatting a new pool: the safety checks and the initial formats. Formatting has two phases: every drive gets its
+ * format in a temporary file before the first one is renamed into place. A failure in the first phase leaves all drives
+ * unchanged. Once any drive is formatted, the others finish from their temporary files.
  */
 import { present } from "../../core/assert.ts";
 import { Ignore, step } from "../../sys/disk.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
-import { whileItAnswers } from "../files/while-it-answers.ts";
+import { whileResponsive } from "../files/while-responsive.ts";
 import { preparedFormats, type Root, whyNot } from "./drive-root.ts";
 import { type DriveFormat, freshFormats, judgeDrive } from "./format.ts";
 import { nestingOf } from "./nested-drives.ts";
 import { type DriveMeans, prepareFormat, takeFormat, tmpFormat } from "./use-drive.ts";
 
-/** Why drives of this node must not be formatted, with the code of the StartError; null = they may be. */
+/** Why the local drives must not be formatted, with the StartError code; null = they may be. */
 export async function objectionToFormat(
   { allowRootDrive }: Pick<DriveMeans, "allowRootDrive">,
   roots: readonly Root[],
@@ -28,10 +28,10 @@ export async function objectionToFormat(
   return null;
 }
 
-/** Names the unformatted drives on the root file system, and says what to do; null = a start may format the drives. */
+/** An error message that lists the unformatted drives on the root file system; null = the drives may be formatted. */
 export async function whyNotMounted(roots: readonly Root[]): Promise<string | null> {
   const existing: Root[] = [];
-  // A folder with a system folder in it was being formatted when a start was interrupted.
+  // A directory that contains a system directory was being formatted when a start was interrupted.
   for (const root of roots)
     if (root.ground === "root" && (await root.disk.run([step.stat(`${root.path}/${SYSTEM_BUCKET}`)])).error !== 0)
       existing.push(root);
@@ -40,8 +40,8 @@ export async function whyNotMounted(roots: readonly Root[]): Promise<string | nu
     const words = `on the root file system and not formatted: ${which}. Are these drives not mounted? Nothing was written`;
     return `${words}. Mount them and start again. If the data are to lie there, start with --allow-root-drive (or MINIO_CI_CD=1), or name folders that do not exist yet: they are made`;
   }
-  // For example `/mnt/disk1/data`, each in an empty folder of its own. New folders side by side in one parent are a
-  // trial.
+  // For example `/mnt/disk1/data`, each in its own empty directory. New sibling directories are taken to be a test
+  // setup.
   const below = roots.filter(({ ground }) => ground === "below empty folder");
   if (below.length < 2 || new Set(below.map(({ above }) => above)).size < below.length) return null;
   const which = below.map(({ above }) => above).join(", ");
@@ -49,8 +49,8 @@ export async function whyNotMounted(roots: readonly Root[]): Promise<string | nu
 }
 
 /**
- * Takes the formats that an interrupted first start has written aside on drives of this node. A drive that the pool had
- * to do without since then counts as one that was away. Returns true if a drive is formatted now.
+ * Renames into place the formats that an interrupted first start left on local drives. If the pool has run without such
+ * a drive since, it is treated as having been offline. Returns true if any drive was formatted.
  */
 export async function finishFormats(roots: readonly Root[]): Promise<boolean> {
   const reference = roots.map(({ reading }) => reading).find((reading) => reading.kind === "format");
@@ -68,17 +68,17 @@ export async function finishFormats(roots: readonly Root[]): Promise<boolean> {
 export interface Fresh {
   readonly root: Root;
   readonly format: DriveFormat;
-  /** Where the format is written aside, on a drive of this node. */
+  /** The temporary format file, on a local drive. */
   readonly tmp: string;
 }
 
 export interface NewPool extends DriveMeans {
   readonly setSize: number;
-  /** Null = the pool is the first one, and begins a deployment. */
+  /** Null = this is the first pool of a new deployment. */
   readonly deploymentId: string | null;
 }
 
-/** Writes the formats of a new pool aside on all drives. Returns why that is not possible if it is not. */
+/** Writes a new pool's formats to temporary files on all drives. Returns the reason as a string on failure. */
 export async function prepareFormats(options: NewPool, roots: readonly Root[]): Promise<readonly Fresh[] | string> {
   const { rng, setSize } = options;
   const deploymentId = options.deploymentId ?? rng.uuid();
@@ -90,13 +90,13 @@ export async function prepareFormats(options: NewPool, roots: readonly Root[]): 
   for (const [i, one] of fresh.entries()) {
     const why = await prepare(options, one);
     if (why === null) continue;
-    for (const before of fresh.slice(0, i + 1)) await takeBack(before);
+    for (const before of fresh.slice(0, i + 1)) await undoPrepare(before);
     return `${one.root.endpoint} cannot be formatted: ${why}`;
   }
   return fresh;
 }
 
-/** Creates the folder, and writes the format aside. Returns why that is not possible; null = it is done. */
+/** Creates the directory and writes the temporary format file. Returns the reason for a failure, or null. */
 export async function prepare(
   { clock }: Pick<DriveMeans, "clock">,
   { root, format, tmp }: Fresh,
@@ -104,13 +104,13 @@ export async function prepare(
   if (root.distant != null) return await root.distant.prepareFormat(format);
   const make = root.device < 0 ? [step.mkdirPath(root.path, root.above)] : [];
   const writing = root.disk.run([...make, ...prepareFormat(root.path, tmp, format), step.syncfs(root.path)]);
-  const written = await whileItAnswers(root.disk, clock, writing);
+  const written = await whileResponsive(root.disk, clock, writing);
   if (written === null) return "it does not answer";
   return written.error === 0 ? null : await whyNot(root, written.error);
 }
 
-async function takeBack({ root, tmp }: Fresh): Promise<void> {
-  if (root.distant != null) return; // what is left there matches no other format
+async function undoPrepare({ root, tmp }: Fresh): Promise<void> {
+  if (root.distant != null) return; // a leftover file there matches no other format
   const emptied = [step.unlink(tmp, Ignore.any), step.rmdir(`${root.path}/${SYSTEM_BUCKET}`, Ignore.any)];
   await root.disk.run(root.device < 0 ? [...emptied, step.rmdirUp(root.path, root.above)] : emptied);
 }

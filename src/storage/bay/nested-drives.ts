@@ -1,6 +1,6 @@
 /**
- * Refuses a drive inside another drive: it would be a bucket of the outer one, and be removed with it. An existing
- * drive in or above a new one shows that the operator meant another folder.
+ * Refuses a drive inside another drive: it would appear as a bucket of the outer one and could be deleted with it. An
+ * existing drive above or below a new one suggests that the operator meant another directory.
  */
 import { step } from "../../sys/disk.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";

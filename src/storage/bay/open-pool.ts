@@ -1,7 +1,7 @@
 /**
- * openPool: opens the drives of a pool from its endpoints. It reads every format.json, formats a new pool, gives a
- * replaced drive its format again, and refuses drives that do not belong here. Each message says what to do. A start
- * that is refused leaves every drive as it was, so that the next one finds the same. Source: docs/format.md §1.1, §1.4.
+ * Opens the drives of a pool from its endpoints. Reads every format.json, formats a new pool, restores a replaced
+ * drive's format, and refuses drives that do not belong. Every error message includes a remedy. A refused start leaves
+ * all drives unchanged. Source: docs/format.md §1.1, §1.4.
  */
 
 import { present } from "../../core/assert.ts";
@@ -9,7 +9,7 @@ import { OperatingError } from "../../core/errors.ts";
 import type { SharedDisk } from "../../sys/disk.ts";
 import { openDrivesText } from "../../sys/open-folders.ts";
 import { boxed } from "../files/group-syncs.ts";
-import { whileItAnswers } from "../files/while-it-answers.ts";
+import { whileResponsive } from "../files/while-responsive.ts";
 import type { LocalDrive } from "../local/local-drive.ts";
 import { isMarkedForRebuild } from "../repair/rebuild-mark.ts";
 import { groundOf, lookAtRoot, type Place, type Root, unreadable, whyNot } from "./drive-root.ts";
@@ -39,7 +39,7 @@ export interface OpenPoolOptions extends DriveMeans {
   readonly deploymentId: string | null;
   readonly disk: SharedDisk;
 }
-/** The place of a drive, and what was found there. */
+/** A drive's location and what was found there. */
 export interface OpenedPlace extends Place {
   /** Null = the drive cannot be used now. */
   readonly drive: LocalDrive | null;
@@ -47,10 +47,7 @@ export interface OpenedPlace extends Place {
   readonly device: number;
   /** Why the drive is not used; null = it is. */
   readonly why: string | null;
-  /**
-   * Set if the drive did not answer in time and may still do so. What is opened then is closed again before this
-   * resolves.
-   */
+  /** Set if opening timed out but may still complete. A drive that opens late is closed again before this resolves. */
   readonly opening: Promise<void> | null;
 }
 export interface OpenedPool {
@@ -58,19 +55,19 @@ export interface OpenedPool {
   /** Drives by position; null = the drive cannot be used now. */
   readonly drives: readonly (LocalDrive | null)[];
   readonly places: readonly OpenedPlace[];
-  /** Positions of drives that came empty, now or before, and whose rebuild is not done. */
+  /** Positions of replaced drives whose rebuild has not finished. */
   readonly replaced: readonly number[];
 }
 
-/** What is at the places of a pool, and the verdict on it. Nothing was written. */
+/** What was found at a pool's paths, and the verdict on it. Nothing has been written yet. */
 export interface SeenPool {
   readonly roots: readonly Root[];
   readonly verdict: Extract<PoolVerdict, { readonly kind: "fresh" | "ready" }>;
 }
 
 /**
- * Reads and judges the drives of a pool. On a cluster it waits until enough of them are there. Throws StartError if
- * they cannot be a pool.
+ * Reads and validates the drives of a pool. In a cluster, waits until enough of them are online. Throws StartError if
+ * they do not form a pool.
  */
 export async function lookAtPool(options: Omit<OpenPoolOptions, "deploymentId">): Promise<SeenPool> {
   for (;;) {
@@ -101,8 +98,8 @@ async function lookAtRoots(options: Omit<OpenPoolOptions, "deploymentId">): Prom
       const place = { endpoint, path, disk: options.disk.lane(), distant };
       if (distant !== null) return await lookAtRoot(place);
       const isSilent = options.owners?.isSilent(path) === true;
-      const looked = isSilent ? null : whileItAnswers(place.disk, options.clock, lookAtRoot(place));
-      return (await looked) ?? unreadable(place, { isSilent: true });
+      const inspected = isSilent ? null : whileResponsive(place.disk, options.clock, lookAtRoot(place));
+      return (await inspected) ?? unreadable(place, { isSilent: true });
     }),
   );
 }
@@ -133,7 +130,7 @@ export async function openPool(options: OpenPoolOptions, seen?: SeenPool): Promi
   return opened(options, reference, roots, used);
 }
 
-/** For each set, whether its other drives can rebuild an empty one. Looks only at sets with an empty drive. */
+/** For each set, whether its other drives can rebuild an empty one. Only sets with an empty drive are examined. */
 async function rebuildableSets(
   roots: readonly Root[],
   verdicts: readonly DriveVerdict[],
@@ -176,7 +173,7 @@ function opened(
   return { format, drives: places.map(({ drive }) => drive), places, replaced };
 }
 
-/** Opens one drive. If it hangs, the others are served without it, and what it opens later is closed again. */
+/** Opens one drive. If it hangs, the pool starts without it, and a late success is closed again. */
 async function use(
   options: OpenPoolOptions,
   root: Root,
@@ -184,7 +181,7 @@ async function use(
   isRebuildable: boolean,
 ): Promise<Opening> {
   if (root.distant != null) {
-    // Its node says why, too. Here both places are told: the operator may have exchanged the hosts.
+    // The drive's own node logs this too. Log it here with both positions: the operator may have swapped the hosts.
     if (verdict.kind === "refused")
       options.warn(`${root.endpoint} is not used: ${refusalText(root, verdict, options)}`);
     return { ...unused(null), opening: null };
@@ -192,18 +189,18 @@ async function use(
   const opening = root.isSilent
     ? null
     : useDrive(options, root, verdict, { endpoints: options.endpoints, isStarting: true, canRebuild: isRebuildable });
-  const used = opening === null ? null : await whileItAnswers(root.disk, options.clock, opening);
-  const { why } = used ?? { why: SILENT };
+  const used = opening === null ? null : await whileResponsive(root.disk, options.clock, opening);
+  const { why } = used ?? { why: UNRESPONSIVE };
   if (why !== null) options.warn(`${root.endpoint} is not used: ${why}`);
   if (used !== null) return { ...used, opening: null };
   const end = opening?.then(({ drive }) => drive?.close()) ?? null;
-  return { ...unused(SILENT), opening: end };
+  return { ...unused(UNRESPONSIVE), opening: end };
 }
-const SILENT = "it does not answer. It is used as soon as it does";
+const UNRESPONSIVE = "it does not answer. It is used as soon as it does";
 
 /** Lists why drives could not be read, for the end of a message. */
 function troublesOf(roots: readonly Root[]): string {
-  const told = roots.flatMap(({ endpoint, isSilent, trouble, reading, ground, device }) => {
+  const reasons = roots.flatMap(({ endpoint, isSilent, trouble, reading, ground, device }) => {
     const isAbsent =
       device < 0 && reading.kind === "unformatted" ? "there is no folder: is its drive not mounted?" : null;
     const isEmpty = ground === "root" ? "it is empty and on the root file system: is its drive not mounted?" : null;
@@ -211,7 +208,7 @@ function troublesOf(roots: readonly Root[]): string {
     const why = reading.kind === "corrupt" ? reading.reason : words;
     return why === null ? [] : [`${endpoint}: ${why}`];
   });
-  return told.length === 0 ? "" : `; ${told.join("; ")}`;
+  return reasons.length === 0 ? "" : `; ${reasons.join("; ")}`;
 }
 
 function refuseTwice(roots: readonly Root[]): void {
@@ -237,8 +234,8 @@ async function refuseFresh(means: DriveMeans, roots: readonly Root[]): Promise<v
 }
 
 /**
- * Formats a new pool. On a cluster the node of the first drive does it for all. Returns why nothing was formatted if
- * that is so.
+ * Formats a new pool. In a cluster, the node of the first drive formats all of them. Returns the reason as a string if
+ * nothing was formatted.
  */
 async function formatPool(options: OpenPoolOptions, roots: readonly Root[]): Promise<OpenedPool | string> {
   const first = present(roots[0], "a first drive");
@@ -253,14 +250,14 @@ async function formatPool(options: OpenPoolOptions, roots: readonly Root[]): Pro
 }
 
 async function openFresh(options: OpenPoolOptions, { root, format, tmp }: Fresh): Promise<Opening> {
-  if (root.distant != null) return { ...unused(null), opening: null }; // its node sees that it may take the format
+  if (root.distant != null) return { ...unused(null), opening: null }; // its own node renames the format into place
   const opening = (async (): Promise<Used> => {
     const { error } = await root.disk.run(takeFormat(root.path, tmp));
     if (error !== 0) return unused(await whyNot(root, error));
     const there = root.device < 0 ? await lookAtRoot(root) : root;
     return there.device < 0 ? unused(there.trouble ?? "it is gone") : await open(options, there, format, false);
   })();
-  const opened = await whileItAnswers(root.disk, options.clock, opening.then(boxed));
+  const opened = await whileResponsive(root.disk, options.clock, opening.then(boxed));
   const why = opened === null ? "it does not answer" : opened.value.why;
   if (opened === null || why !== null) throw new StartError("NoAccess", `${root.endpoint} cannot be formatted: ${why}`);
   return { ...opened.value, opening: null };

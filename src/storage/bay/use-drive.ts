@@ -1,7 +1,6 @@
 /**
- * useDrive: opens the drive that was found at a path. A formatted drive is opened as it is, an empty one is formatted
- * and marked for a rebuild, and any other is left alone, with the reason in words. Both the start and a running server
- * (drive-bay.ts) use it.
+ * Opens the drive found at a path. A formatted drive is opened as is, an empty one is formatted and marked for rebuild,
+ * and anything else is left untouched with a reason. Used at startup and by a running server (drive-bay.ts).
  */
 import { assert } from "../../core/assert.ts";
 import type { Clock } from "../../sys/clock.ts";
@@ -22,7 +21,7 @@ import { type DriveFormat, type DriveVerdict, serializeFormat } from "./format.t
 
 export interface DriveMeans {
   readonly allowRootDrive: boolean;
-  /** Accepts an empty drive even if the others cannot give it what its place had. */
+  /** Accepts an empty drive even if the others cannot rebuild it. */
   readonly acceptLoss?: boolean;
   readonly rng: Rng;
   readonly clock: Clock;
@@ -35,22 +34,22 @@ export interface DriveMeans {
   readonly warn: (message: string) => void;
   /** null = the drives have no key index. */
   readonly index?: IndexOptions | null;
-  /** Absent: every drive is one of this machine. */
+  /** Absent: all drives are local. */
   readonly others?: OtherNodes;
 }
 
-/** The nodes that have the other drives of a cluster. */
+/** The peers that hold the cluster's other drives. */
 export interface OtherNodes {
-  /** Finds the drive of another node for an endpoint; null = the drive is one of this machine. */
+  /** Finds the remote drive for an endpoint; null = the drive is local. */
   distant(endpoint: string): DistantDrive | null;
-  /** Resolves when it is worth another look whether the others are there now. `why`: what is missing. */
+  /** Resolves when it is time to check the peers again. `why`: what is missing. */
   wait(why: string): Promise<void>;
 }
 
 export interface Used {
   /** Null = the drive is not used. */
   readonly drive: LocalDrive | null;
-  /** The drive came empty, now or before, and its rebuild is not done. Until then it is no witness. */
+  /** The drive was replaced and its rebuild has not finished. Until then it does not vote. */
   readonly isReplaced: boolean;
   /** Why the drive is not used, and what to do. */
   readonly why: string | null;
@@ -65,15 +64,13 @@ export function unused(why: string | null): Used {
 
 export interface Pool {
   readonly endpoints: readonly string[];
-  /**
-   * True at a start. While the server runs, a missing folder may only have been moved, so none is created in its place.
-   */
+  /** True at startup. At run time a missing directory may just have been moved, so it is not recreated. */
   readonly isStarting: boolean;
-  /** Enough drives of the set are whole to rebuild an empty one. */
+  /** Enough drives of the set are intact to rebuild an empty one. */
   readonly canRebuild: boolean;
 }
 
-/** True if a set of `size` drives, of which `whole` have all their data, can tell what an empty one must have. */
+/** True if `whole` intact drives in a set of `size` are enough to determine what an empty drive must hold. */
 export function canRebuild(whole: number, size: number): boolean {
   return whole >= Math.ceil(size / 2);
 }
@@ -97,7 +94,7 @@ export function refusalText(
   { reason, belongsAt }: Extract<DriveVerdict, { readonly kind: "refused" }>,
   { endpoints }: Pick<Pool, "endpoints">,
 ): string {
-  if (reading.kind === "corrupt") return reason; // it includes the advice
+  if (reading.kind === "corrupt") return reason; // it includes the remedy
   const owner = belongsAt === null ? "" : `, ${endpoints[belongsAt]}`;
   return `${reason}${owner}: check the order of the arguments and the mounts`;
 }
@@ -121,8 +118,7 @@ function unmountedIn({ allowRootDrive }: DriveMeans, { ground, path }: Root, { i
 }
 
 /**
- * Takes an empty drive. It is marked for a rebuild first, because a formatted drive without the mark would count as
- * whole.
+ * Adopts an empty drive. The rebuild mark is written first, because a formatted drive without it would count as intact.
  */
 async function takeReplacement(means: DriveMeans, found: Root, format: DriveFormat, pool: Pool): Promise<Used> {
   const objection = objectionTo(means, found, pool);
@@ -143,7 +139,7 @@ async function takeReplacement(means: DriveMeans, found: Root, format: DriveForm
   return await open(means, root, format, true);
 }
 
-// ---- format.json, written aside and then renamed
+// ---- format.json: written to a temporary file, then renamed
 
 export function tmpFormat(rng: Rng, path: string): string {
   return `${path}/${SYSTEM_BUCKET}/${rng.uuid()}`;

@@ -1,11 +1,11 @@
 /**
- * ApplyLog: applies the commit log: it writes what the log holds into MinIO's layout. It goes directory by directory,
- * writes only the newest state of a key, and puts many keys into one native task without a sync of their own. When all
- * changes up to a sequence are in the tree, it makes a checkpoint: one sync of the file system, the checkpoint note,
- * and the segments below are free.
+ * ApplyLog: applies the commit log to the tree (MinIO's directory layout). It goes directory by directory, writes only
+ * the newest state of each key, and batches many keys into one native task, without an fsync per key. Once all changes
+ * up to a sequence are in the tree, it checkpoints: one syncfs, then the checkpoint note, then older segments are
+ * freed.
  *
- * It works when records are old enough and the drive is idle, when the log fills up, and at `drain`. There is one pass
- * at a time.
+ * A pass runs when records are old enough and the drive is idle, when the log fills up, and on `drain`. Only one pass
+ * runs at a time.
  */
 
 import { processLocks } from "../../core/process-locks.ts";
@@ -24,27 +24,27 @@ import type { Entry, Image, Overlay } from "../log/overlay.ts";
 import type { CommitSink } from "./commit-sink.ts";
 import type { SpaceReserve } from "./space-reserve.ts";
 
-/** A drive without a commit for so long is idle. */
+/** A drive is idle after this long without a commit. */
 export const IDLE_MS = 200;
-/** The used fraction of the log above which space is made, without waiting for age or idleness. */
-const HURRY_FROM = 0.5;
+/** Above this used fraction of the log, records are applied regardless of age or idleness. */
+const URGENT_FROM = 0.5;
 /**
- * Up to this used fraction clients come first: after each task the pass rests, at first REST_SHARE times as long as the
- * task took.
+ * Up to this used fraction clients have priority: the pass pauses after each task, initially for PAUSE_FACTOR times the
+ * task's duration.
  */
-const UNHURRIED_TO = 0.65;
-const REST_SHARE = 3;
+const THROTTLED_TO = 0.65;
+const PAUSE_FACTOR = 3;
 /** The number of tasks between two syncs. The log's own syncs wait behind each of these. */
 const TASKS_PER_SYNC = 32;
 const FULL_RETRY_MS = 5_000;
 const KEYS_PER_TASK = 24;
 /** Relocated records may take at most this fraction of the segments that they free. */
 const RELOCATED_MAX = 0.5;
-/** Bytes of a record beside its images, roughly. */
+/** Approximate size of a record without its images. */
 const RECORD_BYTES = 256;
 /** How long a checkpoint waits for the CommitSink. */
-const KEEP_WAIT_MS = 10_000;
-/** Errors that mean that the bucket is gone, and its keys with it. */
+const SINK_TIMEOUT_MS = 10_000;
+/** Errors that mean the bucket, and with it its keys, was deleted. */
 const HARMLESS: readonly number[] = [Errno.ENOENT, Errno.ENOTDIR];
 
 export interface ApplyParts {
@@ -63,13 +63,13 @@ export interface ApplyParts {
   readonly health: LogHealth;
   readonly changes: CommitSink | null;
   readonly warn: (message: string) => void;
-  /** Writes the record of an operation in doubt again at the end of the log. */
+  /** Rewrites the record of an in-doubt operation at the end of the log. */
   readonly relocate: (name: string) => Promise<DriveError | null>;
   /** The sequence in the checkpoint note that was read at the start. */
   readonly checkpoint: number;
   /**
-   * Younger records stay in the log unless space is needed: a key that is overwritten or deleted in the meantime never
-   * reaches the tree.
+   * Younger records stay in the log unless space is needed, so a key that is soon overwritten or deleted never reaches
+   * the tree.
    */
   readonly afterMs: number;
   readonly reserve: SpaceReserve | null;
@@ -84,19 +84,19 @@ export class ApplyLog {
   applied = 0;
   /** Set while the tree has no space for new files; removals go on. Null = it has space. */
   full: DriveError | null = null;
-  /** The value of `full` as the present pass has found it so far. */
+  /** The value of `full` as found so far by the current pass. */
   private fullNow: DriveError | null = null;
-  private isAway = false;
-  private readonly stays = new Set<Entry>();
+  private isMissing = false;
+  private readonly deferred = new Set<Entry>();
   private removed = 0;
-  private readonly turn = processLocks();
+  private readonly passLock = processLocks();
   private lastCommitMs = 0;
   private stopTimer: (() => void) | null = null;
   /** Records up to this sequence are old enough when the timer fires. */
-  private ripe = 0;
-  private hurrying: Promise<void> | null = null;
-  /** The number of callers that wait for the present pass. It does not rest while there are any. */
-  private awaited = 0;
+  private dueSequence = 0;
+  private running: Promise<void> | null = null;
+  /** The number of callers waiting for the current pass. It does not pause while there are any. */
+  private waiters = 0;
   private isClosed = false;
   /** The timer is set to IDLE_MS or less. */
   private isDueSoon = false;
@@ -110,40 +110,39 @@ export class ApplyLog {
   touched(): void {
     this.lastCommitMs = this.parts.clock.elapsedMs();
     this.parts.reserve?.poll(this.lastCommitMs);
-    if (this.hurrying !== null) return; // the end of that pass looks at what is left
+    if (this.running !== null) return; // the running pass reschedules when it ends
     if (this.isTight) this.applySoon();
-    else this.ripen();
-    if (this.parts.log.usedFraction > HURRY_FROM) this.hurry();
+    else this.schedule();
+    if (this.parts.log.usedFraction > URGENT_FROM) this.hurry();
   }
 
   /**
-   * Makes space by applying what holds the oldest segment, and no more: some of the rest will be replaced or deleted
-   * first. Records in the active segment are left, because applying them frees nothing and a burst of work would make
-   * clients wait.
+   * Frees space by applying only the records in the oldest segment, since some later ones will be overwritten or
+   * deleted first. The active segment is skipped: applying it frees nothing, and a burst of work would delay clients.
    */
   hurry(): void {
-    if (this.isClosed || this.hurrying !== null) return;
+    if (this.isClosed || this.running !== null) return;
     const { log } = this.parts;
-    const isNeeded = (): boolean => log.usedFraction > HURRY_FROM;
+    const isNeeded = (): boolean => log.usedFraction > URGENT_FROM;
     const oldest = (): number => (log.firstClosedSequence > 0 ? log.firstClosedSequence : Infinity);
-    this.hurrying = this.pass(isNeeded, oldest, true).then(() => this.rest());
+    this.running = this.pass(isNeeded, oldest, true).then(() => this.reschedule());
   }
 
   private get isTight(): boolean {
     return this.parts.reserve?.isTight === true;
   }
 
-  /** On a nearly full drive nothing waits for age or idleness: deletes free space only when they are applied. */
+  /** On a nearly full drive, applies without waiting for age or idleness: deletes free space only once applied. */
   applySoon(): void {
     if (this.isClosed || (this.stopTimer !== null && this.isDueSoon)) return;
     this.stopTimer?.();
     this.wait(IDLE_MS);
   }
 
-  /** Plans to apply what the log holds now, when it is old enough. */
-  private ripen(): void {
+  /** Schedules a pass for when the current records are old enough. */
+  private schedule(): void {
     if (this.stopTimer !== null || this.isClosed) return;
-    this.ripe = this.parts.log.durableSequence;
+    this.dueSequence = this.parts.log.durableSequence;
     this.wait(Math.max(IDLE_MS, this.parts.afterMs));
   }
 
@@ -154,57 +153,57 @@ export class ApplyLog {
       if (this.isClosed) return;
       const idleMs = this.parts.clock.elapsedMs() - this.lastCommitMs;
       if (idleMs < IDLE_MS && this.full === null && !this.isTight) this.wait(IDLE_MS - idleMs);
-      else this.hurrying ??= this.idle();
+      else this.running ??= this.idle();
     });
   }
 
   private async idle(): Promise<void> {
     const before = this.lastCommitMs;
     const isUrgent = this.isTight || this.full !== null;
-    const limit = isUrgent ? this.parts.log.durableSequence : this.ripe;
+    const limit = isUrgent ? this.parts.log.durableSequence : this.dueSequence;
     await this.pass(
       () => isUrgent || this.lastCommitMs === before,
       () => limit,
     );
-    if (this.lastCommitMs === before) this.rest();
+    if (this.lastCommitMs === before) this.reschedule();
     else {
-      this.hurrying = null; // the pass was cut short, and goes on when the drive is idle again
+      this.running = null; // the pass was interrupted; resume when the drive is idle again
       if (this.isTight) this.applySoon();
       else if (this.stopTimer === null && !this.isClosed) this.wait(IDLE_MS);
     }
   }
 
-  /** Called at the end of a pass. What is left is younger, or in doubt; its settling calls `touched`. */
-  private rest(): void {
-    this.hurrying = null;
+  /** Called at the end of a pass. The remaining records are too young or in doubt; settling one calls `touched`. */
+  private reschedule(): void {
+    this.running = null;
     if (this.parts.overlay.settledSize === 0) return;
     if (this.isTight && this.full === null) this.applySoon();
-    else this.ripen();
+    else this.schedule();
   }
 
-  /** Applies everything that is settled, and makes a checkpoint. True: the log is empty. */
+  /** Applies all settled records and checkpoints. Returns true if the log is then empty. */
   async drain(): Promise<boolean> {
-    this.awaited++; // the pass under way rests no more
-    if (this.hurrying !== null) await this.hurrying;
-    this.awaited--;
+    this.waiters++; // the running pass stops pausing
+    if (this.running !== null) await this.running;
+    this.waiters--;
     await this.pass(() => true);
     await this.parts.log.quiet();
-    await this.pass(() => true); // what came during the first pass
+    await this.pass(() => true); // records that arrived during the first pass
     return this.parts.overlay.size === 0 && this.parts.log.failure === null;
   }
 
-  /** Stops for good. What is in the log stays there. */
+  /** Stops permanently. Unapplied records stay in the log. */
   async close(): Promise<void> {
     this.isClosed = true;
     this.stopTimer?.();
     this.stopTimer = null;
-    using _ = await this.ahead();
+    using _ = await this.acquireUrgently();
   }
 
   /** Applies these entries at once. Used for removals that a listing of the tree must see. */
   async applyNow(entries: readonly Entry[]): Promise<DriveError | null> {
     if (entries.length === 0) return null;
-    using _ = await this.ahead();
+    using _ = await this.acquireUrgently();
     for (let at = 0; at < entries.length; at += KEYS_PER_TASK) {
       const failed = await this.applySome(entries.slice(at, at + KEYS_PER_TASK));
       if (failed !== null) return failed;
@@ -212,72 +211,72 @@ export class ApplyLog {
     return null;
   }
 
-  /** Takes the next turn, and lets the present pass go on without rests. */
-  private async ahead(): Promise<Disposable> {
-    this.awaited++;
-    const turn = await this.turn.acquire("");
-    this.awaited--;
-    return turn;
+  /** Acquires the pass lock, and makes the current pass finish without pausing. */
+  private async acquireUrgently(): Promise<Disposable> {
+    this.waiters++;
+    const passLock = await this.passLock.acquire("");
+    this.waiters--;
+    return passLock;
   }
 
-  /** Applies records up to `last()` and makes checkpoints, as long as `goesOn` is true and there is progress. */
-  private async pass(goesOn: () => boolean, last: () => number = everything, isSteady = false): Promise<void> {
-    using _ = await this.turn.acquire("");
+  /** Applies records up to `last()` and checkpoints, while `shouldContinue` is true and there is progress. */
+  private async pass(shouldContinue: () => boolean, last: () => number = everything, isSteady = false): Promise<void> {
+    using _ = await this.passLock.acquire("");
     using _held = this.parts.reserve?.hold();
-    this.isAway = false;
+    this.isMissing = false;
     for (let more = true; more && this.parts.log.failure === null; ) {
       const before = this.checkpointSequence;
       const { removed } = this;
       this.parts.log.flush();
       const limit = Math.min(last(), this.parts.log.durableSequence);
-      const failed = await this.applyUpTo(limit, goesOn, isSteady);
-      const reached = failed === null ? await this.checkpointAndLetGo(limit) : this.checkpointSequence;
+      const failed = await this.applyUpTo(limit, shouldContinue, isSteady);
+      const reached = failed === null ? await this.checkpointAndRelocate(limit) : this.checkpointSequence;
       if (failed !== null) this.fail(failed);
-      if (this.isAway) break;
+      if (this.isMissing) break;
       const hasSpent = this.full !== null && this.parts.reserve !== null && (await this.parts.reserve.spend());
-      const isAhead = hasSpent || reached > before || (this.full !== null && this.removed > removed);
-      more = goesOn() && isAhead && this.parts.overlay.size > 0;
+      const madeProgress = hasSpent || reached > before || (this.full !== null && this.removed > removed);
+      more = shouldContinue() && madeProgress && this.parts.overlay.size > 0;
     }
     if (this.full !== null && this.stopTimer === null && !this.isClosed) this.wait(FULL_RETRY_MS);
   }
 
-  /** Makes a checkpoint, and relocates what holds old segments. Returns the sequence of the checkpoint. */
-  private async checkpointAndLetGo(limit: number): Promise<number> {
+  /** Checkpoints, then relocates the records that pin old segments. Returns the checkpoint's sequence. */
+  private async checkpointAndRelocate(limit: number): Promise<number> {
     const unnoted = await this.checkpoint();
     const reached = this.checkpointSequence;
-    const failed = unnoted ?? (await this.letGo(limit));
-    if (failed !== null && isAbsence(failed)) this.away(failed);
+    const failed = unnoted ?? (await this.relocateDoubts(limit));
+    if (failed !== null && isAbsence(failed)) this.onMissing(failed);
     else if (failed !== null) this.parts.health.end(untilStart(failed));
     return reached;
   }
 
-  /** Handles a drive whose folder is gone: nothing was done, and the log waits until the folder is back. */
-  private away(failure: DriveError): void {
-    if (!this.isAway) this.parts.warn(`${failure.message}: is the drive mounted? Its commit log waits`);
-    this.isAway = true;
+  /** Handles a drive whose directory has disappeared: nothing was applied, and the log waits for it to return. */
+  private onMissing(failure: DriveError): void {
+    if (!this.isMissing) this.parts.warn(`${failure.message}: is the drive mounted? Its commit log waits`);
+    this.isMissing = true;
   }
 
   /**
-   * Handles a failure to write to the tree: the drive takes no more writes until the tree can be written, because the
-   * log would run full.
+   * Handles a failed write to the tree. The drive rejects writes until the tree is writable, or else the log would fill
+   * up.
    */
   private fail(failure: DriveError): void {
     const { health, log } = this.parts;
     if (isAbsence(failure)) {
-      this.away(failure);
+      this.onMissing(failure);
       return;
     }
     if (failure.code !== "ReadOnly") {
       health.end(untilStart(failure));
       return;
     }
-    health.suspend(inWords(failure, "the drive takes no writes until its tree can be written"), async () => {
-      using _ = await this.turn.acquire("");
+    health.suspend(withConsequence(failure, "the drive takes no writes until its tree can be written"), async () => {
+      using _ = await this.passLock.acquire("");
       return (await this.applyUpTo(log.durableSequence, () => true)) === null;
     });
   }
 
-  private async applyUpTo(limit: number, goesOn: () => boolean, isSteady = false): Promise<DriveError | null> {
+  private async applyUpTo(limit: number, shouldContinue: () => boolean, isSteady = false): Promise<DriveError | null> {
     const { clock } = this.parts;
     this.fullNow = null;
     let tasks = 0;
@@ -290,9 +289,9 @@ export class ApplyLog {
       if (some.length < KEYS_PER_TASK) continue;
       const beganMs = clock.elapsedMs();
       const failed = await this.applySome(some);
-      if (failed !== null || !goesOn()) return failed;
+      if (failed !== null || !shouldContinue()) return failed;
       if (isSteady) {
-        await this.leaveTime(clock.elapsedMs() - beganMs);
+        await this.pause(clock.elapsedMs() - beganMs);
         const unsynced = ++tasks % TASKS_PER_SYNC === 0 ? await this.sync() : null;
         if (unsynced !== null) return unsynced;
       }
@@ -303,14 +302,14 @@ export class ApplyLog {
     return failed;
   }
 
-  private async leaveTime(taskMs: number): Promise<void> {
+  private async pause(taskMs: number): Promise<void> {
     const { clock, log } = this.parts;
-    if (this.awaited > 0) return;
-    const restMs = (taskMs * REST_SHARE * (UNHURRIED_TO - log.usedFraction)) / (UNHURRIED_TO - HURRY_FROM);
-    if (restMs >= 1) await clock.sleep(restMs);
+    if (this.waiters > 0) return;
+    const pauseMs = (taskMs * PAUSE_FACTOR * (THROTTLED_TO - log.usedFraction)) / (THROTTLED_TO - URGENT_FROM);
+    if (pauseMs >= 1) await clock.sleep(pauseMs);
   }
 
-  /** Syncs the file system. After a failed sync nobody knows what is on the disk, so the drive takes no more writes. */
+  /** Syncs the file system. After a failed sync the on-disk state is unknown, so the drive stops accepting writes. */
   private async sync(): Promise<DriveError | null> {
     const { groupSync, files, health } = this.parts;
     const synced = await groupSync.sync();
@@ -329,7 +328,7 @@ export class ApplyLog {
 
   private async applySome(entries: readonly Entry[]): Promise<DriveError | null> {
     const { disk } = this.parts.files;
-    // "Not found" counts for a key only if the drive itself is there before and after.
+    // ENOENT for a key is trusted only if the drive itself is present before and after.
     const steps: Step[] = [this.presence(), ...this.parts.guard];
     const owners: (Entry | null)[] = steps.map(() => null);
     let source = -1;
@@ -338,7 +337,7 @@ export class ApplyLog {
       if (image === null) {
         for (const one of this.removal(entry)) steps.push(one);
       } else if (image.kind === "tree") {
-        continue; // the change was taken back, and the tree has the state before
+        continue; // rolled back; the tree still has the previous state
       } else if (image.kind === "file") {
         const failed = await this.applyFile(entry);
         if (failed !== null) return failed;
@@ -355,7 +354,7 @@ export class ApplyLog {
     steps.push(this.presence());
     const failed = this.judgeSteps(await disk.run(steps), steps, owners);
     if (failed !== null) return failed;
-    for (const entry of entries) if (!this.stays.delete(entry)) this.finished(entry);
+    for (const entry of entries) if (!this.deferred.delete(entry)) this.finished(entry);
     return null;
   }
 
@@ -375,7 +374,7 @@ export class ApplyLog {
     return failed;
   }
 
-  /** Judges the error of one key. Without space the key stays in the log, and the others go on. */
+  /** Classifies one key's error. On ENOSPC the key stays in the log and the others proceed. */
   private judge(entry: Entry, errno: number): DriveError | null {
     if (errno === 0 || HARMLESS.includes(errno)) return null;
     const { overlay } = this.parts;
@@ -383,8 +382,8 @@ export class ApplyLog {
     if (now?.isNew === true) overlay.set({ ...now, isNew: false }, false); // a part of the key may be in the tree
     const failure = this.error(entry, errno);
     if (failure.code !== "NoSpace") return failure;
-    this.stays.add(entry);
-    this.fullNow ??= inWords(failure, "the drive takes deletes only until there is space");
+    this.deferred.add(entry);
+    this.fullNow ??= withConsequence(failure, "the drive takes deletes only until there is space");
     return null;
   }
 
@@ -447,7 +446,7 @@ export class ApplyLog {
     if (sequence <= this.checkpointSequence) return null;
     const place =
       oldest === undefined ? log.nextPlace : { segment: oldest.placed.segment.index, offset: oldest.placed.offset };
-    await this.keptElsewhere(sequence);
+    await this.waitForSink(sequence);
     const unsynced = await this.sync();
     if (unsynced !== null) return unsynced;
     const next: CheckpointNote = { sequence, floor: memory.highest, isClean: false, session, mark, ...place };
@@ -461,26 +460,26 @@ export class ApplyLog {
   }
 
   /**
-   * Waits until the CommitSink has written everything up to the sequence. If that takes too long, the sink is given up,
-   * because it must not keep the log from being freed.
+   * Waits until the CommitSink has persisted everything up to the sequence. On timeout the sink is abandoned, because
+   * it must not block freeing the log.
    */
-  private async keptElsewhere(sequence: number): Promise<void> {
+  private async waitForSink(sequence: number): Promise<void> {
     const { changes, clock } = this.parts;
     if (changes === null) return;
     const { promise, resolve } = Promise.withResolvers<"late">();
-    const stop = clock.after(KEEP_WAIT_MS, () => resolve("late"));
+    const stop = clock.after(SINK_TIMEOUT_MS, () => resolve("late"));
     const outcome = await Promise.race([changes.keep(sequence), promise]);
     stop();
     if (outcome === "late") changes.giveUp("it is too far behind the commit log");
   }
 
   /**
-   * Relocates old operations in doubt, so that they do not keep their segments. It does not if that would free hardly
-   * more space than it takes.
+   * Relocates old in-doubt records so that they do not pin their segments, unless that would free little more space
+   * than it uses.
    */
-  private async letGo(limit: number): Promise<DriveError | null> {
+  private async relocateDoubts(limit: number): Promise<DriveError | null> {
     const { overlay, log, relocate } = this.parts;
-    if (log.usedFraction <= HURRY_FROM) return null;
+    if (log.usedFraction <= URGENT_FROM) return null;
     const old = [...overlay.doubts()].filter((entry) => entry.placed.sequence <= limit);
     const bytes = old.reduce((sum, entry) => sum + bytesInLog(entry), 0);
     if (bytes > log.bytesUpTo(limit) * RELOCATED_MAX) return null;
@@ -492,7 +491,7 @@ export class ApplyLog {
   }
 }
 
-/** The bytes that the record of an operation in doubt takes in the log, roughly. */
+/** Approximate size in the log of an in-doubt operation's record. */
 function bytesInLog({ image, doubt }: Entry): number {
   const of = (stored: Image | null | undefined): number => (stored?.kind === "segment" ? stored.sizeBytes : 0);
   return RECORD_BYTES + of(image) + of(doubt?.prev.image);
@@ -506,17 +505,16 @@ function isAbsence({ detail }: DriveError): boolean {
   return HARMLESS.includes(Number(detail["errno"]));
 }
 
-function inWords(failure: DriveError, what: string): DriveError {
+function withConsequence(failure: DriveError, what: string): DriveError {
   const words = `${failure.message}: ${what}. What was acknowledged stays in the commit log and is read from there`;
   return new DriveError(failure.code, words, failure.detail);
 }
 
 /**
- * The error for a log that takes no writes until the next start. It is a clean refusal: what was not written will not
- * be written later.
+ * The error of a log that rejects writes until restart. It is a definite refusal: the write will not take effect later.
  */
 function untilStart(failure: DriveError): DriveError {
-  return inWords(
+  return withConsequence(
     new DriveError("ReadOnly", failure.message, failure.detail),
     "the drive takes no writes until sherd is started again",
   );

@@ -1,6 +1,6 @@
 /**
- * The rules by which one drive answers the commit protocol (docs/protocol.md §3). Each is a pure function of what the
- * drive has of the key and of what it is asked. KeyWrites calls them.
+ * The rules by which one drive responds in the commit protocol (docs/protocol.md §3). Each is a pure function of the
+ * drive's state for the key and the request. KeyWrites calls them.
  */
 import {
   type Change,
@@ -16,7 +16,7 @@ import { isReadable, readMeta, versionsIn, XlMeta } from "../xl-meta/xl-meta.ts"
 
 export type Refusal = Extract<CommitAnswer, { accepted: false }>["reason"];
 
-/** COMMIT: returns the new xl.meta if the drive takes the change, else the reason why not. */
+/** COMMIT: returns the new xl.meta if the drive accepts the change, else the reason for refusing. */
 export function decideCommit(state: KeyState, change: Change, terms: CommitTerms): Applied | Refusal | "damaged" {
   return refusalOf(state, terms) ?? decideChange(state.meta, change, terms.overDamage === true);
 }
@@ -36,8 +36,8 @@ function refusalOf(state: Omit<KeyState, "meta">, terms: CommitTerms): Refusal |
 }
 
 /**
- * "missing": the version to change does not exist. "damaged": the xl.meta cannot be decoded, so nobody knows whether
- * the version exists, or what else a put would replace. Only `overDamage` lets a put replace such a file (ADR 0018).
+ * "missing": the version to change does not exist. "damaged": the xl.meta cannot be decoded, so it is unknown whether
+ * the version exists or what else a put would replace. Only `overDamage` lets a put replace such a file (ADR 0018).
  */
 function decideChange(
   meta: Uint8Array | null,
@@ -51,8 +51,8 @@ function decideChange(
 }
 
 /**
- * A resolver learns what a removal names from what one holder lost. If a drive removed only some of the versions, the
- * others would stay on the drives that are helped from it.
+ * A resolver infers which versions a delete names from what one holder lost. If that drive had removed only some of
+ * them, the rest would survive on the drives that are rolled forward from it.
  */
 function hasOnlySome(meta: Uint8Array | null, versionIds: readonly string[]): boolean {
   const named = new Set(versionIds);
@@ -60,37 +60,37 @@ function hasOnlySome(meta: Uint8Array | null, versionIds: readonly string[]): bo
   return held > 0 && held < named.size;
 }
 
-/** FENCE: true if the drive may promise to refuse everything that is not above `stamp`. */
+/** FENCE: true if the drive may promise to refuse every stamp up to and including `stamp`. */
 export function mayFence(stamp: Stamp, { fenced, last }: Memory): boolean {
   return stamp > fenced && stamp > last;
 }
 
 /**
- * RESTORE: takes back the operation `expect`, which is in doubt. "gone": the drive does not have the operation, now or
- * already before. One that was settled is not gone, also if others have followed. Where so many have followed that the
- * drive cannot tell, it refuses.
+ * ROLLBACK: undoes the in-doubt operation `expect`. "gone": the drive never had the operation, or has already undone
+ * it. A settled operation is not gone, even if others have followed it. If so many have followed that the drive no
+ * longer knows, it refuses.
  */
 export function decideRestore(
   state: KeyState,
   memory: Memory,
-  asked: { readonly stamp: Stamp; readonly expect: Stamp },
+  request: { readonly stamp: Stamp; readonly expect: Stamp },
 ): "restore" | "gone" | "refused" {
   const { fenced, forgotten } = memory;
-  const mayHaveIt = hasAccepted(memory, asked.expect) || asked.expect <= forgotten;
-  if (state.stamp !== asked.expect) return mayHaveIt ? "refused" : "gone";
-  return state.prev === null || asked.stamp < fenced ? "refused" : "restore";
+  const mayHaveIt = hasAccepted(memory, request.expect) || request.expect <= forgotten;
+  if (state.stamp !== request.expect) return mayHaveIt ? "refused" : "gone";
+  return state.prev === null || request.stamp < fenced ? "refused" : "restore";
 }
 
 /**
- * HELP: gives the drive the operation `stamp` under the fence `fence`. "there": the drive has it already. A promise
- * above the fence refuses it, because a removal that found nothing leaves no more than that.
+ * ROLLFORWARD: applies the operation `stamp` under the fence `fence`. "there": the drive already has it. A promise
+ * above the fence refuses it, because that promise is the only trace of a delete that found nothing.
  */
 export function decideHelp(
   state: KeyState,
   { fenced, promised }: Memory,
-  asked: { readonly fence: Stamp; readonly stamp: Stamp; readonly change: Change },
+  request: { readonly fence: Stamp; readonly stamp: Stamp; readonly change: Change },
 ): Applied | "there" | "refused" | "missing" | "prior" | "damaged" {
-  const { fence, stamp, change } = asked;
+  const { fence, stamp, change } = request;
   if (state.stamp === stamp) return "there";
   if (fenced !== fence || state.stamp > stamp || promised > fence || state.prev !== null) return "refused";
   return decideChange(state.meta, change, true);
@@ -103,15 +103,15 @@ export function decideHelp(
 export function decidePrecommit(
   state: KeyState,
   { fenced }: Memory,
-  asked: { readonly fence: Stamp; readonly stamp: Stamp },
+  request: { readonly fence: Stamp; readonly stamp: Stamp },
 ): "mark" | "there" | "refused" {
-  if (state.stamp !== asked.stamp) return "refused";
+  if (state.stamp !== request.stamp) return "refused";
   if (state.prev === null) return "there";
-  if (fenced !== asked.fence) return "refused";
+  if (fenced !== request.fence) return "refused";
   return state.fastQuorum === PRECOMMITTED ? "there" : "mark";
 }
 
-// ---- a change on the drive's own xl.meta, so that drives with different old versions need not agree
+// ---- changes apply to the drive's own xl.meta, so drives need not agree on older versions
 
 export interface Applied {
   /** The new xl.meta; null = the key is removed. */

@@ -1,20 +1,17 @@
-/**
- * CommitSink: receives every change on a drive in the order of the changes, and keeps what it needs of them. The key
- * index of a drive is one.
- */
+/** CommitSink: receives every change on a drive, in order, and persists what it needs. The key index is one. */
 import type { ObjectPath, Stamp } from "../drive/drive.ts";
 import type { FoundMeta } from "../xl-meta/xl-meta.ts";
 
 export interface CommitSink {
   /**
-   * Called first, at a start: changes from this sequence on will be told again. Null: the log cannot say which changes
-   * the sink has missed. `after` counts from then on.
+   * Called first, at startup: changes from this sequence on will be replayed. Null: the log cannot determine which
+   * changes the sink missed. `after` is valid from then on.
    */
-  retold(first: number | null): Promise<void>;
-  /** The last sequence that the sink has kept durably. Only later changes are told again. */
+  replayFrom(first: number | null): Promise<void>;
+  /** The last sequence that the sink has persisted. Only later changes are replayed. */
   readonly after: number;
   /**
-   * The key now has this xl.meta. Called before the change is acknowledged, with growing sequences. It must not wait.
+   * The key now has this xl.meta. Called before the change is acknowledged, with increasing sequences. Must not block.
    */
   changed(sequence: number, key: ObjectPath, meta: FoundMeta, stamp: Stamp): void;
   /** The bucket is removed, with all its keys. */
@@ -22,10 +19,10 @@ export interface CommitSink {
   /** Resolves when the sink has caught up; null = it is not behind. */
   room(): Promise<void> | null;
   /**
-   * Everything up to `sequence` has been told, and will not be told again. Resolves when the sink has written it; the
-   * next sync of the file system makes that durable. A sink that cannot write gives up what it keeps.
+   * Everything up to `sequence` has been delivered and will not be replayed. Resolves when the sink has written it; the
+   * next syncfs makes that durable. A sink that cannot write discards its data.
    */
   keep(sequence: number): Promise<void>;
-  /** The sink is too slow, or was not told everything. What it keeps must not be used any more. */
+  /** The sink is too slow or has missed changes. Its data must no longer be used. */
   giveUp(why: string): void;
 }

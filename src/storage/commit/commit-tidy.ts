@@ -1,4 +1,6 @@
-/** The work in the tree after a commit has ended: directories are removed, or moved back to where they came from. */
+/**
+ * Cleanup in the tree after a commit is settled or rolled back: directories are removed, or moved back to their source.
+ */
 import { good } from "../../core/fan-out.ts";
 import type { DriveOutcome, ObjectPath } from "../drive/drive.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
@@ -25,8 +27,8 @@ export async function tidyAfterSettle(
 }
 
 /**
- * Moves the new data of a commit that was taken back to where they came from, so that the operation can be repeated.
- * Data that cannot be moved go to the trash.
+ * Moves the data of a rolled-back commit back to its source, so that the operation can be retried. Data that cannot be
+ * moved goes to the trash.
  */
 export async function tidyAfterRestore(
   files: DriveFiles,
@@ -34,7 +36,7 @@ export async function tidyAfterRestore(
   doubt: Pick<Doubt, "newDirs">,
 ): Promise<DriveOutcome<void>> {
   for (const dir of doubt.newDirs) {
-    const back = await files.giveBackDirectory(key, dir);
+    const back = await files.moveDirectoryBack(key, dir);
     if (!back.ok) return back;
     const gone = await files.discardDirectory(key, dir.name);
     if (!gone.ok) return gone;

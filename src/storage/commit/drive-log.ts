@@ -1,10 +1,10 @@
 /**
- * DriveLog: the commit log of one drive with all its parts, from opening to a clean stop. Opening replays the log,
- * looks for conflicts with another program, and sets a new marker.
+ * DriveLog: assembles one drive's commit log and owns its lifecycle, from open to clean shutdown. Opening replays the
+ * log, checks for conflicting writes by another program, and creates a new session marker.
  *
- * `.minio.sys/sherd/log/` holds the segments, the images and the checkpoint note. The marker is in `.minio.sys/tmp`,
- * which every program that serves the drive clears when it starts. So a missing marker says that another program may
- * have changed the tree.
+ * `.minio.sys/sherd/log/` holds the segments, the images and the checkpoint note. The marker is a file in
+ * `.minio.sys/tmp`, which both sherd and MinIO clear at startup. A missing marker therefore means that another program
+ * may have changed the tree.
  */
 import { bad, good } from "../../core/fan-out.ts";
 import type { Clock } from "../../sys/clock.ts";
@@ -31,16 +31,13 @@ import { hadTwoOwners, TWO_OWNERS } from "./mixed-log.ts";
 import { logSizeFor, SpaceReserve } from "./space-reserve.ts";
 
 export interface LogOptions extends LogSize {
-  /** The least time between two attempts to write a log that a full or read-only drive refused, in milliseconds. */
+  /** Minimum interval in ms between attempts to write the log on a full or read-only drive. */
   readonly retryMs?: number;
-  /**
-   * The least age of a record that is applied while no space is needed, in milliseconds; 0 = it is applied as soon as
-   * the drive is idle.
-   */
+  /** Minimum age in ms at which a record is applied when no space is needed; 0 = as soon as the drive is idle. */
   readonly applyAfterMs?: number;
-  /** The log counts as full when it holds so many keys, each of which takes memory. Default: only its bytes count. */
+  /** The log counts as full at this many keys, each of which uses memory. Default: only its bytes count. */
   readonly keysMax?: number;
-  /** Keeps space for starts and deletes, and fits the log to a small drive (space-reserve.ts). Default: no. */
+  /** Reserves space for startup and deletes, and scales the log to a small drive (space-reserve.ts). Default: no. */
   readonly reservesSpace?: boolean;
 }
 /** The defaults for each drive. */
@@ -141,7 +138,7 @@ export class DriveLog {
     });
   }
 
-  /** Names this opening of the drive. */
+  /** Identifies this session, from open to close. */
   get session(): string {
     return this.at.session;
   }
@@ -155,7 +152,7 @@ export class DriveLog {
     const end = await replay(options, opened.value);
     if (!end.ok) return end;
     const session = options.rng.uuid();
-    // An empty log begins again with a new mark.
+    // An empty log starts over with a new mark.
     const mark = end.value.segment === null ? newMark(options.rng) : opened.value.note.mark;
     const drive = new DriveLog(options, { ...opened.value, end: end.value, session, mark });
     if (end.value.damage === null) {
@@ -176,7 +173,7 @@ export class DriveLog {
     return good(drive);
   }
 
-  /** Prepares the log for writing: wipes the rest of a torn batch and notes the new session, all of it durably. */
+  /** Prepares the log for writing: durably wipes the rest of a torn batch and records the new session. */
   private async begin(): Promise<DriveError | null> {
     const { files, groupSync } = this.options;
     const { end, segments, note, noteFile, session, mark, memory, images } = this.at;
@@ -212,7 +209,7 @@ export class DriveLog {
     return null;
   }
 
-  /** True if a record in doubt names data of `op`, an operation or the path of an upload. They may still be moved. */
+  /** True if an in-doubt record refers to data of `op` (an operation id or an upload path), which may yet be moved. */
   awaits(op: string): boolean {
     for (const { doubt } of this.overlay.doubts())
       if (doubt?.newDirs.some(({ from }) => from.includes(op)) === true) return true;
@@ -225,7 +222,7 @@ export class DriveLog {
     return (await disk.run([step.stat(markerOf(files.root, this.at.session))], true)).error === 0;
   }
 
-  /** For a damaged log: true if somebody has written a new checkpoint note, which a repair does last. */
+  /** For a damaged log: true if the checkpoint note has been rewritten, which is the last step of a repair. */
   async isRepaired(): Promise<boolean> {
     return this.hasGap && (await this.notedAt()) !== this.damagedAt;
   }
@@ -239,7 +236,7 @@ export class DriveLog {
     return out[1] ?? 0n;
   }
 
-  /** Stops as if the process had been killed. The next opening finds what is durable. */
+  /** Stops as if the process had been killed. The next open recovers what is durable. */
   async abandon(): Promise<void> {
     const { endpoint } = this.options.files;
     this.health.leave(new DriveError("Faulty", `${endpoint} is out of use`));
@@ -272,7 +269,7 @@ export class DriveLog {
   }
 }
 
-/** A random mark. It is never 0, which means a log without marks. */
+/** A random mark (the salt in each record). Never 0, which denotes a log without marks. */
 function newMark(rng: Rng): number {
   const word = rng.fill(new Uint8Array(4));
   return new DataView(word.buffer).getUint32(0, true) || 1;
@@ -286,7 +283,7 @@ interface Opened {
   readonly memory: KeyMemory;
   readonly images: LogImages;
   readonly damage: string | null;
-  /** There was a log before, so its records tell what an index has missed. */
+  /** A log existed before, so its records show what the index has missed. */
   readonly isKnown: boolean;
 }
 
@@ -300,7 +297,7 @@ async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>
     step.mkdirPath(directory, files.root),
     step.removeTree(`${system}/sherd/undo`, Ignore.any), // left by versions without a commit log
   ]);
-  // A full drive that has never had a log is opened for reading: `begin` makes the folder when it can.
+  // A full drive that never had a log opens read-only: `begin` creates the directory once it can.
   if (error !== 0 && error !== Errno.ENOSPC) return bad(files.error("prepare the commit log", error));
   const noteFile = new NoteFile(disk, `${directory}/checkpoint`, options.guard);
   const found = await noteFile.read();
@@ -340,7 +337,7 @@ async function replay(options: DriveLogOptions, opened: Opened): Promise<DriveOu
   const { note, segments, overlay, memory, images, damage } = opened;
   const marker = await disk.run([step.stat(markerOf(files.root, note.session))], true);
   const isForeign = !note.isClean && marker.error !== 0;
-  await changes?.retold(opened.isKnown && damage === null ? note.sequence + 1 : null);
+  await changes?.replayFrom(opened.isKnown && damage === null ? note.sequence + 1 : null);
   const recovery = new LogRecovery({ files, overlay, memory, images, changes, warn, isForeign });
   const end = await readLog(disk, segments, note, (found) => recovery.take(found));
   if (typeof end === "number")
@@ -350,13 +347,13 @@ async function replay(options: DriveLogOptions, opened: Opened): Promise<DriveOu
     changes?.giveUp("its commit log is not whole");
   if (damage !== null || end.damage !== null) return good({ ...end, damage: damage ?? end.damage });
   const failed = await recovery.finish();
-  // The index may know higher sequences than a log that begins again.
+  // The index may hold higher sequences than a log that starts over.
   return failed === null ? good({ ...end, sequence: Math.max(end.sequence, kept) }) : bad(failed);
 }
 
 /**
- * Replaces tmp by a new one with the marker. The old one, with what an earlier run staged, is kept for `sweep` to
- * remove.
+ * Replaces tmp with a new directory holding the marker. The old one, with the previous run's staged data, is left for
+ * `sweep`.
  */
 async function renewTmp({ files, disk, rng }: DriveLogOptions, session: string): Promise<number> {
   const system = `${files.root}/${SYSTEM_BUCKET}`;

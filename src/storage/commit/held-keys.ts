@@ -1,6 +1,6 @@
 /**
- * HeldKeys: the keys of a drive that somebody reads. Data that are replaced or removed meanwhile stay until nobody
- * holds the key. It is in memory: data that a crash leaves behind are found by the scanner.
+ * HeldKeys: reference counts for the keys that are being read on a drive. Data that is replaced or deleted meanwhile
+ * stays until the last hold is released. In memory only: the scanner collects what a crash leaves behind.
  */
 import type { DriveOutcome } from "../drive/drive.ts";
 
@@ -21,7 +21,7 @@ export class Hold {
     private readonly name: string,
   ) {}
 
-  /** Resolves when the data that only this hold has kept are removed. */
+  /** Resolves when the data that only this hold kept alive has been removed. */
   release(): Promise<void> {
     if (this.isOver) return NOTHING;
     this.isOver = true;
@@ -53,14 +53,14 @@ export class HeldKeys {
     return this.held.has(name);
   }
 
-  /** Leaves a removal until nobody holds the key. False: nobody does. */
+  /** Defers a removal until the key is released. Returns false if the key is not held. */
   postpone(name: string, removal: Removal): boolean {
     const key = this.held.get(name);
     key?.later.push(removal);
     return key !== undefined;
   }
 
-  /** Removes now what was postponed in a bucket. Its readers are cut off. */
+  /** Runs a bucket's deferred removals now, cutting off its readers. */
   async leave(bucket: string): Promise<void> {
     const due: Removal[] = [];
     for (const [name, { later }] of this.held) if (name.startsWith(`${bucket}/`)) due.push(...later.splice(0));
@@ -68,7 +68,7 @@ export class HeldKeys {
   }
 }
 
-/** What cannot be removed now is found by the scanner. */
+/** The scanner collects what cannot be removed now. */
 async function removeAll(removals: readonly Removal[]): Promise<void> {
   for (const removal of removals) await removal();
 }

@@ -1,7 +1,7 @@
 /**
- * KeyReads: what a drive shows of a key: the xl.meta in its commit log, or else the one in its tree. Each read has a
- * way that answers at once from memory, the kernel's page cache included, and one that waits for the disk. `stateShown`
- * makes the answer of both.
+ * KeyReads: a drive's view of a key: the xl.meta in its commit log, or else the one in its tree. Each read has a
+ * synchronous fast path from memory (including the page cache) and a slow path that waits for the disk. Both build
+ * their result with `stateShown`.
  */
 import { bad, good } from "../../core/fan-out.ts";
 import { processLocks } from "../../core/process-locks.ts";
@@ -36,9 +36,9 @@ export interface KeyReadsParts {
 }
 
 /**
- * Builds the state that a drive shows. `entry`: what the commit log has of the key; without it the tree counts. `meta`:
- * the xl.meta that was found. `before`: the one that an operation in doubt replaced. `known`, `promised`: the stamps
- * that the drive remembers.
+ * Builds the state that a drive reports. `entry`: the key's entry in the commit log; without one the tree is
+ * authoritative. `meta`: the xl.meta found. `before`: the xl.meta that an in-doubt operation replaced. `known`,
+ * `promised`: the stamps that the drive remembers.
  */
 export function stateShown(
   entry: Pick<Entry, "stamp" | "doubt"> | undefined,
@@ -55,7 +55,7 @@ export function stateShown(
 }
 
 export class KeyReads {
-  /** Locks by key. Whoever changes a key holds its lock. */
+  /** Per-key locks, held while a key is changed. */
   protected readonly locks = processLocks();
   private readonly recent = new RecentReads();
 
@@ -67,7 +67,7 @@ export class KeyReads {
     return state === null ? this.wait(key, "read") : Promise.resolve(good(state));
   }
 
-  /** Waits for the change of a key that is under way, and keeps others out until disposal. */
+  /** Waits for a change in progress on the key, and blocks further ones until disposed. */
   lock(key: ObjectPath): Promise<Disposable> {
     return this.locks.acquire(nameOf(key));
   }
@@ -100,7 +100,7 @@ export class KeyReads {
     const { drops } = overlay;
     const image = entry?.image;
     const copied = await (image?.kind === "segment" ? images.copy(image, into) : files.copyMeta(key, into));
-    // The segment may have been overwritten, or the key applied halfway.
+    // The segment may have been overwritten, or the key half applied.
     const isSame = overlay.get(name) === entry && (entry !== undefined || overlay.drops === drops);
     return isSame || !copied.ok ? copied : good(-1);
   }
@@ -117,7 +117,7 @@ export class KeyReads {
     return files.outcome(`read ${nameOf(file)} part.${file.part}`, error);
   }
 
-  /** Like `readNow`, for a change of the key. An xl.meta that was read a moment ago is not read again. */
+  /** Like `readNow`, for a write. Reuses an xl.meta that was just read. */
   protected readToChange(key: ObjectPath, name: string): KeyState | null {
     const entry = this.parts.overlay.get(name);
     const meta = entry === undefined || entry.doubt !== null ? undefined : this.recent.take(entry);
@@ -143,8 +143,8 @@ export class KeyReads {
   }
 
   /**
-   * Reads a key, and waits for the disk and for data that are being moved. "restore": the operation in doubt is to be
-   * taken back, so its data are not waited for.
+   * Reads a key, waiting for the disk and for data that is being moved into place. A rollback does not wait for the
+   * data of the operation that it undoes.
    */
   protected async wait(key: ObjectPath, purpose: "read" | "commit" | "restore"): Promise<DriveOutcome<KeyState>> {
     const { overlay, images, files } = this.parts;
@@ -152,7 +152,7 @@ export class KeyReads {
     for (;;) {
       const entry = overlay.get(name);
       if (entry !== undefined) {
-        const missing = purpose === "restore" || entry.arriving === null ? null : await this.arrived(entry);
+        const missing = purpose === "restore" || entry.arriving === null ? null : await this.awaitData(entry);
         if (missing !== null) return bad(missing);
         const meta = await images.read(entry.image);
         if (!meta.ok) return meta;
@@ -164,7 +164,7 @@ export class KeyReads {
       }
       const { drops } = overlay;
       const meta = await files.waitForMeta(key);
-      // The key was applied during the read, perhaps halfway.
+      // The key was applied during the read, so the read may be torn.
       if (overlay.get(name) !== undefined || overlay.drops !== drops) continue;
       // There is a directory named xl.meta, because MinIO stored a key of that name below this one. So this key does
       // not exist, and cannot be written.
@@ -179,19 +179,19 @@ export class KeyReads {
     return stateShown(entry, meta, before, memory.get(name)?.stamp ?? 0n, memory.promised(name));
   }
 
-  /** Waits until the data of an entry are in place. Returns the reason if they are not; null = they are. */
-  private async arrived(entry: Entry): Promise<DriveError | null> {
+  /** Waits until an entry's data is in place. Returns the error if it is not, else null. */
+  private async awaitData(entry: Entry): Promise<DriveError | null> {
     const failure = await entry.arriving;
     if (failure === null) return null;
     using lock = this.locks.take(entry.name);
-    // Whoever holds the key moves the data or takes them back.
-    return lock === null ? failure : await this.bringAgain(entry);
+    // The lock's holder is moving the data or rolling it back.
+    return lock === null ? failure : await this.retryMove(entry);
   }
 
-  /** Moves the data that still lie where they were staged. The others must be in place. Called under the key's lock. */
-  protected async bringAgain(entry: Entry): Promise<DriveError | null> {
+  /** Moves any data that is still in staging; the rest must already be in place. Called under the key's lock. */
+  protected async retryMove(entry: Entry): Promise<DriveError | null> {
     const { key, doubt } = entry;
-    // The commit is settled or taken back.
+    // The commit has been settled or rolled back.
     if (doubt === null || this.parts.overlay.get(entry.name) !== entry) return null;
     const { files } = this.parts;
     const left: NewDirectory[] = [];
@@ -202,7 +202,7 @@ export class KeyReads {
       if (error !== 0) return unfinished(files, key, error);
       if (staged.error === 0) left.push(dir);
     }
-    const error = left.length === 0 ? 0 : await files.bringDirectories(key, left, doubt.replaces);
+    const error = left.length === 0 ? 0 : await files.moveDirectories(key, left, doubt.replaces);
     if (error !== 0) return unfinished(files, key, error);
     entry.arriving = null;
     return null;
@@ -213,7 +213,7 @@ const NOTHING = good(null);
 const UNREAD = new Uint8Array(0);
 
 /**
- * The error for a commit whose record is durable and whose data are not in place. It must not say that nothing has
+ * The error for a commit whose record is durable but whose data is not in place. It must not imply that nothing
  * changed.
  */
 export function unfinished(files: DriveFiles, key: ObjectPath, errno: number): DriveError {
@@ -223,8 +223,8 @@ export function unfinished(files: DriveFiles, key: ObjectPath, errno: number): D
 }
 
 /**
- * Keeps images that were read from the log a moment ago, for writes that read a key and then commit it. A settled entry
- * of the overlay shows the same bytes as long as it exists.
+ * Caches images just read from the log, for writes that read a key and then commit it. A settled overlay entry is
+ * immutable.
  */
 class RecentReads {
   /** The oldest first. */

@@ -1,7 +1,8 @@
 /**
- * KeyWrites: the commit protocol (docs/protocol.md) of one local drive, on top of its commit log. commit-rules.ts
- * decides whether the drive takes a change. A commit is one record. When that is durable, the overlay shows the change,
- * its data directories are renamed into place, and the drive answers. A replay after a crash repeats the renames.
+ * KeyWrites: one local drive's side of the commit protocol (docs/protocol.md), on top of its commit log.
+ * commit-rules.ts decides whether the drive accepts a change. A commit is one record. Once that is durable, the change
+ * is visible in the overlay, its data directories are renamed into place, and the drive responds. Crash recovery
+ * repeats the renames.
  */
 import { assert } from "../../core/assert.ts";
 import { bad, good } from "../../core/fan-out.ts";
@@ -59,7 +60,7 @@ import { addsData, BACKLOG_MAX, type SpaceReserve } from "./space-reserve.ts";
 export interface KeyWritesParts extends CommitParts {
   readonly log: CommitLog;
   readonly health: LogHealth;
-  /** Why the tree takes no new xl.meta now; null = it does. */
+  /** Why the tree cannot take a new xl.meta now; null = it can. */
   readonly treeFull: () => DriveError | null;
   readonly reserve: SpaceReserve | null;
   /** Makes staged files and their names durable before a record refers to them. */
@@ -76,8 +77,8 @@ export class KeyWrites extends KeyReads implements NearDrive {
   private readonly images: RecordImages;
   private readonly done = Promise.resolve(good(undefined));
   /**
-   * Commits of a key that the terms of a later one settled. The next `settle` of the key removes what they replaced:
-   * their own, or that of the later one if their node has died.
+   * Commits that were settled by the terms of a later commit of the key. The key's next `settle` removes what they
+   * replaced: either their own `settle` or, if their node has died, that of the later commit.
    */
   private readonly cleanups = new Map<string, Cleanup[]>();
 
@@ -121,7 +122,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
     return isPosted;
   }
 
-  /** Prepares a commit under the key's lock. Null: the drive refuses the change, or must wait for something. */
+  /** Prepares a commit under the key's lock. Null: the drive would refuse the change, or would have to wait. */
   private pendingNow(
     key: ObjectPath,
     change: Change,
@@ -175,7 +176,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
     return this.parts.files.error(`read ${nameOf(key)}/xl.meta`, Errno.EBADMSG);
   }
 
-  /** Why the drive has no space for the change; null = it takes it. */
+  /** The error if the drive has no space for the change, else null. */
   private full(key: ObjectPath, change: Change): DriveError | null {
     const { treeFull, reserve, log } = this.parts;
     const noSpace = treeFull();
@@ -186,7 +187,8 @@ export class KeyWrites extends KeyReads implements NearDrive {
   }
 
   /**
-   * True if the drive has accepted a commit with this stamp before. If not, it settles what the terms say is committed.
+   * True if the drive has already accepted a commit with this stamp. Otherwise settles what the terms report as
+   * committed.
    */
   private isRepeated(name: string, terms: CommitTerms): boolean {
     if (this.parts.memory.hasAccepted(name, terms.stamp)) return true;
@@ -194,7 +196,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
     return false;
   }
 
-  /** Settles an operation in doubt if the terms say that it is committed. */
+  /** Settles an in-doubt operation if the terms report it as committed. */
   private settleKnown(name: string, { settles }: CommitTerms): void {
     const doubtful = this.parts.overlay.get(name);
     if (doubtful?.arriving !== null || doubtful.doubt === null || !settles.includes(doubtful.stamp)) return;
@@ -204,7 +206,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
     this.markSettled(doubtful, doubt);
   }
 
-  /** Refuses a commit for good: the drive promises never to take this stamp. */
+  /** Refuses a commit permanently: the drive promises never to accept this stamp. */
   private async refuse(
     key: ObjectPath,
     stamp: Stamp,
@@ -244,8 +246,8 @@ export class KeyWrites extends KeyReads implements NearDrive {
     const entry = overlay.get(name);
     let own: Doubt | null = null;
     if (entry !== undefined && entry.doubt !== null && entry.stamp === stamp) {
-      // Without the data this drive is no holder, whatever the others have.
-      const missing = entry.arriving === null ? null : await this.bringAgain(entry);
+      // Without the data this drive is not a holder, whatever the others have.
+      const missing = entry.arriving === null ? null : await this.retryMove(entry);
       if (missing !== null) return bad(missing);
       own = entry.doubt;
       this.markSettled(entry, own);
@@ -259,7 +261,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
     return good(undefined);
   }
 
-  /** Returns and forgets what is to be removed for commits up to this stamp. */
+  /** Removes and returns the cleanups of commits up to this stamp. */
   private takeCleanups(name: string, stamp: Stamp): Cleanup[] {
     const all = this.cleanups.get(name) ?? [];
     const left = all.filter((one) => one.stamp > stamp);
@@ -310,11 +312,14 @@ export class KeyWrites extends KeyReads implements NearDrive {
   }
 
   restore(key: ObjectPath, stamp: Stamp, expect: Stamp): Promise<DriveOutcome<boolean>> {
-    return this.alone(key, (name) => this.restoreLocked(key, name, stamp, expect));
+    return this.exclusively(key, (name) => this.restoreLocked(key, name, stamp, expect));
   }
 
-  /** Runs `work` under the key's lock, if the log takes records. The bucket cannot be removed before it ends. */
-  private async alone<T>(key: ObjectPath, work: (name: string) => Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
+  /** Runs `work` under the key's lock, if the log is writable. The bucket cannot be removed meanwhile. */
+  private async exclusively<T>(
+    key: ObjectPath,
+    work: (name: string) => Promise<DriveOutcome<T>>,
+  ): Promise<DriveOutcome<T>> {
     const { log, gate, health, files } = this.parts;
     const refusal = log.failure === null ? null : await health.refusal();
     if (refusal !== null) return bad(refusal);
@@ -339,8 +344,8 @@ export class KeyWrites extends KeyReads implements NearDrive {
     if (!current.ok) return current;
     const decision = decideRestore(current.value, memory.of(name), { stamp, expect });
     if (decision === "gone") {
-      const unkept = await this.promise(key, expect, current.value); // the commit may still be on its way
-      return unkept === null ? good(true) : bad(unkept);
+      const failure = await this.promise(key, expect, current.value); // the commit may still be in flight
+      return failure === null ? good(true) : bad(failure);
     }
     const entry = overlay.get(name);
     const doubt = entry?.doubt ?? null;
@@ -348,7 +353,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
     const meta = current.value.prev?.meta ?? null;
     const failed = await log.appendUrgent({ type: "restore", key, stamp, expect }, ({ sequence }) => {
       const { image, stamp: before } = doubt.prev;
-      const now = overlay.get(name) ?? entry; // the state before may have been applied meanwhile
+      const now = overlay.get(name) ?? entry; // the previous state may have been applied meanwhile
       overlay.set({ ...now, stamp: before, image, doubt: null, arriving: null }, false);
       memory.restore(name, expect, before);
       changes?.changed(sequence, key, readMeta(meta), before);
@@ -359,7 +364,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
   }
 
   help(key: ObjectPath, fence: Stamp, stamp: Stamp, change: Change): Promise<DriveOutcome<boolean>> {
-    return this.alone(key, async (name) => {
+    return this.exclusively(key, async (name) => {
       const current = await this.read(key);
       if (!current.ok) return current;
       const state = current.value;
@@ -373,7 +378,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
   }
 
   precommit(key: ObjectPath, fence: Stamp, stamp: Stamp): Promise<DriveOutcome<boolean>> {
-    return this.alone(key, async (name) => {
+    return this.exclusively(key, async (name) => {
       const current = await this.read(key);
       if (!current.ok) return current;
       const decision = decidePrecommit(current.value, this.parts.memory.of(name), { fence, stamp });
@@ -393,10 +398,10 @@ export class KeyWrites extends KeyReads implements NearDrive {
     });
   }
 
-  /** Writes the record of an operation in doubt again, so that its old segment can be freed. */
+  /** Rewrites the record of an in-doubt operation, so that its old segment can be freed. */
   async relocate(name: string): Promise<DriveError | null> {
     using lock = this.locks.take(name);
-    // Whoever holds the key decides its doubt, or waits for the space that this would free.
+    // The lock's holder is resolving the operation, or is waiting for the space that this would free.
     return lock === null ? null : await this.recordAgain(name);
   }
 
@@ -463,8 +468,8 @@ export class KeyWrites extends KeyReads implements NearDrive {
     if (failed !== null) return bad(failed);
     onCommit();
     if (moved === null) return ACCEPTED;
-    const error = await files.bringDirectories(key, newDirs, change.kind === "replace");
-    // The record is durable, so the answer must not say that nothing has changed.
+    const error = await files.moveDirectories(key, newDirs, change.kind === "replace");
+    // The record is durable, so the response must not imply that nothing changed.
     const failure = error === 0 ? null : unfinished(files, key, error);
     moved.resolve(failure);
     if (failure !== null) return bad(failure);
@@ -493,7 +498,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
   }
 }
 
-/** The data directories that a key refers to, also if an operation in doubt is taken back. */
+/** The data directories that a key refers to, including those that a rollback would restore. */
 export function dataDirsIn({ meta, prev }: KeyState): ReadonlySet<string> {
   const named = new Set<string>();
   for (const bytes of [meta, prev?.meta ?? null]) {

@@ -1,7 +1,7 @@
 /**
- * LogRecovery: rebuilds the overlay and the key memory of a drive from the records after the checkpoint, operations in
- * doubt included, and repeats the moves of data directories in order. If another program may have used the drive since,
- * it compares the tree with the states that the log knows. A newer state in the tree stays, and the operator is told.
+ * LogRecovery: rebuilds a drive's overlay and key memory, including in-doubt operations, from the records after the
+ * checkpoint, and redoes the moves of data directories in order. If another program may have used the drive since, the
+ * tree is compared with the states in the log. A newer state in the tree wins, with a warning.
  */
 import { assert } from "../../core/assert.ts";
 import { Errno, step } from "../../sys/disk.ts";
@@ -18,11 +18,11 @@ import type { CommitSink } from "./commit-sink.ts";
 import { tidyAfterRestore, tidyAfterSettle } from "./commit-tidy.ts";
 
 const READS_AT_ONCE = 64;
-/** Errors that mean that a later move has made this one void. */
-const OVER: readonly number[] = [Errno.ENOENT, Errno.ENOTDIR, Errno.EEXIST, Errno.ENOTEMPTY];
+/** Errors that mean a later move has superseded this one. */
+const SUPERSEDED: readonly number[] = [Errno.ENOENT, Errno.ENOTDIR, Errno.EEXIST, Errno.ENOTEMPTY];
 const ABSENT = 0n;
-/** Stands for a state that was only in the tree, so that the log has no fingerprint of it. */
-const UNTOLD = 2n;
+/** Placeholder for a state that was only in the tree, so the log has no fingerprint of it. */
+const UNLOGGED = 2n;
 
 type Move =
   | {
@@ -57,7 +57,7 @@ export class LogRecovery {
 
   constructor(private readonly parts: RecoveryParts) {}
 
-  /** Takes the next record. If it returns a promise, that must be awaited before the record after it. */
+  /** Processes the next record. A returned promise must be awaited before the following record. */
   take(found: FoundRecord): Promise<void> | void {
     const { overlay, memory, changes } = this.parts;
     const { record } = found;
@@ -95,7 +95,7 @@ export class LogRecovery {
     const { image: prev, needed } = images.ofPrev(record, found, found.images.prev, old);
     const doubt: Doubt = {
       sequence: found.sequence,
-      // In a repaired log the state before may be older than the one that the record meant.
+      // In a repaired log the previous state may be older than the one that the record referred to.
       prev: { image: prev, stamp: needed === undefined ? record.prevStamp : (old?.stamp ?? record.prevStamp) },
       newDirs: record.newDirs,
       oldDirs: record.oldDirs,
@@ -119,11 +119,16 @@ export class LogRecovery {
     if (record.newDirs.length > 0)
       this.moves.push({ kind: "bring", key: record.key, dirs: record.newDirs, replaces: record.heals });
     if (record.heals && record.oldDirs.length > 0) this.moves.push({ kind: "settle", key: record.key, doubt });
-    if (this.parts.isForeign) this.know(name, record, old !== undefined);
-    return this.tell(found.sequence, record.key, record.image, record.stamp);
+    if (this.parts.isForeign) this.addFingerprints(name, record, old !== undefined);
+    return this.notifySink(found.sequence, record.key, record.image, record.stamp);
   }
 
-  private tell(sequence: number, key: ObjectPath, image: StoredImage | null, stamp: bigint): Promise<void> | void {
+  private notifySink(
+    sequence: number,
+    key: ObjectPath,
+    image: StoredImage | null,
+    stamp: bigint,
+  ): Promise<void> | void {
     const { changes, files, images } = this.parts;
     if (changes === null || sequence <= changes.after) return;
     if (image?.kind !== "file") {
@@ -136,7 +141,12 @@ export class LogRecovery {
     });
   }
 
-  private async tellImage(sequence: number, key: ObjectPath, image: Image | null, stamp: bigint): Promise<void> {
+  private async notifySinkOfImage(
+    sequence: number,
+    key: ObjectPath,
+    image: Image | null,
+    stamp: bigint,
+  ): Promise<void> {
     const { changes, images } = this.parts;
     if (changes === null || sequence <= changes.after) return;
     const meta = await images.read(image);
@@ -171,23 +181,23 @@ export class LogRecovery {
     memory.restore(name, expect, prev.stamp);
     if (newDirs.length > 0) this.moves.push({ kind: "restore", key: entry.key, doubt: entry.doubt });
     return stored?.kind === "before"
-      ? this.tellImage(found.sequence, entry.key, prev.image, prev.stamp)
-      : this.tell(found.sequence, entry.key, stored, prev.stamp);
+      ? this.notifySinkOfImage(found.sequence, entry.key, prev.image, prev.stamp)
+      : this.notifySink(found.sequence, entry.key, stored, prev.stamp);
   }
 
-  private know(name: string, { image, prev }: CommitRecord, isTold: boolean): void {
+  private addFingerprints(name: string, { image, prev }: CommitRecord, isLogged: boolean): void {
     let known = this.known.get(name);
     if (known === undefined) this.known.set(name, (known = new Set()));
     for (const state of [image, prev]) {
       if (state === null) known.add(ABSENT);
       else if (state.kind === "bytes") known.add(fingerprint(state.bytes));
-      else if (state.kind === "before" && !isTold) known.add(UNTOLD);
+      else if (state.kind === "before" && !isLogged) known.add(UNLOGGED);
     }
   }
 
-  /** Called after the last record: repeats the moves, and looks for conflicts. */
+  /** Called after the last record: redoes the moves and checks for conflicts. */
   async finish(): Promise<DriveError | null> {
-    const failed = await this.moveAgain();
+    const failed = await this.redoMoves();
     if (failed !== null || !this.parts.isForeign) return failed;
     const entries = this.parts.overlay.all();
     for (let at = 0; at < entries.length; at += READS_AT_ONCE)
@@ -195,7 +205,7 @@ export class LogRecovery {
     return null;
   }
 
-  private async moveAgain(): Promise<DriveError | null> {
+  private async redoMoves(): Promise<DriveError | null> {
     const { files } = this.parts;
     const staged = await files.readDirectory(`${files.root}/${SYSTEM_BUCKET}/tmp`);
     const there = new Set(staged.ok ? staged.value.map((entry) => entry.name) : []);
@@ -206,17 +216,17 @@ export class LogRecovery {
           if (dir.keepParts === null && !there.has(stagedName(dir.from))) continue;
           const { error } = await files.disk.run([step.stat(`${files.root}/${dir.from}`)], true);
           if (error === Errno.ENOENT) continue; // it has been moved already
-          const brought = error === 0 ? await files.bringDirectories(move.key, [dir], move.replaces) : error;
-          // The bucket is gone, or the place is taken: there is nothing to repeat. For any other error the drive lacks
-          // the data, and is no holder.
-          if (brought !== 0 && !OVER.includes(brought))
+          const brought = error === 0 ? await files.moveDirectories(move.key, [dir], move.replaces) : error;
+          // If the bucket is gone or the target exists, there is nothing to redo. After any other error the drive lacks
+          // the data and is not a holder.
+          if (brought !== 0 && !SUPERSEDED.includes(brought))
             return files.error(`bring data of ${nameOf(move.key)}`, brought);
         }
         continue;
       }
       const { doubt } = move;
-      // Data of a commit that was taken back may have been committed again under another stamp. They stay where the
-      // later commit put them.
+      // Data of a rolled-back commit may have been committed again under another stamp. It stays where the later commit
+      // put it.
       const newDirs = doubt.newDirs.filter((dir) => (lastBring.get(dir.from) ?? -1) < at);
       const done = await (move.kind === "settle"
         ? tidyAfterSettle(files, move.key, doubt)
@@ -226,7 +236,7 @@ export class LogRecovery {
     return null;
   }
 
-  /** Staged directory -> index of the last move that brings it. */
+  /** Staged directory -> index of the last move that renames it into place. */
   private lastBrings(): ReadonlyMap<string, number> {
     const last = new Map<string, number>();
     for (const [at, move] of this.moves.entries())
@@ -240,12 +250,12 @@ export class LogRecovery {
     if (!tree.ok) return;
     const known = this.known.get(entry.name);
     if (known === undefined || known.has(tree.value === null ? ABSENT : fingerprint(tree.value))) return;
-    if (known.has(UNTOLD) && tree.value !== null && isReadable(tree.value) && stampOf(tree.value) <= entry.stamp)
+    if (known.has(UNLOGGED) && tree.value !== null && isReadable(tree.value) && stampOf(tree.value) <= entry.stamp)
       return;
     const where = `${files.endpoint}: ${entry.name} was changed by another program since sherd stopped`;
     const image = await this.parts.images.read(entry.image);
     const own = image.ok && image.value !== null ? stampOf(image.value) : entry.stamp;
-    // A file that cannot be decoded has no time. It may be half of what was being applied.
+    // A file that cannot be decoded has no time. It may be a torn write from applying the log.
     if (tree.value === null || !isReadable(tree.value) || stampOf(tree.value) <= own) {
       warn(`${where}: what sherd had acknowledged is newer and is written over it`);
       return;

@@ -1,9 +1,9 @@
 /**
- * MixedLog: finds the whole records in a commit log that two processes wrote at the same time, each over the other's
- * records and with the same sequences (ADR 0036). Only reads.
+ * MixedLog: finds the intact records in a commit log that two processes wrote concurrently, overwriting each other's
+ * records and reusing sequences (ADR 0036). Read-only.
  *
- * A record is kept if the tree lacks its change. There is one exception: if the process that wrote a record had noted
- * it as applied and the tree has no such key, the key was deleted later.
+ * A record is kept if the tree lacks its change, with one exception: if its writer had checkpointed it and the tree has
+ * no such key, the key was deleted later.
  */
 import { type Disk, step } from "../../sys/disk.ts";
 import type { Stamp } from "../drive/drive.ts";
@@ -23,7 +23,7 @@ import { type LostRecords, readSegment, type Salvage, type SalvagedRecord } from
 import type { LogSegments, Segment } from "../log/log-segments.ts";
 import { isReadable, stampOf } from "../xl-meta/xl-meta.ts";
 
-/** What the operator is told about such a log. */
+/** The reason reported to the operator for such a log. */
 export const TWO_OWNERS = "two servers wrote it at the same time";
 /** The stamps of one process differ by at most this, modulo a millisecond (erasure/set/stamps.ts). */
 const RUN_SPREAD_NS = 4_000n;
@@ -32,8 +32,8 @@ const META_BYTES_MAX = 16 * 1024 * 1024;
 const NAMES_BYTES = 64 * 1024;
 
 /**
- * Looks for cheap signs that a log with a clean note had a second writer: the slots are from two sessions, or a session
- * that never stopped left its marker.
+ * Checks for cheap evidence that a cleanly closed log had a second writer: the slots are from two sessions, or a
+ * session that never stopped left its marker.
  */
 export async function hadTwoOwners(disk: Disk, root: string, slots: readonly CheckpointNote[]): Promise<boolean> {
   const [note, before] = slots;
@@ -58,8 +58,8 @@ export class MixedLog {
   private readonly meta = new Uint8Array(new ArrayBuffer(META_BYTES_MAX));
   private unreadableBytes = 0;
   /**
-   * True if the log had two writers. The signs are: two marks in one use of a segment, a sequence that occurs twice or
-   * after a hole that held none, or records after a note that says there are none.
+   * True if the log had two writers. The evidence is any of: two marks in one use of a segment, a sequence that occurs
+   * twice or follows an empty gap, or records after a clean checkpoint.
    */
   isMixed = false;
 
@@ -78,18 +78,18 @@ export class MixedLog {
   ): Promise<MixedLog> {
     const log = new MixedLog(disk, root, slots);
     const [note] = slots;
-    // In a log without marks, bytes of a client could pass for a record.
+    // In a log without marks, client data could pass for a record.
     if (note === undefined || note.mark === 0) return log;
     const heads = await log.heads(segments);
     const newest = heads.reduce((a, b) => (b.sequence > a.sequence ? b : a), { sequence: 0, mark: 0, segment: null });
     const marks = new Set([newest.mark, ...slots.map(({ mark }) => mark)].filter((mark) => mark !== 0));
     for (const segment of segments.all)
-      await log.look(segment, marks, segment === newest.segment ? newest.sequence : note.sequence + 1);
+      await log.scan(segment, marks, segment === newest.segment ? newest.sequence : note.sequence + 1);
     if (note.isClean && log.found.some(({ sequence }) => sequence > note.sequence)) log.isMixed = true;
     return log;
   }
 
-  /** The first record of each segment. It tells who used the segment last, and no bytes of a client can stand there. */
+  /** The first record of each segment. It identifies the segment's last writer, and cannot be client data. */
   private async heads(segments: LogSegments): Promise<{ sequence: number; mark: number; segment: Segment | null }[]> {
     const heads: { sequence: number; mark: number; segment: Segment | null }[] = [];
     for (const segment of segments.all) {
@@ -101,8 +101,8 @@ export class MixedLog {
     return heads;
   }
 
-  /** Collects every whole record of a segment. Those below `from` were left by an earlier use of the segment. */
-  private async look(segment: Segment, marks: ReadonlySet<number>, from: number): Promise<void> {
+  /** Collects every intact record of a segment. Those below `from` are left over from an earlier use of the segment. */
+  private async scan(segment: Segment, marks: ReadonlySet<number>, from: number): Promise<void> {
     const { bytes, unreadable } = await readSegment(this.disk, segment);
     this.unreadableBytes += unreadable;
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -140,8 +140,8 @@ export class MixedLog {
   }
 
   /**
-   * The records that a repair keeps, the oldest first. Settle records are left out, because a sequence names two
-   * commits; the drives of the set decide these.
+   * The records that a repair keeps, oldest first. Settle records are dropped because a sequence may name two commits;
+   * the drives of the set resolve those.
    */
   async salvage(): Promise<Salvage> {
     const [note] = this.slots as [CheckpointNote];
@@ -170,15 +170,15 @@ export class MixedLog {
     return stampOf(tree) <= stampOf(image.bytes) && Buffer.compare(tree, image.bytes) !== 0;
   }
 
-  /** True if the process that wrote the record had noted it as applied. */
+  /** True if the record's writer had checkpointed it. */
   private wasApplied({ sequence, stamp }: Found): boolean {
     return this.slots.some((slot) => sequence <= slot.sequence && stamp <= slot.floor && isSameRun(stamp, slot.floor));
   }
 }
 
-/** True if the same process may have given both stamps. */
+/** True if the same process may have issued both stamps. */
 function isSameRun(a: Stamp, b: Stamp): boolean {
-  if (((a | b) & 1n) === 1n) return true; // a stamp that the clock did not give
+  if (((a | b) & 1n) === 1n) return true; // a stamp that was not taken from the clock
   const apart = (a - b + RUN_SPREAD_NS) % MS_NS;
   return (apart < 0n ? apart + MS_NS : apart) <= 2n * RUN_SPREAD_NS;
 }
@@ -188,7 +188,7 @@ function wholeWith(bytes: Uint8Array, at: number, marks: ReadonlySet<number>): n
   return undefined;
 }
 
-/** A damaged place before the record `next`. The number of records in it is unknown, so it counts as one. */
+/** A corrupt range before the record `next`. The number of records in it is unknown, so it counts as one. */
 function holeAt(bytes: Uint8Array, { index }: Segment, offset: number, next: number): LostRecords {
   return { first: next - 1, last: next - 1, segment: index, offset, perhapsOf: guessKey(bytes, offset) };
 }

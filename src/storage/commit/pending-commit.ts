@@ -38,8 +38,8 @@ interface CommitFacts {
 }
 
 /**
- * A commit that the drive has accepted and that is on its way into the log. When its record is durable, it is entered
- * into the overlay and the key memory and told to the CommitSink, before anybody gets an answer.
+ * An accepted commit that is being written to the log. Once its record is durable, and before any response, it is
+ * entered into the overlay and the key memory and passed to the CommitSink.
  */
 export class PendingCommit {
   constructor(
@@ -101,7 +101,7 @@ export class QuickCommit extends PendingCommit implements Recorded {
   }
 }
 
-/** A change that the drive has decided to take. */
+/** A change that the drive has decided to accept. */
 export interface Acceptance {
   readonly state: KeyState;
   readonly terms: Pick<CommitTerms, "stamp" | "fastQuorum">;

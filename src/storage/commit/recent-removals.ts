@@ -1,13 +1,13 @@
 /**
- * RecentRemovals: the last keys for which a drive was asked to remove a version, whatever it answered. Listings over
- * several pools ask for them (docs/protocol.md §3.7). Nothing is kept before the first question.
+ * RecentRemovals: the most recent keys for which a drive received a version delete, whether or not it accepted it.
+ * Listings over several pools query them (docs/protocol.md §3.7). Recording starts with the first query.
  */
 import type { Change, ObjectPath } from "../drive/drive.ts";
 
 const KEYS_MAX = 8192;
 
 export class RecentRemovals {
-  /** A ring. Null: nobody has asked yet. */
+  /** A ring buffer; null until the first query. */
   private keys: ObjectPath[] | null = null;
   /** The number of removals that have been noted. */
   count = 0;

@@ -2,10 +2,9 @@
  * SpaceReserve: keeps a full drive able to start and to delete (ADR 0062). Both need space before they free any: a
  * delete is a record in the commit log, and removing one version writes a new xl.meta.
  *
- * When free space gets low, the reserve allocates log segments and a ballast file. At the first ENOSPC the ballast is
- * deleted, so that the log can be applied. From then on the drive refuses new data, until the ballast fits again.
- * Smaller ballasts are for the large xl.meta files of deletes, and for the files that a start makes.
- * Sizes are in bytes.
+ * When free space runs low, the reserve preallocates log segments and a ballast file. On the first ENOSPC the ballast
+ * is deleted so that the log can be applied. The drive then refuses new data until the ballast fits again. Smaller
+ * ballast files cover the large xl.meta files of deletes and the files created at startup. Sizes are in bytes.
  */
 import type { Clock } from "../../sys/clock.ts";
 import { type Disk, Ignore, step } from "../../sys/disk.ts";
@@ -53,7 +52,7 @@ function startFiles(root: string): string[] {
   return Array.from({ length: START_FILES }, (_, i) => `${directoryOf(root)}/start-${i}`);
 }
 
-/** Frees the space that opening the drive needs. `SpaceReserve.open` takes back what is left of it. */
+/** Frees the space needed to open the drive. `SpaceReserve.open` reserves what is left again. */
 export async function releaseStartSpace(disk: Disk, root: string): Promise<void> {
   await Promise.all(startFiles(root).map((path) => disk.run([step.unlink(path, Ignore.any)])));
 }
@@ -80,7 +79,7 @@ export interface SpaceReserveDeps {
 }
 
 export class SpaceReserve {
-  /** Why the drive takes no new data; null = it takes them. */
+  /** Why the drive refuses new data; null = it accepts it. */
   refusal: DriveError | null = null;
   /** The drive is nearly full. The log must be applied without delay, so that its backlog fits into the ballast. */
   isTight = false;
@@ -102,7 +101,9 @@ export class SpaceReserve {
     return `${directoryOf(this.deps.files.root)}/ballast-images`;
   }
 
-  /** Called when the log can be written. Failures are left to the next check or start: the drive works without. */
+  /**
+   * Called once the log is writable. Failures are left to the next check or start: the drive works without a reserve.
+   */
   async open(): Promise<void> {
     const { disk, root } = this.deps.files;
     const zeros = new Uint8Array(new ArrayBuffer(START_FILE_BYTES));
@@ -118,7 +119,7 @@ export class SpaceReserve {
     await this.checking;
   }
 
-  /** Called for every write. Looks at the free space in the background, once a second at most. */
+  /** Called for every write. Checks free space in the background, at most once a second. */
   poll(nowMs: number): void {
     if (nowMs - this.checkedMs >= CHECK_MS) this.checking ??= this.measure();
   }
@@ -131,7 +132,7 @@ export class SpaceReserve {
     return this.isTight && this.hasBallast && 2 * this.deps.backlog() * KEY_BYTES > this.ballastBytes;
   }
 
-  /** Why the drive takes no new data, after a fresh look; null = it takes them. Waits for a large backlog. */
+  /** Rechecks free space and returns why the drive refuses new data, or null. Waits for a large backlog to drain. */
   async admit(): Promise<DriveError | null> {
     if (this.isBehind) await this.drain();
     if (this.refusal !== null) await this.check();
@@ -151,7 +152,7 @@ export class SpaceReserve {
 
   /**
    * Retries storing the images of a delete after ENOSPC, until `isStored`. Applying the log frees the images of earlier
-   * deletes. The last resort is a ballast of their own, which no backlog can use up.
+   * deletes. The last resort is a dedicated ballast file, which no backlog can use up.
    */
   async retryWithSpace(isStored: () => Promise<boolean>): Promise<void> {
     using _ = this.hold();
@@ -169,7 +170,7 @@ export class SpaceReserve {
     return this.draining;
   }
 
-  /** Until disposed, no check takes spent space back. */
+  /** Until disposed, prevents a check from reserving the freed space again. */
   hold(): Disposable {
     this.holders++;
     return {

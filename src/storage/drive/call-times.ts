@@ -1,4 +1,4 @@
-/** CallTimes: how long the calls of a drive took, by their names, over about the last minute. */
+/** CallTimes: a drive's mean latency per call name, over about the last minute. */
 
 const WINDOW_MS = 30_000;
 
@@ -13,7 +13,7 @@ export class CallTimes {
   private startedMs = Number.NEGATIVE_INFINITY;
 
   note(call: string, ms: number, nowMs: number): void {
-    this.turn(nowMs);
+    this.rotate(nowMs);
     const sum = this.current.get(call);
     if (sum === undefined) this.current.set(call, { calls: 1, ms });
     else {
@@ -24,7 +24,7 @@ export class CallTimes {
 
   /** Mean times in ms by the names of the calls. */
   means(nowMs: number): ReadonlyMap<string, number> {
-    this.turn(nowMs);
+    this.rotate(nowMs);
     const names = new Set([...this.previous.keys(), ...this.current.keys()]);
     return new Map(
       [...names].map((name) => {
@@ -35,7 +35,7 @@ export class CallTimes {
     );
   }
 
-  private turn(nowMs: number): void {
+  private rotate(nowMs: number): void {
     const passed = nowMs - this.startedMs;
     if (passed < WINDOW_MS) return;
     this.previous = passed < 2 * WINDOW_MS ? this.current : new Map();

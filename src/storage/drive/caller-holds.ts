@@ -1,6 +1,6 @@
 /**
- * CallerHolds: the keys that a caller over a connection holds on drives. A lost connection releases all of them, so
- * that a node that dies keeps no data.
+ * CallerHolds: the key holds that a remote caller has taken over one connection. Losing the connection releases them
+ * all, so a dead node pins no data.
  */
 import { type Drive, type DriveOutcome, nameOf, type ObjectPath } from "./drive.ts";
 

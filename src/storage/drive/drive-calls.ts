@@ -1,24 +1,23 @@
 /**
- * DRIVE_CALLS and UPKEEP_CALLS: every call that a drive answers, with the rule for how long it is waited for.
- * `forwarding` makes a class from such a table that passes each call on. GuardedDrive is such a class, so a new call
- * needs no code in it.
+ * Every call of a drive, with its timeout policy. `forwarding` builds a proxy class from such a table. GuardedDrive is
+ * one, so a new call needs no code there.
  */
 import type { DriveCalls, DriveOutcome } from "./drive.ts";
 import type { DriveUpkeep } from "./drive-upkeep.ts";
 
 export type CallPolicy =
-  /** Given up at the deadline. The call may still take effect. */
+  /** Times out at the deadline. The call may still take effect. */
   | "timed"
   /**
-   * Uses buffers of the caller. It is given up at the deadline too, and `DriveError.letsGo` resolves when the buffers
-   * are free.
+   * Uses the caller's buffers. Times out at the deadline too, and `DriveError.letsGo` resolves when the buffers are
+   * free.
    */
   | "held"
-  /** Answers with a ShardWriter, whose calls are "held" too. */
+  /** Returns a ShardWriter, whose calls are "held" too. */
   | "opens"
-  /** Takes as long as the work needs, and is never given up. After three deadlines the drive is taken out of use. */
+  /** Never times out, but the drive is taken offline after three times the deadline. */
   | "unhurried"
-  /** Takes as long as the work needs, in a thread of its own. Its duration says nothing about the drive. */
+  /** Runs in its own thread without a timeout. Its duration says nothing about the drive's health. */
   | "aside";
 
 export const DRIVE_CALLS = {
@@ -83,7 +82,7 @@ export const UPKEEP_CALLS = {
 export type CallName = keyof DriveCalls | keyof DriveUpkeep;
 /** No call has more than four arguments. */
 type AnyCall = (a: unknown, b: unknown, c: unknown, d: unknown) => Promise<DriveOutcome<unknown>>;
-/** The calls of a drive, or of its upkeep, by name, for code that passes them on. */
+/** A drive's calls, or its maintenance calls, by name, for code that forwards them. */
 export type AnyCalls = Readonly<Record<CallName, AnyCall>>;
 
 export interface CallForwarder {

@@ -1,7 +1,7 @@
 /**
- * DriveUpkeep: the calls of a drive that maintenance needs and clients do not: durable notes, comparison of its key
- * index with other drives and with its tree, removal of unreferenced data, and quarantine. Every call answers with a
- * value, as in drive.ts.
+ * The calls of a drive that only maintenance uses: durable notes (small named files), comparing its key index with
+ * other drives and with its tree, removing unreferenced data, and quarantine. Errors are returned as values, as in
+ * drive.ts.
  */
 import type { DriveOutcome, ObjectPath } from "./drive.ts";
 
@@ -19,7 +19,7 @@ export interface IndexRangeAnswer {
   readonly keys: number;
   /** The last key that was covered; null = nothing comes after. */
   readonly last: string | null;
-  /** Key -> hash of its row; null unless asked for. */
+  /** Key -> hash of its row; null unless requested. */
   readonly rows: ReadonlyMap<string, bigint> | null;
 }
 export interface IndexVerified {
@@ -54,8 +54,8 @@ export interface DriveUpkeep {
   /** Reads a note by its name, for example `a/b`; null = there is none. */
   readNote(name: string): Promise<DriveOutcome<Uint8Array | null>>;
   /**
-   * Writes a note as a whole or not at all; null removes it. The bytes are synced when the call answers. The file's
-   * name is durable with the next sync of the file system, or at once if `isUrgent`.
+   * Writes a note atomically; null removes it. The content is fsynced on return. The directory entry is durable after
+   * the next syncfs, or on return if `isUrgent`.
    */
   writeNote(name: string, bytes: Uint8Array | null, isUrgent: boolean): Promise<DriveOutcome<void>>;
   /** Names of the notes in a folder of notes. */
@@ -69,14 +69,13 @@ export interface DriveUpkeep {
   indexMissing(bucket: string, paths: readonly string[]): Promise<DriveOutcome<number>>;
   /** Compares the row of a key with the tree if the index has one, and corrects it. Returns whether it was wrong. */
   recheckRow(bucket: string, key: string): Promise<DriveOutcome<boolean>>;
-  /** Reads the whole file of the index. False: it is damaged, and is built anew. */
+  /** Reads the whole index file. Returns false if it is corrupt; it is then rebuilt. */
   checkIndex(): Promise<DriveOutcome<boolean>>;
 
   /** Describes a data directory; null = there is no such directory. */
   dataDirectory(key: ObjectPath, name: string): Promise<DriveOutcome<DataDirectory | null>>;
   /**
-   * Removes a data directory that nothing refers to, through the trash. Answers "NotEmpty" while the key is held or
-   * refers to it.
+   * Removes an unreferenced data directory, via the trash. Fails with "NotEmpty" while the key is held or refers to it.
    */
   discardData(key: ObjectPath, name: string): Promise<DriveOutcome<void>>;
   /**
@@ -85,8 +84,8 @@ export interface DriveUpkeep {
    */
   leftovers(key: ObjectPath, removes: boolean): Promise<DriveOutcome<number | null>>;
   /**
-   * Removes staged data and unfinished files that no operation here knows and nobody has touched since. Returns how
-   * many.
+   * Removes staged data and unfinished files that belong to no local operation and are unmodified since the given time.
+   * Returns the count.
    */
   sweepStaging(untouchedSinceNs: bigint): Promise<DriveOutcome<number>>;
 

@@ -1,10 +1,9 @@
 /**
- * Drive: the contract of one drive, which every implementation passes (test/contract). A call that fails answers with
- * an error value and never throws. A change is durable when its call answers, unless the comment of the call says
- * otherwise.
+ * Drive: the interface of one drive. Every implementation passes test/contract. A failed call returns an error value
+ * and never throws. A change is durable when its call returns, unless the call's comment says otherwise.
  *
- * Arguments and answers are plain data, so that a drive can be on another node. What cannot be sent is in NearDrive.
- * Stamps and times are ns since 1970, as bigint.
+ * Arguments and results are plain data, so that a drive can be remote. Calls that cannot be serialized are in
+ * NearDrive. Stamps (the logical timestamps that order a key's operations) and times are ns since 1970, as bigint.
  */
 
 import { OperatingError } from "../../core/errors.ts";
@@ -17,18 +16,18 @@ import type { IndexListRequest, IndexPage } from "./index-page.ts";
 import type { BucketUsage } from "./usage.ts";
 
 export type DriveErrorCode =
-  | "Io" // EIO and what else a broken drive says
+  | "Io" // EIO and other hardware errors
   | "NoSpace"
   | "ReadOnly"
   | "Timeout"
-  | "Faulty" // taken out of use by its guard
+  | "Faulty" // taken offline by its circuit breaker
   | "NotFound" // bucket, file or upload that must exist
-  | "Corrupt" // bytes that are not what was written
+  | "Corrupt" // the bytes read differ from those written
   | "Exists"
   | "NotEmpty"
   | "Denied"; // EACCES, a file where a directory should be
 export class DriveError extends OperatingError<DriveErrorCode> {
-  /** Set if the call was given up while the drive still uses the caller's buffers: resolves when it no longer does. */
+  /** Set if the call timed out while the drive still uses the caller's buffers. Resolves when they are released. */
   letsGo: Promise<void> | null = null;
 }
 export type DriveOutcome<T> = Outcome<T, DriveError>;
@@ -62,13 +61,13 @@ export interface KeyState {
   /** Set while the operation `stamp` is in doubt: the state that it replaced. */
   readonly prev: { readonly meta: Uint8Array | null; readonly stamp: Stamp } | null;
   readonly promised: Stamp;
-  /** Of the operation in doubt: the `fastQuorum` of its terms, or PRECOMMITTED. Absent: its writer named none. */
+  /** For the in-doubt operation: the `fastQuorum` of its terms, or PRECOMMITTED. Absent: its writer set none. */
   readonly fastQuorum?: number;
-  /** True if a missing key or version proves nothing: the drive came empty and is not rebuilt, or its log has a gap. */
+  /** True if the absence of a key or version proves nothing: the drive is being rebuilt, or its log has a gap. */
   readonly lacksKeys?: boolean;
 }
 
-/** In `KeyState.fastQuorum`: the drive has taken a `precommit` of the operation. */
+/** In `KeyState.fastQuorum`: the drive has accepted a `precommit` of the operation. */
 export const PRECOMMITTED = 255;
 
 /** Where the data directory of a new version comes from. */
@@ -78,8 +77,9 @@ export type DataSource =
   /** Shard files that `stage` or `stageWhole` made. */
   | { readonly kind: "staged"; readonly op: string }
   /**
-   * The data directory of an upload, `multipart/<…>/<dataDir>`. Parts that are not in `keepParts` are removed.
-   * `sendings`: when each of these parts was sent. A drive that lacks one answers "NotFound". Absent: those in place.
+   * The data directory of an upload, `multipart/<…>/<dataDir>`. Parts not in `keepParts` are removed. `sendings`: the
+   * upload time of the wanted attempt of each part; a drive that lacks one fails with "NotFound". Absent: the current
+   * attempts.
    */
   | {
       readonly kind: "upload";
@@ -122,7 +122,7 @@ export type Change =
   | {
       readonly kind: "patch";
       readonly versionId: string;
-      /** The time of the version. A drive that has another one with this id does not take the change. */
+      /** The version's modification time. A drive with a different version under this id refuses the change. */
       readonly modTimeNs: bigint;
       readonly metaUsr: ReadonlyMap<string, string | null>;
       readonly metaSys: ReadonlyMap<string, Uint8Array | null>;
@@ -138,19 +138,20 @@ export interface CommitTerms {
   /** The change applies only if the drive still has this stamp; null = no condition. */
   readonly prior: Stamp | null;
   /**
-   * The change applies only if the drive has promised nothing since it showed this. Refusals and removals of what a
-   * drive lacks leave its stamp as it was. Null = no condition.
+   * The change applies only if the drive has promised nothing since it reported this value. Needed because refusals and
+   * deletes of absent versions leave the drive's stamp unchanged. Null = no condition.
    */
   readonly promised?: Stamp | null;
-  /** Stamps of operations that are known to be committed. The drive need not doubt them any more. */
+  /** Stamps of operations known to be committed, which the drive can settle. */
   readonly settles: readonly Stamp[];
   /**
-   * True: a put may replace an xl.meta that cannot be decoded. Otherwise the answer is "Corrupt", and nothing changes.
+   * True: a put may replace an xl.meta that cannot be decoded. Otherwise the commit fails with "Corrupt" and changes
+   * nothing.
    */
   readonly overDamage?: boolean;
   /**
-   * How many drives must take the change to commit it in one round, if that is more than its write quorum; else 0. The
-   * drive keeps the number for those who judge the operation while it is in doubt (docs/protocol.md §3.1).
+   * How many drives must accept the change to commit it in one round, if that exceeds its write quorum; else 0. The
+   * drive stores the number for resolving the operation while it is in doubt (docs/protocol.md §3.1).
    */
   readonly fastQuorum?: number;
 }
@@ -158,7 +159,7 @@ export type CommitAnswer =
   | { readonly accepted: true }
   | { readonly accepted: false; readonly reason: "stale" | "doubt" | "prior" | "missing"; readonly stamp: Stamp };
 
-/** Receives the answer to one commit. */
+/** Receives the response to one commit. */
 export interface CommitWaiter {
   answered(outcome: DriveOutcome<CommitAnswer>): void;
 }
@@ -170,9 +171,9 @@ export interface FenceAnswer {
 
 export interface ShardWriter {
   /**
-   * Appends a frame. `region` holds the frame from `lead` on, and `lead` is the frame's offset in the file modulo 4096.
-   * The drive fills the `lead` bytes with the end of the file, so that it can write whole pages without a copy. The
-   * caller must not touch the region before the call answers. Not synced.
+   * Appends a frame. `region` holds the frame from `lead` on, and `lead` is the frame's file offset modulo 4096. The
+   * drive fills the first `lead` bytes with the file's tail, so that it can write whole pages without a copy. The
+   * caller must not touch the region until the call returns. No fsync.
    */
   append(region: Uint8Array, lead: number): Promise<DriveOutcome<void>>;
   /** Syncs and closes the file. */
@@ -186,7 +187,7 @@ export interface Frame {
   readonly slot: Uint8Array;
   readonly offset: number;
 }
-/** Frames of a shard file that lie behind each other, with their hashes and their shards apart in memory. */
+/** Consecutive frames of a shard file, with hashes and shards in separate buffers. */
 export interface FrameRun {
   /** Keeps the file open for the next run. Default: it is closed. */
   readonly kept?: KeptFile | undefined;
@@ -196,7 +197,7 @@ export interface FrameRun {
   readonly shards: Uint8Array;
   readonly stride: number;
   readonly shardBytes: number;
-  /** Of the first frame in the file. */
+  /** File offset of the first frame. */
   readonly offset: number;
   /** At most 16. */
   readonly count: number;
@@ -223,9 +224,9 @@ export interface PartNumbers {
   readonly last: number;
 }
 
-/** The records (part.N.meta) of all sendings of one part. */
+/** The records (part.N.meta) of all upload attempts of one part. */
 export interface PartSendings {
-  /** The one that a Complete takes unless it names another; null = none. */
+  /** The attempt that a Complete uses unless it names another; null = none. */
   readonly inPlace: Uint8Array | null;
   readonly aside: readonly Uint8Array[];
 }
@@ -233,8 +234,8 @@ export interface PartSendings {
 export interface BucketCalls {
   space(): Promise<DriveOutcome<DriveSpace>>;
   /**
-   * Fails with NotFound if the bucket was removed at a newer stamp. Repairs give no stamp. They make no bucket that the
-   * drive knows to be removed.
+   * Fails with NotFound if the bucket was removed at a newer stamp. Repairs pass no stamp, and cannot recreate a bucket
+   * that the drive knows was removed.
    */
   makeBucket(bucket: string, stamp?: Stamp): Promise<DriveOutcome<void>>;
   /**
@@ -252,15 +253,13 @@ export interface ShardCalls {
   /** Creates part.N of a new data directory for appending. No reader sees the directory before a commit takes it. */
   stage(op: string, dataDir: string, part: number): Promise<DriveOutcome<ShardWriter>>;
   /**
-   * Does `stage`, `append` and `close` in one step. The file is durable when the commit that takes it answers, or
-   * earlier.
+   * `stage`, `append` and `close` in one call. The file is durable at the latest when the commit that uses it returns.
    */
   stageWhole(op: string, dataDir: string, part: number, bytes: Uint8Array): Promise<DriveOutcome<void>>;
-  /** Removes what `op` staged and no commit took. Waits for a commit that is under way. */
+  /** Removes what `op` staged and no commit used. Waits for a commit in progress. */
   unstage(op: string): Promise<DriveOutcome<void>>;
   /**
-   * Reads frames of one shard file and verifies their hashes. Answers "Corrupt" if a hash is wrong or the file is too
-   * short.
+   * Reads frames of one shard file and verifies their hashes. Fails with "Corrupt" on a hash mismatch or a short file.
    */
   readFrames(file: ShardFile, frames: readonly Frame[]): Promise<DriveOutcome<void>>;
   /** The size of a shard file in bytes; null = it does not exist. */
@@ -271,23 +270,23 @@ export interface ShardCalls {
 export interface KeyCalls {
   read(key: ObjectPath): Promise<DriveOutcome<KeyState>>;
   commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitAnswer>>;
-  /** Ends the doubt about a committed operation. Not synced. */
+  /** Marks an in-doubt operation as committed. No fsync. */
   settle(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>>;
   fence(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<FenceAnswer>>;
   /**
-   * Takes back the operation `expect`, which is in doubt. True: the drive does not have the operation, now or already
+   * Rolls back the in-doubt operation `expect`. True: the drive does not have the operation, whether or not it had it
    * before.
    */
   restore(key: ObjectPath, stamp: Stamp, expect: Stamp): Promise<DriveOutcome<boolean>>;
   /** Keys with an operation in doubt on this drive: all of them, or `only` this key if it has one. */
   doubts(only: ObjectPath | null): Promise<DriveOutcome<readonly ObjectPath[]>>;
   /**
-   * Keeps the data of a key for a reader, also if they are replaced or removed, until as many `release` as `hold`.
-   * False: the data directory is not there any more, and nothing is held. A lost connection releases all that it holds.
+   * Pins a key's data for a reader, even if it is replaced or deleted, until each `hold` has had its `release`. False:
+   * the data directory is already gone, and nothing is held. A lost connection releases all its holds.
    */
   hold(key: ObjectPath, dataDir: string): Promise<DriveOutcome<boolean>>;
   release(key: ObjectPath): Promise<DriveOutcome<void>>;
-  /** Gives the drive the operation `stamp`, which may have been acknowledged, under the fence `fence`. */
+  /** Applies the operation `stamp`, which may have been acknowledged, under the fence `fence`. */
   help(key: ObjectPath, fence: Stamp, stamp: Stamp, change: Change): Promise<DriveOutcome<boolean>>;
   /**
    * Records that the operation `stamp` may commit without its fast quorum. True: the drive has done so, or has settled
@@ -306,17 +305,17 @@ export interface ListCalls {
   usage(bucket: string): Promise<DriveOutcome<BucketUsage | null>>;
   /** Like `usage`, for several buckets together. */
   usageSum(buckets: readonly string[]): Promise<DriveOutcome<BucketUsage | null>>;
-  /** Lists a directory of a bucket; "" = the bucket itself. Answers "NotFound" if it does not exist. */
+  /** Lists a directory of a bucket; "" = the bucket itself. Fails with "NotFound" if it does not exist. */
   readDirectory(bucket: string, path: string): Promise<DriveOutcome<readonly DirectoryEntry[]>>;
   /** Reads a key and lists the directories below it in one step, for listings. An absent key has no directories. */
   look(key: ObjectPath): Promise<DriveOutcome<KeyLook>>;
-  /** Names the keys of a bucket for which the removal of a version has arrived since the answer that gave `token`. */
+  /** Lists the bucket's keys that received a version delete since the response that returned `token`. */
   removals(bucket: string, token: string | null): Promise<DriveOutcome<Removals>>;
 }
 export interface Removals {
-  /** Stands for the moment of this answer. */
+  /** Identifies the moment of this response. */
   readonly token: string;
-  /** Null: no token was given, or the drive cannot tell, after a restart or very many removals. */
+  /** Null: no token was given, or the drive no longer knows, after a restart or very many deletes. */
   readonly paths: readonly string[] | null;
 }
 export interface KeyLook {
@@ -326,8 +325,8 @@ export interface KeyLook {
 
 export interface UploadCalls {
   /**
-   * Reads the part records of an upload, by part number. Sendings without a shard are left out.
-   * `only`: the wanted part numbers.
+   * Reads the part records of an upload, by part number. Attempts without a shard are omitted. `only`: the wanted part
+   * numbers.
    */
   readParts(
     uploadPath: string,
@@ -335,9 +334,9 @@ export interface UploadCalls {
     only?: PartNumbers,
   ): Promise<DriveOutcome<ReadonlyMap<number, PartSendings>>>;
   /**
-   * Moves the staged part.1 of `op` into an upload and writes its record. Of several sendings of a part the newest is
-   * in place, by the time in its record. The others are kept aside until the upload ends. Answers "NotFound" if there
-   * is no such upload, or while a commit in doubt has its data.
+   * Moves the staged part.1 of `op` into an upload and writes its record. If a part is uploaded several times, the
+   * attempt with the newest record is current; the others are kept until the upload ends. Fails with "NotFound" if
+   * there is no such upload, or while an in-doubt commit has its data.
    */
   putPart(request: {
     readonly op: string;
@@ -353,46 +352,46 @@ export interface UploadCalls {
   removeUpload(uploadPath: string): Promise<DriveOutcome<void>>;
 }
 
-/** All calls that serve clients. drive-calls.ts says how long each is waited for. */
+/** All calls that serve clients. drive-calls.ts has their timeout policies. */
 export interface DriveCalls extends BucketCalls, ShardCalls, KeyCalls, ListCalls, UploadCalls {}
 
 /**
- * Calls that a drive in the caller's thread answers at once, without a promise. A method may decline for any reason;
- * the caller then uses the call of DriveCalls with the same meaning.
+ * Fast paths of a drive in the caller's thread, mostly synchronous. A method may decline for any reason; the caller
+ * then falls back to the equivalent call of DriveCalls.
  */
 export interface NearDrive {
-  /** Like `hold`, for data that the caller is about to look for. */
+  /** Like `hold`, for data that the caller is about to locate. */
   holdNow(key: ObjectPath): KeyHold;
   /** Like `read`, if all that it needs is in memory, the kernel's page cache included. Null = declined. */
   readNow(key: ObjectPath): KeyState | null;
-  /** A hint: the xl.meta of the key was large when it was last written here. */
+  /** Advisory: the key's xl.meta was large when it was last written here. */
   hasLargeMeta?(key: ObjectPath): boolean;
   /** Like `readFrames` for several frames, in one step. "Corrupt" does not say which of them is wrong. */
   readRun(file: ShardFile, run: FrameRun): Promise<DriveOutcome<void>>;
   /**
-   * Copies the xl.meta of a key without an operation in doubt, and returns its size in bytes. 0 or less = declined: the
-   * key is absent or in doubt, its xl.meta is larger than `into`, or the drive lacks keys. NOT_IN_MEMORY: only the disk
-   * can tell.
+   * Copies the xl.meta of a key with no in-doubt operation, and returns its size in bytes. 0 or less = declined: the
+   * key is absent or in doubt, its xl.meta is larger than `into`, or the drive is incomplete. NOT_IN_MEMORY: a disk
+   * read is needed.
    */
   copyNow(key: ObjectPath, into: Uint8Array): number;
   /** Like `copyNow`, and waits for the disk. It declines a key that changes meanwhile. */
   copy(key: ObjectPath, into: Uint8Array): Promise<DriveOutcome<number>>;
   /**
-   * Like `commit`, for a change that the drive accepts and that only has to reach the log. `waiter` gets the answer
-   * later. The inline data of the change are not read after the call. False = declined, and nothing has changed.
+   * Like `commit`, for a change that the drive accepts and that only needs a log write. `waiter` gets the response
+   * later. The change's inline data is not read after the call. False = declined, and nothing has changed.
    */
   commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean;
 }
 
-/** An answer of NearDrive.copyNow: the negative of EAGAIN. */
+/** A result of NearDrive.copyNow: negative EAGAIN. */
 export const NOT_IN_MEMORY = -11;
 
 /**
- * Calls for several drives of one other node at once. A small request asks a dozen drives the same thing, and one
- * message for each node costs a fraction of one for each drive (ADR 0054).
+ * Batched calls to several drives of one peer. A small request makes the same call on a dozen drives, and one RPC per
+ * node costs a fraction of one per drive (ADR 0054).
  */
 export interface DriveNode {
-  /** Does `settle` on each of the drives. Answers when all have, with an error if one of them failed. */
+  /** Calls `settle` on each drive. Returns when all have, with an error if any failed. */
   settle(drives: readonly Drive[], key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>>;
   /**
    * Does NearDrive.copy on each of the drives. `fileBytes`: the size of each xl.meta; 0 = any, the same for all.
@@ -401,13 +400,13 @@ export interface DriveNode {
   copyMetas(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Promise<DriveOutcome<MetaCopies | null>>;
 }
 
-/** The xl.meta of each drive that was asked, one behind the other. The memory is used again after disposal. */
+/** The xl.meta of each requested drive, concatenated. The memory is reused after disposal. */
 export interface MetaCopies extends Disposable {
   readonly files: Uint8Array;
 }
 
 export interface KeyHold {
-  /** Resolves when the data that nobody else holds are removed. */
+  /** Resolves when the data that no other hold pins has been removed. */
   release(): Promise<void>;
 }
 
@@ -417,9 +416,9 @@ export interface Drive extends DriveCalls {
   /** The endpoint as the operator wrote it. */
   readonly endpoint: string;
   readonly state: DriveState;
-  /** Whether the drive's node says nothing now. Absent: the drive is one of this process. */
+  /** True while the drive's node is missing heartbeats. Absent for a local drive. */
   readonly isSilent?: boolean;
-  /** The same object for all drives of one other node. Absent: the drive is one of this process. */
+  /** The same object for all drives of one peer. Absent for a local drive. */
   readonly node?: DriveNode;
   /** null = the drive is in another thread or node. */
   readonly near: NearDrive | null;

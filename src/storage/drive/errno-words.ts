@@ -1,6 +1,5 @@
 /**
- * What an errno of a drive means to an operator: its meaning in words, its name, and what to do about it. Every message
- * about a drive takes its words from here.
+ * Describes a drive's errno to an operator: its text, its name and a remedy. All messages about drives use this table.
  */
 import { Errno } from "../../sys/disk.ts";
 

@@ -1,10 +1,10 @@
 /**
- * GuardedDrive: a circuit breaker around a drive. Every call has a deadline, and the number of calls under way is
+ * GuardedDrive: a circuit breaker around a drive. Every call has a deadline, and the number of calls in flight is
  * limited, so that a slow drive cannot pile up work.
  *
- * A call that misses its deadline answers "Timeout"; for a commit that means that its outcome is unknown. If the drive
- * still uses the caller's buffers, `DriveError.letsGo` tells when it no longer does. A drive that hangs or keeps
- * failing is taken out of use: it answers "Faulty" at once, until a probe finds it well.
+ * A call that misses its deadline fails with "Timeout"; for a commit, the outcome is then unknown. If the drive still
+ * uses the caller's buffers, `DriveError.letsGo` resolves when it releases them. A drive that hangs or keeps failing is
+ * taken offline: calls fail fast with "Faulty" until a probe succeeds.
  */
 import { assert } from "../../core/assert.ts";
 import { DeadlineWatch, type Watched } from "../../core/deadline-watch.ts";
@@ -38,10 +38,10 @@ const FAULTY_AFTER = 8;
 const PROBE_MS = 5_000;
 const IN_FLIGHT_MAX = 1_024;
 
-/** Calls that answer with a KeyState, or with something that has one. */
+/** Calls whose result is or contains a KeyState. */
 const SHOWS_STATE: ReadonlySet<CallName> = new Set(["read", "fence", "look"]);
 
-function lacking(outcome: DriveOutcome<unknown>): DriveOutcome<unknown> {
+function markIncomplete(outcome: DriveOutcome<unknown>): DriveOutcome<unknown> {
   if (!outcome.ok) return outcome;
   const value = outcome.value as KeyState | { readonly state: KeyState };
   return good(
@@ -51,7 +51,7 @@ function lacking(outcome: DriveOutcome<unknown>): DriveOutcome<unknown> {
 
 const NO_HOLD: KeyHold = { release: () => Promise.resolve() };
 
-type GuardedAnswer = Promise<DriveOutcome<unknown>>;
+type GuardedResult = Promise<DriveOutcome<unknown>>;
 
 export interface GuardOptions {
   readonly clock: Clock;
@@ -59,9 +59,9 @@ export interface GuardOptions {
   readonly probeMs?: number;
   readonly inFlightMax?: number;
   readonly onState: (endpoint: string, state: DriveState) => void;
-  /** Whether the drive lacks keys that it should have. It says so with each state that it shows. */
+  /** Whether the drive may be missing keys that it should have. Reported with every key state. */
   readonly lacksKeys?: () => boolean;
-  /** The id and endpoint of the drive that belongs here, for the time while there is none. */
+  /** The id and endpoint of the drive that belongs here, used while none is attached. */
   readonly place?: { readonly id: string; readonly endpoint: string };
 }
 
@@ -69,11 +69,11 @@ export interface GuardOptions {
 export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements Drive, NearDrive {
   readonly upkeep: DriveUpkeep = new GuardedUpkeep(this);
   private health: DriveState = "ok";
-  /** Counts refusals, errors of the disk and timeouts. While it does not change, every call was carried out. */
+  /** Counts refusals, I/O errors and timeouts. As long as it is unchanged, every call was executed. */
   troubles = 0;
   /** Calls that failed because the drive was full. */
   noSpaceErrors = 0;
-  /** Calls that were refused because the drive was out of use. */
+  /** Calls refused because the drive was offline. */
   private refusedCalls = 0;
   private timeouts = 0;
   private ioErrors = 0;
@@ -87,7 +87,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   private readonly deadlineMs: number;
   private readonly watch: DeadlineWatch;
 
-  /** `drive`: null = there is no drive at this place now (drive-bay.ts). */
+  /** `drive`: null = no drive is attached (drive-bay.ts). */
   constructor(
     private drive: Drive | null,
     private readonly options: GuardOptions,
@@ -120,18 +120,18 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     return { waiting, refused, timeouts, ioErrors, means: this.times.means(this.options.clock.elapsedMs()) };
   }
 
-  // ---- a drive that goes and comes
+  // ---- attaching and detaching
 
-  /** True if no call is under way, not even one that was given up. */
+  /** True if no call is in flight, including calls that timed out. */
   get isIdle(): boolean {
     return this.inFlight === 0;
   }
-  /** Refuses every call from now on. Calls under way end when they can. */
+  /** Refuses all further calls. Calls in flight run to completion. */
   takeOut(): void {
     this.isOut = true;
     this.become("faulty");
   }
-  /** Leaves the place empty. The caller has closed the drive. */
+  /** Drops the drive, which the caller has closed. */
   leaveEmpty(): void {
     assert(this.isOut && this.isIdle, "a drive is left when nothing of it is under way");
     this.drive = null;
@@ -150,12 +150,12 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
   // ---- calls
 
-  override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): GuardedAnswer {
+  override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): GuardedResult {
     return this.pass(this.drive, name, policy, a, b, c, d);
   }
 
   /** Called by GuardedUpkeep. */
-  forwardUpkeep(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): GuardedAnswer {
+  forwardUpkeep(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): GuardedResult {
     return this.pass(this.drive?.upkeep ?? null, name, policy, a, b, c, d);
   }
 
@@ -168,11 +168,11 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     b: unknown,
     c: unknown,
     d: unknown,
-  ): GuardedAnswer {
+  ): GuardedResult {
     const refusal = this.refusal();
     if (refusal !== null) return Promise.resolve(bad(refusal));
     const calls = to as AnyCalls;
-    if (this.lacksKeys && SHOWS_STATE.has(name)) return this.timed(name, calls[name](a, b, c, d).then(lacking));
+    if (this.lacksKeys && SHOWS_STATE.has(name)) return this.timed(name, calls[name](a, b, c, d).then(markIncomplete));
     switch (policy) {
       case "timed":
         return this.timed(name, calls[name](a, b, c, d));
@@ -187,25 +187,25 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     }
   }
 
-  /** Nobody would release a hold that is granted after its deadline, so it is released here. */
-  override async hold(...asked: Parameters<Drive["hold"]>): Promise<DriveOutcome<boolean>> {
+  /** A hold granted after its deadline would leak, so it is released here. */
+  override async hold(...args: Parameters<Drive["hold"]>): Promise<DriveOutcome<boolean>> {
     const refusal = this.refusal();
     if (refusal !== null) return bad(refusal);
-    const holding = (this.drive as Drive).hold(...asked);
+    const holding = (this.drive as Drive).hold(...args);
     const answer = await this.timed("hold", holding);
-    if (!answer.ok) holding.then((late) => (late.ok && late.value ? this.release(asked[0]) : undefined), this.broken);
+    if (!answer.ok) holding.then((late) => (late.ok && late.value ? this.release(args[0]) : undefined), this.broken);
     return answer;
   }
 
-  /** Reaches a drive that is out of use too, because the hold is in its memory. Nobody waits for such a drive. */
-  override release(...asked: Parameters<Drive["release"]>): Promise<DriveOutcome<void>> {
+  /** Also sent to an offline drive, because the hold is in its memory, but not awaited then. */
+  override release(...args: Parameters<Drive["release"]>): Promise<DriveOutcome<void>> {
     const refusal = this.refusal();
-    if (refusal === null) return this.timed("release", (this.drive as Drive).release(...asked));
-    if (this.drive !== null && !this.isOut) this.run(this.drive.release(...asked)).catch(this.broken);
+    if (refusal === null) return this.timed("release", (this.drive as Drive).release(...args));
+    if (this.drive !== null && !this.isOut) this.run(this.drive.release(...args)).catch(this.broken);
     return Promise.resolve(bad(refusal));
   }
 
-  // ---- what is answered at once
+  // ---- fast paths
 
   get near(): NearDrive | null {
     return this.drive === null || this.drive.near === null ? null : this;
@@ -249,7 +249,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
   // ---- the policies
 
-  /** Runs a "timed" call. An answer that is there at once, for example from memory, needs no watch. */
+  /** Runs a "timed" call. A result that is already available, for example from memory, needs no timer. */
   private timed<T>(what: string, answer: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
     if (isAnswered(answer)) {
       const outcome = Bun.peek(answer) as DriveOutcome<T>;
@@ -266,7 +266,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
           resolve(outcome);
         },
         (error: unknown) => {
-          // The caller decides what a throw means. For a call of another node it must not end this process.
+          // The caller decides what a throw means. For an RPC from a peer it must not crash this process.
           this.inFlight--;
           this.watch.end(call);
           reject(error);
@@ -275,7 +275,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     });
   }
 
-  /** Called when a call misses its deadline. Takes the drive out of use, and returns the answer for the caller. */
+  /** Called when a call misses its deadline. Takes the drive offline and returns the caller's error. */
   hung(what: string): { readonly ok: false; readonly error: DriveError } {
     this.timeouts++;
     this.become("faulty");
@@ -283,7 +283,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     return bad(new DriveError("Timeout", words, {}));
   }
 
-  /** Called when a call answers, also after its deadline. */
+  /** Called when a call completes, even after its deadline. */
   ended(
     call: Watched,
     outcome: DriveOutcome<unknown>,
@@ -328,7 +328,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     const running = this.run(opening);
     const writer = await this.held(running);
     if (!writer.ok && writer.error.letsGo !== null)
-      // The caller has given the writer up.
+      // The caller has abandoned the writer.
       running.then((late) => (late.ok ? late.value.abort() : undefined), this.broken);
     if (!writer.ok) return writer;
     const { value } = writer;
@@ -339,14 +339,14 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     });
   }
 
-  /** A writer whose close is refused is aborted, because its caller has done with it. */
+  /** If the close is refused, the writer is aborted, because the caller is done with it. */
   private closed(writer: ShardWriter): Promise<DriveOutcome<void>> {
     const refused = this.refused();
     if (refused !== null) writer.abort().then(undefined, this.broken);
     return refused ?? this.held(this.run(writer.close()));
   }
 
-  /** Closes the writer's file. For a drive that hangs nobody waits. */
+  /** Closes the writer's file, without waiting if the drive is hung. */
   private async aborted(writer: ShardWriter): Promise<void> {
     const closing = writer.abort();
     if (this.health !== "faulty") await closing;
@@ -362,7 +362,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     }
   }
 
-  /** Counts a call until it ends, and judges the drive by its answer. */
+  /** Counts a call as in flight until it ends, and updates the drive's health from its result. */
   private async run<T>(running: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
     this.inFlight++;
     try {
@@ -379,7 +379,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     throw error;
   };
 
-  /** The answer to a call that must not begin; null = it may begin. */
+  /** The error for a call that must not start; null = it may start. */
   private refused(): Promise<{ readonly ok: false; readonly error: DriveError }> | null {
     const refusal = this.refusal();
     return refusal === null ? null : Promise.resolve(bad(refusal));
@@ -429,7 +429,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
       drive.space().then((outcome) => {
         if (this.drive !== drive || this.isOut) return;
         this.failures = 0;
-        // A frozen file system tells its free space. Back in use, it would keep more buffers after each probe.
+        // A frozen file system still reports its free space. Back online, it would pin more buffers after each probe.
         if (outcome.ok && this.overdue === 0) this.become("ok");
         else this.probeLater();
       }, this.broken);
@@ -443,12 +443,12 @@ class GuardedUpkeep extends forwarding<DriveUpkeep>(UPKEEP_CALLS) {
     super();
   }
 
-  override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): GuardedAnswer {
+  override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): GuardedResult {
     return this.guard.forwardUpkeep(name, policy, a, b, c, d);
   }
 }
 
-/** A commit that the drive took at once. The waiter gets its answer, or "Timeout" if that comes too late. */
+/** A commit on the fast path. The waiter gets its response, or "Timeout" after the deadline. */
 class GuardedCommit implements CommitWaiter, Watched {
   ticks = 0;
   readonly what = "commit";

@@ -1,4 +1,4 @@
-/** The request and the answer of `Drive.list`: one page of a listing from a drive's key index. */
+/** The request and response of `Drive.list`: one page of a listing from a drive's key index. */
 
 export interface IndexListRequest {
   readonly bucket: string;

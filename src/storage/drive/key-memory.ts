@@ -1,8 +1,7 @@
 /**
- * KeyMemory: the stamps that a drive remembers for each key beside its xl.meta (docs/protocol.md §1). Keys that were
- * not used for long are forgotten. For them one floor is kept: all of them may have promised, fenced and accepted up
- * to it. The memory is volatile; the commit log restores it after a restart, and the checkpoint note restores the
- * floor.
+ * KeyMemory: the per-key stamps that a drive remembers besides the xl.meta (docs/protocol.md §1). Keys unused for long
+ * are evicted into a single floor: any of them may have promised, fenced and accepted up to that stamp. This is
+ * volatile state; after a restart the commit log restores it, and the checkpoint note restores the floor.
  */
 import { Generations } from "../../core/generations.ts";
 import type { Stamp } from "./drive.ts";
@@ -27,7 +26,7 @@ export function later(a: Stamp, b: Stamp): Stamp {
   return a > b ? a : b;
 }
 
-/** True if the key accepted the stamp and did not take it back. */
+/** True if the key accepted the stamp and did not roll it back. */
 export function hasAccepted({ stamp, earlier }: Memory, accepted: Stamp): boolean {
   return stamp === accepted || earlier?.includes(accepted) === true;
 }
@@ -96,7 +95,7 @@ export class KeyMemory {
     memory.fenced = later(memory.fenced, stamp);
     this.promise(name, stamp);
   }
-  /** Notes that the operation `expect` was taken back, and that the key is at `stamp` again. */
+  /** Records that the operation `expect` was rolled back, and that the key is at `stamp` again. */
   restore(name: string, expect: Stamp, stamp: Stamp): void {
     const memory = this.of(name);
     memory.earlier = memory.earlier?.filter((s) => s !== expect) ?? null;

@@ -26,7 +26,7 @@ const MORE = "+";
 const OWN_UUID = "-8dda-b";
 const DATA_DIRECTORY = /\/[0-9a-f]{8}-[0-9a-f]{4}-8dda-b[0-9a-f]{3}-[0-9a-f]{12}(?:\/|$)/;
 
-/** Matches a key of plain characters in which no part begins with a dot. Such a key needs no closer look. */
+/** Matches a key of plain characters in which no part begins with a dot. Such a key needs no further checks. */
 const PLAIN = /^[A-Za-z0-9_][\w.=+@-]*(?:\/[A-Za-z0-9_][\w.=+@-]*)*$/;
 
 /** True if MinIO's layout can hold the key, whatever other keys exist. */

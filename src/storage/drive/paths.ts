@@ -94,7 +94,7 @@ export function decodeUploadId(uploadId: string): string | null {
   return uuid !== undefined && isUuidText(uuid) ? name : null;
 }
 
-/** The folder of the shard files that `op` has staged, in the form in which a drive is asked to read them. */
+/** The directory of the shard files that `op` has staged, in the form that a drive's read calls take. */
 export function stagedFolder(op: string, dataDir: string): { bucket: string; path: string; dataDir: string } {
   return { bucket: SYSTEM_BUCKET, path: "tmp", dataDir: `${op}.${dataDir}` };
 }

@@ -53,14 +53,14 @@ export class PutTemplate {
     return shard >= 1 && shard <= 0x7f && Buffer.compare(this.bodyOf(shard), body) === 0 ? shard : null;
   }
 
-  /** The xl.meta of a key that has only this version, for so many bytes of inline data; -1 = none. */
+  /** The xl.meta of a key with only this version, for the given size of inline data; -1 = none. */
   fileOf(inlineBytes: number): LoneFile {
     if (this.file?.inlineBytes !== inlineBytes) this.file = new LoneFile(this.header, this.encoded, inlineBytes);
     return this.file;
   }
 }
 
-/** Lets the puts that another node sends to several drives of this one share a template. They come in a row. */
+/** Lets the puts that a peer sends to several local drives share a template. They arrive consecutively. */
 export class ReceivedPuts {
   private last: PutTemplate | null = null;
 

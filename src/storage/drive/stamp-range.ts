@@ -1,13 +1,14 @@
 /**
- * The stamps that a node believes of another one (docs/protocol.md §1). Stamps have 63 bits, which end in the year
- * 2262. Nothing can follow the last one, and a drive's floor would spread it to all keys. So the last sixteenth of the
- * time until then is refused. This limit moves on with the clock: a stamp just below a fixed one would be the last.
+ * The stamps that a node accepts from a peer (docs/protocol.md §1). Stamps have 63 bits and so end in the year
+ * 2262. Nothing can supersede the maximum stamp, and a drive's floor would spread it to all keys, so the last sixteenth
+ * of the remaining time is refused. The limit advances with the clock: under a fixed limit, a stamp just below it would
+ * be the new maximum.
  */
 import type { Clock } from "../../sys/clock.ts";
 import type { Stamp } from "./drive.ts";
 
 const END = 2n ** 63n;
-/** The limit in 1970. Usual stamps are judged without a look at the clock. */
+/** The limit in 1970. Ordinary stamps are checked without reading the clock. */
 const FIRST_LIMIT = END - END / 16n;
 
 export function isInRange(stamp: Stamp, clock: Pick<Clock, "nowMs">): boolean {

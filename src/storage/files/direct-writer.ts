@@ -20,16 +20,22 @@ export class DirectWriter implements ShardWriter {
     private readonly outcome: (errno: number) => DriveOutcome<void>,
   ) {}
 
-  /** Creates the file after the step `before`, or returns the errno. It stays open if the disk has a place for it. */
+  /**
+   * Creates the file after the step `before`, or returns the errno. It stays open if the disk's descriptor budget
+   * allows.
+   */
   static async create(
     disk: Disk,
     { before, path }: { readonly before: Step; readonly path: string },
     outcome: (errno: number) => DriveOutcome<void>,
   ): Promise<DirectWriter | number> {
-    const isKept = disk.keptFiles?.tryAcquire(1) !== false;
-    const { error, results } = await disk.run([before, step.openDirect(path), ...(isKept ? [step.keep()] : [])], true);
-    if (error === 0) return new DirectWriter(disk, path, isKept ? (results[2] as number) : null, outcome);
-    if (isKept) disk.keptFiles?.release(1);
+    const staysOpen = disk.keptFiles?.tryAcquire(1) !== false;
+    const { error, results } = await disk.run(
+      [before, step.openDirect(path), ...(staysOpen ? [step.keep()] : [])],
+      true,
+    );
+    if (error === 0) return new DirectWriter(disk, path, staysOpen ? (results[2] as number) : null, outcome);
+    if (staysOpen) disk.keptFiles?.release(1);
     return error;
   }
 
@@ -59,7 +65,7 @@ export class DirectWriter implements ShardWriter {
     if (this.descriptor !== null) await this.disk.run([this.opening(true)], true);
   }
 
-  /** The first step of a task. With `isLast`, the task closes a file that was kept. */
+  /** The first step of a task. With `isLast`, the task closes the file if it was held open. */
   private opening(isLast: boolean): Step {
     const { descriptor } = this;
     if (descriptor === null) return step.reopenDirect(this.path);

@@ -1,5 +1,5 @@
 /**
- * DriveFiles: where things lie on one drive (docs/format.md §1), and the work on files. It knows nothing of the commit
+ * DriveFiles: one drive's directory layout (docs/format.md §1) and file operations. It knows nothing of the commit
  * protocol. Paths are absolute, errors are DriveErrors.
  */
 import { bad, good } from "../../core/fan-out.ts";
@@ -22,14 +22,14 @@ import { SYSTEM_BUCKET, SYSTEM_PATHS, stagedFolder } from "../drive/paths.ts";
 const META_BUFFER_BYTES = 16 * 1024;
 const DIRECTORY_BUFFER_BYTES = 64 * 1024;
 const META_BYTES_MAX = 256 * 1024 * 1024;
-const BUFFERS_KEPT = 64;
+const POOLED_BUFFERS_MAX = 64;
 const MOVE_ATTEMPTS = 4;
 const NO_DIRECTORIES: readonly NewDirectory[] = [];
 const NOTHING_TO_COPY: readonly number[] = [Errno.ENOENT, Errno.ENOTDIR, Errno.EISDIR, Errno.E2BIG];
 
 export class DriveFiles {
   private readonly buffers: Uint8Array[] = [];
-  /** Buffers for listings, kept because a new one costs more than the listing. */
+  /** Pooled buffers for listings: allocating one costs more than the listing. */
   private readonly directoryBuffers: Uint8Array[] = [];
   /** The system folder. If it exists, the drive is there. */
   readonly system: string;
@@ -47,11 +47,11 @@ export class DriveFiles {
 
   /** Remembers the file system and folder that are there now as this drive. */
   async remember(): Promise<void> {
-    const { error, folder } = await this.lookAtSystem();
+    const { error, folder } = await this.statSystem();
     if (error === 0) this.folder = folder;
   }
 
-  private async lookAtSystem(): Promise<{ readonly error: number; readonly folder: string }> {
+  private async statSystem(): Promise<{ readonly error: number; readonly folder: string }> {
     const out = new BigUint64Array(new ArrayBuffer(32));
     const { error } = await this.disk.run([step.stat(this.system, new Uint8Array(out.buffer))], true);
     return { error, folder: `${out[2]}:${out[3]}` };
@@ -59,7 +59,7 @@ export class DriveFiles {
 
   /** Why the path does not lead to this drive: it was unmounted, or another drive is there. Null = it does. */
   async missing(): Promise<DriveError | null> {
-    const { error, folder } = await this.lookAtSystem();
+    const { error, folder } = await this.statSystem();
     if (error !== 0) return this.away(error);
     if (this.folder === null || folder === this.folder) return null;
     const isSameDevice = folder.split(":")[0] === this.folder.split(":")[0];
@@ -143,8 +143,8 @@ export class DriveFiles {
   }
 
   /**
-   * Copies the xl.meta into the caller's memory, and returns its size in bytes. Negative: it is absent or larger than
-   * `into`. NOT_IN_MEMORY: only the disk can tell.
+   * Copies the xl.meta into the caller's memory and returns its size in bytes. Negative: it is absent or larger than
+   * `into`. NOT_IN_MEMORY: a disk read is needed.
    */
   copyMetaNow(key: ObjectPath, into: Uint8Array): number {
     return this.disk.readCached?.(`${this.objectDirectory(key)}/xl.meta`, into, this.root) ?? -1;
@@ -184,7 +184,7 @@ export class DriveFiles {
     const size = results[1] ?? 0;
     const isRead = size >= 0 && (error === 0 || failedStep === 2);
     const bytes = isRead ? buffer.slice(0, size) : null;
-    if (this.buffers.length < BUFFERS_KEPT) this.buffers.push(buffer);
+    if (this.buffers.length < POOLED_BUFFERS_MAX) this.buffers.push(buffer);
     if (bytes !== null) return good(bytes);
     if (error === 0) return good(null);
     if (failedStep !== 1) return bad(this.away(error));
@@ -193,7 +193,7 @@ export class DriveFiles {
     return await this.readLarge(path, size + 4096);
   }
 
-  /** Answers "absent", or that the drive itself is missing: an empty mount point knows nothing of any key. */
+  /** Returns "absent", or an error if the drive itself is missing: an empty mount point proves nothing about a key. */
   async absent(): Promise<DriveOutcome<null>> {
     const { error } = await this.disk.run([step.stat(this.system)], true);
     return error === 0 ? good(null) : bad(this.away(error));
@@ -222,7 +222,7 @@ export class DriveFiles {
       const used = results[0] ?? 0;
       // The names are copies, so the buffer can be used again.
       const entries = error === 0 ? parseEntries(buffer.subarray(0, used)) : null;
-      if (isFirst && this.directoryBuffers.length < BUFFERS_KEPT) this.directoryBuffers.push(buffer);
+      if (isFirst && this.directoryBuffers.length < POOLED_BUFFERS_MAX) this.directoryBuffers.push(buffer);
       if (entries !== null) return good(entries);
       if (error !== Errno.E2BIG) {
         const absent = error === Errno.ENOENT ? await this.absent() : good(null);
@@ -232,9 +232,7 @@ export class DriveFiles {
     }
   }
 
-  /**
-   * Lists a directory in which keys are looked for. At the top of a bucket the folder of its escaped keys is included.
-   */
+  /** Lists a directory of keys. At the top of a bucket, includes the directory of its escaped keys. */
   async readKeys(bucket: string, path: string): Promise<DriveOutcome<readonly DirectoryEntry[]>> {
     const place = path === "" ? this.bucketDirectory(bucket) : this.objectDirectory({ bucket, path });
     const found = await this.readDirectory(place);
@@ -279,7 +277,7 @@ export class DriveFiles {
   }
 
   /** Renames the data directories of a commit into place. Returns the errno, 0 = none. Not synced. */
-  async bringDirectories(key: ObjectPath, dirs: readonly NewDirectory[], replaces: boolean): Promise<number> {
+  async moveDirectories(key: ObjectPath, dirs: readonly NewDirectory[], replaces: boolean): Promise<number> {
     const directory = this.objectDirectory(key);
     let left = dirs;
     for (let attempt = 1; ; attempt++) {
@@ -301,7 +299,7 @@ export class DriveFiles {
     }
   }
 
-  async giveBackDirectory(key: ObjectPath, dir: NewDirectory): Promise<DriveOutcome<void>> {
+  async moveDirectoryBack(key: ObjectPath, dir: NewDirectory): Promise<DriveOutcome<void>> {
     const { error } = await this.disk.run(
       [
         step.rename(`${this.objectDirectory(key)}/${dir.name}`, `${this.root}/${dir.from}`, Ignore.enoent),

@@ -1,5 +1,5 @@
 /**
- * GroupSync: group commit for a file system. Callers that ask while a sync runs share the next one: a lone writer waits
+ * GroupSync: group commit for a file system. Callers that arrive during a sync share the next one: a lone writer waits
  * for one sync, and sixty-four writers share one. There is no timer. `syncfs` covers data, metadata and directory
  * entries alike (ADR 0005), so a change by rename needs two syncs: one before the rename and one after it.
  */
@@ -44,7 +44,7 @@ export class GroupSync {
 
   private async start(before: Promise<number> | null): Promise<number> {
     if (before !== null) await before;
-    else await Promise.resolve(); // the callers of this turn join
+    else await Promise.resolve(); // lets callers in the same event-loop tick join
     this.running = this.next;
     this.next = null;
     this.syncs++;

@@ -2,7 +2,7 @@
 import type { Clock } from "../../sys/clock.ts";
 import type { DriveDisk, SharedDisk } from "../../sys/disk.ts";
 import { GroupSync } from "./group-sync.ts";
-import { whileItAnswers } from "./while-it-answers.ts";
+import { whileResponsive } from "./while-responsive.ts";
 
 /** Finds the GroupSync of a file system by its device number. */
 export class GroupSyncs {
@@ -21,18 +21,18 @@ export class GroupSyncs {
   all(): readonly GroupSync[] {
     return [...this.byDevice.values()].map(({ groupSync }) => groupSync);
   }
-  /** Syncs every file system. Returns the devices that do not answer. */
+  /** Syncs every file system. Returns the unresponsive devices. */
   async syncAll(clock: Clock): Promise<ReadonlySet<number>> {
-    const silent = new Set<number>();
+    const hung = new Set<number>();
     const each = [...this.byDevice].map(async ([device, { groupSync, disk }]) => {
-      if ((await whileItAnswers(disk, clock, groupSync.sync().then(boxed))) === null) silent.add(device);
+      if ((await whileResponsive(disk, clock, groupSync.sync().then(boxed))) === null) hung.add(device);
     });
     await Promise.all(each);
-    return silent;
+    return hung;
   }
 }
 
-/** Wraps a value for `whileItAnswers`, which returns null if the drive does not answer. */
+/** Wraps a value for `whileResponsive`, which reserves null for an unresponsive drive. */
 export function boxed<T>(value: T): { readonly value: T } {
   return { value };
 }

@@ -1,11 +1,9 @@
 /**
- * DriveIndex: the life of one drive's key index. An index that holds everything is opened. Otherwise one is built from
- * the tree in the background, while listings walk the directories. An index that cannot be written, or is damaged, is
- * built anew.
+ * DriveIndex: the lifecycle of one drive's key index. A complete index is opened. Otherwise one is built from the tree
+ * in the background, while listings walk the directories. An index that is corrupt or cannot be written is rebuilt.
  *
- * A mark in the drive's `.minio.sys/tmp` says that the index belongs to this tree: "clean" after a clean stop, "open"
- * while the server runs. A MinIO server empties that folder when it starts, so that an index which missed MinIO's
- * writes is never used.
+ * A mark file in `.minio.sys/tmp` ties the index to this tree: "clean" after a clean shutdown, "open" while the server
+ * runs. MinIO empties that directory at startup, so an index that missed MinIO's writes is never used.
  */
 import type { Clock } from "../../sys/clock.ts";
 import { type Disk, Ignore, step } from "../../sys/disk.ts";
@@ -25,11 +23,9 @@ import { indexRow } from "./index-row.ts";
 import { KeyIndex } from "./key-index.ts";
 
 const RETRY_MS = 30_000;
-/**
- * The build rests for this share of the time that a step took, and at least REST_MS_MIN, so that clients come first.
- */
-const REST_SHARE = 0.25;
-const REST_MS_MIN = 1;
+/** To give clients priority, the build pauses for this fraction of each step's duration, and at least PAUSE_MS_MIN. */
+const PAUSE_SHARE = 0.25;
+const PAUSE_MS_MIN = 1;
 const COMPLETE = "complete";
 const BUILT_TO = "built-to";
 const IDENTITY = "identity";
@@ -60,9 +56,9 @@ export class DriveIndex implements CommitSink {
   private mark = "";
   private isBegun = false;
   private lastSequence = 0;
-  /** Keys that were changed during the present step of the build; null = no step is under way. */
+  /** Keys changed during the current step of the build; null = no step is running. */
   private touched: Set<string> | null = null;
-  /** The same for each correction that is under way. */
+  /** The same for each correction in progress. */
   private readonly correcting = new Set<Set<string>>();
   private readonly stopping = new AbortController();
   private building: Promise<void> = Promise.resolve();
@@ -72,8 +68,8 @@ export class DriveIndex implements CommitSink {
   constructor(private readonly options: DriveIndexOptions) {}
 
   /**
-   * Reads the mark, and returns whether there is one. Must be called before `.minio.sys/tmp` is replaced; then come
-   * `retold` and `begin`.
+   * Reads the mark and returns whether there is one. Call it before `.minio.sys/tmp` is replaced, then `replayFrom` and
+   * `begin`.
    */
   async readMark(): Promise<boolean> {
     const buffer = new Uint8Array(new ArrayBuffer(256));
@@ -83,31 +79,31 @@ export class DriveIndex implements CommitSink {
   }
 
   /**
-   * Opens the index if the mark allows it. After a crash the index is good if the changes that it missed are told
-   * again.
+   * Opens the index if the mark allows it. After a crash the index is valid if the changes that it missed will be
+   * replayed.
    */
-  async retold(first: number | null): Promise<void> {
+  async replayFrom(first: number | null): Promise<void> {
     this.index = await this.openMarked(this.mark, first).catch((error: unknown) => this.unusable(error));
     if (this.index === null) return;
     this.lastSequence = Number(this.index.position());
     this.isComplete = this.index.getNote(COMPLETE) === "yes";
   }
 
-  /** Called when all missed changes have been told. If the index is not complete, a build begins. */
+  /** Called once all missed changes have been replayed. Starts a build if the index is incomplete. */
   async begin(): Promise<void> {
     this.isBegun = true;
     await this.writeMark("open");
     if (!this.isComplete) this.startBuilding();
   }
 
-  /** Writes the rows in memory, and the mark that lets the next start use the index. */
+  /** Flushes the buffered rows, and writes the mark that lets the next start use the index. */
   async close(): Promise<void> {
     this.stopping.abort(new Error("the drive is closed"));
     await this.building;
     const { index } = this;
     this.index = null;
     try {
-      await this.putAwayLost();
+      await this.closeLost();
       if (index === null) return;
       await index.sync();
       await this.writeMarkOf(index, "clean");
@@ -117,21 +113,21 @@ export class DriveIndex implements CommitSink {
     }
   }
 
-  /** Closes the index without the mark. The next opening is told again what it may lack, or builds a new one. */
+  /** Closes the index without a clean mark. The next open replays what it may lack, or rebuilds it. */
   async abandon(): Promise<void> {
     this.stopping.abort(new Error("the drive is out of use"));
     await this.building;
     const { index } = this;
     this.index = null;
     try {
-      await this.putAwayLost();
+      await this.closeLost();
       await index?.close();
     } catch (error) {
       this.unusable(error);
     }
   }
 
-  /** Resolves when no build is under way. */
+  /** Resolves when no build is running. */
   async settled(): Promise<void> {
     await this.building;
   }
@@ -177,7 +173,7 @@ export class DriveIndex implements CommitSink {
     return this.index?.room() ?? null;
   }
 
-  // ---- questions; null = no complete index
+  // ---- queries; null = no complete index
 
   /** `doubts`: returns the keys in doubt at the moment of the page. */
   list(request: IndexListRequest, doubts: () => readonly string[]): Promise<IndexPage | null> {
@@ -194,15 +190,15 @@ export class DriveIndex implements CommitSink {
   }
 
   /**
-   * Asks about one moment of the index. The question may be asked again from its start (KeyIndex.read). Null = there is
-   * no complete index.
+   * Runs a query on a consistent view of the index. The query may be restarted (KeyIndex.read). Null = there is no
+   * complete index.
    */
-  async consult<T>(question: (index: KeyIndex) => T): Promise<T | null> {
+  async consult<T>(query: (index: KeyIndex) => T): Promise<T | null> {
     const { index } = this;
     if (!this.isComplete || index === null) return null;
     try {
-      const answer = await index.read(() => question(index));
-      return this.index === index ? answer : null;
+      const result = await index.read(() => query(index));
+      return this.index === index ? result : null;
     } catch (error) {
       if (this.index === index || !(error instanceof TableError)) this.lose(error);
       return null;
@@ -214,11 +210,11 @@ export class DriveIndex implements CommitSink {
   }
 
   /**
-   * Corrects rows that differ from the drive. `find` reads the drive and returns the rows as they should be; `wrongOf`
-   * selects those that the index has otherwise. Keys that change in the meantime are left alone. Returns the number of
-   * corrected rows; null = it cannot be told now.
+   * Corrects rows that differ from the drive. `find` reads the drive and returns the expected rows; `wrongOf` selects
+   * those that differ in the index. Keys that change meanwhile are skipped. Returns the number of corrected rows; null
+   * = the index is unavailable.
    */
-  async putRight(
+  async correctRows(
     find: () => Promise<readonly TableChange[]>,
     wrongOf: (index: KeyIndex, rows: readonly TableChange[]) => readonly TableChange[],
   ): Promise<number | null> {
@@ -243,7 +239,7 @@ export class DriveIndex implements CommitSink {
     }
   }
 
-  /** Reads the whole file of the index. False: it is damaged, and a new one is being built. */
+  /** Reads the whole index file. Returns false if it is corrupt; it is then rebuilt. */
   async check(): Promise<boolean> {
     const { index } = this;
     if (!this.isComplete || index === null || (await index.check())) return true;
@@ -251,7 +247,7 @@ export class DriveIndex implements CommitSink {
     return false;
   }
 
-  // ---- life
+  // ---- lifecycle
 
   private get path(): string {
     return `${this.options.root}/${SYSTEM_BUCKET}/sherd/index.db`;
@@ -260,7 +256,7 @@ export class DriveIndex implements CommitSink {
     return `${this.options.root}/${SYSTEM_BUCKET}/tmp/sherd-index`;
   }
 
-  private async openMarked(mark: string, retold: number | null): Promise<KeyIndex | null> {
+  private async openMarked(mark: string, replayFrom: number | null): Promise<KeyIndex | null> {
     const { tables, clock } = this.options;
     const opened = await KeyIndex.open(tables, this.path, (error) => this.lose(error), clock);
     if (opened === "absent") return null;
@@ -270,7 +266,7 @@ export class DriveIndex implements CommitSink {
     }
     const identity = opened.getNote(IDENTITY);
     if (mark === `${identity} clean ${ROWS}`) return opened;
-    if (mark === `${identity} open ${ROWS}` && retold !== null && opened.position() + 1n >= BigInt(retold))
+    if (mark === `${identity} open ${ROWS}` && replayFrom !== null && opened.position() + 1n >= BigInt(replayFrom))
       return opened;
     await opened.close();
     return null;
@@ -290,7 +286,7 @@ export class DriveIndex implements CommitSink {
       this.options.warn(`${this.options.endpoint}: the mark of the key index is not written: ${errnoWords(error)}`);
   }
 
-  /** Gives the index up: listings walk the directories, and a new index is built. */
+  /** Discards the index: listings walk the directories while a new one is built. */
   private lose(error: unknown): void {
     this.unusable(error);
     if (this.index === null) return;
@@ -314,27 +310,24 @@ export class DriveIndex implements CommitSink {
     });
   }
 
-  /**
-   * Builds until the index is complete. After a failure of the drive it goes on where it stopped, after one of the
-   * table it begins again.
-   */
+  /** Builds until the index is complete. Resumes after a drive error; starts over after a table error. */
   private async build(): Promise<void> {
     const { signal } = this.stopping;
     while (!signal.aborted) {
       try {
-        await this.putAwayLost();
+        await this.closeLost();
         await this.buildOnce();
         if (this.isComplete) return;
       } catch (error) {
         if (signal.aborted) return;
         if (error instanceof TreeFailed) this.options.warn(`${this.options.endpoint}: key index: ${error.message}`);
         else this.unusable(error);
-        await this.rest(RETRY_MS);
+        await this.pause(RETRY_MS);
       }
     }
   }
 
-  private async putAwayLost(): Promise<void> {
+  private async closeLost(): Promise<void> {
     const { lost } = this;
     this.lost = null;
     await lost?.close();
@@ -359,7 +352,7 @@ export class DriveIndex implements CommitSink {
         index.found(rows.filter((row: TableChange) => !touched.has(`${row.group}/${row.key}`)));
         index.setNote(BUILT_TO, position);
         await index.room();
-        await this.rest(Math.max(REST_MS_MIN, (this.options.clock.elapsedMs() - startedMs) * REST_SHARE));
+        await this.pause(Math.max(PAUSE_MS_MIN, (this.options.clock.elapsedMs() - startedMs) * PAUSE_SHARE));
       },
     });
     index.setNote(COMPLETE, "yes");
@@ -377,7 +370,7 @@ export class DriveIndex implements CommitSink {
     return made;
   }
 
-  private async rest(ms: number): Promise<void> {
+  private async pause(ms: number): Promise<void> {
     try {
       await this.options.clock.sleep(ms, this.stopping.signal);
     } catch (error) {

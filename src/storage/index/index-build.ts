@@ -1,7 +1,7 @@
 /**
- * buildIndex: builds a key index from the tree of its drive. It walks the tree in a fixed order, with rests, and can go
- * on where it stopped. A key that is changed during a step is left out of the step, because its change brings the newer
- * row. An error of the drive ends the walk.
+ * Builds a key index from its drive's tree. The walk has a fixed order, is throttled, and can resume where it stopped.
+ * A key that changes during a step is omitted from that step, because the change supplies the newer row. A drive error
+ * ends the walk.
  */
 import { compareKeys } from "../../core/key-order.ts";
 import type { TableChange } from "../../sys/ordered-table.ts";
@@ -10,7 +10,7 @@ import type { SummaryCache } from "../xl-meta/version-summary.ts";
 import { readMeta, versionsIn } from "../xl-meta/xl-meta.ts";
 import { indexRow } from "./index-row.ts";
 
-const LOOKS_AT_ONCE = 32;
+const READS_AT_ONCE = 32;
 
 /** What the build reads from the drive. */
 export interface Tree {
@@ -30,7 +30,7 @@ export interface BuildOptions {
   readonly signal: AbortSignal;
 }
 
-/** Thrown when the drive fails. The build goes on later from its position. */
+/** Thrown when the drive fails. The build later resumes from its position. */
 export class TreeFailed extends Error {
   constructor(readonly error: DriveError) {
     super(error.message);
@@ -66,14 +66,14 @@ async function walk(options: BuildOptions, bucket: string, level: Level): Promis
   const names = [...level.names]
     .sort(compareKeys)
     .filter((name) => reached === undefined || compareKeys(name, reached) >= 0);
-  for (let from = 0; from < names.length; from += LOOKS_AT_ONCE) {
+  for (let from = 0; from < names.length; from += READS_AT_ONCE) {
     options.signal.throwIfAborted();
-    const group = names.slice(from, from + LOOKS_AT_ONCE);
+    const group = names.slice(from, from + READS_AT_ONCE);
     options.begin();
-    const looks = await Promise.all(group.map((name) => options.tree.look({ bucket, path: base + name })));
+    const results = await Promise.all(group.map((name) => options.tree.look({ bucket, path: base + name })));
     const rows: TableChange[] = [];
     const below: (readonly string[])[] = [];
-    for (const [i, look] of looks.entries()) {
+    for (const [i, look] of results.entries()) {
       const { state, directories } = demand(look);
       const key = { bucket, path: base + (group[i] as string) };
       if (state.meta !== null) rows.push(indexRow(key, readMeta(state.meta), state.stamp, options.summaries));

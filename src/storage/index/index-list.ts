@@ -1,7 +1,7 @@
 /**
- * listIndex: one page of a listing from one drive's key index. Keys come in order. Those with a common prefix are one
- * entry, and a seek skips the rest of them. Keys in doubt are marked, also if the index does not show them. A page may
- * be short: only `resume` tells whether there is more.
+ * One page of a listing from one drive's key index, in key order. Keys with a common prefix become one entry, and a
+ * seek skips the rest of them. In-doubt keys are flagged, even if the index does not show them. A page may be short:
+ * only `resume` indicates whether there is more.
  */
 import { compareKeys, endOfPrefix } from "../../core/key-order.ts";
 import type { TableRow } from "../../sys/ordered-table.ts";
@@ -9,8 +9,8 @@ import { groupOf, type IndexEntry, type IndexListRequest, type IndexPage } from 
 import { isShown } from "./index-row.ts";
 import type { IndexSlice, KeyIndex } from "./key-index.ts";
 
-/** The most rows that are read for one page, shown or not. */
-const LOOKED_AT_MAX = 4096;
+/** Maximum rows scanned for one page, listed or not. */
+const SCANNED_MAX = 4096;
 /** Rows to read after a seek. One is enough where one common prefix follows another. */
 const ROWS_AFTER_A_SEEK = 1;
 
@@ -20,7 +20,7 @@ export function listIndex(index: KeyIndex, request: IndexListRequest, doubts: re
   const before = prefix === "" ? null : endOfPrefix(prefix);
   const entries: IndexEntry[] = [];
   let [from, inclusive] = startOf(request);
-  let looked = 0;
+  let scanned = 0;
   let step = request.delimiter === "" ? limit : Math.min(limit, ROWS_AFTER_A_SEEK);
   for (;;) {
     const withExtra = request.allVersions;
@@ -28,7 +28,7 @@ export function listIndex(index: KeyIndex, request: IndexListRequest, doubts: re
     const slice = withDoubts(index.range(range), range, doubts);
     let seek: string | null | undefined;
     for (const row of slice.rows) {
-      looked++;
+      scanned++;
       const group = groupOf(row.key, request);
       if (group !== null && row.inDoubt !== true && !isShown(row.value, request.allVersions)) continue;
       entries.push({ key: row.key, group, value: row.value, extra: row.extra, inDoubt: row.inDoubt === true });
@@ -45,7 +45,7 @@ export function listIndex(index: KeyIndex, request: IndexListRequest, doubts: re
       [from, inclusive, step] = [seek, true, ROWS_AFTER_A_SEEK];
     } else if (slice.resume === null) return { entries, resume: null, resumeInclusive: false };
     else [from, inclusive, step] = [slice.resume, false, Math.min(step * 4, limit)];
-    if (looked >= LOOKED_AT_MAX) return { entries, resume: from, resumeInclusive: inclusive };
+    if (scanned >= SCANNED_MAX) return { entries, resume: from, resumeInclusive: inclusive };
   }
 }
 

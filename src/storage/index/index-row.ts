@@ -27,7 +27,7 @@ const FIELD = "\u001f";
  * The longest text of older versions in a row. If a key has more, the key itself is read when its versions are listed.
  */
 const OLDER_CHARACTERS_MAX = 16_384;
-const UNTOLD = "?";
+const UNKNOWN = "?";
 
 export interface IndexedKey {
   /** The number of versions that clients may see; the first is `latest`. */
@@ -48,7 +48,7 @@ export function indexRow(
   const name = { group: key.bucket, key: decodeKey(key.path) };
   if (meta === "absent") return { ...name, value: null, own: "", extra: null, counts: [] };
   if (meta === "unreadable") {
-    const value = [`unreadable ${stamp}`, 0, 0, UNTOLD].join(FIELD);
+    const value = [`unreadable ${stamp}`, 0, 0, UNKNOWN].join(FIELD);
     return { ...name, value, own: stamp.toString(), extra: null, counts: [] };
   }
   const own = stamp.toString();
@@ -65,7 +65,7 @@ export function indexRow(
   const head = [fingerprint(meta), dataShardsMax(meta), visible.length].join(FIELD);
   const row = {
     ...name,
-    value: `${head}${FIELD}${visible.length === 0 ? "" : (visible[0]?.text ?? UNTOLD)}`,
+    value: `${head}${FIELD}${visible.length === 0 ? "" : (visible[0]?.text ?? UNKNOWN)}`,
     own,
     extra: olderText(visible.slice(1)),
     counts: countsOf(visible.map(({ summary }) => ({ ...summary, isNull: summary.versionId === "null" }))),
@@ -109,10 +109,10 @@ function sameVersionsAs({ versions }: XlMeta): (other: XlMeta) => boolean {
 const COUNT_AT = 2;
 const LATEST_AT = 3;
 
-/** Parses the value of a row; null = the row does not tell, so read the key. */
+/** Parses the value of a row; null = the row is inconclusive, so read the key. */
 export function parseIndexed(value: string): IndexedKey | null {
   const fields = value.split(FIELD); // split once for the row and its version, because a page has thousands of them
-  if (fields.length <= LATEST_AT || fields[LATEST_AT] === UNTOLD) return null;
+  if (fields.length <= LATEST_AT || fields[LATEST_AT] === UNKNOWN) return null;
   const versionCount = Number(fields[COUNT_AT]);
   return {
     versionCount,
@@ -121,8 +121,8 @@ export function parseIndexed(value: string): IndexedKey | null {
 }
 
 /**
- * True if a listing shows the key: it has a version, and with `allVersions` false the latest is not a delete marker.
- * True also if only the key itself can tell.
+ * True if a listing shows the key: it has a version and, unless `allVersions`, the latest is not a delete marker. Also
+ * true if the row is inconclusive.
  */
 export function isShown(value: string, allVersions: boolean): boolean {
   const indexed = parseIndexed(value);

@@ -1,6 +1,6 @@
 /**
- * Compares a key index with the drive's tree, or with the index of another drive. Ranges of keys are compared by a hash
- * over what does not depend on the drive. Only where hashes differ the keys are compared.
+ * Compares a key index with the drive's tree or with another drive's index. Key ranges are compared by a hash of the
+ * drive-independent fields; individual keys only where the hashes differ.
  */
 import { compareKeys } from "../../core/key-order.ts";
 import type { TableRow } from "../../sys/ordered-table.ts";
@@ -49,8 +49,8 @@ function readRange(
   const rows: TableRow[] = [];
   for (let from = range.after; ; ) {
     const left = Math.min(VERIFIED_KEYS, range.limit - rows.length);
-    const asked = { bucket: range.bucket, from, inclusive: false, before: null, limit: left, withExtra: false };
-    const slice = index.range(asked);
+    const request = { bucket: range.bucket, from, inclusive: false, before: null, limit: left, withExtra: false };
+    const slice = index.range(request);
     for (const row of slice.rows) {
       if (range.last !== null && compareKeys(row.key, range.last) > 0) return { rows, resume: null };
       rows.push(row);
@@ -60,7 +60,7 @@ function readRange(
   }
 }
 
-/** Hashes rows. The length of each key is included, so that different lists never read alike. */
+/** Hashes rows. Each key's length is included, so that different lists never serialize alike. */
 function hashOf(rows: readonly Pick<TableRow, "key" | "value">[]): bigint {
   let hash = 0n;
   for (const { key, value } of rows) hash = Bun.hash.xxHash64(`${key.length} ${key}${value}`, hash) as bigint;
@@ -73,10 +73,10 @@ function hashOf(rows: readonly Pick<TableRow, "key" | "value">[]): bigint {
  */
 export function answerRange(
   index: KeyIndex,
-  asked: { readonly bucket: string; readonly after: string; readonly last: string | null; readonly limit: number },
+  request: { readonly bucket: string; readonly after: string; readonly last: string | null; readonly limit: number },
   withRows: boolean,
 ): { hash: bigint; keys: number; last: string | null; rows: ReadonlyMap<string, bigint> | null } {
-  const { rows, resume } = readRange(index, asked);
+  const { rows, resume } = readRange(index, request);
   const each = withRows ? new Map(rows.map((row) => [row.key, hashOf([row])])) : null;
   return { hash: hashOf(rows), keys: rows.length, last: resume, rows: each };
 }

@@ -1,10 +1,9 @@
 /**
- * KeyIndex: every key of one drive in order, with what listings and usage need to know of it (index-row.ts). It is a
- * table on the drive, and a tail in memory of rows that are not in the table yet. Changes are noted in the order of
- * their sequences, and the table records up to which sequence it is complete. The table's writer stores rows in
- * batches, never on the JavaScript thread.
+ * KeyIndex: every key of one drive in order, with what listings and usage need (index-row.ts). It consists of a table
+ * on the drive and an in-memory tail of rows not yet written. Changes are added in sequence order, and the table
+ * records the sequence up to which it is complete. Rows are written in batches, off the JavaScript thread.
  *
- * Throws TableError if the table cannot be read or is damaged. The index must then be built anew.
+ * Throws TableError if the table is unreadable or corrupt. The index must then be rebuilt.
  */
 import { assert } from "../../core/assert.ts";
 import { compareKeys } from "../../core/key-order.ts";
@@ -20,7 +19,7 @@ const BATCH_ROWS_MAX = 1024;
  * written once.
  */
 const GATHER_MS = 300;
-/** The most rows in memory. Above it, writers of new ones wait. */
+/** Maximum rows in memory. Above it, writers wait. */
 const TAIL_ROWS_MAX = 16_384;
 
 export interface IndexRange {
@@ -102,7 +101,7 @@ export class KeyIndex {
     return this.held;
   }
 
-  /** Notes the rows of changes up to `sequence`, which must not fall. The next read sees them. */
+  /** Adds the rows of changes up to `sequence`, which must not decrease. The next read sees them. */
   note(rows: readonly TableChange[], sequence: bigint): void {
     assert(sequence >= this.noted, "sequences of changes do not fall");
     for (const row of rows) this.tail.set(row);
@@ -117,7 +116,7 @@ export class KeyIndex {
     this.startWriting();
   }
 
-  /** Keeps a text in the table, from the next batch on. */
+  /** Stores a named value in the table with the next batch. */
   setNote(name: string, value: string): void {
     this.allNotes.set(name, value);
     this.notes.set(name, value);
@@ -127,7 +126,7 @@ export class KeyIndex {
     return this.allNotes.get(name) ?? null;
   }
 
-  /** Resolves when the present batch is written, if too many rows are in memory; null = there is room. */
+  /** Backpressure: if too many rows are in memory, resolves when the current batch is written; null = there is room. */
   room(): Promise<void> | null {
     if (this.tail.size < TAIL_ROWS_MAX || this.failure !== null) return null;
     this.hurry();
@@ -135,18 +134,17 @@ export class KeyIndex {
   }
 
   /**
-   * Answers a question by several reads of one moment. `question` must not wait, and may be called again from its start
-   * (OrderedTable.read).
+   * Runs several reads on one consistent view. `query` must be synchronous and may be restarted (OrderedTable.read).
    */
-  read<T>(question: () => T): Promise<T> {
-    return this.table.read(question);
+  read<T>(query: () => T): Promise<T> {
+    return this.table.read(query);
   }
 
   range(range: IndexRange): IndexSlice {
-    const asked = { ...range, group: range.bucket };
-    const rows = this.dropped.has(range.bucket) ? [] : this.table.range(asked);
+    const request = { ...range, group: range.bucket };
+    const rows = this.dropped.has(range.bucket) ? [] : this.table.range(request);
     const reach = rows.length < range.limit ? null : ((rows.at(-1) as TableRow).key as string);
-    const merged = this.tail.merge(rows, asked, reach);
+    const merged = this.tail.merge(rows, request, reach);
     if (merged.length <= range.limit) return { rows: merged, resume: reach };
     const cut = merged.slice(0, range.limit);
     return { rows: cut, resume: (cut.at(-1) as TableRow).key };
@@ -249,7 +247,7 @@ export class KeyIndex {
     this.stopGathering?.();
   }
 
-  /** Waits for more rows, unless there are many already or somebody waits. */
+  /** Waits for more rows, unless there are enough or a caller is waiting. */
   private async gather(): Promise<void> {
     if (this.clock !== null && !this.isUrgent && this.tail.size < BATCH_ROWS_MAX) {
       const { promise, resolve } = Promise.withResolvers<void>();
@@ -264,7 +262,7 @@ export class KeyIndex {
 
   /** Writes in rounds until nothing is left. Rows that are noted during a round go into the next. */
   private async write(): Promise<void> {
-    await Promise.resolve(); // the notes of this turn join
+    await Promise.resolve(); // lets changes in the same event-loop tick join
     while (this.tail.size > 0 || this.dropped.size > 0 || this.notes.size > 0 || this.held < this.noted) {
       await this.gather();
       this.roundsBegun++;

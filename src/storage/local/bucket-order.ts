@@ -1,7 +1,7 @@
 /**
- * BucketOrder: the last creation or removal of each bucket on one drive, by its stamp. Several nodes may make and
- * remove a bucket at once, and what they send arrives in any order. What is older than the last step changes nothing
- * any more. Only the names used last are remembered, and none after a restart.
+ * BucketOrder: the latest create or delete of each bucket on one drive, by stamp. Several nodes may create and delete a
+ * bucket concurrently, and their requests arrive in any order. A request older than the latest one has no effect. Only
+ * recently used names are remembered, and none across a restart.
  */
 import { bad, good } from "../../core/fan-out.ts";
 import { Generations } from "../../core/generations.ts";
@@ -13,12 +13,12 @@ const NAMES_MAX = 10_000;
 type Kind = "make" | "remove";
 
 export class BucketOrder {
-  private readonly turns = processLocks();
+  private readonly locks = processLocks();
   private readonly last = new Generations<{ readonly stamp: Stamp; readonly kind: Kind }>(NAMES_MAX);
 
   /**
-   * Runs `step`, unless a newer one came before. Without a stamp, as repairs ask for it, a bucket is made only if no
-   * removal is remembered: the list of buckets that a repair has read may be old.
+   * Runs `step`, unless a newer one has already run. Without a stamp (repairs), a bucket is created only if no delete
+   * is remembered, because the repair's bucket list may be stale.
    */
   async run(
     kind: Kind,
@@ -26,7 +26,7 @@ export class BucketOrder {
     stamp: Stamp | undefined,
     step: () => Promise<DriveOutcome<void>>,
   ): Promise<DriveOutcome<void>> {
-    using _ = await this.turns.acquire(bucket);
+    using _ = await this.locks.acquire(bucket);
     const last = this.last.get(bucket);
     if (stamp === undefined)
       return kind === "make" && last?.kind === "remove" ? bad(newerStep(kind, bucket, last.kind)) : await step();

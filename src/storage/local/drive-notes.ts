@@ -1,7 +1,6 @@
 /**
- * DriveNotes: sherd's small files below `.minio.sys/sherd/` of a drive. A note is replaced as a whole: a new file is
- * written, synced and renamed. After a crash of the machine the old note may be there. No name comes from a client.
- * Errors are DriveErrors.
+ * DriveNotes: sherd's small files below a drive's `.minio.sys/sherd/`. A note is replaced atomically by write, fsync
+ * and rename. After a power loss the old note may reappear. Names never come from clients. Errors are DriveErrors.
  */
 import { bad, good } from "../../core/fan-out.ts";
 import { Ignore, step } from "../../sys/disk.ts";

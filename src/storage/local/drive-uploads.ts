@@ -1,7 +1,7 @@
 /**
- * DriveUploads: the multipart uploads on one drive (docs/format.md §6). Two sendings of the same part are stored one
- * after the other. Otherwise a slow drive that gets both at once could keep the data of one and the record of the
- * other. An upload is removed when no work on it is under way.
+ * DriveUploads: the multipart uploads on one drive (docs/format.md §6). Two attempts to upload the same part are
+ * serialized; otherwise a slow drive that gets both at once could keep the data of one and the record of the other. An
+ * upload is removed only when no operation on it is in flight.
  */
 import { bad } from "../../core/fan-out.ts";
 import { processLocks } from "../../core/process-locks.ts";
@@ -16,10 +16,10 @@ import { asideName, keepAside, placeSendings, readParts, sentNs } from "./upload
 /** A commit that takes the data directory of an upload. */
 interface Taking {
   readonly dataDir: string;
-  /** Part number -> when it was sent, in ns since 1970. The drive must have these. Null: it takes those in place. */
+  /** Part number -> upload time of the required attempt, in ns since 1970. Null: use the current attempts. */
   readonly sendings: ReadonlyMap<number, bigint> | null;
   readonly commit: () => Promise<DriveOutcome<CommitAnswer>>;
-  /** Whether the drive has taken this very commit before. */
+  /** Whether the drive has already accepted this commit. */
   readonly isDone: () => Promise<boolean>;
 }
 
@@ -31,10 +31,10 @@ interface DriveUploadsParts {
 }
 
 export class DriveUploads {
-  private readonly turns = processLocks();
-  /** Work under way, by the path of the upload. */
-  private readonly underWay = new Map<string, Set<Promise<unknown>>>();
-  /** Commits under way that take the data of an upload, by its path. */
+  private readonly partLocks = processLocks();
+  /** Operations in flight, by upload path. */
+  private readonly inFlight = new Map<string, Set<Promise<unknown>>>();
+  /** In-flight commits that take the data of an upload, by upload path. */
   private readonly taking = new Map<string, Promise<unknown>>();
 
   constructor(private readonly parts: DriveUploadsParts) {}
@@ -48,26 +48,26 @@ export class DriveUploads {
   }
 
   putPart(request: Parameters<Drive["putPart"]>[0]): Promise<DriveOutcome<void>> {
-    // Parts that came before a Complete do not wait for it: it waits for them.
+    // Parts that arrived before a Complete do not wait for it; it waits for them.
     const taken = this.taking.get(request.uploadPath) ?? null;
-    return this.within(request.uploadPath, this.putInTurn(request, taken));
+    return this.within(request.uploadPath, this.putSerialized(request, taken));
   }
 
   /** Runs work that needs the upload, so that it is not removed before the work ends. */
   async within<T>(uploadPath: string, work: Promise<T>): Promise<T> {
-    const all = this.underWay.get(uploadPath) ?? new Set();
-    this.underWay.set(uploadPath, all.add(work));
+    const all = this.inFlight.get(uploadPath) ?? new Set();
+    this.inFlight.set(uploadPath, all.add(work));
     try {
       return await work;
     } finally {
       all.delete(work);
-      if (all.size === 0 && this.underWay.get(uploadPath) === all) this.underWay.delete(uploadPath);
+      if (all.size === 0 && this.inFlight.get(uploadPath) === all) this.inFlight.delete(uploadPath);
     }
   }
 
-  /** Runs a commit that takes the data of an upload. Parts that are under way come first, later ones after it. */
+  /** Runs a commit that takes the data of an upload: after the parts in flight, and before later ones. */
   take(path: string, taking: Taking): Promise<DriveOutcome<CommitAnswer>> {
-    const before = [...(this.underWay.get(path) ?? [])];
+    const before = [...(this.inFlight.get(path) ?? [])];
     const answer = this.takeAfter(before, path, taking);
     this.taking.set(path, answer);
     return this.within(path, answer).finally(() => {
@@ -88,13 +88,13 @@ export class DriveUploads {
     return await commit();
   }
 
-  private async putInTurn(
+  private async putSerialized(
     request: Parameters<Drive["putPart"]>[0],
     taken: Promise<unknown> | null,
   ): Promise<DriveOutcome<void>> {
     const { files, log, disk, groupSync } = this.parts;
     if (taken !== null) await taken;
-    using _ = await this.turns.acquire(`${request.uploadPath}/${request.part}`);
+    using _ = await this.partLocks.acquire(`${request.uploadPath}/${request.part}`);
     const upload = this.directory(request.uploadPath);
     const target = `${upload}/${request.dataDir}/part.${request.part}`;
     const refusal = await log.health.refusal();
@@ -135,12 +135,12 @@ export class DriveUploads {
 
   async remove(uploadPath: string): Promise<DriveOutcome<void>> {
     const { files, log, disk, groupSync } = this.parts;
-    await Promise.all(this.underWay.get(uploadPath) ?? []);
+    await Promise.all(this.inFlight.get(uploadPath) ?? []);
     const refusal =
       (await log.health.refusal()) ?? (await log.commits.remove({ bucket: SYSTEM_BUCKET, path: uploadPath }));
     if (refusal !== null) return bad(refusal);
-    // Without this sync a loss of power could put data that a commit took out back into the upload, and they would be
-    // removed with it.
+    // Without this sync, a power loss could undo a commit's rename out of the upload, and the data would be removed
+    // with the upload.
     const synced = await groupSync.sync();
     if (synced !== 0) return files.outcome("sync", synced);
     const system = files.bucketDirectory(SYSTEM_BUCKET);

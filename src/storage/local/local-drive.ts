@@ -50,7 +50,7 @@ import { LocalUpkeep } from "./local-upkeep.ts";
 /** Smaller files are written through the page cache, which is cheaper for them. */
 const DIRECT_BYTES_MIN = 64 * 1024;
 
-/** No write takes so long. A node that dies between staging and commit never removes what it staged here. */
+/** No write takes this long. A node that dies between staging and commit never removes what it staged here. */
 const ABANDONED_MS = 7 * 86_400_000;
 
 interface Staging {
@@ -73,7 +73,7 @@ export interface LocalDriveOptions {
   readonly guard?: readonly Step[];
   /** null = the drive has no key index, and listings walk the directories. */
   readonly index?: IndexOptions | null;
-  /** A sink that is told of the changes instead of the key index. */
+  /** A sink that receives the changes instead of the key index. */
   readonly changes?: CommitSink;
   readonly warn: (message: string) => void;
 }
@@ -96,17 +96,17 @@ export class LocalDrive implements Drive {
   readonly id: string;
   readonly endpoint: string;
   readonly upkeep: LocalUpkeep;
-  /** True if the commit log lacks records, so that a missing key proves nothing. It is found when the drive opens. */
+  /** True if the commit log has lost records, so the absence of a key proves nothing. Determined at open. */
   readonly hasGap: boolean;
   private readonly disk: Disk;
   private readonly groupSync: GroupSync;
   private readonly clock: Clock;
   /** Operation -> its staged data directories. What a crash left is removed at the next start. */
   private readonly staged = new Map<string, Staging>();
-  /** Operations whose commit is under way. Their staged data stay. */
+  /** Operations whose commit is in flight. Their staged data must stay. */
   private readonly committing = new Set<string>();
   /** Operations in `committing` that were unstaged since. Their data are removed when the commit ends. */
-  private readonly givenUp = new Set<string>();
+  private readonly abandoned = new Set<string>();
   private readonly uploads: DriveUploads;
   private readonly buckets = new BucketOrder();
 
@@ -135,7 +135,8 @@ export class LocalDrive implements Drive {
   }
 
   /**
-   * Opens a drive: replays its commit log, puts aside what an earlier run staged, and creates the system directories.
+   * Opens a drive: replays its commit log, moves the previous run's staged data aside, and creates the system
+   * directories.
    */
   static async open(options: LocalDriveOptions): Promise<DriveOutcome<LocalDrive>> {
     const { root, endpoint, disk, rng, clock, groupSync, warn } = options;
@@ -173,7 +174,7 @@ export class LocalDrive implements Drive {
     return good(holder.drive);
   }
 
-  /** "suspect": the drive can be read, but takes no writes; `writeFailure` says why. */
+  /** "suspect": the drive is readable but rejects writes; `writeFailure` says why. */
   get state(): DriveState {
     return this.log.health.failure === null ? "ok" : "suspect";
   }
@@ -199,7 +200,7 @@ export class LocalDrive implements Drive {
     };
   }
 
-  /** Removes what `open` put aside. That may take long. */
+  /** Removes what `open` moved aside. May take long. */
   async sweep(): Promise<DriveOutcome<void>> {
     const { error } = await this.disk.run([step.removeTree(`${this.files.root}/${SYSTEM_BUCKET}/tmp-old`, Ignore.any)]);
     return this.files.outcome("sweep tmp-old", error);
@@ -234,14 +235,12 @@ export class LocalDrive implements Drive {
     return null;
   }
 
-  /**
-   * True if the drive takes no writes until it is opened again. For a damaged log: only after somebody has repaired it.
-   */
+  /** True if the drive rejects writes until it is reopened. For a damaged log: only once it has been repaired. */
   async wantsReopening(): Promise<boolean> {
     return this.log.health.isOver && (!this.hasGap || (await this.log.isRepaired()));
   }
 
-  /** Stops as if the process had been killed. Must be called only when no call is under way. */
+  /** Stops as if the process had been killed. No call may be in flight. */
   async abandon(): Promise<void> {
     await this.index?.abandon();
     await this.log.abandon();
@@ -281,10 +280,7 @@ export class LocalDrive implements Drive {
     return this.files.outcome("sync", await this.groupSync.sync());
   }
 
-  /**
-   * Removes directories with rmdir only, from the bottom up. So data of a concurrent commit are never deleted, or the
-   * commit finds no bucket.
-   */
+  /** Removes directories bottom-up with rmdir only, so a concurrent commit either keeps its data or finds no bucket. */
   private async removeDirectory(bucket: string): Promise<DriveOutcome<void>> {
     const { gate, overlay, apply, log } = this.log;
     const refusal = await this.log.health.refusal();
@@ -297,7 +293,7 @@ export class LocalDrive implements Drive {
       return this.files.outcome(`remove bucket ${bucket}`, Errno.ENOTEMPTY);
     const applied = await apply.applyNow(entries);
     if (applied !== null) return bad(applied);
-    // Ends what the log says of the bucket's keys, so that a new bucket with the same name starts empty.
+    // Invalidates the log's records of the bucket's keys, so that a new bucket with the same name starts empty.
     const dropped = await log.appendUrgent({ type: "dropBucket", bucket }, ({ sequence }) => {
       for (const entry of overlay.inBucket(bucket)) overlay.drop(entry);
       this.index?.dropped(sequence, bucket);
@@ -338,11 +334,11 @@ export class LocalDrive implements Drive {
 
   async statBucket(bucket: string): Promise<DriveOutcome<bigint | null>> {
     if (!isBucketDirectory(bucket)) return good(null);
-    const facts = new BigUint64Array(new ArrayBuffer(1024));
-    const stat = step.stat(`${this.files.bucketDirectory(bucket)}/.`, new Uint8Array(facts.buffer));
+    const statBuffer = new BigUint64Array(new ArrayBuffer(1024));
+    const stat = step.stat(`${this.files.bucketDirectory(bucket)}/.`, new Uint8Array(statBuffer.buffer));
     const { error } = await this.disk.run([stat], true);
     if (error === Errno.ENOENT || error === Errno.ENOTDIR) return await this.files.absent();
-    return error === 0 ? good(facts[1] ?? 0n) : bad(this.files.error(`stat bucket ${bucket}`, error));
+    return error === 0 ? good(statBuffer[1] ?? 0n) : bad(this.files.error(`stat bucket ${bucket}`, error));
   }
 
   // ---- staging
@@ -398,7 +394,7 @@ export class LocalDrive implements Drive {
 
   async unstage(op: string): Promise<DriveOutcome<void>> {
     if (this.committing.has(op)) {
-      this.givenUp.add(op);
+      this.abandoned.add(op);
       return good(undefined);
     }
     const steps = [...(this.staged.get(op)?.dataDirs ?? [])].map((dir) =>
@@ -416,8 +412,7 @@ export class LocalDrive implements Drive {
     return this.log.commits.read(key);
   }
   /**
-   * Staged data stay while their commit is under way. They also stay after an "Io" error, because the record may be
-   * durable.
+   * Staged data stays while its commit is in flight, and also after an "Io" error, because the record may be durable.
    */
   commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitAnswer>> {
     const op = operationOf(change);
@@ -447,7 +442,7 @@ export class LocalDrive implements Drive {
     this.committing.add(op);
     const answer = await commit().finally(() => this.committing.delete(op));
     if (answer.ok || answer.error.code !== "Io") this.staged.set(op, staged);
-    if (this.givenUp.delete(op)) await this.unstage(op);
+    if (this.abandoned.delete(op)) await this.unstage(op);
     return answer;
   }
   settle(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
@@ -459,7 +454,7 @@ export class LocalDrive implements Drive {
   restore(key: ObjectPath, stamp: Stamp, expect: Stamp): Promise<DriveOutcome<boolean>> {
     return this.log.commits.restore(key, stamp, expect);
   }
-  /** A caller of another process names what it reads. One of this process uses `near.holdNow`. */
+  /** For remote callers, which name the data directory that they read. Local callers use `holdNow`. */
   async hold(key: ObjectPath, dataDir: string): Promise<DriveOutcome<boolean>> {
     const hold = this.log.commits.holdNow(key);
     const { error } = await this.disk.run([step.stat(`${this.files.objectDirectory(key)}/${dataDir}`)], true);
@@ -518,8 +513,8 @@ export class LocalDrive implements Drive {
 
   removals(bucket: string, token: string | null): Promise<DriveOutcome<Removals>> {
     const { session, commits } = this.log;
-    const [askedIn, count] = token?.split(" ") ?? [];
-    const paths = commits.removals.since(askedIn === session ? Number(count) : -1, bucket);
+    const [tokenSession, count] = token?.split(" ") ?? [];
+    const paths = commits.removals.since(tokenSession === session ? Number(count) : -1, bucket);
     return Promise.resolve(good({ token: `${session} ${commits.removals.count}`, paths }));
   }
 
@@ -561,7 +556,7 @@ export class LocalDrive implements Drive {
     const { op } = request;
     this.committing.add(op);
     const put = await this.uploads.putPart(request).finally(() => this.committing.delete(op));
-    if (this.givenUp.delete(op)) await this.unstage(op);
+    if (this.abandoned.delete(op)) await this.unstage(op);
     return put;
   }
 

@@ -24,14 +24,14 @@ import { readMeta } from "../xl-meta/xl-meta.ts";
 import { DriveNotes } from "./drive-notes.ts";
 import { Quarantine } from "./quarantine.ts";
 
-const LOOKS_AT_ONCE = 32;
+const IO_BATCH = 32;
 
 export interface LocalUpkeepOptions {
   readonly files: DriveFiles;
   readonly groupSync: GroupSync;
   readonly index: DriveIndex | null;
   readonly read: (key: ObjectPath) => Promise<DriveOutcome<KeyState>>;
-  /** Keeps all changes of the key out. */
+  /** Blocks all changes of the key. */
   readonly lock: (key: ObjectPath) => Promise<Disposable>;
   readonly isHeld: (key: ObjectPath) => boolean;
   /** True if the staged data of the operation are still needed. */
@@ -42,13 +42,13 @@ export class LocalUpkeep implements DriveUpkeep {
   private readonly files: DriveFiles;
   private readonly disk: Disk;
   private readonly notes: DriveNotes;
-  private readonly kept: Quarantine;
+  private readonly quarantineStore: Quarantine;
 
   constructor(private readonly options: LocalUpkeepOptions) {
     this.files = options.files;
     this.disk = options.files.disk;
     this.notes = new DriveNotes(options.files, options.groupSync);
-    this.kept = new Quarantine(options.files, this.notes, options.groupSync);
+    this.quarantineStore = new Quarantine(options.files, this.notes, options.groupSync);
   }
 
   readNote(name: string): Promise<DriveOutcome<Uint8Array | null>> {
@@ -61,40 +61,40 @@ export class LocalUpkeep implements DriveUpkeep {
     return this.notes.names(folder);
   }
   quarantine(version: QuarantinedVersion): Promise<DriveOutcome<void>> {
-    return this.kept.keep(version);
+    return this.quarantineStore.keep(version);
   }
   quarantined(): Promise<DriveOutcome<readonly QuarantinedVersion[]>> {
-    return this.kept.list();
+    return this.quarantineStore.list();
   }
   stageQuarantined(version: QuarantinedVersion, op: string): Promise<DriveOutcome<void>> {
-    return this.kept.stage(version, op);
+    return this.quarantineStore.stage(version, op);
   }
   dropQuarantined(id: string): Promise<DriveOutcome<void>> {
-    return this.kept.drop(id);
+    return this.quarantineStore.drop(id);
   }
 
   quarantinedIds(): Promise<DriveOutcome<readonly string[]>> {
-    return this.kept.ids();
+    return this.quarantineStore.ids();
   }
 
   // ---- the key index
 
-  async indexRange(asked: IndexRangeAsked, withRows: boolean): Promise<DriveOutcome<IndexRangeAnswer | null>> {
+  async indexRange(request: IndexRangeAsked, withRows: boolean): Promise<DriveOutcome<IndexRangeAnswer | null>> {
     const { index } = this.options;
-    return good((await index?.consult((keys) => answerRange(keys, asked, withRows))) ?? null);
+    return good((await index?.consult((keys) => answerRange(keys, request, withRows))) ?? null);
   }
 
   async verifyIndex(bucket: string, after: string, limit: number): Promise<DriveOutcome<IndexVerified | null>> {
     const { index } = this.options;
-    const asked = { bucket, from: after, inclusive: false, before: null, limit, withExtra: false };
-    const slice = (await index?.consult((keys) => keys.range(asked))) ?? null;
+    const request = { bucket, from: after, inclusive: false, before: null, limit, withExtra: false };
+    const slice = (await index?.consult((keys) => keys.range(request))) ?? null;
     if (index === null || slice === null) return good(null);
     const names = slice.rows.map(({ key }) => key);
     const range = { bucket, after, last: slice.resume };
-    const repaired = await this.putRight(index, bucket, names, (keys, rows) => {
-      const looked = new Set(rows.map(({ key }) => key));
+    const repaired = await this.correctRows(index, bucket, names, (keys, rows) => {
+      const checked = new Set(rows.map(({ key }) => key));
       const held = rows.flatMap(({ key, value }) => (value === null ? [] : [{ key, value }]));
-      const wrong = new Set(verifyRange(keys, range, held).flatMap(({ key }) => (looked.has(key) ? [key] : [])));
+      const wrong = new Set(verifyRange(keys, range, held).flatMap(({ key }) => (checked.has(key) ? [key] : [])));
       return rows.filter(({ key }) => wrong.has(key));
     });
     return repaired.ok ? good({ keys: names.length, repaired: repaired.value, last: slice.resume }) : repaired;
@@ -104,12 +104,12 @@ export class LocalUpkeep implements DriveUpkeep {
     const { index } = this.options;
     if (index === null) return good(0);
     let found = 0;
-    for (let at = 0; at < paths.length; at += LOOKS_AT_ONCE) {
-      const names = paths.slice(at, at + LOOKS_AT_ONCE).map(decodeKey);
+    for (let at = 0; at < paths.length; at += IO_BATCH) {
+      const names = paths.slice(at, at + IO_BATCH).map(decodeKey);
       const missing =
         (await index.consult((keys) => names.filter((name) => keys.valueOf(bucket, name) === null))) ?? [];
       if (missing.length === 0) continue;
-      const added = await this.putRight(index, bucket, missing, (keys, rows) =>
+      const added = await this.correctRows(index, bucket, missing, (keys, rows) =>
         rows.filter(({ key, value }) => value !== null && keys.valueOf(bucket, key) === null),
       );
       if (!added.ok) return added;
@@ -121,7 +121,7 @@ export class LocalUpkeep implements DriveUpkeep {
   async recheckRow(bucket: string, key: string): Promise<DriveOutcome<boolean>> {
     const { index } = this.options;
     if (index === null || (await index.consult((keys) => keys.valueOf(bucket, key))) === null) return good(false);
-    const repaired = await this.putRight(index, bucket, [key], (keys, rows) =>
+    const repaired = await this.correctRows(index, bucket, [key], (keys, rows) =>
       rows.filter(({ value }) => value !== keys.valueOf(bucket, key)),
     );
     return repaired.ok ? good(repaired.value > 0) : repaired;
@@ -131,29 +131,29 @@ export class LocalUpkeep implements DriveUpkeep {
     return good((await this.options.index?.check()) ?? true);
   }
 
-  private async putRight(
+  private async correctRows(
     index: DriveIndex,
     bucket: string,
     names: readonly string[],
-    wrongOf: Parameters<DriveIndex["putRight"]>[1],
+    wrongOf: Parameters<DriveIndex["correctRows"]>[1],
   ): Promise<DriveOutcome<number>> {
     let failed: DriveError | null = null;
     const find = async (): Promise<readonly TableChange[]> => {
       const rows: TableChange[] = [];
-      for (let at = 0; at < names.length; at += LOOKS_AT_ONCE) {
-        const some = names.slice(at, at + LOOKS_AT_ONCE);
-        for (const { key, state } of await Promise.all(some.map((name) => this.look(bucket, name)))) {
+      for (let at = 0; at < names.length; at += IO_BATCH) {
+        const some = names.slice(at, at + IO_BATCH);
+        for (const { key, state } of await Promise.all(some.map((name) => this.readKey(bucket, name)))) {
           if (state.ok) rows.push(indexRow(key, readMeta(state.value.meta), state.value.stamp, index.summaries));
           else failed = state.error;
         }
       }
       return rows;
     };
-    const wrong = await index.putRight(find, wrongOf);
+    const wrong = await index.correctRows(find, wrongOf);
     return failed === null ? good(wrong ?? 0) : bad(failed);
   }
 
-  private async look(bucket: string, name: string): Promise<{ key: ObjectPath; state: DriveOutcome<KeyState> }> {
+  private async readKey(bucket: string, name: string): Promise<{ key: ObjectPath; state: DriveOutcome<KeyState> }> {
     const former = formerPath(name);
     if (former !== null) {
       const key = { bucket, path: former };
@@ -164,18 +164,18 @@ export class LocalUpkeep implements DriveUpkeep {
     return { key, state: await this.options.read(key) };
   }
 
-  // ---- what nothing refers to
+  // ---- unreferenced data
 
   async dataDirectory(key: ObjectPath, name: string): Promise<DriveOutcome<DataDirectory | null>> {
     const path = `${this.files.objectDirectory(key)}/${name}`;
-    const facts = new BigUint64Array(new ArrayBuffer(1024));
-    const { error } = await this.disk.run([step.stat(path, new Uint8Array(facts.buffer))], true);
+    const statBuffer = new BigUint64Array(new ArrayBuffer(1024));
+    const { error } = await this.disk.run([step.stat(path, new Uint8Array(statBuffer.buffer))], true);
     if (error === Errno.ENOENT || error === Errno.ENOTDIR) return await this.files.absent();
     if (error !== 0) return bad(this.files.error("look at a data directory", error));
     const entries = await this.files.readDirectory(path);
     if (!entries.ok) return entries;
     const onlyParts = entries.value.every((entry) => !entry.isDirectory && /^part\.\d{1,5}$/.test(entry.name));
-    return good({ changedNs: facts[1] ?? 0n, onlyParts });
+    return good({ changedNs: statBuffer[1] ?? 0n, onlyParts });
   }
 
   async discardData(key: ObjectPath, name: string): Promise<DriveOutcome<void>> {
@@ -187,7 +187,7 @@ export class LocalUpkeep implements DriveUpkeep {
   }
 
   async leftovers(key: ObjectPath, removes: boolean): Promise<DriveOutcome<number | null>> {
-    // The lock keeps out a commit that is being taken back: it has no xl.meta while its parts move back to the upload.
+    // The lock excludes a rollback in progress: the key has no xl.meta while its parts move back to the upload.
     using _ = removes ? await this.options.lock(key) : null;
     const state = await this.options.read(key);
     if (!state.ok) return state;
@@ -210,16 +210,16 @@ export class LocalUpkeep implements DriveUpkeep {
     const shards = entries.value.filter(({ name, isDirectory }) => !isDirectory && /^(?:part|sent)\.\d/.test(name));
     const steps = shards.map(({ name }) => step.unlink(`${directory}/${name}`, Ignore.enoent));
     if (steps.length > 0) steps.push(step.rmdirUp(directory, this.files.baseDirectory(key)));
-    for (let at = 0; at < steps.length; at += LOOKS_AT_ONCE) {
-      const { error } = await this.disk.run(steps.slice(at, at + LOOKS_AT_ONCE), true);
+    for (let at = 0; at < steps.length; at += IO_BATCH) {
+      const { error } = await this.disk.run(steps.slice(at, at + IO_BATCH), true);
       if (error !== 0) return bad(this.files.error("remove leftover shards", error));
     }
     return good(undefined);
   }
 
   /**
-   * Removes only names that sherd gives in tmp and in the trash: `<op>.<data directory>`, and `<uuid>` for a small
-   * file. Those of other programs stay.
+   * Removes only names that sherd creates in tmp and in the trash: `<op>.<data directory>`, and `<uuid>` for a small
+   * file. Other programs' files are left alone.
    */
   async sweepStaging(untouchedSinceNs: bigint): Promise<DriveOutcome<number>> {
     const tmp = `${this.files.root}/${SYSTEM_BUCKET}/tmp`;
@@ -229,9 +229,12 @@ export class LocalUpkeep implements DriveUpkeep {
       if (!entries.ok && entries.error.code !== "NotFound") return entries;
       for (const { name } of entries.ok ? entries.value : []) {
         if (!isOurs(name) || this.options.isWanted(name.split(".")[0] as string)) continue;
-        const facts = new BigUint64Array(new ArrayBuffer(1024));
-        const { error } = await this.disk.run([step.stat(`${folder}/${name}`, new Uint8Array(facts.buffer))], true);
-        if (error !== 0 || (facts[1] ?? 0n) > untouchedSinceNs) continue;
+        const statBuffer = new BigUint64Array(new ArrayBuffer(1024));
+        const { error } = await this.disk.run(
+          [step.stat(`${folder}/${name}`, new Uint8Array(statBuffer.buffer))],
+          true,
+        );
+        if (error !== 0 || (statBuffer[1] ?? 0n) > untouchedSinceNs) continue;
         const failed = await this.discard(`${folder}/${name}`);
         if (failed !== 0) return bad(this.files.error("sweep staged data", failed));
         swept++;

@@ -1,7 +1,6 @@
 /**
- * MetaCopier copies the xl.meta of a key from several drives of this process, one behind the other, into memory that is
- * used again. It parses nothing. A quick read among several nodes gets its files so, from its own node and from others
- * (ADR 0054).
+ * MetaCopier concatenates a key's xl.meta from several local drives into a pooled buffer, without parsing. In a
+ * cluster, a quick read gets its files this way, from its own node and from peers (ADR 0054).
  */
 import type { SpareBuffers } from "../../core/spare-buffers.ts";
 import type { Clock } from "../../sys/clock.ts";
@@ -10,10 +9,10 @@ import { WAIT_MS } from "../drive/wait-limits.ts";
 
 /** An xl.meta with one version and the largest inline shard is smaller. */
 export const COPY_BYTES_MAX: number = 136 * 1024;
-/** Files that one copier reads from disks at a time. */
+/** Maximum concurrent disk reads per copier. */
 const READS_MAX = 64;
 
-/** The files, in memory that the caller gives back. Null: a drive declines, or the files differ in size. */
+/** The files, in a buffer that the caller returns to the pool. Null: a drive declined, or the files differ in size. */
 export type Copied = Uint8Array | null;
 
 export class MetaCopier {
@@ -38,7 +37,7 @@ export class MetaCopier {
     return into.subarray(0, -1);
   }
 
-  /** Declines if a disk is slow, so that the caller asks each drive by itself and finds out which one it is. */
+  /** Declines if a disk is slow, so that the caller reads each drive individually and finds the slow one. */
   private read(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Promise<Copied> | null {
     if (this.reads + drives.length > READS_MAX) return null;
     this.reads += drives.length;

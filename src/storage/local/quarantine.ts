@@ -1,7 +1,7 @@
 /**
- * Quarantine: versions that have too few shards to be read, set aside on each drive that has a part of one.
- * `.minio.sys/sherd/quarantine/<id>/` holds `version.json`, `xl.meta` and the data directory. Its files are hard links,
- * so that nothing is copied and the data stay when the key gives them up. Only an operator's command removes a version
+ * Quarantine: versions with too few shards to be read, preserved on each drive that has a piece of one.
+ * `.minio.sys/sherd/quarantine/<id>/` holds `version.json`, `xl.meta` and the data directory. The data files are hard
+ * links, so nothing is copied and the data survives the key's removal. Only an operator's command removes a version
  * from here.
  */
 import { bad, good } from "../../core/fan-out.ts";
@@ -28,7 +28,7 @@ export class Quarantine {
     private readonly groupSync: GroupSync,
   ) {}
 
-  /** Sets a version aside. `version.json` makes it count, and is written last, when all else is durable. */
+  /** Quarantines a version. `version.json` is the commit point, and is written once everything else is durable. */
   async keep(version: QuarantinedVersion): Promise<DriveOutcome<void>> {
     const folder = `${FOLDER}/${version.id}`;
     const meta = await this.notes.write(`${folder}/xl.meta`, version.meta, false);

@@ -1,7 +1,7 @@
 /**
- * The sendings of each part in the data directory of an upload (docs/format.md §6.3). The newest one is in MinIO's
- * place, `part.N` with its record `part.N.meta`. Older ones are beside it as `sent.N.<time>`, because a sending that
- * came to few drives must not cost one that was acknowledged. A shard without its record does not exist.
+ * The upload attempts of each part in an upload's data directory (docs/format.md §6.3). The newest has MinIO's name,
+ * `part.N`, with its record `part.N.meta`. Older ones are kept as `sent.N.<time>`, because an attempt that reached few
+ * drives must not destroy one that was acknowledged. A shard without its record does not exist.
  */
 import { good } from "../../core/fan-out.ts";
 import { FormatError } from "../../core/format-error.ts";
@@ -23,7 +23,7 @@ export function sentNs(record: Uint8Array): bigint {
   }
 }
 
-/** The name of a sending that is not in its place. */
+/** The file name of an attempt that is not the current one. */
 export function asideName(number: number, ns: bigint): string {
   return `sent.${number}.${ns}`;
 }
@@ -34,7 +34,7 @@ interface Named {
   readonly isInPlace: boolean;
 }
 
-/** The sendings whose shard and record are both there. */
+/** The attempts that have both a shard and a record. */
 async function sendingsIn(files: DriveFiles, directory: string): Promise<DriveOutcome<Named[]>> {
   const entries = await files.readDirectory(directory);
   if (!entries.ok) return entries.error.code === "NotFound" ? good([]) : entries;
@@ -75,17 +75,17 @@ export async function readParts(
   return good(parts);
 }
 
-/** Steps after which the sending in place is also there under its own name. A file system without links drops it. */
+/**
+ * Steps that hard-link the current attempt under its `sent.` name. On a file system without links the attempt is
+ * dropped.
+ */
 export function keepAside(directory: string, number: number, ns: bigint): Step[] {
   const place = `${directory}/part.${number}`;
   const aside = `${directory}/${asideName(number, ns)}`;
   return [step.link(place, aside, Ignore.any), step.link(`${place}.meta`, `${aside}.meta`, Ignore.any)];
 }
 
-/**
- * Puts one sending of each part into its place. Returns the errno: ENOENT if the drive lacks one. What was changed is
- * durable then.
- */
+/** Durably makes the wanted attempt of each part the current one. Returns the errno: ENOENT if the drive lacks one. */
 export async function placeSendings(
   { files, disk, groupSync }: { readonly files: DriveFiles; readonly disk: Disk; readonly groupSync: GroupSync },
   directory: string,

@@ -1,7 +1,7 @@
 /**
  * BucketGate: keeps commits out of a bucket that is being removed. A commit enters the bucket that it changes. A
- * removal closes the gate, waits until all commits have left, and keeps it closed until it is done. The gate also
- * remembers which buckets exist, so that not every commit has to look on the disk.
+ * removal closes the gate, waits until all commits have left, and reopens it when done. The gate also caches which
+ * buckets exist, which saves a stat per commit.
  */
 export class BucketGate {
   private readonly inside = new Map<string, number>();
@@ -24,8 +24,8 @@ export class BucketGate {
   }
 
   /**
-   * Resolves when no commit is in the bucket. Disposing the result opens the gate again. Null: another removal is under
-   * way.
+   * Resolves when no commit is in the bucket. Disposing the result reopens the gate. Null: another removal is in
+   * progress.
    */
   async close(bucket: string): Promise<Disposable | null> {
     if (this.closed.has(bucket)) return null;

@@ -1,6 +1,6 @@
 /**
- * NoteFile: the checkpoint note of a commit log (docs/format.md §9). It says that everything up to `sequence` is in the
- * tree. Two slots are written in turn, so that one of them is whole at any time.
+ * NoteFile: the checkpoint note of a commit log (docs/format.md §9). It records that everything up to `sequence` is in
+ * the tree. Two slots are written alternately, so one is always intact.
  *
  * A slot has 64 bytes, at offset 0 or 4096: magic, CRC32C of the rest, u64 counter, u64 sequence, u64 floor, u32 flags
  * (1 = clean: the log is empty), 16 bytes session, u32 segment, u32 offset, u32 mark.
@@ -27,7 +27,7 @@ export interface CheckpointNote {
   /** The place of the record after `sequence`, or the place of the next one to be written. Segment -1 = none yet. */
   readonly segment: number;
   readonly offset: number;
-  /** The log's mark, a secret that each of its records contains; 0 = a log from before there were marks. */
+  /** The log's mark, a secret salt in each of its records; 0 = a log that predates marks. */
   readonly mark: number;
 }
 
@@ -43,7 +43,7 @@ export class NoteFile {
     private readonly guard: readonly Step[] = [],
   ) {}
 
-  /** Reads the note. Null: there is none. "damaged": neither slot is whole. A number: the errno of the drive. */
+  /** Reads the note. Null: there is none. "damaged": neither slot is intact. A number: the errno. */
   async read(): Promise<CheckpointNote | null | number | "damaged"> {
     const bytes = new Uint8Array(new ArrayBuffer(2 * SLOT_STRIDE));
     const { error, results } = await this.disk.run([step.readFile(this.path, bytes)], true);

@@ -1,13 +1,11 @@
 /**
- * CommitLog: the write-ahead log of a drive. It appends records and makes them durable with group commit
- * (docs/protocol.md §5). Records collect while the last sync runs, and for a few turns of the event loop if several
- * clients write. Then one write and one fdatasync serve them all. There is no timer, so a lone client waits for one
- * sync only.
+ * CommitLog: a drive's write-ahead log, with group commit (docs/protocol.md §5). Records accumulate while the previous
+ * fsync runs and, if several clients are writing, for a few more event-loop ticks. One write and one fdatasync then
+ * cover them all. There is no timer, so a lone client waits for a single fsync.
  *
- * The `absorb` of each record runs when the record is durable, in the order of the sequences. After a sync that failed
- * nothing is written until the log is opened again. After a write that a full or read-only drive refused, nothing is
- * written until an attempt succeeds. While the log fills up, appends are delayed more and more, so that applying keeps
- * pace.
+ * Each record's `absorb` callback runs once the record is durable, in sequence order. After a failed fsync nothing is
+ * written until the log is reopened. After ENOSPC or EROFS nothing is written until a retry succeeds. As the log fills
+ * up, appends are increasingly delayed so that applying can keep pace.
  */
 import type { Clock } from "../../sys/clock.ts";
 import { type Disk, Errno, type Step, step } from "../../sys/disk.ts";
@@ -18,33 +16,30 @@ import { HEADER_BYTES, type ImageOffsets, type LogRecord, RecordWriter, recordBy
 import type { LogSegments, Segment } from "./log-segments.ts";
 
 const BATCH_BYTES = 1024 * 1024;
-const BATCHES_KEPT = 2;
+const SPARE_BATCHES_MAX = 2;
 const SETTLES_PER_RECORD_MAX = 4096;
 /** A segment with less room than this is full. A settle record fits at least. */
 const ROOM_BYTES_MIN = 64;
 /** The used fraction of the log from which appends are delayed, by up to DELAY_MAX_MS each. */
 const SLOW_FROM = 0.65;
 const DELAY_MAX_MS = 40;
-/**
- * Turns of the event loop that a batch waits for other requests if several clients write, and the longest wait in
- * milliseconds.
- */
-const GATHER_TURNS = 5;
+/** With several writers, how long a batch waits for more records: in event-loop ticks, and at most in milliseconds. */
+const GATHER_TICKS = 5;
 const GATHER_MS_MAX = 10;
-/** A batch with so many records waits no longer: it is synced while the next requests are served (ADR 0027). */
+/** A batch with this many records stops waiting, and is synced while the next requests are served (ADR 0027). */
 const GATHERED = 32;
-/** A log that stays full for so long refuses the record with "NoSpace". */
+/** A log that stays full this long refuses the record with "NoSpace". */
 const FULL_WAIT_MS = 10_000;
 
-/** The place of a record. */
+/** The location of a record. */
 export interface Placed {
   readonly sequence: number;
   readonly segment: Segment;
   readonly offset: number;
 }
-/** Called for a durable record with its place, and with the places of its images in it. */
+/** Called for a durable record with its location and the offsets of its images. */
 export type Absorb = (placed: Placed, images: ImageOffsets) => void;
-/** Receives the fate of a record. */
+/** Receives the outcome of an append. */
 export interface Recorded {
   readonly absorb: Absorb;
   /** Called at the end. Null: the record and its whole batch are durable and absorbed. */
@@ -53,7 +48,7 @@ export interface Recorded {
 interface Waiting {
   readonly offset: number;
   readonly images: ImageOffsets;
-  readonly who: Recorded;
+  readonly listener: Recorded;
 }
 interface Batch {
   readonly bytes: Uint8Array;
@@ -96,14 +91,13 @@ export class CommitLog {
   private settles: number[] = [];
   private running: Promise<void> | null = null;
   /**
-   * Set while the log is full: since when, and the function that wakes the writer when there is space or an urgent
-   * record.
+   * Set while the log is full: since when, and a function that wakes the writer for freed space or an urgent record.
    */
   private fullSinceMs: number | null = null;
   private wake: (() => void) | null = null;
   private readonly batchBytes: number;
   /** True if the last batch had records of several clients. */
-  private hasCompany = false;
+  private isConcurrent = false;
 
   constructor(private readonly options: CommitLogOptions) {
     this.next = options.nextSequence;
@@ -140,8 +134,8 @@ export class CommitLog {
     return this.failure === null && this.usedFraction <= SLOW_FROM;
   }
   /** Appends a record without delay. Allowed only while `isOpen`. */
-  post(record: LogRecord, who: Recorded): void {
-    this.enqueue(this.batches, record, who);
+  post(record: LogRecord, listener: Recorded): void {
+    this.enqueue(this.batches, record, listener);
   }
   /** Appends a record. Resolves to null when it is durable and absorbed. */
   append(record: LogRecord, absorb: Absorb = NOTHING): Promise<DriveError | null> {
@@ -159,19 +153,22 @@ export class CommitLog {
     return await this.recorded(this.batches, record, absorb);
   }
 
-  /** Appends a record ahead of others and without delay. For records that decide a doubt or free a segment. */
+  /**
+   * Appends a record ahead of others and without delay. For records that resolve an in-doubt operation or free a
+   * segment.
+   */
   async appendUrgent(record: LogRecord, absorb: Absorb = NOTHING): Promise<DriveError | null> {
     const done = this.recorded(this.urgent, record, absorb);
     this.wake?.();
     return await done;
   }
 
-  /** Notes that the commit at `sequence` is settled. The next batch takes this along. */
+  /** Records that the commit at `sequence` is settled. This is piggybacked on the next batch. */
   settle(sequence: number): void {
     if (this.failure === null) this.settles.push(sequence);
   }
 
-  /** Writes settles that no batch has taken along. */
+  /** Writes the settles that no batch has carried yet. */
   flush(): void {
     if (this.settles.length === 0 || this.failure !== null) return;
     if (this.batches.length === 0) this.batches.push(this.batch());
@@ -185,8 +182,8 @@ export class CommitLog {
 
   /** Allows segments without a record after `sequence` to be overwritten. */
   release(sequence: number): void {
-    const isStill = this.running === null || this.wake !== null;
-    if (this.options.segments.release(sequence, isStill)) this.wake?.();
+    const isQuiescent = this.running === null || this.wake !== null;
+    if (this.options.segments.release(sequence, isQuiescent)) this.wake?.();
   }
 
   /** The place of the next record, for the checkpoint note. Correct only while nothing is being written. */
@@ -203,7 +200,7 @@ export class CommitLog {
     return promise;
   }
 
-  private enqueue(queue: Batch[], record: LogRecord, who: Recorded): void {
+  private enqueue(queue: Batch[], record: LogRecord, listener: Recorded): void {
     const room = recordBytesMax(record);
     let batch = queue.at(-1);
     if (batch === undefined || batch.fill + room > batch.bytes.length) {
@@ -213,7 +210,7 @@ export class CommitLog {
     const offset = batch.fill;
     const { padded, images } = batch.writer.write(record, offset);
     batch.fill += padded;
-    batch.waiting.push({ offset, images, who });
+    batch.waiting.push({ offset, images, listener });
     this.start();
   }
 
@@ -230,7 +227,7 @@ export class CommitLog {
 
   private async run(): Promise<void> {
     for (;;) {
-      await this.othersJoin();
+      await this.gather();
       const queue = this.urgent.length > 0 ? this.urgent : this.batches;
       const [batch] = queue;
       if (batch === undefined) break;
@@ -238,24 +235,24 @@ export class CommitLog {
       if (room === "wait") continue; // an urgent record may have come
       queue.shift();
       const error = room === "there" ? await this.write(batch) : room;
-      this.hasCompany = batch.waiting.length > 1;
-      for (const { who } of batch.waiting) who.over(error);
+      this.isConcurrent = batch.waiting.length > 1;
+      for (const { listener } of batch.waiting) listener.over(error);
       batch.fill = 0;
       batch.waiting = [];
-      if (this.spare.length < BATCHES_KEPT) this.spare.push(batch);
+      if (this.spare.length < SPARE_BATCHES_MAX) this.spare.push(batch);
     }
     this.running = null;
   }
 
   /**
-   * Waits for the records of other clients whose requests have arrived, or arrive while others are answered. Does not
-   * wait if the last batch had one record.
+   * Waits for the records of other clients' requests that have arrived or are arriving. Does not wait if the last batch
+   * had one record.
    */
-  private async othersJoin(): Promise<void> {
-    if (!this.hasCompany) return;
+  private async gather(): Promise<void> {
+    if (!this.isConcurrent) return;
     const { clock } = this.options;
     const beganMs = clock.elapsedMs();
-    for (let turn = 0; turn < GATHER_TURNS && !this.isGathered; turn++) {
+    for (let tick = 0; tick < GATHER_TICKS && !this.isGathered; tick++) {
       await clock.yieldNow();
       if (clock.elapsedMs() - beganMs >= GATHER_MS_MAX) return;
     }
@@ -293,8 +290,8 @@ export class CommitLog {
     segment.fill += batch.fill;
     segment.lastSequence = first + count - 1;
     let sequence = first;
-    for (const { offset, images, who } of batch.waiting)
-      who.absorb({ sequence: sequence++, segment, offset: start + offset }, images);
+    for (const { offset, images, listener } of batch.waiting)
+      listener.absorb({ sequence: sequence++, segment, offset: start + offset }, images);
     this.durable = segment.lastSequence;
     this.options.segments.prepare();
     return null;
@@ -308,7 +305,7 @@ export class CommitLog {
     return taken;
   }
 
-  /** Makes sure that the active segment has room for `bytes`. "wait": something has changed, so look again. */
+  /** Ensures that the active segment has room for `bytes`. "wait": something has changed, so retry. */
   private async makeRoom(bytes: number, isUrgent: boolean): Promise<"there" | "wait" | DriveError> {
     const { segments, clock, endpoint } = this.options;
     const { active } = segments;
@@ -341,7 +338,7 @@ export class CommitLog {
     return "wait";
   }
 
-  /** Ends the log: another process owns the drive. This batch is not acknowledged. */
+  /** Fails the log permanently: another process owns the drive. This batch is not acknowledged. */
   private taken(): DriveError {
     const { endpoint, health } = this.options;
     const failure = new DriveError(
@@ -352,9 +349,7 @@ export class CommitLog {
     return failure;
   }
 
-  /**
-   * Ends the log after a failed sync, because nobody knows what is on the disk. The outcome of this batch is unknown.
-   */
+  /** Fails the log after a failed fsync, because the on-disk state is unknown. So is the outcome of this batch. */
   private lose(errno: number): DriveError {
     const { endpoint, health } = this.options;
     const words = `the commit log cannot be synced: ${errnoWords(errno)}. The drive takes no writes until it can be opened anew, which is tried; reads go on`;
@@ -363,8 +358,8 @@ export class CommitLog {
   }
 
   /**
-   * Handles a failed write. If the first record of the batch is not in the file, or can be wiped, the batch does not
-   * exist, and its clients get a clean refusal. Otherwise the outcome is unknown.
+   * Handles a failed write. If the batch's first record is not in the file, or can be wiped, the batch does not exist
+   * and its clients get a definite error. Otherwise the outcome is unknown.
    */
   private async refused(errno: number, segment: Segment, bytes: Uint8Array): Promise<DriveError> {
     const { disk, segments, endpoint } = this.options;

@@ -1,19 +1,18 @@
 /**
- * LogHealth: whether a drive's commit log can be written, and why not. A failure lasts until the log is opened again,
- * or until an attempt to write succeeds. An attempt is made when somebody wants to write, at most once in `retryMs`,
- * and otherwise every few seconds, so that a drive with space again recovers by itself. The operator is told of the
- * failure and of the recovery.
+ * LogHealth: whether a drive's commit log is writable, and if not, why. A failure lasts until the log is reopened or a
+ * retry succeeds. Retries run on demand, at most once per `retryMs`, and otherwise every few seconds, so a drive
+ * recovers by itself once it has space. Failure and recovery are both logged.
  */
 import type { Clock } from "../../sys/clock.ts";
 import type { DriveError } from "../drive/drive.ts";
 
 export const LOG_RETRY_MS = 250;
-const UNASKED_MS = 5_000;
+const BACKGROUND_RETRY_MS = 5_000;
 
 export interface LogHealthOptions {
   readonly endpoint: string;
   readonly clock: Clock;
-  /** The least time between two attempts, in milliseconds. */
+  /** Minimum interval between retries, in milliseconds. */
   readonly retryMs: number;
   readonly warn: (message: string) => void;
 }
@@ -27,7 +26,7 @@ export class LogHealth {
   private attempting: Promise<void> | null = null;
   private attemptedMs = 0;
   private stopTimer: (() => void) | null = null;
-  private asking: Promise<void> = Promise.resolve();
+  private retrying: Promise<void> = Promise.resolve();
   private isClosed = false;
 
   constructor(private readonly options: LogHealthOptions) {}
@@ -37,7 +36,7 @@ export class LogHealth {
     return this.failure !== null && this.attempt === null;
   }
 
-  /** Stops writing without a message. For a drive that is taken out of use. */
+  /** Stops writing without logging. For a drive that is being detached. */
   leave(failure: DriveError): void {
     this.failure ??= failure;
     this.attempt = null;
@@ -62,10 +61,10 @@ export class LogHealth {
     this.attempt = attempt;
     this.attemptedMs = this.options.clock.elapsedMs();
     this.options.warn(failure.message);
-    this.tryUnasked();
+    this.scheduleRetry();
   }
 
-  /** Why nothing can be written now; null = the log can be written. Makes an attempt if one is due. */
+  /** Why nothing can be written now; null = the log is writable. Retries first if a retry is due. */
   async refusal(): Promise<DriveError | null> {
     if (this.failure === null || this.attempt === null) return this.failure;
     if (this.options.clock.elapsedMs() - this.attemptedMs >= this.options.retryMs) await this.try(this.attempt);
@@ -75,14 +74,15 @@ export class LogHealth {
   async close(): Promise<void> {
     this.isClosed = true;
     this.stopTimer?.();
-    await this.asking;
+    await this.retrying;
   }
 
-  private tryUnasked(): void {
+  private scheduleRetry(): void {
     this.stopTimer?.();
     if (this.isClosed || this.attempt === null) return;
-    this.stopTimer = this.options.clock.after(UNASKED_MS, () => {
-      this.asking = this.attempt === null ? Promise.resolve() : this.try(this.attempt).then(() => this.tryUnasked());
+    this.stopTimer = this.options.clock.after(BACKGROUND_RETRY_MS, () => {
+      this.retrying =
+        this.attempt === null ? Promise.resolve() : this.try(this.attempt).then(() => this.scheduleRetry());
     });
   }
 
@@ -94,9 +94,9 @@ export class LogHealth {
   }
 
   private async tryOnce(attempt: () => Promise<boolean>): Promise<void> {
-    const isWell = await attempt();
+    const isHealthy = await attempt();
     this.attemptedMs = this.options.clock.elapsedMs();
-    if (!isWell || this.attempt !== attempt) return;
+    if (!isHealthy || this.attempt !== attempt) return;
     this.failure = null;
     this.attempt = null;
     this.stopTimer?.();

@@ -1,7 +1,7 @@
 /**
- * LogImages: stores and reads the images of xl.meta that the commit log needs. A small image is inside its record. A
- * larger one is a synced file beside the segments that the record names. The file is removed when no record after the
- * checkpoint names it.
+ * LogImages: stores and reads the commit log's xl.meta images (redo and undo copies). A small image is embedded in its
+ * record. A larger one is an fsynced file beside the segments, which the record names. The file is removed when no
+ * record after the checkpoint names it.
  */
 import { bad, good } from "../../core/fan-out.ts";
 import { type Disk, Ignore, step } from "../../sys/disk.ts";
@@ -38,8 +38,8 @@ export class LogImages {
   }
 
   /**
-   * Stores an xl.meta of any size. A file is durable when the call answers. `known`: an image with the same bytes,
-   * whose file is used again.
+   * Stores an xl.meta of any size. A file is durable on return. `known`: an image with the same bytes, whose file is
+   * reused.
    */
   async store(meta: Uint8Array | null, known: Image | null): Promise<DriveOutcome<StoredImage | null>> {
     const stored = this.storeNow(meta);
@@ -78,9 +78,9 @@ export class LogImages {
   }
 
   /**
-   * The state that a commit replaced. The record contains it, or refers to what `known`, the key's entry before it,
-   * shows. Without such an entry it is in the tree, because the log frees only what was applied. `needed`: the older
-   * record that must stay because of it.
+   * The state that a commit replaced. The record either contains it or refers to the key's previous entry, `known`.
+   * Without such an entry it is in the tree, because the log frees only what was applied. `needed`: the older record
+   * that this pins.
    */
   ofPrev(
     { key, prev }: CommitRecord,
@@ -104,7 +104,9 @@ export class LogImages {
     return disk.preadCached(segment.descriptor, bytes, offset, bytes.length) === bytes.length ? bytes : undefined;
   }
 
-  /** Copies the bytes into the caller's memory if that needs no read of the disk. Answers as NearDrive.copyNow. */
+  /**
+   * Copies the bytes into the caller's memory if that needs no disk read. Returns the same values as NearDrive.copyNow.
+   */
   copyNow(image: Image, into: Uint8Array): number {
     if (image.kind === "file") return -1;
     const { disk, drive } = this.parts;

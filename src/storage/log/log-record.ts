@@ -1,12 +1,12 @@
 /**
- * The encoding of commit log records (docs/format.md §9): bytes in, bytes out, no I/O. Little-endian.
+ * The encoding of commit log records (docs/format.md §9). No I/O. Little-endian.
  *
- * The header has 24 bytes: u32 length of header and body (0 = the segment ends), u32 CRC32C of everything after it, u64
+ * The header has 24 bytes: u32 length of header and body (0 = end of segment), u32 CRC32C of everything after it, u64
  * sequence, u24 position in its batch, u8 of the mark, u8 type, u24 of the mark. A record starts at a multiple of 8.
  * Sequence, position and checksum are filled in when the batch is written: by `sealRecords`, or on real disks by native
  * code.
  *
- * The mark is a secret of the log. Without it a client could store bytes that a reader of the log takes for a record.
+ * The mark is a secret per-log salt. Without it a client could store bytes that recovery would take for a record.
  */
 import type { LoneVersion, NewDirectory, ObjectPath, Stamp } from "../drive/drive.ts";
 import { keptAs, storedAs } from "../drive/key-path.ts";
@@ -61,7 +61,7 @@ export type LogRecord =
   | { readonly type: "fence"; readonly key: ObjectPath; readonly stamp: Stamp }
   | { readonly type: "restore"; readonly key: ObjectPath; readonly stamp: Stamp; readonly expect: Stamp }
   | { readonly type: "promise"; readonly key: ObjectPath; readonly stamp: Stamp }
-  /** The bucket is removed, with all that the log says of its keys. */
+  /** The bucket is removed, which invalidates all earlier records of its keys. */
   | { readonly type: "dropBucket"; readonly bucket: string }
   /** The key is removed outside the commit protocol. Used for uploads. */
   | { readonly type: "remove"; readonly key: ObjectPath };
@@ -268,8 +268,8 @@ export function sealRecords(bytes: Uint8Array, first: number): void {
 }
 
 /**
- * The header of the record at `at`; null = no whole record of this log is there. `soundTo`: the checksums of records
- * that begin before this offset were verified already.
+ * The header of the record at `at`; null = no intact record of this log is there. `soundTo`: the checksums of records
+ * that begin before this offset are already verified.
  */
 export function readHeader(bytes: Uint8Array, at: number, mark: number, soundTo = 0): RecordHeader | null {
   if (at + HEADER_BYTES > bytes.length) return null;
@@ -297,7 +297,7 @@ export function setMark(record: Uint8Array, mark: number): void {
   view.setUint32(20, ((mark & ~255) | view.getUint8(20)) >>> 0, true);
 }
 
-/** The mark in the record at `at`, which is not proved to be the log's; null = no whole record is there. */
+/** The unverified mark of the record at `at`; null = no intact record is there. */
 export function claimedMark(bytes: Uint8Array, at: number): number | null {
   if (at + HEADER_BYTES > bytes.length) return null;
   const mark = markAt(new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength), at);
@@ -309,10 +309,7 @@ export interface DecodedRecord {
   readonly images: ImageOffsets;
 }
 
-/**
- * Decodes the record at `at`. Null: no whole record is there, or no writer could have written it. Its images are views
- * of `bytes`.
- */
+/** Decodes the record at `at`. Null: no intact record is there, or it is malformed. Its images are views of `bytes`. */
 export function decodeRecord(bytes: Uint8Array, at: number, mark: number): DecodedRecord | null {
   const header = readHeader(bytes, at, mark);
   return header === null ? null : decodeBody(bytes, at, header);
@@ -323,7 +320,7 @@ export function decodeBody(bytes: Uint8Array, at: number, { length }: RecordHead
   return new RecordReader(bytes.subarray(at, at + length)).read();
 }
 
-/** The key that a damaged record may belong to. Good for a message only, never as a fact. Null = unknown. */
+/** The key that a corrupt record may belong to, for messages only. Null = unknown. */
 export function guessKey(bytes: Uint8Array, at: number): string | null {
   if (at + HEADER_BYTES > bytes.length) return null;
   const length = new DataView(bytes.buffer, bytes.byteOffset + at, 4).getUint32(0, true);

@@ -1,7 +1,7 @@
 /**
- * readLog: reads the records after the checkpoint in order, and judges where the log ends. A batch is written only when
- * the one before it is durable, so only the last batch can be torn. If a whole record of a later batch stands after a
- * missing one, the log is damaged. Segments with the rest of a torn batch are returned, to be wiped.
+ * Reads the records after the checkpoint in order, and determines where the log ends. A batch is written only once the
+ * previous one is durable, so only the last batch can be torn. An intact record of a later batch after a missing one
+ * therefore means corruption. Segments with the rest of a torn batch are returned, to be wiped.
  */
 import { type Disk, step } from "../../sys/disk.ts";
 import type { CheckpointNote } from "./checkpoint-note.ts";
@@ -23,7 +23,7 @@ export interface LogEnd {
   readonly segment: Segment | null;
   /** Segments with the rest of a torn batch after their `fill`. */
   readonly torn: readonly Segment[];
-  /** What is damaged, in words for the operator; null = nothing. */
+  /** A description of the corruption for the operator; null = none. */
   readonly damage: string | null;
 }
 
@@ -82,7 +82,7 @@ class LogReader {
       else segment.fill = 0;
       piece = await this.startingWith(this.expected);
     }
-    const torn = await this.judgeRest();
+    const torn = await this.scanRest();
     if (typeof torn === "number") return torn;
     return { sequence: this.expected - 1, segment: last, torn, damage: this.damage };
   }
@@ -120,8 +120,8 @@ class LogReader {
     return null;
   }
 
-  /** Looks at all bytes after the end: there may be the rest of a torn batch, or records that prove damage. */
-  private async judgeRest(): Promise<Segment[] | number> {
+  /** Scans all bytes after the end, for the rest of a torn batch or for records that prove corruption. */
+  private async scanRest(): Promise<Segment[] | number> {
     const torn: Segment[] = [];
     for (const segment of this.segments.all) {
       const piece = await this.load(segment, this.visited.has(segment) ? segment.fill : 0);

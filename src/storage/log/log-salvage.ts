@@ -1,7 +1,7 @@
 /**
- * salvage: finds what a damaged commit log still holds. It looks for whole records at every place of every segment, and
- * reports which sequences are missing and where. Only reads. If the checkpoint note is lost, the continuity of the
- * sequences tells which records are current and which an earlier use of a segment left.
+ * Finds what a corrupt commit log still holds. Scans every offset of every segment for intact records, and reports
+ * which sequences are missing and where. Read-only. If the checkpoint note is lost, sequence continuity distinguishes
+ * current records from those left by an earlier use of a segment.
  */
 import { type Disk, step } from "../../sys/disk.ts";
 import type { CheckpointNote } from "./checkpoint-note.ts";
@@ -25,12 +25,12 @@ export interface LostRecords {
   readonly first: number;
   readonly last: number;
   readonly segment: number;
-  /** The offset of the first byte in the segment that does not belong to a whole record. */
+  /** The offset of the first byte in the segment that is not part of an intact record. */
   readonly offset: number;
-  /** The key that the damaged bytes name, which is not proved; null = none. */
+  /** The key that the corrupt bytes appear to name; null = none. */
   readonly perhapsOf: string | null;
 }
-/** A whole record of the damaged log. */
+/** An intact record of the corrupt log. */
 export interface SalvagedRecord {
   readonly segment: Segment;
   readonly sequence: number;
@@ -39,14 +39,14 @@ export interface SalvagedRecord {
   readonly end: number;
   readonly mark: number;
 }
-/** The whole records of one segment after the checkpoint, in order. */
+/** The intact records of one segment after the checkpoint, in order. */
 interface SalvagedPart {
   readonly segment: Segment;
   readonly sequences: number[];
   readonly offsets: number[];
   /** The offset of each record's end, padding included. */
   readonly ends: number[];
-  /** Offset of a damaged place -> the key that its record may have had. */
+  /** Offset of a corrupt range -> the key that its record may have had. */
   readonly perhaps: Map<number, string | null>;
 }
 export interface Salvage {
@@ -69,11 +69,11 @@ export async function salvage(disk: Disk, segments: LogSegments, note: Checkpoin
   const parts: SalvagedPart[] = [];
   let highest = note?.sequence ?? 0;
   let unreadableBytes = 0;
-  const mark = note?.mark ?? (await presentMark(disk, segments));
+  const mark = note?.mark ?? (await currentMark(disk, segments));
   for (const segment of segments.all) {
     const { bytes, unreadable } = await readSegment(disk, segment);
     unreadableBytes += unreadable;
-    const part = wholeRecords(segment, bytes, note?.sequence ?? 0, mark);
+    const part = intactRecords(segment, bytes, note?.sequence ?? 0, mark);
     if (part.sequences.length === 0) continue;
     highest = Math.max(highest, part.sequences.at(-1) as number);
     parts.push(part);
@@ -93,10 +93,10 @@ function recordsOf({ segment, sequences, offsets, ends }: SalvagedPart, mark: nu
 }
 
 /**
- * Finds the log's mark without the checkpoint note: the mark of the newest record at the head of a segment, where no
- * bytes of a client can stand. If all heads are damaged, the newest first record of a segment decides.
+ * Finds the log's mark without the checkpoint note: the mark of the newest record at the head of a segment, which
+ * cannot be client data. If all heads are corrupt, the newest first record of a segment decides.
  */
-async function presentMark(disk: Disk, segments: LogSegments): Promise<number> {
+async function currentMark(disk: Disk, segments: LogSegments): Promise<number> {
   let best = { mark: 0, sequence: -1, isHead: false };
   for (const segment of segments.all) {
     const { bytes } = await readSegment(disk, segment);
@@ -132,10 +132,10 @@ export async function readSegment(
 }
 
 /**
- * Finds the whole records of a segment. It stops at a record that is older than the one before, because an earlier use
- * of the segment left it.
+ * Finds the intact records of a segment. Stops at a record older than its predecessor, which is left from an earlier
+ * use of the segment.
  */
-function wholeRecords(segment: Segment, bytes: Uint8Array, after: number, mark: number): SalvagedPart {
+function intactRecords(segment: Segment, bytes: Uint8Array, after: number, mark: number): SalvagedPart {
   const part: SalvagedPart = { segment, sequences: [], offsets: [], ends: [], perhaps: new Map() };
   let last = after;
   let isHole = false;
@@ -144,7 +144,7 @@ function wholeRecords(segment: Segment, bytes: Uint8Array, after: number, mark: 
     if (header === null || decodeRecord(bytes, at, mark) === null) {
       if (!isHole) part.perhaps.set(at, guessKey(bytes, at));
       isHole = true;
-      at = behindHole(bytes, at, last, mark);
+      at = afterHole(bytes, at, last, mark);
       continue;
     }
     isHole = false;
@@ -162,10 +162,10 @@ function wholeRecords(segment: Segment, bytes: Uint8Array, after: number, mark: 
 }
 
 /**
- * Where to look for the next record after a damaged place: eight bytes further. In a log without a mark bytes of a
- * client may look like a record, so there the damaged record is skipped if its length leads to a whole one.
+ * Where to resume scanning after a corrupt range: eight bytes further. In a log without a mark, client data may
+ * resemble a record, so the corrupt record is skipped entirely if its length leads to an intact one.
  */
-function behindHole(bytes: Uint8Array, at: number, last: number, mark: number): number {
+function afterHole(bytes: Uint8Array, at: number, last: number, mark: number): number {
   if (mark !== 0) return at + 8;
   const length = new DataView(bytes.buffer, bytes.byteOffset + at, 4).getUint32(0, true);
   const next = at + paddedLength(length);

@@ -1,15 +1,15 @@
 /**
- * LogSegments: the files of a commit log, `segment-<n>`. A file is created once, filled with zeros and synced, and then
- * overwritten again and again, so that the sync of a record writes no metadata of the file system. The sequences in a
- * segment say what it holds, not its name. This class decides which segment is written next, and which may be
- * overwritten. Sizes are in bytes, errors are errnos.
+ * LogSegments: the files of a commit log, `segment-<n>`. Each is created once, zero-filled and synced, then recycled,
+ * so that the fdatasync of a record writes no file system metadata. A segment's content is identified by its sequences,
+ * not by its name. This class decides which segment is written next and which may be overwritten. Sizes are in bytes,
+ * errors are errnos.
  */
 import { assert } from "../../core/assert.ts";
 import { processLocks } from "../../core/process-locks.ts";
 import { type Disk, Errno, Ignore, step } from "../../sys/disk.ts";
 
 const ZERO_BYTES = 1024 * 1024;
-/** Blocks of zeros between two syncs. A record in the segment before waits for the disk no longer than these take. */
+/** Blocks of zeros per fsync. This bounds how long a record in the active segment waits for the disk. */
 const ZEROS_AT_ONCE = 2;
 /** The next segment is made when the active one is full to this fraction. */
 const PREPARE_FROM = 0.5;

@@ -1,9 +1,9 @@
 /**
- * Overlay: the memtable of the commit log. It holds, by key, what the log has and the tree does not show yet, and a
- * read looks here first. The keys also form a tree of names, which serves listings of directories and lets changes be
- * applied directory by directory. The images of xl.meta stay in the log, where the kernel's page cache still has them.
+ * Overlay: the commit log's memtable. It holds, by key, the changes that are in the log but not yet in the tree; reads
+ * check it first. The keys also form a trie of path components, which serves directory listings and lets changes be
+ * applied directory by directory. The xl.meta images stay in the log, where the page cache still has them.
  *
- * Entries are ordered by sequence; the first one decides which segment of the log must stay. No I/O.
+ * Entries are ordered by sequence; the first determines the oldest segment that is still needed. No I/O.
  */
 
 import type { DriveError, NewDirectory, ObjectPath, Stamp } from "../drive/drive.ts";
@@ -79,7 +79,7 @@ export class Overlay {
   /** Entries in doubt. */
   private readonly doubtful = new Map<string, Entry>();
   private readonly root = newNode(null, "");
-  /** The number of entries dropped so far. A read of the tree that sees it change must look again. */
+  /** The number of entries dropped so far. A read of the tree that sees it change must retry. */
   drops = 0;
 
   get size(): number {
@@ -133,7 +133,7 @@ export class Overlay {
     this.drops++;
   }
 
-  /** Ends the entry's doubt: its commit stands. */
+  /** Marks the entry as committed. */
   settle(entry: Entry): void {
     const node = this.nodes.get(entry.name);
     if (node === undefined || node.entry !== entry) return;

@@ -1,7 +1,7 @@
 /**
- * The mark of a drive that is being rebuilt: the file `.minio.sys/sherd/rebuild`, from the first use of a replaced
- * drive until its rebuild is done. Without it a restart would take the drive for a whole one, because it is formatted
- * by then. The mark is made and removed durably. Throws RebuildMarkError with the errno.
+ * The rebuild mark: the file `.minio.sys/sherd/rebuild` exists from a replaced drive's first use until its rebuild is
+ * done. Without it a restart would consider the drive intact, because it is formatted by then. The mark is created and
+ * removed durably. Throws RebuildMarkError with the errno.
  */
 import { OperatingError } from "../../core/errors.ts";
 import { type Disk, Errno, Ignore, step } from "../../sys/disk.ts";

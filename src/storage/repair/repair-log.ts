@@ -1,11 +1,11 @@
 /**
- * repairLog: turns a damaged commit log into one that a start can read (`sherd drive repair`). The whole records are
- * written to new segments in their order. The old segments, the note and a report are moved to
+ * Turns a corrupt commit log into one that can be replayed (`sherd drive repair`). The intact records are written to
+ * new segments in order. The old segments, the checkpoint note and a report are moved to
  * `.minio.sys/sherd/damaged-log-<time>/`. Nothing is deleted.
  *
- * The drive is marked for a rebuild first, so that what it lacks proves nothing until it is rebuilt. The new note names
- * a session without a marker, so that the next start compares each key with the tree. An interrupted repair can run
- * again, because the log counts as damaged until the new note is durable. Throws RepairError.
+ * The drive is first marked for rebuild, so that its missing keys do not count as evidence of absence. The new note
+ * names a session without a marker, so the next start compares each key with the tree. An interrupted repair can be
+ * rerun, because the log counts as corrupt until the new note is durable. Throws RepairError.
  */
 import { OperatingError } from "../../core/errors.ts";
 import type { Clock } from "../../sys/clock.ts";
@@ -39,17 +39,16 @@ export interface RepairOptions {
 }
 export interface RepairReport {
   readonly drive: string;
-  /** The damage, in the words of a start; null = the log is whole. */
+  /** The corruption as startup would describe it; null = the log is intact. */
   readonly damage: string | null;
-  /** The number of whole records after the checkpoint. */
+  /** The number of intact records after the checkpoint. */
   readonly kept: number;
   readonly lost: readonly LostRecords[];
-  /** Keys with a whole record whose image file is missing. */
+  /** Keys with an intact record whose image file is missing. */
   readonly withoutImage: readonly string[];
   readonly unreadableBytes: number;
   /**
-   * Two processes wrote the log at the same time. `lost` then names damaged places, and the numbers of records in it
-   * mean nothing.
+   * Two processes wrote the log concurrently. `lost` then lists corrupt ranges, and its record counts are meaningless.
    */
   readonly isMixed: boolean;
   /** The folder with the old log; null = nothing was changed. */
@@ -60,7 +59,7 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
   const { disk, root, size } = options;
   const format = await disk.run([step.stat(`${root}/${SYSTEM_BUCKET}/format.json`)]);
   if (format.error !== 0) fail(root, "there is no format.json: this is no drive of a deployment", format.error);
-  const whole = {
+  const intact = {
     drive: root,
     damage: null,
     kept: 0,
@@ -72,7 +71,7 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
   };
   const directory = logDirectory(root);
   const segments = await LogSegments.open(disk, directory, size, () => Promise.resolve(0));
-  if (segments === Errno.ENOENT) return whole;
+  if (segments === Errno.ENOENT) return intact;
   if (typeof segments === "number") return fail(root, "the commit log cannot be opened", segments);
   try {
     const noteFile = new NoteFile(disk, `${directory}/checkpoint`);
@@ -81,7 +80,7 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
     const mixed = await MixedLog.read(disk, root, segments, noteFile.slots);
     const isMixed = mixed.isMixed || (await hadTwoOwners(disk, root, noteFile.slots));
     const damage = isMixed ? TWO_OWNERS : await damageOf(disk, segments, found);
-    if (damage === null) return whole;
+    if (damage === null) return intact;
     const salvaged = isMixed ? await mixed.salvage() : await salvage(disk, segments, note);
     return await new Repair(options, { segments, note, noteFile, damage }).run(salvaged);
   } finally {
@@ -108,7 +107,7 @@ interface Before {
 
 class Repair {
   private highestStamp: Stamp;
-  /** Image files that whole records name. */
+  /** Image files that intact records name. */
   private readonly named = new Set<string>();
   /** Records whose image file is missing, with their keys. */
   private readonly unusable = new Map<SalvagedRecord, string>();
@@ -122,7 +121,7 @@ class Repair {
 
   async run(found: Salvage): Promise<RepairReport> {
     const { root, dryRun } = this.options;
-    await this.eachRecord(found, (_, record, place) => this.look(record, place));
+    await this.eachRecord(found, (_, record, place) => this.inspect(record, place));
     const report: RepairReport = {
       drive: root,
       damage: this.before.damage,
@@ -155,7 +154,7 @@ class Repair {
     }
   }
 
-  private async look(record: LogRecord, place: SalvagedRecord): Promise<void> {
+  private async inspect(record: LogRecord, place: SalvagedRecord): Promise<void> {
     if ("stamp" in record) this.highestStamp = later(this.highestStamp, record.stamp);
     if (record.type !== "commit") return;
     for (const image of [record.image, record.prev]) {
@@ -183,7 +182,7 @@ class Repair {
     ]);
     const first = await this.writeSegments(found);
     await this.moveAside(movedTo);
-    // The key index may have been told of more changes than the log has now, or of fewer.
+    // The key index may have seen more or fewer changes than the log now has.
     await this.must("put away the mark of the key index", [
       step.unlink(`${root}/${SYSTEM_BUCKET}/tmp/sherd-index`, Ignore.any),
       step.syncfs(root),
@@ -203,8 +202,8 @@ class Repair {
   }
 
   /**
-   * Replaces a note that says "clean", with which a start would overwrite the records that are kept. A note of another
-   * session prevents that.
+   * Replaces a "clean" note, which would let a start overwrite the salvaged records. A note of another session prevents
+   * that.
    */
   private async refuseStarts({ isMixed }: Salvage): Promise<void> {
     const { disk, root, rng } = this.options;
@@ -215,8 +214,8 @@ class Repair {
   }
 
   /**
-   * Writes the whole records to new segments, with new sequences without gaps, each as a batch of its own. Returns the
-   * index of the first segment.
+   * Writes the intact records to new segments with new, gapless sequences, each as its own batch. Returns the index of
+   * the first segment.
    */
   private async writeSegments(found: Salvage): Promise<number> {
     const { root, size } = this.options;
@@ -227,7 +226,7 @@ class Repair {
     let fill = 0;
     let index = first;
     const write = async (): Promise<void> => {
-      // A segment appears as a whole or not at all: half of one would hide records that the old segments still have.
+      // A segment appears atomically: a partial one would hide records that the old segments still have.
       const [aside, path] = [`${logDirectory(root)}/repaired`, `${logDirectory(root)}/segment-${index++}`];
       await this.must("write a segment", [step.writeFile(aside, bytes, { sync: true }), step.rename(aside, path)]);
       bytes = new Uint8Array(new ArrayBuffer(size.segmentBytes));

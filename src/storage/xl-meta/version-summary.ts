@@ -159,8 +159,8 @@ export interface Summarized {
 }
 
 /**
- * Keeps the summaries of versions seen lately. The same version is on several drives, and stays when a key gets another
- * one.
+ * Caches the summaries of recently seen versions. The same version is on several drives, and remains when its key gets
+ * another.
  */
 export class SummaryCache {
   /** The last index row of a key with several versions. The other drives of its set are about to make the same. */
@@ -168,7 +168,7 @@ export class SummaryCache {
   private readonly known = new Generations<Summarized>(CACHED_MAX);
 
   of({ header, body, decoded }: XlVersion): Summarized {
-    if (decoded != null) return summarized(decoded); // cheaper than a look into the cache
+    if (decoded != null) return summarized(decoded); // cheaper than a cache lookup
     const name = `${header.versionId} ${header.signature} ${header.modTime}`;
     const found = this.known.get(name);
     if (found !== undefined) return found;

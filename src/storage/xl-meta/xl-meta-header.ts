@@ -1,7 +1,7 @@
 /**
- * XlHeader: the index entry of a version in xl.meta, which tells the most important facts without the version's body.
- * Its signature stands for the rest. Headers define the order of versions, and drives agree on a version if their
- * headers are equal. modTime is ns since 1970. Source: docs/format.md §5.2, §5.6, §5.7, §5.8.
+ * XlHeader: a version's index entry in xl.meta, which gives its key properties without decoding the body. Its signature
+ * covers the rest. Headers define the order of versions, and drives agree on a version if their headers are equal.
+ * modTime is ns since 1970. Source: docs/format.md §5.2, §5.6, §5.7, §5.8.
  */
 import { FormatError } from "../../core/format-error.ts";
 import { parseHttpDate } from "../../core/go-time.ts";

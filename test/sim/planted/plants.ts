@@ -78,8 +78,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "undo-any (undo not fenced)",
     file: RULES,
-    find: "state.prev === null || asked.stamp < fenced ?",
-    replace: "state.prev === null || asked.stamp < fenced - fenced ?",
+    find: "state.prev === null || request.stamp < fenced ?",
+    replace: "state.prev === null || request.stamp < fenced - fenced ?",
     by: "test/contract/protocol.test.ts",
     test: "",
   },
@@ -242,7 +242,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a holder without its data",
     file: READS,
-    find: 'const missing = purpose === "restore" || entry.arriving === null ? null : await this.arrived(entry);',
+    find: 'const missing = purpose === "restore" || entry.arriving === null ? null : await this.awaitData(entry);',
     replace: "if (entry.arriving !== null) await entry.arriving;\n        const missing = null;",
     by: "test/unit/storage/commit-log.test.ts",
     test: "without the data of a commit",

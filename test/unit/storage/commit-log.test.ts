@@ -683,7 +683,7 @@ test("a follower gets each change in order, and after a restart those behind its
   const heard: string[] = [];
   const changes = {
     after: 0,
-    retold: (): Promise<void> => Promise.resolve(),
+    replayFrom: (): Promise<void> => Promise.resolve(),
     dropped: (): void => undefined,
     room: (): null => null,
     keep: (): Promise<void> => Promise.resolve(),

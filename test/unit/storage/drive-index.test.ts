@@ -77,10 +77,10 @@ async function keysOf(index: DriveIndex): Promise<string[] | null> {
   };
   return (await index.list(request, () => []))?.entries.map((e) => e.key) ?? null;
 }
-async function begun(place: Place, retold: number | null = null): Promise<DriveIndex> {
+async function begun(place: Place, replayFrom: number | null = null): Promise<DriveIndex> {
   const index = indexAt(place);
   await index.readMark();
-  await index.retold(retold);
+  await index.replayFrom(replayFrom);
   await index.begin();
   return index;
 }

@@ -9,7 +9,7 @@ import { loadCodec } from "../../../src/codec/native.ts";
 import { NativePool } from "../../../src/codec/pool.ts";
 import { DriveOwners, type OwnerIdentity } from "../../../src/storage/bay/drive-owners.ts";
 import { GroupSync } from "../../../src/storage/files/group-sync.ts";
-import { SILENT_MS } from "../../../src/storage/files/while-it-answers.ts";
+import { SILENT_MS } from "../../../src/storage/files/while-responsive.ts";
 import { LocalDrive } from "../../../src/storage/local/local-drive.ts";
 import { detachLog } from "../../../src/storage/repair/detach-log.ts";
 import { realClock } from "../../../src/sys/clock.ts";

@@ -11,7 +11,7 @@ import { type OtherNodes, tmpFormat } from "../../../src/storage/bay/use-drive.t
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { GuardedDrive } from "../../../src/storage/drive/guarded-drive.ts";
 import { GroupSyncs } from "../../../src/storage/files/group-syncs.ts";
-import { SILENT_MS } from "../../../src/storage/files/while-it-answers.ts";
+import { SILENT_MS } from "../../../src/storage/files/while-responsive.ts";
 import type { LocalDrive } from "../../../src/storage/local/local-drive.ts";
 import { Errno, Op, step } from "../../../src/sys/disk.ts";
 import { keyOf, must, put, terms } from "../../sim/one-drive.ts";
