@@ -33,8 +33,8 @@ export interface Coding {
 }
 
 /**
- * Codes a small object. Returns the frames of each shard: data shards first, then parity. `memory` gives so many bytes
- * that do not move, with any contents. The frames may lie in them.
+ * Encodes a small object. Returns the frames of each shard: data shards first, then parity. `memory` allocates
+ * uninitialized, non-moving memory; the frames may be views of it.
  */
 export function encodeInline(
   codec: Codec,
@@ -76,7 +76,7 @@ export function encodeInline(
 export interface DecodedInline {
   /** Null: fewer than k shards are good. */
   readonly data: Uint8Array | null;
-  /** Indices of the shards that were given and are damaged. */
+  /** Indices of the supplied shards that are corrupt. */
   readonly bad: readonly number[];
 }
 

@@ -50,8 +50,8 @@ export function bzip2CrcTable(): Uint32Array {
 }
 
 /**
- * Links each place of a block to the next one, in pieces. The low 8 bits of a link are the byte, and the others the
- * next place.
+ * Builds the inverse BWT links of a block incrementally. The low 8 bits of a link are the byte, the rest the next
+ * position.
  */
 export class BlockLinks {
   private readonly places = new Uint32Array(256);
@@ -69,7 +69,7 @@ export class BlockLinks {
     }
   }
 
-  /** Links up to `max` places. Returns how many it linked, 0 when the block is complete. */
+  /** Links up to `max` positions. Returns how many it linked, 0 when the block is complete. */
   link(max: number): number {
     const { links, places, done } = this;
     const end = Math.min(this.length, done + max);

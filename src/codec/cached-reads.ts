@@ -1,6 +1,6 @@
 /**
- * CachedReads: SQLite reads on this thread that take only what the kernel has in memory (native/sqlite-cached.c).
- * SQLite loads the codec's library again as an extension, and opens files through the layer that the extension adds.
+ * CachedReads: SQLite reads on this thread that are served only from the page cache (native/sqlite-cached.c). SQLite
+ * loads the codec's library again as an extension, and opens files through the VFS that it registers.
  */
 import type { Codec } from "./native.ts";
 
@@ -12,7 +12,7 @@ export class CachedReads {
     this.extension = { library: codec.library, entryPoint: "sherd_sqlite_cached" };
   }
 
-  /** The layer's name. It is empty until SQLite has loaded the extension. */
+  /** The VFS name. Empty until SQLite has loaded the extension. */
   get layer(): string {
     const name = new Uint8Array(new ArrayBuffer(1024));
     this.codec.symbols.sherd_cached_vfs(this.codec.ptr(name));
@@ -27,7 +27,7 @@ export class CachedReads {
     this.codec.symbols.sherd_only_cached(0);
   }
 
-  /** The piece of an open file whose read failed since `start`, or null. Call it before `stop`. */
+  /** The file range whose read failed since `start`, or null. Call it before `stop`. */
   missed(): { readonly descriptor: number; readonly offset: number; readonly bytes: number } | null {
     const descriptor = this.codec.symbols.sherd_cached_missed(this.codec.ptr(this.span));
     return descriptor < 0 ? null : { descriptor, offset: Number(this.span[0]), bytes: Number(this.span[1]) };

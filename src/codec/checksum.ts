@@ -166,7 +166,7 @@ export const CHECKSUM_ALGORITHMS: readonly ChecksumAlgorithm[] = [
 ];
 const OWN_TYPES = 1024;
 
-/** Says whether MinIO can read checksums of this algorithm. Others are kept in an entry of their own. */
+/** True if MinIO can read checksums of this algorithm. Others are stored in a separate entry. */
 export function isKnownToMinio(name: ChecksumName): boolean {
   return checksumAlgorithmOf(name).typeBit < OWN_TYPES;
 }
@@ -205,7 +205,7 @@ export function checksumAlgorithmOfHeader(header: string): ChecksumAlgorithm | u
 }
 
 export type CrcName = "CRC32" | "CRC32C" | "CRC64NVME";
-/** Says whether the checksum of an object can be computed from those of its parts. */
+/** True if an object's checksum can be computed from those of its parts. */
 export function isCombinable(name: ChecksumName): name is CrcName {
   return name === "CRC32" || name === "CRC32C" || name === "CRC64NVME";
 }
@@ -253,7 +253,7 @@ export function checksumFromBase64(name: ChecksumName, text: string): Uint8Array
   return new Uint8Array(Buffer.from(text, "base64"));
 }
 
-/** Says whether the text is base64 of as many bytes as the algorithm's values have. */
+/** True if the text is base64 of a value of the algorithm's length. */
 export function isChecksum(name: ChecksumName, text: string): boolean {
   const value = Buffer.from(text, "base64");
   // Buffer skips characters that are not base64, so the text is valid only if encoding gives it back.

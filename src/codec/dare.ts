@@ -1,10 +1,10 @@
 /**
- * DARE, the format of MinIO's encrypted streams: packages of 64 KiB of plaintext with 32 bytes around each
+ * DARE, the format of MinIO's encrypted streams: packages of 64 KiB of plaintext with 32 bytes of overhead each
  * (docs/format.md §5.13).
  *
- * This file has their sizes and the memory of a stream's key, and seals and opens small streams on the calling thread.
- * Bulk data is coded by steps of the native pool on the same memory (`dareSeal`, `dareOpen` in sys/disk.ts). Sizes are
- * in bytes, offsets from the start of the stream.
+ * This file has the size arithmetic and a stream's key state, and seals and opens small streams on the calling thread.
+ * Bulk data is processed by the native pool with the same state (`dareSeal`, `dareOpen` in sys/disk.ts). Sizes are in
+ * bytes, offsets from the start of the stream.
  */
 import { assert } from "../core/assert.ts";
 import type { Codec } from "./native.ts";

@@ -1,8 +1,9 @@
 /**
- * Glance: reads the files of one key from several drives without parsing them. The files lie side by side in memory
- * that does not move, and native/glance.c finds in them what a read needs.
+ * Compares one key's xl.meta files from several drives without parsing them. The files are stored side by side in
+ * non-moving memory, and native code locates the fields that a read needs.
  *
- * The memory is used again for the next key. Whoever keeps a piece longer than one turn copies it.
+ * The memory is reused for the next key, so callers must copy anything that they keep beyond the current event-loop
+ * tick.
  */
 import { assert } from "../core/assert.ts";
 import { LentBytes } from "../core/msgpack.ts";

@@ -145,15 +145,12 @@ export class Codec {
 
   /** The address of a view's first byte, valid while the view lives. An empty view has none. */
   ptr(view: NodeJS.TypedArray): number {
-    // Bun moves a small typed array when its buffer is first used, so use it before asking.
+    // Bun moves a small typed array when its buffer is first accessed, so access it before taking the address.
     assert(view.buffer.byteLength >= 0 && view.byteLength > 0, "an empty view has no address");
     return ptr(view) as unknown as number;
   }
 
-  /**
-   * Memory for I/O past the page cache. It begins at a page, or from 2 MiB on at one of the kernel's large pages (ADR
-   * 0028).
-   */
+  /** Memory for direct I/O, aligned to a page, or to a huge page from 2 MiB on (ADR 0028). */
   diskMemory(bytes: number): Uint8Array {
     const page = bytes < LARGE_PAGE_BYTES ? PAGE_BYTES : LARGE_PAGE_BYTES;
     const memory = new Uint8Array(new ArrayBuffer(bytes + page));
@@ -196,7 +193,7 @@ export class Codec {
     );
   }
 
-  /** Tells the supervisor at `socket` (systemd's NOTIFY_SOCKET) a state such as "READY=1". Returns 0 or -errno. */
+  /** Sends a state such as "READY=1" to the supervisor at `socket` (systemd's NOTIFY_SOCKET). Returns 0 or -errno. */
   notify(socket: string, state: string): number {
     const text = new TextEncoder();
     return this.symbols.sherd_notify(this.ptr(text.encode(`${socket}\0`)), this.ptr(text.encode(`${state}\0`)));

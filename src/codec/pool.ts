@@ -1,9 +1,9 @@
 /**
- * NativePool: runs tasks of steps (native/pool.h) on the library's threads. All tasks of an event-loop turn are
- * submitted in one call, and one wake-up brings many completions.
+ * NativePool: runs tasks of steps (native/pool.h) on the library's threads. All tasks of an event-loop tick are
+ * submitted in one call, and one wake-up delivers many completions.
  *
- * A task lies in a slot of an arena that does not move. Buffers that its steps name are kept alive until the task is
- * done. A caller may drop them, but must not write to them before.
+ * A task occupies a slot of a non-moving arena. Buffers that its steps refer to are kept alive until the task is done.
+ * A caller may drop them, but must not write to them before then.
  */
 import { AssertionError, assert } from "../core/assert.ts";
 import { Semaphore } from "../core/semaphore.ts";
@@ -53,7 +53,7 @@ export interface PoolOptions {
   readonly threadsMax: number;
   /** How many files uploads and downloads may keep open together. Default: any number. */
   readonly keptFilesMax?: number;
-  /** Is told which operation goes on when tasks are done. */
+  /** Notified of the operation that resumes when tasks complete. */
   readonly work?: TurnWatch | undefined;
 }
 
@@ -124,7 +124,10 @@ export class NativePool {
     return Number(this.codec.symbols.sherd_pread_cached(descriptor, this.codec.ptr(into), bytes, offset));
   }
 
-  /** Makes a lane, for one drive. However many tasks of a lane hang, some of the threads are left to the others. */
+  /**
+   * Creates a lane: a bounded share of the pool for one drive. However many of its tasks hang, threads remain for the
+   * others.
+   */
   lane(): PoolLane {
     this.lanes = (this.lanes % LANES) + 1;
     return new PoolLane(this, this.lanes);

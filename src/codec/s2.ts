@@ -12,7 +12,7 @@ export const S2_STREAM_START = Uint8Array.from([0xff, 6, 0, 0, ...Buffer.from("S
 const SNAPPY_START = Uint8Array.from([0xff, 6, 0, 0, ...Buffer.from("sNaPpY")]);
 const PADDING = 0xfe;
 const CRC_BYTES = 4;
-/** Encrypted streams are padded to a multiple of this, so that their size tells less. */
+/** Encrypted streams are padded to a multiple of this, so that their size reveals less. */
 export const PADDED_TO = 256;
 
 export type S2Chunk =

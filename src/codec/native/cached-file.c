@@ -31,8 +31,8 @@ static int open_cached(const char *path) {
     return (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof how);
 }
 
-/* Says whether the drive is there, since "no such file" means nothing on one that is away. The commit log in this
-   folder is open, so the kernel has the folder in memory and the call waits for no drive. */
+/* Checks that the drive is mounted, since ENOENT proves nothing otherwise. The commit log in this directory is open,
+ * so the directory is cached and the call does not block. */
 static bool is_present(const char *path, uint64_t root_bytes) {
     static const char system[] = "/.minio.sys";
     char present[PATH_MAX];

@@ -116,19 +116,18 @@ SHERD_API void sherd_pool_stats(uint64_t *out8);
    may be freed and the pool started again. */
 SHERD_API uint32_t sherd_pool_stop(uint32_t wait_ms);
 
-/* cached-file.c — reads on the calling thread what the kernel has in memory, and never waits for a drive. Both
-   return the bytes read or -errno; -EAGAIN means that the read might wait and belongs to the pool. sherd_read_cached
-   reads a whole file. It says that a file does not exist only while the drive is there, whose root is the first
-   root_bytes of the path. sherd_pread_cached reads all of a piece of an open file, or returns -EAGAIN. */
+/* cached-file.c — reads from the page cache on the calling thread, and never blocks on a drive. Both return the
+ * bytes read or -errno; -EAGAIN means that the read might block and belongs in the pool. sherd_read_cached reads a
+ * whole file. It returns -ENOENT only while the drive, whose root is the first root_bytes of the path, is mounted.
+ * sherd_pread_cached reads a whole range of an open file, or returns -EAGAIN. */
 SHERD_API int64_t sherd_read_cached(const char *path, uint8_t *into, uint64_t room, uint64_t root_bytes);
 SHERD_API int64_t sherd_pread_cached(int32_t fd, uint8_t *into, uint64_t bytes, uint64_t offset);
 
-/* sqlite-cached.c — a file layer for SQLite that can read without waiting for a drive. SQLite loads the library as
-   an extension with the entry point sherd_sqlite_cached. sherd_cached_vfs writes the layer's name, which ends with a
-   zero and is empty before the extension is loaded. One thread uses the layer; it switches with sherd_only_cached,
-   between calls of SQLite, whether reads take only what the kernel has in memory. A statement that needs more ends
-   as interrupted. Then sherd_cached_missed returns the descriptor, and writes offset and length of the missing
-   piece; it returns -1 if nothing was missing. */
+/* sqlite-cached.c — a SQLite VFS that can read without blocking on a drive. SQLite loads the library as an extension
+ * with the entry point sherd_sqlite_cached. sherd_cached_vfs writes the NUL-terminated VFS name, which is empty
+ * before the extension is loaded. Only one thread uses the VFS. Between SQLite calls, sherd_only_cached restricts
+ * reads to the page cache; a statement that needs more fails with SQLITE_INTERRUPT. sherd_cached_missed then returns
+ * the descriptor and writes the offset and length of the missing range, or returns -1 if nothing was missing. */
 SHERD_API int sherd_sqlite_cached(void *db, char **error, const void *api);
 SHERD_API void sherd_cached_vfs(uint8_t *name32);
 SHERD_API void sherd_only_cached(uint32_t is_on);

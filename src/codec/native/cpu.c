@@ -1,5 +1,5 @@
-/* cpu.c — the choice of the instruction tier: the CPU is asked once, and one atomic word keeps the answer.
-   There is no ifunc, because under musl a library with one crashes at its first call. */
+/* cpu.c — runtime CPU dispatch: the CPU is queried once, and one atomic word caches the result. There is no ifunc,
+ * because under musl a library with one crashes at its first call. */
 #include "cpu.h"
 #include "codec.h"
 

@@ -24,8 +24,8 @@ enum digest_flag {
     DIGEST_XXHASH128 = 512,
 };
 
-/* Instructions that a tier does not imply. The CPU is asked once. Those of wide registers count only in the tiers
-   that have such registers, so that sherd_init(0) selects portable code here, too. */
+/* Instructions that a tier does not imply, queried once. Those for wide registers count only in tiers that have such
+ * registers, so that sherd_init(0) selects portable code here too. */
 enum cpu_feature {
     FEATURE_SHA = 1,
     FEATURE_PCLMUL = 2,

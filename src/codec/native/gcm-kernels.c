@@ -302,7 +302,7 @@ static const struct gcm_kernel *choose(enum sherd_tier tier) {
 
 #endif
 
-/* The kernel of each tier. The CPU is asked once, because cpuid traps in virtual machines. */
+/* The kernel of each tier. The CPU is queried once, because cpuid traps in virtual machines. */
 static const struct gcm_kernel *_Atomic chosen[TIER_AVX512_GFNI + 1];
 
 const struct gcm_kernel *gcm_kernel_in_use(void) {

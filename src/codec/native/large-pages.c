@@ -1,6 +1,5 @@
-/* large-pages.c — large pages for memory that is written past the page cache. Each page is a separate piece of such
-   a write, and the disk of a virtual machine takes a few large pieces several times as fast as many small ones (ADR
-   0028). */
+/* large-pages.c — huge pages for O_DIRECT buffers. Each page is a separate segment of such a write, and a virtual
+ * machine's disk handles a few large segments several times faster than many small ones (ADR 0028). */
 #define _GNU_SOURCE
 #include "codec.h"
 

@@ -1,4 +1,4 @@
-/* notify.c — tells the supervisor of the process its state in a datagram, as systemd's sd_notify(3) does. */
+/* notify.c — reports the process state to its supervisor in a datagram, like systemd's sd_notify(3). */
 #include "codec.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* pool-batches.c — decides whether the worker or the monitor has a task of a batch. pool-batches.h says why. */
+/* pool-batches.c — arbitrates between a worker and the monitor for the tasks of a batch. See pool-batches.h. */
 #include "pool-batches.h"
 #include <stddef.h>
 

@@ -1,6 +1,6 @@
-/* pool-batches.h — batches: light tasks that a worker of pool.c takes together. Internal.
-   If one task of a batch hangs, the monitor takes the others over, for they may be for healthy drives. Worker and
-   monitor exchange each place of a batch for NULL; the task belongs to the one that finds it there. */
+/* pool-batches.h — batches: light tasks that a worker of pool.c dequeues together. Internal. If one task of a batch
+ * hangs, the monitor takes over the others, which may be for healthy drives. Worker and monitor atomically exchange
+ * each slot of a batch for NULL; whichever finds the task there owns it. */
 #pragma once
 #include "pool.h"
 #include <stdatomic.h>

@@ -89,7 +89,7 @@ static int read_frames(int fd, const struct step *s) {
     do n = preadv(fd, parts, (int)(2 * count), (off_t)s->a[3]);
     while (n < 0 && errno == EINTR);
     if (n < 0) return errno;
-    if ((uint64_t)n < total) return EBADMSG; /* whoever asked reads one frame at a time then */
+    if ((uint64_t)n < total) return EBADMSG; /* the caller then falls back to one frame at a time */
     return sherd_verify_many(hashes, shards, bytes, (uint32_t)count) == 0 ? 0 : EBADMSG;
 }
 
@@ -209,7 +209,7 @@ static int through_cache(int fd) {
     return flags < 0 || fcntl(fd, F_SETFL, flags & ~O_DIRECT) != 0 ? errno : 0;
 }
 
-/* Writes past the page cache if the file system and the memory allow it, else through it. */
+/* Writes with O_DIRECT if the file system and the memory alignment allow it, else through the page cache. */
 static int write_direct(int fd, const uint8_t *from, uint64_t bytes, uint64_t offset) {
     int error = write_fully(fd, from, bytes, offset);
     if (error != EINVAL) return error;
@@ -282,7 +282,7 @@ static int lock_file(int fd, struct step *s) {
     return plain(locked);
 }
 
-/* Opens the file each time, which makes a network file system ask its server. */
+/* Reopens the file each time, which makes a network file system revalidate it with its server. */
 static int expect_beginning(const struct step *s) {
     uint8_t found[256];
     if (s->a[2] > sizeof found) return EINVAL;
@@ -416,7 +416,7 @@ void run_task(struct task *t) {
         if (error) t->step[i].result = -error;
     }
     for (uint32_t i = 0; i < TASK_REGISTERS; i++) close_register(t, i);
-    if (t->error) /* close the descriptors that STEP_KEEP took out: nobody will hear of them */
+    if (t->error) /* close the descriptors that STEP_KEEP took out: the caller never receives them */
         for (uint32_t i = 0; i < t->steps && (int32_t)i < t->failed_step; i++)
             if (t->step[i].op == STEP_KEEP && t->step[i].a[0]) close((int)t->step[i].result);
 }

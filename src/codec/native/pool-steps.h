@@ -6,5 +6,5 @@
 /* Runs the steps in order until one fails, then closes the task's descriptors. */
 void run_task(struct task *task);
 
-/* Says whether a step of the task waits until data is on the drive. */
+/* True if a step of the task waits for data to become durable. */
 bool task_syncs(const struct task *task);

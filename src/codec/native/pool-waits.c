@@ -6,7 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
-static struct look {
+static struct sample {
     uint64_t at;
     uint32_t count;
     struct {
@@ -21,7 +21,7 @@ static uint64_t now_ns(void) {
     return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
 }
 
-/* Returns the nanoseconds that a thread ran or was ready to run, or 0 if the kernel does not tell. */
+/* Returns the nanoseconds that a thread ran or was runnable, or 0 if the kernel does not report it. */
 static uint64_t awake_ns(pid_t thread) {
     char text[96];
     snprintf(text, sizeof text, "/proc/self/task/%d/schedstat", (int)thread);
@@ -36,7 +36,7 @@ static uint64_t awake_ns(pid_t thread) {
 }
 
 struct waits waits_of(const pid_t *threads, uint32_t count) {
-    struct look look = {.at = now_ns(), .count = count < WORKERS_MAX ? count : WORKERS_MAX};
+    struct sample look = {.at = now_ns(), .count = count < WORKERS_MAX ? count : WORKERS_MAX};
     struct waits waits = {.passed_ns = look.at - last.at};
     for (uint32_t i = 0; i < look.count; i++) {
         look.seen[i].thread = threads[i];

@@ -1,5 +1,5 @@
-/* pool-waits.h — tells workers that compute from workers that wait for drives. The kernel says how long each thread
-   ran and how long it was ready to run; the rest of the time it slept. Internal to pool.c, for one thread. */
+/* pool-waits.h — distinguishes CPU-bound workers from those blocked on drives. The kernel reports how long each
+ * thread ran and was runnable; the rest of the time it slept. Internal to pool.c; single-threaded. */
 #pragma once
 #include <stdint.h>
 #include <sys/types.h>
@@ -14,5 +14,5 @@ struct waits {
     uint64_t awake_ns, passed_ns;
 };
 
-/* Compares these threads with the last call. `known` is 0 where the kernel does not tell. */
+/* Compares these threads with the previous call. `known` is 0 if the kernel has no schedstat. */
 struct waits waits_of(const pid_t *threads, uint32_t count);

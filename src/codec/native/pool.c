@@ -97,7 +97,7 @@ static void finish(struct task **tasks, uint32_t count) { /* takes the lock */
     if (wake) wake();
 }
 
-/* Says whether an earlier task of the same stream has bytes left. */
+/* True if an earlier task of the same stream has bytes left. */
 static bool must_wait(struct task **tasks, uint32_t i, const uint64_t *done) {
     for (uint32_t j = 0; j < i; j++)
         if (tasks[j]->step[0].a[0] == tasks[i]->step[0].a[0] && done[j] < tasks[j]->step[0].a[2]) return true;
@@ -263,9 +263,9 @@ static void start_workers(void) { /* lock held */
         if (!start_worker()) return;
 }
 
-/* Allows one more runner, or one less. `w` says what the runners did since the last look.
-   A runner that slept all the time is replaced by another. Beyond that, tasks have to wait and the other runners
-   have to sleep more than half of the time. Where the kernel tells nothing, `is_stuck` decides: no task ended. */
+/* Raises or lowers the limit of runners by one. `w` describes the runners since the last sample. A runner that slept
+ * throughout is replaced. Beyond that, the limit rises only if tasks are waiting and the other runners slept more
+ * than half of the time. Without schedstat, `is_stuck` (no task ended) decides. */
 static void adapt(bool waiting, bool is_stuck, struct waits w) { /* lock held */
     const uint32_t rest = w.known - w.sleepers, least = pool.threads_base + w.sleepers;
     const bool sleep = w.known ? !rest || pool.runners_max < least || w.awake_ns * 2 < w.passed_ns * rest : is_stuck;
@@ -383,7 +383,7 @@ SHERD_API void sherd_pool_stats(uint64_t *out) {
     pthread_mutex_unlock(&pool.lock);
 }
 
-/* Workers end after the task that they run. Waiting tasks are never begun, and JavaScript is not woken any more. */
+/* Workers exit after their current task. Queued tasks never start, and JavaScript is no longer woken. */
 SHERD_API uint32_t sherd_pool_stop(uint32_t wait_ms) {
     struct timespec until;
     clock_gettime(CLOCK_REALTIME, &until);

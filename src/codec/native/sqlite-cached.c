@@ -1,9 +1,8 @@
-/* sqlite-cached.c — an extension of SQLite that lets the JavaScript thread read key indexes without waiting for a
-   drive. It adds a file layer above SQLite's "unix-excl", which keeps the files to this process and shares their
-   state in memory. On demand a read takes only what the kernel has in memory, and reports what is missing, so that
-   another thread can read it.
-   The declarations are the needed part of SQLite's interface for extensions and file layers, which only grows at its
-   ends (sqlite.org/loadext.html, sqlite.org/vfs.html). */
+/* sqlite-cached.c — a SQLite extension that lets the JavaScript thread read key indexes without blocking on a drive.
+ * It adds a VFS on top of SQLite's "unix-excl", which locks the files to this process and keeps their shared state
+ * in memory. On demand, a read is served only from the page cache and reports what is missing, so that another
+ * thread can read it. The declarations are the needed subset of SQLite's append-only interface for extensions and
+ * VFSes (sqlite.org/loadext.html, sqlite.org/vfs.html). */
 #define _GNU_SOURCE
 #include "codec.h"
 
@@ -57,7 +56,7 @@ struct routines {
     int (*vfs_register)(struct vfs *, int);
 };
 
-/* The layer's own data, which stands behind the file of the layer below. */
+/* This VFS's per-file data, stored after the underlying VFS's file. */
 struct more {
     int fd;
 };
@@ -67,7 +66,7 @@ static struct vfs cached;
 static char cached_name[32];
 static const struct file_methods *known_methods;
 static struct file_methods cached_methods;
-/* One thread uses the layer, so that these need no lock. */
+/* Only one thread uses the VFS, so these need no lock. */
 static bool is_only_cached;
 static struct {
     int fd;

@@ -344,7 +344,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "what a late drive is to commit is removed",
     file: "src/storage/local/local-drive.ts",
-    find: "    if (this.committing.has(op)) {\n      this.givenUp.add(op);\n      return good(undefined);\n    }\n",
+    find: "    if (this.committing.has(op)) {\n      this.abandoned.add(op);\n      return good(undefined);\n    }\n",
     replace: "",
     by: "test/contract/data.test.ts",
     test: "given up while it is committed",
@@ -353,7 +353,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "an upload is removed before its data are out of it",
     file: "src/storage/local/drive-uploads.ts",
-    find: "    await Promise.all(this.underWay.get(uploadPath) ?? []);\n",
+    find: "    await Promise.all(this.inFlight.get(uploadPath) ?? []);\n",
     replace: "",
     by: "test/contract/data.test.ts",
     test: "removed while it is completed",
@@ -362,7 +362,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "two sendings of a part are mixed on a drive",
     file: "src/storage/local/drive-uploads.ts",
-    find: "    using _ = await this.turns.acquire(`${request.uploadPath}/${request.part}`);\n",
+    find: "    using _ = await this.partLocks.acquire(`${request.uploadPath}/${request.part}`);\n",
     replace: "",
     by: "test/unit/storage/drive-uploads.test.ts",
     test: "in the order in which they were sent",
