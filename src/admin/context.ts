@@ -11,8 +11,8 @@ import type { PasswordEnvelope } from "../iam/password-envelope.ts";
 import type { StsProviders } from "../iam/sts.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Clock } from "../sys/clock.ts";
-import type { HttpCall } from "../sys/http-client.ts";
 import type { Rng } from "../sys/rng.ts";
+import type { Transport } from "../sys/transport.ts";
 import type { ConfigStore } from "./config-store.ts";
 import type { NodesSeen } from "./server-list.ts";
 
@@ -33,7 +33,7 @@ export interface AdminContext {
   readonly heals: HealSequences;
   readonly healReports: HealReports;
   /** Sends requests to other deployments. */
-  readonly httpCall: HttpCall;
+  readonly transport: Transport;
   readonly providers: StsProviders;
   /** Stops this process after the response. For "restart" it is started again. */
   readonly control: (action: "restart" | "stop") => void;

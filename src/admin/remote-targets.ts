@@ -297,5 +297,5 @@ async function probe(call: AdminCall, bucket: Bucket, target: Target): Promise<v
     region: textField(target, "region"),
     credentials: { accessKey: of("accessKey"), secretKey: of("secretKey"), sessionToken: of("sessionToken") },
   };
-  await demandVersionedRemote(call.context.httpCall, call.context.clock.nowMs(), remote);
+  await demandVersionedRemote(call.context, remote);
 }

@@ -22,7 +22,7 @@ import { globalCors } from "../s3/operations/cors.ts";
 import { createS3Handler } from "../s3/pipeline.ts";
 import { errorCodeOf, errorMessageOf, errorStatusOf } from "../s3/wire/error-reply.ts";
 import type { HttpHandler } from "../sys/http.ts";
-import { plainHttpCall } from "../sys/http-client.ts";
+import { fetchTransport } from "../sys/transport.ts";
 import type { TrustStore } from "../sys/trust-store.ts";
 import type { Care } from "./care.ts";
 import type { Neighbours } from "./neighbours.ts";
@@ -124,7 +124,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       nodeLocks: store.nodeLocks,
       heals: shared.care.heals,
       healReports: shared.care.reports,
-      httpCall: plainHttpCall(shared.trust),
+      transport: fetchTransport(shared.trust),
       server: {
         deploymentId: store.pools.options.deploymentId,
         region: options.region,

@@ -1,18 +1,15 @@
 /** Damaged requests: each parser gives a value or a WireError, and no damaged request passes as signed. */
 import { expect } from "bun:test";
 import { type ByteSource, sourceOf } from "../../src/core/byte-stream.ts";
+import { EMPTY_SHA256, hmacHex, sha256Hex, UNSIGNED_PAYLOAD } from "../../src/core/sigv4.ts";
 import { type AuthOptions, authenticate, type ChunkSigner } from "../../src/s3/auth/authenticate.ts";
 import {
   canonicalPath,
   canonicalRequest,
-  EMPTY_SHA256,
-  hmacHex,
   parseAuthorization,
   parseIsoBasic,
   SigningKeys,
-  sha256Hex,
   signRequest,
-  UNSIGNED_PAYLOAD,
 } from "../../src/s3/auth/sigv4.ts";
 import { ChunkedReader } from "../../src/s3/call/aws-chunked.ts";
 import type { Call } from "../../src/s3/call/call.ts";

@@ -1,6 +1,6 @@
 /** What a client or an identity provider can do to the questions that the server asks of others. */
 import { expect, test } from "bun:test";
-import { hmacHex } from "../../src/s3/auth/sigv4.ts";
+import { hmacHex } from "../../src/core/sigv4.ts";
 import { fetchJson } from "../../src/sys/fetch-json.ts";
 import { plainHttpCall } from "../../src/sys/http-client.ts";
 import { filterOf } from "../../src/sys/ldap-directory.ts";

@@ -1,10 +1,11 @@
 /** `sherd lost`: asks a running server for the lost versions of the whole store. Exits with 1 if there may be any. */
 import { z } from "zod";
-import { signedHeaders } from "../../admin/remote-probe.ts";
 import { trustStoreOf } from "../../background/certificate-watch.ts";
 import type { Command } from "../../config/command-line.ts";
 import { OperatingError } from "../../core/errors.ts";
-import { plainHttpCall } from "../../sys/http-client.ts";
+import { RemoteClient } from "../../remote/client.ts";
+import { RemoteError } from "../../remote/errors.ts";
+import { fetchTransport } from "../../sys/transport.ts";
 import type { CommandOutside } from "./command.ts";
 
 const PATH = "/minio/admin/v3/lost-versions";
@@ -49,18 +50,18 @@ function lineOf({ bucket, key, versionId, modTime, found }: Page["versions"][num
 }
 
 async function* pages({ url, options }: LostCommand, outside: CommandOutside): AsyncGenerator<Page> {
-  const call = plainHttpCall(trustStoreOf(options, outside));
   const credentials = { accessKey: options.rootUser, secretKey: options.rootPassword, sessionToken: "" };
-  const server = { endpoint: url.host, region: options.region, credentials };
+  const client = new RemoteClient(
+    { origin: url.origin, region: options.region, credentials },
+    { transport: fetchTransport(trustStoreOf(options, outside)), clock: outside.clock },
+  );
   for (let marker = "0/"; marker !== ""; ) {
-    const query = `marker=${encodeURIComponent(marker)}`;
-    const headers = signedHeaders(server, outside.clock.nowMs(), { method: "GET", path: PATH, query });
-    const { status, body } = await call("GET", `${url.origin}${PATH}?${query}`, { headers });
-    if (status !== 200) {
-      const advice = status === 403 ? ": set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD as for the server" : "";
-      throw new LostError("Refused", `${url.origin} answers ${status}${advice}`);
-    }
-    const page = PAGE.parse(JSON.parse(body));
+    const { body } = await client.call({ method: "GET", path: PATH, query: { marker } }).catch((error: unknown) => {
+      if (!(error instanceof RemoteError) || error.code !== "Refused") throw error;
+      const advice = error.status === 403 ? ": set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD as for the server" : "";
+      throw new LostError("Refused", `${url.origin} answers ${error.status}${advice}`);
+    });
+    const page = PAGE.parse(JSON.parse(body.toString()));
     yield page;
     marker = page.nextMarker;
   }

@@ -4,6 +4,15 @@
  * URLs and forms. Throws WireError. Source: docs/s3.md §2.
  */
 import { timingSafeEqual } from "node:crypto";
+import {
+  EMPTY_SHA256,
+  hmacHex,
+  type Scope,
+  type SignedParts,
+  scopeText,
+  stringToSign,
+  UNSIGNED_PAYLOAD,
+} from "../../core/sigv4.ts";
 import { ANONYMOUS, type FoundIdentity, type Identities, type Principal } from "../../iam/principal.ts";
 import type { HttpRequest } from "../../sys/http.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
@@ -13,20 +22,13 @@ import { claimV2, headersOfUrl, signaturesV2, signatureV2, uncoveredParameter } 
 import {
   type CredentialError,
   canonicalRequest,
-  EMPTY_SHA256,
-  hmacHex,
   malformedCredential,
   parseCredential,
   parseIsoBasic,
-  type Scope,
-  type SignedParts,
   type SigningKeys,
   sameSignature,
-  scopeText,
   signedHeadersOf,
   signRequest,
-  stringToSign,
-  UNSIGNED_PAYLOAD,
 } from "./sigv4.ts";
 
 const SKEW_MS = 15 * 60 * 1000;

@@ -3,7 +3,8 @@
  * the signature by the rules does not match. Each variant is an encoding of the request that arrived and of no other
  * one, so that a signature never fits two different requests.
  */
-import { canonicalPath, encodeS3, type Scope, type SignedParts, sameSignature, signCanonical } from "./sigv4.ts";
+import { encodeS3, type Scope, type SignedParts, signCanonical } from "../../core/sigv4.ts";
+import { canonicalPath, sameSignature } from "./sigv4.ts";
 
 const SIGNATURE_PARAMETER = "X-Amz-Signature=";
 

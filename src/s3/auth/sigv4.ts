@@ -1,43 +1,28 @@
 /**
- * Computes AWS Signature Version 4: canonical request, string to sign, signing key and signature. Compare signatures by
- * `sameSignature`, which takes constant time. Source: docs/s3.md §2.3 to §2.6.
+ * Parses and checks the AWS Signature Version 4 of a received request. `core/sigv4.ts` has the computation. Compare
+ * signatures by `sameSignature`, which takes constant time. Source: docs/s3.md §2.3 to §2.6.
  */
-import { createHmac, timingSafeEqual } from "node:crypto";
+import { timingSafeEqual } from "node:crypto";
 import { Generations } from "../../core/generations.ts";
-import { trimBlanks } from "../../core/trim.ts";
+import {
+  canonicalRequestAt,
+  encodeS3,
+  type Scope,
+  type SignedParts,
+  scopeText,
+  signCanonical,
+  signingKey,
+} from "../../core/sigv4.ts";
 import { decodePercent } from "../wire/query.ts";
 import { WireError } from "../wire/wire-error.ts";
 
-export const UNSIGNED_PAYLOAD = "UNSIGNED-PAYLOAD";
-export const EMPTY_SHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 const KEYS_CACHED = 256;
 const SIGNATURE = "Signature=";
 const SIGNED_HEADERS_MAX = 1024;
 
-export interface Scope {
-  readonly accessKey: string;
-  /** yyyymmdd */
-  readonly day: string;
-  readonly region: string;
-  readonly service: string;
-  /** The result of `scopeText`, if it is known. */
-  readonly text?: string;
-}
 export interface Authorization extends Scope {
   readonly signedHeaders: readonly string[];
   readonly signature: string;
-}
-
-export interface SignedParts {
-  readonly method: string;
-  /** Percent-encoded. */
-  readonly rawPath: string;
-  readonly query: readonly (readonly [string, string])[];
-  readonly headers: ReadonlyMap<string, string>;
-  readonly signedHeaders: readonly string[];
-  /** The names joined by ";", if they are known. */
-  readonly signedNames?: string;
-  readonly payloadHash: string;
 }
 
 /** Parses `Authorization: AWS4-HMAC-SHA256 Credential=…, SignedHeaders=…, Signature=…`. */
@@ -179,16 +164,10 @@ export class SigningKeys {
     const name = `${scope.accessKey}\0${scope.day}\0${scope.region}\0${scope.service}\0${secretKey}`;
     const known = this.keys.get(name);
     if (known !== undefined) return known;
-    let key: Buffer = Buffer.from(`AWS4${secretKey}`, "utf8");
-    for (const part of [scope.day, scope.region, scope.service, "aws4_request"])
-      key = createHmac("sha256", key).update(part).digest();
+    const key = signingKey(scope, secretKey);
     this.keys.set(name, key);
     return key;
   }
-}
-
-export function scopeText(scope: Scope): string {
-  return scope.text ?? `${scope.day}/${scope.region}/${scope.service}/aws4_request`;
 }
 
 /** Returns the signature in hex. `date` is in ISO 8601 basic format. */
@@ -196,54 +175,9 @@ export function signRequest(parts: SignedParts, scope: Scope, date: string, key:
   return signCanonical(canonicalRequest(parts), scope, date, key);
 }
 
-export function signCanonical(canonical: string, scope: Scope, date: string, key: Buffer): string {
-  return hmacHex(key, stringToSign(canonical, scope, date));
-}
-
-export function stringToSign(canonical: string, scope: Scope, date: string): string {
-  const isAscii = Buffer.byteLength(canonical) === canonical.length;
-  return `AWS4-HMAC-SHA256\n${date}\n${scopeText(scope)}\n${sha256Hex(isAscii ? canonical : Buffer.from(canonical, "latin1"))}`;
-}
-
 /** Returns the canonical request, with one character for each byte (Latin-1). */
 export function canonicalRequest(parts: SignedParts): string {
-  let text = `${parts.method}\n${canonicalPath(parts.rawPath)}\n${canonicalQuery(parts.query)}\n`;
-  let hoisted: ReadonlyMap<string, string> | undefined;
-  for (const name of parts.signedHeaders) {
-    const header = parts.headers.get(name);
-    if (header === undefined) hoisted ??= hoistedValues(parts);
-    text = `${text}${name}:${canonicalValue(name, header, hoisted)}\n`;
-  }
-  return `${text}\n${parts.signedNames ?? parts.signedHeaders.join(";")}\n${parts.payloadHash}`;
-}
-
-const NO_BLANKS = /^[\x21-\x7e]*$/;
-
-function canonicalValue(name: string, header: string | undefined, hoisted?: ReadonlyMap<string, string>): string {
-  if (header !== undefined && NO_BLANKS.test(header)) return header;
-  const fromQuery = header === undefined;
-  const value = header ?? hoisted?.get(name);
-  if (value !== undefined) return /^[\x20-\x7e]*$/.test(value) ? collapse(value) : collapseBytes(value, fromQuery);
-  return name === "expect" ? "100-continue" : "";
-}
-
-/** Returns the headers that are in the query, as in presigned URLs. Of repeated ones the first counts. */
-function hoistedValues({ query }: SignedParts): ReadonlyMap<string, string> {
-  return new Map(query.map(([name, value]) => [name.toLowerCase(), value] as const).reverse());
-}
-
-function collapse(value: string): string {
-  return value.trim().replace(/\s+/gu, " ");
-}
-/**
- * Collapses white space of a value that is not ASCII. White space is recognized in the decoded text. The result has one
- * character for each byte (Latin-1), because the signature covers bytes.
- */
-function collapseBytes(value: string, isText: boolean): string {
-  if (isText) return Buffer.from(collapse(value), "utf8").toString("latin1");
-  const text = Buffer.from(value, "latin1").toString("utf8");
-  if (text.includes("\ufffd")) return trimBlanks(value).replace(/[ \t]+/g, " ");
-  return Buffer.from(collapse(text), "utf8").toString("latin1");
+  return canonicalRequestAt(canonicalPath(parts.rawPath), parts);
 }
 
 /** Encodes a path by S3's rules. Dots and slashes stay as they are. */
@@ -252,35 +186,6 @@ export function canonicalPath(rawPath: string): string {
   return encodeS3(decodePercent(rawPath), true);
 }
 
-export function canonicalQuery(query: readonly (readonly [string, string])[]): string {
-  if (query.length === 0) return "";
-  const encoded = query.map(([k, v]) => [encodeS3(k, false), encodeS3(v, false)] as const);
-  encoded.sort((a, b) => (a[0] < b[0] ? -1 : a[0] > b[0] ? 1 : a[1] < b[1] ? -1 : a[1] > b[1] ? 1 : 0));
-  return encoded.map(([k, v]) => `${k}=${v}`).join("&");
-}
-
-/** What S3 encodes and `encodeURIComponent` does not. */
-const UNENCODED = Object.entries({ "!": "%21", "'": "%27", "(": "%28", ")": "%29", "*": "%2A" });
-
-/** Percent-encodes the UTF-8 bytes of a text, except for unreserved characters and, in paths, "/". */
-export function encodeS3(text: string, keepSlash: boolean): string {
-  if (/^[A-Za-z0-9\-_.~]*$/.test(text)) return text;
-  let out = encodeURIComponent(text.toWellFormed());
-  for (const [sign, code] of UNENCODED) out = out.replaceAll(sign, code);
-  return keepSlash ? out.replaceAll("%2F", "/") : out;
-}
-
-export function sha256Hex(data: string | Uint8Array): string {
-  return Bun.SHA256.hash(data, "hex");
-}
-export function hmacHex(key: Buffer, text: string): string {
-  try {
-    return new Bun.CryptoHasher("sha256", key).update(text).digest("hex"); // a third of the cost of node:crypto's Hmac
-  } catch {
-    // Bun's HMAC throws any error that an unrelated call left in BoringSSL's queue, such as the import of a bad key.
-    return createHmac("sha256", key).update(text).digest("hex");
-  }
-}
 /** Compares signatures in constant time. */
 export function sameSignature(a: string, b: string): boolean {
   const x = Buffer.from(a, "latin1");

@@ -6,8 +6,9 @@
  */
 import { createHash, type Hash } from "node:crypto";
 import type { ByteSource } from "../../core/byte-stream.ts";
+import { EMPTY_SHA256, hmacHex, sha256Hex } from "../../core/sigv4.ts";
 import type { ChunkSigner } from "../auth/authenticate.ts";
-import { EMPTY_SHA256, hmacHex, sameSignature, sha256Hex } from "../auth/sigv4.ts";
+import { sameSignature } from "../auth/sigv4.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
 

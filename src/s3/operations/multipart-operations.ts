@@ -2,6 +2,7 @@
  * Operations on multipart uploads, and GetObjectAttributes. Source: docs/s3.md §4.5, §4.6, §4.9.
  */
 import { CHECKSUM_ALGORITHMS, checksumAlgorithmOfHeader, isChecksum } from "../../codec/checksum.ts";
+import { encodeS3 } from "../../core/sigv4.ts";
 import { completeUpload as complete } from "../../object/complete-upload.ts";
 import type { Checksum, ChecksumName, PartInfo, VersionInfo } from "../../object/context/types.ts";
 import { openObject } from "../../object/get-object.ts";
@@ -13,7 +14,6 @@ import {
   uploadPart as upload,
   uploadPartCopy as uploadCopy,
 } from "../../object/multipart.ts";
-import { encodeS3 } from "../auth/sigv4.ts";
 import { type Call, pausesOf, type Reply, reply, xmlReply } from "../call/call.ts";
 import { customerKeyFrom, encryptionHeaders, readingKeyFrom } from "../call/encryption-headers.ts";
 import {

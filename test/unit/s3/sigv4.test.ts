@@ -1,14 +1,13 @@
 /** Signature V4 on AWS's published examples and on what clients send. Source: docs/s3.md §2.4. */
 import { expect, test } from "bun:test";
+import { canonicalQuery, signCanonical } from "../../../src/core/sigv4.ts";
 import { isSignedOtherwise } from "../../../src/s3/auth/signature-variants.ts";
 import {
   canonicalPath,
-  canonicalQuery,
   canonicalRequest,
   parseAuthorization,
   parseIsoBasic,
   SigningKeys,
-  signCanonical,
   signRequest,
 } from "../../../src/s3/auth/sigv4.ts";
 import { parseQuery } from "../../../src/s3/wire/query.ts";

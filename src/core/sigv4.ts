@@ -1,0 +1,123 @@
+/**
+ * Computes AWS Signature Version 4, for the server and for the client: canonical request, string to sign, signing key
+ * and signature. Source: docs/s3.md §2.3 to §2.6.
+ */
+import { createHmac } from "node:crypto";
+import { trimBlanks } from "./trim.ts";
+
+export const UNSIGNED_PAYLOAD = "UNSIGNED-PAYLOAD";
+export const EMPTY_SHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+
+export interface Scope {
+  readonly accessKey: string;
+  /** yyyymmdd */
+  readonly day: string;
+  readonly region: string;
+  readonly service: string;
+  /** The result of `scopeText`, if it is known. */
+  readonly text?: string;
+}
+
+export interface SignedParts {
+  readonly method: string;
+  /** Percent-encoded. */
+  readonly rawPath: string;
+  readonly query: readonly (readonly [string, string])[];
+  readonly headers: ReadonlyMap<string, string>;
+  readonly signedHeaders: readonly string[];
+  /** The names joined by ";", if they are known. */
+  readonly signedNames?: string;
+  readonly payloadHash: string;
+}
+
+export function scopeText(scope: Scope): string {
+  return scope.text ?? `${scope.day}/${scope.region}/${scope.service}/aws4_request`;
+}
+
+/** Derives the key that signs the requests of one day. It costs four HMACs, so callers cache it. */
+export function signingKey(scope: Scope, secretKey: string): Buffer {
+  let key: Buffer = Buffer.from(`AWS4${secretKey}`, "utf8");
+  for (const part of [scope.day, scope.region, scope.service, "aws4_request"])
+    key = createHmac("sha256", key).update(part).digest();
+  return key;
+}
+
+export function signCanonical(canonical: string, scope: Scope, date: string, key: Buffer): string {
+  return hmacHex(key, stringToSign(canonical, scope, date));
+}
+
+export function stringToSign(canonical: string, scope: Scope, date: string): string {
+  const isAscii = Buffer.byteLength(canonical) === canonical.length;
+  return `AWS4-HMAC-SHA256\n${date}\n${scopeText(scope)}\n${sha256Hex(isAscii ? canonical : Buffer.from(canonical, "latin1"))}`;
+}
+
+/** Returns the canonical request, with one character for each byte (Latin-1). `path` is encoded by `encodeS3`. */
+export function canonicalRequestAt(path: string, parts: Omit<SignedParts, "rawPath">): string {
+  let text = `${parts.method}\n${path}\n${canonicalQuery(parts.query)}\n`;
+  let hoisted: ReadonlyMap<string, string> | undefined;
+  for (const name of parts.signedHeaders) {
+    const header = parts.headers.get(name);
+    if (header === undefined) hoisted ??= hoistedValues(parts);
+    text = `${text}${name}:${canonicalValue(name, header, hoisted)}\n`;
+  }
+  return `${text}\n${parts.signedNames ?? parts.signedHeaders.join(";")}\n${parts.payloadHash}`;
+}
+
+const NO_BLANKS = /^[\x21-\x7e]*$/;
+
+function canonicalValue(name: string, header: string | undefined, hoisted?: ReadonlyMap<string, string>): string {
+  if (header !== undefined && NO_BLANKS.test(header)) return header;
+  const fromQuery = header === undefined;
+  const value = header ?? hoisted?.get(name);
+  if (value !== undefined) return /^[\x20-\x7e]*$/.test(value) ? collapse(value) : collapseBytes(value, fromQuery);
+  return name === "expect" ? "100-continue" : "";
+}
+
+/** Returns the headers that are in the query, as in presigned URLs. Of repeated ones the first counts. */
+function hoistedValues({ query }: Pick<SignedParts, "query">): ReadonlyMap<string, string> {
+  return new Map(query.map(([name, value]) => [name.toLowerCase(), value] as const).reverse());
+}
+
+function collapse(value: string): string {
+  return value.trim().replace(/\s+/gu, " ");
+}
+/**
+ * Collapses white space of a value that is not ASCII. White space is recognized in the decoded text. The result has one
+ * character for each byte (Latin-1), because the signature covers bytes.
+ */
+function collapseBytes(value: string, isText: boolean): string {
+  if (isText) return Buffer.from(collapse(value), "utf8").toString("latin1");
+  const text = Buffer.from(value, "latin1").toString("utf8");
+  if (text.includes("\ufffd")) return trimBlanks(value).replace(/[ \t]+/g, " ");
+  return Buffer.from(collapse(text), "utf8").toString("latin1");
+}
+
+export function canonicalQuery(query: readonly (readonly [string, string])[]): string {
+  if (query.length === 0) return "";
+  const encoded = query.map(([k, v]) => [encodeS3(k, false), encodeS3(v, false)] as const);
+  encoded.sort((a, b) => (a[0] < b[0] ? -1 : a[0] > b[0] ? 1 : a[1] < b[1] ? -1 : a[1] > b[1] ? 1 : 0));
+  return encoded.map(([k, v]) => `${k}=${v}`).join("&");
+}
+
+/** What S3 encodes and `encodeURIComponent` does not. */
+const UNENCODED = Object.entries({ "!": "%21", "'": "%27", "(": "%28", ")": "%29", "*": "%2A" });
+
+/** Percent-encodes the UTF-8 bytes of a text, except for unreserved characters and, in paths, "/". */
+export function encodeS3(text: string, keepSlash: boolean): string {
+  if (/^[A-Za-z0-9\-_.~]*$/.test(text)) return text;
+  let out = encodeURIComponent(text.toWellFormed());
+  for (const [sign, code] of UNENCODED) out = out.replaceAll(sign, code);
+  return keepSlash ? out.replaceAll("%2F", "/") : out;
+}
+
+export function sha256Hex(data: string | Uint8Array): string {
+  return Bun.SHA256.hash(data, "hex");
+}
+export function hmacHex(key: Buffer, text: string): string {
+  try {
+    return new Bun.CryptoHasher("sha256", key).update(text).digest("hex"); // a third of the cost of node:crypto's Hmac
+  } catch {
+    // Bun's HMAC throws any error that an unrelated call left in BoringSSL's queue, such as the import of a bad key.
+    return createHmac("sha256", key).update(text).digest("hex");
+  }
+}

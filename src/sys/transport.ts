@@ -1,0 +1,79 @@
+/**
+ * Transport carries one streaming HTTP request to another server. `remote/` sends everything through it, so tests and
+ * the simulator can connect deployments without sockets.
+ *
+ * Header names are lower case. Header values have one character for each byte (Latin-1), as in the server.
+ */
+import type { ByteSink, ByteSource } from "../core/byte-stream.ts";
+import { pipeContent } from "../core/pipe-content.ts";
+import type { TrustStore } from "./trust-store.ts";
+
+export interface StreamedBody {
+  /** The exact number of bytes that `writeTo` writes. */
+  readonly length: number;
+  /** Called at most once. The sink rejects when the request has ended early. */
+  writeTo(sink: ByteSink): Promise<void>;
+}
+
+export interface TransportRequest {
+  readonly method: string;
+  /** Such as `https://host:9000`. */
+  readonly origin: string;
+  /** Percent-encoded path and query. */
+  readonly target: string;
+  /** With `host`, without `content-length`. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Uint8Array | StreamedBody | null;
+  /** Aborting it rejects the request or the next read of the response, and frees the connection. */
+  readonly signal: AbortSignal;
+}
+
+export interface TransportResponse {
+  readonly status: number;
+  readonly headers: ReadonlyMap<string, string>;
+  /** As sent: a Content-Encoding is not undone. Throws if the connection breaks. */
+  readonly body: ByteSource;
+}
+
+/** Resolves with the response's head, whatever its status, once `writeTo` has ended. Follows no redirects. */
+export type Transport = (request: TransportRequest) => Promise<TransportResponse>;
+
+/** The transport over sockets. Connections are kept alive, and TLS trusts the authorities of `trust`. */
+export function fetchTransport(trust: TrustStore): Transport {
+  return async ({ method, origin, target, headers, body, signal }) => {
+    const options = {
+      method,
+      signal,
+      redirect: "manual",
+      decompress: false,
+      // The caller has a deadline without progress. Bun's own would end a response that is quiet on purpose.
+      timeout: false,
+      ...(origin.startsWith("https:") ? { tls: { ca: (await trust.current()).pem } } : {}),
+    } as const;
+    if (body === null || body instanceof Uint8Array)
+      return responseOf(await fetch(origin + target, { ...options, headers, body }));
+
+    await using source = pipeContent({ stream: (sink) => body.writeTo(sink) }, 0, body.length);
+    const withLength = { ...headers, "content-length": String(body.length) };
+    return responseOf(await fetch(origin + target, { ...options, headers: withLength, body: streamOf(source) }));
+  };
+}
+
+function streamOf(source: ByteSource): ReadableStream<Uint8Array> {
+  const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    const block = await source.next();
+    // A copy, because the writer reuses its block while `fetch` still has it queued.
+    if (block === null) controller.close();
+    else controller.enqueue(new Uint8Array(block));
+  };
+  return new ReadableStream({ pull }, { highWaterMark: 0 });
+}
+
+function responseOf(response: Response): TransportResponse {
+  let reader: { read(): Promise<{ value?: Uint8Array | undefined }> } | undefined;
+  const next = async (): Promise<Uint8Array | null> => {
+    reader ??= response.body?.getReader();
+    return (await reader?.read())?.value ?? null;
+  };
+  return { status: response.status, headers: new Map(response.headers), body: { next } };
+}
