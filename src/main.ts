@@ -3,7 +3,6 @@
  * process with an error message.
  */
 import { resolve } from "node:path";
-import { IdentitySettingError } from "./admin/identity-environment.ts";
 import { ClusterError } from "./cluster/cluster.ts";
 import { loadCodec, TIER_NAMES } from "./codec/native.ts";
 import { measureCodec } from "./codec/speed.ts";
@@ -24,6 +23,7 @@ import { repair } from "./node/commands/repair.ts";
 import { startServer } from "./node/server.ts";
 import { createLog, type Log } from "./observe/log.ts";
 import { Progress } from "./observe/progress.ts";
+import { IdentitySettingError } from "./settings/identity-environment.ts";
 import { OwnerError } from "./storage/bay/drive-owners.ts";
 import { realClock } from "./sys/clock.ts";
 import { coreCount, homeFolder, processName } from "./sys/machine.ts";

@@ -89,15 +89,15 @@ describe("imports", () => {
   test.each([
     ["src/storage/xl-meta/a.ts", 'import type { X } from "../drive/x.ts";'],
     ["src/object/coding/a.ts", 'import { x } from "../x.ts";'],
-    ["src/object/a.ts", 'import { x } from "./select/values/x.ts";'],
-    ["src/object/select/values/a.ts", 'import { x } from "../x.ts";'],
+    ["src/object/context/a.ts", 'import { x } from "../archive/x.ts";'],
+    ["src/select/values/a.ts", 'import { x } from "../x.ts";'],
   ])("of a later layer in %s is refused: %s", (path, code) => {
     expect(planted(path, code)).toEqual(["layer@2"]);
   });
 
   test.each([
     ["src/storage/bay/a.ts", 'import { x } from "../drive/x.ts";'],
-    ["src/object/select/a.ts", 'import { x } from "./values/x.ts";'],
+    ["src/select/a.ts", 'import { x } from "./values/x.ts";'],
     ["src/s3/a.ts", 'import { x } from "../object/x.ts";'],
     ["src/s3/a.ts", 'import { x } from "./b.ts";'],
     ["src/main.ts", 'import { x } from "./node/server.ts";'],
@@ -111,7 +111,7 @@ describe("imports", () => {
   test("a failure names file, line and the allowed alternative", () => {
     const [violation] = judge({ path: "src/s3/a.ts", text: '/** A. */\n\nimport { x } from "../erasure/x.ts";\n' });
     expect(violation && formatViolation(violation)).toBe(
-      "src/s3/a.ts:3: [import table] s3 must not import erasure (src/erasure/x.ts); s3 may import core, sys, observe, codec, bucket, object, iam",
+      "src/s3/a.ts:3: [import table] s3 must not import erasure (src/erasure/x.ts); s3 may import core, sys, http, observe, codec, bucket, object, select, iam",
     );
   });
 

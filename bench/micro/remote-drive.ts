@@ -8,12 +8,12 @@ import { type AddressInfo, createServer, connect as dial, type Socket } from "no
 import { DriveService } from "../../src/cluster/drive-service.ts";
 import { RemoteNode } from "../../src/cluster/remote-node.ts";
 import { good } from "../../src/core/fan-out.ts";
-import { SpareBuffers } from "../../src/core/spare-buffers.ts";
+import { SpareBuffers } from "../../src/core/memory/spare-buffers.ts";
+import { SocketConnection } from "../../src/http/socket-connection.ts";
+import { StreamSocket } from "../../src/http/stream-socket.ts";
 import type { Change, CommitTerms, Drive, KeyState } from "../../src/storage/drive/drive.ts";
 import { encodeObjectVersion } from "../../src/storage/xl-meta/xl-meta-version.ts";
 import { realClock } from "../../src/sys/clock.ts";
-import { SocketConnection } from "../../src/sys/socket-connection.ts";
-import { StreamSocket } from "../../src/sys/stream-socket.ts";
 
 const ROUNDS = 5;
 const STAMP = 1_797_900_000_123_456_789n;

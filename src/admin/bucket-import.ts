@@ -13,9 +13,9 @@ import { storedReplication, targetArns } from "../bucket/replication.ts";
 import { storedTagging } from "../bucket/tagging.ts";
 import { parseVersioning } from "../bucket/versioning.ts";
 import { FormatError } from "../core/format-error.ts";
-import { parseXmlDocument } from "../core/xml.ts";
-import { parsePolicy } from "../iam/policy.ts";
-import { PolicyError } from "../iam/policy-error.ts";
+import { parseXmlDocument } from "../core/formats/xml.ts";
+import { parsePolicy } from "../iam/policy/policy.ts";
+import { PolicyError } from "../iam/policy/policy-error.ts";
 import {
   createBucket,
   putLifecycle,

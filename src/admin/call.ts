@@ -5,14 +5,14 @@
  */
 
 import type { Cancellation } from "../core/cancellation.ts";
+import type { HeaderList } from "../http/server.ts";
 import { isObject, type JsonObject } from "../iam/documents.ts";
 import type { IamChange, IamWriter } from "../iam/iam-change.ts";
 import { SealError } from "../iam/password-envelope.ts";
-import { judge } from "../iam/policy.ts";
-import type { ConditionValues } from "../iam/policy-text.ts";
+import { judge } from "../iam/policy/policy.ts";
+import type { ConditionValues } from "../iam/policy/policy-text.ts";
 import { type FoundIdentity, findAgain, isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "../iam/principal.ts";
 import type { ObjectContext } from "../object/context/context.ts";
-import type { HeaderList } from "../sys/http.ts";
 import type { AdminContext } from "./context.ts";
 import { AdminError } from "./errors.ts";
 

@@ -3,10 +3,10 @@
  * §3.1.
  */
 
-import { healStatus } from "../background/heal-status.ts";
+import { healStatus } from "../background/heal/heal-status.ts";
 import type { Bucket } from "../bucket/catalog.ts";
 import { quotaOf } from "../bucket/quota.ts";
-import { formatRfc3339, GO_ZERO_TIME } from "../core/go-time.ts";
+import { formatRfc3339, GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { totalUsage, usageOfEach } from "../erasure/list/bucket-usage.ts";
 import { spacesOf } from "../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";

@@ -1,9 +1,9 @@
 /** Admin API: the configuration as keys and values. Source: docs/admin.md §3.2, §4. */
-import { formatRfc3339 } from "../core/go-time.ts";
+import { formatRfc3339 } from "../core/formats/go-time.ts";
+import type { Confirm } from "../settings/config-store.ts";
+import { COMMENT_KEY, SUB_SYSTEMS } from "../settings/config-table.ts";
+import { subSystemNamed } from "../settings/config-text.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
-import type { Confirm } from "./config-store.ts";
-import { COMMENT_KEY, SUB_SYSTEMS } from "./config-table.ts";
-import { subSystemNamed } from "./config-text.ts";
 import { AdminError } from "./errors.ts";
 import { demandEverything } from "./rights.ts";
 

@@ -1,7 +1,6 @@
 /** AdminContext holds what the operations of the admin API work with. `node/server.ts` builds it once. */
-
-import type { HealReports } from "../background/heal-report.ts";
-import type { HealSequences } from "../background/heal-sequences.ts";
+import type { HealReports } from "../background/heal/heal-report.ts";
+import type { HealSequences } from "../background/heal/heal-sequences.ts";
 import type { Buckets } from "../bucket/catalog.ts";
 import type { NodeLocks } from "../core/locks.ts";
 import type { Peers } from "../core/peers.ts";
@@ -10,10 +9,10 @@ import type { IamStore } from "../iam/iam-store.ts";
 import type { PasswordEnvelope } from "../iam/password-envelope.ts";
 import type { StsProviders } from "../iam/sts.ts";
 import type { ObjectContext } from "../object/context/context.ts";
+import type { ConfigStore } from "../settings/config-store.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Rng } from "../sys/rng.ts";
 import type { Transport } from "../sys/transport.ts";
-import type { ConfigStore } from "./config-store.ts";
 import type { NodesSeen } from "./server-list.ts";
 
 export interface AdminContext {

@@ -2,7 +2,7 @@
  * The KMS API (`/minio/kms/v1/…`) and the older KMS paths of the admin API: tells the state of the KMS, lists, checks
  * and creates master keys. Policies allow it by `kms:…` actions on a key. Source: docs/admin.md §3.5.
  */
-import { GlobBuilder } from "../core/glob.ts";
+import { GlobBuilder } from "../core/formats/glob.ts";
 import { type Kms, KmsError } from "../kms/kms.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";

@@ -1,5 +1,5 @@
 /** Admin API: the locks between nodes, as `mc support top locks` shows them. Source: docs/admin.md §3.7. */
-import { formatRfc3339 } from "../core/go-time.ts";
+import { formatRfc3339 } from "../core/formats/go-time.ts";
 import { peerAt } from "../core/peers.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";

@@ -1,6 +1,6 @@
 /** Admin API: the lost versions of the whole store, page by page. Source: docs/admin.md §3.8. */
-import { readRecord, recordNames, versionOf } from "../background/lost-records.ts";
-import { formatRfc3339 } from "../core/go-time.ts";
+import { readRecord, recordNames, versionOf } from "../background/heal/lost-records.ts";
+import { formatRfc3339 } from "../core/formats/go-time.ts";
 import { mapLimit } from "../core/map-limit.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { setHealth } from "../erasure/set/health.ts";

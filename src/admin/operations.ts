@@ -4,18 +4,7 @@
  * only MinIO has answer NotImplemented. Source: docs/admin.md §3.
  */
 
-import { trimEndOf } from "../core/trim.ts";
-import {
-  changeServiceAccount,
-  createServiceAccount,
-  deleteServiceAccount,
-  infoAccessKey,
-  infoServiceAccount,
-  infoTemporaryAccount,
-  listAccessKeys,
-  listServiceAccounts,
-  revokeTokens,
-} from "./access-keys.ts";
+import { trimEndOf } from "../core/formats/trim.ts";
 import { exportBucketMetadata } from "./bucket-export.ts";
 import { importBucketMetadata } from "./bucket-import.ts";
 import { getBucketQuota, setBucketQuota } from "./bucket-operations.ts";
@@ -34,11 +23,19 @@ import {
 } from "./config-operations.ts";
 import { AdminError } from "./errors.ts";
 import { heal } from "./heal-operations.ts";
-import { exportIam, importIam, importIamV2 } from "./iam-export.ts";
-import { deleteIdpConfig, getIdpConfig, listIdpConfigs, setIdpConfig } from "./idp-config.ts";
-import { createKmsKey, kmsKeyStatus, kmsStatus, kmsVersion, listKmsKeys } from "./kms-operations.ts";
-import { topLocks } from "./lock-operations.ts";
-import { listLostVersions } from "./lost-operations.ts";
+import {
+  changeServiceAccount,
+  createServiceAccount,
+  deleteServiceAccount,
+  infoAccessKey,
+  infoServiceAccount,
+  infoTemporaryAccount,
+  listAccessKeys,
+  listServiceAccounts,
+  revokeTokens,
+} from "./identities/access-keys.ts";
+import { exportIam, importIam, importIamV2 } from "./identities/iam-export.ts";
+import { deleteIdpConfig, getIdpConfig, listIdpConfigs, setIdpConfig } from "./identities/idp-config.ts";
 import {
   addCannedPolicy,
   changePolicies,
@@ -47,9 +44,7 @@ import {
   policyEntities,
   removeCannedPolicy,
   setUserOrGroupPolicy,
-} from "./policy-attachment.ts";
-import { listRemoteTargets, removeRemoteTarget, setRemoteTarget } from "./remote-targets.ts";
-import { service } from "./service-operations.ts";
+} from "./identities/policy-attachment.ts";
 import {
   addUser,
   changeGroupStatus,
@@ -60,7 +55,12 @@ import {
   listGroups,
   listUsers,
   updateGroupMembers,
-} from "./users.ts";
+} from "./identities/users.ts";
+import { createKmsKey, kmsKeyStatus, kmsStatus, kmsVersion, listKmsKeys } from "./kms-operations.ts";
+import { topLocks } from "./lock-operations.ts";
+import { listLostVersions } from "./lost-operations.ts";
+import { listRemoteTargets, removeRemoteTarget, setRemoteTarget } from "./remote-targets.ts";
+import { service } from "./service-operations.ts";
 
 export interface AdminOperation {
   readonly method: string;

@@ -6,11 +6,11 @@
 import type { Readiness } from "../background/readiness.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import { clusterHealth, rebuildingIn } from "../erasure/set/health.ts";
+import type { HttpExchange, HttpRequest } from "../http/server.ts";
 import type { Kms } from "../kms/kms.ts";
 import { type Metrics, metricsKindOf } from "../observe/metrics.ts";
 import { selectV3, V3_PATH } from "../observe/metrics-v3.ts";
 import { bearerIsValid } from "../observe/prometheus-auth.ts";
-import type { HttpExchange, HttpRequest } from "../sys/http.ts";
 import { type AdminOptions, isAdminPath, serveAdmin } from "./serve.ts";
 
 export interface Aside {

@@ -2,9 +2,11 @@
  * Handles the requests of the admin API: checks version, operation, authentication and permission, and calls the
  * handler. Errors are JSON. `observe/served-request.ts` has what is common to all APIs. Source: docs/admin.md §1.
  */
+
+import type { HeaderList, HttpExchange, HttpRequest } from "../http/server.ts";
 import { IamError } from "../iam/iam-error.ts";
 import { type Refusal, ServedRequest, type ServingMeans, type Surface } from "../observe/served-request.ts";
-import type { HeaderList, HttpExchange, HttpRequest } from "../sys/http.ts";
+import { SettingsError } from "../settings/errors.ts";
 import { AdminCall, type AdminReply, type AdminRequest } from "./call.ts";
 import type { AdminContext } from "./context.ts";
 import { ADMIN_ERRORS, AdminError, IAM_ERRORS } from "./errors.ts";
@@ -20,7 +22,7 @@ export interface AdminOptions extends ServingMeans {
   readonly hostId: string;
   /** Authenticates a request like S3 does. */
   readonly authenticate: (request: HttpRequest) => AdminRequest;
-  /** Converts errors that are not AdminError or IamError. */
+  /** Converts errors that are not AdminError, IamError or SettingsError. */
   readonly describe: (error: unknown) => ErrorFacts;
 }
 export interface ErrorFacts {
@@ -110,7 +112,7 @@ function decoded(path: string): string {
 }
 
 function factsOf(error: unknown, options: AdminOptions): ErrorFacts {
-  if (error instanceof AdminError)
+  if (error instanceof AdminError || error instanceof SettingsError)
     return { code: error.code, status: ADMIN_ERRORS[error.code], message: error.message };
   if (error instanceof IamError) {
     const code = IAM_ERRORS[error.code];

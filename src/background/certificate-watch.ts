@@ -2,10 +2,11 @@
  * CertificateWatch puts renewed certificates into use without a restart. It checks the files every few seconds, and at
  * once on SIGHUP. Each change is logged, and so is each certificate that cannot be used. Times are in milliseconds.
  */
+
+import { CertificateError, CertificateFolder, type CertificatePair } from "../http/tls.ts";
 import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
-import { CertificateError, CertificateFolder, type CertificatePair } from "../sys/tls.ts";
-import { type SystemTrust, TrustStore } from "../sys/trust-store.ts";
+import { type SystemTrust, TrustStore } from "../sys/net/trust-store.ts";
 
 const LOOK_EVERY_MS = 5000;
 

@@ -1,5 +1,5 @@
 /** ClientLoad counts the clients' requests in flight and in total. Background work gives way to them. */
-import type { HttpExchange } from "../sys/http.ts";
+import type { HttpExchange } from "../http/server.ts";
 
 type Handler = (exchange: HttpExchange) => Promise<void>;
 

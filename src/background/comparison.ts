@@ -14,9 +14,9 @@ import { requireQuorum, walkBucket } from "../jobs/walk-keys.ts";
 import { type Drive, DriveError, type ObjectPath } from "../storage/drive/drive.ts";
 import { isBucketDirectory, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import { makeBuckets } from "./debt-replay.ts";
+import { type RepairDeps, repairKey } from "./heal/repair-key.ts";
 import type { LeftDebts } from "./left-debts.ts";
 import { RangeComparison } from "./range-compare.ts";
-import { type RepairDeps, repairKey } from "./repair-key.ts";
 
 export const COMPARISON: JobKind = {
   name: "compare",

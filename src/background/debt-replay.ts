@@ -15,9 +15,9 @@ import { bucketsOfSet } from "../jobs/set-buckets.ts";
 import type { JobStatus } from "../jobs/status.ts";
 import { type Drive, nameOf } from "../storage/drive/drive.ts";
 import { isBucketDirectory } from "../storage/drive/paths.ts";
-import { type HealWork, NO_WORK, WorkCounter } from "./heal-work.ts";
+import { type HealWork, NO_WORK, WorkCounter } from "./heal/heal-work.ts";
+import { type RepairDeps, repairKey } from "./heal/repair-key.ts";
 import type { LeftDebts } from "./left-debts.ts";
-import { type RepairDeps, repairKey } from "./repair-key.ts";
 
 const RETRY_MS = 5_000;
 /**

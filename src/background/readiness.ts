@@ -7,7 +7,7 @@ import { type ClusterHealth, clusterHealth, isOnline, type SetHealth } from "../
 import { RoundWorker } from "../jobs/worker.ts";
 import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
-import { type DriveReport, type HealReports, isBehind, type Survey } from "./heal-report.ts";
+import { type DriveReport, type HealReports, isBehind, type Survey } from "./heal/heal-report.ts";
 import type { KeptSet } from "./kept-set.ts";
 
 const LOOK_MS = 500;

@@ -12,10 +12,10 @@ import { hasPassed, type JobStatus } from "../jobs/status.ts";
 import type { DriveBay } from "../storage/bay/drive-bay.ts";
 import { SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import { REBUILD_ID_NOTE } from "../storage/repair/rebuild-mark.ts";
-import { DriveHeal, HealProgress, RebuildLog } from "./drive-healer.ts";
-import { type HealWork, NO_WORK } from "./heal-work.ts";
+import { DriveHeal, HealProgress, RebuildLog } from "./heal/drive-healer.ts";
+import { type HealWork, NO_WORK } from "./heal/heal-work.ts";
+import type { RepairDeps } from "./heal/repair-key.ts";
 import type { KeptSet } from "./kept-set.ts";
-import type { RepairDeps } from "./repair-key.ts";
 
 /** Not throttled: redundancy goes before latency. */
 export const REBUILD: JobKind = { name: "rebuild", scope: "node", pollMs: 60_000, speed: null };

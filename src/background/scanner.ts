@@ -22,8 +22,8 @@ import { walkKeys } from "../jobs/walk-keys.ts";
 import type { UpkeepFacts } from "../observe/upkeep-families.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
 import { isBucketDirectory, isUploadKey, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
+import { inspectOrRepair, type RepairDeps, repairKey } from "./heal/repair-key.ts";
 import { RangeComparison } from "./range-compare.ts";
-import { inspectOrRepair, type RepairDeps, repairKey } from "./repair-key.ts";
 
 /** Directories or keys per second, by the names of MinIO's scanner speeds. */
 const SPEEDS = { fastest: 1_000_000, fast: 4_000, default: 500, slow: 100, slowest: 20 } as const;

@@ -7,7 +7,7 @@ import type { Deadline, Entry, Job, Pass } from "../jobs/job.ts";
 import type { JobKind } from "../jobs/runner.ts";
 import { hasPassed, type JobStatus } from "../jobs/status.ts";
 import { isUploadKey } from "../storage/drive/paths.ts";
-import { inspectOrRepair, type RepairDeps } from "./repair-key.ts";
+import { inspectOrRepair, type RepairDeps } from "./heal/repair-key.ts";
 
 const POLL_MS_MAX = 60_000;
 const DAY_MS = 24 * 60 * 60_000;

@@ -8,12 +8,12 @@ import { estimatedEndMs } from "../jobs/status.ts";
 import type { JobFacts, RoundFacts, UpkeepFacts } from "../observe/upkeep-families.ts";
 import { COMPARISON, ComparisonJob } from "./comparison.ts";
 import { REPLAY, ReplayJob } from "./debt-replay.ts";
+import { recordNames } from "./heal/lost-records.ts";
+import { LOST_REVIEW, LostReviewJob } from "./heal/lost-review.ts";
+import type { RepairDeps } from "./heal/repair-key.ts";
 import type { KeptSet } from "./kept-set.ts";
 import type { LeftDebts } from "./left-debts.ts";
-import { recordNames } from "./lost-records.ts";
-import { LOST_REVIEW, LostReviewJob } from "./lost-review.ts";
 import { REBUILD, RebuildJob } from "./rebuild.ts";
-import type { RepairDeps } from "./repair-key.ts";
 import { noScannerTotals, ScanJob, type ScannerTotals, type ScanSettings, scanKind } from "./scanner.ts";
 import { ScrubJob, type ScrubSettings, scrubKind } from "./scrub.ts";
 

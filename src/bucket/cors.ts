@@ -2,7 +2,7 @@
  * CORS rules of a bucket: parses the document, and finds the rule for a browser's request. Origins and headers may
  * contain one `*`, which stands for any text. Source: docs/s3.md §4.19; AWS's rules.
  */
-import { allChildren, parseXmlDocument, textOf, type XmlContent, type XmlElement } from "../core/xml.ts";
+import { allChildren, parseXmlDocument, textOf, type XmlContent, type XmlElement } from "../core/formats/xml.ts";
 import { DocumentError, malformed } from "./document-error.ts";
 import { storedDocument } from "./stored-document.ts";
 

@@ -1,5 +1,5 @@
 /** Default encryption of a bucket: checks the client's document, and reads the stored one. Source: docs/s3.md §4.14. */
-import { allChildren, firstChild, textOf, type XmlElement } from "../core/xml.ts";
+import { allChildren, firstChild, textOf, type XmlElement } from "../core/formats/xml.ts";
 import { invalidElement, malformed } from "./document-error.ts";
 import { storedDocument } from "./stored-document.ts";
 

@@ -12,7 +12,7 @@ import {
   textOf,
   type XmlContent,
   type XmlElement,
-} from "../core/xml.ts";
+} from "../core/formats/xml.ts";
 import { DocumentError, invalidElement, malformed } from "./document-error.ts";
 import type { Expiration, LifecycleFilter, LifecycleRule } from "./lifecycle.ts";
 import { storedDocument } from "./stored-document.ts";

@@ -5,8 +5,8 @@
  * the input. Throws FormatError. Source: docs/format.md §7.2.
  */
 import { FormatError } from "../core/format-error.ts";
-import { GO_ZERO_TIME } from "../core/go-time.ts";
-import { MsgpackReader, MsgpackWriter } from "../core/msgpack.ts";
+import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
+import { MsgpackReader, MsgpackWriter } from "../core/formats/msgpack.ts";
 
 /** Configuration → key of its document, in the order of the file. */
 const DOCUMENT_KEYS = {

@@ -2,7 +2,7 @@
  * The notification document: names the queues that are told of events in a bucket. Queues are named by ARNs, which the
  * server must know. Topics and functions exist on AWS only. Source: docs/s3.md §4.16.
  */
-import { allChildren, firstChild, textOf, type XmlContent, type XmlElement } from "../core/xml.ts";
+import { allChildren, firstChild, textOf, type XmlContent, type XmlElement } from "../core/formats/xml.ts";
 import { DocumentError, invalidElement, malformed } from "./document-error.ts";
 import { storedDocument } from "./stored-document.ts";
 

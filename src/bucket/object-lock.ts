@@ -3,7 +3,7 @@
  * 1970. Source: docs/s3.md §4.11, docs/format.md §5.10.
  */
 
-import { firstChild, textOf, type XmlElement } from "../core/xml.ts";
+import { firstChild, textOf, type XmlElement } from "../core/formats/xml.ts";
 import { invalidElement, malformed } from "./document-error.ts";
 import type { BucketMetadataFile } from "./metadata-format.ts";
 import { storedDocument } from "./stored-document.ts";

@@ -10,7 +10,7 @@
  * forbidden something.
  */
 import { FormatError } from "../core/format-error.ts";
-import { GO_ZERO_TIME } from "../core/go-time.ts";
+import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import type { OwnDocument, OwnDocuments } from "./metadata-format.ts";
 
 const FORMAT_VERSION = 1;

@@ -4,7 +4,7 @@
  */
 
 import { FormatError } from "../core/format-error.ts";
-import { allChildren, contentOf, firstChild, textOf, type XmlElement } from "../core/xml.ts";
+import { allChildren, contentOf, firstChild, textOf, type XmlElement } from "../core/formats/xml.ts";
 import { DocumentError, malformed } from "./document-error.ts";
 import { storedDocument } from "./stored-document.ts";
 

@@ -1,5 +1,5 @@
 /** Writes a bucket's setting in its stored form: XML with S3's namespace and without a declaration. */
-import { writeElement, type XmlContent } from "../core/xml.ts";
+import { writeElement, type XmlContent } from "../core/formats/xml.ts";
 import { malformed } from "./document-error.ts";
 
 /** Characters that XML 1.0 cannot express, not even as references. */

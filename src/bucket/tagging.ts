@@ -3,7 +3,7 @@
  * configuration if its tags contain anything else. Such tags are stored with the bucket's own documents
  * (`own-documents.ts`). Source: docs/s3.md §1.3.
  */
-import { allChildren, firstChild, textOf, type XmlElement } from "../core/xml.ts";
+import { allChildren, firstChild, textOf, type XmlElement } from "../core/formats/xml.ts";
 import { malformed } from "./document-error.ts";
 import type { BucketMetadataFile, OwnDocuments } from "./metadata-format.ts";
 import { storedDocument } from "./stored-document.ts";

@@ -4,7 +4,14 @@
  */
 
 import { FormatError } from "../core/format-error.ts";
-import { allChildren, firstChild, parseXmlDocument, textOf, type XmlContent, type XmlElement } from "../core/xml.ts";
+import {
+  allChildren,
+  firstChild,
+  parseXmlDocument,
+  textOf,
+  type XmlContent,
+  type XmlElement,
+} from "../core/formats/xml.ts";
 import { DocumentError, malformed } from "./document-error.ts";
 import { storedDocument } from "./stored-document.ts";
 

@@ -2,7 +2,7 @@
  * The website configuration of a bucket: parses the document, and applies its redirects to requests. Source: AWS's
  * WebsiteConfiguration.
  */
-import { allChildren, contentOf, firstChild, parseXmlDocument, textOf, type XmlElement } from "../core/xml.ts";
+import { allChildren, contentOf, firstChild, parseXmlDocument, textOf, type XmlElement } from "../core/formats/xml.ts";
 import { DocumentError, invalidElement, malformed } from "./document-error.ts";
 import { storedDocument } from "./stored-document.ts";
 

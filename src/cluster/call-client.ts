@@ -6,16 +6,16 @@
 import { DeadlineWatch, type Watched } from "../core/deadline-watch.ts";
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
-import { MsgpackWriter } from "../core/msgpack.ts";
+import { MsgpackWriter } from "../core/formats/msgpack.ts";
 import { DriveError, type DriveOutcome, type DriveState } from "../storage/drive/drive.ts";
 import { WAIT_MS } from "../storage/drive/wait-limits.ts";
 import { untilBeat } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";
-import { readError } from "./drive-error-shape.ts";
-import { FRAME, type Frame, type FrameHead } from "./frame.ts";
-import { FrameLink, type LinkOptions, type LinkUser } from "./frame-link.ts";
 import { type Hello, hello, PROTOCOL_VERSION, type Pulse, pulse } from "./hello.ts";
-import { bytes, text } from "./shape.ts";
+import { readError } from "./wire/drive-error-shape.ts";
+import { FRAME, type Frame, type FrameHead } from "./wire/frame.ts";
+import { FrameLink, type LinkOptions, type LinkUser } from "./wire/frame-link.ts";
+import { bytes, text } from "./wire/shape.ts";
 
 const CALLS_MAX = 4_096;
 /** An xl.meta has at most 256 MiB. */

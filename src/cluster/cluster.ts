@@ -8,7 +8,7 @@ import type { Peer, Peers } from "../core/peers.ts";
 import type { Log } from "../observe/log.ts";
 import type { OtherNodeFacts } from "../observe/node-families.ts";
 import type { Drive } from "../storage/drive/drive.ts";
-import type { TrustStore } from "../sys/trust-store.ts";
+import type { TrustStore } from "../sys/net/trust-store.ts";
 import { CommonTime } from "./clock-difference.ts";
 import { DialBack } from "./dial-back.ts";
 import { type Hello, NO_FACTS, type NodeFacts } from "./hello.ts";

@@ -6,8 +6,8 @@
 
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
+import { MsgpackWriter } from "../core/formats/msgpack.ts";
 import { messageOf } from "../core/message-of.ts";
-import { MsgpackWriter } from "../core/msgpack.ts";
 import { QUESTION_BYTES_MAX } from "../core/peers.ts";
 import { CallerHolds } from "../storage/drive/caller-holds.ts";
 import { type Change, type Drive, DriveError, type DriveOutcome, type ObjectPath } from "../storage/drive/drive.ts";
@@ -17,19 +17,19 @@ import { isInRange } from "../storage/drive/stamp-range.ts";
 import { MetaCopier } from "../storage/local/meta-copier.ts";
 import { untilBeat } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";
-import { PLAIN_CALLS, type PlainCallName } from "./call-shapes.ts";
-import { checkVersions, readChange, terms } from "./commit-shapes.ts";
-import { BULK_BYTES_MAX, DATA_CALL, WINDOW_BYTES } from "./data-calls.ts";
-import { errorNumber, writeError } from "./drive-error-shape.ts";
-import { FRAME, type Frame, type FrameHead } from "./frame.ts";
-import { FrameLink, type LinkOptions, type LinkUser } from "./frame-link.ts";
 import { hello, NO_FACTS, type NodeFacts, PROTOCOL_VERSION, pulse } from "./hello.ts";
-import { changedKey, objectPath } from "./name-shapes.ts";
 import { isNodeCall, NODE_CALL_BYTES, type NodeMeans, serveNodeCall } from "./node-calls.ts";
 import type { PeerAnswers } from "./peer-answers.ts";
 import { type CallAnswers, refuseStamp, ServedCall } from "./served-call.ts";
 import { ServedFiles } from "./served-files.ts";
-import { bytes, nothing, type Shape, text } from "./shape.ts";
+import { PLAIN_CALLS, type PlainCallName } from "./wire/call-shapes.ts";
+import { checkVersions, readChange, terms } from "./wire/commit-shapes.ts";
+import { BULK_BYTES_MAX, DATA_CALL, WINDOW_BYTES } from "./wire/data-calls.ts";
+import { errorNumber, writeError } from "./wire/drive-error-shape.ts";
+import { FRAME, type Frame, type FrameHead } from "./wire/frame.ts";
+import { FrameLink, type LinkOptions, type LinkUser } from "./wire/frame-link.ts";
+import { changedKey, objectPath } from "./wire/name-shapes.ts";
+import { bytes, nothing, type Shape, text } from "./wire/shape.ts";
 
 /** Calls with metadata of a key, or a note. */
 const LARGE_CALL_BYTES = 257 * 1024 * 1024;

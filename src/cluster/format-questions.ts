@@ -3,13 +3,13 @@
  * places are named by pool and position, as host names and folders may be written differently on each node.
  */
 import { FormatError } from "../core/format-error.ts";
-import { LentBytes, MsgpackReader, MsgpackWriter } from "../core/msgpack.ts";
+import { LentBytes, MsgpackReader, MsgpackWriter } from "../core/formats/msgpack.ts";
 import { PEER_TOPIC, type Peers } from "../core/peers.ts";
 import type { DistantDrive } from "../storage/bay/drive-root.ts";
 import { type DriveFormat, type FormatReading, parseFormat, serializeFormat } from "../storage/bay/format.ts";
 import type { Drive } from "../storage/drive/drive.ts";
 import type { PeerNode } from "./peer-node.ts";
-import { bytes, count, oneOf, record, type Shape, text } from "./shape.ts";
+import { bytes, count, oneOf, record, type Shape, text } from "./wire/shape.ts";
 
 export interface DrivePlace {
   /** Number of the pool, from 0. */

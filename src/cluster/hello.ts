@@ -3,8 +3,8 @@
  * answer to a ping.
  */
 import type { DriveState } from "../storage/drive/drive.ts";
-import { DRIVE_STATES } from "./drive-error-shape.ts";
-import { count, list, mapOf, oneOf, record, type Shape, text } from "./shape.ts";
+import { DRIVE_STATES } from "./wire/drive-error-shape.ts";
+import { count, list, mapOf, oneOf, record, type Shape, text } from "./wire/shape.ts";
 
 export const PROTOCOL_VERSION = 4;
 

@@ -1,7 +1,7 @@
 /** The calls of a DriveNode on the wire: how they are asked, and how they are served. */
 import { bad, good, isAnswered } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
-import type { MsgpackWriter } from "../core/msgpack.ts";
+import type { MsgpackWriter } from "../core/formats/msgpack.ts";
 import {
   type Drive,
   DriveError,
@@ -14,10 +14,10 @@ import {
 import { isInRange } from "../storage/drive/stamp-range.ts";
 import { COPY_BYTES_MAX, type Copied, type MetaCopier } from "../storage/local/meta-copier.ts";
 import type { CallClient, Question } from "./call-client.ts";
-import type { Frame } from "./frame.ts";
-import type { LinkOptions } from "./frame-link.ts";
-import { objectPath } from "./name-shapes.ts";
 import { refuseStamp, type ServedCall } from "./served-call.ts";
+import type { Frame } from "./wire/frame.ts";
+import type { LinkOptions } from "./wire/frame-link.ts";
+import { objectPath } from "./wire/name-shapes.ts";
 
 /** Beside those of PLAIN_CALLS and DATA_CALL; never given anew. */
 export const NODE_CALL = { settle: 110, copyMetas: 111 } as const;

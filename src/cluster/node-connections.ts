@@ -3,14 +3,14 @@
  * data. Whoever dials asks, whoever accepts answers; two nodes dial each other.
  */
 import { bad, type Outcome } from "../core/fan-out.ts";
+import type { SocketConnection } from "../http/socket-connection.ts";
+import { dialUpgrade, type Upgrade, type UpgradeTarget } from "../http/upgrade.ts";
 import { DriveError } from "../storage/drive/drive.ts";
-import { dialUpgrade, type Upgrade, type UpgradeTarget } from "../sys/http-upgrade.ts";
 import type { Rng } from "../sys/rng.ts";
-import type { SocketConnection } from "../sys/socket-connection.ts";
 import { DriveService, type ServedSelf } from "./drive-service.ts";
-import type { LinkOptions } from "./frame-link.ts";
 import { type Credentials, FIRST_BYTE, type ProvedPeer, proved } from "./proof.ts";
 import type { RemoteNode } from "./remote-node.ts";
+import type { LinkOptions } from "./wire/frame-link.ts";
 
 const DIAL_MS = 5_000;
 const FORGED = "bytes were changed on the way";

@@ -4,9 +4,9 @@
  */
 import { bad, type Outcome } from "../core/fan-out.ts";
 import type { Peer, PeerTopic } from "../core/peers.ts";
+import type { UpgradeTarget } from "../http/upgrade.ts";
 import type { Log } from "../observe/log.ts";
 import { DriveError } from "../storage/drive/drive.ts";
-import type { UpgradeTarget } from "../sys/http-upgrade.ts";
 import { ClockDifference, type CommonTime } from "./clock-difference.ts";
 import type { Hello, Pulse } from "./hello.ts";
 import { type DialOptions, dialNode } from "./node-connections.ts";

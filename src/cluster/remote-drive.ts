@@ -24,13 +24,13 @@ import {
 import { type CallName, type CallPolicy, DRIVE_CALLS, forwarding, UPKEEP_CALLS } from "../storage/drive/drive-calls.ts";
 import type { DriveUpkeep } from "../storage/drive/drive-upkeep.ts";
 import type { CallClient, Question } from "./call-client.ts";
-import { PLAIN_CALLS, type PlainCallName } from "./call-shapes.ts";
-import { change, commitAnswer, terms } from "./commit-shapes.ts";
-import { askedFrames, BULK_BYTES_MAX, DATA_CALL, stagedFile, WINDOW_BYTES } from "./data-calls.ts";
-import type { Frame } from "./frame.ts";
-import { objectPath } from "./name-shapes.ts";
 import type { Lanes } from "./node-calls.ts";
-import type { Shape } from "./shape.ts";
+import { PLAIN_CALLS, type PlainCallName } from "./wire/call-shapes.ts";
+import { change, commitAnswer, terms } from "./wire/commit-shapes.ts";
+import { askedFrames, BULK_BYTES_MAX, DATA_CALL, stagedFile, WINDOW_BYTES } from "./wire/data-calls.ts";
+import type { Frame } from "./wire/frame.ts";
+import { objectPath } from "./wire/name-shapes.ts";
+import type { Shape } from "./wire/shape.ts";
 
 type Answer = Promise<DriveOutcome<unknown>>;
 /** Numbers of drives are below. */

@@ -3,7 +3,7 @@ import { bad, isAnswered } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
 import { messageOf } from "../core/message-of.ts";
 import { type CommitWaiter, DriveError, type DriveOutcome } from "../storage/drive/drive.ts";
-import { nothing, type Shape } from "./shape.ts";
+import { nothing, type Shape } from "./wire/shape.ts";
 
 /** Who sends the answers. */
 export interface CallAnswers {

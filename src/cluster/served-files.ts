@@ -4,12 +4,12 @@
  */
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
-import type { SpareBuffers } from "../core/spare-buffers.ts";
+import type { SpareBuffers } from "../core/memory/spare-buffers.ts";
 import { type Drive, DriveError, type DriveOutcome, letGo, type ShardWriter } from "../storage/drive/drive.ts";
 import { PAGE_BYTES } from "../sys/disk.ts";
-import { askedFrames, BULK_BYTES_MAX, DATA_CALL, HASH_BYTES, stagedFile } from "./data-calls.ts";
-import type { Frame } from "./frame.ts";
 import type { ServedCall } from "./served-call.ts";
+import { askedFrames, BULK_BYTES_MAX, DATA_CALL, HASH_BYTES, stagedFile } from "./wire/data-calls.ts";
+import type { Frame } from "./wire/frame.ts";
 
 /** More than the connections of a node can write: a refusal takes the drive out of use for all of its clients. */
 const WRITERS_MAX = 16 * 65_536;

@@ -6,7 +6,7 @@
  * tick.
  */
 import { assert } from "../core/assert.ts";
-import { LentBytes } from "../core/msgpack.ts";
+import { LentBytes } from "../core/formats/msgpack.ts";
 import { HASH_BYTES } from "./bitrot.ts";
 import type { Codec } from "./native.ts";
 

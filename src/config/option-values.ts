@@ -4,7 +4,7 @@
  */
 
 import { z } from "zod";
-import { type IpRange, parseIpRange } from "../core/ip-range.ts";
+import { type IpRange, parseIpRange } from "../core/formats/ip-range.ts";
 
 /** Makes a schema from a parser. `parse` returns null for invalid text. */
 function parsedAs<T>(expected: string, parse: (text: string) => { readonly value: T } | null) {

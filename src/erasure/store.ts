@@ -7,8 +7,8 @@
  */
 
 import type { DigestResult } from "../codec/checksum.ts";
-import type { ByteSink, ByteSource } from "../core/byte-stream.ts";
 import type { Cancellation } from "../core/cancellation.ts";
+import type { ByteSink, ByteSource } from "../core/streams/byte-stream.ts";
 import type { PartNumbers, Stamp } from "../storage/drive/drive.ts";
 import type { BucketUsage } from "../storage/drive/usage.ts";
 import type { VersionSummary } from "../storage/xl-meta/version-summary.ts";

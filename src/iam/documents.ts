@@ -5,7 +5,7 @@
  */
 
 import { FormatError } from "../core/format-error.ts";
-import { formatRfc3339, GO_ZERO_TIME, parseRfc3339 } from "../core/go-time.ts";
+import { formatRfc3339, GO_ZERO_TIME, parseRfc3339 } from "../core/formats/go-time.ts";
 import { messageOf } from "../core/message-of.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;

@@ -8,8 +8,8 @@
  * about who asks, covers nothing, because it means another user for each who asks. Setting or lifting a Deny needs the
  * denied right. STEPS_MAX bounds the work.
  */
-import type { Condition } from "./condition.ts";
-import { LISTING_ACTIONS, type Statement } from "./policy.ts";
+import type { Condition } from "./policy/condition.ts";
+import { LISTING_ACTIONS, type Statement } from "./policy/policy.ts";
 import { isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "./principal.ts";
 
 /** All rights of root, or the rights that the statements name. */

@@ -5,7 +5,7 @@
  */
 
 import { FormatError } from "../core/format-error.ts";
-import { GO_ZERO_TIME } from "../core/go-time.ts";
+import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { CANNED_POLICIES } from "./canned-policies.ts";
 import {
   decodeGroup,

@@ -10,7 +10,7 @@
  */
 
 import { FormatError } from "../core/format-error.ts";
-import { GO_ZERO_TIME } from "../core/go-time.ts";
+import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { messageOf } from "../core/message-of.ts";
 import { Pace } from "../core/pace.ts";
 import { processLocks } from "../core/process-locks.ts";

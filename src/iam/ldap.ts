@@ -2,7 +2,7 @@
  * Configuration of the LDAP provider, and the normal form of distinguished names. Source: docs/admin.md §4, docs/s3.md
  * §6.3.
  */
-import type { LdapOptions } from "../sys/ldap-directory.ts";
+import type { LdapOptions } from "../sys/net/ldap-directory.ts";
 
 /** Reads the options from the values of the sub-system `identity_ldap`. Returns null if LDAP is not configured. */
 export function ldapOptions(values: ReadonlyMap<string, string>): LdapOptions | null {

@@ -4,7 +4,7 @@
  * attempt counts from its start, and is forgiven if the password was right. Memory is bounded; the oldest entries are
  * dropped first. Times are in milliseconds.
  */
-import { networkOf } from "../core/network-of.ts";
+import { networkOf } from "../core/formats/network-of.ts";
 
 interface Allowance {
   readonly tries: number;

@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTPayload, jwtVerify } from "jose";
 import { OperatingError } from "../core/errors.ts";
 import type { Clock } from "../sys/clock.ts";
-import { FetchError, type FetchJson } from "../sys/fetch-json.ts";
+import { FetchError, type FetchJson } from "../sys/net/fetch-json.ts";
 import { isObject, type JsonObject, policyNames } from "./documents.ts";
 
 export class ProviderError extends OperatingError<"NoProvider" | "Refused" | "Expired" | "Unreachable"> {}

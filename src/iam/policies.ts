@@ -1,12 +1,12 @@
 /** Stores policies and attaches them to users and groups. Throws IamError. Source: docs/admin.md §3.3. */
-import { GO_ZERO_TIME } from "../core/go-time.ts";
+import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { isObject, type JsonObject } from "./documents.ts";
 import type { IamWriter } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
 import type { IamState, MappingKind } from "./iam-state.ts";
-import { POLICY_BYTES_MAX, parsePolicy } from "./policy.ts";
-import { PolicyError } from "./policy-error.ts";
-import { lintPolicy } from "./policy-lint.ts";
+import { POLICY_BYTES_MAX, parsePolicy } from "./policy/policy.ts";
+import { PolicyError } from "./policy/policy-error.ts";
+import { lintPolicy } from "./policy/policy-lint.ts";
 import { demandGroup, demandUser, isPlainName } from "./users.ts";
 
 /** Parses a policy document from a client. */

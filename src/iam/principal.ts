@@ -3,7 +3,7 @@
  * that no request waits for drives to identify its caller.
  */
 import { createHash } from "node:crypto";
-import type { Policy } from "./policy.ts";
+import type { Policy } from "./policy/policy.ts";
 
 export type PrincipalKind = "anonymous" | "root" | "user" | "service-account" | "sts";
 

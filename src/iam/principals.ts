@@ -7,8 +7,8 @@
 import type { Clock } from "../sys/clock.ts";
 import { type JsonObject, policyNames, type StoredIdentity, tokenClaims } from "./documents.ts";
 import type { DocumentName, IamState, IdentityKind } from "./iam-state.ts";
-import { type Policy, parsePolicy } from "./policy.ts";
-import { PolicyError } from "./policy-error.ts";
+import { type Policy, parsePolicy } from "./policy/policy.ts";
+import { PolicyError } from "./policy/policy-error.ts";
 import {
   type Account,
   ANONYMOUS,

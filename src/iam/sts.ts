@@ -3,15 +3,15 @@
  * Throws StsError. Source: docs/s3.md §6.3.
  */
 import { OperatingError } from "../core/errors.ts";
-import { type LdapDirectory, LdapError } from "../sys/ldap-directory.ts";
-import type { ClientCertificate } from "../sys/socket.ts";
+import type { ClientCertificate } from "../http/socket.ts";
+import { type LdapDirectory, LdapError } from "../sys/net/ldap-directory.ts";
 import type { JsonObject, StoredIdentity } from "./documents.ts";
 import type { IamStore } from "./iam-store.ts";
 import { normalDn } from "./ldap.ts";
 import type { LoginBrake, Try } from "./login-brake.ts";
 import { claimedPolicies, type OpenIdProviders, ProviderError, type Vouched } from "./openid.ts";
-import { judge, type Statement } from "./policy.ts";
-import type { ConditionValues } from "./policy-text.ts";
+import { judge, type Statement } from "./policy/policy.ts";
+import type { ConditionValues } from "./policy/policy-text.ts";
 import { type FoundIdentity, findAgain, type Principal } from "./principal.ts";
 import { addSession, foreignClaims, SESSION_SECONDS, sessionEnd } from "./sessions.ts";
 

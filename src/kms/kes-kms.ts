@@ -2,7 +2,7 @@
  * KesKms keeps the master keys at KES servers and calls them over HTTPS with a client certificate (KES's API v1). If
  * there are several endpoints, the first one that can be reached answers.
  */
-import type { HttpCall } from "../sys/http-client.ts";
+import type { HttpCall } from "../sys/net/http-client.ts";
 import { contextText, type DataKey, type Kms, type KmsContext, type KmsStatus } from "./kms.ts";
 import { base64Of, fromFirst, isOnline, type JsonObject, jsonOf } from "./remote-answer.ts";
 

@@ -1,10 +1,10 @@
 /**
  * Opens the KMS that the options name: the built-in one, KES or Vault. At most one may be configured. Throws KmsError.
  */
-import { trimEndOf } from "../core/trim.ts";
-import { openHttpClient } from "../sys/http-client.ts";
-import { PrivateKeyError } from "../sys/private-key.ts";
-import type { TrustStore } from "../sys/trust-store.ts";
+import { trimEndOf } from "../core/formats/trim.ts";
+import { openHttpClient } from "../sys/net/http-client.ts";
+import { PrivateKeyError } from "../sys/net/private-key.ts";
+import type { TrustStore } from "../sys/net/trust-store.ts";
 import { BuiltinKms, type KmsMeans } from "./builtin-kms.ts";
 import { identityOfApiKey } from "./kes-api-key.ts";
 import { KesKms } from "./kes-kms.ts";

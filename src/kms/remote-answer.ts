@@ -2,7 +2,7 @@
  * Reads responses of KMS servers. They are JSON objects; everything else becomes a KmsError. Messages contain no
  * secrets of a response.
  */
-import { type HttpAnswer, type HttpCall, HttpClientError } from "../sys/http-client.ts";
+import { type HttpAnswer, type HttpCall, HttpClientError } from "../sys/net/http-client.ts";
 import { KmsError, type KmsErrorCode } from "./kms.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;

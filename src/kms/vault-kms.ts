@@ -4,7 +4,7 @@
  * HTTP API.
  */
 
-import type { HttpCall } from "../sys/http-client.ts";
+import type { HttpCall } from "../sys/net/http-client.ts";
 import type { Rng } from "../sys/rng.ts";
 import { contextText, type DataKey, type Kms, type KmsContext, KmsError, type KmsStatus } from "./kms.ts";
 import { base64Of, fromFirst, isOnline, type JsonObject, jsonOf } from "./remote-answer.ts";

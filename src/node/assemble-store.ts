@@ -3,21 +3,21 @@
  * The server, the commands and the simulator build their stores here, each with its own disk, clock and settings.
  */
 
-import { HealQueue } from "../background/heal-queue.ts";
+import { HealQueue } from "../background/heal/heal-queue.ts";
+import { repairKey } from "../background/heal/repair-key.ts";
 import { KeptSet } from "../background/kept-set.ts";
-import { repairKey } from "../background/repair-key.ts";
 import { QuorumLocks } from "../cluster/quorum-locks.ts";
 import type { Codec } from "../codec/native.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
-import { BlockPool } from "../core/block-pool.ts";
 import type { CautiousTime } from "../core/cautious-time.ts";
 import { ContendedKeys } from "../core/contended-keys.ts";
 import { Emitter } from "../core/emitter.ts";
+import { BlockPool } from "../core/memory/block-pool.ts";
+import { SlowSenders } from "../core/memory/slow-senders.ts";
+import { SpareBuffers } from "../core/memory/spare-buffers.ts";
 import { messageOf } from "../core/message-of.ts";
 import { NO_PEERS, type Peers } from "../core/peers.ts";
 import { QuorumError } from "../core/quorum-error.ts";
-import { SlowSenders } from "../core/slow-senders.ts";
-import { SpareBuffers } from "../core/spare-buffers.ts";
 import { ChangeRegister, registerPaths } from "../erasure/pools/change-register.ts";
 import type { Pool } from "../erasure/pools/pool-layout.ts";
 import { awayPools } from "../erasure/pools/pool-meta.ts";

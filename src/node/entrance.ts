@@ -5,9 +5,9 @@
 import type { Codec } from "../codec/native.ts";
 import type { ServerOptions } from "../config/options.ts";
 import type { Emitter } from "../core/emitter.ts";
-import type { HttpHandler, HttpServerOptions, RunningServer } from "../sys/http.ts";
-import type { CertificateFolder } from "../sys/tls.ts";
-import type { TrustStore } from "../sys/trust-store.ts";
+import type { HttpHandler, HttpServerOptions, RunningServer } from "../http/server.ts";
+import type { CertificateFolder } from "../http/tls.ts";
+import type { TrustStore } from "../sys/net/trust-store.ts";
 import { neighboursOf } from "./find-neighbours.ts";
 import { FrontDoor } from "./front-door.ts";
 import type { Neighbours } from "./neighbours.ts";

@@ -9,9 +9,9 @@ import { nodeEndpoints } from "../config/node-endpoints.ts";
 import type { ServerOptions } from "../config/options.ts";
 import { storageClassesOf } from "../config/storage-class.ts";
 import { VERSION } from "../config/version.ts";
-import { SpareBuffers } from "../core/spare-buffers.ts";
-import type { CertificateFolder } from "../sys/tls.ts";
-import type { TrustStore } from "../sys/trust-store.ts";
+import { SpareBuffers } from "../core/memory/spare-buffers.ts";
+import type { CertificateFolder } from "../http/tls.ts";
+import type { TrustStore } from "../sys/net/trust-store.ts";
 import { Neighbours } from "./neighbours.ts";
 import type { Outside } from "./open-store.ts";
 

@@ -2,7 +2,7 @@
  * FrontDoor: what a node of a cluster answers to clients. It listens before its store is there, because the nodes find
  * each other on the same port. Until then every request gets 503, and so do writes while the node must not take any.
  */
-import type { HttpExchange, HttpHandler } from "../sys/http.ts";
+import type { HttpExchange, HttpHandler } from "../http/server.ts";
 
 const READS: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS"]);
 /** Anybody gets this answer, so it names no hosts and no drives. */

@@ -1,6 +1,5 @@
 /** Builds the HTTP handler of a server: S3, STS, the admin API, metrics and health checks. */
 
-import type { OpenedIdentities } from "../admin/open-identities.ts";
 import type { AdminOptions } from "../admin/serve.ts";
 import { serveAside } from "../admin/serve-aside.ts";
 import { answerService } from "../admin/service-operations.ts";
@@ -9,6 +8,7 @@ import type { ServerOptions } from "../config/options.ts";
 import { VERSION } from "../config/version.ts";
 import { usableSpaceOf } from "../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import type { HttpHandler } from "../http/server.ts";
 import { LoginBrake } from "../iam/login-brake.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Metrics } from "../observe/metrics.ts";
@@ -21,11 +21,11 @@ import { SigningKeys } from "../s3/auth/sigv4.ts";
 import { globalCors } from "../s3/operations/cors.ts";
 import { createS3Handler } from "../s3/pipeline.ts";
 import { errorCodeOf, errorMessageOf, errorStatusOf } from "../s3/wire/error-reply.ts";
-import type { HttpHandler } from "../sys/http.ts";
+import type { TrustStore } from "../sys/net/trust-store.ts";
 import { fetchTransport } from "../sys/transport.ts";
-import type { TrustStore } from "../sys/trust-store.ts";
 import type { Care } from "./care.ts";
 import type { Neighbours } from "./neighbours.ts";
+import type { OpenedIdentities } from "./open-identities.ts";
 import type { OpenedStore, Outside } from "./open-store.ts";
 
 export interface FrontOptions {

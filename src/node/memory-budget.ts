@@ -20,7 +20,7 @@ export interface MemoryBudget {
   /** Bodies of slow clients. */
   readonly gatheringBytes: number;
   readonly spareBytes: number;
-  /** See HELD_BYTES_MAX in sys/http.ts. */
+  /** See HELD_BYTES_MAX in http/server.ts. */
   readonly heldBytes: { readonly signed: number; readonly unsigned: number; readonly unread: number };
   readonly bucketCacheBytes: number;
   /** For all drives together: the page cache of their key indexes, and the keys that only their commit logs have. */

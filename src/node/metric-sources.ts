@@ -2,7 +2,7 @@
  * Connects the metrics to the parts of the server that they describe. Each source is read when the metrics are
  * requested.
  */
-import { healStatus } from "../background/heal-status.ts";
+import { healStatus } from "../background/heal/heal-status.ts";
 import { bucketNames, totalUsage, usageOfBuckets } from "../erasure/list/bucket-usage.ts";
 import { driveFactsOf } from "../erasure/pools/set-space.ts";
 import { clusterHealth, rebuildingIn } from "../erasure/set/health.ts";

@@ -16,9 +16,9 @@ import { DriveOwners, type OwnerIdentity } from "../storage/bay/drive-owners.ts"
 import { LOG_DEFAULTS } from "../storage/commit/drive-log.ts";
 import { SummaryCache } from "../storage/xl-meta/version-summary.ts";
 import type { Clock } from "../sys/clock.ts";
+import type { SystemTrust } from "../sys/net/trust-store.ts";
 import type { Rng } from "../sys/rng.ts";
 import { SqliteTables } from "../sys/sqlite-tables.ts";
-import type { SystemTrust } from "../sys/trust-store.ts";
 import { type AssembledStore, assembleStore, type Ground } from "./assemble-store.ts";
 import { keptFilesMaxOf } from "./descriptors.ts";
 import { checkMemoryLimit, loggedKeysOfDrive, memoryBudget } from "./memory-budget.ts";

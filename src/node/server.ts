@@ -1,17 +1,17 @@
 /** Starts a server: opens what it needs, serves, and stops in reverse. */
 
-import { judgeIdentityEnvironment } from "../admin/identity-environment.ts";
-import { openIdentities } from "../admin/open-identities.ts";
-import { hasTiers, startTakeoverNotice } from "../admin/takeover-notice.ts";
 import { CertificateWatch, certificatesOf, trustStoreOf } from "../background/certificate-watch.ts";
 import { BucketCatalog } from "../bucket/catalog.ts";
 import { reachableHost } from "../config/option-values.ts";
 import type { ServerOptions } from "../config/options.ts";
 import { VERSION } from "../config/version.ts";
 import { Emitter } from "../core/emitter.ts";
+import { SlowClients } from "../core/memory/slow-clients.ts";
 import { processLocks } from "../core/process-locks.ts";
-import { SlowClients } from "../core/slow-clients.ts";
 import type { TurnWatch } from "../core/turn-watch.ts";
+import { threadSender } from "../http/bulk-sender.ts";
+import { type HttpHandler, type HttpServerOptions, type RunningServer, startHttpServer } from "../http/server.ts";
+import type { CertificateFolder } from "../http/tls.ts";
 import { withCache } from "../kms/cached-kms.ts";
 import { CountedKms } from "../kms/counted-kms.ts";
 import type { Kms } from "../kms/kms.ts";
@@ -22,11 +22,9 @@ import { newTransforms } from "../object/context/transforms.ts";
 import type { Log } from "../observe/log.ts";
 import { LongTurns, namedWaits } from "../observe/long-turns.ts";
 import { Metrics } from "../observe/metrics.ts";
-import { threadSender } from "../sys/bulk-sender.ts";
-import { type HttpHandler, type HttpServerOptions, type RunningServer, startHttpServer } from "../sys/http.ts";
+import { judgeIdentityEnvironment } from "../settings/identity-environment.ts";
 import { threadCpuMs } from "../sys/machine.ts";
 import { withSharedTurns } from "../sys/shared-turns.ts";
-import type { CertificateFolder } from "../sys/tls.ts";
 import { Care } from "./care.ts";
 import { connectionsMaxOf } from "./descriptors.ts";
 import { entranceOf } from "./entrance.ts";
@@ -34,7 +32,9 @@ import { frontOf } from "./front.ts";
 import { makeInitialBuckets } from "./initial-buckets.ts";
 import { memoryBudget } from "./memory-budget.ts";
 import { metricSources } from "./metric-sources.ts";
+import { openIdentities } from "./open-identities.ts";
 import { type OpenedStore, type Outside, openStore, startCodec } from "./open-store.ts";
+import { hasTiers, startTakeoverNotice } from "./takeover/takeover-notice.ts";
 
 const HEADER_BYTES_MAX = 64 * 1024;
 

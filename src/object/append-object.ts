@@ -9,7 +9,7 @@ import { ACL_KEY } from "../bucket/acl.ts";
 import type { Bucket } from "../bucket/catalog.ts";
 import { withoutArn } from "../bucket/encryption.ts";
 import { type ChecksumName, checksumAlgorithmOf, checksumToBase64, DIGEST, Digest } from "../codec/checksum.ts";
-import { type PipedContent, pipeContent } from "../core/pipe-content.ts";
+import { type PipedContent, pipeContent } from "../core/streams/pipe-content.ts";
 import type { StoredVersion } from "../erasure/store.ts";
 import { step } from "../sys/disk.ts";
 import { type Content, contentOf } from "./coding/content.ts";

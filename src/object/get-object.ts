@@ -5,7 +5,7 @@
 
 import type { Due } from "../bucket/lifecycle.ts";
 import { assert } from "../core/assert.ts";
-import type { ByteSink } from "../core/byte-stream.ts";
+import type { ByteSink } from "../core/streams/byte-stream.ts";
 import type { StoredVersion, VersionReader } from "../erasure/store.ts";
 import { type Content, contentOf } from "./coding/content.ts";
 import { bucketOf, knownBucket, type ObjectContext } from "./context/context.ts";

@@ -4,6 +4,7 @@
  */
 import { type Bucket, UnreadableBucket } from "../bucket/catalog.ts";
 import type { CorsRule } from "../bucket/cors.ts";
+import type { HeaderList, HttpExchange, HttpRequest } from "../http/server.ts";
 import { bucketOf, knownBucket, type ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
 import { isBucketName } from "../object/context/names.ts";
@@ -11,7 +12,6 @@ import { rescueContext } from "../object/context/rescue.ts";
 import type { VersionInfo } from "../object/context/types.ts";
 import type { Rejection } from "../observe/request-counters.ts";
 import { type Refusal, ServedRequest, type ServingMeans, type Surface } from "../observe/served-request.ts";
-import type { HeaderList, HttpExchange, HttpRequest } from "../sys/http.ts";
 import { denied } from "./auth/access.ts";
 import { type AuthOptions, authenticate, forAnyRegion, type Identity } from "./auth/authenticate.ts";
 import type { Call, PostedForm } from "./call/call.ts";

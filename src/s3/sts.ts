@@ -2,6 +2,7 @@
  * Serves the security token service (STS): a form sent by POST to `/`, answered in XML. Source: docs/s3.md §6.3.
  */
 import { messageOf } from "../core/message-of.ts";
+import type { HeaderList, HttpExchange, HttpRequest } from "../http/server.ts";
 import type { StoredIdentity } from "../iam/documents.ts";
 import { IamError, type IamErrorCode } from "../iam/iam-error.ts";
 import type { FoundIdentity } from "../iam/principal.ts";
@@ -17,7 +18,6 @@ import {
   type StsMeans,
 } from "../iam/sts.ts";
 import { type Refusal, ServedRequest, type ServingMeans, type Surface } from "../observe/served-request.ts";
-import type { HeaderList, HttpExchange, HttpRequest } from "../sys/http.ts";
 import { type AuthOptions, authenticate, forAnyRegion } from "./auth/authenticate.ts";
 import { RequestValues } from "./auth/request-values.ts";
 import { wholeBody } from "./auth/signed-call.ts";

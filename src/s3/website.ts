@@ -4,14 +4,14 @@
  */
 
 import { locationOf, parseStoredWebsite, routeOf, type Website, type WebsiteRedirect } from "../bucket/website.ts";
-import type { ByteSink } from "../core/byte-stream.ts";
 import { OperatingError } from "../core/errors.ts";
+import type { ByteSink } from "../core/streams/byte-stream.ts";
+import { headerValue } from "../http/response.ts";
+import type { HeaderList, HttpRequest, HttpResponder } from "../http/server.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
 import { REDIRECT_LOCATION_KEY } from "../object/context/version-info.ts";
 import { openObject } from "../object/get-object.ts";
-import type { HeaderList, HttpRequest, HttpResponder } from "../sys/http.ts";
-import { headerValue } from "../sys/http-response.ts";
 import type { Call } from "./call/call.ts";
 import { getObject, headObject } from "./operations/object-operations.ts";
 import { errorCodeOf, errorStatusOf } from "./wire/error-reply.ts";

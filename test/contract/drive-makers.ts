@@ -10,7 +10,7 @@ import { DriveService } from "../../src/cluster/drive-service.ts";
 import { RemoteNode } from "../../src/cluster/remote-node.ts";
 import { loadCodec } from "../../src/codec/native.ts";
 import { NativePool } from "../../src/codec/pool.ts";
-import { SpareBuffers } from "../../src/core/spare-buffers.ts";
+import { SpareBuffers } from "../../src/core/memory/spare-buffers.ts";
 import type { Drive, DriveOutcome } from "../../src/storage/drive/drive.ts";
 import { GuardedDrive } from "../../src/storage/drive/guarded-drive.ts";
 import { GroupSync } from "../../src/storage/files/group-sync.ts";

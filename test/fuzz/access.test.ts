@@ -1,11 +1,11 @@
 /** Damaged policies and access control lists: each is parsed or refused, and a parsed one answers at once. */
 import { expect } from "bun:test";
 import { decodeAcl, encodeAcl } from "../../src/bucket/acl.ts";
-import { minioReads } from "../../src/iam/minio-policy.ts";
-import { judge, parsePolicy } from "../../src/iam/policy.ts";
-import { PolicyError } from "../../src/iam/policy-error.ts";
+import { minioReads } from "../../src/iam/policy/minio-policy.ts";
+import { judge, parsePolicy } from "../../src/iam/policy/policy.ts";
+import { PolicyError } from "../../src/iam/policy/policy-error.ts";
+import { isPublicPolicy } from "../../src/iam/policy/public-policy.ts";
 import { ROOT_ACCOUNT_ID } from "../../src/iam/principal.ts";
-import { isPublicPolicy } from "../../src/iam/public-policy.ts";
 import { aclDocument, aclFromDocument, aclFromHeaders } from "../../src/s3/rights/acl-document.ts";
 import { WireError } from "../../src/s3/wire/wire-error.ts";
 import { fuzz, latin1 } from "./fuzz.ts";

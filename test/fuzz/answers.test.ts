@@ -7,7 +7,7 @@ import { KesKms } from "../../src/kms/kes-kms.ts";
 import { type Kms, KmsError } from "../../src/kms/kms.ts";
 import { VaultKms } from "../../src/kms/vault-kms.ts";
 import { isShown, olderVersions, parseIndexed } from "../../src/storage/index/index-row.ts";
-import type { HttpCall } from "../../src/sys/http-client.ts";
+import type { HttpCall } from "../../src/sys/net/http-client.ts";
 import { realRng } from "../../src/sys/rng.ts";
 import { type Chance, fuzz, samplesOf } from "./fuzz.ts";
 

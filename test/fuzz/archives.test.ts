@@ -1,6 +1,6 @@
 /** Tar archives, damaged in every way and cut anywhere: members or a WireError, never more bytes than came. */
 import { expect } from "bun:test";
-import type { ByteSource } from "../../src/core/byte-stream.ts";
+import type { ByteSource } from "../../src/core/streams/byte-stream.ts";
 import { TarReader } from "../../src/s3/wire/tar.ts";
 import { WireError } from "../../src/s3/wire/wire-error.ts";
 import { tarOf } from "../s3/tar-writer.ts";

@@ -3,7 +3,7 @@
  * than came.
  */
 import { expect } from "bun:test";
-import type { ByteSource } from "../../src/core/byte-stream.ts";
+import type { ByteSource } from "../../src/core/streams/byte-stream.ts";
 import { demandAllowed, parsePostPolicy } from "../../src/s3/auth/post-policy.ts";
 import { claimV2, signaturesV2, uncoveredParameter } from "../../src/s3/auth/sigv2.ts";
 import { formBoundary, openForm } from "../../src/s3/wire/form-data.ts";

@@ -2,8 +2,6 @@
  * Damaged identities from drives, clients and providers: documents, sealed payloads, tokens, forms, configuration text.
  */
 import { expect } from "bun:test";
-import { parseConfigText } from "../../src/admin/config-text.ts";
-import { AdminError } from "../../src/admin/errors.ts";
 import { loadCodec } from "../../src/codec/native.ts";
 import { FormatError } from "../../src/core/format-error.ts";
 import { ConfigSeal } from "../../src/iam/config-seal.ts";
@@ -27,6 +25,8 @@ import { StsError } from "../../src/iam/sts.ts";
 import { BuiltinKms } from "../../src/kms/builtin-kms.ts";
 import { KmsError } from "../../src/kms/kms.ts";
 import { formOf } from "../../src/s3/sts.ts";
+import { parseConfigText } from "../../src/settings/config-text.ts";
+import { SettingsError } from "../../src/settings/errors.ts";
 import { realRng } from "../../src/sys/rng.ts";
 import { fuzz, latin1, samplesOf } from "./fuzz.ts";
 
@@ -152,7 +152,7 @@ fuzz("configuration text", {
     "# comment\nidentity_openid config_url=x comment=",
     "site name region",
   ),
-  errors: [AdminError],
+  errors: [SettingsError],
   words: ['"', '\\"', "=", " ", "\n", "#", ":", "__proto__=1", "scanner ", "constructor"],
   run(bytes) {
     for (const line of parseConfigText(latin1(bytes))) expect(line.subSystem.length).toBeGreaterThan(0);

@@ -5,17 +5,17 @@
  */
 import { expect } from "bun:test";
 import { CallClient } from "../../src/cluster/call-client.ts";
-import { PLAIN_CALLS, type PlainCallName } from "../../src/cluster/call-shapes.ts";
-import { DATA_CALL } from "../../src/cluster/data-calls.ts";
 import { DriveService } from "../../src/cluster/drive-service.ts";
-import { checkOf, FRAME, HEAD_BYTES } from "../../src/cluster/frame.ts";
-import { FrameReader } from "../../src/cluster/frame-reader.ts";
 import { hello, NO_FACTS, PROTOCOL_VERSION, pulse } from "../../src/cluster/hello.ts";
 import { NODE_CALL } from "../../src/cluster/node-calls.ts";
-import type { Shape } from "../../src/cluster/shape.ts";
+import { PLAIN_CALLS, type PlainCallName } from "../../src/cluster/wire/call-shapes.ts";
+import { DATA_CALL } from "../../src/cluster/wire/data-calls.ts";
+import { checkOf, FRAME, HEAD_BYTES } from "../../src/cluster/wire/frame.ts";
+import { FrameReader } from "../../src/cluster/wire/frame-reader.ts";
+import type { Shape } from "../../src/cluster/wire/shape.ts";
 import { FormatError } from "../../src/core/format-error.ts";
-import { MsgpackWriter } from "../../src/core/msgpack.ts";
-import { SpareBuffers } from "../../src/core/spare-buffers.ts";
+import { MsgpackWriter } from "../../src/core/formats/msgpack.ts";
+import { SpareBuffers } from "../../src/core/memory/spare-buffers.ts";
 import type { Drive } from "../../src/storage/drive/drive.ts";
 import type { Connection, ConnectionEnd } from "../../src/sys/connection.ts";
 import { must, openSimulated, simulatedDriveDisk, stillClock } from "../contract/drive-makers.ts";

@@ -7,7 +7,7 @@ import { openStream, sealStream } from "../../src/codec/dare.ts";
 import { loadCodec } from "../../src/codec/native.ts";
 import { NativePool } from "../../src/codec/pool.ts";
 import { readIndex, S2_STREAM_START, startFor } from "../../src/codec/s2.ts";
-import { SlowSenders } from "../../src/core/slow-senders.ts";
+import { SlowSenders } from "../../src/core/memory/slow-senders.ts";
 import { DigestLanes } from "../../src/erasure/set/digest-lanes.ts";
 import { BuiltinKms } from "../../src/kms/builtin-kms.ts";
 import { KmsError } from "../../src/kms/kms.ts";

@@ -3,11 +3,11 @@
  * pieces.
  */
 import { expect } from "bun:test";
-import { compileStatement } from "../../src/object/select/compile.ts";
-import { parseSelect } from "../../src/object/select/syntax/parser.ts";
-import { SelectError } from "../../src/object/select/values/errors.ts";
-import { ANY_COLUMNS } from "../../src/object/select/values/row.ts";
-import { csvWith, DOCUMENT, type How, JSON_OUT, runSelect } from "../unit/object/select/run-select.ts";
+import { compileStatement } from "../../src/select/compile.ts";
+import { parseSelect } from "../../src/select/syntax/parser.ts";
+import { SelectError } from "../../src/select/values/errors.ts";
+import { ANY_COLUMNS } from "../../src/select/values/row.ts";
+import { csvWith, DOCUMENT, type How, JSON_OUT, runSelect } from "../unit/select/run-select.ts";
 import { type Chance, fuzz, samplesOf } from "./fuzz.ts";
 
 const STATEMENTS = [

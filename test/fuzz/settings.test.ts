@@ -9,7 +9,7 @@ import { parseLockConfiguration, storedLockConfiguration } from "../../src/bucke
 import { storedReplication } from "../../src/bucket/replication.ts";
 import { parseWebsite, storedWebsite } from "../../src/bucket/website.ts";
 import { FormatError } from "../../src/core/format-error.ts";
-import { parseXmlDocument } from "../../src/core/xml.ts";
+import { parseXmlDocument } from "../../src/core/formats/xml.ts";
 import { fuzz, samplesOf } from "./fuzz.ts";
 
 const errors = [FormatError, DocumentError];

@@ -3,9 +3,9 @@
  * lent.
  */
 import { expect } from "bun:test";
-import { ByteReader } from "../../src/core/byte-reader.ts";
-import type { ByteSource } from "../../src/core/byte-stream.ts";
 import { FormatError } from "../../src/core/format-error.ts";
+import { ByteReader } from "../../src/core/streams/byte-reader.ts";
+import type { ByteSource } from "../../src/core/streams/byte-stream.ts";
 import { BZIP2_MEMORY_BYTES, decodeBzip2 } from "../../src/object/archive/bzip2-blocks.ts";
 import { decodeLz4, LZ4_MEMORY_BYTES } from "../../src/object/archive/lz4-frames.ts";
 import { COMPRESSED } from "../s3/compressed-archives.ts";

@@ -1,7 +1,8 @@
 /** Damaged requests: each parser gives a value or a WireError, and no damaged request passes as signed. */
 import { expect } from "bun:test";
-import { type ByteSource, sourceOf } from "../../src/core/byte-stream.ts";
 import { EMPTY_SHA256, hmacHex, sha256Hex, UNSIGNED_PAYLOAD } from "../../src/core/sigv4.ts";
+import { type ByteSource, sourceOf } from "../../src/core/streams/byte-stream.ts";
+import type { HttpRequest } from "../../src/http/server.ts";
 import { type AuthOptions, authenticate, type ChunkSigner } from "../../src/s3/auth/authenticate.ts";
 import {
   canonicalPath,
@@ -30,7 +31,6 @@ import { decodeTags } from "../../src/s3/wire/header-text.ts";
 import { parseQuery } from "../../src/s3/wire/query.ts";
 import { WireError } from "../../src/s3/wire/wire-error.ts";
 import { child, childText, parseXml, type XmlElement, type XmlNode, xmlDocument } from "../../src/s3/wire/xml.ts";
-import type { HttpRequest } from "../../src/sys/http.ts";
 import { type Chance, fuzz, latin1, samplesOf } from "./fuzz.ts";
 import { rootOnly } from "./root-only.ts";
 

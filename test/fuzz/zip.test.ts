@@ -4,7 +4,7 @@
  */
 import { expect } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
-import type { ByteSink } from "../../src/core/byte-stream.ts";
+import type { ByteSink } from "../../src/core/streams/byte-stream.ts";
 import { type Archive, findMember, listMembers, openMember } from "../../src/object/archive/zip-archive.ts";
 import type { ObjectContext } from "../../src/object/context/context.ts";
 import { ObjectError } from "../../src/object/context/errors.ts";

@@ -3,9 +3,9 @@ import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { loadCodec } from "../../src/codec/native.ts";
-import { type IpRange, parseIpRange } from "../../src/core/ip-range.ts";
-import { PROXY_HEADERS, type ProxyHeader } from "../../src/sys/forwarded.ts";
-import { type RunningServer, startHttpServer } from "../../src/sys/http.ts";
+import { type IpRange, parseIpRange } from "../../src/core/formats/ip-range.ts";
+import { PROXY_HEADERS, type ProxyHeader } from "../../src/http/forwarded.ts";
+import { type RunningServer, startHttpServer } from "../../src/http/server.ts";
 
 const CONNECTIONS_MAX = 20;
 

@@ -97,7 +97,7 @@ plugin({
   },
 });
 
-const { Responder } = await import("../../src/sys/http-response.ts");
+const { Responder } = await import("../../src/http/response.ts");
 const { start } = Responder.prototype;
 Responder.prototype.start = function (status, headers, length) {
   const told = [...headers];

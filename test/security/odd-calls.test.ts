@@ -7,10 +7,10 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { CallClient } from "../../src/cluster/call-client.ts";
-import type { PlainCallName } from "../../src/cluster/call-shapes.ts";
 import { dialNode } from "../../src/cluster/node-connections.ts";
 import { clusterKey } from "../../src/cluster/proof.ts";
 import { RemoteNode } from "../../src/cluster/remote-node.ts";
+import type { PlainCallName } from "../../src/cluster/wire/call-shapes.ts";
 import { PEER_TOPIC } from "../../src/core/peers.ts";
 import type { Change } from "../../src/storage/drive/drive.ts";
 import { NodeProcesses } from "../cluster/node-processes.ts";

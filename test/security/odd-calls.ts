@@ -2,13 +2,14 @@
  * Calls of a node with odd values of the right shape. They are made from the tables of calls and from EVERY_CALL, so a
  * new call is covered by itself: each value that a sample writes is replaced in turn by each odd value of its type.
  */
-import { PLAIN_CALLS, type PlainCallName } from "../../src/cluster/call-shapes.ts";
-import { askedFrames, DATA_CALL, stagedFile } from "../../src/cluster/data-calls.ts";
-import { objectPath } from "../../src/cluster/name-shapes.ts";
+
 import { NODE_CALL } from "../../src/cluster/node-calls.ts";
-import { count, list, nanoseconds, type Shape } from "../../src/cluster/shape.ts";
+import { PLAIN_CALLS, type PlainCallName } from "../../src/cluster/wire/call-shapes.ts";
+import { askedFrames, DATA_CALL, stagedFile } from "../../src/cluster/wire/data-calls.ts";
+import { objectPath } from "../../src/cluster/wire/name-shapes.ts";
+import { count, list, nanoseconds, type Shape } from "../../src/cluster/wire/shape.ts";
 import { FormatError } from "../../src/core/format-error.ts";
-import { MsgpackReader, MsgpackWriter } from "../../src/core/msgpack.ts";
+import { MsgpackReader, MsgpackWriter } from "../../src/core/formats/msgpack.ts";
 import type { PutChange } from "../../src/storage/drive/drive.ts";
 import { InlineSection, writeContainer } from "../../src/storage/xl-meta/xl-meta-container.ts";
 import { headerOf } from "../../src/storage/xl-meta/xl-meta-header.ts";

@@ -4,16 +4,16 @@ import { afterAll, expect, test } from "bun:test";
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { planAdvice } from "../../src/admin/plan-advice.ts";
 import { loadCodec } from "../../src/codec/native.ts";
 import { NativePool } from "../../src/codec/pool.ts";
 import { parseCommandLine } from "../../src/config/command-line.ts";
+import { planAdvice } from "../../src/node/takeover/plan-advice.ts";
 import { closeSystemFolder, hasOpenBuckets } from "../../src/storage/bay/drive-modes.ts";
 import { type DriveDisk, Op } from "../../src/sys/disk.ts";
 import { driveFiles, lookAtDrive } from "../../src/sys/drive-facts.ts";
+import { TrustStore } from "../../src/sys/net/trust-store.ts";
 import { shortPaths } from "../../src/sys/open-folders.ts";
 import { realRng } from "../../src/sys/rng.ts";
-import { TrustStore } from "../../src/sys/trust-store.ts";
 import { ServerProcess } from "../cluster/server-process.ts";
 
 const codec = loadCodec();

@@ -1,11 +1,11 @@
 /** What a client or an identity provider can do to the questions that the server asks of others. */
 import { expect, test } from "bun:test";
 import { hmacHex } from "../../src/core/sigv4.ts";
-import { fetchJson } from "../../src/sys/fetch-json.ts";
-import { plainHttpCall } from "../../src/sys/http-client.ts";
-import { filterOf } from "../../src/sys/ldap-directory.ts";
-import { TrustStore } from "../../src/sys/trust-store.ts";
-import { bareServer } from "../unit/sys/bare-server.ts";
+import { fetchJson } from "../../src/sys/net/fetch-json.ts";
+import { plainHttpCall } from "../../src/sys/net/http-client.ts";
+import { filterOf } from "../../src/sys/net/ldap-directory.ts";
+import { TrustStore } from "../../src/sys/net/trust-store.ts";
+import { bareServer } from "../unit/http/bare-server.ts";
 
 test.each([
   ["a$'$`$&$$", "a$'$`$&$$"],

@@ -1,7 +1,8 @@
 /** Revocation under races, on one node and on four simulated ones, and the tokens of temporary keys. */
 import { expect, test } from "bun:test";
 import type { Bucket, Buckets } from "../../src/bucket/catalog.ts";
-import { sourceOf } from "../../src/core/byte-stream.ts";
+import { sourceOf } from "../../src/core/streams/byte-stream.ts";
+import type { HttpRequest } from "../../src/http/server.ts";
 import { IamError } from "../../src/iam/iam-error.ts";
 import { identityPath } from "../../src/iam/iam-state.ts";
 import type { IamStore } from "../../src/iam/iam-store.ts";
@@ -13,7 +14,6 @@ import { putUser, removeUser, setUserStatus } from "../../src/iam/users.ts";
 import type { ObjectContext } from "../../src/object/context/context.ts";
 import { VersionWrite } from "../../src/object/write-version.ts";
 import { wholeBody } from "../../src/s3/auth/signed-call.ts";
-import type { HttpRequest } from "../../src/sys/http.ts";
 import { type IdentityCluster, identityCluster, ROOT } from "../sim/cluster/identity-cluster.ts";
 import type { NodeProcess } from "../sim/cluster/simulated-cluster.ts";
 import { NO_SIGNAL } from "../sim/simulated-store.ts";

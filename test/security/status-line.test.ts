@@ -7,10 +7,10 @@ import { randomBytes } from "node:crypto";
 import { readdirSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
+import type { HttpHandler } from "../../src/http/server.ts";
 import { OPERATIONS } from "../../src/s3/operations.ts";
-import type { HttpHandler } from "../../src/sys/http.ts";
 import { type S3Server, startServer } from "../s3/server.ts";
-import { bareServer, talk } from "../unit/sys/bare-server.ts";
+import { bareServer, talk } from "../unit/http/bare-server.ts";
 
 const GET = "GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n";
 const utf8 = (text: string): string => Buffer.from(text).toString("latin1");

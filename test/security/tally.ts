@@ -1,5 +1,5 @@
 /** Tally counts something in all, and in the turn that has the most of it. */
-import { nextTurn } from "../unit/sys/bare-server.ts";
+import { nextTurn } from "../unit/http/bare-server.ts";
 
 export class Tally {
   all = 0;

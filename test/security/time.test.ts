@@ -3,8 +3,8 @@
  * for what they are, and steps are counted; nothing is timed.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { sourceOf } from "../../src/core/byte-stream.ts";
-import { readXml } from "../../src/core/xml-reader.ts";
+import { readXml } from "../../src/core/formats/xml-reader.ts";
+import { sourceOf } from "../../src/core/streams/byte-stream.ts";
 import { TarReader } from "../../src/s3/wire/tar.ts";
 import { type S3Server, startServer } from "../s3/server.ts";
 import { tarOf } from "../s3/tar-writer.ts";

@@ -5,11 +5,11 @@ import { createServer as createPlainServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createServer } from "node:tls";
-import { fetchJson } from "../../src/sys/fetch-json.ts";
-import { openHttpClient, plainHttpCall } from "../../src/sys/http-client.ts";
-import { dialUpgrade } from "../../src/sys/http-upgrade.ts";
-import { ldapDirectory } from "../../src/sys/ldap-directory.ts";
-import { TrustStore } from "../../src/sys/trust-store.ts";
+import { dialUpgrade } from "../../src/http/upgrade.ts";
+import { fetchJson } from "../../src/sys/net/fetch-json.ts";
+import { openHttpClient, plainHttpCall } from "../../src/sys/net/http-client.ts";
+import { ldapDirectory } from "../../src/sys/net/ldap-directory.ts";
+import { TrustStore } from "../../src/sys/net/trust-store.ts";
 import { NodeProcesses } from "../cluster/node-processes.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-trust-"));

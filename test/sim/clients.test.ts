@@ -6,8 +6,8 @@
  */
 import { describe, expect, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
-import { sourceOf } from "../../src/core/byte-stream.ts";
 import { QuorumError } from "../../src/core/quorum-error.ts";
+import { sourceOf } from "../../src/core/streams/byte-stream.ts";
 import type { Pools } from "../../src/erasure/pools/pools.ts";
 import { healKey } from "../../src/erasure/repair/heal-version.ts";
 import { DriveError } from "../../src/storage/drive/drive.ts";

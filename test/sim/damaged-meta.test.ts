@@ -1,6 +1,6 @@
 /** A drive reads an xl.meta wrong, once or always: no write and no heal loses anything that it may hold (ADR 0018). */
 import { expect, test } from "bun:test";
-import { healDrives } from "../../src/background/drive-healer.ts";
+import { healDrives } from "../../src/background/heal/drive-healer.ts";
 import { isOfDamage } from "../../src/erasure/repair/clear-damage.ts";
 import type { Drive } from "../../src/storage/drive/drive.ts";
 import { Errno } from "../../src/sys/disk.ts";

@@ -1,10 +1,10 @@
 /** Background jobs on several sets and pools, in virtual time: deadlines, independence of sets, cursors and retries. */
 import { expect, spyOn, test } from "bun:test";
-import { type HealItem, healPath } from "../../src/background/heal-path.ts";
+import { type HealItem, healPath } from "../../src/background/heal/heal-path.ts";
 import type { RebuildJob } from "../../src/background/rebuild.ts";
 import type { Upkeep } from "../../src/background/upkeep.ts";
-import { sourceOf } from "../../src/core/byte-stream.ts";
 import { good } from "../../src/core/fan-out.ts";
+import { sourceOf } from "../../src/core/streams/byte-stream.ts";
 import { inspectKey } from "../../src/erasure/repair/inspect-key.ts";
 import type { ErasureSet } from "../../src/erasure/set/erasure-set.ts";
 import { FAILED_KEYS_MAX } from "../../src/jobs/failed-keys.ts";

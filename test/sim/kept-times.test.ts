@@ -1,8 +1,8 @@
 /** Members of an archive keep their times: a version may be older than the one that it replaces, or as old. */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
-import { sourceOf } from "../../src/core/byte-stream.ts";
 import { bad } from "../../src/core/fan-out.ts";
+import { sourceOf } from "../../src/core/streams/byte-stream.ts";
 import type { Pools } from "../../src/erasure/pools/pools.ts";
 import { DriveError, type DriveOutcome } from "../../src/storage/drive/drive.ts";
 import { realClock } from "../../src/sys/clock.ts";

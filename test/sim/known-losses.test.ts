@@ -5,8 +5,8 @@
  */
 import { describe, expect, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
-import { type ByteSource, sourceOf } from "../../src/core/byte-stream.ts";
 import { QuorumError } from "../../src/core/quorum-error.ts";
+import { type ByteSource, sourceOf } from "../../src/core/streams/byte-stream.ts";
 import { healKey } from "../../src/erasure/repair/heal-version.ts";
 import type { Clock } from "../../src/sys/clock.ts";
 import { Errno, Op, step } from "../../src/sys/disk.ts";

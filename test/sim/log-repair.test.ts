@@ -4,7 +4,7 @@
  * after the rebuild every drive has all its shards.
  */
 import { expect, test } from "bun:test";
-import { healDrives } from "../../src/background/drive-healer.ts";
+import { healDrives } from "../../src/background/heal/drive-healer.ts";
 import { loadCodec } from "../../src/codec/native.ts";
 import { healKey } from "../../src/erasure/repair/heal-version.ts";
 import type { Drive } from "../../src/storage/drive/drive.ts";

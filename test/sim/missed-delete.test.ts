@@ -3,8 +3,8 @@
  * a witness.
  */
 import { expect, test } from "bun:test";
-import { healDrives } from "../../src/background/drive-healer.ts";
-import { HealQueue } from "../../src/background/heal-queue.ts";
+import { healDrives } from "../../src/background/heal/drive-healer.ts";
+import { HealQueue } from "../../src/background/heal/heal-queue.ts";
 import { healKey } from "../../src/erasure/repair/heal-version.ts";
 import type { LocalDrive } from "../../src/storage/local/local-drive.ts";
 import { unmarkRebuild } from "../../src/storage/repair/rebuild-mark.ts";

@@ -4,9 +4,9 @@
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
-import { sourceOf } from "../../src/core/byte-stream.ts";
 import { processLocks } from "../../src/core/process-locks.ts";
 import { QuorumError } from "../../src/core/quorum-error.ts";
+import { sourceOf } from "../../src/core/streams/byte-stream.ts";
 import { Pools } from "../../src/erasure/pools/pools.ts";
 import { resolveDoubt } from "../../src/erasure/protocol/resolve-doubt.ts";
 import { healKey } from "../../src/erasure/repair/heal-version.ts";

@@ -1,6 +1,6 @@
 /** Scanner, scrub and quarantine on simulated drives: they repair what is damaged and leave the rest alone. */
 import { expect, spyOn, test } from "bun:test";
-import { HealQueue } from "../../src/background/heal-queue.ts";
+import { HealQueue } from "../../src/background/heal/heal-queue.ts";
 import { quarantineText } from "../../src/background/quarantine-report.ts";
 import type { ScannerTotals } from "../../src/background/scanner.ts";
 import type { Upkeep } from "../../src/background/upkeep.ts";

@@ -5,8 +5,8 @@
 import type { KeptSet } from "../../src/background/kept-set.ts";
 import type { Codec } from "../../src/codec/native.ts";
 import type { PoolLayout } from "../../src/config/endpoints.ts";
-import { sourceOf } from "../../src/core/byte-stream.ts";
 import { bad } from "../../src/core/fan-out.ts";
+import { sourceOf } from "../../src/core/streams/byte-stream.ts";
 import { walkPage } from "../../src/erasure/list/walk-page.ts";
 import type { Pools } from "../../src/erasure/pools/pools.ts";
 import type { DamageReport } from "../../src/erasure/set/damage.ts";

@@ -1,6 +1,6 @@
 /** The steps of a multipart upload on a simulated store, each of which may fail alone. */
 import { createHash } from "node:crypto";
-import { sourceOf } from "../../src/core/byte-stream.ts";
+import { sourceOf } from "../../src/core/streams/byte-stream.ts";
 import type { Pools } from "../../src/erasure/pools/pools.ts";
 import { NO_SIGNAL } from "./simulated-store.ts";
 

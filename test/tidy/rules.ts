@@ -21,21 +21,38 @@ export const FUNCTION_LINES_MAX = 70;
 export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   core: [],
   sys: ["core"],
+  http: ["core", "sys"],
   codec: ["core"],
   config: ["core"],
-  observe: ["core", "sys"],
+  observe: ["core", "sys", "http"],
   storage: ["core", "sys", "observe", "codec"],
-  cluster: ["core", "sys", "observe", "storage"],
+  cluster: ["core", "sys", "http", "observe", "storage"],
   erasure: ["core", "sys", "observe", "codec", "storage"],
   kms: ["core", "sys", "codec"],
   remote: ["core", "sys", "codec"],
   bucket: ["core", "sys", "observe", "erasure"],
-  iam: ["core", "sys", "observe", "codec", "kms", "erasure"],
+  iam: ["core", "sys", "http", "observe", "codec", "kms", "erasure"],
   object: ["core", "sys", "observe", "codec", "kms", "erasure", "bucket"],
+  select: ["core", "sys", "object"],
+  settings: ["core", "sys", "bucket", "iam"],
   jobs: ["core", "sys", "observe", "storage", "erasure"],
-  background: ["core", "sys", "observe", "storage", "erasure", "jobs", "bucket", "object"],
-  s3: ["core", "sys", "observe", "codec", "bucket", "object", "iam"],
-  admin: ["core", "sys", "observe", "codec", "kms", "erasure", "bucket", "object", "iam", "background", "remote"],
+  background: ["core", "sys", "http", "observe", "storage", "erasure", "jobs", "bucket", "object"],
+  s3: ["core", "sys", "http", "observe", "codec", "bucket", "object", "select", "iam"],
+  admin: [
+    "core",
+    "sys",
+    "http",
+    "observe",
+    "codec",
+    "kms",
+    "erasure",
+    "bucket",
+    "object",
+    "iam",
+    "settings",
+    "background",
+    "remote",
+  ],
   console: ["core", "sys"],
   /** Puts the parts together: it imports anything, and only `main.ts` imports it. */
   node: ["any"],
@@ -58,21 +75,21 @@ const BANNED_CALLS: readonly Ban[] = [
     rule: "time",
     pattern:
       /\bDate\.now\b|\bnew Date\s*\(\s*\)|(?<!new )(?<![.\w])Date\s*\(|\bperformance\.now\b|\bBun\.nanoseconds\b|(?<![.\w])(?:setTimeout|setInterval|setImmediate|clearTimeout|clearInterval)\s*\(|\bBun\.sleep(?:Sync)?\b|\bAbortSignal\.timeout\b/g,
-    allowed: ["src/sys/"],
+    allowed: ["src/sys/", "src/http/"],
     instead: "take a clock (src/sys/clock.ts) as an argument",
   },
   {
     rule: "chance",
     pattern:
       /\bMath\.random\b|\brandomUUID(?:v7)?\b|\brandomUUIDv7\b|\bgetRandomValues\b|\brandomBytes\b|\brandomFill(?:Sync)?\b/g,
-    allowed: ["src/sys/"],
+    allowed: ["src/sys/", "src/http/"],
     instead: "take a random source (src/sys/rng.ts) as an argument",
   },
   {
     rule: "outside world",
     pattern:
       /(?<![.\w])fetch\s*\(|\bBun\.(?:file|write|serve|listen|connect|udpSocket|spawn|spawnSync|stdin|stdout|stderr|mmap|dns|\$|redis|sql|s3|S3Client|openInEditor)(?!\w)|\bnew (?:WebSocket|Worker|XMLHttpRequest)\b/g,
-    allowed: ["src/sys/"],
+    allowed: ["src/sys/", "src/http/"],
     instead: "take it as an argument from who builds the server (src/node/server.ts)",
   },
   {
@@ -84,7 +101,7 @@ const BANNED_CALLS: readonly Ban[] = [
   {
     rule: "process",
     pattern: /(?<![.\w])process\.(?!env\b|argv\b|execArgv\b)\w+/g,
-    allowed: ["src/main.ts", "src/sys/", "src/codec/native.ts"],
+    allowed: ["src/main.ts", "src/sys/", "src/http/", "src/codec/native.ts"],
     instead: "the process is seen by src/main.ts and src/sys only",
   },
   {
@@ -146,21 +163,25 @@ const BANNED_MODULES: readonly ModuleBan[] = [
   {
     pattern: /^(?:node:)?(?:fs|fs\/promises)$/,
     // native.ts reads the library that is embedded in the executable, once, at start.
-    allowed: ["src/sys/", "src/codec/native.ts"],
+    allowed: ["src/sys/", "src/http/", "src/codec/native.ts"],
     instead: "take a Disk (src/sys/disk.ts) as an argument",
   },
   {
     pattern:
       /^(?:node:)?(?:net|http|https|http2|tls|dns|dgram|child_process|cluster|os|process|readline|worker_threads|timers)(?:\/.*)?$/,
-    allowed: ["src/sys/"],
+    allowed: ["src/sys/", "src/http/"],
     instead: "take it as an argument from who builds the server (src/node/server.ts)",
   },
   {
     pattern: /^bun:sqlite$/,
-    allowed: ["src/sys/"],
+    allowed: ["src/sys/", "src/http/"],
     instead: "take a Tables (src/sys/ordered-table.ts) as an argument",
   },
-  { pattern: /^bun$/, allowed: ["src/sys/"], instead: "use the global Bun for what is pure; I/O belongs to src/sys" },
+  {
+    pattern: /^bun$/,
+    allowed: ["src/sys/", "src/http/"],
+    instead: "use the global Bun for what is pure; I/O belongs to src/sys",
+  },
 ];
 
 interface ImportSite {
@@ -310,7 +331,7 @@ function judgeRegularExpressions(file: SourceFile): Violation[] {
     rule: "regular expression",
     path: file.path,
     line: lineAt(file.text, match.index),
-    message: `"${match[0]}" takes quadratic time: trim ends with src/core/trim.ts`,
+    message: `"${match[0]}" takes quadratic time: trim ends with src/core/formats/trim.ts`,
   }));
 }
 

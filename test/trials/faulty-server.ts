@@ -1,6 +1,6 @@
 /** The entry point of a node in a trial. It has the faults that the file FAULTS names, and rereads it at SIGUSR2. */
 import { readFileSync } from "node:fs";
-import { FrameReader } from "../../src/cluster/frame-reader.ts";
+import { FrameReader } from "../../src/cluster/wire/frame-reader.ts";
 import { NativePool } from "../../src/codec/pool.ts";
 import { bad } from "../../src/core/fan-out.ts";
 import { KeyWrites } from "../../src/storage/commit/key-writes.ts";

@@ -3,9 +3,10 @@
  * computed from what is on the drives, and committed only if nothing else changed the document meanwhile. So it needs
  * no lock, and any number of nodes can change a document at once.
  */
-import { sourceOf } from "../../core/byte-stream.ts";
+
 import { processLocks } from "../../core/process-locks.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
+import { sourceOf } from "../../core/streams/byte-stream.ts";
 import type { ObjectPath } from "../../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { NULL_VERSION_ID } from "../../storage/xl-meta/uuid.ts";

@@ -4,8 +4,8 @@
  * say. Times are ns since 1970. Throws FormatError. Source: docs/format.md §7.6.
  */
 import { FormatError } from "../../core/format-error.ts";
-import { GO_ZERO_TIME } from "../../core/go-time.ts";
-import { MsgpackReader, MsgpackWriter } from "../../core/msgpack.ts";
+import { GO_ZERO_TIME } from "../../core/formats/go-time.ts";
+import { MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
 
 export const POOL_META_PATH = "pool.bin";
 

@@ -1,7 +1,7 @@
 /** shardSources: where the shards of a version lie, from the metadata of the drives that have it. */
 
 import { present } from "../../core/assert.ts";
-import { encodedKey } from "../../core/msgpack.ts";
+import { encodedKey } from "../../core/formats/msgpack.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { decodedVersion, type XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";

@@ -7,8 +7,8 @@
  */
 
 import { decodeInline } from "../../codec/bitrot.ts";
-import type { ByteSink } from "../../core/byte-stream.ts";
 import { bad, good } from "../../core/fan-out.ts";
+import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import type { DriveOutcome } from "../../storage/drive/drive.ts";
 import { InDoubt, type KeyReading, Restless } from "../protocol/judge-key.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";

@@ -9,7 +9,7 @@
 import { HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
 import type { Glance } from "../../codec/glance.ts";
 import { FormatError } from "../../core/format-error.ts";
-import { MsgpackReader } from "../../core/msgpack.ts";
+import { MsgpackReader } from "../../core/formats/msgpack.ts";
 import {
   type Drive,
   type DriveOutcome,

@@ -5,11 +5,11 @@
 
 import type { Codec } from "../../codec/native.ts";
 import { assert } from "../../core/assert.ts";
-import type { BlockPool } from "../../core/block-pool.ts";
 import type { ContendedKeys } from "../../core/contended-keys.ts";
 import { bad, fanOut } from "../../core/fan-out.ts";
-import type { SlowSenders } from "../../core/slow-senders.ts";
-import type { SpareBuffers } from "../../core/spare-buffers.ts";
+import type { BlockPool } from "../../core/memory/block-pool.ts";
+import type { SlowSenders } from "../../core/memory/slow-senders.ts";
+import type { SpareBuffers } from "../../core/memory/spare-buffers.ts";
 import type { Log, LogFields } from "../../observe/log.ts";
 import {
   type Drive,

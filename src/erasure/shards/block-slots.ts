@@ -1,9 +1,9 @@
 /** BlockInSlots: one block of a body in the memory from which its shards are written to the drives. */
 import { HASH_BYTES } from "../../codec/bitrot.ts";
 import { assert } from "../../core/assert.ts";
-import type { Block } from "../../core/block-pool.ts";
-import { type ByteSource, sourceOf } from "../../core/byte-stream.ts";
 import type { Client } from "../../core/client-queue.ts";
+import type { Block } from "../../core/memory/block-pool.ts";
+import { type ByteSource, sourceOf } from "../../core/streams/byte-stream.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
 import type { DigestLane } from "../set/digest-lanes.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";

@@ -7,11 +7,11 @@
  */
 import { HASH_BYTES } from "../../codec/bitrot.ts";
 import { assert } from "../../core/assert.ts";
-import type { Block } from "../../core/block-pool.ts";
-import type { ByteSink } from "../../core/byte-stream.ts";
 import type { Client } from "../../core/client-queue.ts";
 import { bad, isAnswered } from "../../core/fan-out.ts";
+import type { Block } from "../../core/memory/block-pool.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
+import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import { type DriveError, type DriveOutcome, letGo, type ObjectPath } from "../../storage/drive/drive.ts";
 import { step } from "../../sys/disk.ts";
 import { KeptFile } from "../../sys/kept-file.ts";

@@ -12,10 +12,10 @@
 import { encodeInline } from "../../codec/bitrot.ts";
 import { Digest } from "../../codec/checksum.ts";
 import { assert, present } from "../../core/assert.ts";
-import { type ByteSource, sourceOf } from "../../core/byte-stream.ts";
 import type { Cancellation } from "../../core/cancellation.ts";
 import { good } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
+import { type ByteSource, sourceOf } from "../../core/streams/byte-stream.ts";
 import { type Drive, DriveError, type DriveOutcome, type ShardWriter } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";

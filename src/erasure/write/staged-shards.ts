@@ -6,9 +6,9 @@
 import { decodeInline, encodeInline } from "../../codec/bitrot.ts";
 import type { DigestResult } from "../../codec/checksum.ts";
 import { present } from "../../core/assert.ts";
-import type { ByteSink } from "../../core/byte-stream.ts";
-import { pipeContent } from "../../core/pipe-content.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
+import type { ByteSink } from "../../core/streams/byte-stream.ts";
+import { pipeContent } from "../../core/streams/pipe-content.ts";
 import type { DataSource, ObjectPath } from "../../storage/drive/drive.ts";
 import { stagedFolder } from "../../storage/drive/paths.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";

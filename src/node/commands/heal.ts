@@ -2,7 +2,7 @@
  * `sherd heal`: gives the drives the writes that they missed, then verifies and heals every key. Exits with 1 if a key
  * could not be healed.
  */
-import { type HealProgress, healDrives, RebuildLog } from "../../background/drive-healer.ts";
+import { type HealProgress, healDrives, RebuildLog } from "../../background/heal/drive-healer.ts";
 import { Upkeep } from "../../background/upkeep.ts";
 import { usageOfBuckets } from "../../erasure/list/bucket-usage.ts";
 import { openStore } from "../open-store.ts";

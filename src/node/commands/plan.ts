@@ -3,7 +3,6 @@
  * be served as they are.
  */
 
-import { planAdvice } from "../../admin/plan-advice.ts";
 import { trustStoreOf } from "../../background/certificate-watch.ts";
 import { loadCodec } from "../../codec/native.ts";
 import { NativePool } from "../../codec/pool.ts";
@@ -17,6 +16,7 @@ import { ESCAPED_KEYS } from "../../storage/drive/key-path.ts";
 import { driveFiles, lookAtDrive } from "../../sys/drive-facts.ts";
 import { countFolders } from "../../sys/folder-count.ts";
 import { planOfNode } from "../plan-of-node.ts";
+import { planAdvice } from "../takeover/plan-advice.ts";
 import { LOOK_THREADS_MAX, type RunCommand } from "./command.ts";
 
 export const plan: RunCommand = async ({ options, endpoints }, outside, say) => {

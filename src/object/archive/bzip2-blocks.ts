@@ -4,9 +4,9 @@
  * FormatError. Source: Julian Seward's bzip2 1.0.
  */
 import { BlockLinks, BlockOutput, bzip2CrcTable, CODE_BITS_MAX, PrefixCode } from "../../codec/bzip2.ts";
-import type { ByteReader } from "../../core/byte-reader.ts";
-import type { ByteSink } from "../../core/byte-stream.ts";
 import { FormatError } from "../../core/format-error.ts";
+import type { ByteReader } from "../../core/streams/byte-reader.ts";
+import type { ByteSink } from "../../core/streams/byte-stream.ts";
 
 const LEVEL_BYTES = 100_000;
 const OUTPUT_BYTES = 64 * 1024;

@@ -3,9 +3,9 @@
  * need a dictionary are refused. Throws FormatError. Source: the LZ4 frame format 1.6 by Yann Collet.
  */
 import { decodeLz4Block, XxHash32 } from "../../codec/lz4.ts";
-import type { ByteReader } from "../../core/byte-reader.ts";
-import type { ByteSink } from "../../core/byte-stream.ts";
 import { FormatError } from "../../core/format-error.ts";
+import type { ByteReader } from "../../core/streams/byte-reader.ts";
+import type { ByteSink } from "../../core/streams/byte-stream.ts";
 
 const MAGIC = 0x184d2204;
 const SKIPPED = 0x184d2a50;

@@ -4,11 +4,11 @@
  * as the result.
  */
 import { createGunzip, createZstdDecompress } from "node:zlib";
-import { ByteReader } from "../../core/byte-reader.ts";
-import type { ByteSink, ByteSource } from "../../core/byte-stream.ts";
 import type { Client } from "../../core/client-queue.ts";
 import { FormatError } from "../../core/format-error.ts";
-import { pipeContent } from "../../core/pipe-content.ts";
+import { ByteReader } from "../../core/streams/byte-reader.ts";
+import type { ByteSink, ByteSource } from "../../core/streams/byte-stream.ts";
+import { pipeContent } from "../../core/streams/pipe-content.ts";
 import { DECOMPRESS_BYTES, DecompressSink } from "../coding/decompress-sink.ts";
 import { throughTransform } from "../coding/transform-source.ts";
 import type { ObjectContext } from "../context/context.ts";

@@ -6,9 +6,9 @@
  */
 import { createInflateRaw, createZstdDecompress } from "node:zlib";
 import { DIGEST, Digest } from "../../codec/checksum.ts";
-import type { ByteSource } from "../../core/byte-stream.ts";
 import { compareKeys } from "../../core/key-order.ts";
-import { pipeContent } from "../../core/pipe-content.ts";
+import type { ByteSource } from "../../core/streams/byte-stream.ts";
+import { pipeContent } from "../../core/streams/pipe-content.ts";
 import { throughTransform } from "../coding/transform-source.ts";
 import type { ObjectContext } from "../context/context.ts";
 import { ObjectError } from "../context/errors.ts";

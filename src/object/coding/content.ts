@@ -5,8 +5,8 @@
  */
 import { PACKAGE_BYTES, plainSize, SEALED_PACKAGE_BYTES } from "../../codec/dare.ts";
 import { startFor } from "../../codec/s2.ts";
-import type { Block } from "../../core/block-pool.ts";
-import type { ByteSink } from "../../core/byte-stream.ts";
+import type { Block } from "../../core/memory/block-pool.ts";
+import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import type { StoredVersion, VersionReader } from "../../erasure/store.ts";
 import type { ObjectContext } from "../context/context.ts";
 import { ObjectError } from "../context/errors.ts";

@@ -2,7 +2,7 @@
  * CopiedBody makes the content of a version the body of another write, which computes the digests again.
  */
 import { checksumAlgorithmOf, checksumToBase64 } from "../../codec/checksum.ts";
-import { type PipedContent, pipeContent } from "../../core/pipe-content.ts";
+import { type PipedContent, pipeContent } from "../../core/streams/pipe-content.ts";
 import type { ChecksumName, Digests, ObjectBody } from "../context/types.ts";
 import type { Content } from "./content.ts";
 

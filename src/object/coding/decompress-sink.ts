@@ -4,8 +4,8 @@
  * ObjectTampered if the stream is damaged. Source: docs/format.md §5.12.
  */
 import { chunkBytes, parseChunk, S2_BLOCK_BYTES, S2_CHUNK_BYTES_MAX, type S2Chunk } from "../../codec/s2.ts";
-import type { ByteSink } from "../../core/byte-stream.ts";
 import type { Client } from "../../core/client-queue.ts";
+import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import { type Disk, step } from "../../sys/disk.ts";
 import { ObjectError } from "../context/errors.ts";
 

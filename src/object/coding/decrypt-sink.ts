@@ -5,8 +5,8 @@
  */
 import { PACKAGE_BYTES, SEALED_PACKAGE_BYTES, StreamKey, sealedSize } from "../../codec/dare.ts";
 import { assert } from "../../core/assert.ts";
-import type { ByteSink } from "../../core/byte-stream.ts";
 import type { Client } from "../../core/client-queue.ts";
+import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import { type Disk, step } from "../../sys/disk.ts";
 import { ObjectError } from "../context/errors.ts";
 

@@ -7,7 +7,7 @@
 import type { Bucket } from "../../bucket/catalog.ts";
 import { defaultEncryption } from "../../bucket/encryption.ts";
 import { type ChecksumRecord, encodeChecksumRecords, isKnownToMinio } from "../../codec/checksum.ts";
-import type { ByteSource } from "../../core/byte-stream.ts";
+import type { ByteSource } from "../../core/streams/byte-stream.ts";
 import type { Staged, StagedDigests, StageRequest } from "../../erasure/store.ts";
 import type { ObjectContext } from "../context/context.ts";
 import { ObjectError } from "../context/errors.ts";

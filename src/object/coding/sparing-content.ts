@@ -3,8 +3,9 @@
  * While memory for reads is scarce, the reader gets copies, which count against its client's share. So it holds no
  * block that others wait for (ADR 0040).
  */
-import type { ByteSink } from "../../core/byte-stream.ts";
+
 import type { Cancellation } from "../../core/cancellation.ts";
+import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import type { Transforms } from "../context/transforms.ts";
 import type { Content } from "./content.ts";
 

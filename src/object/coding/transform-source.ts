@@ -3,7 +3,7 @@
  * The source is only read as fast as the result.
  */
 import type { Transform } from "node:stream";
-import type { ByteSource } from "../../core/byte-stream.ts";
+import type { ByteSource } from "../../core/streams/byte-stream.ts";
 
 export interface TransformedSource extends ByteSource, AsyncDisposable {}
 

@@ -6,7 +6,7 @@
 import type { Bucket, Buckets, UnreadableBucket } from "../../bucket/catalog.ts";
 import { newBucketMetadata } from "../../bucket/metadata-format.ts";
 import { NEVER_VERSIONED } from "../../bucket/versioning.ts";
-import { GO_ZERO_TIME } from "../../core/go-time.ts";
+import { GO_ZERO_TIME } from "../../core/formats/go-time.ts";
 import type { ObjectContext } from "./context.ts";
 
 export type Rescue = "read" | "delete";

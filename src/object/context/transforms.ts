@@ -4,9 +4,9 @@
  * Transforms, built in node/server.ts.
  */
 import type { Codec } from "../../codec/native.ts";
-import { BlockPool } from "../../core/block-pool.ts";
-import { MemoryPressure } from "../../core/memory-pressure.ts";
-import type { SlowSenders } from "../../core/slow-senders.ts";
+import { BlockPool } from "../../core/memory/block-pool.ts";
+import { MemoryPressure } from "../../core/memory/memory-pressure.ts";
+import type { SlowSenders } from "../../core/memory/slow-senders.ts";
 import type { DigestLanes } from "../../erasure/set/digest-lanes.ts";
 import type { Kms } from "../../kms/kms.ts";
 import type { Disk } from "../../sys/disk.ts";

@@ -7,8 +7,8 @@
 import type { Due } from "../../bucket/lifecycle.ts";
 import type { LockWish } from "../../bucket/object-lock.ts";
 import type { ChecksumName as Algorithm, DigestResult, ChecksumType as Extent } from "../../codec/checksum.ts";
-import type { ByteSink, ByteSource } from "../../core/byte-stream.ts";
 import type { Cancellation } from "../../core/cancellation.ts";
+import type { ByteSink, ByteSource } from "../../core/streams/byte-stream.ts";
 import type { ListedVersion, StoredVersion } from "../../erasure/store.ts";
 
 /** Digests to compute, as flags of codec.h. */

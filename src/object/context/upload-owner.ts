@@ -3,7 +3,7 @@
  * DeleteBucket, possibly by another user. So an upload records the creation time of its bucket.
  */
 import type { Bucket } from "../../bucket/catalog.ts";
-import { GO_ZERO_TIME } from "../../core/go-time.ts";
+import { GO_ZERO_TIME } from "../../core/formats/go-time.ts";
 import type { UploadState } from "../../erasure/store.ts";
 
 /** MetaSys entry of an upload: `Bucket.storedCreated` in decimal. */

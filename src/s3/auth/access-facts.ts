@@ -7,9 +7,9 @@ import { type AccessSettings, accessSettings, type Ownership } from "../../bucke
 import { ACL_KEY, type Acl, ANONYMOUS_ID, byAccount, decodeAcl } from "../../bucket/acl.ts";
 import type { Bucket } from "../../bucket/catalog.ts";
 import type { BucketMetadataFile } from "../../bucket/metadata-format.ts";
-import type { Policy } from "../../iam/policy.ts";
-import { PolicyCache } from "../../iam/policy-cache.ts";
-import { PolicyError } from "../../iam/policy-error.ts";
+import type { Policy } from "../../iam/policy/policy.ts";
+import { PolicyCache } from "../../iam/policy/policy-cache.ts";
+import { PolicyError } from "../../iam/policy/policy-error.ts";
 import { type Accounts, type Identities, NO_OTHER_ACCOUNTS, ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
 import { TAGGING_KEY } from "../../object/context/version-info.ts";

@@ -11,9 +11,9 @@
 import type { AccessSettings, Ownership } from "../../bucket/access-settings.ts";
 import { type Acl, allows, type Permission } from "../../bucket/acl.ts";
 import type { Bucket } from "../../bucket/catalog.ts";
-import { allowsSome, judge, type Policy, type Question, type Verdict } from "../../iam/policy.ts";
+import { allowsSome, judge, type Policy, type Question, type Verdict } from "../../iam/policy/policy.ts";
+import { isPublicPolicy } from "../../iam/policy/public-policy.ts";
 import { type Accounts, isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
-import { isPublicPolicy } from "../../iam/public-policy.ts";
 import { ObjectError } from "../../object/context/errors.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";

@@ -13,8 +13,8 @@ import {
   stringToSign,
   UNSIGNED_PAYLOAD,
 } from "../../core/sigv4.ts";
+import type { HttpRequest } from "../../http/server.ts";
 import { ANONYMOUS, type FoundIdentity, type Identities, type Principal } from "../../iam/principal.ts";
-import type { HttpRequest } from "../../sys/http.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { isSignedOtherwise } from "./signature-variants.ts";

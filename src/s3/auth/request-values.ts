@@ -2,9 +2,10 @@
  * RequestValues provides the values of a request for conditions and variables of policies. Values are computed when a
  * policy asks for them. Keys: docs/s3.md §4.15.
  */
-import type { ConditionValues } from "../../iam/policy-text.ts";
+
+import type { HttpRequest } from "../../http/server.ts";
+import type { ConditionValues } from "../../iam/policy/policy-text.ts";
 import type { Principal } from "../../iam/principal.ts";
-import type { HttpRequest } from "../../sys/http.ts";
 import { decodeTags, tagsOfHeader } from "../wire/header-text.ts";
 import type { Identity } from "./authenticate.ts";
 

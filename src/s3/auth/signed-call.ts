@@ -2,12 +2,13 @@
  * Authenticates requests to the admin API, which are signed like S3 requests. Only signatures in headers that cover the
  * hash of the body are accepted. Throws WireError. Source: docs/admin.md §1.
  */
-import type { ByteSource } from "../../core/byte-stream.ts";
+
 import type { Cancellation } from "../../core/cancellation.ts";
-import { readText } from "../../core/read-whole.ts";
-import type { ConditionValues } from "../../iam/policy-text.ts";
+import type { ByteSource } from "../../core/streams/byte-stream.ts";
+import { readText } from "../../core/streams/read-whole.ts";
+import type { HttpRequest } from "../../http/server.ts";
+import type { ConditionValues } from "../../iam/policy/policy-text.ts";
 import type { FoundIdentity, Principal } from "../../iam/principal.ts";
-import type { HttpRequest } from "../../sys/http.ts";
 import { demandShortHeaders } from "../wire/header-bound.ts";
 import { parseQuery } from "../wire/query.ts";
 import { WireError } from "../wire/wire-error.ts";

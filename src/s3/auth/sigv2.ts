@@ -3,7 +3,7 @@
  * Source: docs/s3.md §2.8.
  */
 import { createHmac } from "node:crypto";
-import { trimBlanks } from "../../core/trim.ts";
+import { trimBlanks } from "../../core/formats/trim.ts";
 import { canonicalPath } from "./sigv4.ts";
 
 /** Query parameters that the signature covers: sub-resources and overrides of response headers. */

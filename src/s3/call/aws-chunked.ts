@@ -5,8 +5,8 @@
  * Source: docs/s3.md §2.7.
  */
 import { createHash, type Hash } from "node:crypto";
-import type { ByteSource } from "../../core/byte-stream.ts";
 import { EMPTY_SHA256, hmacHex, sha256Hex } from "../../core/sigv4.ts";
+import type { ByteSource } from "../../core/streams/byte-stream.ts";
 import type { ChunkSigner } from "../auth/authenticate.ts";
 import { sameSignature } from "../auth/sigv4.ts";
 import { S3_ERRORS } from "../wire/errors.ts";

@@ -4,9 +4,9 @@
 
 import type { Codec } from "../../codec/native.ts";
 import { Pace } from "../../core/pace.ts";
+import type { Header, HeaderList, HttpRequest, HttpResponder } from "../../http/server.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
 import type { Caller, Digests } from "../../object/context/types.ts";
-import type { Header, HeaderList, HttpRequest, HttpResponder } from "../../sys/http.ts";
 import type { Access } from "../auth/access.ts";
 import type { Identity } from "../auth/authenticate.ts";
 import type { Check } from "../auth/request-permit.ts";

@@ -3,9 +3,9 @@
  * KEEP_ALIVE.intervalMs, status 200 is sent, then a blank in each interval, and at last the result or the error as the
  * body. Source: docs/s3.md §5.5.
  */
-import type { ByteSink } from "../../core/byte-stream.ts";
+import type { ByteSink } from "../../core/streams/byte-stream.ts";
+import type { HeaderList, HttpResponder } from "../../http/server.ts";
 import type { Clock } from "../../sys/clock.ts";
-import type { HeaderList, HttpResponder } from "../../sys/http.ts";
 import { XML_DECLARATION } from "../wire/xml.ts";
 
 /** Well below the read timeouts of SDKs and proxies, which begin at 15 s. */

@@ -4,11 +4,11 @@
  */
 import { isTagText, TAG_KEY_MAX, TAG_VALUE_MAX } from "../../bucket/tagging.ts";
 import { checksumAlgorithmOf } from "../../codec/checksum.ts";
+import { headerValue } from "../../http/response.ts";
+import type { Header } from "../../http/server.ts";
 import type { ChecksumName, ChecksumType, Conditions, NewMetadata, VersionInfo } from "../../object/context/types.ts";
 import { REDIRECT_LOCATION_KEY } from "../../object/context/version-info.ts";
 import { PART_NUMBER_MAX } from "../../object/multipart.ts";
-import type { Header } from "../../sys/http.ts";
-import { headerValue } from "../../sys/http-response.ts";
 import { decodeTags, tagsOfHeader, utf8OrLatin1 } from "../wire/header-text.ts";
 import { parseQuery } from "../wire/query.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";

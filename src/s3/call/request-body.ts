@@ -12,8 +12,8 @@ import {
   checksumFromBase64,
   DIGEST,
 } from "../../codec/checksum.ts";
-import type { ByteSource } from "../../core/byte-stream.ts";
-import { readText } from "../../core/read-whole.ts";
+import type { ByteSource } from "../../core/streams/byte-stream.ts";
+import { readText } from "../../core/streams/read-whole.ts";
 import type { Digests, ObjectBody } from "../../object/context/types.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";

@@ -3,13 +3,13 @@
  */
 
 import type { Packing } from "../../object/archive/unpack-stream.ts";
-import { compileStatement } from "../../object/select/compile.ts";
-import type { OutputFormat } from "../../object/select/formats/output-format.ts";
-import type { SelectObjectRequest } from "../../object/select/select-object.ts";
-import type { InputFormat } from "../../object/select/select-run.ts";
-import { parseSelect } from "../../object/select/syntax/parser.ts";
-import { ANY_COLUMNS } from "../../object/select/values/row.ts";
-import type { Statement } from "../../object/select/values/statement.ts";
+import { compileStatement } from "../../select/compile.ts";
+import type { OutputFormat } from "../../select/formats/output-format.ts";
+import type { SelectObjectRequest } from "../../select/select-object.ts";
+import type { InputFormat } from "../../select/select-run.ts";
+import { parseSelect } from "../../select/syntax/parser.ts";
+import { ANY_COLUMNS } from "../../select/values/row.ts";
+import type { Statement } from "../../select/values/statement.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { child, type XmlElement } from "../wire/xml.ts";
 import type { Call } from "./call.ts";

@@ -1,14 +1,14 @@
 /**
  * GetObject, HeadObject and ListObjectsV2 for members of a zip archive. Source: docs/s3.md §4.21.
  */
-import { escapeXml } from "../../core/xml.ts";
+import { escapeXml } from "../../core/formats/xml.ts";
+import type { Header } from "../../http/server.ts";
 import { findMember, type ListedMember, listMembers, openMember } from "../../object/archive/zip-archive.ts";
 import { sparing } from "../../object/coding/sparing-content.ts";
 import { bucketOf } from "../../object/context/context.ts";
 import { ObjectError } from "../../object/context/errors.ts";
 import type { OpenedObject } from "../../object/context/types.ts";
 import { openObject } from "../../object/get-object.ts";
-import type { Header } from "../../sys/http.ts";
 import type { AskedArchive } from "../call/archive-key.ts";
 import { type Call, pausesOf } from "../call/call.ts";
 import { readingKeyFrom } from "../call/encryption-headers.ts";

@@ -5,7 +5,7 @@
 import { NO_LOCK } from "../../bucket/object-lock.ts";
 import { DIGEST, Digest } from "../../codec/checksum.ts";
 import { OperatingError } from "../../core/errors.ts";
-import { trimEndOf } from "../../core/trim.ts";
+import { trimEndOf } from "../../core/formats/trim.ts";
 import { unpackStream } from "../../object/archive/unpack-stream.ts";
 import { headBucket } from "../../object/buckets.ts";
 import { checkKey } from "../../object/context/names.ts";

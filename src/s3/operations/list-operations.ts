@@ -1,8 +1,8 @@
 /**
  * ListObjects, ListObjectsV2 and ListObjectVersions. Source: docs/s3.md §4.3.
  */
-import { trimEndOf } from "../../core/trim.ts";
-import { escapeXml } from "../../core/xml.ts";
+import { trimEndOf } from "../../core/formats/trim.ts";
+import { escapeXml } from "../../core/formats/xml.ts";
 import type { ListedObject } from "../../object/context/types.ts";
 import { behindMarker, listObjects, listVersions } from "../../object/list-objects.ts";
 import { askedArchive } from "../call/archive-key.ts";

@@ -4,6 +4,8 @@
 
 import { OperatingError } from "../../core/errors.ts";
 import { forEachLimit } from "../../core/map-limit.ts";
+import { headerValue } from "../../http/response.ts";
+import type { Header, HeaderList } from "../../http/server.ts";
 import { appendObject as append } from "../../object/append-object.ts";
 import { bucketOf } from "../../object/context/context.ts";
 import { ObjectError } from "../../object/context/errors.ts";
@@ -29,8 +31,6 @@ import { deletePrefix } from "../../object/delete-prefix.ts";
 import { openObject } from "../../object/get-object.ts";
 import { hasObjectLock } from "../../object/object-lock.ts";
 import { putObject as put } from "../../object/put-object.ts";
-import type { Header, HeaderList } from "../../sys/http.ts";
-import { headerValue } from "../../sys/http-response.ts";
 import { askedArchive } from "../call/archive-key.ts";
 import { type Call, type HeaderValues, pausesOf, type Reply, reply, xmlReply } from "../call/call.ts";
 import { customerKeyFrom, encryptionFrom, encryptionHeaders, readingKeyFrom } from "../call/encryption-headers.ts";

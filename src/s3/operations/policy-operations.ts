@@ -1,16 +1,16 @@
 /**
  * Operations on bucket policies. A policy is stored as the client sent it: in MinIO's document if MinIO can read it,
- * otherwise in a document of sherd's own (iam/minio-policy.ts). Source: docs/s3.md §4.15, AWS's rules for resources of
- * a bucket policy.
+ * otherwise in a document of sherd's own (iam/policy/minio-policy.ts). Source: docs/s3.md §4.15, AWS's rules for
+ * resources of a bucket policy.
  */
 import { isPublic } from "../../bucket/acl.ts";
 import type { Bucket } from "../../bucket/catalog.ts";
-import { minioReads } from "../../iam/minio-policy.ts";
-import { POLICY_BYTES_MAX, type Policy, parsePolicy, type Statement } from "../../iam/policy.ts";
-import { PolicyError } from "../../iam/policy-error.ts";
-import { lintPolicy } from "../../iam/policy-lint.ts";
-import { isPublicPolicy } from "../../iam/public-policy.ts";
-import { reachOf } from "../../iam/s3-actions.ts";
+import { minioReads } from "../../iam/policy/minio-policy.ts";
+import { POLICY_BYTES_MAX, type Policy, parsePolicy, type Statement } from "../../iam/policy/policy.ts";
+import { PolicyError } from "../../iam/policy/policy-error.ts";
+import { lintPolicy } from "../../iam/policy/policy-lint.ts";
+import { isPublicPolicy } from "../../iam/policy/public-policy.ts";
+import { reachOf } from "../../iam/policy/s3-actions.ts";
 import { bucketOf, settingsTarget } from "../../object/context/context.ts";
 import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
 import { readDocument } from "../call/request-body.ts";

@@ -4,10 +4,10 @@
  * §2.9.
  */
 import { present } from "../../core/assert.ts";
-import type { ByteSource } from "../../core/byte-stream.ts";
-import { HeldSource, readWhole } from "../../core/read-whole.ts";
+import type { ByteSource } from "../../core/streams/byte-stream.ts";
+import { HeldSource, readWhole } from "../../core/streams/read-whole.ts";
+import type { HttpRequest } from "../../http/server.ts";
 import { putObject as put } from "../../object/put-object.ts";
-import type { HttpRequest } from "../../sys/http.ts";
 import { authenticateForm } from "../auth/authenticate.ts";
 import { demandAllowed, type PostPolicy, parsePostPolicy } from "../auth/post-policy.ts";
 import { type Call, type PostedForm, type Reply, reply, xmlReply } from "../call/call.ts";

@@ -4,9 +4,9 @@
  * §4.20.
  */
 
-import type { ByteSink } from "../../core/byte-stream.ts";
-import { type SelectProgress, selectObject } from "../../object/select/select-object.ts";
-import { HttpError } from "../../sys/http-error.ts";
+import type { ByteSink } from "../../core/streams/byte-stream.ts";
+import { HttpError } from "../../http/error.ts";
+import { type SelectProgress, selectObject } from "../../select/select-object.ts";
 import type { Call, Reply } from "../call/call.ts";
 import { readingKeyFrom } from "../call/encryption-headers.ts";
 import { refuseUnsupported, versionIdFrom } from "../call/headers.ts";

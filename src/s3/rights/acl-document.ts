@@ -15,7 +15,7 @@ import {
   PERMISSIONS,
   type Permission,
 } from "../../bucket/acl.ts";
-import { escapeXml } from "../../core/xml.ts";
+import { escapeXml } from "../../core/formats/xml.ts";
 import { type Accounts, ROOT_ACCOUNT_ID, ROOT_DISPLAY_NAME } from "../../iam/principal.ts";
 import type { Call } from "../call/call.ts";
 import { S3_ERRORS } from "../wire/errors.ts";

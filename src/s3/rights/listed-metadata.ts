@@ -2,7 +2,7 @@
  * Returns the metadata and tags of listed objects for `metadata=true`, MinIO's extension of listings. The caller needs
  * permission to read each object and its tags. Source: docs/s3.md §4.3.2.
  */
-import { escapeXml } from "../../core/xml.ts";
+import { escapeXml } from "../../core/formats/xml.ts";
 import { type ListedMetadata, listedMetadataOf } from "../../object/coding/listed-metadata.ts";
 import type { ListedObject } from "../../object/context/types.ts";
 import type { Call } from "../call/call.ts";

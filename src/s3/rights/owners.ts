@@ -3,7 +3,7 @@
  */
 
 import { ACL_KEY, decodeAcl } from "../../bucket/acl.ts";
-import { escapeXml } from "../../core/xml.ts";
+import { escapeXml } from "../../core/formats/xml.ts";
 import { bucketOf } from "../../object/context/context.ts";
 import type { Call } from "../call/call.ts";
 import type { XmlNode } from "../wire/xml.ts";

@@ -3,12 +3,12 @@
  * docs/s3.md §5.
  */
 import { DocumentError } from "../../bucket/document-error.ts";
+import { SilentClientError } from "../../core/memory/slow-senders.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
-import { SilentClientError } from "../../core/slow-senders.ts";
+import { HttpError } from "../../http/error.ts";
 import { IamError } from "../../iam/iam-error.ts";
 import { ObjectError } from "../../object/context/errors.ts";
-import { SelectError } from "../../object/select/values/errors.ts";
-import { HttpError } from "../../sys/http-error.ts";
+import { SelectError } from "../../select/values/errors.ts";
 import { DOCUMENT_ERRORS, OBJECT_ERRORS, QUORUM_ERRORS, S3_ERRORS, type S3Code, SAID_ALIKE } from "./errors.ts";
 import { WireError } from "./wire-error.ts";
 import { type XmlNode, xmlDocument } from "./xml.ts";

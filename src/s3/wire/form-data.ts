@@ -3,7 +3,7 @@
  * memory, within limits, and passes the file on as a stream. Everything after the file is read and ignored. Field names
  * are converted to lower case, and values are UTF-8. Throws WireError. Source: docs/s3.md §2.9, RFC 7578.
  */
-import type { ByteSource } from "../../core/byte-stream.ts";
+import type { ByteSource } from "../../core/streams/byte-stream.ts";
 import { invalidArgument, WireError } from "./wire-error.ts";
 
 const FIELDS_MAX = 1000;

@@ -2,7 +2,7 @@
  * Error codes of SelectObjectContent with their default messages, as a part of the table in errors.ts. Their status is
  * 400.
  */
-import type { SelectErrorCode } from "../../object/select/values/errors.ts";
+import type { SelectErrorCode } from "../../select/values/errors.ts";
 
 const row = <Message extends string>(message: Message): { readonly status: 400; readonly message: Message } => ({
   status: 400,

@@ -3,7 +3,7 @@
  * and verifies the checksum of every header. Contents are streamed; the length of names and the number and length of
  * records are limited. Throws WireError. Source: POSIX.1-2017 pax; docs/s3.md §4.22.
  */
-import type { ByteSource } from "../../core/byte-stream.ts";
+import type { ByteSource } from "../../core/streams/byte-stream.ts";
 import { WireError } from "./wire-error.ts";
 
 const BLOCK_BYTES = 512;

@@ -12,7 +12,7 @@ import {
   textOf,
   writeElement,
   type XmlContent,
-} from "../../core/xml.ts";
+} from "../../core/formats/xml.ts";
 import { WireError } from "./wire-error.ts";
 
 export const S3_NAMESPACE = "http://s3.amazonaws.com/doc/2006-03-01/";

@@ -4,7 +4,7 @@
  * bytes equal those of XlMeta.encode (docs/format.md §5.8).
  */
 import { assert } from "../../core/assert.ts";
-import { MsgpackWriter } from "../../core/msgpack.ts";
+import { MsgpackWriter } from "../../core/formats/msgpack.ts";
 import { XlMeta } from "../xl-meta/xl-meta.ts";
 import {
   CHECKSUM_BYTES,

@@ -2,7 +2,7 @@
  * MetaCopier concatenates a key's xl.meta from several local drives into a pooled buffer, without parsing. In a
  * cluster, a quick read gets its files this way, from its own node and from peers (ADR 0054).
  */
-import type { SpareBuffers } from "../../core/spare-buffers.ts";
+import type { SpareBuffers } from "../../core/memory/spare-buffers.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type Drive, NOT_IN_MEMORY, type ObjectPath } from "../drive/drive.ts";
 import { WAIT_MS } from "../drive/wait-limits.ts";

@@ -4,8 +4,8 @@
  * FormatError. Source: docs/format.md §6.2.
  */
 import { FormatError } from "../../core/format-error.ts";
-import { GO_ZERO_TIME } from "../../core/go-time.ts";
-import { MsgpackReader, MsgpackWriter } from "../../core/msgpack.ts";
+import { GO_ZERO_TIME } from "../../core/formats/go-time.ts";
+import { MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
 
 export interface PartRecord {
   /** The ETag without quotes. */

@@ -5,8 +5,8 @@
  * Source: docs/format.md §5.1, §5.2, §5.9.
  */
 import { FormatError } from "../../core/format-error.ts";
-import { formatRfc3339, parseRfc3339 } from "../../core/go-time.ts";
-import { knownKeys, MsgpackReader, MsgpackWriter } from "../../core/msgpack.ts";
+import { formatRfc3339, parseRfc3339 } from "../../core/formats/go-time.ts";
+import { knownKeys, MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
 import type { TableChange } from "../../sys/ordered-table.ts";
 import { NULL_VERSION_ID } from "./uuid.ts";
 import {

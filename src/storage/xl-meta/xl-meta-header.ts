@@ -4,8 +4,8 @@
  * modTime is ns since 1970. Source: docs/format.md §5.2, §5.6, §5.7, §5.8.
  */
 import { FormatError } from "../../core/format-error.ts";
-import { parseHttpDate } from "../../core/go-time.ts";
-import { encodedBytes, type MsgpackReader, MsgpackWriter } from "../../core/msgpack.ts";
+import { parseHttpDate } from "../../core/formats/go-time.ts";
+import { encodedBytes, type MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
 import { NULL_ID, UUID_BYTES, versionIdBytes, versionIdText } from "./uuid.ts";
 import { writeLegacy } from "./xl-meta-legacy.ts";
 import {

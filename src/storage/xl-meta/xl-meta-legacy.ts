@@ -4,8 +4,8 @@
  * was available, so the code follows the description in docs/format.md §5.14.
  */
 import { FormatError } from "../../core/format-error.ts";
-import { parseRfc3339 } from "../../core/go-time.ts";
-import type { MsgpackReader, MsgpackWriter } from "../../core/msgpack.ts";
+import { parseRfc3339 } from "../../core/formats/go-time.ts";
+import type { MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
 import { type PartRecord, readPartRecord, writePartRecord } from "./part-meta.ts";
 
 export interface LegacyChecksum {

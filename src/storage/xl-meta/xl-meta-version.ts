@@ -5,7 +5,7 @@
  */
 import { assert } from "../../core/assert.ts";
 import { FormatError } from "../../core/format-error.ts";
-import { encodedBytes, encodedKey, knownKeys, MsgpackReader, MsgpackWriter } from "../../core/msgpack.ts";
+import { encodedBytes, encodedKey, knownKeys, MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
 import { NULL_VERSION_ID, UUID_BYTES, uuidBytes, uuidOfHex, uuidText, versionIdBytes } from "./uuid.ts";
 import { isSafeDataDir, type LegacyVersion, readLegacy, writeLegacy } from "./xl-meta-legacy.ts";
 

@@ -6,8 +6,8 @@
 import { expect, test } from "bun:test";
 import type { Bucket } from "../../../src/bucket/catalog.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
-import { sourceOf } from "../../../src/core/byte-stream.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
+import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
 import type { ObjectContext } from "../../../src/object/context/context.ts";
 import { ObjectError } from "../../../src/object/context/errors.ts";
 import { VersionWrite } from "../../../src/object/write-version.ts";

@@ -1,6 +1,6 @@
 /** Drives catch up, whatever the nodes that write do meanwhile. */
 import { expect, spyOn, test } from "bun:test";
-import { healDrives } from "../../../src/background/drive-healer.ts";
+import { healDrives } from "../../../src/background/heal/drive-healer.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { Op } from "../../../src/sys/disk.ts";

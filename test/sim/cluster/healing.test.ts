@@ -6,15 +6,15 @@ import type { AdminError } from "../../../src/admin/errors.ts";
 import { heal } from "../../../src/admin/heal-operations.ts";
 import { type Aside, serveAside } from "../../../src/admin/serve-aside.ts";
 import type { ComparisonJob } from "../../../src/background/comparison.ts";
-import { type HealStatus, healStatus } from "../../../src/background/heal-status.ts";
+import { type HealStatus, healStatus } from "../../../src/background/heal/heal-status.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { bad } from "../../../src/core/fan-out.ts";
 import { PEER_TOPIC } from "../../../src/core/peers.ts";
+import type { HttpExchange } from "../../../src/http/server.ts";
 import type { Care } from "../../../src/node/care.ts";
 import { DriveError } from "../../../src/storage/drive/drive.ts";
 import { FOREIGN_NOTE } from "../../../src/storage/local/foreign-mark.ts";
 import { Errno, step } from "../../../src/sys/disk.ts";
-import type { HttpExchange } from "../../../src/sys/http.ts";
 import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 

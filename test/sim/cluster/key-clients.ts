@@ -2,8 +2,9 @@
  * What clients do to keys through any node of a simulated cluster: each operation goes into the history of its key,
  * with what the client was told.
  */
-import { sourceOf } from "../../../src/core/byte-stream.ts";
+
 import { QuorumError } from "../../../src/core/quorum-error.ts";
+import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
 import type { Pools } from "../../../src/erasure/pools/pools.ts";
 import type { CommitRequest, Committed, Staged, StoredVersion, VersionChange } from "../../../src/erasure/store.ts";
 import { NO_SIGNAL } from "../simulated-store.ts";

@@ -7,12 +7,12 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { planAdvice } from "../../../src/admin/plan-advice.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { parseCommandLine } from "../../../src/config/command-line.ts";
+import { planAdvice } from "../../../src/node/takeover/plan-advice.ts";
 import { driveFiles, lookAtDrive } from "../../../src/sys/drive-facts.ts";
+import { TrustStore } from "../../../src/sys/net/trust-store.ts";
 import { realRng } from "../../../src/sys/rng.ts";
-import { TrustStore } from "../../../src/sys/trust-store.ts";
 
 const FIXTURES = resolve(process.env["SHERD_FIXTURES"] ?? "../shared/fixtures", "takeover");
 const root = mkdtempSync(join(tmpdir(), "sherd-plan-"));

@@ -1,6 +1,6 @@
 /** The queue of repairs: no report is lost, in bounded memory. */
 import { expect, test } from "bun:test";
-import { HealQueue } from "../../../src/background/heal-queue.ts";
+import { HealQueue } from "../../../src/background/heal/heal-queue.ts";
 import type { DamageReport } from "../../../src/erasure/set/damage.ts";
 import { createLog } from "../../../src/observe/log.ts";
 import { SimulatedClock } from "../../sim/seeded.ts";

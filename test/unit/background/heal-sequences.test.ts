@@ -1,6 +1,6 @@
 /** Heals that nobody follows hold a bounded amount of memory, for a bounded time. */
 import { expect, test } from "bun:test";
-import { HealSequences, type SequenceStatus } from "../../../src/background/heal-sequences.ts";
+import { HealSequences, type SequenceStatus } from "../../../src/background/heal/heal-sequences.ts";
 import { NO_PEERS, QUESTION_BYTES_MAX } from "../../../src/core/peers.ts";
 import { processLocks } from "../../../src/core/process-locks.ts";
 import { createLog } from "../../../src/observe/log.ts";

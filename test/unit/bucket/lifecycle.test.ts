@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { abortOf, dueAfter, expiryOf, type LifecycleRule } from "../../../src/bucket/lifecycle.ts";
 import { readStoredLifecycle, storedLifecycle, storedRules } from "../../../src/bucket/lifecycle-document.ts";
-import { parseXmlDocument } from "../../../src/core/xml.ts";
+import { parseXmlDocument } from "../../../src/core/formats/xml.ts";
 
 const DAY = 86_400_000;
 const NOON = Date.UTC(2026, 0, 10, 12);

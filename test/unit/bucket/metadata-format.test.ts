@@ -7,7 +7,7 @@ import {
   withDocument,
 } from "../../../src/bucket/metadata-format.ts";
 import { FormatError } from "../../../src/core/format-error.ts";
-import { GO_ZERO_TIME } from "../../../src/core/go-time.ts";
+import { GO_ZERO_TIME } from "../../../src/core/formats/go-time.ts";
 import { takeoverDocuments } from "../storage/takeover-drives.ts";
 import { fixture, hex, onFixtures } from "../storage/xl-meta-fixtures.ts";
 

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { newBucketMetadata, withOwnDocument } from "../../../src/bucket/metadata-format.ts";
 import { decodeOwnDocuments, encodeOwnDocuments } from "../../../src/bucket/own-documents.ts";
 import { FormatError } from "../../../src/core/format-error.ts";
-import { GO_ZERO_TIME } from "../../../src/core/go-time.ts";
+import { GO_ZERO_TIME } from "../../../src/core/formats/go-time.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const one = withOwnDocument(newBucketMetadata("b", 5n), "cors", bytes("<CORSConfiguration>ü</CORSConfiguration>")).own;

@@ -5,9 +5,9 @@ import type { PeerNode } from "../../../src/cluster/peer-node.ts";
 import { clusterKey, FIRST_BYTE } from "../../../src/cluster/proof.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { PEER_TOPIC } from "../../../src/core/peers.ts";
+import { type RunningServer, startHttpServer } from "../../../src/http/server.ts";
 import type { Log } from "../../../src/observe/log.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
-import { type RunningServer, startHttpServer } from "../../../src/sys/http.ts";
 import { peerOptions } from "./peer-options.ts";
 
 const KEY = await clusterKey("secret", true);

@@ -1,5 +1,5 @@
 /** Arguments and an answer of every call of a drive: the compiler refuses a call that has none. */
-import type { DataCallName, PlainCallName } from "../../../src/cluster/call-shapes.ts";
+import type { DataCallName, PlainCallName } from "../../../src/cluster/wire/call-shapes.ts";
 import type { Change, DriveCalls, DriveOutcome, KeyState, PutChange } from "../../../src/storage/drive/drive.ts";
 import type { DriveUpkeep, QuarantinedVersion } from "../../../src/storage/drive/drive-upkeep.ts";
 import { usageOf } from "../../../src/storage/drive/usage.ts";

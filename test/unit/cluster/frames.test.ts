@@ -1,11 +1,11 @@
 /** Frames: what was sent arrives whole and in order however it is cut, and nothing else is taken for a frame. */
 import { expect, test } from "bun:test";
-import { FRAME, type Frame } from "../../../src/cluster/frame.ts";
-import { FrameReader } from "../../../src/cluster/frame-reader.ts";
-import { FrameWriter } from "../../../src/cluster/frame-writer.ts";
+import { FRAME, type Frame } from "../../../src/cluster/wire/frame.ts";
+import { FrameReader } from "../../../src/cluster/wire/frame-reader.ts";
+import { FrameWriter } from "../../../src/cluster/wire/frame-writer.ts";
 import { FormatError } from "../../../src/core/format-error.ts";
-import { MsgpackWriter } from "../../../src/core/msgpack.ts";
-import { SpareBuffers } from "../../../src/core/spare-buffers.ts";
+import { MsgpackWriter } from "../../../src/core/formats/msgpack.ts";
+import { SpareBuffers } from "../../../src/core/memory/spare-buffers.ts";
 import type { Connection, ConnectionEnd } from "../../../src/sys/connection.ts";
 import { seededRng } from "../../sim/seeded.ts";
 

@@ -1,7 +1,7 @@
 /** What clients hear from a node of a cluster before its store is there, and while it must not write. */
 import { expect, test } from "bun:test";
+import type { HttpExchange } from "../../../src/http/server.ts";
 import { FrontDoor } from "../../../src/node/front-door.ts";
-import type { HttpExchange } from "../../../src/sys/http.ts";
 
 async function ask(door: FrontDoor, method: string, rawPath: string): Promise<string> {
   let answer = "";

@@ -1,10 +1,10 @@
 /** Calls for several drives of one node, and commits with bulk, between a real client and a real service. */
 import { expect, spyOn, test } from "bun:test";
 import { CallClient } from "../../../src/cluster/call-client.ts";
-import { askedFrames, BULK_BYTES_MAX, DATA_CALL } from "../../../src/cluster/data-calls.ts";
 import { DriveService } from "../../../src/cluster/drive-service.ts";
 import { RemoteNode } from "../../../src/cluster/remote-node.ts";
-import { SpareBuffers } from "../../../src/core/spare-buffers.ts";
+import { askedFrames, BULK_BYTES_MAX, DATA_CALL } from "../../../src/cluster/wire/data-calls.ts";
+import { SpareBuffers } from "../../../src/core/memory/spare-buffers.ts";
 import type { Drive, DriveNode } from "../../../src/storage/drive/drive.ts";
 import { GuardedDrive } from "../../../src/storage/drive/guarded-drive.ts";
 import { GroupSync } from "../../../src/storage/files/group-sync.ts";

@@ -10,11 +10,11 @@ import { type ClusterKeys, clusterKey, FIRST_BYTE, proved } from "../../../src/c
 import { RemoteNode } from "../../../src/cluster/remote-node.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { good } from "../../../src/core/fan-out.ts";
+import { type RunningServer, startHttpServer } from "../../../src/http/server.ts";
+import { CertificateFolder } from "../../../src/http/tls.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { type Clock, realClock } from "../../../src/sys/clock.ts";
-import { type RunningServer, startHttpServer } from "../../../src/sys/http.ts";
-import { CertificateFolder } from "../../../src/sys/tls.ts";
-import { TrustStore } from "../../../src/sys/trust-store.ts";
+import { TrustStore } from "../../../src/sys/net/trust-store.ts";
 import { must } from "../../contract/drive-makers.ts";
 import { Relay } from "../../security/relay.ts";
 import { MemoryConnection } from "./memory-connection.ts";

@@ -3,7 +3,7 @@ import type { ListenerOptions } from "../../../src/cluster/node-connections.ts";
 import { type ClusterKeys, ProcessKey } from "../../../src/cluster/proof.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { NativeRecordCiphers } from "../../../src/codec/record-cipher.ts";
-import { SpareBuffers } from "../../../src/core/spare-buffers.ts";
+import { SpareBuffers } from "../../../src/core/memory/spare-buffers.ts";
 import { type Clock, realClock } from "../../../src/sys/clock.ts";
 import { realRng } from "../../../src/sys/rng.ts";
 

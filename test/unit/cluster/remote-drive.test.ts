@@ -1,18 +1,18 @@
 /** A remote drive when things go wrong: lost and silent connections, late answers, peers that break the rules. */
 import { expect, test } from "bun:test";
 import type { CallClient } from "../../../src/cluster/call-client.ts";
-import { PLAIN_CALLS, type PlainCallName } from "../../../src/cluster/call-shapes.ts";
-import { DATA_CALL, WINDOW_BYTES } from "../../../src/cluster/data-calls.ts";
 import { DriveService } from "../../../src/cluster/drive-service.ts";
-import { FRAME } from "../../../src/cluster/frame.ts";
-import { FrameWriter } from "../../../src/cluster/frame-writer.ts";
 import { type Hello, NO_FACTS } from "../../../src/cluster/hello.ts";
 import { PeerAnswers } from "../../../src/cluster/peer-answers.ts";
 import { RemoteNode } from "../../../src/cluster/remote-node.ts";
+import { PLAIN_CALLS, type PlainCallName } from "../../../src/cluster/wire/call-shapes.ts";
+import { DATA_CALL, WINDOW_BYTES } from "../../../src/cluster/wire/data-calls.ts";
+import { FRAME } from "../../../src/cluster/wire/frame.ts";
+import { FrameWriter } from "../../../src/cluster/wire/frame-writer.ts";
 import { good } from "../../../src/core/fan-out.ts";
-import { MsgpackWriter } from "../../../src/core/msgpack.ts";
+import { MsgpackWriter } from "../../../src/core/formats/msgpack.ts";
+import { SpareBuffers } from "../../../src/core/memory/spare-buffers.ts";
 import { PEER_TOPIC } from "../../../src/core/peers.ts";
-import { SpareBuffers } from "../../../src/core/spare-buffers.ts";
 import { type Drive, DriveError, type DriveOutcome, letGo } from "../../../src/storage/drive/drive.ts";
 import { DRIVE_CALLS } from "../../../src/storage/drive/drive-calls.ts";
 import { must } from "../../contract/drive-makers.ts";

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import type { Glance } from "../../../src/codec/glance.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
-import { MsgpackReader } from "../../../src/core/msgpack.ts";
+import { MsgpackReader } from "../../../src/core/formats/msgpack.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { type AnyVersion, decodeVersion, readVersion } from "../../../src/storage/xl-meta/xl-meta-version.ts";
 

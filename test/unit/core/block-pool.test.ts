@@ -1,6 +1,6 @@
 /** BlockPool: what is lent and what is kept for later never exceed its capacity together. */
 import { expect, test } from "bun:test";
-import { type Block, BlockPool } from "../../../src/core/block-pool.ts";
+import { type Block, BlockPool } from "../../../src/core/memory/block-pool.ts";
 
 const MIB = 1024 * 1024;
 

@@ -1,6 +1,6 @@
 /** Wildcards: what they match, against the definition, and in how many steps. */
 import { expect, test } from "bun:test";
-import { Glob, GlobBuilder } from "../../../src/core/glob.ts";
+import { Glob, GlobBuilder } from "../../../src/core/formats/glob.ts";
 import { stepsOf } from "../../security/counted-text.ts";
 
 /** The definition, in exponential time. */

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { formatRfc3339, GO_ZERO_TIME, parseHttpDate, parseRfc3339 } from "../../../src/core/go-time.ts";
+import { formatRfc3339, GO_ZERO_TIME, parseHttpDate, parseRfc3339 } from "../../../src/core/formats/go-time.ts";
 
 test.each([
   ["1970-01-01T00:00:00Z", 0n],

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { FormatError } from "../../../src/core/format-error.ts";
-import { GO_ZERO_TIME } from "../../../src/core/go-time.ts";
-import { knownKeys, MsgpackReader, MsgpackWriter } from "../../../src/core/msgpack.ts";
+import { GO_ZERO_TIME } from "../../../src/core/formats/go-time.ts";
+import { knownKeys, MsgpackReader, MsgpackWriter } from "../../../src/core/formats/msgpack.ts";
 
 function written(write: (writer: MsgpackWriter) => void): string {
   const writer = new MsgpackWriter(1);

@@ -1,6 +1,6 @@
 /** Addresses that one client can have are one network. */
 import { expect, test } from "bun:test";
-import { networkOf } from "../../../src/core/network-of.ts";
+import { networkOf } from "../../../src/core/formats/network-of.ts";
 
 test("an IPv4 address stands for itself, in both ways to write it", () => {
   expect(networkOf("192.0.2.7")).toBe("192.0.2.7");

@@ -1,7 +1,7 @@
 /** pipeContent: the reader goes on when the writer asks, its failures arrive, and it ends when the writer does. */
 import { expect, test } from "bun:test";
-import type { ByteSink } from "../../../src/core/byte-stream.ts";
-import { pipeContent } from "../../../src/core/pipe-content.ts";
+import type { ByteSink } from "../../../src/core/streams/byte-stream.ts";
+import { pipeContent } from "../../../src/core/streams/pipe-content.ts";
 
 const CHUNKS = [Uint8Array.of(1, 2), Uint8Array.of(3), Uint8Array.of(4, 5, 6)];
 

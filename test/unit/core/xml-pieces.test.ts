@@ -1,6 +1,6 @@
 /** A long document is read in pieces, and is the same as if it had been read at once. */
 import { expect, test } from "bun:test";
-import { readXml, readXmlInPieces } from "../../../src/core/xml-reader.ts";
+import { readXml, readXmlInPieces } from "../../../src/core/formats/xml-reader.ts";
 
 test.each([0, 1, 2, 3, 4, 5, 6])(
   "text is cut neither in a reference nor in a character: shifted by %i",

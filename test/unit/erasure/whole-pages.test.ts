@@ -1,7 +1,7 @@
 /** Data written past the page cache lies in whole pages of memory (ADR 0028). */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
-import { BlockPool } from "../../../src/core/block-pool.ts";
+import { BlockPool } from "../../../src/core/memory/block-pool.ts";
 import { appendStrideOf } from "../../../src/erasure/shards/block-slots.ts";
 import { PAGE_BYTES } from "../../../src/sys/disk.ts";
 

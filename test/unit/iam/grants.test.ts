@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { CANNED_POLICIES } from "../../../src/iam/canned-policies.ts";
 import { mayBringAbout } from "../../../src/iam/grants.ts";
-import { type Policy, parsePolicy } from "../../../src/iam/policy.ts";
+import { type Policy, parsePolicy } from "../../../src/iam/policy/policy.ts";
 import { ANONYMOUS, type Principal, ROOT_ACCOUNT_ID, rootPrincipal } from "../../../src/iam/principal.ts";
 
 const policy = (...Statement: object[]): Policy => parsePolicy(JSON.stringify({ Version: "2012-10-17", Statement }));

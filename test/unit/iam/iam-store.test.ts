@@ -12,7 +12,7 @@ import { IamError } from "../../../src/iam/iam-error.ts";
 import { IamStore } from "../../../src/iam/iam-store.ts";
 import { PasswordEnvelope } from "../../../src/iam/password-envelope.ts";
 import { putPolicy, setAttached } from "../../../src/iam/policies.ts";
-import { judge } from "../../../src/iam/policy.ts";
+import { judge } from "../../../src/iam/policy/policy.ts";
 import { addSession } from "../../../src/iam/sessions.ts";
 import { addMembers, putUser, setGroupStatus } from "../../../src/iam/users.ts";
 import { BuiltinKms } from "../../../src/kms/builtin-kms.ts";

@@ -3,8 +3,8 @@
  * variables, limits.
  */
 import { describe, expect, test } from "bun:test";
-import { judge, parsePolicy, type Verdict } from "../../../src/iam/policy.ts";
-import { conditionKey } from "../../../src/iam/policy-text.ts";
+import { judge, parsePolicy, type Verdict } from "../../../src/iam/policy/policy.ts";
+import { conditionKey } from "../../../src/iam/policy/policy-text.ts";
 
 type Facts = Readonly<Record<string, string | readonly string[]>>;
 

@@ -1,8 +1,8 @@
 /** Which bucket policies are public, and which MinIO may be given. */
 import { expect, test } from "bun:test";
-import { minioReads } from "../../../src/iam/minio-policy.ts";
-import { parsePolicy } from "../../../src/iam/policy.ts";
-import { isPublicPolicy } from "../../../src/iam/public-policy.ts";
+import { minioReads } from "../../../src/iam/policy/minio-policy.ts";
+import { parsePolicy } from "../../../src/iam/policy/policy.ts";
+import { isPublicPolicy } from "../../../src/iam/policy/public-policy.ts";
 
 const policy = (extra: object): ReturnType<typeof parsePolicy> =>
   parsePolicy(

@@ -13,9 +13,9 @@ import { KesKms } from "../../../src/kms/kes-kms.ts";
 import { type Kms, KmsError } from "../../../src/kms/kms.ts";
 import { type KmsOptions, openKms } from "../../../src/kms/open-kms.ts";
 import { VaultKms } from "../../../src/kms/vault-kms.ts";
-import { openHttpClient } from "../../../src/sys/http-client.ts";
+import { openHttpClient } from "../../../src/sys/net/http-client.ts";
+import { TrustStore } from "../../../src/sys/net/trust-store.ts";
 import { realRng } from "../../../src/sys/rng.ts";
-import { TrustStore } from "../../../src/sys/trust-store.ts";
 import { answer, type Json, Keys, kes, kesOverTls } from "./kes-server.ts";
 
 const context = new Map([["bucket", "bucket/key"]]);

@@ -4,7 +4,7 @@
  */
 import { expect, test } from "bun:test";
 import { bzip2CrcTable } from "../../../src/codec/bzip2.ts";
-import { ByteReader } from "../../../src/core/byte-reader.ts";
+import { ByteReader } from "../../../src/core/streams/byte-reader.ts";
 import { BZIP2_MEMORY_BYTES, BZIP2_STEP_UNITS, decodeBzip2 } from "../../../src/object/archive/bzip2-blocks.ts";
 import { seededRng } from "../../sim/seeded.ts";
 

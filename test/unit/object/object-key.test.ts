@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { NativePool } from "../../../src/codec/pool.ts";
-import { SlowSenders } from "../../../src/core/slow-senders.ts";
+import { SlowSenders } from "../../../src/core/memory/slow-senders.ts";
 import { DigestLanes } from "../../../src/erasure/set/digest-lanes.ts";
 import { BuiltinKms } from "../../../src/kms/builtin-kms.ts";
 import { ObjectError } from "../../../src/object/context/errors.ts";

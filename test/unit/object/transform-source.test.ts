@@ -1,7 +1,7 @@
 /** Content that runs through a transform of the runtime: damage is an error, whenever the reader comes. */
 import { expect, test } from "bun:test";
 import { createGunzip, gzipSync } from "node:zlib";
-import { sourceOf } from "../../../src/core/byte-stream.ts";
+import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
 import { throughTransform } from "../../../src/object/coding/transform-source.ts";
 
 const GZIP_HEADER_BYTES = 10;

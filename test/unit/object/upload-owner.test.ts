@@ -1,7 +1,7 @@
 /** An upload that the removal of its bucket has missed does not belong to the next bucket of that name. */
 import { expect, test } from "bun:test";
 import type { Bucket } from "../../../src/bucket/catalog.ts";
-import { GO_ZERO_TIME } from "../../../src/core/go-time.ts";
+import { GO_ZERO_TIME } from "../../../src/core/formats/go-time.ts";
 import type { UploadState } from "../../../src/erasure/store.ts";
 import { belongsTo, ownerEntry } from "../../../src/object/context/upload-owner.ts";
 

@@ -1,7 +1,7 @@
 /** The cache of archive directories: how often they are read, for which version they count, and how much is kept. */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
-import type { ByteSink } from "../../../src/core/byte-stream.ts";
+import type { ByteSink } from "../../../src/core/streams/byte-stream.ts";
 import { type Archive, findMember, openMember } from "../../../src/object/archive/zip-archive.ts";
 import type { ObjectContext } from "../../../src/object/context/context.ts";
 import type { VersionInfo } from "../../../src/object/context/types.ts";

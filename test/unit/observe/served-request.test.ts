@@ -1,10 +1,10 @@
 /** The one exit of every request: what is sent, what the log says, and what is counted, however the request ends. */
 import { expect, test } from "bun:test";
 import { AssertionError } from "../../../src/core/assert.ts";
+import type { HttpExchange } from "../../../src/http/server.ts";
 import type { Log } from "../../../src/observe/log.ts";
 import { type ApiCounter, RequestCounters } from "../../../src/observe/request-counters.ts";
 import { type Refusal, ServedRequest, type Surface } from "../../../src/observe/served-request.ts";
-import type { HttpExchange } from "../../../src/sys/http.ts";
 
 /** Serves one request; what came of it. */
 async function outcomeOf(answer: Surface["answer"], refusal: Partial<Refusal> = {}, response: object = {}) {

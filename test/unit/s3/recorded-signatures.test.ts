@@ -5,11 +5,11 @@
 import { expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { HttpRequest } from "../../../src/http/server.ts";
 import type { Identities } from "../../../src/iam/principal.ts";
 import { authenticate } from "../../../src/s3/auth/authenticate.ts";
 import { parseIsoBasic, SigningKeys } from "../../../src/s3/auth/sigv4.ts";
 import { parseQuery } from "../../../src/s3/wire/query.ts";
-import type { HttpRequest } from "../../../src/sys/http.ts";
 
 const FOLDER = join(process.env["SHERD_FIXTURES"] ?? join(import.meta.dir, "../../../../shared/fixtures"), "admin");
 const SIGNER = "minioadmin"; // its secret is the same

@@ -1,6 +1,6 @@
 /** Copies of xl.meta that are not in memory: from the commit log and from the tree, on disks that hang or fail. */
 import { describe, expect, test } from "bun:test";
-import { SpareBuffers } from "../../../src/core/spare-buffers.ts";
+import { SpareBuffers } from "../../../src/core/memory/spare-buffers.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { GuardedDrive } from "../../../src/storage/drive/guarded-drive.ts";
 import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { MsgpackReader } from "../../../src/core/msgpack.ts";
+import { MsgpackReader } from "../../../src/core/formats/msgpack.ts";
 import { signatureOf, VersionHash } from "../../../src/storage/xl-meta/xl-meta-header.ts";
 import { type AnyVersion, decodeVersion, encodeVersion } from "../../../src/storage/xl-meta/xl-meta-version.ts";
 import { fixtureJson, onFixtures, unhex } from "./xl-meta-fixtures.ts";

@@ -1,0 +1,292 @@
+/** Admin API: service accounts and temporary keys. Source: docs/admin.md §3.3. */
+import { formatRfc3339, parseRfc3339 } from "../../core/formats/go-time.ts";
+import { type JsonObject, type StoredIdentity, tokenClaims } from "../../iam/documents.ts";
+import { IamError } from "../../iam/iam-error.ts";
+import { mergedDocument } from "../../iam/policies.ts";
+import type { ConditionValues } from "../../iam/policy/policy-text.ts";
+import { inlineDocument, saysNothing } from "../../iam/principals.ts";
+import {
+  addServiceAccount,
+  demandServiceAccount,
+  inlinePolicy,
+  removeServiceAccount,
+  type ServiceAccountChange,
+  updateServiceAccount,
+} from "../../iam/service-accounts.ts";
+import { removeSessions, sessionsOf } from "../../iam/sessions.ts";
+import { type AdminCall, type AdminReply, emptyReply, textField } from "../call.ts";
+import { AdminError } from "../errors.ts";
+import { jsonArrayOf, jsonObjectOf } from "../long-json.ts";
+import { bucketStatements, demandDocument, demandToActAs, demandToRemoveKeysOf, holderOf } from "../rights.ts";
+
+const NEVER = "1970-01-01T00:00:00Z";
+const NO_POLICY = { Version: "", Statement: null };
+
+export async function createServiceAccount(call: AdminCall): Promise<AdminReply> {
+  const body = await call.openedJson();
+  const { iam } = call.context;
+  const target = textField(body, "targetUser") || call.principal.accessKey;
+  const isOwn = target === call.principal.accessKey || target === call.ownUser;
+  const expiresNs = expiryFrom(textField(body, "expiration"));
+  call.demand("CreateServiceAccount", isOwn, withDuration(call, expiresNs));
+  const granted = isOwn ? null : await bucketStatements(call);
+  const made = await call.change(async (change) => {
+    const { state } = change;
+    call.demand("CreateServiceAccount", isOwn, withDuration(call, expiresNs));
+    if (!isOwn && target !== iam.options.root.accessKey && !state.identities.user.has(target))
+      throw new IamError("NoSuchUser", `Specified target user ${target} does not exist`);
+    if (!isOwn) demandToActAs(call, { user: target }, granted);
+    const own = isOwn ? state.find(call.principal.accessKey)?.identity : undefined;
+    return await addServiceAccount(change, {
+      parent: isOwn ? call.ownUser : target,
+      groups: own?.groups ?? [],
+      claims: providerClaims(own),
+      accessKey: textField(body, "accessKey"),
+      secretKey: textField(body, "secretKey"),
+      inlinePolicy: restrictionOf(call, own, inlinePolicy(body["policy"])),
+      name: textField(body, "name"),
+      description: textField(body, "description") || textField(body, "comment"),
+      expiresNs,
+    });
+  });
+  const { accessKey, secretKey } = made;
+  return await call.sealed({ credentials: { accessKey, secretKey, expiration: expirationText(made) } });
+}
+
+/**
+ * Returns the inline policy of a new key. A restricted key can only make keys with its own restriction or a narrower
+ * one.
+ */
+function restrictionOf(call: AdminCall, own: StoredIdentity | undefined, wanted: JsonObject | null): JsonObject | null {
+  if (own === undefined || call.principal.sessionPolicy === null) return wanted;
+  if (wanted === null) return inlineDocument({ ...tokenClaims(own.sessionToken), ...own.claims });
+  demandDocument(call, wanted);
+  return wanted;
+}
+
+/**
+ * Returns the claims that connect a key with its provider's user. Restriction and lifetime of the calling key are left
+ * out.
+ */
+function providerClaims(own: StoredIdentity | undefined): JsonObject {
+  if (own === undefined || own.parentUser === "") return {};
+  const { exp, accessKey, sessionPolicy, parent, ...rest } = { ...tokenClaims(own.sessionToken), ...own.claims };
+  delete (rest as Record<string, unknown>)["sa-policy"];
+  return rest;
+}
+
+/** Adds `svc:DurationSeconds` to the condition values. */
+function withDuration(call: AdminCall, expiresNs: bigint | null): ConditionValues {
+  const { values } = call;
+  if (expiresNs === null) return values;
+  const seconds = Math.max(0, Math.floor((Number(expiresNs / 1_000_000n) - call.context.clock.nowMs()) / 1000));
+  return { get: (key) => (key === "svc:durationseconds" ? [String(seconds)] : values.get(key)) };
+}
+
+function expiryFrom(text: string): bigint | null {
+  if (text === "" || text === NEVER) return null;
+  const time = parseRfc3339(text);
+  if (time === null) throw new AdminError("XMinioAdminConfigBadJSON", "The expiration is not a time.");
+  return time <= 0n ? null : (time / 1_000_000_000n) * 1_000_000_000n;
+}
+
+export async function changeServiceAccount(call: AdminCall): Promise<AdminReply> {
+  const accessKey = call.parameter("accessKey");
+  const body = await call.openedJson();
+  const expiration = textField(body, "newExpiration");
+  const expiresNs = expiryFrom(expiration);
+  call.demand("UpdateServiceAccount", false, withDuration(call, expiresNs));
+  const status = textField(body, "newStatus");
+  if (!["", "on", "off", "enabled", "disabled"].includes(status))
+    throw new AdminError("XMinioAdminInvalidArgument", "The status is neither on nor off.");
+  const given = (name: string, key: keyof ServiceAccountChange): ServiceAccountChange =>
+    textField(body, name) === "" ? {} : { [key]: textField(body, name) };
+  const wanted: ServiceAccountChange = {
+    // As in MinIO, a body without a policy removes the restriction. The client mc always sends the policy.
+    ...(body["newPolicy"] === undefined || body["newPolicy"] === null
+      ? {}
+      : { inlinePolicy: inlinePolicy(body["newPolicy"]) }),
+    ...given("newSecretKey", "secretKey"),
+    ...given("newName", "name"),
+    ...given("newDescription", "description"),
+    ...(status === "" ? {} : { isEnabled: status === "on" || status === "enabled" }),
+    ...(expiration === "" ? {} : { expiresNs }),
+  };
+  // A restricted key can neither widen its own rights, nor take over another key of its owner.
+  const isTakeover = ({ parentUser }: StoredIdentity): boolean =>
+    parentUser !== call.ownUser || call.principal.sessionPolicy !== null;
+  const granted = isTakeover(demandServiceAccount(call.context.iam.state, accessKey))
+    ? await bucketStatements(call)
+    : null;
+  await call.change(async (change) => {
+    call.demand("UpdateServiceAccount", false, withDuration(call, expiresNs));
+    const known = demandServiceAccount(change.state, accessKey);
+    if (isTakeover(known)) demandToActAs(call, holderOf(known), granted);
+    await updateServiceAccount(change, accessKey, wanted);
+  });
+  return emptyReply(204);
+}
+
+function isOwner(call: AdminCall, identity: StoredIdentity | undefined): boolean {
+  return identity !== undefined && identity.parentUser === call.ownUser && call.principal.kind !== "anonymous";
+}
+
+export async function infoServiceAccount(call: AdminCall): Promise<AdminReply> {
+  const accessKey = call.parameter("accessKey");
+  const { state } = call.context.iam;
+  if (!isOwner(call, state.identities.service.get(accessKey))) call.demand("ListServiceAccounts");
+  return await call.sealed(described(call, demandServiceAccount(state, accessKey)));
+}
+
+export async function infoTemporaryAccount(call: AdminCall): Promise<AdminReply> {
+  const identity = call.context.iam.state.identities.sts.get(call.parameter("accessKey"));
+  if (identity === undefined) throw new IamError("NoSuchAccessKey", "The specified temporary account is not found.");
+  return await call.sealed(described(call, identity));
+}
+
+export async function infoAccessKey(call: AdminCall): Promise<AdminReply> {
+  const accessKey = call.optional("accessKey") || call.principal.accessKey;
+  const { state } = call.context.iam;
+  const entry = state.find(accessKey);
+  if (!isOwner(call, entry?.identity)) call.demand("ListServiceAccounts");
+  if (entry?.kind === "sts" && !isOwner(call, entry.identity)) call.demandNotDenied("ListTemporaryAccounts");
+  if (entry === null || entry.kind === "user")
+    throw new AdminError("XMinioAdminNoSuchAccessKey", "The specified access key does not exist.");
+  const claims = { ...tokenClaims(entry.identity.sessionToken), ...entry.identity.claims };
+  const text = (name: string): string => (typeof claims[name] === "string" ? claims[name] : "");
+  const provider = text("ldapUser") !== "" ? "ldap" : text("sub") !== "" ? "openid" : "builtin";
+  return await call.sealed({
+    AccessKey: accessKey,
+    ...described(call, entry.identity),
+    userType: entry.kind === "sts" ? "STS" : "Service Account",
+    userProvider: provider,
+    ldapSpecificInfo: { username: text("ldapUsername") },
+    openIDSpecificInfo: {
+      configName: "",
+      userID: provider === "openid" ? text("sub") : "",
+      userIDClaim: provider === "openid" ? "sub" : "",
+    },
+  });
+}
+
+function described(call: AdminCall, identity: StoredIdentity): JsonObject {
+  const { iam } = call.context;
+  const inline = inlineDocument({ ...tokenClaims(identity.sessionToken), ...identity.claims });
+  const isImplied = inline === null || saysNothing(inline);
+  const names = iam.known.policyNamesOf(identity.parentUser, identity.groups) ?? [];
+  const isRoots = identity.parentUser === iam.options.root.accessKey;
+  const policy = isImplied ? (isRoots ? null : mergedDocument(iam.state, names)) : inline;
+  return {
+    parentUser: identity.parentUser,
+    accountStatus: identity.isEnabled ? "on" : "off",
+    impliedPolicy: isImplied,
+    policy: JSON.stringify(policy ?? NO_POLICY, null, 1),
+    ...(identity.name === "" ? {} : { name: identity.name }),
+    ...(identity.description === "" ? {} : { description: identity.description }),
+    ...(identity.expiresNs === null ? {} : { expiration: formatRfc3339(identity.expiresNs) }),
+  };
+}
+
+export async function listServiceAccounts(call: AdminCall): Promise<AdminReply> {
+  const user = call.optional("user");
+  const isOther = user !== "" && user !== call.principal.accessKey;
+  if (isOther) call.demand("ListServiceAccounts");
+  const { state } = call.context.iam;
+  const found = state.childrenOf("service", isOther ? user : call.ownUser);
+  const accounts = await jsonArrayOf(call, found, (account) => ({
+    parentUser: account.parentUser,
+    accountStatus: account.isEnabled ? "on" : "off",
+    impliedPolicy: inlineDocument({ ...tokenClaims(account.sessionToken), ...account.claims }) === null,
+    accessKey: account.accessKey,
+    ...(account.name === "" ? {} : { name: account.name }),
+    ...(account.description === "" ? {} : { description: account.description }),
+    expiration: expirationText(account),
+  }));
+  return await call.sealedText(`{"accounts":${found.length === 0 ? "null" : accounts}}`);
+}
+
+function expirationText({ expiresNs }: StoredIdentity): string {
+  return expiresNs === null ? NEVER : formatRfc3339(expiresNs);
+}
+
+export async function deleteServiceAccount(call: AdminCall): Promise<AdminReply> {
+  const accessKey = call.parameter("accessKey");
+  const demand = (): void => {
+    const identity = call.context.iam.state.identities.service.get(accessKey);
+    const isOwn = isOwner(call, identity) && call.may("RemoveServiceAccount", true);
+    // A caller who may not remove a key gets the same error as for a key that does not exist.
+    if (!isOwn && !call.may("RemoveServiceAccount"))
+      throw new IamError("NoSuchAccessKey", "The specified service account is not found.");
+    if (!isOwn && identity !== undefined) demandToRemoveKeysOf(call, holderOf(identity));
+  };
+  await call.change(async (change) => {
+    demand();
+    await removeServiceAccount(change, accessKey);
+  });
+  return emptyReply(204);
+}
+
+export async function listAccessKeys(call: AdminCall): Promise<AdminReply> {
+  const { state, options } = call.context.iam;
+  const users = call.all("users");
+  const isAll = call.optional("all") === "true";
+  if (isAll && users.length > 0) throw new AdminError("InvalidRequest", "Request either all users or named ones.");
+  const isSelf = !isAll && users.every((user) => user === call.principal.accessKey || user === call.ownUser);
+  if (isAll) call.demand("ListUsers");
+  call.demand("ListServiceAccounts", isSelf);
+  const known = (user: string): boolean => user === options.root.accessKey || state.find(user) !== null;
+  const asked = isAll
+    ? [...state.identities.user.keys(), options.root.accessKey]
+    : users.length === 0
+      ? [call.ownUser]
+      : users.filter(known);
+  const type = call.optional("listType");
+  if (!["users-only", "sts-only", "svcacc-only", "all"].includes(type))
+    throw new AdminError("InvalidRequest", "invalid list type");
+  const keys = (kind: "service" | "sts", user: string): readonly JsonObject[] | null => {
+    const found = state.childrenOf(kind, user);
+    if (found.length === 0) return null;
+    return found.map((key) => ({
+      parentUser: "",
+      accountStatus: "",
+      impliedPolicy: false,
+      accessKey: key.accessKey,
+      expiration: expirationText(key),
+    }));
+  };
+  const shown = (user: string): JsonObject | undefined => {
+    const serviceAccounts = type === "svcacc-only" || type === "all" ? keys("service", user) : null;
+    const stsKeys = type === "sts-only" || type === "all" ? keys("sts", user) : null;
+    const isLeftOut = type.endsWith("-only") && type !== "users-only" && serviceAccounts === null && stsKeys === null;
+    return isLeftOut ? undefined : { serviceAccounts, stsKeys };
+  };
+  return await call.sealedText(
+    await jsonObjectOf(
+      call,
+      asked.map((user) => [user, user] as const),
+      shown,
+    ),
+  );
+}
+
+export async function revokeTokens(call: AdminCall): Promise<AdminReply> {
+  const user = call.optional("user") || call.ownUser;
+  const isOwn = user === call.principal.accessKey || user === call.ownUser;
+  call.demand("RemoveServiceAccount", isOwn);
+  const type = call.optional("tokenRevokeType");
+  const isFull = call.optional("fullRevoke") === "true";
+  if (type === "" && !isFull)
+    throw new AdminError("InvalidRequest", "A token revoke type, or a full revoke, is needed.");
+  const keys = await call.change(({ state }) => {
+    call.demand("RemoveServiceAccount", isOwn);
+    if (!isOwn) demandToRemoveKeysOf(call, { user });
+    return Promise.resolve(sessionsOf(state, user, isFull ? null : type));
+  });
+  // The caller's own key goes last, because the steps after it would be refused.
+  const { accessKey } = call.principal;
+  await removeSessions(call.writer, [
+    ...keys.filter((key) => key !== accessKey),
+    ...keys.filter((key) => key === accessKey),
+  ]);
+  return emptyReply(204);
+}

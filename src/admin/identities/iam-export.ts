@@ -1,0 +1,224 @@
+/**
+ * Admin API: exports all identities to a zip archive and imports them, to move them between deployments. Identities
+ * that cannot be imported are reported by name, and the others are imported. Source: docs/admin.md §3.3.
+ */
+import { formatRfc3339, parseRfc3339 } from "../../core/formats/go-time.ts";
+import { Pace } from "../../core/pace.ts";
+import { isObject, type JsonObject, policyNames, tokenClaims } from "../../iam/documents.ts";
+import type { IamChange } from "../../iam/iam-change.ts";
+import { IamError } from "../../iam/iam-error.ts";
+import type { MappingKind } from "../../iam/iam-state.ts";
+import { demandPolicies, policyDocument } from "../../iam/policies.ts";
+import { inlineDocument } from "../../iam/principals.ts";
+import { addServiceAccount, inlinePolicy, updateServiceAccount } from "../../iam/service-accounts.ts";
+import { addMembers, putUser, setGroupStatus } from "../../iam/users.ts";
+import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "../call.ts";
+import { AdminError } from "../errors.ts";
+import { jsonObjectOf } from "../long-json.ts";
+import {
+  type BucketStatements,
+  bucketStatements,
+  demandEverything,
+  demandGroupRights,
+  demandPoliciesNamed,
+  demandToActAs,
+  holderOf,
+} from "../rights.ts";
+import { ARCHIVE_BYTES_MAX, unzipped, zipped } from "../zip-archive.ts";
+import { demandAttachingNotDenied, storePolicy } from "./policy-attachment.ts";
+
+const FOLDER = "iam-assets/";
+const DERIVED: ReadonlySet<string> = new Set(["accessKey", "parent", "exp", "sa-policy", "sessionPolicy"]);
+const MAPPING_FILES: readonly (readonly [file: string, kind: MappingKind, result: string])[] = [
+  ["user_mappings.json", "user", "userPolicies"],
+  ["group_mappings.json", "group", "groupPolicies"],
+  ["stsuser_mappings.json", "sts", "stsPolicies"],
+];
+
+/** Exports all identities. The archive contains the secret keys of all users, so the caller needs all rights. */
+export async function exportIam(call: AdminCall): Promise<AdminReply> {
+  demandEverything(call);
+  const { state, options } = call.context.iam;
+  // All entries are taken in one turn, so that the files fit each other. They are written in many.
+  const writers = new Map<string, () => Promise<string>>();
+  const put = <T>(name: string, entries: Iterable<readonly [string, T]>, shown: (value: T) => unknown): void => {
+    const taken = [...entries];
+    writers.set(FOLDER + name, () => jsonObjectOf(call, taken, shown));
+  };
+  put("policies.json", state.policies, ({ document }) => document);
+  put("users.json", state.identities.user, ({ secretKey, isEnabled }) => ({
+    secretKey,
+    status: isEnabled ? "enabled" : "disabled",
+  }));
+  put("groups.json", state.groups, (group) => ({
+    version: 1,
+    status: group.isEnabled ? "enabled" : "disabled",
+    members: group.members,
+    updatedAt: formatRfc3339(group.updatedNs),
+  }));
+  // Root's own service accounts belong to this deployment's root and are left out.
+  const accounts = [...state.identities.service].filter(([, { parentUser }]) => parentUser !== options.root.accessKey);
+  put("svcaccts.json", accounts, (account) => {
+    const claims = { ...tokenClaims(account.sessionToken), ...account.claims };
+    return {
+      parent: account.parentUser,
+      accessKey: account.accessKey,
+      secretKey: account.secretKey,
+      groups: account.groups.length === 0 ? null : account.groups,
+      claims,
+      sessionPolicy: inlineDocument(claims),
+      status: account.isEnabled ? "on" : "off",
+      name: account.name,
+      description: account.description,
+      expiration: account.expiresNs === null ? "1970-01-01T00:00:00Z" : formatRfc3339(account.expiresNs),
+    };
+  });
+  for (const [file, kind] of MAPPING_FILES)
+    put(file, state.mappings[kind], ({ policies, updatedNs }) => ({
+      version: 1,
+      policy: policies.join(","),
+      updatedAt: formatRfc3339(updatedNs),
+    }));
+  const files = new Map<string, string>();
+  for (const [name, write] of writers) files.set(name, await write());
+  return { status: 200, headers: [["Content-Type", "application/zip"]], body: zipped(files) };
+}
+
+interface Outcome {
+  readonly added: Record<string, string[]>;
+  readonly failed: Record<string, { name: string; error: string }[]>;
+}
+
+export async function importIam(call: AdminCall): Promise<AdminReply> {
+  const { failed } = await imported(call);
+  const [first] = Object.values(failed).flat();
+  if (first !== undefined) throw new AdminError("InvalidRequest", `${first.name}: ${first.error}`);
+  return emptyReply();
+}
+
+export async function importIamV2(call: AdminCall): Promise<AdminReply> {
+  const { added, failed } = await imported(call);
+  const named = Object.entries(failed).map(([what, list]) => [what, list.map(({ name, error }) => ({ name, error }))]);
+  return jsonReply({ skipped: {}, removed: {}, added, failed: Object.fromEntries(named) });
+}
+
+async function imported(call: AdminCall): Promise<Outcome> {
+  const files = unzipped(await call.body(ARCHIVE_BYTES_MAX));
+  const outcome: Outcome = { added: {}, failed: {} };
+  const pace = new Pace(call.context.clock);
+  const each = async (
+    file: string,
+    result: string,
+    take: (name: string, value: JsonObject) => Promise<unknown>,
+  ): Promise<void> => {
+    for (const [name, value] of entriesOf(files.get(FOLDER + file))) {
+      await pace.pause(); // entries that are refused wait for nothing
+      try {
+        await take(name, value);
+        (outcome.added[result] ??= []).push(name);
+      } catch (error) {
+        const isRefused = error instanceof AdminError && error.code === "AccessDenied";
+        if (isRefused || !(error instanceof IamError || error instanceof AdminError)) throw error;
+        (outcome.failed[result] ??= []).push({ name, error: error.message });
+      }
+    }
+  };
+  const granted = await bucketStatements(call);
+  await each("policies.json", "policies", (name, value) =>
+    storePolicy(call, name, policyDocument(JSON.stringify(value))),
+  );
+  await each("users.json", "users", (name, value) =>
+    call.change((change) => importUser({ call, change, granted }, name, value)),
+  );
+  await each("groups.json", "groups", (name, value) =>
+    call.change((change) => importGroup({ call, change, granted }, name, value)),
+  );
+  await each("svcaccts.json", "serviceAccounts", (name, value) =>
+    call.change((change) => importServiceAccount({ call, change, granted }, name, value)),
+  );
+  for (const [file, kind, result] of MAPPING_FILES)
+    await each(file, result, (name, value) =>
+      call.change(async (change) => {
+        const policies = policyNames(String(value["policy"] ?? ""));
+        demandAttachingNotDenied(call);
+        demandPoliciesNamed(call, [...policies, ...change.state.mapped(kind, name)]);
+        demandPolicies(change.state, policies);
+        await change.putMapping(kind, name, { policies, updatedNs: call.context.clock.nowNs() });
+      }),
+    );
+  return outcome;
+}
+
+/** The change in which one entry of the archive is imported. */
+interface Importing {
+  readonly call: AdminCall;
+  readonly change: IamChange;
+  readonly granted: BucketStatements;
+}
+
+async function importUser({ call, change, granted }: Importing, name: string, value: JsonObject): Promise<void> {
+  const isEnabled = value["status"] !== "disabled";
+  call.demandNotDenied("CreateUser");
+  if (change.state.identities.user.get(name)?.isEnabled === !isEnabled)
+    call.demandNotDenied(isEnabled ? "EnableUser" : "DisableUser");
+  demandToActAs(call, { user: name }, granted);
+  await putUser(change, name, { secretKey: String(value["secretKey"] ?? ""), isEnabled });
+}
+
+async function importGroup({ call, change, granted }: Importing, name: string, value: JsonObject): Promise<void> {
+  const members = Array.isArray(value["members"]) ? value["members"].map(String) : [];
+  const isDisabled = value["status"] === "disabled";
+  call.demandNotDenied("AddUserToGroup");
+  if (isDisabled) call.demandNotDenied("DisableGroup");
+  demandGroupRights(call, name, [...members, ...(change.state.groups.get(name)?.members ?? [])], granted);
+  await addMembers(change, name, members);
+  if (isDisabled) await setGroupStatus(change, name, false);
+}
+
+async function importServiceAccount(
+  { call, change, granted }: Importing,
+  accessKey: string,
+  value: JsonObject,
+): Promise<void> {
+  const text = (name: string): string => (typeof value[name] === "string" ? value[name] : "");
+  const expiry = parseRfc3339(text("expiration")) ?? 0n;
+  const inline = inlinePolicy(value["sessionPolicy"]);
+  const groups = Array.isArray(value["groups"]) ? value["groups"].map(String) : [];
+  const given = isObject(value["claims"]) ? value["claims"] : {};
+  demandToActAs(call, { user: text("parent"), groups, claims: given }, granted);
+  const known = change.state.identities.service.get(accessKey);
+  call.demandNotDenied(known === undefined ? "CreateServiceAccount" : "UpdateServiceAccount");
+  if (known !== undefined) demandToActAs(call, holderOf(known), granted);
+  const fields = {
+    secretKey: text("secretKey"),
+    name: text("name"),
+    description: text("description"),
+    inlinePolicy: inline,
+    expiresNs: expiry <= 0n ? null : expiry,
+  };
+  if (known !== undefined && known.parentUser === text("parent"))
+    await updateServiceAccount(change, accessKey, { ...fields, isEnabled: text("status") !== "off" });
+  else {
+    const claims = Object.entries(given).filter(([name]) => !DERIVED.has(name));
+    if (text("parent") === "") throw new IamError("InvalidArgument", "A service account has a parent.");
+    await addServiceAccount(change, {
+      ...fields,
+      parent: text("parent"),
+      groups,
+      claims: Object.fromEntries(claims),
+      accessKey,
+    });
+    if (text("status") === "off") await updateServiceAccount(change, accessKey, { isEnabled: false });
+  }
+}
+
+function entriesOf(file: Uint8Array | undefined): readonly (readonly [string, JsonObject])[] {
+  if (file === undefined || file.length === 0) return [];
+  try {
+    const value: unknown = JSON.parse(Buffer.from(file).toString("utf8"));
+    if (isObject(value)) return Object.entries(value).map(([name, entry]) => [name, isObject(entry) ? entry : {}]);
+  } catch (cause) {
+    throw new AdminError("InvalidRequest", "A file of the archive is not JSON.", {}, { cause });
+  }
+  throw new AdminError("InvalidRequest", "A file of the archive is not a JSON object.");
+}

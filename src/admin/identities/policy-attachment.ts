@@ -1,0 +1,208 @@
+/** Admin API: canned policies, and the users and groups to which they are attached. Source: docs/admin.md §3.3. */
+import { formatRfc3339 } from "../../core/formats/go-time.ts";
+import { Pace } from "../../core/pace.ts";
+import { type JsonObject, policyNames } from "../../iam/documents.ts";
+import { IamError } from "../../iam/iam-error.ts";
+import type { IamState, MappingKind } from "../../iam/iam-state.ts";
+import { isDn, normalDn } from "../../iam/ldap.ts";
+import {
+  attachedTo,
+  changeAttached,
+  policyDocument,
+  putPolicy,
+  removePolicy,
+  setAttached,
+  type Target,
+} from "../../iam/policies.ts";
+import { POLICY_BYTES_MAX } from "../../iam/policy/policy.ts";
+import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField, textsField } from "../call.ts";
+import { AdminError } from "../errors.ts";
+import { jsonObjectOf } from "../long-json.ts";
+import { demandDocument, demandPoliciesNamed } from "../rights.ts";
+
+export async function addCannedPolicy(call: AdminCall): Promise<AdminReply> {
+  const document = policyDocument(await call.body(POLICY_BYTES_MAX));
+  await storePolicy(call, call.parameter("name"), document);
+  return emptyReply();
+}
+
+/** Stores a policy if the caller has its rights, and those of the policy that it replaces. */
+export async function storePolicy(call: AdminCall, name: string, document: JsonObject): Promise<void> {
+  await call.change(async (change) => {
+    call.demandNotDenied("CreatePolicy");
+    demandDocument(call, document);
+    demandPoliciesNamed(call, [name]);
+    await putPolicy(change, name, document);
+  });
+}
+
+export function infoCannedPolicy(call: AdminCall): Promise<AdminReply> {
+  const name = call.parameter("name");
+  const policy = call.context.iam.state.policies.get(name);
+  if (policy === undefined) throw new IamError("NoSuchPolicy", "The canned policy does not exist.");
+  const TEXT = "text/plain; charset=utf-8";
+  if (call.optional("v") !== "2") return Promise.resolve(jsonReply(policy.document, TEXT));
+  return Promise.resolve(
+    jsonReply(
+      {
+        PolicyName: name,
+        Policy: policy.document,
+        CreateDate: formatRfc3339(policy.createdNs),
+        UpdateDate: formatRfc3339(policy.updatedNs),
+      },
+      TEXT,
+    ),
+  );
+}
+
+export async function listCannedPolicies(call: AdminCall): Promise<AdminReply> {
+  const body = await jsonObjectOf(call, call.context.iam.state.policies, ({ document }) => document);
+  return { status: 200, headers: [["Content-Type", "application/json"]], body };
+}
+
+export async function removeCannedPolicy(call: AdminCall): Promise<AdminReply> {
+  const name = call.parameter("name");
+  await call.change(async (change) => {
+    demandPoliciesNamed(call, [name]);
+    await removePolicy(change, name);
+  });
+  return emptyReply();
+}
+
+/**
+ * Returns the user or group of this name. If LDAP is configured, the name of an unknown user is taken for that of an
+ * LDAP user.
+ */
+function targetNamed(call: AdminCall, name: string, isGroup: boolean): Target {
+  const isProviders = call.context.providers.ldap !== null && !call.context.iam.state.identities.user.has(name);
+  return { kind: isGroup ? "group" : isProviders ? "sts" : "user", name };
+}
+
+export async function setUserOrGroupPolicy(call: AdminCall): Promise<AdminReply> {
+  const name = call.parameter("userOrGroup");
+  const policies = policyNames(call.optional("policyName"));
+  await call.change(async (change) => {
+    demandToAttach(call);
+    const target = targetNamed(call, name, call.optional("isGroup") === "true");
+    demandPoliciesNamed(call, [...policies, ...attachedTo(change.state, target)]);
+    await setAttached(change, target, policies);
+  });
+  return emptyReply();
+}
+
+/** Two actions mean the same. Either allows, and either denies. */
+function demandToAttach(call: AdminCall): void {
+  if (!call.may("UpdatePolicyAssociation")) call.demand("AttachUserOrGroupPolicy");
+  demandAttachingNotDenied(call);
+}
+
+export function demandAttachingNotDenied(call: AdminCall): void {
+  for (const action of ["UpdatePolicyAssociation", "AttachUserOrGroupPolicy"]) call.demandNotDenied(action);
+}
+
+/** `whose` selects users and groups of the deployment, or those of the LDAP server. */
+export function changePolicies(
+  how: "attach" | "detach",
+  whose: "builtin" | "ldap",
+): (call: AdminCall) => Promise<AdminReply> {
+  return async (call) => await change(call, how, whose);
+}
+
+async function change(call: AdminCall, how: "attach" | "detach", whose: "builtin" | "ldap"): Promise<AdminReply> {
+  demandToAttach(call);
+  const body = await call.openedJson();
+  demandToAttach(call); // before the LDAP server is asked
+  const [user, group] = [textField(body, "user"), textField(body, "group")];
+  const policies = textsField(body, "policies");
+  if ((user === "") === (group === "") || policies.length === 0)
+    throw new AdminError("InvalidRequest", "Policies, and either a user or a group, must be given.");
+  const target: Target =
+    whose === "ldap"
+      ? await ldapTarget(call, user, group)
+      : group === ""
+        ? { kind: "user", name: user }
+        : { kind: "group", name: group };
+  const changed = await call.change(async (writer) => {
+    demandToAttach(call);
+    demandPoliciesNamed(call, policies);
+    return await changeAttached(writer, target, [...new Set(policies)], how);
+  });
+  const updatedAt = formatRfc3339(call.context.clock.nowNs());
+  return await call.sealed({ [how === "attach" ? "policiesAttached" : "policiesDetached"]: changed, updatedAt });
+}
+
+/** Finds a group by DN, or a user by DN or login name. */
+async function ldapTarget(call: AdminCall, user: string, group: string): Promise<Target> {
+  const { ldap } = call.context.providers;
+  if (ldap === null) throw new AdminError("XMinioLDAPNotEnabled", "LDAP is not configured.");
+  if (group !== "") return { kind: "ldap-group", name: normalDn(group) };
+  if (isDn(user)) return { kind: "sts", name: normalDn(user) };
+  const found = await ldap.find(user);
+  if (found === null) throw new IamError("NoSuchUser", "The LDAP server has no such user.");
+  return { kind: "sts", name: normalDn(found.dn) };
+}
+
+// ---- who has what
+
+export async function policyEntities(call: AdminCall): Promise<AdminReply> {
+  for (const action of ["ListGroups", "ListUsers", "ListUserPolicies"]) call.demand(action);
+  const [users, groups, policies] = [call.all("user"), call.all("group"), call.all("policy")];
+  const { state } = call.context.iam;
+  const asksAll = users.length + groups.length + policies.length === 0;
+  return await call.sealed({
+    timestamp: formatRfc3339(call.context.clock.nowNs()),
+    ...(users.length > 0
+      ? listed(
+          "userMappings",
+          users.sort().flatMap((user) => ofUser(state, user)),
+        )
+      : {}),
+    ...(groups.length > 0 ? listed("groupMappings", ofGroups(state, groups.sort())) : {}),
+    ...(policies.length > 0 || asksAll ? listed("policyMappings", await ofPolicies(call, policies)) : {}),
+  });
+}
+
+function listed(name: string, entries: readonly unknown[]): Readonly<Record<string, unknown>> {
+  return entries.length === 0 ? {} : { [name]: entries };
+}
+
+function policiesOf(state: IamState, user: string): string[] {
+  return [...new Set([...state.mapped("user", user), ...state.mapped("sts", user)])].sort();
+}
+
+function ofUser(state: IamState, user: string): readonly unknown[] {
+  const policies = policiesOf(state, user);
+  const memberOf = ofGroups(state, state.groupsOf(user));
+  if (policies.length === 0 && memberOf.length === 0) return [];
+  return [
+    {
+      user,
+      policies: policies.length === 0 ? null : policies,
+      ...(memberOf.length === 0 ? {} : { memberOfMappings: memberOf }),
+    },
+  ];
+}
+
+function ofGroups(state: IamState, groups: readonly string[]): readonly unknown[] {
+  return groups.flatMap((group) => {
+    const policies = [...state.mapped("group", group)].sort();
+    return policies.length === 0 ? [] : [{ group, policies }];
+  });
+}
+
+/** Returns the holders of the wanted policies, or of all policies if none is named. */
+async function ofPolicies(call: AdminCall, wanted: readonly string[]): Promise<readonly unknown[]> {
+  const { state } = call.context.iam;
+  const pace = new Pace(call.context.clock);
+  const found: unknown[] = [];
+  for (const policy of [...new Set(wanted.length > 0 ? wanted : state.attachedPolicies())].sort()) {
+    await pace.pause();
+    const names = (...kinds: MappingKind[]): readonly string[] | null => {
+      const holders = new Set(kinds.flatMap((kind) => [...state.holdersOf(kind, policy)]));
+      return holders.size === 0 ? null : [...holders].sort();
+    };
+    const [users, groups] = [names("user", "sts"), names("group")];
+    if (users !== null || groups !== null) found.push({ policy, users, groups });
+  }
+  return found;
+}

@@ -1,0 +1,151 @@
+/** Admin API: users and groups. Source: docs/admin.md §3.3. */
+import { formatRfc3339, GO_ZERO_TIME } from "../../core/formats/go-time.ts";
+import { policyNames, type StoredIdentity } from "../../iam/documents.ts";
+import type { IamState } from "../../iam/iam-state.ts";
+import { setAttached } from "../../iam/policies.ts";
+import {
+  addMembers,
+  demandGroup,
+  demandUser,
+  putUser,
+  removeMembers,
+  removeUser,
+  setGroupStatus,
+  setUserStatus,
+} from "../../iam/users.ts";
+import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField, textsField } from "../call.ts";
+import { AdminError } from "../errors.ts";
+import { jsonObjectOf } from "../long-json.ts";
+import { bucketStatements, demandGroupRights, demandPoliciesNamed, demandRightsOf, demandToActAs } from "../rights.ts";
+
+function isEnabledFrom(status: string): boolean {
+  if (status === "enabled" || status === "on") return true;
+  if (status === "disabled" || status === "off") return false;
+  throw new AdminError("XMinioAdminInvalidArgument", "The status is neither enabled nor disabled.");
+}
+
+export async function addUser(call: AdminCall): Promise<AdminReply> {
+  const accessKey = call.parameter("accessKey");
+  const isSelf = call.principal.kind === "user" && accessKey === call.principal.userName;
+  call.demand("CreateUser", isSelf);
+  if (call.principal.parentUser === accessKey)
+    throw new AdminError("XMinioAdminInvalidArgument", "A derived key cannot change its parent.");
+  const body = await call.openedJson();
+  const status = textField(body, "status");
+  const granted = isSelf ? null : await bucketStatements(call);
+  await call.change(async (change) => {
+    call.demand("CreateUser", isSelf);
+    // A caller without admin rights can change its own secret key only.
+    const mayChange = call.may("CreateUser");
+    const isEnabled = mayChange && status !== "" ? isEnabledFrom(status) : undefined;
+    const known = change.state.identities.user.get(accessKey);
+    if (known !== undefined && isEnabled === !known.isEnabled)
+      call.demandNotDenied(isEnabled ? "EnableUser" : "DisableUser");
+    const policies = mayChange ? policyNames(textField(body, "policy")) : [];
+    if (policies.length > 0) {
+      call.demand("AttachUserOrGroupPolicy");
+      call.demandNotDenied("UpdatePolicyAssociation");
+      demandPoliciesNamed(call, [...policies, ...change.state.mapped("user", accessKey)]);
+    }
+    if (!isSelf) demandToActAs(call, { user: accessKey }, granted);
+    await putUser(change, accessKey, { secretKey: textField(body, "secretKey"), isEnabled });
+    if (policies.length > 0) await setAttached(change, { kind: "user", name: accessKey }, policies);
+  });
+  return emptyReply();
+}
+
+export async function deleteUser(call: AdminCall): Promise<AdminReply> {
+  const accessKey = call.parameter("accessKey");
+  if (accessKey === call.principal.accessKey || accessKey === call.ownUser)
+    throw new AdminError("XMinioIAMActionNotAllowed", "Users cannot remove themselves.");
+  await removeUser(call.writer, accessKey, () => demandRightsOf(call, { user: accessKey }));
+  return emptyReply();
+}
+
+function userInfo(state: IamState, user: StoredIdentity): Readonly<Record<string, unknown>> {
+  const { accessKey } = user;
+  const mapping = state.mappings.user.get(accessKey);
+  const memberOf = state.groupsOf(accessKey);
+  return {
+    ...(mapping === undefined ? {} : { policyName: mapping.policies.join(",") }),
+    status: user.isEnabled ? "enabled" : "disabled",
+    ...(memberOf.length === 0 ? {} : { memberOf }),
+    updatedAt: formatRfc3339(mapping?.updatedNs ?? GO_ZERO_TIME),
+  };
+}
+
+export function getUserInfo(call: AdminCall): Promise<AdminReply> {
+  const accessKey = call.parameter("accessKey");
+  call.demand("GetUser", accessKey === call.principal.accessKey);
+  const { iam } = call.context;
+  return Promise.resolve(jsonReply(userInfo(iam.state, demandUser(iam, iam.state, accessKey))));
+}
+
+export async function listUsers(call: AdminCall): Promise<AdminReply> {
+  const { state } = call.context.iam;
+  return await call.sealedText(await jsonObjectOf(call, state.identities.user, (user) => userInfo(state, user)));
+}
+
+/** Requires the action for the status that is asked for, and returns whether that is "enabled". */
+function requireStatus(call: AdminCall, what: "User" | "Group"): boolean {
+  const isDisabling = ["disabled", "off"].includes(call.optional("status"));
+  call.require(`${isDisabling ? "Disable" : "Enable"}${what}`);
+  return isEnabledFrom(call.parameter("status"));
+}
+
+export async function changeUserStatus(call: AdminCall): Promise<AdminReply> {
+  const isEnabled = requireStatus(call, "User");
+  const accessKey = call.parameter("accessKey");
+  if (accessKey === call.principal.accessKey)
+    throw new AdminError("XMinioAdminInvalidArgument", "Users cannot enable or disable themselves.");
+  await call.change(async (change) => {
+    demandRightsOf(call, { user: accessKey });
+    await setUserStatus(change, accessKey, isEnabled);
+  });
+  return emptyReply();
+}
+
+export async function updateGroupMembers(call: AdminCall): Promise<AdminReply> {
+  if (!call.may("RemoveUserFromGroup")) call.demand("AddUserToGroup");
+  const body = await call.json();
+  const isRemove = body["isRemove"] === true;
+  call.require(isRemove ? "RemoveUserFromGroup" : "AddUserToGroup");
+  const group = textField(body, "group");
+  const members = textsField(body, "members");
+  const granted = await bucketStatements(call);
+  await call.change(async (change) => {
+    demandGroupRights(call, group, members, granted);
+    await (isRemove ? removeMembers : addMembers)(change, group, members);
+  });
+  return emptyReply();
+}
+
+export function getGroup(call: AdminCall): Promise<AdminReply> {
+  const name = call.parameter("group");
+  const { state } = call.context.iam;
+  const group = demandGroup(state, name);
+  return Promise.resolve(
+    jsonReply({
+      name,
+      status: group.isEnabled ? "enabled" : "disabled",
+      members: group.members,
+      policy: state.mapped("group", name).join(","),
+      updatedAt: formatRfc3339(group.updatedNs),
+    }),
+  );
+}
+
+export function listGroups(call: AdminCall): Promise<AdminReply> {
+  return Promise.resolve(jsonReply([...call.context.iam.state.groups.keys()].sort()));
+}
+
+export async function changeGroupStatus(call: AdminCall): Promise<AdminReply> {
+  const isEnabled = requireStatus(call, "Group");
+  const group = call.parameter("group");
+  const granted = await bucketStatements(call);
+  await call.change(async (change) => {
+    demandGroupRights(call, group, change.state.groups.get(group)?.members ?? [], granted);
+    await setGroupStatus(change, group, isEnabled);
+  });
+  return emptyReply();
+}

@@ -1,0 +1,202 @@
+/**
+ * HealSequences: the heals that operators have started, in the memory of the node that runs them. A token ends with the
+ * number of that node, so that any node can pass a question on. Each item is delivered once. A sequence pauses while
+ * its items are not fetched, and is dropped when nobody has asked for ten minutes. Source: docs/admin.md §3.6.
+ */
+import { JsonTopic } from "../../core/json-topic.ts";
+import { messageOf } from "../../core/message-of.ts";
+import { PEER_TOPIC, type Peers, peerAt } from "../../core/peers.ts";
+import type { Log } from "../../observe/log.ts";
+import type { Clock } from "../../sys/clock.ts";
+import type { Rng } from "../../sys/rng.ts";
+import type { HealStore } from "./drive-healer.ts";
+import { type HealItem, type HealOrder, healPath } from "./heal-path.ts";
+
+/** Sequences of one node. One that has ended makes room for a new one. */
+const SEQUENCES_MAX = 32;
+/** Items that wait to be fetched, as JSON. They fit into one answer between nodes. */
+const ITEMS_BYTES_MAX = 512 * 1024;
+const UNREAD_MS = 10 * 60_000;
+const TOKEN = /^[0-9a-f-]{36}:(\d{1,5})$/;
+
+export interface SequenceFacts {
+  readonly token: string;
+  /** "bucket/prefix", or "" for everything. */
+  readonly path: string;
+  /** Address of the client that started it. */
+  readonly client: string;
+  readonly startedMs: number;
+  /** The client's options, which are shown to it again. */
+  readonly settings: object;
+}
+
+export interface SequenceStatus extends SequenceFacts {
+  /** "running", "finished" or "stopped". */
+  readonly summary: string;
+  /** Why it has stopped. */
+  readonly detail: string;
+  /** How many items were delivered before these. */
+  readonly delivered: number;
+  readonly items: readonly HealItem[];
+}
+
+const FACTS: SequenceFacts = { token: "", path: "", client: "", startedMs: 0, settings: {} };
+const TEXTS = { type: "", bucket: "", key: "", versionId: "", detail: "" };
+const ITEM: HealItem = { ...TEXTS, dataShards: 0, sizeBytes: 0, sets: [0], before: [""], after: [""] };
+const RUNNING = new JsonTopic(PEER_TOPIC.runningHeals, { question: {}, answer: [FACTS] });
+const STOP = new JsonTopic(PEER_TOPIC.stopHeal, { question: "", answer: [FACTS] });
+const POLL = new JsonTopic<string, SequenceStatus[]>(PEER_TOPIC.pollHeal, {
+  question: "",
+  answer: [{ ...FACTS, summary: "", detail: "", delivered: 0, items: [ITEM] }],
+});
+
+export interface HealSequencesOptions {
+  readonly store: HealStore;
+  readonly peers: Peers;
+  readonly clock: Clock;
+  readonly rng: Rng;
+  readonly log: Log;
+}
+
+export class HealSequences {
+  /** By token, the oldest first. */
+  private readonly sequences = new Map<string, Sequence>();
+
+  constructor(private readonly options: HealSequencesOptions) {
+    RUNNING.answer(options.peers, () => this.runningHere().map(({ facts }) => facts));
+    STOP.answer(options.peers, (path) => this.stopHere(path));
+    POLL.answer(options.peers, (token) => this.pollHere(token));
+  }
+
+  /** Starts a sequence on this node. Null: too many are running. */
+  begin(order: HealOrder, asked: Pick<SequenceFacts, "path" | "client" | "settings">): SequenceFacts | null {
+    const { peers, clock, rng } = this.options;
+    for (const one of this.sequences.values()) if (this.sequences.size >= SEQUENCES_MAX && one.isOver) one.drop();
+    if (this.sequences.size >= SEQUENCES_MAX) return null;
+    const facts = { ...asked, token: `${rng.uuid()}:${peers.place.number}`, startedMs: clock.nowMs() };
+    this.sequences.set(facts.token, new Sequence(facts, order, this.options, () => this.sequences.delete(facts.token)));
+    return facts;
+  }
+
+  /** The running sequences of all nodes that answer. */
+  async running(): Promise<readonly SequenceFacts[]> {
+    const { peers, clock } = this.options;
+    const others = await RUNNING.askAll(peers.others, {}, clock);
+    return [...this.runningHere().map(({ facts }) => facts), ...others.flatMap((some) => some ?? [])];
+  }
+
+  /** Stops the sequences of this path on all nodes that answer, and returns them. */
+  async stopPath(path: string): Promise<readonly SequenceFacts[]> {
+    const { peers, clock } = this.options;
+    const others = await STOP.askAll(peers.others, path, clock);
+    return [...this.stopHere(path), ...others.flatMap((some) => some ?? [])];
+  }
+
+  /**
+   * The state of a sequence, with its new items. "foreign": no node gives such tokens. "forgotten": its node does not
+   * know it. "silent": its node does not answer.
+   */
+  async poll(token: string): Promise<SequenceStatus | "foreign" | "forgotten" | "silent"> {
+    const node = TOKEN.exec(token)?.[1];
+    if (node === undefined) return "foreign";
+    const peer = peerAt(this.options.peers, Number(node));
+    const found = peer === null ? this.pollHere(token) : await POLL.ask(peer, token);
+    return found === null ? "silent" : (found[0] ?? "forgotten");
+  }
+
+  async stop(): Promise<void> {
+    const all = [...this.sequences.values()];
+    for (const one of all) one.drop("the server stops");
+    await Promise.all(all.map(({ ended }) => ended));
+  }
+
+  private runningHere(): Sequence[] {
+    return [...this.sequences.values()].filter(({ summary }) => summary === "running");
+  }
+  private stopHere(path: string): SequenceFacts[] {
+    const found = this.runningHere().filter(({ facts }) => facts.path === path);
+    for (const one of found) one.stop("an administrator has stopped it");
+    return found.map(({ facts }) => facts);
+  }
+  private pollHere(token: string): SequenceStatus[] {
+    const found = this.sequences.get(token);
+    return found === undefined ? [] : [found.take()];
+  }
+}
+
+class Sequence {
+  summary: "running" | "finished" | "stopped" = "running";
+  /** True when no more work is under way. */
+  isOver = false;
+  readonly ended: Promise<void>;
+  private readonly stopping = new AbortController();
+  private detail = "";
+  private items: HealItem[] = [];
+  private bytes = 0;
+  private delivered = 0;
+  private fetched = Promise.withResolvers<void>();
+  private stopTimer: () => void;
+
+  constructor(
+    readonly facts: SequenceFacts,
+    order: HealOrder,
+    private readonly options: HealSequencesOptions,
+    private readonly forget: () => void,
+  ) {
+    this.stopTimer = options.clock.after(UNREAD_MS, () => this.drop());
+    this.ended = this.run(order);
+  }
+
+  take(): SequenceStatus {
+    const { facts, summary, detail, delivered, items } = this;
+    this.delivered += items.length;
+    this.items = [];
+    this.bytes = 0;
+    this.fetched.resolve();
+    this.fetched = Promise.withResolvers();
+    this.stopTimer();
+    this.stopTimer = this.options.clock.after(UNREAD_MS, () => this.drop());
+    return { ...facts, summary, detail, delivered, items };
+  }
+
+  stop(why: string): void {
+    if (this.summary !== "running") return;
+    this.summary = "stopped";
+    this.detail = why;
+    this.stopping.abort(new Error(why));
+    this.fetched.resolve();
+  }
+
+  drop(why = "nobody has asked for its results for ten minutes"): void {
+    this.stop(why);
+    this.stopTimer();
+    this.forget();
+  }
+
+  private async run(order: HealOrder): Promise<void> {
+    const { store, log } = this.options;
+    const { signal } = this.stopping;
+    const counts = { items: 0, healed: 0, failed: 0 };
+    const emit = async (item: HealItem): Promise<void> => {
+      signal.throwIfAborted();
+      counts.items++;
+      if (item.detail !== "") counts.failed++;
+      else if (item.after.some((state, i) => state === "ok" && item.before[i] !== "ok")) counts.healed++;
+      this.items.push(item);
+      this.bytes += Buffer.byteLength(JSON.stringify(item));
+      if (this.bytes >= ITEMS_BYTES_MAX) await this.fetched.promise;
+    };
+    try {
+      await healPath(store, order, { signal, log, emit });
+      if (!signal.aborted) this.summary = "finished";
+    } catch (error) {
+      this.stop(messageOf(error));
+    }
+    this.isOver = true;
+    log.info("heal by an administrator ended", {
+      path: this.facts.path,
+      ...counts,
+      message: this.detail || "finished",
+    });
+  }
+}

@@ -1,0 +1,70 @@
+/** repairKey: the heal that all background work uses. A lost version does not fail it, nor the key's other versions. */
+import type { Locks } from "../../core/locks.ts";
+import { QuorumError } from "../../core/quorum-error.ts";
+import { lostWithoutVerdict } from "../../erasure/repair/find-lost.ts";
+import { type HealHow, healKey } from "../../erasure/repair/heal-version.ts";
+import { inspectKey, type KeyCondition } from "../../erasure/repair/inspect-key.ts";
+import type { HealOutcome, LostVersion } from "../../erasure/set/damage.ts";
+import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
+import { isOnline } from "../../erasure/set/health.ts";
+import type { Log } from "../../observe/log.ts";
+import type { ObjectPath } from "../../storage/drive/drive.ts";
+import { isUploadKey } from "../../storage/drive/paths.ts";
+import { forgetLost, recordLost } from "./lost-records.ts";
+
+const NOTHING_TO_HEAL: HealOutcome = { healed: [], lacking: [], silent: [], isUndecided: false, bytes: 0 };
+
+export interface RepairDeps {
+  readonly locks: Locks;
+  readonly log: Log;
+}
+export interface Repaired extends HealOutcome {
+  readonly lost: readonly LostVersion[];
+}
+
+/** Records the versions that are lost. Throws DriveError or QuorumError if a later attempt may succeed. */
+export async function repairKey(set: ErasureSet, key: ObjectPath, deps: RepairDeps, how: HealHow): Promise<Repaired> {
+  const repaired = await heal(set, key, deps, how);
+  if (isUploadKey(key)) return repaired;
+  const { lost, lacking, silent, isUndecided } = repaired;
+  if (lost.length > 0) await recordLost(set, key, lost, deps.log);
+  else if (how.deep && lacking.length + silent.length === 0 && !isUndecided) await forgetLost(set, key, deps.log);
+  return repaired;
+}
+
+/** As `inspectKey`. Null: the key's metadata is lost, which is recorded, or the key has just been healed or removed. */
+export async function inspectOrRepair(
+  set: ErasureSet,
+  key: ObjectPath,
+  deps: RepairDeps,
+  how: HealHow,
+): Promise<KeyCondition | null> {
+  try {
+    return await inspectKey(set, key, how);
+  } catch (error) {
+    if (!(error instanceof QuorumError)) throw error;
+    await repairKey(set, key, deps, how);
+    return null;
+  }
+}
+
+async function heal(set: ErasureSet, key: ObjectPath, deps: RepairDeps, how: HealHow): Promise<Repaired> {
+  try {
+    return { lost: [], ...(await healKey(set, key, deps.locks, how)) };
+  } catch (error) {
+    if (error instanceof QuorumError && isUploadKey(key)) return await repairUploadAgain(set, key, deps);
+    const lost = error instanceof QuorumError && "answers" in error.detail ? await lostWithoutVerdict(set, key) : null;
+    if (lost === null) throw error;
+    return { ...NOTHING_TO_HEAL, lost };
+  }
+}
+
+/** A part that lacks shards while all drives are online is lost. Its client can send it again, so it is no failure. */
+async function repairUploadAgain(set: ErasureSet, key: ObjectPath, { locks }: RepairDeps): Promise<Repaired> {
+  try {
+    return { ...(await healKey(set, key, locks, { deep: false })), lost: [] };
+  } catch (error) {
+    if (error instanceof QuorumError && set.drives.every(isOnline)) return { ...NOTHING_TO_HEAL, lost: [] };
+    throw error;
+  }
+}

@@ -1,0 +1,168 @@
+/**
+ * PLAIN_CALLS: each call of a drive whose arguments and answer are plain data, with its number in frames and the shapes
+ * of both. The client and the service are made from it. The compiler refuses a call of DRIVE_CALLS or UPKEEP_CALLS
+ * without a row here, and a row that does not fit its call. Calls that carry data of objects are in data-calls.ts.
+ */
+import type { DriveCalls, DriveOutcome, PartSendings } from "../../storage/drive/drive.ts";
+import type { DriveUpkeep, QuarantinedVersion } from "../../storage/drive/drive-upkeep.ts";
+import type { BucketUsage } from "../../storage/drive/usage.ts";
+import { change, commitAnswer, fenceAnswer, keyState, terms } from "./commit-shapes.ts";
+import {
+  changedKey,
+  name,
+  nameOrNone,
+  notePath,
+  objectPath,
+  path,
+  pathOrNone,
+  shardFile,
+  uploadPath,
+} from "./name-shapes.ts";
+import {
+  bytes,
+  count,
+  flag,
+  hash,
+  list,
+  mapOf,
+  nanoseconds,
+  nothing,
+  nullable,
+  optional,
+  record,
+  type Shape,
+  text,
+} from "./shape.ts";
+
+/** Their bytes go as bulk (data-calls.ts). */
+export type DataCallName = "stage" | "stageWhole" | "readFrames";
+type All = DriveCalls & DriveUpkeep;
+export type PlainCallName = Exclude<keyof All, DataCallName>;
+
+type ArgumentsOf<F> = F extends (...args: infer A) => unknown ? A : never;
+type ValueOf<F> = F extends (...args: never[]) => Promise<DriveOutcome<infer V>> ? V : never;
+type Shapes<A> = Required<{ readonly [I in keyof A]: Shape<A[I]> }>;
+
+export interface PlainCall<F> {
+  readonly number: number;
+  readonly args: Shapes<ArgumentsOf<F>>;
+  readonly answer: Shape<ValueOf<F>>;
+}
+
+const entry = record<{ readonly name: string; readonly isDirectory: boolean }>({ name: text, isDirectory: flag });
+const usage = record<BucketUsage>({
+  objects: count,
+  versions: count,
+  deleteMarkers: count,
+  bytes: count,
+  sizes: mapOf(text, count),
+  versionCounts: mapOf(text, count),
+});
+const partNumbers = record<{ readonly first: number; readonly last: number }>({ first: count, last: count });
+const sendings = record<PartSendings>({ inPlace: nullable(bytes), aside: list(bytes) });
+const quarantined = record<QuarantinedVersion>({
+  id: name,
+  bucket: name,
+  path,
+  versionId: nameOrNone, // "damaged" for data without a readable version
+  modTimeNs: nanoseconds,
+  movedNs: nanoseconds,
+  dataDir: nameOrNone,
+  meta: bytes,
+});
+
+/** A number is never given anew: nodes of two versions talk to each other during an update. */
+export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } = {
+  read: { number: 1, args: [objectPath], answer: keyState },
+  commit: { number: 2, args: [changedKey, change, terms], answer: commitAnswer },
+  settle: { number: 3, args: [objectPath, nanoseconds], answer: nothing },
+  fence: { number: 4, args: [objectPath, nanoseconds], answer: fenceAnswer },
+  restore: { number: 5, args: [objectPath, nanoseconds, nanoseconds], answer: flag },
+  help: { number: 6, args: [changedKey, nanoseconds, nanoseconds, change], answer: flag },
+  precommit: { number: 16, args: [changedKey, nanoseconds, nanoseconds], answer: flag },
+  doubts: { number: 7, args: [nullable(objectPath)], answer: list(objectPath) },
+  hold: { number: 8, args: [objectPath, name], answer: flag },
+  release: { number: 9, args: [objectPath], answer: nothing },
+
+  space: {
+    number: 10,
+    args: [],
+    answer: record({ totalBytes: count, freeBytes: count, usedBytes: count, freeInodes: count, totalInodes: count }),
+  },
+  makeBucket: { number: 11, args: [name, optional(nanoseconds)], answer: nothing },
+  removeBucket: { number: 12, args: [name, optional(nanoseconds)], answer: nothing },
+  listBuckets: { number: 14, args: [], answer: list(record({ name: text })) },
+  statBucket: { number: 15, args: [name], answer: nullable(nanoseconds) },
+
+  unstage: { number: 20, args: [name], answer: nothing },
+  shardSize: {
+    number: 21,
+    args: [shardFile],
+    answer: nullable(count),
+  },
+
+  list: {
+    number: 30,
+    args: [
+      record({
+        bucket: name,
+        prefix: text,
+        delimiter: text,
+        after: text,
+        inclusive: flag,
+        limit: count,
+        allVersions: flag,
+      }),
+    ],
+    answer: nullable(
+      record({
+        entries: list(record({ key: text, group: nullable(text), value: text, extra: nullable(text), inDoubt: flag })),
+        resume: nullable(text),
+        resumeInclusive: flag,
+      }),
+    ),
+  },
+  usage: { number: 31, args: [name], answer: nullable(usage) },
+  usageSum: { number: 34, args: [list(name)], answer: nullable(usage) },
+  readDirectory: { number: 32, args: [name, pathOrNone], answer: list(entry) },
+  look: { number: 33, args: [objectPath], answer: record({ state: keyState, directories: list(text) }) },
+  removals: { number: 39, args: [name, nullable(text)], answer: record({ token: text, paths: nullable(list(text)) }) },
+
+  readParts: { number: 40, args: [uploadPath, name, optional(partNumbers)], answer: mapOf(count, sendings) },
+  putPart: {
+    number: 41,
+    args: [record({ op: name, uploadPath, dataDir: name, part: count, meta: bytes })],
+    answer: nothing,
+  },
+  removeUpload: { number: 42, args: [uploadPath], answer: nothing },
+
+  readNote: { number: 50, args: [path], answer: nullable(bytes) },
+  writeNote: { number: 51, args: [notePath, nullable(bytes), flag], answer: nothing },
+  noteNames: { number: 52, args: [pathOrNone], answer: list(text) },
+  indexRange: {
+    number: 53,
+    args: [record({ bucket: name, after: text, last: nullable(text), limit: count }), flag],
+    answer: nullable(record({ hash, keys: count, last: nullable(text), rows: nullable(mapOf(text, hash)) })),
+  },
+  verifyIndex: {
+    number: 54,
+    args: [name, text, count],
+    answer: nullable(record({ keys: count, repaired: count, last: nullable(text) })),
+  },
+  indexMissing: { number: 55, args: [name, list(path)], answer: count },
+  recheckRow: { number: 71, args: [name, text], answer: flag },
+  checkIndex: { number: 56, args: [], answer: flag },
+  dataDirectory: {
+    number: 57,
+    args: [objectPath, name],
+    answer: nullable(record({ changedNs: nanoseconds, onlyParts: flag })),
+  },
+  discardData: { number: 58, args: [changedKey, name], answer: nothing },
+  leftovers: { number: 72, args: [changedKey, flag], answer: nullable(count) },
+  sweepStaging: { number: 59, args: [nanoseconds], answer: count },
+  quarantine: { number: 60, args: [quarantined], answer: nothing },
+  quarantined: { number: 61, args: [], answer: list(quarantined) },
+  quarantinedIds: { number: 62, args: [], answer: list(text) },
+  stageQuarantined: { number: 63, args: [quarantined, name], answer: nothing },
+  dropQuarantined: { number: 64, args: [name], answer: nothing },
+};

@@ -1,0 +1,213 @@
+/**
+ * The shapes of the calls that small requests are made of, written by hand: a record of members by name costs several
+ * times as much.
+ */
+import { FormatError } from "../../core/format-error.ts";
+import type { MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
+import type {
+  Change,
+  CommitAnswer,
+  CommitTerms,
+  DataSource,
+  FenceAnswer,
+  KeyState,
+  PutChange,
+  Stamp,
+} from "../../storage/drive/drive.ts";
+import { PRECOMMITTED } from "../../storage/drive/drive.ts";
+import { ReceivedPuts } from "../../storage/drive/put-template.ts";
+import { XlMeta } from "../../storage/xl-meta/xl-meta.ts";
+import { decodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
+import * as names from "./name-shapes.ts";
+import { bytes, count, flag, list, mapOf, nanoseconds, nullable, optional, type Shape, shape, text } from "./shape.ts";
+
+// ---- changes
+
+const stampOrNull = nullable(nanoseconds);
+const partNumbers = list(count);
+const userChanges = mapOf(text, nullable(text));
+const systemChanges = mapOf(text, nullable(bytes));
+const directories = list(names.name);
+const versionIds = list(names.versionId);
+const sendings = optional(list(nanoseconds));
+
+const DATA = { inline: 0, none: 1, staged: 2, upload: 3 } as const;
+const CHANGE = { put: 0, "delete-version": 1, patch: 2, replace: 3, "delete-versions": 4 } as const;
+
+function writeData(to: MsgpackWriter, data: DataSource): void {
+  to.uint(DATA[data.kind]);
+  if (data.kind === "inline") to.bin(data.bytes);
+  else if (data.kind === "staged") to.str(data.op);
+  else if (data.kind === "upload") {
+    to.str(data.path);
+    partNumbers.write(to, data.keepParts);
+    sendings.write(to, data.sendings);
+  }
+}
+
+/** `bulk`: the frame's bulk, which stands for inline data that the fields leave empty; null = there is none. */
+function readData(from: MsgpackReader, bulk: Uint8Array | null): DataSource {
+  const kind = from.uint();
+  if (kind === DATA.inline) {
+    const bytes = from.bin();
+    return { kind: "inline", bytes: bulk ?? bytes };
+  }
+  if (kind === DATA.none) return { kind: "none" };
+  if (kind === DATA.staged) return { kind: "staged", op: names.name.read(from) };
+  if (kind === DATA.upload) {
+    const [path, keepParts, sent] = [names.uploadPath.read(from), partNumbers.read(from), sendings.read(from)];
+    return { kind: "upload", path, keepParts, ...(sent === undefined ? {} : { sendings: sent }) };
+  }
+  throw new FormatError(`data of an unknown kind ${kind}`);
+}
+
+/** The version is read here: what cannot be read does not reach a drive. */
+function readPut(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8Array | null): PutChange {
+  const versionId = names.versionId.read(from);
+  const dataDir = names.nameOrNone.read(from);
+  const data = readData(from, bulk);
+  const body = from.bin();
+  return puts.complete({ kind: "put", body, versionId, dataDir, data });
+}
+
+export const change: Shape<Change> = shape(
+  (to, value) => {
+    to.uint(CHANGE[value.kind]);
+    if (value.kind === "replace") {
+      to.bin(value.meta);
+      to.str(value.op);
+      directories.write(to, value.dataDirs);
+      return;
+    }
+    if (value.kind === "delete-versions") {
+      versionIds.write(to, value.versionIds);
+      return;
+    }
+    to.str(value.versionId);
+    if (value.kind === "put") {
+      to.str(value.dataDir);
+      writeData(to, value.data);
+      to.bin(value.body);
+    } else if (value.kind === "patch") {
+      to.int64(value.modTimeNs);
+      userChanges.write(to, value.metaUsr);
+      systemChanges.write(to, value.metaSys);
+    }
+  },
+  (from) => readChange(from, new ReceivedPuts(), null),
+);
+
+export function readChange(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8Array | null): Change {
+  const kind = from.uint();
+  if (kind === CHANGE.put) return readPut(from, puts, bulk);
+  if (kind === CHANGE["delete-version"]) return { kind: "delete-version", versionId: names.versionId.read(from) };
+  if (kind === CHANGE["delete-versions"]) return { kind: "delete-versions", versionIds: versionIds.read(from) };
+  if (kind === CHANGE.patch) {
+    const versionId = names.versionId.read(from);
+    const modTimeNs = from.int64();
+    return {
+      kind: "patch",
+      versionId,
+      modTimeNs,
+      metaUsr: userChanges.read(from),
+      metaSys: systemChanges.read(from),
+    };
+  }
+  if (kind !== CHANGE.replace) throw new FormatError(`a change of an unknown kind ${kind}`);
+  // A change that stages no data has no operation.
+  return { kind: "replace", meta: from.bin(), op: names.nameOrNone.read(from), dataDirs: directories.read(from) };
+}
+
+/**
+ * Throws FormatError if a change brings a version that cannot be decoded. Once stored, it would make every reader of
+ * the key throw, on all nodes. The version of a put is decoded when it is read.
+ */
+export function checkVersions(changed: Change): void {
+  if (changed.kind === "replace") for (const { body } of XlMeta.decode(changed.meta).versions) decodeVersion(body);
+}
+
+const NO_STAMPS: readonly Stamp[] = [];
+
+function readFastQuorum(from: MsgpackReader): number {
+  const quorum = from.uint();
+  if (quorum > PRECOMMITTED) throw new FormatError(`a fast quorum of ${quorum} drives`);
+  return quorum;
+}
+
+export const terms: Shape<CommitTerms> = shape(
+  (to, value) => {
+    to.int64(value.stamp);
+    stampOrNull.write(to, value.prior);
+    stampOrNull.write(to, value.promised ?? null);
+    to.bool(value.overDamage === true);
+    to.uint(value.fastQuorum ?? 0);
+    to.arrayHeader(value.settles.length);
+    for (const stamp of value.settles) to.int64(stamp);
+  },
+  (from) => {
+    const stamp = from.int64();
+    const prior = stampOrNull.read(from);
+    const promised = stampOrNull.read(from);
+    const overDamage = from.bool();
+    const fastQuorum = readFastQuorum(from);
+    const settled = from.arrayHeader();
+    const settles = settled === 0 ? NO_STAMPS : Array.from({ length: settled }, () => from.int64());
+    return { stamp, prior, promised, settles, overDamage, fastQuorum };
+  },
+);
+
+// ---- answers
+
+const REASONS = ["stale", "doubt", "prior", "missing"] as const;
+const ACCEPTED = { accepted: true } as const;
+
+export const commitAnswer: Shape<CommitAnswer> = shape(
+  (to, answer) => {
+    if (answer.accepted) {
+      to.nil();
+      return;
+    }
+    to.uint(REASONS.indexOf(answer.reason));
+    to.int64(answer.stamp);
+  },
+  (from) => {
+    if (from.takeNil()) return ACCEPTED;
+    const reason = REASONS[from.uint()];
+    if (reason === undefined) throw new FormatError("a commit was refused for an unknown reason");
+    return { accepted: false, reason, stamp: from.int64() };
+  },
+);
+
+const metaOrNull = nullable(bytes);
+
+export const keyState: Shape<KeyState> = shape(
+  (to, { meta, stamp, prev, promised, lacksKeys = false, fastQuorum = 0 }) => {
+    metaOrNull.write(to, meta);
+    to.int64(stamp);
+    to.int64(promised);
+    to.bool(lacksKeys);
+    to.bool(prev !== null);
+    if (prev === null) return;
+    metaOrNull.write(to, prev.meta);
+    to.int64(prev.stamp);
+    to.uint(fastQuorum);
+  },
+  (from) => {
+    const meta = metaOrNull.read(from);
+    const stamp = from.int64();
+    const promised = from.int64();
+    const lacksKeys = from.bool();
+    const prev = from.bool() ? { meta: metaOrNull.read(from), stamp: from.int64() } : null;
+    const state = lacksKeys ? { meta, stamp, prev, promised, lacksKeys } : { meta, stamp, prev, promised };
+    const fastQuorum = prev === null ? 0 : readFastQuorum(from);
+    return fastQuorum === 0 ? state : { ...state, fastQuorum };
+  },
+);
+
+export const fenceAnswer: Shape<FenceAnswer> = shape(
+  (to, { promised, state }) => {
+    flag.write(to, promised);
+    keyState.write(to, state);
+  },
+  (from) => ({ promised: flag.read(from), state: keyState.read(from) }),
+);

@@ -1,0 +1,54 @@
+/** A DriveError in a refusal: its code is the frame's number, words and details are fields. */
+import { FormatError } from "../../core/format-error.ts";
+import type { MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
+import { DriveError, type DriveErrorCode, type DriveState } from "../../storage/drive/drive.ts";
+
+/** Never given anew. */
+const NUMBERS: Readonly<Record<DriveErrorCode, number>> = {
+  Io: 1,
+  NoSpace: 2,
+  ReadOnly: 3,
+  Timeout: 4,
+  Faulty: 5,
+  NotFound: 6,
+  Corrupt: 7,
+  Exists: 8,
+  NotEmpty: 9,
+  Denied: 10,
+};
+const CODES = new Map(Object.entries(NUMBERS).map(([code, number]) => [number, code as DriveErrorCode]));
+const WORDS_MAX = 2_000;
+
+export function errorNumber(error: DriveError): number {
+  return NUMBERS[error.code];
+}
+
+/** Details that are no texts, numbers or flags stay here. */
+export function writeError(to: MsgpackWriter, { message, detail }: DriveError): void {
+  to.str(message.slice(0, WORDS_MAX));
+  const plain = Object.entries(detail).filter(([, value]) => ["string", "number", "boolean"].includes(typeof value));
+  to.mapHeader(plain.length);
+  for (const [name, value] of plain) {
+    to.str(name);
+    if (typeof value === "string") to.str(value.slice(0, WORDS_MAX));
+    else if (typeof value === "boolean") to.bool(value);
+    else to.float64(value as number);
+  }
+}
+
+export function readError(number: number, from: MsgpackReader): DriveError {
+  const code = CODES.get(number);
+  if (code === undefined) throw new FormatError(`an error of an unknown number ${number}`);
+  const message = from.str();
+  const detail: [string, unknown][] = [];
+  for (let left = from.mapHeader(); left > 0; left--) detail.push([from.str(), readDetail(from)]);
+  return new DriveError(code, message, Object.fromEntries(detail));
+}
+
+function readDetail(from: MsgpackReader): string | number | boolean {
+  const tag = from.peek();
+  if (tag === 0xc2 || tag === 0xc3) return from.bool();
+  return tag === 0xcb ? from.float64() : from.str();
+}
+
+export const DRIVE_STATES: readonly DriveState[] = ["ok", "suspect", "faulty"];

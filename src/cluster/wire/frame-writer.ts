@@ -1,0 +1,149 @@
+/**
+ * FrameWriter: what is sent in one turn of the event loop leaves in as few writes as it can. Small frames are copied
+ * behind each other, bulk is written from where it lies.
+ */
+import { assert } from "../../core/assert.ts";
+import type { MsgpackWriter } from "../../core/formats/msgpack.ts";
+import type { Connection } from "../../sys/connection.ts";
+import { checkOf, type FrameHead, HEAD_BYTES } from "./frame.ts";
+
+const BATCH_BYTES = 256 * 1024;
+/** Smaller bulk is copied: a write of its own costs more. */
+const COPIED_MAX = 16 * 1024;
+
+interface Piece {
+  readonly bytes: Uint8Array;
+  /** Number of the last frame that is whole with it. */
+  readonly last: number;
+}
+
+export class FrameWriter {
+  private batch = new Uint8Array(new ArrayBuffer(BATCH_BYTES));
+  private view = new DataView(this.batch.buffer);
+  private used = 0;
+  private cutAt = 0;
+  private queue: Piece[] = [];
+  private queuedBytes = 0;
+  private frames = 0;
+  private written = 0;
+  private isPlanned = false;
+  private isOver = false;
+  private unsent: (() => void)[] = [];
+
+  /** `later` runs something at the end of the turn. */
+  constructor(
+    private readonly connection: Connection,
+    private readonly later: (run: () => void) => void,
+  ) {}
+
+  /**
+   * Returns the frame's number, for `isWritten`. The bulk is not to change before its frame was answered, or `left` is
+   * called: then it has left.
+   */
+  send(head: FrameHead, fields: MsgpackWriter | null, bulk: Uint8Array | null = null, left?: () => void): number {
+    const fieldBytes = fields?.length ?? 0;
+    const copied = bulk !== null && bulk.length <= COPIED_MAX ? bulk.length : 0;
+    this.makeRoom(HEAD_BYTES + fieldBytes + copied);
+    const { view, batch, used } = this;
+    view.setUint32(used + 4, fieldBytes);
+    view.setUint32(used + 8, bulk?.length ?? 0);
+    view.setUint32(used + 12, head.id);
+    view.setUint32(used + 16, ((head.kind << 24) | (head.number << 16) | head.drive) >>> 0);
+    view.setUint32(used + 20, (head.place << 16) >>> 0);
+    if (fieldBytes > 0) fields?.copyTo(batch, used + HEAD_BYTES);
+    this.used = used + HEAD_BYTES + fieldBytes;
+    view.setUint32(used, checkOf(batch.subarray(used + 4, this.used), bulk));
+    this.frames++;
+    if (bulk !== null && copied > 0) {
+      batch.set(bulk, this.used);
+      this.used += copied;
+    } else if (bulk !== null) {
+      this.cut(this.frames - 1);
+      this.enqueue({ bytes: bulk, last: this.frames });
+    }
+    if (left !== undefined) this.unsent.push(left);
+    this.plan();
+    return this.frames;
+  }
+
+  /** Has the whole frame been given to the connection? Then the other side may have it. */
+  isWritten(frame: number): boolean {
+    return frame <= this.written;
+  }
+
+  /** What waits here and in the connection. */
+  get waitingBytes(): number {
+    return this.queuedBytes + this.used - this.cutAt + this.connection.unsentBytes;
+  }
+
+  drained(): void {
+    this.flush();
+  }
+
+  /** The connection is closed: nothing is read from anybody's memory any more. */
+  end(): void {
+    this.isOver = true;
+    this.queue = [];
+    this.toldLeft();
+  }
+
+  private plan(): void {
+    if (this.isPlanned || this.isOver || this.connection.isFull) return;
+    this.isPlanned = true;
+    this.later(() => {
+      this.isPlanned = false;
+      this.flush();
+    });
+  }
+
+  private flush(): void {
+    if (this.isOver) return;
+    this.cut(this.frames);
+    let done = 0;
+    while (done < this.queue.length && !this.connection.isFull) {
+      const { bytes, last } = this.queue[done++] as Piece;
+      this.queuedBytes -= bytes.length;
+      this.written = last;
+      this.connection.write(bytes);
+      if (this.isOver) return;
+    }
+    this.queue.splice(0, done);
+    if (this.queue.length === 0 && this.connection.unsentBytes === 0) {
+      if (this.batch.length > BATCH_BYTES) this.renew(BATCH_BYTES);
+      this.used = 0;
+      this.cutAt = 0;
+      this.toldLeft();
+    } else if (this.used > BATCH_BYTES / 2) this.renew(BATCH_BYTES);
+  }
+
+  private toldLeft(): void {
+    if (this.unsent.length === 0) return;
+    const told = this.unsent;
+    this.unsent = [];
+    for (const left of told) left();
+  }
+
+  /** What was copied since the last cut becomes a piece. */
+  private cut(last: number): void {
+    if (this.used > this.cutAt) this.enqueue({ bytes: this.batch.subarray(this.cutAt, this.used), last });
+    this.cutAt = this.used;
+  }
+  private enqueue(piece: Piece): void {
+    this.queue.push(piece);
+    this.queuedBytes += piece.bytes.length;
+  }
+
+  private makeRoom(bytes: number): void {
+    if (this.used + bytes <= this.batch.length) return;
+    this.cut(this.frames);
+    this.renew(Math.max(BATCH_BYTES, bytes));
+  }
+  /** The old memory lives as long as somebody reads from it. */
+  private renew(bytes: number): void {
+    assert(this.cutAt === this.used, "what was copied is in the queue");
+    this.batch = new Uint8Array(new ArrayBuffer(bytes));
+    this.view = new DataView(this.batch.buffer);
+    this.used = 0;
+    this.cutAt = 0;
+  }
+}

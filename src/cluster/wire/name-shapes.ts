@@ -1,0 +1,92 @@
+/**
+ * Names in calls of a drive: whatever a node sends, it names something below the drive, in the place that is meant for
+ * it.
+ */
+import { FormatError } from "../../core/format-error.ts";
+import type { ObjectPath, ShardFile } from "../../storage/drive/drive.ts";
+import { SYSTEM_BUCKET, SYSTEM_PATHS } from "../../storage/drive/paths.ts";
+import { isUuidText } from "../../storage/xl-meta/uuid.ts";
+import { type Shape, shape } from "./shape.ts";
+
+const NAME_MAX = 255;
+const PATH_MAX = 16 * 1024;
+/** In sherd's folder of a drive: the files of the process that has the drive. To lose them would end that process. */
+const OF_THE_OWNER = /^(?:owner|log|index\.db[^/]*)(?:\/|$)/;
+
+function checked(test: (value: string) => boolean, what: string): Shape<string> {
+  return shape(
+    (to, value) => to.str(value),
+    (from) => {
+      const value = from.str();
+      if (!test(value)) throw new FormatError(`${what} is expected: ${JSON.stringify(value.slice(0, NAME_MAX))}`);
+      return value;
+    },
+  );
+}
+
+function isName(value: string): boolean {
+  return (
+    value.length > 0 &&
+    value.length <= NAME_MAX &&
+    value !== "." &&
+    value !== ".." &&
+    !value.includes("/") &&
+    !value.includes("\0")
+  );
+}
+
+/** Neither up nor out. */
+function isBelow(value: string): boolean {
+  if (value.length > PATH_MAX || value.includes("\0") || value.startsWith("/")) return false;
+  return !value.includes("..") || !value.split("/").includes("..");
+}
+
+/** One folder or file: a bucket, an operation, a data directory. */
+export const name: Shape<string> = checked(isName, "a name");
+export const nameOrNone: Shape<string> = checked((value) => value === "" || isName(value), "a name");
+/** Of folders below one that the call means; "" = that one itself. */
+export const pathOrNone: Shape<string> = checked(isBelow, "a path");
+export const path: Shape<string> = checked((value) => value !== "" && isBelow(value), "a path");
+/** Below the system bucket. */
+export const uploadPath: Shape<string> = checked(
+  (value) => value.startsWith(`${SYSTEM_PATHS.multipart}/`) && isBelow(value),
+  "the path of an upload",
+);
+/** Of a note that is written, below sherd's folder. */
+export const notePath: Shape<string> = checked(
+  (value) => value.length <= PATH_MAX && value.split("/").every(isName) && !OF_THE_OWNER.test(value),
+  "the path of a note",
+);
+export const versionId: Shape<string> = checked(
+  (value) => value === "null" || value === "" || isUuidText(value),
+  "a version id",
+);
+
+export const objectPath: Shape<ObjectPath> = shape(
+  (to, key) => {
+    to.str(key.bucket);
+    to.str(key.path);
+  },
+  (from) => {
+    const bucket = name.read(from);
+    const below = path.read(from);
+    return { bucket, path: below, name: `${bucket}/${below}` };
+  },
+);
+
+/** A key whose files a call changes. sherd's own folder has no keys. */
+export const changedKey: Shape<ObjectPath> = shape(objectPath.write, (from) => {
+  const key = objectPath.read(from);
+  if (key.bucket === SYSTEM_BUCKET && key.path.split("/", 1)[0] === SYSTEM_PATHS.sherd)
+    throw new FormatError("a key in the folder of sherd's own files");
+  return key;
+});
+
+export const shardFile: Shape<ShardFile> = shape(
+  (to, file) => {
+    objectPath.write(to, file);
+    to.str(file.dataDir);
+    to.uint(file.part);
+  },
+  (from) => ({ ...objectPath.read(from), dataDir: name.read(from), part: from.uint() }),
+);

@@ -1,0 +1,126 @@
+/**
+ * Shape: how one kind of value is written into a frame and read from it. Reading checks everything: what comes out has
+ * the type that it claims, or it is a FormatError. Structures are made of shapes; the compiler sees that they fit.
+ */
+import { FormatError } from "../../core/format-error.ts";
+import type { MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
+
+export interface Shape<T> {
+  write(to: MsgpackWriter, value: T): void;
+  read(from: MsgpackReader): T;
+}
+
+export function shape<T>(write: Shape<T>["write"], read: Shape<T>["read"]): Shape<T> {
+  return { write, read };
+}
+
+export const text: Shape<string> = shape(
+  (to, value) => to.str(value),
+  (from) => from.str(),
+);
+/** A whole number from 0. */
+export const count: Shape<number> = shape(
+  (to, value) => to.uint(value),
+  (from) => from.uint(),
+);
+export const flag: Shape<boolean> = shape(
+  (to, value) => to.bool(value),
+  (from) => from.bool(),
+);
+export const bytes: Shape<Uint8Array> = shape(
+  (to, value) => to.bin(value),
+  (from) => from.bin(),
+);
+/** A stamp or a time: ns since 1970. */
+export const nanoseconds: Shape<bigint> = shape(
+  (to, value) => to.int64(value),
+  (from) => from.int64(),
+);
+/** 64 bits without a sign. */
+export const hash: Shape<bigint> = shape(
+  (to, value) => to.int64(BigInt.asIntN(64, value)),
+  (from) => BigInt.asUintN(64, from.int64()),
+);
+export const nothing: Shape<void> = shape(
+  (to) => to.nil(),
+  (from) => {
+    if (!from.takeNil()) throw new FormatError("a value where none is expected");
+  },
+);
+
+export function nullable<T>(inner: Shape<T>): Shape<T | null> {
+  return shape(
+    (to, value) => (value === null ? to.nil() : inner.write(to, value)),
+    (from) => (from.takeNil() ? null : inner.read(from)),
+  );
+}
+
+/** An argument that may be left out. */
+export function optional<T>(inner: Shape<T>): Shape<T | undefined> {
+  return shape(
+    (to, value) => (value === undefined ? to.nil() : inner.write(to, value)),
+    (from) => (from.takeNil() ? undefined : inner.read(from)),
+  );
+}
+
+export function list<T>(inner: Shape<T>): Shape<readonly T[]> {
+  return shape(
+    (to, values) => {
+      to.arrayHeader(values.length);
+      for (const value of values) inner.write(to, value);
+    },
+    (from) => {
+      const values: T[] = [];
+      for (let left = from.arrayHeader(); left > 0; left--) values.push(inner.read(from));
+      return values;
+    },
+  );
+}
+
+export function mapOf<K, V>(key: Shape<K>, value: Shape<V>): Shape<ReadonlyMap<K, V>> {
+  return shape(
+    (to, map) => {
+      to.mapHeader(map.size);
+      for (const [name, held] of map) {
+        key.write(to, name);
+        value.write(to, held);
+      }
+    },
+    (from) => {
+      const map = new Map<K, V>();
+      for (let left = from.mapHeader(); left > 0; left--) map.set(key.read(from), value.read(from));
+      return map;
+    },
+  );
+}
+
+/** The members in the order of `members`. One that a newer node put behind them is stepped over. */
+export function record<T extends object>(members: { readonly [K in keyof T]-?: Shape<T[K]> }): Shape<T> {
+  const each = Object.entries(members) as [keyof T, Shape<T[keyof T]>][];
+  return shape(
+    (to, value) => {
+      to.arrayHeader(each.length);
+      for (const [name, member] of each) member.write(to, value[name]);
+    },
+    (from) => {
+      const more = from.arrayHeader() - each.length;
+      if (more < 0) throw new FormatError(`${-more} members are missing`);
+      const value = {} as T;
+      for (const [name, member] of each) value[name] = member.read(from);
+      for (let left = more; left > 0; left--) from.skip();
+      return value;
+    },
+  );
+}
+
+/** One of a few words, by its place among them. */
+export function oneOf<T extends string>(words: readonly T[]): Shape<T> {
+  return shape(
+    (to, word) => to.uint(words.indexOf(word)),
+    (from) => {
+      const word = words[from.uint()];
+      if (word === undefined) throw new FormatError("a word that is not known");
+      return word;
+    },
+  );
+}

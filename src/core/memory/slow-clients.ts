@@ -1,0 +1,56 @@
+/**
+ * SlowClients takes memory back from responses whose clients do not read, when other requests need it. The response
+ * that has waited longest gives way first. The next one is asked only after the last one has released its memory and a
+ * request still waits.
+ */
+
+import type { Client } from "../client-queue.ts";
+import type { BlockPool } from "./block-pool.ts";
+import { MemoryPressure } from "./memory-pressure.ts";
+
+export class SlowClients extends MemoryPressure {
+  /** Callback that makes a response give way → the client whose memory it holds. Ordered by the start of the wait. */
+  private readonly waiting = new Map<() => void, Client>();
+
+  /** `pools` are the pools that the responses take their memory from. */
+  constructor(pools: readonly BlockPool[]) {
+    super([]);
+    this.share(pools);
+  }
+
+  /** Further pools that the responses take their memory from. */
+  share(pools: readonly BlockPool[]): void {
+    this.pools.push(...pools);
+    for (const pool of pools) pool.whenAwaited(() => this.askNext());
+  }
+
+  /**
+   * Registers a response that waits for its client. `giveWay` is called at most once, at once or later, until `end` is
+   * called.
+   */
+  begin(giveWay: () => void, client: Client): void {
+    this.waiting.set(giveWay, client);
+    this.askNext();
+  }
+
+  end(giveWay: () => void): void {
+    this.waiting.delete(giveWay);
+  }
+
+  /**
+   * Asks the next response to give way if memory is wanted. A response that gave way calls this after releasing its
+   * memory.
+   */
+  askNext(): void {
+    const spared = new Set<string>();
+    for (const [giveWay, client] of this.waiting) {
+      if (spared.has(client.user)) continue;
+      if (this.isWantedFrom(client)) {
+        this.waiting.delete(giveWay);
+        giveWay();
+        return;
+      }
+      spared.add(client.user);
+    }
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * SlowSenders bounds the memory that request bodies hold while their clients send slowly. While the write pools are
+ * scarce, a body is first collected in a separate pool, and takes a block of the write pools only when a whole block
+ * has arrived. When requests wait and no pool lends anything, bodies that send nothing are given up.
+ */
+
+import type { Client } from "../client-queue.ts";
+import { DeadlineWatch } from "../deadline-watch.ts";
+import { OperatingError } from "../errors.ts";
+import type { ByteSource } from "../streams/byte-stream.ts";
+import { BlockPool } from "./block-pool.ts";
+import { MemoryPressure } from "./memory-pressure.ts";
+
+const GATHERING_BYTES = 128 * 1024 * 1024;
+const SILENT_MS = 2_000;
+
+export class SilentClientError extends OperatingError<"SilentClient"> {}
+
+export interface SlowSendersMeans {
+  readonly after: (ms: number, run: () => void) => unknown;
+  /** Memory for collecting bodies. Default: GATHERING_BYTES. */
+  readonly gatheringBytes?: number | undefined;
+  /** Called for each body that is given up. */
+  readonly gaveUp: (client: Client | undefined, why: string) => void;
+}
+
+export interface Gathered {
+  /** Bytes for one block. Fewer than `wanted` if the body has ended. */
+  readonly bytes: Uint8Array;
+  /** Bytes that arrived after those of the block. Valid until the next read from the body. */
+  readonly rest: Uint8Array | null;
+}
+
+export class SlowSenders {
+  /** Memory for collecting bodies. */
+  private readonly gathering: BlockPool;
+  private readonly pressure: MemoryPressure;
+  private readonly silent: DeadlineWatch;
+
+  /** `pools` are the pools whose blocks are filled from bodies. */
+  constructor(
+    pools: readonly BlockPool[],
+    private readonly means: SlowSendersMeans,
+  ) {
+    this.gathering = new BlockPool(means.gatheringBytes ?? GATHERING_BYTES);
+    this.pressure = new MemoryPressure([...pools, this.gathering]);
+    this.silent = new DeadlineWatch(means.after, SILENT_MS);
+  }
+
+  /** Returns a SlowSenders for other pools, with the same callbacks. */
+  beside(pools: readonly BlockPool[]): SlowSenders {
+    return new SlowSenders(pools, this.means);
+  }
+
+  /**
+   * Reads the next bytes of a body while the caller holds memory. Throws SilentClientError if others need the memory
+   * and the client sends nothing.
+   */
+  next(body: ByteSource, client: Client | undefined): Promise<Uint8Array | null> {
+    const { promise, resolve, reject } = Promise.withResolvers<Uint8Array | null>();
+    const { silent, pressure, means } = this;
+    let { lendings } = pressure;
+    const waiting = silent.begin(() => {
+      if (!pressure.isStuck(client, lendings)) {
+        ({ lendings } = pressure);
+        waiting.ticks = 0;
+        silent.watch(waiting);
+        return;
+      }
+      const why = `nothing of the body came for ${SILENT_MS} ms, and others waited for its memory`;
+      means.gaveUp(client, why);
+      reject(new SilentClientError("SilentClient", why));
+    });
+    body.next().then(
+      (chunk) => {
+        silent.end(waiting);
+        resolve(chunk);
+      },
+      (error: unknown) => {
+        silent.end(waiting);
+        reject(error);
+      },
+    );
+    return promise;
+  }
+
+  /**
+   * Collects `first` and the bytes that follow it, up to `wanted` bytes, and passes them to `use`. They are valid until
+   * `use` has finished.
+   */
+  async gather<T>(
+    body: ByteSource,
+    { first, wanted, client }: { first: Uint8Array | null; wanted: number; client: Client | undefined },
+    use: (gathered: Gathered) => Promise<T>,
+  ): Promise<T> {
+    using memory = await this.gathering.acquire(wanted, client);
+    let filled = 0;
+    let chunk = first;
+    while (chunk !== null) {
+      const take = Math.min(chunk.length, wanted - filled);
+      memory.bytes.set(chunk.subarray(0, take), filled);
+      filled += take;
+      if (filled === wanted) {
+        const rest = take === chunk.length ? null : chunk.subarray(take);
+        return await use({ bytes: memory.bytes.subarray(0, filled), rest });
+      }
+      chunk = await this.next(body, client);
+    }
+    return await use({ bytes: memory.bytes.subarray(0, filled), rest: null });
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * Listener accepts the connections of a port, a bounded number in each turn of the event loop (ADR 0047).
+ *
+ * Bun accepts until no connection is waiting, which under a flood is never. Only closing its descriptor stops it.
+ * So the Listener duplicates the descriptor, closes Bun's, and gives Bun the duplicate in the next turn. The socket
+ * stays open all the time, and new connections wait in the kernel's queue.
+ */
+import { closeSync } from "node:fs";
+import { isIP } from "node:net";
+import { messageOf } from "../core/message-of.ts";
+import { HttpError } from "./error.ts";
+import type { Acceptor, Socket, SocketCalls } from "./socket.ts";
+import { tcpAcceptor } from "./tcp-socket.ts";
+import type { CertificateFolder } from "./tls.ts";
+import { TlsAcceptor } from "./tls-acceptor.ts";
+
+/** Connections that may wait in the kernel's queue. A client beyond them has to try again after a second. */
+const BACKLOG = 4_096;
+
+export interface ListenerOptions {
+  /** Address to listen on. "" means all interfaces, IPv4 and IPv6. */
+  readonly host: string;
+  readonly port: number;
+  readonly tls: CertificateFolder | null;
+  /** Whether clients are asked for a certificate. The authorities of `tls` judge it. Default: no. */
+  readonly asksForCertificates?: boolean | undefined;
+  /** Limit for open connections. See ConnectionShares for what happens beyond it. */
+  readonly connectionsMax: number;
+  readonly calls: SocketCalls;
+}
+
+export class Listener {
+  private readonly acceptor: Acceptor;
+  /** Makes Bun close the descriptor. Null while Bun does not have it. */
+  private stopAccepting: (() => void) | null = null;
+  private acceptedInTurn = 0;
+  private isClosed = false;
+
+  private constructor(
+    readonly port: number,
+    private descriptor: number,
+    private readonly options: ListenerOptions,
+    ready: (socket: Socket) => void,
+  ) {
+    const { tls, asksForCertificates = false, connectionsMax } = options;
+    const events = { ready, accepted: () => this.accepted() };
+    this.acceptor =
+      tls === null ? tcpAcceptor(events) : new TlsAcceptor(tls, asksForCertificates, connectionsMax, events);
+    this.accept();
+  }
+
+  /** `ready` gets each connection, after its TLS handshake if there is one. Throws HttpError CannotListen. */
+  static open(options: ListenerOptions, ready: (socket: Socket) => void): Listener {
+    const { host, port, calls } = options;
+    try {
+      const bound = host === "" ? bindAll(port) : bind(host, port);
+      const [boundPort, descriptor] = [bound.port, calls.duplicate(bound.fd)];
+      bound.stop();
+      return new Listener(boundPort, descriptor, options, ready);
+    } catch (error) {
+      throw cannotListen(host, port, error);
+    }
+  }
+
+  certificatesRenewed(): void {
+    this.acceptor.certificatesRenewed?.();
+  }
+
+  /** Stops accepting connections. Those that were ready stay open. */
+  close(): void {
+    if (this.isClosed) return;
+    this.isClosed = true;
+    if (this.stopAccepting === null) closeSync(this.descriptor);
+    else this.stopAccepting();
+    this.acceptor.close?.();
+  }
+
+  private accept(): void {
+    this.stopAccepting = this.acceptor.acceptFrom(this.descriptor);
+    this.options.calls.setBacklog(this.descriptor, BACKLOG);
+  }
+
+  private accepted(): void {
+    if (this.acceptedInTurn++ === 0) setImmediate(this.turnOver);
+    if (this.acceptedInTurn < this.acceptor.acceptedMax || this.stopAccepting === null || this.isClosed) return;
+    const duplicate = this.options.calls.duplicate(this.descriptor);
+    if (duplicate < 0) return; // without a free descriptor Bun cannot accept either
+    this.stopAccepting();
+    this.stopAccepting = null;
+    this.descriptor = duplicate;
+  }
+
+  private readonly turnOver = (): void => {
+    this.acceptedInTurn = 0;
+    if (this.stopAccepting === null && !this.isClosed) this.accept();
+  };
+}
+
+interface Bound {
+  readonly port: number;
+  readonly fd: number;
+  stop(): void;
+}
+
+function bind(hostname: string, port: number): Bound {
+  return Bun.listen({ hostname, port, exclusive: true, socket: { data: () => undefined } }) as unknown as Bound;
+}
+
+function bindAll(port: number): Bound {
+  try {
+    return bind("::", port);
+  } catch (error) {
+    if (["EADDRINUSE", "EACCES"].includes(codeOf(error))) throw error;
+    return bind("0.0.0.0", port); // the machine has no IPv6
+  }
+}
+
+const codeOf = (error: unknown): string => (error as { readonly code?: string }).code ?? "";
+
+const LISTEN_ERRORS: Readonly<Record<string, string>> = {
+  EADDRINUSE: "another program listens there (EADDRINUSE): end it, or choose another port",
+  EACCES: "ports below 1024 are for root, or need CAP_NET_BIND_SERVICE (EACCES)",
+  EADDRNOTAVAIL: "this machine has no such address (EADDRNOTAVAIL)",
+};
+
+function cannotListen(host: string, port: number, error: unknown): HttpError {
+  const isName = host !== "" && isIP(host) === 0;
+  const other = isName ? "the name cannot be resolved" : messageOf(error);
+  const words = LISTEN_ERRORS[codeOf(error)] ?? other;
+  return new HttpError("CannotListen", `--address ${host}:${port} cannot be listened on: ${words}`, { host, port });
+}

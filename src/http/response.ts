@@ -1,0 +1,390 @@
+/**
+ * The response to an HTTP request. Bodies are sent with back pressure. While memory is scarce, a slow client holds only
+ * SLOW.pieceBytes besides the kernel's buffers, and gives way to requests that wait for memory. Sizes are in bytes,
+ * times in milliseconds.
+ */
+import { STATUS_CODES } from "node:http";
+import type { Client } from "../core/client-queue.ts";
+import type { SlowClients } from "../core/memory/slow-clients.ts";
+import type { ByteSink } from "../core/streams/byte-stream.ts";
+import type { BulkSender } from "./bulk-sender.ts";
+import { HttpError } from "./error.ts";
+import type { RequestHead } from "./head.ts";
+import type { MemoryShares } from "./memory-shares.ts";
+import type { HeaderList, HttpResponder } from "./server.ts";
+import type { Socket, SocketCalls } from "./socket.ts";
+import type { TurnBudget } from "./turn-budget.ts";
+import type { TurnQueue } from "./turn-queue.ts";
+
+/** A client may take this many times `bodyIdleMs` to read a block. A reader of a few KB/s is slow, not gone. */
+export const STALLED = 5;
+/**
+ * The kernel takes 4 MiB for a client that reads nothing, and the server would read, verify and copy all of them. So a
+ * long response begins with a small limit, which is lifted when the client has read enough. A lasting limit would cost
+ * fast downloads a third of their rate.
+ */
+const PROBATION = { fromBodyBytes: 2 * 1024 * 1024, unsentBytes: 128 * 1024, untilBytes: 1024 * 1024 };
+const SLOW = {
+  /** Size of the pieces that are written while memory is scarce. */
+  pieceBytes: 128 * 1024,
+  /** A client that needs longer for a piece gives way. */
+  patienceMs: 20,
+  /**
+   * A client that cannot give way is disconnected after it has read nothing for so long, if nobody else got memory in
+   * that time.
+   */
+  cutMs: 5_000,
+  /** A response that has sent this much in one go gives way to others. */
+  turnBytes: 16 * 1024 * 1024,
+};
+/** A part of a body up to this size is copied behind the head: a write of its own costs more. */
+const JOINED_BYTES_MAX = 32 * 1024;
+/** Bytes that are written to a socket that the BulkSender found full. The socket then tells when it has room. */
+const PROBE_BYTES = 64 * 1024;
+const SENT = Promise.resolve();
+const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
+const NOT_IN_HEADER_VALUE = /[^\t -~\u0080-\u00ff]/;
+
+/**
+ * Encodes text as a header value: UTF-8 with one character for each byte. Control characters become spaces, so that no
+ * value can end its line.
+ */
+export function headerValue(text: string): string {
+  if (/^[ -~]*$/.test(text)) return text;
+  return Buffer.from(text.replace(/[^\t -~\u0080-\uffff]/g, " "), "utf8").toString("latin1");
+}
+
+/** Thrown by the sink of `HttpResponder.stream`. The writer must then release all memory that it holds. */
+export class GaveWay extends Error {}
+
+export interface AnswerRules {
+  readonly bodyIdleMs: number;
+  readonly elapsedMs: () => number;
+  readonly answers: TurnQueue;
+  readonly sendBulk: BulkSender;
+  readonly calls: SocketCalls;
+  readonly unread: MemoryShares;
+  readonly sending: TurnBudget;
+  readonly slowClients: SlowClients;
+  readonly cutOff: (client: Client, why: string) => void;
+  readonly standardHeaders: StandardHeaders;
+}
+
+/** What a response needs of its connection. */
+export interface AnswerCarrier {
+  readonly socket: Socket;
+  /** Whether the connection is closed after this response. */
+  isLast: boolean;
+  readonly isClosed: boolean;
+  /** True until the first byte of the response is written to the socket. */
+  owesStatusLine: boolean;
+  /** Is called once, when all that was written has left or the connection is closed. */
+  onDrain: (() => void) | null;
+  /** Says that the whole response was written. */
+  finish(): void;
+  close(): void;
+}
+
+/** What a response needs to know of its request. */
+export interface Asked {
+  readonly head: RequestHead;
+  readonly client: Client;
+  /** Whether what is left of the request's body keeps the connection from serving another request. */
+  readonly endsConnection: boolean;
+}
+
+export function statusLine(status: number): string {
+  return `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? "Unknown"}\r\n`;
+}
+
+/** The lines with which the head of every response ends. */
+export class StandardHeaders {
+  private second = 0;
+  private date = "";
+  private readonly keepAlive: string;
+
+  /** `idleMs`: how long a connection without a request stays open. */
+  constructor(idleMs: number) {
+    this.keepAlive = `Connection: keep-alive\r\nKeep-Alive: timeout=${Math.floor(idleMs / 1000)}\r\n\r\n`;
+  }
+
+  text(isLast: boolean): string {
+    const second = Math.floor(Date.now() / 1000);
+    if (second !== this.second) this.date = `Date: ${new Date(second * 1000).toUTCString()}\r\n`;
+    this.second = second;
+    return this.date + (isLast ? "Connection: close\r\n\r\n" : this.keepAlive);
+  }
+}
+
+export class Responder implements HttpResponder, ByteSink {
+  headSent = false;
+  bytesSent = 0;
+  firstByteMs = Number.NaN;
+  private isOnProbation = false;
+  /** The head, until it leaves with the first bytes of the body. */
+  private unsentHead = "";
+  /** Length of the body that follows the head, or null if the head names none. */
+  private bodyBytes: number | null = null;
+  private isChunked = false;
+  /** The last value of `clientLeft`, once the response is complete or was broken by the server. */
+  private leftBefore: boolean | null = null;
+  /** Value of `bytesSent` when `stream` last called its sender. Null for a body that is not streamed. */
+  private turnStart: number | null = null;
+  /** Resolves when the client has read everything that was written. */
+  private taking: Promise<void> = SENT;
+  /** Buffer of the piece that was written last. */
+  private copy: Uint8Array | null = null;
+
+  constructor(
+    private readonly carrier: AnswerCarrier,
+    private readonly request: Asked,
+    private readonly rules: AnswerRules,
+  ) {}
+
+  /** Whether the response is complete or was broken by the server. */
+  get isOver(): boolean {
+    return this.leftBefore !== null;
+  }
+
+  send(status: number, headers: HeaderList, body: Uint8Array | string): Promise<void> {
+    const bytes = typeof body === "string" ? Buffer.from(body) : body;
+    this.start(status, headers, bytes.length);
+    if (this.bodyBytes === 0 || this.carrier.isClosed) this.endWith(null);
+    else if (bytes.length <= JOINED_BYTES_MAX) this.endWith(bytes);
+    else return this.sendLarge(bytes);
+    return SENT;
+  }
+
+  /** Sends a whole body from where it lies. */
+  private async sendLarge(bytes: Uint8Array): Promise<void> {
+    if (!this.give(bytes)) {
+      const { client, rules } = this;
+      const drop = (): void => {
+        rules.cutOff(client, "it does not read its answers, and others need their memory");
+        this.carrier.close();
+      };
+      const unread = { drop };
+      rules.unread.set(client.user, unread, bytes.buffer.byteLength);
+      await this.taken(false).then(ignored, ignored); // `clientLeft` tells a failure
+      rules.unread.remove(client.user, unread);
+    }
+    await this.end();
+  }
+
+  start(status: number, headers: HeaderList, length: number | null): ByteSink {
+    const { carrier, request } = this;
+    if (this.headSent) throw new Error("a request was answered twice");
+    let text = statusLine(status);
+    for (const [name, value] of headers)
+      if (HEADER_NAME.test(name))
+        text += `${name}: ${NOT_IN_HEADER_VALUE.test(value) ? headerValue(value) : value}\r\n`;
+    const hasContent = status !== 204 && status !== 304;
+    this.bodyBytes = hasContent && request.head.method !== "HEAD" ? length : 0;
+    this.isChunked = this.bodyBytes === null && !request.head.isHttp10;
+    if (hasContent && length !== null) text += `Content-Length: ${length}\r\n`;
+    if (this.isChunked) text += "Transfer-Encoding: chunked\r\n";
+    if (request.endsConnection) carrier.isLast = true;
+    this.unsentHead = text + this.rules.standardHeaders.text(carrier.isLast);
+    if ((this.bodyBytes ?? 0) >= PROBATION.fromBodyBytes) this.limitUnsent(PROBATION.unsentBytes);
+    return this;
+  }
+
+  private limitUnsent(bytes: number): void {
+    const { rawDescriptor } = this.carrier.socket;
+    this.isOnProbation = bytes > 0;
+    if (rawDescriptor !== null) this.rules.calls.limitUnsent(rawDescriptor, bytes);
+  }
+
+  async stream(send: (sink: ByteSink, from: number) => Promise<void>): Promise<void> {
+    for (let isSent = false; !isSent; ) {
+      this.turnStart = this.bytesSent;
+      try {
+        await send(this, this.bytesSent);
+        isSent = true;
+      } catch (error) {
+        if (!(error instanceof GaveWay)) throw error;
+        this.rules.slowClients.askNext();
+        await this.taking;
+      }
+    }
+    this.turnStart = null;
+  }
+
+  end(): Promise<void> {
+    if (this.bodyBytes !== null && this.bytesSent !== this.bodyBytes) this.destroy();
+    this.endWith(null);
+    return SENT;
+  }
+
+  /** Completes the response. A response of one piece leaves together with the others of its turn (ADR 0025). */
+  private endWith(body: Uint8Array | null): void {
+    if (this.isOver) return;
+    const { carrier } = this;
+    this.headSent = true;
+    this.leftBefore = carrier.isClosed;
+    if (carrier.isClosed) return;
+    if (this.isOnProbation) this.limitUnsent(0);
+    const isWhole = this.bytesSent === 0;
+    if (isWhole) this.firstByteMs = this.rules.elapsedMs();
+    this.bytesSent += body?.length ?? 0;
+    const rest = joined(this.unsentHead, body, this.isChunked ? "0\r\n\r\n" : "");
+    const send = (): void => {
+      carrier.owesStatusLine = false;
+      if (rest.length > 0) carrier.socket.write(rest);
+      carrier.finish();
+    };
+    if (isWhole) this.rules.answers.add(send);
+    else send();
+  }
+
+  get client(): Client {
+    return this.request.client;
+  }
+
+  get clientLeft(): boolean {
+    return this.leftBefore ?? this.carrier.isClosed;
+  }
+
+  /** Has no effect on a complete response. `clientLeft` keeps the value that it had before. */
+  destroy(): void {
+    if (this.isOver) return;
+    if (this.headSent) {
+      this.leftBefore = this.carrier.isClosed;
+      this.carrier.close();
+      return;
+    }
+    // Load balancers take a connection that closes without a status line for a dead node.
+    this.start(500, [], 0);
+    this.endWith(null);
+  }
+
+  /** Writes a part of the body after `start`. */
+  async write(bytes: Uint8Array): Promise<void> {
+    if (this.bytesSent + bytes.length > (this.bodyBytes ?? Number.POSITIVE_INFINITY))
+      throw new Error("a body is longer than its head says");
+    if (this.isOnProbation && this.bytesSent >= PROBATION.untilBytes) this.limitUnsent(0);
+    for (let rest = bytes; rest.length > 0; ) {
+      if (this.turnStart !== null && this.rules.slowClients.isScarce)
+        return await this.writeCopies(rest, this.turnStart);
+      const isPlain = this.unsentHead === "" && !this.isChunked && !this.isOver;
+      const bulk = isPlain ? this.rules.sendBulk(this.carrier.socket, rest) : null;
+      if (bulk !== null) {
+        const sent = await bulk;
+        this.bytesSent += sent;
+        if (sent === rest.length) return;
+        rest = rest.subarray(sent);
+      }
+      const piece = bulk === null ? rest : rest.subarray(0, PROBE_BYTES);
+      const turn = this.rules.sending.spend(piece.length, this);
+      if (turn !== null) await turn;
+      if (!this.give(piece)) await this.taken(false);
+      rest = rest.subarray(piece.length);
+    }
+  }
+
+  /** Writes while memory is scarce. Throws GaveWay if the client is slow, or has had its turn. */
+  private async writeCopies(bytes: Uint8Array, turnStart: number): Promise<void> {
+    const { slowClients } = this.rules;
+    if (slowClients.isWantedFrom(this.client) && this.bytesSent - turnStart >= SLOW.turnBytes) throw new GaveWay();
+    for (let at = 0; at < bytes.length; at += SLOW.pieceBytes) {
+      const turn = this.rules.sending.spend(SLOW.pieceBytes, this);
+      if (turn !== null) await turn;
+      const piece = this.copied(bytes.subarray(at, at + SLOW.pieceBytes));
+      if (!this.give(piece)) await this.taken(true);
+    }
+  }
+
+  /**
+   * Copies a piece to a buffer of its own. The connection keeps it until the client has read it, and must not keep
+   * memory that others wait for.
+   */
+  private copied(piece: Uint8Array): Uint8Array {
+    this.copy ??= new Uint8Array(new ArrayBuffer(SLOW.pieceBytes));
+    this.copy.set(piece);
+    return this.copy.subarray(0, piece.length);
+  }
+
+  /** Writes to the connection. Returns false if its buffer is full. */
+  private give(bytes: Uint8Array): boolean {
+    const { carrier, unsentHead } = this;
+    const { socket } = carrier;
+    if (carrier.isClosed || this.isOver) throw new HttpError("ClientGone", "the client went away");
+    if (this.bytesSent === 0) this.firstByteMs = this.rules.elapsedMs();
+    this.bytesSent += bytes.length;
+    this.unsentHead = "";
+    this.headSent = true;
+    carrier.owesStatusLine = false;
+    if (this.isChunked) socket.write(joined(`${unsentHead}${bytes.length.toString(16)}\r\n`, bytes, "\r\n"));
+    else if (unsentHead === "") socket.write(bytes);
+    else if (bytes.length <= JOINED_BYTES_MAX) socket.write(joined(unsentHead, bytes, ""));
+    else {
+      socket.write(joined(unsentHead, null, ""));
+      socket.write(bytes);
+    }
+    return socket.unsentBytes === 0;
+  }
+
+  /**
+   * Resolves when the client has read what was written. If others need memory in the meantime, throws GaveWay, or
+   * disconnects the client if it cannot give way.
+   */
+  private taken(canGiveWay: boolean): Promise<void> {
+    const { slowClients, bodyIdleMs } = this.rules;
+    const { carrier } = this;
+    const stallMs = bodyIdleMs * STALLED;
+    return new Promise<void>((resolve, reject) => {
+      let waiting = { resolve, reject };
+      const settle = (error: Error | null): void => {
+        clearTimeout(timer);
+        slowClients.end(giveWay);
+        carrier.onDrain = null;
+        if (error === null) waiting.resolve();
+        else waiting.reject(error);
+      };
+      const giveWay = (): void => {
+        const later = Promise.withResolvers<void>();
+        later.promise.then(ignored, ignored); // `stream` awaits it after the memory is released
+        this.taking = later.promise;
+        waiting = later;
+        reject(new GaveWay());
+      };
+      const cut = (why: string): void => {
+        settle(new HttpError("ClientGone", why));
+        carrier.close();
+      };
+      const stalled = (): void => cut(`the client read nothing for ${stallMs} ms`);
+      const look = (waitedMs: number, lendings: number): void => {
+        if (waitedMs >= stallMs) stalled();
+        else if (waitedMs > 0 && slowClients.isStuck(this.client, lendings)) {
+          const why = `it read nothing for ${waitedMs} ms, and others waited for the memory of its answer`;
+          this.rules.cutOff(this.client, why);
+          cut(why);
+        } else {
+          const afterMs = Math.min(SLOW.cutMs, stallMs - waitedMs);
+          timer = setTimeout(look, afterMs, waitedMs + afterMs, slowClients.lendings);
+        }
+      };
+      let timer: ReturnType<typeof setTimeout>;
+      if (canGiveWay)
+        timer = setTimeout(() => {
+          timer = setTimeout(stalled, stallMs);
+          slowClients.begin(giveWay, this.client);
+        }, SLOW.patienceMs);
+      else look(0, 0);
+      carrier.onDrain = () => settle(carrier.isClosed ? new HttpError("ClientGone", "the client went away") : null);
+    });
+  }
+}
+
+/** Copies bytes between two texts that have one character for each byte. */
+function joined(before: string, bytes: Uint8Array | null, after: string): Uint8Array {
+  const all = Buffer.allocUnsafe(before.length + (bytes?.length ?? 0) + after.length);
+  all.write(before, 0, "latin1");
+  if (bytes !== null) all.set(bytes, before.length);
+  if (after !== "") all.write(after, all.length - after.length, "latin1");
+  return all;
+}
+
+function ignored(): void {
+  /* deliberately nothing: a writer gets the error from `write` */
+}

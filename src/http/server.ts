@@ -1,0 +1,409 @@
+/**
+ * The HTTP/1.1 server (ADR 0047). It keeps the raw URL for signatures, sends exact Content-Lengths, applies back
+ * pressure in both directions, and sends `100 Continue` only when a body is first read. A response that cannot be
+ * completed breaks its connection, but no request ends without a status line. Sizes are in bytes, times in
+ * milliseconds.
+ */
+
+import type { Cancellation } from "../core/cancellation.ts";
+import type { Client } from "../core/client-queue.ts";
+import { DeadlineWatch } from "../core/deadline-watch.ts";
+import type { IpRange } from "../core/formats/ip-range.ts";
+import { networkOf } from "../core/formats/network-of.ts";
+import { SlowClients } from "../core/memory/slow-clients.ts";
+import type { ByteSink, ByteSource } from "../core/streams/byte-stream.ts";
+import type { TurnWatch } from "../core/turn-watch.ts";
+import { threadCpuMs } from "../sys/machine.ts";
+import type { RequestBody } from "./body.ts";
+import { type BulkSender, NO_BULK_SENDER } from "./bulk-sender.ts";
+import { type ConnectionOwner, type ConnectionRules, HttpConnection } from "./connection.ts";
+import { ConnectionShares } from "./connection-shares.ts";
+import { HttpError } from "./error.ts";
+import { clientAddress, clientSpokeTls, isTrustedProxy, type ProxyHeader } from "./forwarded.ts";
+import type { RequestHead } from "./head.ts";
+import { COST } from "./intake.ts";
+import { Listener, type ListenerOptions } from "./listener.ts";
+import { MemoryShares } from "./memory-shares.ts";
+import { type AnswerRules, type Asked, Responder, STALLED, StandardHeaders } from "./response.ts";
+import type { ClientCertificate, Socket, SocketCalls } from "./socket.ts";
+import { type Adaptation, TurnBudget } from "./turn-budget.ts";
+import { TurnQueue } from "./turn-queue.ts";
+import type { Upgrade } from "./upgrade.ts";
+
+/** Bytes of large responses that are written in one turn of the event loop. */
+const SENT_BYTES_MAX = 16 * 1024 * 1024;
+const SENDING: Adaptation = {
+  turnMs: 6,
+  bytesMin: 1024 * 1024,
+  cpuMs: threadCpuMs,
+  elapsedMs: () => performance.now(),
+};
+/**
+ * What all connections together may hold: received bytes that were not read yet or that a handler keeps, of signed
+ * requests and of others, and whole responses that their clients have not read.
+ */
+export const HELD_BYTES_MAX = { signed: 2048 * 1024 * 1024, unsigned: 256 * 1024 * 1024, unread: 256 * 1024 * 1024 };
+/** A client whose body was refused may pause for so long before its connection is closed. */
+const UNWANTED_IDLE_MS = 5_000;
+/**
+ * When several clients are active, requests wait up to `turns` turns of the event loop for others, and up to
+ * `atOnceMax` are served in a row.
+ */
+const ARRIVALS = { turns: 4, atOnceMax: 32 };
+/** The responses of a turn leave together at its end, because each single one would wake its client (ADR 0025). */
+const ANSWERS = { turns: 1, atOnceMax: Number.POSITIVE_INFINITY };
+
+export interface HttpRequest {
+  readonly method: string;
+  /** The path as it was sent, up to "?". */
+  readonly rawPath: string;
+  /** The query as it was sent, after "?", or "". */
+  readonly rawQuery: string;
+  /** Lower-case name → value. The values of repeated headers are joined with ",". */
+  readonly headers: ReadonlyMap<string, string>;
+  /** Address of the client. If the connection comes from a trusted proxy, its headers decide. */
+  readonly remoteAddress: string;
+  /** Whether the client used TLS. If the connection comes from a trusted proxy, its headers decide. */
+  readonly isTls: boolean;
+  /** The client's TLS certificate, or null if it has none or was not asked for one. */
+  readonly clientCertificate: ClientCertificate | null;
+  /** Empty if the request has neither a Content-Length nor chunked encoding. */
+  readonly body: ByteSource;
+  /** Cancelled when the client disconnects. */
+  readonly signal: Cancellation;
+}
+
+export interface HttpResponder {
+  /**
+   * Sends a whole response. `body` must not change until the promise resolves. For HEAD, its length is sent and its
+   * bytes are not.
+   */
+  send(status: number, headers: HeaderList, body: Uint8Array | string): Promise<void>;
+  /**
+   * Sets status and headers. The body is written to the returned sink, followed by `end`. `length` is its exact size,
+   * or null if it is unknown. The head leaves with the first bytes of the body; until then another response can replace
+   * it. Headers with invalid names are left out, and values that are not Latin-1 text are sent as UTF-8.
+   */
+  start(status: number, headers: HeaderList, length: number | null): ByteSink;
+  /**
+   * Writes the body after `start`. `send` writes it from byte `from`. If others need the memory that `send` holds while
+   * the client is slow, the sink throws GaveWay, and `send` is called again when the client has read what was written.
+   */
+  stream(send: (sink: ByteSink, from: number) => Promise<void>): Promise<void>;
+  end(): Promise<void>;
+  /** Gives up the response: breaks the connection if the head has left, and sends status 500 otherwise. */
+  destroy(): void;
+  /** Whether the head has left, so that the status can no longer change. */
+  readonly headSent: boolean;
+  /** Bytes of the body that were written. */
+  readonly bytesSent: number;
+  /** When the first byte was written, by `elapsedMs` of the options. NaN before that. */
+  readonly firstByteMs: number;
+  /** Whether the client disconnected before the response was complete. */
+  readonly clientLeft: boolean;
+}
+export type Header = readonly [name: string, value: string];
+export type HeaderList = readonly Header[];
+
+export interface HttpExchange {
+  readonly request: HttpRequest;
+  /** Names the user who signed the request. Memory limits apply to all requests of a user together. */
+  signedBy(user: string): void;
+  readonly response: HttpResponder;
+  /** Bytes of the request's body received so far, before any decoding. */
+  readonly receivedBytes: number;
+  /** Names the operation, for the TurnWatch. */
+  named(operation: string): void;
+}
+
+export interface HttpServerOptions extends ListenerOptions {
+  /** Limit for the size of all headers together. */
+  readonly headerBytesMax: number;
+  /**
+   * A request body that sends nothing for so long is given up (the timer may add a quarter). A response is given up
+   * when its client reads nothing for five times as long.
+   */
+  readonly bodyIdleMs: number;
+  /** Limit from the first byte of a request to the end of its headers. Slower requests get status 408. */
+  readonly headerMs: number;
+  /** A connection without a request is closed after so long. */
+  readonly idleMs: number;
+  /** Lowers HELD_BYTES_MAX. */
+  readonly heldBytesMax?: Partial<typeof HELD_BYTES_MAX>;
+  /** Proxies whose headers name the client. Default: none. */
+  readonly trustedProxies?: readonly IpRange[];
+  /** Default: x-forwarded-for. */
+  readonly proxyHeader?: ProxyHeader;
+  readonly elapsedMs?: () => number;
+  /** Is told when work for a request begins or resumes. */
+  readonly work?: TurnWatch | undefined;
+  /** Shares memory among the responses of slow clients. */
+  readonly slowClients?: SlowClients | undefined;
+  /** Sends large parts of responses. Default: the JavaScript thread does. */
+  readonly sendBulk?: BulkSender | undefined;
+  /** Called when a client is disconnected because others need what it holds. */
+  readonly cutOff?: (client: Client, why: string) => void;
+  /** Takes connections that speak another protocol. Default: none do. */
+  readonly upgrade?: Upgrade | undefined;
+  /** Makes the handler once the port is known. It is called before the first request. */
+  readonly handlerAt: (port: number) => HttpHandler;
+  readonly failed: (error: unknown) => void;
+}
+export type HttpHandler = (exchange: HttpExchange) => Promise<void>;
+
+interface ServingOptions extends HttpServerOptions, ConnectionRules, AnswerRules {
+  readonly trustedProxies: readonly IpRange[];
+  readonly proxyHeader: ProxyHeader;
+  readonly elapsedMs: () => number;
+  readonly slowClients: SlowClients;
+  readonly sendBulk: BulkSender;
+  readonly calls: SocketCalls;
+  readonly cutOff: (client: Client, why: string) => void;
+}
+export interface RunningServer {
+  readonly port: number;
+  /** Makes new handshakes use the folder's current main certificate. */
+  certificatesRenewed(): void;
+  /**
+   * Stops accepting connections, answers new requests with 503, and waits up to `timeoutMs` for those in flight.
+   * Returns whether all of them finished.
+   */
+  stop(timeoutMs: number): Promise<boolean>;
+}
+
+/** Throws HttpError CannotListen. */
+export function startHttpServer(options: HttpServerOptions): RunningServer {
+  const server = new HttpServer(servingOptions(options));
+  const listener = Listener.open(options, (socket) => server.accept(socket));
+  server.handle = options.handlerAt(listener.port);
+  return {
+    port: listener.port,
+    certificatesRenewed: () => listener.certificatesRenewed(),
+    stop(timeoutMs) {
+      listener.close();
+      return server.stop(timeoutMs);
+    },
+  };
+}
+
+function servingOptions(options: HttpServerOptions): ServingOptions {
+  const held = (kind: keyof typeof HELD_BYTES_MAX): number =>
+    Math.min(HELD_BYTES_MAX[kind], options.heldBytesMax?.[kind] ?? Number.POSITIVE_INFINITY);
+  const watch = (ms: number): DeadlineWatch => new DeadlineWatch((after, run) => setTimeout(run, after).unref(), ms);
+  return {
+    ...options,
+    trustedProxies: options.trustedProxies ?? [],
+    proxyHeader: options.proxyHeader ?? "x-forwarded-for",
+    elapsedMs: options.elapsedMs ?? (() => Number.NaN),
+    slowClients: options.slowClients ?? new SlowClients([]),
+    calls: options.calls,
+    sendBulk: options.sendBulk ?? NO_BULK_SENDER,
+    cutOff: options.cutOff ?? ignored,
+    idle: watch(options.idleMs),
+    headTime: watch(options.headerMs),
+    bodyIdle: watch(options.bodyIdleMs),
+    unwantedIdle: watch(Math.min(options.bodyIdleMs, UNWANTED_IDLE_MS)),
+    stalled: watch(options.bodyIdleMs * STALLED),
+    intake: {
+      budget: new TurnBudget(COST.turn),
+      signed: new MemoryShares(held("signed")),
+      unsigned: new MemoryShares(held("unsigned")),
+    },
+    arrivals: new TurnQueue(ARRIVALS),
+    answers: new TurnQueue(ANSWERS),
+    sending: new TurnBudget(SENT_BYTES_MAX, SENDING),
+    unread: new MemoryShares(held("unread")),
+    standardHeaders: new StandardHeaders(options.idleMs),
+  };
+}
+
+class HttpServer implements ConnectionOwner {
+  handle: HttpHandler = unavailable;
+  private readonly connections = new Set<HttpConnection>();
+  private readonly shares: ConnectionShares;
+  private runningHandlers = 0;
+  /** Requests whose response has not left yet. */
+  private unanswered = 0;
+  /** Is called when no request is under way any more. Null until the server stops. */
+  private whenIdle: (() => void) | null = null;
+
+  constructor(private readonly options: ServingOptions) {
+    const cutOff = (address: string, why: string): void => options.cutOff({ user: "", address }, why);
+    this.shares = new ConnectionShares(options.connectionsMax, cutOff);
+  }
+
+  accept(socket: Socket): void {
+    const connection = new HttpConnection(socket, this, this.options);
+    connection.isOfProxy = isTrustedProxy(socket.remoteAddress, this.options);
+    this.connections.add(connection);
+    this.shares.add(connection);
+  }
+
+  requested(connection: HttpConnection, head: RequestHead, body: RequestBody | null): void {
+    const exchange = new Exchange(connection, head, body, this.options);
+    if (connection.isOfProxy) {
+      const client = networkOf(exchange.remoteAddress);
+      this.shares.lend(connection, client);
+      connection.inbox.forwardedFor(client);
+    }
+    const isRefused = this.whenIdle !== null || this.shares.isRefused(connection);
+    if (isRefused) connection.isLast = true;
+    this.unanswered++;
+    this.runningHandlers++;
+    this.options.arrivals.add(() => {
+      this.serve(exchange, isRefused ? unavailable : this.handle).catch(this.options.failed);
+    });
+  }
+
+  private async serve(exchange: Exchange, handle: HttpHandler): Promise<void> {
+    this.options.work?.enter("request");
+    try {
+      await handle(exchange);
+    } finally {
+      exchange.response.destroy();
+      this.runningHandlers--;
+      this.tellIfIdle();
+    }
+  }
+
+  answered(connection: HttpConnection): void {
+    if (connection.isOfProxy) {
+      this.shares.takeBack(connection);
+      connection.inbox.forwardedFor("");
+    }
+    this.unanswered--;
+    this.tellIfIdle();
+  }
+
+  exempted(connection: HttpConnection): void {
+    this.shares.remove(connection);
+  }
+
+  closed(connection: HttpConnection): void {
+    this.connections.delete(connection);
+    this.shares.remove(connection);
+  }
+
+  async stop(timeoutMs: number): Promise<boolean> {
+    const { promise, resolve } = Promise.withResolvers<boolean>();
+    const timer = setTimeout(resolve, timeoutMs, false);
+    this.whenIdle = () => resolve(true);
+    this.tellIfIdle();
+    const isFinished = await promise;
+    clearTimeout(timer);
+    for (const connection of this.connections) connection.close();
+    return isFinished;
+  }
+
+  private tellIfIdle(): void {
+    if (this.runningHandlers === 0 && this.unanswered === 0) this.whenIdle?.();
+  }
+}
+
+/** The handler of a server that stops or has too many connections. */
+function unavailable({ response }: HttpExchange): Promise<void> {
+  return response.send(503, [["Retry-After", "1"]], "");
+}
+
+const EMPTY: ByteSource = { next: () => Promise.resolve(null) };
+
+/** One object is the exchange, its request and its signal, because it is made for each request. */
+class Exchange implements HttpExchange, HttpRequest, Cancellation, Asked {
+  readonly request: HttpRequest = this;
+  readonly signal: Cancellation = this;
+  readonly response: Responder;
+  readonly method: string;
+  readonly rawPath: string;
+  readonly rawQuery: string;
+  readonly headers: ReadonlyMap<string, string>;
+  readonly body: ByteSource;
+  /** Who signed the request. "" until that is known, and for unsigned requests. */
+  private user = "";
+  private knownClient: Client | null = null;
+
+  constructor(
+    private readonly connection: HttpConnection,
+    readonly head: RequestHead,
+    private readonly content: RequestBody | null,
+    private readonly options: ServingOptions,
+  ) {
+    const { target } = head;
+    const question = target.indexOf("?");
+    this.method = head.method;
+    this.rawPath = question < 0 ? target : target.slice(0, question);
+    this.rawQuery = question < 0 ? "" : target.slice(question + 1);
+    this.headers = head.headers;
+    this.body = content ?? EMPTY;
+    this.response = new Responder(connection, this, options);
+  }
+
+  signedBy(user: string): void {
+    this.user = user;
+    this.connection.inbox.signedBy(user);
+  }
+
+  holds(bytes: number): void {
+    if (!this.response.isOver) this.connection.inbox.keep(bytes);
+  }
+
+  async turnToParse(bytes: number): Promise<void> {
+    const turn = bytes === 0 ? null : this.connection.inbox.spend(COST.request + bytes * COST.textByte, "text");
+    if (turn === null) return;
+    await turn;
+    this.throwIfAborted();
+    this.options.work?.enter(this.content?.operation ?? "request");
+  }
+
+  named(operation: string): void {
+    const { work } = this.options;
+    if (work !== undefined) work.working = operation;
+    if (this.content !== null) this.content.operation = operation;
+  }
+
+  get receivedBytes(): number {
+    return this.content?.receivedBytes ?? 0;
+  }
+
+  get endsConnection(): boolean {
+    return this.content?.endsConnection === true;
+  }
+
+  get remoteAddress(): string {
+    return this.connection.isOfProxy ? clientAddress(this.peer, this.headers, this.options) : this.peer;
+  }
+
+  get isTls(): boolean {
+    const said = this.connection.isOfProxy ? clientSpokeTls(this.peer, this.headers, this.options) : null;
+    return said ?? this.options.tls !== null;
+  }
+
+  private get peer(): string {
+    const address = this.connection.socket.remoteAddress;
+    return address.startsWith("::ffff:") ? address.slice(7) : address; // an IPv4 client on a socket for both versions
+  }
+
+  get clientCertificate(): ClientCertificate | null {
+    if (this.options.asksForCertificates !== true) return null;
+    return this.connection.socket.tls?.clientCertificate() ?? null;
+  }
+
+  get client(): Client {
+    if (this.knownClient === null) {
+      const address = this.remoteAddress;
+      this.knownClient = { user: this.user === "" ? networkOf(address) : this.user, address };
+    }
+    return this.knownClient;
+  }
+
+  /**
+   * Checks the state of the connection instead of listening for events. An AbortController with listeners would cost
+   * more than all other objects of a request.
+   */
+  throwIfAborted(): void {
+    if (this.response.clientLeft) throw new HttpError("ClientGone", "the client went away");
+  }
+}
+
+function ignored(): void {
+  /* deliberately nothing: the default for an optional callback */
+}

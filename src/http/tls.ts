@@ -1,0 +1,273 @@
+/**
+ * Reads TLS certificates from a folder laid out as MinIO's: `public.crt` and `private.key` in the folder itself, and
+ * further pairs in sub-folders. The sub-folder `CAs` holds authorities. The names inside of the certificates, including
+ * wildcards, decide which pair is used for a server name.
+ *
+ * `refresh` picks up renewed pairs and authorities. A broken pair is reported once, and the old one stays in use.
+ *
+ * Without any certificate the server speaks plain HTTP. If there are signs of a certificate but no usable pair, opening
+ * the folder throws CertificateError.
+ */
+
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { readdir, readFile, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { createSecureContext } from "node:tls";
+import { OperatingError } from "../core/errors.ts";
+import { messageOf } from "../core/message-of.ts";
+import { ownerInWords } from "../sys/file-errors.ts";
+import { openedPrivateKey } from "../sys/net/private-key.ts";
+
+export class CertificateError extends OperatingError<"NoCertificate" | "BadCertificate" | "NotReadable"> {}
+
+export interface CertificatePair {
+  readonly folder: string;
+  readonly cert: string;
+  readonly key: string;
+  readonly leaf: X509Certificate;
+}
+
+export interface CertificateNews {
+  readonly renewed: readonly CertificatePair[];
+  /** Why changed pairs are not used. Each reason is reported once. */
+  readonly refused: readonly string[];
+  readonly hasNewAuthorities: boolean;
+}
+
+interface Known {
+  /** Identifies the state of the two files when they were last read. */
+  readonly stamp: string;
+  readonly pair: CertificatePair | null;
+}
+
+const CERT_FILE = "public.crt";
+const KEY_FILE = "private.key";
+/**
+ * Names of private keys in other programs' layouts. MinIO's operator stores keys of clients as `client.key`; these do
+ * not count.
+ */
+const OTHER_KEY = /^(?!client).*(?:\.key|key\.pem|\.pfx|\.p12)$/i;
+
+export class CertificateFolder {
+  private readonly known = new Map<string, Known>();
+  private authoritiesTrouble = "";
+  private refreshing: Promise<CertificateNews> | null = null;
+
+  private constructor(
+    private readonly directory: string,
+    private readonly password: string | null,
+  ) {}
+
+  /**
+   * Authorities in `CAs` as PEM text, for the certificates of clients. Null if there are none; then the public
+   * authorities apply.
+   */
+  authorities: readonly string[] | null = null;
+
+  /**
+   * Reads the folder. `password` decrypts the private keys. Returns null if there is nothing that looks like a
+   * certificate.
+   */
+  static async open(
+    directory: string,
+    password: string | null = null,
+  ): Promise<{ readonly folder: CertificateFolder; readonly refused: readonly string[] } | null> {
+    const folder = new CertificateFolder(directory, password);
+    const { refused } = await folder.lookAtPairs();
+    folder.authorities = await authoritiesOf(join(directory, "CAs"));
+    if (folder.known.get(directory)?.pair instanceof Object) return { folder, refused };
+    const why = refused[0] ?? (await whyIncomplete(directory, folder.known.size > 0));
+    if (why === null) return null;
+    throw new CertificateError(
+      refused.length > 0 ? "BadCertificate" : "NoCertificate",
+      `--certs-dir ${directory}: ${why}`,
+    );
+  }
+
+  /**
+   * The pair in the folder itself. It is used for clients that send no server name, and for names that no other pair
+   * has.
+   */
+  get main(): CertificatePair {
+    return this.known.get(this.directory)?.pair as CertificatePair; // `open` requires it
+  }
+
+  pairFor(serverName: string): CertificatePair {
+    const { main } = this;
+    if (hasName(main, serverName)) return main;
+    for (const { pair } of this.known.values()) if (pair !== null && hasName(pair, serverName)) return pair;
+    return main;
+  }
+
+  /** Reads the files that have changed. Concurrent calls share one run. */
+  refresh(): Promise<CertificateNews> {
+    this.refreshing ??= this.look().finally(() => {
+      this.refreshing = null;
+    });
+    return this.refreshing;
+  }
+
+  private async look(): Promise<CertificateNews> {
+    const { renewed, refused } = await this.lookAtPairs();
+    const before = this.authorities;
+    const found = await authoritiesOf(join(this.directory, "CAs")).catch(messageOf);
+    // The old ones stay if none is left. Otherwise removing the last one would let in clients of public authorities.
+    const emptied = before === null ? "" : `${this.directory}/CAs is empty`;
+    const trouble = typeof found === "string" ? found : found === null ? emptied : "";
+    if (trouble !== "" && trouble !== this.authoritiesTrouble) refused.push(trouble);
+    this.authoritiesTrouble = trouble;
+    if (typeof found !== "string" && found !== null) this.authorities = found;
+    return { renewed, refused, hasNewAuthorities: this.authorities?.join() !== before?.join() };
+  }
+
+  private async lookAtPairs(): Promise<{ readonly renewed: CertificatePair[]; readonly refused: string[] }> {
+    const renewed: CertificatePair[] = [];
+    const refused: string[] = [];
+    const folders = await this.folders();
+    for (const folder of folders) {
+      const before = this.known.get(folder);
+      const stamp = await stampOf(folder);
+      if (stamp === before?.stamp || (stamp === null && before === undefined)) continue;
+      if (stamp === null) {
+        // The files are being replaced, or were removed by mistake. The old pair stays in use.
+        this.known.set(folder, { stamp: "", pair: before?.pair ?? null });
+        if (before?.stamp !== "") refused.push(`${folder}: ${CERT_FILE} or ${KEY_FILE} was removed`);
+        continue;
+      }
+      const read = await readPair(folder, this.password);
+      if (typeof read === "string") refused.push(read);
+      else renewed.push(read);
+      this.known.set(folder, { stamp, pair: typeof read === "string" ? (before?.pair ?? null) : read });
+    }
+    for (const folder of [...this.known.keys()]) if (!folders.includes(folder)) this.known.delete(folder);
+    return { renewed, refused };
+  }
+
+  private async folders(): Promise<string[]> {
+    const found = [this.directory];
+    for (const name of (await readdir(this.directory).catch(() => [])).sort()) {
+      // Kubernetes keeps the files of a mounted secret in folders whose names begin with "..".
+      if (name === "CAs" || name.startsWith("..")) continue;
+      const path = join(this.directory, name);
+      if (this.known.has(path) ? await isFolder(path) : (await stampOf(path)) !== null) found.push(path);
+    }
+    return found;
+  }
+}
+
+/**
+ * Returns what is wrong if the folder has signs of a certificate but no usable pair, or null if it has none. Otherwise
+ * a mistake in a file name would make the server speak plain HTTP.
+ */
+async function whyIncomplete(directory: string, hasOthers: boolean): Promise<string | null> {
+  let names: readonly string[];
+  try {
+    names = await readdir(directory);
+  } catch (error) {
+    const { code } = error as { readonly code?: string };
+    if (code === "ENOENT") return null;
+    if (code === "ENOTDIR") return "is a file; the folder that holds the certificates is meant";
+    throw new CertificateError(
+      "NotReadable",
+      `--certs-dir ${directory} cannot be read (${code}); ${ownerInWords(directory)}`,
+    );
+  }
+  const one = [CERT_FILE, KEY_FILE].filter((name) => names.includes(name));
+  if (one.length === 2) return `${CERT_FILE} and ${KEY_FILE} cannot both be read as files`;
+  if (one.length === 1) return `there is ${one[0]}, and no ${one[0] === KEY_FILE ? CERT_FILE : KEY_FILE}`;
+  if (names.includes("tls.crt") && names.includes("tls.key"))
+    return `tls.crt and tls.key are to be called ${CERT_FILE} and ${KEY_FILE}`;
+  const key = names.find((name) => OTHER_KEY.test(name));
+  if (key !== undefined) return `${key} and its certificate are to be called ${KEY_FILE} and ${CERT_FILE}`;
+  return hasOthers
+    ? `its sub-folders have certificates; ${CERT_FILE} and ${KEY_FILE} are needed in the folder itself, too`
+    : null;
+}
+
+/**
+ * Throws if a file has no certificate or cannot be read. Otherwise the system's authorities would apply, and let in
+ * other clients.
+ */
+async function authoritiesOf(folder: string): Promise<readonly string[] | null> {
+  const found: string[] = [];
+  const empty: string[] = [];
+  for (const name of (await readdir(folder).catch(() => [])).sort()) {
+    const text = await textOf(join(folder, name));
+    if (typeof text !== "string") {
+      if (text.isFile) throw new CertificateError("NotReadable", text.why);
+    } else if (text.includes("-----BEGIN CERTIFICATE-----")) found.push(text);
+    else empty.push(name);
+  }
+  if (found.length === 0 && empty.length > 0)
+    throw new CertificateError("BadCertificate", `${folder}: ${empty.join(", ")}: no certificate in PEM form`);
+  return found.length === 0 ? null : found;
+}
+
+function hasName(pair: CertificatePair, name: string): boolean {
+  return pair.leaf.checkHost(name, { subject: "never" }) !== undefined;
+}
+
+async function isFolder(path: string): Promise<boolean> {
+  return await stat(path).then(
+    (facts) => facts.isDirectory(),
+    () => false,
+  );
+}
+
+/**
+ * Returns a text that changes when one of the two files does, also behind a symbolic link. Null if one of them does not
+ * exist.
+ */
+async function stampOf(folder: string): Promise<string | null> {
+  const one = async (name: string): Promise<string | null> =>
+    await stat(join(folder, name), { bigint: true }).then(
+      (facts) => (facts.isFile() ? `${facts.dev}:${facts.ino}:${facts.size}:${facts.mtimeNs}:${facts.ctimeNs}` : null),
+      () => null,
+    );
+  const [cert, key] = [await one(CERT_FILE), await one(KEY_FILE)];
+  return cert === null || key === null ? null : `${cert} ${key}`;
+}
+
+/** Returns the pair, or a text that says why it cannot be used. */
+async function readPair(folder: string, password: string | null): Promise<CertificatePair | string> {
+  const no = (why: string): string => `${folder}: the certificate cannot be used: ${why}`;
+  const files: string[] = [];
+  for (const name of [CERT_FILE, KEY_FILE]) {
+    const text = await textOf(join(folder, name));
+    if (typeof text !== "string") return no(text.why);
+    files.push(text);
+  }
+  const [cert = "", sealed = ""] = files;
+  const leaf = orNull(() => new X509Certificate(cert));
+  if (leaf === null) return no(`${CERT_FILE} does not contain a complete certificate in PEM form`);
+  try {
+    const key = openedPrivateKey(sealed, password, "MINIO_CERT_PASSWD");
+    // createSecureContext accepts an empty key, but then every handshake fails.
+    const opened = orNull(() => createPrivateKey(key));
+    if (opened === null) return no(`${KEY_FILE} does not contain a complete private key in PEM form`);
+    if (!leaf.checkPrivateKey(opened)) return no(`${KEY_FILE} does not belong to ${CERT_FILE}`);
+    createSecureContext({ cert, key }); // throws for a pair that TLS cannot use
+    return { folder, cert, key, leaf };
+  } catch (error) {
+    return no(messageOf(error));
+  }
+}
+
+/** Returns the text of a file, or why it cannot be read. */
+async function textOf(path: string): Promise<string | { readonly why: string; readonly isFile: boolean }> {
+  try {
+    return await readFile(path, "utf8");
+  } catch (error) {
+    const { code = "" } = error as { readonly code?: string };
+    const isFile = code !== "EISDIR" && code !== "ENOENT";
+    return { why: `${path} cannot be read (${code}); ${ownerInWords(path)}`, isFile };
+  }
+}
+
+function orNull<T>(make: () => T): T | null {
+  try {
+    return make();
+  } catch {
+    return null; // OpenSSL's messages do not help an operator
+  }
+}

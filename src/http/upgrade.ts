@@ -1,0 +1,64 @@
+/**
+ * Connections on the server's port that speak another protocol than HTTP from their first byte. A request with an
+ * `Upgrade` header would pass through proxies, and these must not (ADR 0068).
+ */
+import { isIP } from "node:net";
+import { connect as connectTls } from "node:tls";
+import { bad, good, type Outcome } from "../core/fan-out.ts";
+import { messageOf } from "../core/message-of.ts";
+import type { TrustStore } from "../sys/net/trust-store.ts";
+import { HttpError } from "./error.ts";
+import type { Socket } from "./socket.ts";
+import { SocketConnection } from "./socket-connection.ts";
+import { StreamSocket } from "./stream-socket.ts";
+import { dialTcp } from "./tcp-socket.ts";
+
+export interface Upgrade {
+  /** The byte that the protocol begins with. No HTTP request may begin with it. */
+  readonly firstByte: number;
+  /** `exempt`: the connection counts no more among those of clients. */
+  accept(connection: SocketConnection, exempt: () => void): void;
+}
+
+export interface UpgradeTarget {
+  readonly host: string;
+  readonly port: number;
+  /** Judges its certificate; null = it does not speak TLS. */
+  readonly trust: TrustStore | null;
+}
+
+/** Dials a server; `after` gives it up when the other side is silent. */
+export function dialUpgrade(
+  target: UpgradeTarget,
+  after: (giveUp: () => void) => () => void,
+): Promise<Outcome<SocketConnection, HttpError>> {
+  const { host, port, trust } = target;
+  const { promise, resolve } = Promise.withResolvers<Outcome<SocketConnection, HttpError>>();
+  const ending = new AbortController();
+  const fail = (why: string): void => {
+    resolve(bad(new HttpError("Unreachable", `${host}:${port}: ${why}`, { host, port })));
+    ending.abort();
+  };
+  const stop = after(() => fail("it does not answer"));
+  const connected = (socket: Socket): void => {
+    if (ending.signal.aborted) socket.close();
+    else resolve(good(new SocketConnection(socket, [])));
+  };
+  const dialled = trust === null ? dialTcp(host, port) : dialTls(target, trust, ending.signal);
+  dialled.then(connected, (error: unknown) => fail(messageOf(error)));
+  return promise.finally(stop);
+}
+
+/** Connects and verifies the server's certificate. `ending` gives up a handshake that is under way. */
+async function dialTls({ host, port }: UpgradeTarget, trust: TrustStore, ending: AbortSignal): Promise<Socket> {
+  const { context: secureContext } = await trust.current();
+  ending.throwIfAborted();
+  const name = isIP(host) === 0 ? { servername: host } : {};
+  const stream = connectTls({ host, port, secureContext, ...name });
+  ending.addEventListener("abort", () => stream.destroy());
+  return await new Promise((resolve, reject) => {
+    stream.on("error", reject);
+    stream.on("close", () => reject(new Error("it closed the connection")));
+    stream.once("secureConnect", () => resolve(new StreamSocket(stream)));
+  });
+}

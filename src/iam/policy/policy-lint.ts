@@ -1,0 +1,136 @@
+/**
+ * Refuses new policies with parts that can match nothing. Such a part is a mistake, and in a Deny it leaves open what
+ * its author believes closed. Stored policies are not checked, so that those of MinIO keep working. Throws PolicyError.
+ * Source: docs/s3.md §4.15.
+ */
+import { Glob } from "../../core/formats/glob.ts";
+import { isObject } from "../documents.ts";
+import type { Policy, Statement } from "./policy.ts";
+import { malformed } from "./policy-error.ts";
+import { reachOf } from "./s3-actions.ts";
+
+const named = (service: string, names: string): string[] =>
+  names.split(/\s+/).map((name) => `${service}:${name}`.toLowerCase());
+
+/** Also the actions of operations that only MinIO has, because policies move between the two. */
+const OTHER_ACTIONS: readonly string[] = [
+  ...named(
+    "admin",
+    `AddUserToGroup AttachUserOrGroupPolicy BandwidthMonitor CancelBatchJob ConfigUpdate ConsoleLog CreatePolicy
+    CreateServiceAccount CreateUser DataUsageInfo Decommission DeletePolicy DeleteUser DescribeBatchJob DisableGroup
+    DisableUser EnableGroup EnableUser ExportBucketMetadata ExportIAM ForceUnlock GenerateBatchJob GetBucketQuota
+    GetBucketTarget GetGroup GetPolicy GetUser Heal ImportBucketMetadata ImportIAM InspectData KMSCreateKey KMSKeyStatus
+    LicenseInfo ListBatchJobs ListGroups ListServiceAccounts ListTemporaryAccounts ListTier ListUserPolicies ListUsers
+    OBDInfo Profiling Prometheus Rebalance RemoveServiceAccount RemoveUserFromGroup ReplicationDiff ServerInfo
+    ServerTrace ServerUpdate ServiceCordon ServiceFreeze ServiceRestart ServiceStop SetBucketQuota SetBucketTarget
+    SetTier SiteReplicationAdd SiteReplicationDisable SiteReplicationInfo SiteReplicationOperation SiteReplicationRemove
+    SiteReplicationResync StartBatchJob StorageInfo TopLocksInfo UpdatePolicyAssociation UpdateServiceAccount`,
+  ),
+  ...named(
+    "kms",
+    `API AssignPolicy AuditLog CreateKey Decrypt DeleteIdentity DeleteKey DeletePolicy DescribeIdentity DescribeKey
+    DescribePolicy DescribeSelfIdentity Encrypt ErrorLog GenerateDataKey GetPolicy ImportKey KeyStatus ListIdentities
+    ListKeys ListPolicies Metrics SetPolicy Status Version`,
+  ),
+  ...named("sts", "AssumeRole AssumeRoleWithWebIdentity"),
+  ...named("s3express", "CreateSession"),
+];
+
+/** Keys of AWS that requests here never have are among them: a condition on those means what it means there. */
+const CONDITION_KEYS: ReadonlySet<string> = new Set([
+  ...named(
+    "aws",
+    `CalledVia CalledViaFirst CalledViaLast CurrentTime EpochTime FederatedProvider groups MultiFactorAuthAge
+    MultiFactorAuthPresent PrincipalAccount PrincipalArn PrincipalIsAWSService PrincipalOrgID PrincipalOrgPaths
+    PrincipalServiceName PrincipalServiceNamesList PrincipalTag PrincipalType Referer RequestedRegion RequestTag
+    ResourceAccount ResourceOrgID ResourceOrgPaths ResourceTag SecureTransport SourceAccount SourceArn SourceIdentity
+    SourceIp SourceOrgID SourceOrgPaths SourceOwner SourceVpc SourceVpce TagKeys TokenIssueTime UserAgent userid
+    username ViaAWSService VpcSourceIp`,
+  ),
+  ...named(
+    "s3",
+    `AccessPointNetworkOrigin authType DataAccessPointAccount DataAccessPointArn delimiter ExistingObjectTag if-match
+    if-none-match LocationConstraint max-keys object-lock-legal-hold object-lock-mode
+    object-lock-remaining-retention-days object-lock-retain-until-date ObjectCreationOperation prefix RequestObjectTag
+    RequestObjectTagKeys ResourceAccount signatureAge signatureversion TlsVersion versionid`,
+  ),
+  ...named("ldap", "groups user username"),
+  "sts:durationseconds",
+  "svc:durationseconds",
+]);
+const OPEN_KEYS = /^(?:jwt:|s3:x-amz-)/;
+const ELEMENTS = [
+  "Sid",
+  "Effect",
+  "Principal",
+  "NotPrincipal",
+  "Action",
+  "NotAction",
+  "Resource",
+  "NotResource",
+  "Condition",
+];
+const RESOURCE_STARTS = ["arn:aws:s3:::", "arn:minio:kms:::"];
+
+/** `document` is the parsed JSON of `policy`. */
+export function lintPolicy(policy: Policy, document: unknown): void {
+  const listed = isObject(document) ? document["Statement"] : [];
+  for (const statement of [listed].flat()) if (isObject(statement)) demandKnownElements(statement);
+  for (const action of new Set(policy.statements.flatMap(({ actionNames }) => actionNames))) demandAction(action);
+  for (const statement of policy.statements) {
+    for (const { source } of statement.resources?.list ?? []) demandResource(source);
+    for (const { key } of statement.conditions) demandKey(key);
+    if (statement.effect === "Deny") demandDenial(statement);
+  }
+}
+
+/** Unknown elements are ignored, as in MinIO. A misspelt condition must not be: the statement would always apply. */
+function demandKnownElements(statement: Readonly<Record<string, unknown>>): void {
+  for (const [name, value] of Object.entries(statement)) {
+    if (ELEMENTS.includes(name) || name.toLowerCase() === "sid") continue;
+    if (isObject(value) || ELEMENTS.some((known) => known.toLowerCase() === name.toLowerCase()))
+      throw malformed(`Unknown field ${quoted(name)}`);
+  }
+}
+
+function isOther(action: string): boolean {
+  const pattern = Glob.of(action.toLowerCase());
+  return OTHER_ACTIONS.some((name) => pattern.matches(name));
+}
+
+function demandAction(action: string): void {
+  const { buckets, objects } = reachOf(action);
+  if (!buckets && !objects && !isOther(action)) throw malformed(`Policy has invalid action ${quoted(action)}`);
+}
+
+function demandResource(source: string): void {
+  const wild = source.search(/[*?]/);
+  const fits = (start: string): boolean =>
+    (source.startsWith(start) && source.length > start.length) ||
+    (wild >= 0 && start.startsWith(source.slice(0, wild)));
+  if (!RESOURCE_STARTS.some(fits)) throw malformed(`Policy has invalid resource ${quoted(source)}`);
+}
+
+function demandKey(key: string): void {
+  if (!OPEN_KEYS.test(key) && !CONDITION_KEYS.has(key.split("/", 1)[0] as string))
+    throw malformed(`Policy has an invalid condition key ${quoted(key)}`);
+}
+
+/** An Allow that matches nothing is noticed at its first use, and MinIO takes it. A Deny is never noticed. */
+function demandDenial({ actions, actionNames, resources, conditions }: Statement): void {
+  for (const key of conditions.flatMap(({ needs }) => needs)) demandKey(key);
+  if (resources === null) return;
+  for (const key of resources.list.flatMap(({ variables }) => variables)) demandKey(key);
+  if (actions.negated || resources.negated) return;
+  const hasBuckets = resources.list.some(({ source }) => !source.includes("/"));
+  const hasObjects = resources.list.some(({ source }) => /[/*?$]/.test(source));
+  const applies = (action: string): boolean => {
+    const { buckets, objects } = reachOf(action);
+    return (buckets && hasBuckets) || (objects && hasObjects) || isOther(action);
+  };
+  if (!actionNames.some(applies)) throw malformed("Action does not apply to any resource(s) in statement");
+}
+
+function quoted(text: string): string {
+  return JSON.stringify(text.slice(0, 128));
+}

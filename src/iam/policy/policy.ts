@@ -1,0 +1,248 @@
+/**
+ * The policy language. `parsePolicy` compiles a JSON document, `judge` evaluates policies by AWS's rules: an explicit
+ * Deny wins over an Allow, and without either the verdict is "none". Identity policies must not name principals,
+ * resource policies must. Matching takes time proportional to the pattern times the text, and uses no regular
+ * expressions from users. A policy has at most 20 KiB and 400 statements. Source: docs/s3.md §4.15.
+ */
+import { Glob } from "../../core/formats/glob.ts";
+import { type Condition, parseConditions } from "./condition.ts";
+import { malformed, PolicyError } from "./policy-error.ts";
+import { type ConditionValues, PolicyText } from "./policy-text.ts";
+
+export const POLICY_BYTES_MAX = 20 * 1024;
+const STATEMENTS_MAX = 400;
+const VERSIONS: readonly unknown[] = [undefined, "", "2012-10-17", "2008-10-17"];
+
+/**
+ * In an identity policy, `bucket/*` names the bucket too for these actions (in lower case). MinIO does so for every
+ * action on a bucket, and policies that were written for it rely on that to list. The others stay as on AWS.
+ */
+export const LISTING_ACTIONS: readonly string[] = [
+  "s3:listbucket",
+  "s3:listbucketversions",
+  "s3:listbucketmultipartuploads",
+  "s3:getbucketlocation",
+];
+
+export type PolicyKind = "identity" | "resource";
+
+/** Matches what is in the list, or, if negated, everything else. */
+export interface Patterns<T> {
+  readonly list: readonly T[];
+  readonly negated: boolean;
+}
+export interface Statement {
+  readonly effect: "Allow" | "Deny";
+  /** Names of principals; "*" means everybody. Null in identity policies. */
+  readonly principals: Patterns<string> | null;
+  /** Action patterns in lower case. */
+  readonly actions: Patterns<Glob>;
+  /** Action patterns as they are in the document. */
+  readonly actionNames: readonly string[];
+  /** Null if the statement names no resource and applies to any. */
+  readonly resources: Patterns<PolicyText> | null;
+  readonly conditions: readonly Condition[];
+  /**
+   * Which actions let an Allow grant admin rights. It depends on the resource: "any action" if it covers everything,
+   * "admin actions" (`admin:…`) if it covers all buckets, "none" if it names buckets.
+   */
+  readonly administersBy: "any action" | "admin actions" | "none";
+}
+export interface Policy {
+  readonly version: string;
+  readonly statements: readonly Statement[];
+  /** Whether a condition or variable reads a key with this prefix, such as "s3:existingobjecttag/". */
+  needs(keyPrefix: string): boolean;
+}
+
+export interface Question {
+  /** For example "s3:GetObject". */
+  readonly action: string;
+  /** For example "arn:aws:s3:::bucket/key", or "" for actions without a resource. */
+  readonly resource: string;
+  /**
+   * All names under which a resource policy may mean the caller, including `CanonicalUser:<id>`. Empty for anonymous
+   * callers.
+   */
+  readonly principalNames: readonly string[];
+  readonly values: ConditionValues;
+}
+
+export type Verdict = "allow" | "deny" | "none";
+
+export function judge(policies: readonly Policy[], question: Question): Verdict {
+  const action = question.action.toLowerCase();
+  let verdict: Verdict = "none";
+  for (const { statements } of policies) {
+    for (const statement of statements) {
+      if (statement.effect === "Allow" && verdict === "allow") continue;
+      if (!applies(statement, action, question)) continue;
+      if (statement.effect === "Deny") return "deny";
+      verdict = "allow";
+    }
+  }
+  return verdict;
+}
+
+/** Whether a statement allows one of these actions, on any resource and under any conditions. */
+export function allowsSome({ statements }: Policy, actionNames: readonly string[]): boolean {
+  const names = actionNames.map((name) => name.toLowerCase());
+  return statements.some(
+    ({ effect, actions }) =>
+      effect === "Allow" && names.some((name) => actions.list.some((glob) => glob.matches(name)) !== actions.negated),
+  );
+}
+
+function applies(statement: Statement, action: string, question: Question): boolean {
+  const { actions, principals, resources, conditions } = statement;
+  if (actions.list.some((glob) => glob.matches(action)) === actions.negated) return false;
+  const isAdmin = action.startsWith("admin:");
+  if (isAdmin && statement.effect === "Allow" && !administers(statement, action)) return false;
+  if (principals !== null) {
+    const isMeant = principals.list.some((name) => name === "*" || question.principalNames.includes(name));
+    if (isMeant === principals.negated) return false;
+  }
+  if (resources !== null && !isAdmin && !action.startsWith("sts:")) {
+    const names = (resource: string): boolean => resources.list.some((text) => text.matches(resource, question.values));
+    const isListing = principals === null && !resources.negated && LISTING_ACTIONS.includes(action);
+    const isNamed = names(question.resource) || (isListing && names(`${question.resource}/`));
+    if (isNamed === resources.negated) return false;
+  }
+  return conditions.every((condition) => condition.holds(question.values));
+}
+
+/**
+ * Whether an Allow that matches an admin action grants it. NotAction grants no admin actions, because its author means
+ * actions on buckets.
+ */
+function administers({ actions, actionNames, administersBy }: Statement, action: string): boolean {
+  if (actions.negated || administersBy === "none") return false;
+  return (
+    administersBy === "any action" || actions.list.some((glob, i) => actionNames[i] !== "*" && glob.matches(action))
+  );
+}
+
+/** Compiles a policy. Unknown elements are ignored, as in MinIO. Throws PolicyError. */
+export function parsePolicy(json: string | Uint8Array, kind: PolicyKind = "identity"): Policy {
+  if (json.length > POLICY_BYTES_MAX)
+    throw new PolicyError("PolicyTooLarge", `Policy exceeds the maximum allowed document size of ${POLICY_BYTES_MAX}.`);
+  const document = objectOf(parseJson(json), "Policy");
+  const version = document["Version"];
+  if (!VERSIONS.includes(version)) throw malformed("The policy must contain a valid version string");
+  const listed = document["Statement"];
+  const items = Array.isArray(listed) ? listed : [listed];
+  if (listed === undefined || items.length === 0) throw malformed("Missing required field Statement");
+  if (items.length > STATEMENTS_MAX) throw malformed(`A policy can have at most ${STATEMENTS_MAX} statements.`);
+  const hasVariables = version !== "2008-10-17";
+  const statements = items.map((item) => statementOf(objectOf(item, "Statement"), kind, hasVariables));
+  const needed = [...new Set(statements.flatMap(keysOf))];
+  return {
+    version: typeof version === "string" ? version : "",
+    statements,
+    needs: (prefix) => needed.some((key) => key.startsWith(prefix)),
+  };
+}
+
+function keysOf(statement: Statement): string[] {
+  const inResources = (statement.resources?.list ?? []).flatMap((text) => text.variables);
+  return [...inResources, ...statement.conditions.flatMap((condition) => condition.needs)];
+}
+
+function parseJson(json: string | Uint8Array): unknown {
+  try {
+    return JSON.parse(typeof json === "string" ? json : new TextDecoder("utf-8", { fatal: true }).decode(json));
+  } catch (cause) {
+    throw new PolicyError(
+      "MalformedPolicy",
+      "Policies must be valid JSON and the first byte must be '{'",
+      {},
+      { cause },
+    );
+  }
+}
+
+function statementOf(item: Record<string, unknown>, kind: PolicyKind, hasVariables: boolean): Statement {
+  const effect = item["Effect"];
+  if (effect !== "Allow" && effect !== "Deny") throw malformed("Missing or invalid field Effect");
+  const actions = oneOf(item, "Action", "NotAction");
+  if (actions === null) throw malformed("Missing required field Action");
+  for (const action of actions.list)
+    if (action !== "*" && !/^[a-z0-9-]+:[A-Za-z0-9*?]+$/i.test(action)) throw malformed("Policy has invalid action");
+  const resources = oneOf(item, "Resource", "NotResource");
+  if (resources === null && (kind === "resource" || actions.list.some((a) => /^(\*|s3:.*)$/i.test(a))))
+    throw malformed("Missing required field Resource");
+  if (kind === "resource" && effect === "Allow" && item["NotPrincipal"] !== undefined)
+    throw malformed("Allow with NotPrincipal is not allowed.");
+  return {
+    effect,
+    principals: kind === "resource" ? principalsOf(item) : refusePrincipal(item),
+    actions: { negated: actions.negated, list: actions.list.map((name) => Glob.of(name.toLowerCase())) },
+    actionNames: actions.list,
+    resources:
+      resources === null
+        ? null
+        : {
+            negated: resources.negated,
+            list: resources.list.map((r) => PolicyText.parse(resourceOf(r), { isWild: true, hasVariables })),
+          },
+    conditions: parseConditions(item["Condition"], hasVariables),
+    administersBy: administrationOf(resources),
+  };
+}
+
+function administrationOf(resources: Patterns<string> | null): Statement["administersBy"] {
+  if (resources === null) return "any action";
+  if (resources.negated) return "none";
+  if (resources.list.includes("*")) return "any action";
+  return resources.list.includes("arn:aws:s3:::*") ? "admin actions" : "none";
+}
+
+function resourceOf(text: string): string {
+  if (text !== "*" && !text.startsWith("arn:")) throw malformed("Policy has invalid resource");
+  return text;
+}
+
+function refusePrincipal(item: Record<string, unknown>): null {
+  if (item["Principal"] !== undefined || item["NotPrincipal"] !== undefined)
+    throw malformed("Policy document should not specify a principal.");
+  return null;
+}
+
+function principalsOf(item: Record<string, unknown>): Patterns<string> {
+  const negated = item["NotPrincipal"] !== undefined;
+  if (negated && item["Principal"] !== undefined) throw malformed("Statement has both Principal and NotPrincipal");
+  const given = negated ? item["NotPrincipal"] : item["Principal"];
+  if (given === undefined) throw malformed("Missing required field Principal");
+  if (given === "*") return { negated, list: ["*"] };
+  const list: string[] = [];
+  for (const [type, names] of Object.entries(objectOf(given, "Principal"))) {
+    if (!["AWS", "CanonicalUser", "Service", "Federated"].includes(type))
+      throw malformed("Invalid principal in policy");
+    // Services and federated sessions do not exist here. Their names are kept, so that a statement for them alone
+    // matches nobody.
+    for (const name of textsOf(names, "Principal")) list.push(type === "AWS" ? name : `${type}:${name}`);
+  }
+  if (list.length === 0) throw malformed("Invalid principal in policy");
+  return { negated, list };
+}
+
+function oneOf(item: Record<string, unknown>, plain: string, not: string): Patterns<string> | null {
+  const negated = item[not] !== undefined;
+  if (negated && item[plain] !== undefined) throw malformed(`Statement has both ${plain} and ${not}`);
+  const value = negated ? item[not] : item[plain];
+  return value === undefined ? null : { negated, list: textsOf(value, plain) };
+}
+
+function textsOf(value: unknown, what: string): string[] {
+  const list: unknown[] = Array.isArray(value) ? value : [value];
+  if (list.length === 0) throw malformed(`${what} is empty`);
+  return list.map((one) => {
+    if (typeof one !== "string" || one === "") throw malformed(`Policy has invalid ${what.toLowerCase()}`);
+    return one;
+  });
+}
+
+function objectOf(value: unknown, what: string): Record<string, unknown> {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) throw malformed(`${what} must be an object`);
+  return value as Record<string, unknown>;
+}

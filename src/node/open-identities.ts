@@ -1,0 +1,124 @@
+/**
+ * Opens identities and configuration when the server starts. Identities are read before the first request is served.
+ * While they cannot be read, only root can sign in.
+ */
+
+import { mayDo } from "../admin/call.ts";
+import type { Codec } from "../codec/native.ts";
+import { messageOf } from "../core/message-of.ts";
+import type { ChangeRegister } from "../erasure/pools/change-register.ts";
+import type { Pools } from "../erasure/pools/pools.ts";
+import { ConfigDocuments } from "../iam/config-documents.ts";
+import { ConfigSeal } from "../iam/config-seal.ts";
+import { IamStore } from "../iam/iam-store.ts";
+import { ldapOptions } from "../iam/ldap.ts";
+import { OpenIdProviders, openIdConfig } from "../iam/openid.ts";
+import { PasswordEnvelope } from "../iam/password-envelope.ts";
+import type { StsProviders } from "../iam/sts.ts";
+import type { Kms } from "../kms/kms.ts";
+import type { Log } from "../observe/log.ts";
+import { ConfigStore } from "../settings/config-store.ts";
+import { DEFAULT_TARGET } from "../settings/config-table.ts";
+import type { Clock } from "../sys/clock.ts";
+import { fetchJson } from "../sys/net/fetch-json.ts";
+import { ldapDirectory } from "../sys/net/ldap-directory.ts";
+import type { TrustStore } from "../sys/net/trust-store.ts";
+import type { Rng } from "../sys/rng.ts";
+
+const PROVIDER_MS = 10_000;
+const PROVIDER_BYTES_MAX = 1024 * 1024;
+
+export interface IdentitiesOptions {
+  readonly pools: Pools;
+  readonly register: ChangeRegister;
+  readonly codec: Codec;
+  readonly clock: Clock;
+  readonly rng: Rng;
+  readonly log: Log;
+  readonly kms: Kms | null;
+  /** Key derivations that run at once. */
+  readonly derivations?: number;
+  readonly trust: TrustStore;
+  readonly options: {
+    readonly rootUser: string;
+    readonly rootPassword: string;
+    readonly identityEnvironment: ReadonlyMap<string, string>;
+  };
+}
+
+export interface OpenedIdentities {
+  readonly iam: IamStore;
+  readonly providers: StsProviders;
+  readonly config: ConfigStore;
+  readonly envelope: PasswordEnvelope;
+  /**
+   * Resolves if the server started while a set was lost, and the set has come back with the configuration of identity
+   * providers. Only a restart brings them into use.
+   */
+  readonly wantsRestart: Promise<"restart">;
+  /** Returns the secret key of a user who may read the metrics. */
+  metricsSecretOf(accessKey: string): string | undefined;
+}
+
+export async function openIdentities(parts: IdentitiesOptions): Promise<OpenedIdentities> {
+  const { pools, register, codec, clock, rng, log, kms } = parts;
+  const { rootUser, rootPassword, identityEnvironment: environment } = parts.options;
+  const envelope = new PasswordEnvelope(codec, rng, parts.derivations);
+  const seal = new ConfigSeal({ codec, rng, kms, envelope, rootUser, rootPassword });
+  const documents = new ConfigDocuments(pools, seal);
+  const config = new ConfigStore({
+    documents,
+    rng,
+    environment,
+    parityMax: Math.min(...pools.allSets.map((set) => set.drives.length >> 1)),
+  });
+  const root = { accessKey: rootUser, secretKey: rootPassword };
+  const providers = await openProviders(config, parts);
+  const iam = new IamStore({ documents, register, root, clock, rng, log, roles: providers.openId.roles });
+  await iam.start();
+  const wantsRestart = new Promise<"restart">((resolve, reject) => {
+    const check = async (): Promise<void> => {
+      if (hasNone(await openProviders(config, parts))) return;
+      log.info("restarting for the identity providers");
+      resolve("restart");
+    };
+    if (hasNone(providers)) iam.firstRead?.then(check).catch(reject);
+  });
+  return {
+    iam,
+    providers,
+    config,
+    envelope,
+    wantsRestart,
+    metricsSecretOf(accessKey) {
+      const found = accessKey === rootUser || iam.isLoaded ? iam.find(accessKey) : null;
+      if (found === null || found.sessionToken !== null) return undefined;
+      const values = { get: () => undefined };
+      return mayDo(found.principal, { action: "admin:Prometheus", resource: "", values }) ? found.secretKey : undefined;
+    },
+  };
+}
+
+function hasNone({ openId, ldap, certificates }: StsProviders): boolean {
+  return openId.isEmpty && ldap === null && !certificates;
+}
+
+/** Opens the configured identity providers. If their configuration cannot be read, there are none until a restart. */
+async function openProviders(config: ConfigStore, { clock, log, trust }: IdentitiesOptions): Promise<StsProviders> {
+  const fetcher = fetchJson({ timeoutMs: PROVIDER_MS, bytesMax: PROVIDER_BYTES_MAX }, trust);
+  try {
+    const openId = [...(await config.effective("identity_openid"))].map(([name, values]) => openIdConfig(name, values));
+    const configs = openId.filter((one) => one !== null);
+    const ldap = ldapOptions((await config.effective("identity_ldap")).get(DEFAULT_TARGET) ?? new Map());
+    const tls = (await config.effective("identity_tls")).get(DEFAULT_TARGET);
+    return {
+      openId: new OpenIdProviders(configs, fetcher, clock),
+      ldap: ldap === null ? null : ldapDirectory(ldap, trust),
+      certificates: tls?.get("enable") === "on",
+    };
+  } catch (error) {
+    const message = messageOf(error);
+    log.error("identity providers are off until a restart", { message });
+    return { openId: new OpenIdProviders([], fetcher, clock), ldap: null, certificates: false };
+  }
+}

@@ -1,0 +1,107 @@
+/**
+ * The last part of `sherd plan`: who owns the drives, what a start would do with them, and whether a deployment of
+ * MinIO can be taken over. Writes nothing.
+ */
+import type { Codec } from "../../codec/native.ts";
+import type { DriveFiles } from "../../erasure/read/peek-document.ts";
+import { peekFormats } from "../../erasure/read/peek-formats.ts";
+import { ConfigSeal } from "../../iam/config-seal.ts";
+import { PasswordEnvelope } from "../../iam/password-envelope.ts";
+import { type KmsOptions, openKms } from "../../kms/open-kms.ts";
+import type { FoundDrive } from "../../sys/drive-facts.ts";
+import { processOwner } from "../../sys/file-errors.ts";
+import type { TrustStore } from "../../sys/net/trust-store.ts";
+import { openDrivesText, shortPaths } from "../../sys/open-folders.ts";
+import type { Rng } from "../../sys/rng.ts";
+import { adviseTakeover } from "./takeover-advice.ts";
+
+export interface PlannedPool {
+  /** The argument of the command line. */
+  readonly argument: string;
+  /** Absolute paths in the order of the endpoints. */
+  readonly drives: readonly string[];
+  readonly setSize: number;
+}
+
+export interface PlanMeans {
+  readonly codec: Codec;
+  readonly rng: Rng;
+  readonly trust: TrustStore;
+  readonly files: DriveFiles;
+  readonly look: (path: string) => FoundDrive;
+  /** Returns why a start would not format these unformatted drives, or null if it would. */
+  readonly whyNotFormatted: (drives: readonly string[]) => Promise<string | null>;
+  readonly onProgress?: (done: number, total: number) => void;
+  readonly options: KmsOptions & { readonly rootUser: string; readonly rootPassword: string };
+}
+
+export interface PlanAdvice {
+  readonly text: string;
+  readonly isPossible: boolean;
+}
+
+export async function planAdvice(pools: readonly PlannedPool[], means: PlanMeans): Promise<PlanAdvice> {
+  const found = pools.flatMap(({ drives }) => drives).map((path) => ({ path, ...means.look(path) }));
+  const notes = [...ownersOf(found), ...openOf(found)];
+  const obstacles = troublesOf(found);
+  if (obstacles.length > 0) return advice(notes, obstacles, false);
+  const judged = pools.map(({ drives, setSize }) => peekFormats(means.files, drives, setSize));
+  for (const { notes: more, obstacle } of judged) {
+    notes.push(...more);
+    if (obstacle !== null) obstacles.push(obstacle);
+  }
+  const deployments = new Set(judged.flatMap(({ deploymentId }) => (deploymentId === null ? [] : [deploymentId])));
+  if (deployments.size > 1) obstacles.push("the pools are of different deployments");
+  const isNew = judged.every((pool) => pool.isNew);
+  const refused = isNew ? await means.whyNotFormatted(found.map(({ path }) => path)) : null;
+  if (refused !== null) obstacles.push(refused);
+  if (obstacles.length > 0 || isNew) return advice(notes, obstacles, isNew);
+  const { codec, rng, trust, files, options, onProgress = () => undefined } = means;
+  const { rootUser, rootPassword } = options;
+  const kms = await openKms(options, { codec, rng, trust });
+  const seal = new ConfigSeal({ codec, rng, kms, envelope: new PasswordEnvelope(codec, rng), rootUser, rootPassword });
+  const sets = pools.flatMap(({ drives, setSize }) =>
+    Array.from({ length: drives.length / setSize }, (_, i) => drives.slice(i * setSize, (i + 1) * setSize)),
+  );
+  const takeover = await adviseTakeover({
+    ...{ codec, files, sets, kms, seal, rootUser, onProgress },
+    poolArguments: pools.map(({ argument }) => argument),
+  });
+  return advice([...notes, ...takeover.notes], takeover.obstacles, false);
+}
+
+/** Returns a line for each trouble, with the drives that have it. */
+function troublesOf(drives: readonly (FoundDrive & { readonly path: string })[]): string[] {
+  const troubles = new Set(drives.flatMap(({ trouble }) => (trouble === null ? [] : [trouble])));
+  return [...troubles].map((trouble) => {
+    const paths = drives.filter((drive) => drive.trouble === trouble).map(({ path }) => path);
+    return `${shortPaths(paths)}: ${trouble}`;
+  });
+}
+
+function ownersOf(drives: readonly FoundDrive[]): string[] {
+  const owners = [...new Set(drives.flatMap(({ owner }) => (owner === null ? [] : [owner])))];
+  if (owners.length === 0) return [];
+  const us = processOwner();
+  const other = owners.includes(us) ? "" : `: run the server as this user, and not as ${us}`;
+  return [`the drives belong to ${owners.join(" and ")} (user:group)${other}`];
+}
+
+/** Returns what other users of the machine can read on the drives. */
+function openOf(drives: readonly (FoundDrive & { readonly path: string })[]): string[] {
+  const keys = drives.filter(({ hasOpenKeys }) => hasOpenKeys).map(({ path }) => path);
+  const buckets = drives.filter((drive) => drive.hasOpenBuckets).map(({ path }) => path);
+  const closed =
+    `other users of this machine can read keys and passwords in .minio.sys on ${shortPaths(keys)}: ` +
+    "a start closes it";
+  return [...(keys.length > 0 ? [closed] : []), ...(buckets.length > 0 ? [openDrivesText(buckets)] : [])];
+}
+
+function advice(notes: readonly string[], obstacles: readonly string[], isNew: boolean): PlanAdvice {
+  const isPossible = obstacles.length === 0;
+  const [good, bad] = isNew
+    ? ["new drives: a start formats them", "a start refuses these drives:"]
+    : ["can be taken over", "cannot be taken over as it is:"];
+  const last = isPossible ? [good] : [bad, ...obstacles.map((why) => `  ${why}`)];
+  return { text: `${[...notes, ...last].join("\n")}\n`, isPossible };
+}

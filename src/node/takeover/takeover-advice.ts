@@ -1,0 +1,177 @@
+/**
+ * Tells from the drives of a MinIO deployment what taking it over would mean: whether it needs a KMS key, which stored
+ * settings would have no effect, and what could not be read. Writes nothing, and can run while MinIO serves the drives.
+ */
+
+import { decodeBucketMetadata } from "../../bucket/metadata-format.ts";
+import type { Codec } from "../../codec/native.ts";
+import { messageOf } from "../../core/message-of.ts";
+import { awayPools, decodePoolMeta, POOL_META_PATH, type PoolStatus } from "../../erasure/pools/pool-meta.ts";
+import { type DriveFiles, peekDocument } from "../../erasure/read/peek-document.ts";
+import type { ConfigSeal } from "../../iam/config-seal.ts";
+import { SealError } from "../../iam/password-envelope.ts";
+import type { Kms } from "../../kms/kms.ts";
+import { ObjectError } from "../../object/context/errors.ts";
+import { isBucketName } from "../../object/context/names.ts";
+import { openObjectKey } from "../../object/context/object-key.ts";
+import { IGNORED_DOCUMENTS, ignoredBucketSettings, ignoredConfiguration } from "../../settings/ignored-settings.ts";
+import { adviseIdentities } from "./takeover-identities.ts";
+import { type Sample, sampleOf } from "./takeover-sample.ts";
+
+export interface Takeover {
+  readonly codec: Codec;
+  readonly files: DriveFiles;
+  /** Paths of the drives, by erasure set. */
+  readonly sets: readonly (readonly string[])[];
+  readonly kms: Kms | null;
+  readonly seal: ConfigSeal;
+  readonly rootUser: string;
+  /** The arguments of the pools, as they were given. */
+  readonly poolArguments: readonly string[];
+  /** Called after each bucket whose objects were looked at. */
+  readonly onProgress?: (done: number, total: number) => void;
+}
+
+export interface Advice {
+  readonly notes: readonly string[];
+  /** Reasons against taking it over as it is. Empty if there are none. */
+  readonly obstacles: readonly string[];
+}
+
+/** Ignored settings without which the server would let in other people than MinIO did. */
+const OBSTACLES: ReadonlyMap<string, string> = new Map([
+  ["policy_plugin", "a policy plug-in decides who may do what (policy_plugin); without it more would be allowed"],
+  ["policy_opa", "an OPA server decides who may do what (policy_opa); without it more would be allowed"],
+  ["etcd", "users and policies are kept in etcd, where this release does not read them"],
+]);
+
+/** The newest release of MinIO whose drives were tried. */
+const TRIED_MS = Date.parse("2025-10-16T00:00:00Z");
+
+export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
+  const notes: string[] = [];
+  const obstacles: string[] = [];
+  const { files, sets, seal, rootUser, poolArguments } = takeover;
+  const config = await configurationOf(takeover, obstacles);
+  for (const [path, words] of IGNORED_DOCUMENTS)
+    if (sets.flat().some((drive) => files.names(`${drive}/.minio.sys/${path}`).includes("xl.meta"))) config.push(words);
+  if (config.length > 0) notes.push(`stored and without effect here: ${config.join(", ")}`);
+  const away = awayPools(poolsOf(takeover), poolArguments);
+  if (away.length > 0)
+    obstacles.push(
+      `this deployment also has objects in ${away.join(" and ")}: name every pool, as MinIO's arguments do`,
+    );
+  if (obstacles.length === 0) {
+    const names = (folder: string): string[] => [
+      ...new Set(sets.flat().flatMap((drive) => files.names(`${drive}/.minio.sys/${folder}`))),
+    ];
+    const document = (path: string): Uint8Array | null => documentOf(takeover, path);
+    const identities = await adviseIdentities({ names, document, seal, rootUser });
+    notes.push(...identities.notes);
+    if (identities.obstacle !== null) obstacles.push(identities.obstacle);
+  }
+  const buckets = bucketsOf(takeover);
+  notes.push(`${buckets.length} bucket${buckets.length === 1 ? "" : "s"}`);
+  for (const bucket of buckets) {
+    const unused = unusedSettings(takeover, bucket);
+    if (unused.length > 0) notes.push(`bucket ${bucket}: ${unused.join(", ")} stored, and without effect here`);
+  }
+  await adviseObjects(takeover, sampleOf(takeover, buckets, takeover.onProgress ?? (() => undefined)), {
+    notes,
+    obstacles,
+  });
+  return { notes, obstacles };
+}
+
+async function adviseObjects(
+  { kms, codec }: Takeover,
+  { encrypted, moved, unreadable, releaseMs }: Sample,
+  { notes, obstacles }: { readonly notes: string[]; readonly obstacles: string[] },
+): Promise<void> {
+  if (encrypted.size === 0)
+    notes.push(`no object encrypted by a KMS was found; a KMS is ${kms === null ? "not " : ""}configured`);
+  for (const [keyId, { place, metaSys }] of encrypted) {
+    const example = `such as ${place.bucket}/${place.key}`;
+    if (kms === null) {
+      const more = "but none is configured: set the MINIO_KMS_… variables of MinIO";
+      if (obstacles.length === 0) obstacles.push(`objects are encrypted by a KMS (${example}), ${more}`);
+      continue;
+    }
+    try {
+      (await openObjectKey({ kms, codec }, place, metaSys, null)).fill(0);
+      notes.push(`objects are encrypted with the master key ${keyId}, and it is there`);
+    } catch (error) {
+      if (!(error instanceof ObjectError)) throw error;
+      obstacles.push(`objects are encrypted with the master key ${keyId} (${example}): ${error.message}`);
+    }
+  }
+  if (moved !== null)
+    obstacles.push(`objects were moved to a tier (such as ${moved}), where this release cannot read them`);
+  if (unreadable !== null)
+    obstacles.push(`some objects are in a form that this release cannot read, or are damaged (such as ${unreadable})`);
+  if (releaseMs !== null) {
+    const date = new Date(releaseMs).toISOString().slice(0, 10);
+    const untried = releaseMs > TRIED_MS ? ": newer than all that were tried, so compare what it shows" : "";
+    notes.push(`written by MinIO, last by a release of ${date}${untried}`);
+  }
+}
+
+/** The pools that the deployment had when MinIO ran last. Empty if that is not known. */
+function poolsOf(takeover: Takeover): readonly PoolStatus[] {
+  const stored = documentOf(takeover, POOL_META_PATH);
+  return stored === null ? [] : decodePoolMeta(stored);
+}
+
+/**
+ * Returns the enabled sub-systems that have no effect here. A document that the given keys cannot decrypt is added to
+ * `obstacles`.
+ */
+async function configurationOf({ codec, files, sets, seal }: Takeover, obstacles: string[]): Promise<string[]> {
+  const path = "config/config.json";
+  const stored = documentOf({ codec, files, sets }, path);
+  if (stored === null) return [];
+  let config: unknown;
+  try {
+    config = JSON.parse(new TextDecoder().decode(await seal.open(path, stored)));
+  } catch (error) {
+    const why = messageOf(error).replace(/(?<![.\s])[.\s]+$/, "");
+    const isTold = error instanceof SealError && error.code === "NoKey";
+    const more = isTold ? "" : ". They open with the MINIO_KMS_… variables and the root credentials that MinIO had";
+    obstacles.push(`users and settings cannot be read: ${why}${more}`);
+    return [];
+  }
+  const ignored = ignoredConfiguration(config);
+  for (const [name, why] of OBSTACLES) if (ignored.includes(name)) obstacles.push(why);
+  return ignored.filter((name) => !OBSTACLES.has(name));
+}
+
+function documentOf(
+  { codec, files, sets }: Pick<Takeover, "codec" | "files" | "sets">,
+  path: string,
+): Uint8Array | null {
+  for (const drives of sets) {
+    const document = peekDocument(
+      codec,
+      files,
+      drives.map((drive) => `${drive}/.minio.sys/${path}`),
+    );
+    if (document !== null) return document;
+  }
+  return null;
+}
+
+/** A folder is a bucket if at least half of the drives of a set that are there have it, with settings or without. */
+function bucketsOf({ files, sets }: Takeover): string[] {
+  const found = sets.flatMap((drives) => {
+    const listed = drives.map((drive) => files.names(drive)).filter((names) => names.includes(".minio.sys"));
+    const names = new Set(listed.flat().filter(isBucketName));
+    return [...names].filter((name) => listed.filter((others) => others.includes(name)).length * 2 >= listed.length);
+  });
+  return [...new Set(found)].sort();
+}
+
+function unusedSettings(takeover: Takeover, bucket: string): readonly string[] {
+  const names = takeover.sets.flat().flatMap((drive) => takeover.files.names(`${drive}/.minio.sys/buckets/${bucket}`));
+  const document = documentOf(takeover, `buckets/${bucket}/.metadata.bin`);
+  return ignoredBucketSettings(document === null ? null : decodeBucketMetadata(document), names);
+}

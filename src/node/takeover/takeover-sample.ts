@@ -1,0 +1,87 @@
+/**
+ * Looks at some objects of each bucket on the drives of a MinIO deployment: which master keys they need, which MinIO
+ * wrote them, and whether this release can read them. Writes nothing.
+ */
+import { FormatError } from "../../core/format-error.ts";
+import { type DriveFiles, type PeekedObject, peekObject } from "../../erasure/read/peek-document.ts";
+import { KMS_KEY_ID, type Place } from "../../object/context/object-key.ts";
+
+export interface EncryptedObject {
+  readonly place: Place;
+  readonly metaSys: ReadonlyMap<string, Uint8Array>;
+}
+
+export interface Sample {
+  /** Name of a master key → an object that needs it. */
+  readonly encrypted: ReadonlyMap<string, EncryptedObject>;
+  /** An object whose data were moved to a tier, as "bucket/key". Null if the sample has none. */
+  readonly moved: string | null;
+  /** An object that no drive of its set can show, and why. Null if the sample has none. */
+  readonly unreadable: string | null;
+  /** Time of the newest MinIO release that wrote an object, in ms since 1970. Null if no object says it. */
+  readonly releaseMs: number | null;
+}
+
+/** Limits for the folders that are looked at: a deployment may have millions. */
+const LOOKS_MAX = 5000;
+const LOOKS_PER_BUCKET = 500;
+
+/** `sets`: paths of the drives, by erasure set. `onProgress` is called after each bucket. */
+export function sampleOf(
+  { files, sets }: { readonly files: DriveFiles; readonly sets: readonly (readonly string[])[] },
+  buckets: readonly string[],
+  onProgress: (done: number, total: number) => void,
+): Sample {
+  const sampler = new Sampler(files);
+  for (const [index, bucket] of buckets.entries()) {
+    for (const drives of sets) sampler.lookAt(bucket, drives);
+    onProgress(index + 1, buckets.length);
+  }
+  return sampler;
+}
+
+class Sampler implements Sample {
+  readonly encrypted = new Map<string, EncryptedObject>();
+  moved: string | null = null;
+  unreadable: string | null = null;
+  releaseMs: number | null = null;
+  private looks = 0;
+
+  constructor(private readonly files: DriveFiles) {}
+
+  lookAt(bucket: string, drives: readonly string[]): void {
+    const drive = drives.find((path) => this.files.names(path).includes(bucket));
+    const waiting = drive === undefined ? [] : [bucket];
+    for (let i = 0; waiting.length > 0 && i < LOOKS_PER_BUCKET && this.looks < LOOKS_MAX; i++, this.looks++) {
+      const folder = waiting.shift() as string;
+      const names = this.files.names(`${drive}/${folder}`);
+      if (names.includes("xl.meta") || names.includes("xl.json"))
+        this.note(bucket, folder.slice(bucket.length + 1), drives);
+      else waiting.push(...names.slice(0, LOOKS_PER_BUCKET).map((name) => `${folder}/${name}`));
+    }
+  }
+
+  private note(bucket: string, path: string, drives: readonly string[]): void {
+    const found = this.latestOn(bucket, path, drives);
+    if (found === null) return;
+    const { key, metaSys, releaseMs } = found;
+    const kept = new Map([...metaSys].map(([name, value]) => [name.toLowerCase(), text(value)]));
+    const keyId = kept.get(KMS_KEY_ID.toLowerCase());
+    if (keyId !== undefined && !this.encrypted.has(keyId))
+      this.encrypted.set(keyId, { place: { bucket, key }, metaSys });
+    if (kept.get("x-minio-internal-transition-status") === "complete") this.moved ??= `${bucket}/${key}`;
+    if (releaseMs !== null) this.releaseMs = Math.max(this.releaseMs ?? 0, releaseMs);
+  }
+
+  private latestOn(bucket: string, path: string, drives: readonly string[]): PeekedObject | null {
+    try {
+      return peekObject(this.files, drives, { bucket, path });
+    } catch (error) {
+      if (!(error instanceof FormatError)) throw error;
+      this.unreadable ??= `${bucket}/${path}: ${error.message}`;
+      return null;
+    }
+  }
+}
+
+const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);

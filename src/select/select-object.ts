@@ -1,0 +1,191 @@
+/**
+ * SelectObjectContent without HTTP. It opens the object, reads the scan range, and runs the statement while content
+ * arrives. Memory does not depend on the object's size. Throws ObjectError or SelectError.
+ */
+
+import type { Cancellation } from "../core/cancellation.ts";
+import type { ByteSink } from "../core/streams/byte-stream.ts";
+import type { Packing } from "../object/archive/unpack-stream.ts";
+import { type SparingContent, sparing } from "../object/coding/sparing-content.ts";
+import type { ObjectContext } from "../object/context/context.ts";
+import { openObject } from "../object/get-object.ts";
+import { gunzip, unpack } from "./formats/decompress.ts";
+import type { OutputFormat } from "./formats/output-format.ts";
+import { ScanRange } from "./formats/scan-range.ts";
+import { headerOf, type InputFormat, SelectRun } from "./select-run.ts";
+import { SelectError } from "./values/errors.ts";
+import type { Statement } from "./values/statement.ts";
+import { RECORD_CHARACTERS_MAX } from "./values/value.ts";
+
+export interface SelectObjectRequest {
+  readonly bucket: string;
+  readonly key: string;
+  readonly versionId?: string;
+  /** The client's key for SSE-C. */
+  readonly customerKey?: Uint8Array | undefined;
+  readonly signal: Cancellation;
+  readonly statement: Statement;
+  readonly input: InputFormat;
+  /** null if the content is not compressed. */
+  readonly packing: Packing | null;
+  readonly output: OutputFormat;
+  /** Offsets of the first and last byte, both included. If `first` is null, the range is the last `last` bytes. */
+  readonly scanRange: { readonly first: number | null; readonly last: number | null } | null;
+}
+
+export interface SelectProgress {
+  /** Bytes of the object that were read. */
+  readonly bytesScanned: number;
+  /** Bytes after decompression. */
+  readonly bytesProcessed: number;
+}
+
+export interface SelectReceiver {
+  /** Takes a block of the answer. */
+  records(text: string): Promise<void>;
+  /** Called after each piece of the input. */
+  progress(progress: SelectProgress): Promise<void>;
+}
+
+/** Runs a statement and passes the answer to `receiver`. Returns the final counts. */
+export async function selectObject(
+  ctx: ObjectContext,
+  request: SelectObjectRequest,
+  receiver: SelectReceiver,
+): Promise<SelectProgress> {
+  const { bucket, key, versionId, signal } = request;
+  await using object = await openObject(ctx, {
+    bucket,
+    key,
+    versionId,
+    customerKey: request.customerKey,
+    conditions: {},
+  });
+  const opened = sparing(object, ctx.transforms, signal);
+  const yieldNow = async (): Promise<void> => {
+    await ctx.clock.yieldNow();
+    signal.throwIfAborted();
+  };
+  await yieldNow(); // the drives may answer many selects at once
+  const sizeBytes = opened.info.sizeBytes;
+  const range = scanRangeOf(request, sizeBytes);
+  const run = new SelectRun({
+    statement: request.statement,
+    input: request.input,
+    output: request.output,
+    header: range?.skipsFirst === true ? await headerBefore(opened, request.input, sizeBytes) : null,
+    nowMs: ctx.clock.nowMs(),
+    elapsedMs: () => ctx.clock.elapsedMs(),
+    yieldNow,
+    emit: (text) => receiver.records(text),
+  });
+  const count = { bytesScanned: 0, bytesProcessed: 0 };
+  const consume = async (bytes: Uint8Array): Promise<void> => {
+    await yieldNow();
+    count.bytesProcessed += bytes.length;
+    await run.push(bytes);
+    await receiver.progress(count);
+    if (run.finished) throw new Finished();
+  };
+  const produce = (sink: ByteSink): Promise<void> => readAll(opened, range, sizeBytes, sink, count);
+  try {
+    if (run.finished) throw new Finished();
+    if (request.packing === null) await produce({ write: consume });
+    else if (request.packing === "gzip") await gunzip(produce, consume);
+    else await unpack({ ...ctx, client: signal.client }, request.packing, produce, consume);
+  } catch (error) {
+    if (!(error instanceof Finished)) throw error;
+  }
+  await run.end();
+  return count;
+}
+
+/** Ends the reading early when nothing more is needed. */
+class Finished extends Error {}
+
+/**
+ * Makes `write` fail with its first error again. The erasure reader repeats a failed read with other drives, even if
+ * the error came from `write`.
+ */
+function onceFailed(write: ByteSink["write"]): ByteSink["write"] {
+  let failure: { readonly error: unknown } | null = null;
+  return async (bytes) => {
+    if (failure !== null) throw failure.error;
+    try {
+      await write(bytes);
+    } catch (error) {
+      failure = { error };
+      throw error;
+    }
+  };
+}
+
+async function readAll(
+  opened: SparingContent,
+  range: ScanRange | null,
+  sizeBytes: number,
+  sink: ByteSink,
+  count: { bytesScanned: number },
+): Promise<void> {
+  const write = onceFailed(async (bytes) => {
+    count.bytesScanned += bytes.length;
+    const wanted = range === null ? bytes : range.take(bytes);
+    if (wanted.length > 0) await sink.write(wanted);
+    if (range?.finished === true) throw new Finished();
+  });
+  const from = range?.readFrom ?? 0;
+  if (from >= sizeBytes) return;
+  const { inline } = opened;
+  if (inline === null) await opened.stream({ write }, from, sizeBytes - from);
+  else await write(inline.subarray(from));
+  const rest = range?.rest() ?? null;
+  if (rest !== null && rest.length > 0) await sink.write(rest);
+}
+
+function scanRangeOf(request: SelectObjectRequest, sizeBytes: number): ScanRange | null {
+  const { scanRange, input, packing } = request;
+  if (scanRange === null) return null;
+  const isSupported =
+    packing === null && (input.kind === "csv" ? !input.csv.allowQuotedRecordDelimiter : input.type === "LINES");
+  if (!isSupported)
+    throw new SelectError(
+      "UnsupportedScanRangeInput",
+      "A scan range is possible for uncompressed CSV without quoted record delimiters and for JSON in lines.",
+    );
+  const { first, last } = scanRange;
+  const start = first ?? Math.max(0, sizeBytes - (last ?? 0));
+  const end = first === null || last === null ? sizeBytes - 1 : Math.min(last, sizeBytes - 1);
+  if (start > end || start >= sizeBytes)
+    throw new SelectError("InvalidScanRange", "The scan range is not valid for the size of the object.");
+  const delimiter = input.kind === "csv" ? input.csv.recordDelimiter : "\n";
+  return new ScanRange(start, end, Buffer.from(delimiter));
+}
+
+/**
+ * Reads the column names from the start of a file of which only a later part is selected. Returns an empty list if
+ * FileHeaderInfo is IGNORE, and null if the file has no header.
+ */
+async function headerBefore(
+  opened: SparingContent,
+  input: InputFormat,
+  sizeBytes: number,
+): Promise<readonly string[] | null> {
+  if (input.kind !== "csv" || input.header === "NONE") return null;
+  if (input.header === "IGNORE") return [];
+  const length = Math.min(sizeBytes, RECORD_CHARACTERS_MAX);
+  let read: Uint8Array = new Uint8Array(0);
+  let header: readonly string[] | null = null;
+  const write = onceFailed((bytes) => {
+    read = Buffer.concat([read, bytes]);
+    header = headerOf(read, input.csv, false);
+    return header === null ? Promise.resolve() : Promise.reject(new Finished());
+  });
+  try {
+    const { inline } = opened;
+    if (inline === null) await opened.stream({ write }, 0, length);
+    else await write(inline.subarray(0, length));
+  } catch (error) {
+    if (!(error instanceof Finished)) throw error;
+  }
+  return header ?? headerOf(read, input.csv, true) ?? [];
+}

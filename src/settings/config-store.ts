@@ -1,0 +1,276 @@
+/**
+ * ConfigStore reads and changes `config/config.json`, MinIO's configuration by sub-system and target, and keeps its
+ * history. Environment variables take precedence over it. Throws SettingsError. Source:
+ * docs/format.md §7.3.
+ */
+
+import type { ConfigDocuments } from "../iam/config-documents.ts";
+import { isObject } from "../iam/documents.ts";
+import type { Rng } from "../sys/rng.ts";
+import { COMMENT_KEY, DEFAULT_TARGET, SUB_SYSTEMS } from "./config-table.ts";
+import {
+  type ConfigLine,
+  formatLine,
+  parseConfigText,
+  parseTarget,
+  subSystemNamed,
+  variableOf,
+} from "./config-text.ts";
+import { checkedValue, demandComplete } from "./config-values.ts";
+import { SettingsError } from "./errors.ts";
+import { ignoredConfiguration } from "./ignored-settings.ts";
+
+const PATH = "config/config.json";
+const HISTORY = "config/history/";
+const HISTORY_SUFFIX = ".kv";
+const RESTORE_ID = /^[A-Za-z0-9-]{1,64}$/;
+
+type Stored = Map<string, Map<string, Map<string, string>>>;
+
+export interface ConfigStoreOptions {
+  readonly documents: ConfigDocuments;
+  readonly rng: Rng;
+  /** `MINIO_…` variables that can override keys. */
+  readonly environment: ReadonlyMap<string, string>;
+  /** The highest parity that is possible in every set. */
+  readonly parityMax: number;
+}
+
+/** Called inside of a change. Throws if its caller has lost the right to it. */
+export type Confirm = () => void;
+
+export class ConfigStore {
+  constructor(private readonly options: ConfigStoreOptions) {}
+
+  /** Whether the environment sets this variable. */
+  isFixed(variable: string): boolean {
+    return this.options.environment.has(variable);
+  }
+
+  /** Returns the effective values of every target. The default target is always among them. */
+  async effective(subSystem: string): Promise<ReadonlyMap<string, ReadonlyMap<string, string>>> {
+    return this.effectiveOf(await this.load(), subSystem);
+  }
+
+  /** Names the stored settings that have no effect here. */
+  async ignored(): Promise<readonly string[]> {
+    const bytes = await this.options.documents.read(PATH);
+    return bytes === null ? [] : ignoredConfiguration(parsedDocument(bytes));
+  }
+
+  private effectiveOf(all: Stored, subSystem: string): ReadonlyMap<string, ReadonlyMap<string, string>> {
+    const stored = all.get(subSystem) ?? new Map<string, Map<string, string>>();
+    const { keys, hasTargets } = subSystemNamed(subSystem);
+    const targets = new Set([
+      DEFAULT_TARGET,
+      ...stored.keys(),
+      ...(hasTargets ? this.targetsOfEnvironment(subSystem) : []),
+    ]);
+    const found = [...targets].map((target): [string, ReadonlyMap<string, string>] => {
+      const own = stored.get(target);
+      const value = (key: string, fallback: string): string =>
+        this.options.environment.get(variableOf(subSystem, key, target)) ?? own?.get(key) ?? fallback;
+      return [target, new Map(Object.entries(keys).map(([key, fallback]) => [key, value(key, fallback)]))];
+    });
+    return new Map(found);
+  }
+
+  private targetsOfEnvironment(subSystem: string): string[] {
+    const prefixes = Object.keys(subSystemNamed(subSystem).keys).map(
+      (key) => `${variableOf(subSystem, key, DEFAULT_TARGET)}_`,
+    );
+    const known = new Set(
+      Object.keys(subSystemNamed(subSystem).keys).map((key) => variableOf(subSystem, key, DEFAULT_TARGET)),
+    );
+    const targets: string[] = [];
+    for (const name of this.options.environment.keys()) {
+      if (known.has(name)) continue;
+      const longest = prefixes.filter((prefix) => name.startsWith(prefix)).sort((a, b) => b.length - a.length)[0];
+      if (longest !== undefined) targets.push(name.slice(longest.length));
+    }
+    return targets;
+  }
+
+  /**
+   * Returns the lines of a sub-system, or of one target. `which` is `name[:target]`. Variables that override keys
+   * precede a line as comments.
+   */
+  async text(which: string): Promise<string> {
+    const { subSystem, target } = parseTarget(which);
+    const isOne = which.includes(":");
+    const stored = await this.load();
+    const targets = stored.get(subSystem) ?? new Map<string, Map<string, string>>();
+    if (isOne && !targets.has(target))
+      throw new SettingsError("XMinioConfigNotFoundError", `no such target '${target}' of '${subSystem}'`);
+    const shown = isOne ? [target] : [...new Set([DEFAULT_TARGET, ...targets.keys()])];
+    return shown.map((name) => this.lineOf(subSystem, name, targets.get(name))).join("");
+  }
+
+  private lineOf(subSystem: string, target: string, own: ReadonlyMap<string, string> | undefined): string {
+    const { keys } = subSystemNamed(subSystem);
+    const comments = Object.keys(keys).flatMap((key) => {
+      const variable = variableOf(subSystem, key, target);
+      const value = this.options.environment.get(variable);
+      return value === undefined ? [] : [`# ${variable}=${value}\n`];
+    });
+    const values = new Map(Object.entries(keys).map(([key, fallback]) => [key, own?.get(key) ?? fallback]));
+    const comment = own?.get(COMMENT_KEY);
+    if (comment !== undefined && comment !== "") values.set(COMMENT_KEY, comment);
+    return comments.join("") + formatLine(subSystem, target, values);
+  }
+
+  async exported(): Promise<string> {
+    const parts: string[] = [];
+    for (const name of SUB_SYSTEMS.keys()) parts.push(await this.text(name));
+    return parts.join("");
+  }
+
+  /** Applies lines of configuration. Returns whether all changes take effect without a restart. */
+  async set(text: string, confirm: Confirm, keepHistory = true): Promise<boolean> {
+    const lines = parseConfigText(text);
+    const history = `${HISTORY}${this.options.rng.uuid()}${HISTORY_SUFFIX}`;
+    await this.change(confirm, async (stored) => {
+      for (const line of lines) this.apply(stored, line);
+      for (const { subSystem, target } of lines)
+        demandComplete(subSystem, target, this.effectiveOf(stored, subSystem).get(target) ?? new Map());
+      if (keepHistory) await this.options.documents.write(history, new TextEncoder().encode(text));
+    });
+    return lines.every(({ subSystem }) => subSystemNamed(subSystem).isDynamic);
+  }
+
+  private apply(stored: Stored, { subSystem, target, values, keys }: ConfigLine): void {
+    const [bare] = keys;
+    if (bare !== undefined) throw new SettingsError("XMinioConfigError", `key '${bare}', cannot have empty value`);
+    if (values.size === 0) throw new SettingsError("XMinioConfigError", `sub-system '${subSystem}' needs keys`);
+    for (const key of values.keys()) this.demandFree(subSystem, key, target);
+    const targets = stored.get(subSystem) ?? new Map<string, Map<string, string>>();
+    stored.set(subSystem, targets);
+    const own = targets.get(target) ?? new Map<string, string>();
+    targets.set(target, own);
+    for (const [key, value] of values) own.set(key, checkedValue(subSystem, key, value, this.options.parityMax));
+  }
+
+  private demandFree(subSystem: string, key: string, target: string): void {
+    const variable = variableOf(subSystem, key, target);
+    if (this.options.environment.has(variable))
+      throw new SettingsError(
+        "XMinioAdminConfigEnvOverridden",
+        `${variable} is set in the environment and takes precedence.`,
+      );
+  }
+
+  /**
+   * Resets keys to their defaults. `text` has lines `name[:target] [key…]`. A target without keys is removed. Returns
+   * whether all changes take effect without a restart.
+   */
+  async reset(text: string, confirm: Confirm): Promise<boolean> {
+    const lines = parseConfigText(text);
+    await this.change(confirm, (stored) => {
+      for (const line of lines) this.resetLine(stored, line);
+    });
+    return lines.every(({ subSystem }) => subSystemNamed(subSystem).isDynamic);
+  }
+
+  private resetLine(stored: Stored, { subSystem, target, keys, values }: ConfigLine): void {
+    const own = stored.get(subSystem)?.get(target);
+    if (own === undefined && target !== DEFAULT_TARGET)
+      throw new SettingsError("XMinioAdminNoSuchConfigTarget", `no such target '${target}' of '${subSystem}'`);
+    const gone = [...keys, ...values.keys()];
+    if (gone.length === 0) stored.get(subSystem)?.delete(target);
+    for (const key of gone) own?.delete(key);
+    const left = this.effectiveOf(stored, subSystem).get(target);
+    if (gone.length > 0 && left !== undefined) demandComplete(subSystem, target, left);
+  }
+
+  // ---- history
+
+  /** Returns the newest `count` entries, oldest first. */
+  async history(count: number): Promise<readonly { restoreId: string; writtenNs: bigint; data: string }[]> {
+    const found: { restoreId: string; path: string; writtenNs: bigint }[] = [];
+    for (const path of await this.options.documents.list(HISTORY)) {
+      if (!path.endsWith(HISTORY_SUFFIX)) continue;
+      const writtenNs = await this.options.documents.writtenNs(path);
+      if (writtenNs === null) continue;
+      found.push({ restoreId: path.slice(HISTORY.length, -HISTORY_SUFFIX.length), path, writtenNs });
+    }
+    found.sort((a, b) => (a.writtenNs < b.writtenNs ? -1 : 1));
+    const entries: { restoreId: string; writtenNs: bigint; data: string }[] = [];
+    for (const { restoreId, path, writtenNs } of found.slice(-count)) {
+      const bytes = await this.options.documents.read(path);
+      if (bytes !== null) entries.push({ restoreId, writtenNs, data: Buffer.from(bytes).toString("utf8") });
+    }
+    return entries;
+  }
+
+  async restore(restoreId: string, confirm: Confirm): Promise<void> {
+    const bytes = await this.options.documents.read(historyPath(restoreId));
+    if (bytes === null)
+      throw new SettingsError("XMinioConfigNotFoundError", `no such entry of the history: ${restoreId}`);
+    await this.set(Buffer.from(bytes).toString("utf8"), confirm, false);
+    await this.options.documents.remove(historyPath(restoreId));
+  }
+
+  async clearHistory(restoreId: string): Promise<void> {
+    const paths = restoreId === "all" ? await this.options.documents.list(HISTORY) : [historyPath(restoreId)];
+    for (const path of paths) await this.options.documents.remove(path);
+  }
+
+  // ---- the document
+
+  private async load(): Promise<Stored> {
+    return storedIn(await this.options.documents.read(PATH));
+  }
+
+  /** `work` changes what is stored. It may be called several times, and may throw. */
+  private async change(confirm: Confirm, work: (stored: Stored) => Promise<void> | void): Promise<void> {
+    await this.options.documents.change(PATH, async (bytes) => {
+      confirm();
+      const stored = storedIn(bytes);
+      await work(stored);
+      return encoded(stored);
+    });
+  }
+}
+
+function storedIn(bytes: Uint8Array | null): Stored {
+  const stored: Stored = new Map();
+  if (bytes === null) return stored;
+  const document = parsedDocument(bytes);
+  for (const [subSystem, targets] of Object.entries(isObject(document) ? document : {})) {
+    const known = new Map<string, Map<string, string>>();
+    for (const [target, pairs] of Object.entries(isObject(targets) ? targets : {})) {
+      const values = new Map<string, string>();
+      for (const pair of Array.isArray(pairs) ? pairs : [])
+        if (isObject(pair)) values.set(String(pair["key"]), String(pair["value"] ?? ""));
+      known.set(target, values);
+    }
+    stored.set(subSystem, known); // unknown ones, too: a newer MinIO may have written them
+  }
+  return stored;
+}
+
+function encoded(stored: Stored): Uint8Array {
+  const document = Object.fromEntries(
+    [...stored].map(([subSystem, targets]) => [
+      subSystem,
+      Object.fromEntries(
+        [...targets].map(([target, values]) => [target, [...values].map(([key, value]) => ({ key, value }))]),
+      ),
+    ]),
+  );
+  return new TextEncoder().encode(JSON.stringify(document));
+}
+
+/** Throws if the document is damaged, so that it is not overwritten. */
+function parsedDocument(bytes: Uint8Array): unknown {
+  try {
+    return JSON.parse(Buffer.from(bytes).toString("utf8"));
+  } catch (cause) {
+    throw new SettingsError("XMinioConfigError", `${PATH} on the drives is damaged: it is not JSON`, {}, { cause });
+  }
+}
+
+function historyPath(restoreId: string): string {
+  if (!RESTORE_ID.test(restoreId)) throw new SettingsError("InvalidRequest", "The id of the history entry is invalid.");
+  return `${HISTORY}${restoreId}${HISTORY_SUFFIX}`;
+}

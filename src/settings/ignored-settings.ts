@@ -1,0 +1,125 @@
+/**
+ * Which settings that MinIO stored have no effect in this release. `sherd plan` and the start both name them, and
+ * docs/format.md §7.8 lists every field. Only names are returned, never values: those may be secrets.
+ */
+import { storedRules } from "../bucket/lifecycle-document.ts";
+import type { BucketMetadataFile } from "../bucket/metadata-format.ts";
+import { quotaOf } from "../bucket/quota.ts";
+import { parseStoredVersioning } from "../bucket/versioning.ts";
+import { FormatError } from "../core/format-error.ts";
+import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
+import { parseXmlDocument } from "../core/formats/xml.ts";
+import { isObject } from "../iam/documents.ts";
+import { parsePolicy } from "../iam/policy/policy.ts";
+import { PolicyError } from "../iam/policy/policy-error.ts";
+import { SUB_SYSTEMS } from "./config-table.ts";
+
+export const TIER_CONFIG_PATH = "config/tier-config.bin";
+
+/** Path below `.minio.sys` → what the document's presence means. */
+export const IGNORED_DOCUMENTS: ReadonlyMap<string, string> = new Map([
+  [TIER_CONFIG_PATH, "remote tiers"],
+  ["config/site-replication/state.json", "site replication"],
+  ["rebalance.bin", "rebalancing of pools"],
+]);
+
+/** Keys that change durability, access or what clients see. They are named unless they have their default. */
+const WEIGHTY_KEYS: Readonly<Record<string, readonly string[]>> = {
+  storage_class: ["standard", "rrs", "optimize"],
+  site: ["region"],
+  region: ["name"],
+  api: ["root_access", "cors_allow_origin", "stale_uploads_expiry", "object_max_versions", "requests_max"],
+};
+const HONOURED = ["identity_openid", "identity_ldap", "identity_tls"];
+/** A sub-system without `enable` is on if one of these keys has a value. */
+const ADDRESS_KEYS = ["endpoint", "endpoints", "url", "drives", "license", "api_key"];
+
+/** `config`: the parsed `config/config.json`. Returns names of sub-systems, and of keys as "sub-system key". */
+export function ignoredConfiguration(config: unknown): string[] {
+  const ignored = new Set<string>();
+  for (const [name, targets] of Object.entries(isObject(config) ? config : {})) {
+    if (HONOURED.includes(name)) continue;
+    for (const pairs of Object.values(isObject(targets) ? targets : {})) {
+      const values = new Map<unknown, unknown>(
+        (Array.isArray(pairs) ? pairs : []).filter(isObject).map((pair) => [pair["key"], pair["value"]]),
+      );
+      const isSet = (key: string): boolean =>
+        ![undefined, "", SUB_SYSTEMS.get(name)?.keys[key]].includes(values.get(key) as string);
+      const enable = values.get("enable");
+      if (enable === "on" || (enable !== "off" && ADDRESS_KEYS.some(isSet))) ignored.add(name);
+      if (Object.hasOwn(WEIGHTY_KEYS, name))
+        for (const key of WEIGHTY_KEYS[name] ?? []) if (isSet(key)) ignored.add(`${name} ${key}`);
+    }
+  }
+  return [...ignored];
+}
+
+const UNUSED_DOCUMENTS = {
+  replication: "replication",
+  targets: "targets of replication",
+  notification: "notifications",
+} as const;
+
+/** Settings in files of their own, from before June 2020. Any later MinIO moves them into `.metadata.bin`. */
+const OLD_FILES = [
+  ...["policy.json", "notification.xml", "lifecycle.xml", "object-lock.xml", "object-lock-enabled.json"],
+  ...["bucket-encryption.xml", "tagging.xml", "quota.json", "replication.xml", "bucket-targets.json"],
+];
+
+/** Whether MinIO would look for settings in files of their own. */
+export function mayHaveOldFiles(metadata: BucketMetadataFile | null): boolean {
+  return metadata === null || metadata.created === GO_ZERO_TIME;
+}
+
+/** `metadata`: null = the bucket has no `.metadata.bin`. `names`: the documents beside that file. */
+export function ignoredBucketSettings(metadata: BucketMetadataFile | null, names: readonly string[]): string[] {
+  const ignored = mayHaveOldFiles(metadata) ? OLD_FILES.filter((name) => names.includes(name)) : [];
+  if (metadata === null) return ignored;
+  const { documents } = metadata;
+  for (const [name, words] of Object.entries(UNUSED_DOCUMENTS))
+    if (!isEmpty(documents[name as keyof typeof UNUSED_DOCUMENTS])) ignored.push(words);
+  if (!isUsablePolicy(documents.policy)) ignored.push("an unreadable policy (it denies all but root)");
+  if (quotaOf(documents.quota)?.quotatype === "fifo") ignored.push("a FIFO quota");
+  if (!isEmpty(documents.versioning) && parseStoredVersioning(documents.versioning).status === "")
+    ignored.push("unreadable versioning");
+  return [
+    ...ignored,
+    ...ignoredLifecycle(documents.lifecycle),
+    ...[...metadata.unknownKeys.keys()].map((key) => `field ${key}`),
+  ];
+}
+
+function isUsablePolicy(document: Uint8Array): boolean {
+  try {
+    if (document.length > 0) parsePolicy(Buffer.from(document).toString(), "resource");
+    return true;
+  } catch (error) {
+    if (error instanceof PolicyError) return false;
+    throw error;
+  }
+}
+
+function ignoredLifecycle(document: Uint8Array): string[] {
+  if (isEmpty(document)) return [];
+  const ignored = new TextDecoder().decode(document).includes("Transition>") ? ["moves to tiers"] : [];
+  try {
+    storedRules(parseXmlDocument(document, "LifecycleConfiguration"), (id, why) =>
+      ignored.push(`lifecycle rule "${id}" (${why})`),
+    );
+  } catch (error) {
+    if (!(error instanceof FormatError)) throw error;
+    ignored.push("unreadable lifecycle rules");
+  }
+  return ignored;
+}
+
+/** Whether the setting is empty: an XML document without content, or an empty list of targets. */
+function isEmpty(document: Uint8Array): boolean {
+  const text = new TextDecoder().decode(document).trim();
+  return (
+    text === "" ||
+    text === "null" ||
+    /^\{"Targets":(?:null|\[\])\}$/i.test(text) ||
+    /^<(\w+)[^>]*(?:\/>|><\/\1>)$/.test(text)
+  );
+}

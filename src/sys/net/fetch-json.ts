@@ -1,0 +1,45 @@
+/** Fetches a JSON document over HTTP, with limits for time and size. Throws FetchError. */
+
+import { OperatingError } from "../../core/errors.ts";
+import { messageOf } from "../../core/message-of.ts";
+import { boundedText } from "./http-client.ts";
+import type { TrustStore } from "./trust-store.ts";
+
+export class FetchError extends OperatingError<"Unreachable" | "BadAnswer"> {}
+
+export type FetchJson = (url: string, headers?: Readonly<Record<string, string>>) => Promise<unknown>;
+
+export function fetchJson(
+  limits: { readonly timeoutMs: number; readonly bytesMax: number },
+  trust: TrustStore,
+): FetchJson {
+  return async (url, headers = {}) => {
+    if (!/^https?:\/\//i.test(url)) throw new FetchError("BadAnswer", `${url} is not an HTTP address`);
+    const text = await fetchText(url, headers, limits, trust);
+    try {
+      return JSON.parse(text);
+    } catch (cause) {
+      throw new FetchError("BadAnswer", `${url} does not answer with JSON`, {}, { cause });
+    }
+  };
+}
+
+async function fetchText(
+  url: string,
+  headers: Readonly<Record<string, string>>,
+  limits: { readonly timeoutMs: number; readonly bytesMax: number },
+  trust: TrustStore,
+): Promise<string> {
+  try {
+    const tls = { ca: (await trust.current()).pem };
+    const answer = await fetch(url, { headers, tls, signal: AbortSignal.timeout(limits.timeoutMs) });
+    if (!answer.ok) throw new FetchError("BadAnswer", `${url} answers ${answer.status}`);
+    const text = await boundedText(answer, limits.bytesMax);
+    if (text === null) throw new FetchError("BadAnswer", `${url} answers with too much`);
+    return text;
+  } catch (cause) {
+    if (cause instanceof FetchError) throw cause;
+    const why = messageOf(cause);
+    throw new FetchError("Unreachable", `${url} cannot be reached: ${why}`, {}, { cause });
+  }
+}

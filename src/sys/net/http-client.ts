@@ -1,0 +1,115 @@
+/**
+ * HTTP requests to servers that the operator configured, such as a KMS. Responses are read whole and limited in size
+ * and time. Throws HttpClientError if the server cannot be reached; a response with any status is returned.
+ */
+
+import { access, constants, readFile } from "node:fs/promises";
+import { OperatingError } from "../../core/errors.ts";
+import { messageOf } from "../../core/message-of.ts";
+import { openedPrivateKey } from "./private-key.ts";
+import type { TrustStore } from "./trust-store.ts";
+
+const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
+const TIMEOUT_MS = 10_000;
+
+export class HttpClientError extends OperatingError<"Unreachable" | "AnswerTooLarge"> {}
+
+export interface HttpAnswer {
+  readonly status: number;
+  readonly body: string;
+}
+
+export interface ClientFiles {
+  /** Paths of PEM files, or null. */
+  readonly certFile: string | null;
+  readonly keyFile: string | null;
+  /** Password of the key file if it is encrypted. */
+  readonly keyPassword?: string | null;
+  /** A file or a folder with authorities beside those of the TrustStore. */
+  readonly caFile: string | null;
+}
+
+/** A client certificate and its key as PEM text. */
+export interface ClientPair {
+  readonly cert: string;
+  readonly key: string;
+}
+
+export interface HttpRequestOptions {
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string;
+}
+
+export type HttpCall = (method: string, url: string, options?: HttpRequestOptions) => Promise<HttpAnswer>;
+
+/** Calls without a client certificate. */
+export function plainHttpCall(trust: TrustStore): HttpCall {
+  return callWith(trust, {});
+}
+
+/** Reads certificate and key once, and returns a call that uses them. `pair` replaces their files. */
+export async function openHttpClient(
+  files: ClientFiles,
+  trust: TrustStore,
+  pair: ClientPair | null = null,
+): Promise<HttpCall> {
+  const read = async (path: string | null): Promise<string | undefined> =>
+    path === null ? undefined : await readFile(path, "utf8");
+  const [cert, keyText] = await Promise.all([read(files.certFile), read(files.keyFile)]);
+  if (files.caFile !== null) await access(files.caFile, constants.R_OK);
+  const key =
+    keyText === undefined
+      ? undefined
+      : openedPrivateKey(keyText, files.keyPassword ?? null, "MINIO_KMS_KES_KEY_PASSWORD");
+  const tls = {
+    ...(cert === undefined ? {} : { cert }),
+    ...(key === undefined ? {} : { key }),
+    ...(pair === null ? {} : { cert: pair.cert, key: pair.key }),
+  };
+  return callWith(files.caFile === null ? trust : trust.with(files.caFile), tls);
+}
+
+function callWith(trust: TrustStore, tls: object): HttpCall {
+  return async (method, url, options = {}) =>
+    await request(method, url, options, { ...tls, ca: (await trust.current()).pem });
+}
+
+async function request(method: string, url: string, options: HttpRequestOptions, tls: object): Promise<HttpAnswer> {
+  let answer: Response;
+  let body: string | null;
+  try {
+    answer = await fetch(url, {
+      method,
+      headers: { ...options.headers },
+      ...(options.body === undefined ? {} : { body: options.body }),
+      redirect: "manual",
+      signal: AbortSignal.timeout(TIMEOUT_MS),
+      tls,
+    });
+    body = await boundedText(answer, ANSWER_BYTES_MAX);
+  } catch (cause) {
+    const reason = messageOf(cause);
+    throw new HttpClientError("Unreachable", `${new URL(url).host} is not reached: ${reason}`, {}, { cause });
+  }
+  if (body === null) throw tooLarge(url);
+  return { status: answer.status, body };
+}
+
+/** Reads a body as UTF-8. Returns null, and reads no further, as soon as it has more than `bytesMax`. */
+export async function boundedText({ body }: Response, bytesMax: number): Promise<string | null> {
+  const pieces: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const piece of body ?? []) {
+    bytes += piece.length;
+    if (bytes > bytesMax) return null;
+    pieces.push(piece);
+  }
+  return new TextDecoder().decode(Buffer.concat(pieces));
+}
+
+function tooLarge(url: string): HttpClientError {
+  return new HttpClientError(
+    "AnswerTooLarge",
+    `${new URL(url).host} answers with more than ${ANSWER_BYTES_MAX} bytes.`,
+  );
+}

@@ -1,0 +1,137 @@
+/**
+ * TrustStore answers whom this server trusts when it opens a TLS connection: the authorities of the system, found as a
+ * Go program finds them, and those in further files and folders, such as `certs/CAs` (ADR 0006). The files are read at
+ * the first use, and again when they have changed.
+ */
+import { X509Certificate } from "node:crypto";
+import { readdir, readFile, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { createSecureContext, rootCertificates, type SecureContext } from "node:tls";
+import type { Clock } from "../clock.ts";
+
+/** Where distributions keep their bundle. The first one that exists counts. */
+const BUNDLES = [
+  "/etc/ssl/certs/ca-certificates.crt",
+  "/etc/pki/tls/certs/ca-bundle.crt",
+  "/etc/ssl/ca-bundle.pem",
+  "/etc/pki/tls/cacert.pem",
+  "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+  "/etc/ssl/cert.pem",
+];
+const SYSTEM_FOLDERS = ["/etc/ssl/certs", "/etc/pki/tls/certs"];
+/** The files are checked for changes at most once in this time. */
+const FRESH_MS = 1_000;
+const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+
+/** The variables SSL_CERT_FILE and SSL_CERT_DIR (folders, separated by colons). Each replaces its usual places. */
+export interface SystemTrust {
+  readonly file?: string | undefined;
+  readonly folders?: string | undefined;
+}
+
+/** The authorities at one time. */
+export class Authorities {
+  private made: SecureContext | null = null;
+
+  /** `pem`: all certificates in one text. */
+  constructor(readonly pem: string) {}
+
+  /** For node:tls. It is made once, because that takes milliseconds. */
+  get context(): SecureContext {
+    this.made ??= createSecureContext({ ca: this.pem });
+    return this.made;
+  }
+}
+
+interface Loaded {
+  /** Changes when one of the files does. */
+  readonly stamp: string;
+  readonly authorities: Authorities;
+}
+
+export class TrustStore {
+  private loaded: Loaded | null = null;
+  private latest: Promise<Authorities> | null = null;
+  private checkedMs = 0;
+
+  /** `paths`: files and folders with further authorities in PEM form. They need not exist. */
+  constructor(
+    private readonly clock: Pick<Clock, "elapsedMs">,
+    private readonly system: SystemTrust,
+    private readonly paths: readonly string[],
+  ) {}
+
+  /** Returns a store that also trusts this file or folder. */
+  with(path: string): TrustStore {
+    return new TrustStore(this.clock, this.system, [...this.paths, path]);
+  }
+
+  /** Never rejects: what cannot be read or parsed is left out, so that one bad file does not void the others. */
+  current(): Promise<Authorities> {
+    const nowMs = this.clock.elapsedMs();
+    if (this.latest === null || nowMs - this.checkedMs >= FRESH_MS) {
+      this.checkedMs = nowMs;
+      this.latest = (this.latest ?? Promise.resolve()).then(() => this.load());
+    }
+    return this.latest;
+  }
+
+  private async load(): Promise<Authorities> {
+    const { file = "", folders = "" } = this.system;
+    const bundle = file === "" ? await firstExisting(BUNDLES) : [file];
+    const named = await filesIn(folders.split(":").filter((folder) => folder !== ""));
+    const usual = folders === "" ? SYSTEM_FOLDERS : [];
+    const own = await filesIn(this.paths);
+    // The usual folders have hundreds of links. Whatever updates them changes the folder or the bundle, too.
+    const stamp = (await Promise.all([...bundle, ...named, ...usual, ...own].map(stampOf))).join("\n");
+    if (this.loaded?.stamp === stamp) return this.loaded.authorities;
+
+    const ofSystem = await certificatesIn([...bundle, ...named, ...(await filesIn(usual))]);
+    const all = [...(ofSystem.length > 0 ? ofSystem : rootCertificates), ...(await certificatesIn(own))];
+    this.loaded = { stamp, authorities: new Authorities(all.join("\n")) };
+    return this.loaded.authorities;
+  }
+}
+
+async function firstExisting(paths: readonly string[]): Promise<string[]> {
+  for (const path of paths) if ((await stampOf(path)) !== "") return [path];
+  return [];
+}
+
+/** Replaces each folder by its entries. */
+async function filesIn(paths: readonly string[]): Promise<string[]> {
+  const entriesOf = (path: string): Promise<string[]> =>
+    readdir(path).then(
+      (names) => names.sort().map((name) => join(path, name)),
+      () => [path],
+    );
+  return (await Promise.all(paths.map(entriesOf))).flat();
+}
+
+/** Follows symbolic links. Returns "" for what does not exist. */
+function stampOf(path: string): Promise<string> {
+  return stat(path, { bigint: true }).then(
+    ({ ino, size, mtimeNs, ctimeNs }) => `${path} ${ino} ${size} ${mtimeNs} ${ctimeNs}`,
+    () => "",
+  );
+}
+
+/** Returns each certificate once, as PEM. */
+async function certificatesIn(files: readonly string[]): Promise<string[]> {
+  const seen = new Set<string>();
+  const valid: string[] = [];
+  for (const file of files)
+    for (const pem of (await readFile(file, "latin1").catch(() => "")).match(PEM) ?? []) {
+      if (!seen.has(pem) && isCertificate(pem)) valid.push(pem);
+      seen.add(pem);
+    }
+  return valid;
+}
+
+function isCertificate(pem: string): boolean {
+  try {
+    return new X509Certificate(pem).raw.length > 0;
+  } catch {
+    return false;
+  }
+}
