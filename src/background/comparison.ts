@@ -3,7 +3,7 @@
  * after a crash, a long outage, or a time under MinIO. Buckets are compared by their key indexes, or walked while a
  * drive has no complete index. System documents are not indexed and are always walked.
  */
-import type { DebtBook } from "../erasure/repair/debt-book.ts";
+import type { HintStore } from "../erasure/repair/hint-store.ts";
 import { inspectKey } from "../erasure/repair/inspect-key.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline } from "../erasure/set/health.ts";
@@ -13,9 +13,9 @@ import { bucketsOfSet } from "../jobs/set-buckets.ts";
 import { requireQuorum, walkBucket } from "../jobs/walk-keys.ts";
 import { type Drive, DriveError, type ObjectPath } from "../storage/drive/drive.ts";
 import { isBucketDirectory, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
-import { makeBuckets } from "./debt-replay.ts";
 import { type RepairDeps, repairKey } from "./heal/repair-key.ts";
-import type { LeftDebts } from "./left-debts.ts";
+import { makeBuckets } from "./hint-replay.ts";
+import type { OrphanedHints } from "./orphaned-hints.ts";
 import { RangeComparison } from "./range-compare.ts";
 
 export const COMPARISON: JobKind = {
@@ -30,7 +30,7 @@ const READ_AHEAD = 8;
 
 export interface ComparisonDeps extends RepairDeps {
   /** Absent: no other node writes to the drives. */
-  readonly left?: LeftDebts | undefined;
+  readonly left?: OrphanedHints | undefined;
   /** True while missed writes are replayed on the set. The comparison would heal the same keys a second time. */
   readonly isReplaying: () => boolean;
 }
@@ -45,14 +45,15 @@ export class ComparisonJob implements Job {
 
   constructor(
     readonly set: ErasureSet,
-    private readonly book: DebtBook,
+    private readonly hintStore: HintStore,
     private readonly deps: ComparisonDeps,
   ) {}
 
   /** A comparison is never resumed: the keys before its cursor may differ again after what interrupted it. */
   due({ round }: Pass["status"]): string | null {
-    const { set, book, deps } = this;
-    const isNeeded = this.online().some((i) => book.needsComparison(i)) || deps.left?.needsComparison(set) === true;
+    const { set, hintStore, deps } = this;
+    const isNeeded =
+      this.online().some((i) => hintStore.needsComparison(i)) || deps.left?.needsComparison(set) === true;
     if (!isNeeded || deps.isReplaying()) return null;
     requireQuorum(set);
     return String(round + 1);
@@ -60,8 +61,8 @@ export class ComparisonJob implements Job {
 
   async begin(): Promise<void> {
     this.deps.log.info("comparing the drives of a set", { pool: this.set.poolIndex, set: this.set.setIndex });
-    await this.book.flush(); // frees the space of dropped notes for new ones
-    this.book.comparisonBegins();
+    await this.hintStore.flush(); // frees the space of dropped notes for new ones
+    this.hintStore.comparisonBegins();
     this.positions = this.online();
   }
 
@@ -96,21 +97,21 @@ export class ComparisonJob implements Job {
     try {
       const { healed, lacking } = await repairKey(this.set, key, this.deps, { deep: false });
       if (healed.length > 0) status.found++;
-      this.owe(key, lacking);
+      this.addHint(key, lacking);
     } catch (error) {
-      if (error instanceof DriveError) this.owe(key, (await inspectKey(this.set, key, { deep: false })).lacking);
+      if (error instanceof DriveError) this.addHint(key, (await inspectKey(this.set, key, { deep: false })).lacking);
       throw error;
     }
   }
 
   async end({ status }: Pass): Promise<void> {
-    const { set, book, deps } = this;
+    const { set, hintStore, deps } = this;
     this.dropOffline();
     this.comparisons++;
-    book.compared(this.positions);
+    hintStore.compared(this.positions);
     deps.left?.compared(set);
-    await book.flush();
-    await book.unmarkForeign();
+    await hintStore.flush();
+    await hintStore.unmarkForeign();
     deps.log.info("drives of a set compared", {
       pool: set.poolIndex,
       set: set.setIndex,
@@ -122,8 +123,8 @@ export class ComparisonJob implements Job {
     });
   }
 
-  private owe(key: ObjectPath, positions: readonly number[]): void {
-    if (positions.length > 0) this.book.owe({ key, stamp: this.set.clock.nowNs(), removed: [] }, positions);
+  private addHint(key: ObjectPath, positions: readonly number[]): void {
+    if (positions.length > 0) this.hintStore.addHint({ key, stamp: this.set.clock.nowNs(), removed: [] }, positions);
   }
   private online(): readonly number[] {
     return this.set.present().filter((position) => isOnline(this.set.drives[position] ?? null));

@@ -1,10 +1,10 @@
 /**
- * KeptSet joins an erasure set with its drive bays and its DebtBook. When a drive appears while the server runs,
+ * KeptSet joins an erasure set with its drive bays and its HintStore. When a drive appears while the server runs,
  * KeptSet decides what it counts for. A drive that was away is owed what it missed. An empty drive does not vote until
  * it is rebuilt.
  */
 import { Emitter } from "../core/emitter.ts";
-import { DebtBook } from "../erasure/repair/debt-book.ts";
+import { HintStore } from "../erasure/repair/hint-store.ts";
 import type { BackgroundWork } from "../erasure/set/background-work.ts";
 import { ErasureSet, type SetResources } from "../erasure/set/erasure-set.ts";
 import type { Log } from "../observe/log.ts";
@@ -24,7 +24,7 @@ export interface KeptSetOptions {
   readonly background: BackgroundWork;
   readonly log: Log;
   /** Limit for the debts of each drive. */
-  readonly debtBytesMax?: number | undefined;
+  readonly hintBytesMax?: number | undefined;
   /** Wraps the drive at a position. Simulations inject faults here. */
   readonly seenAs?: ((drive: Drive, position: number) => Drive | null) | undefined;
 }
@@ -32,7 +32,7 @@ export interface KeptSetOptions {
 export class KeptSet implements SetOfBay {
   readonly bays: readonly DriveBay[];
   readonly set: ErasureSet;
-  readonly book: DebtBook;
+  readonly hintStore: HintStore;
   /** Emits when a drive has joined the set. */
   readonly arrivals = new Emitter<Arrival>();
   private readonly log: Log;
@@ -44,8 +44,8 @@ export class KeptSet implements SetOfBay {
     const seen = drives.map((drive, i) => (shape.seenAs === undefined ? drive : shape.seenAs(drive, i)));
     const { poolIndex, setIndex, standardParity, reducedParity } = shape;
     this.set = new ErasureSet(poolIndex, setIndex, seen, standardParity, reducedParity, resources);
-    this.book = new DebtBook(this.set, background, shape.debtBytesMax);
-    this.set.debt = this.book;
+    this.hintStore = new HintStore(this.set, background, shape.hintBytesMax);
+    this.set.hints = this.hintStore;
     // Before any operation is resolved: a drive that lacks keys must not vote on them.
     for (const [position, bay] of this.bays.entries()) if (bay.lacksKeys) this.set.rebuilding.add(position);
   }
@@ -60,12 +60,12 @@ export class KeptSet implements SetOfBay {
     const position = this.bays.indexOf(place);
     const lacksKeys = isReplaced || drive.hasGap;
     if (lacksKeys) this.set.rebuilding.add(position);
-    await this.book.joins(position, drive, isReplaced);
+    await this.hintStore.joins(position, drive, isReplaced);
     if (!lacksKeys) this.set.rebuilding.delete(position); // the original drive is back in place of its replacement
   }
 
   async arrived(place: DriveBay, arrival: Arrival): Promise<void> {
-    await this.book.joined(this.bays.indexOf(place));
+    await this.hintStore.joined(this.bays.indexOf(place));
     this.arrivals.emit(arrival);
     if (arrival.isReplaced) this.believeTheRest();
   }

@@ -36,7 +36,7 @@ export class Readiness {
   /** When every connected node last gave its report, and when the drives last came closer to the others. */
   private heardMs: number;
   private progressMs: number;
-  private lastOwed = Number.POSITIVE_INFINITY;
+  private lastHintCount = Number.POSITIVE_INFINITY;
   private isTold = false;
 
   constructor(private readonly options: ReadinessOptions) {
@@ -115,19 +115,19 @@ export class Readiness {
     if (silent === 0) this.heardMs = nowMs;
     const awaited = nowMs - this.heardMs < SILENT_MS ? silent : 0;
     const ready = others.filter(({ report }) => report?.isReady === true).length;
-    const owed = lagging.reduce((sum, drive) => sum + drive.owed, 0);
-    if (owed < this.lastOwed || lagging.some(({ isBusy }) => isBusy)) this.progressMs = nowMs;
-    this.lastOwed = owed;
+    const hintCount = lagging.reduce((sum, drive) => sum + drive.hintCount, 0);
+    if (hintCount < this.lastHintCount || lagging.some(({ isBusy }) => isBusy)) this.progressMs = nowMs;
+    this.lastHintCount = hintCount;
     const seconds = Math.round((nowMs - this.startedMs) / 1000);
-    const isTakeover = nowMs - this.startedMs < TAKEOVER_MS && sets.some(({ book }) => book.hasForeignWrites);
+    const isTakeover = nowMs - this.startedMs < TAKEOVER_MS && sets.some(({ hintStore }) => hintStore.hasForeignWrites);
     if (lagging.length + awaited === 0)
       log.info("node ready", { message: "its drives have caught up, but for any that take no writes", seconds });
     else if (!isTakeover && 2 * (ready + awaited) <= others.length)
       log.info("node ready", { message: "fewer than half of the nodes are ready, so this one does not wait", seconds });
     else if (nowMs - this.progressMs > STALLED_MS)
-      log.warn("node ready with drives that are behind", { owed, seconds });
+      log.warn("node ready with drives that are behind", { hintCount, seconds });
     else {
-      if (!this.isTold && lagging.length > 0) log.info("the drives of this node catch up", { owed });
+      if (!this.isTold && lagging.length > 0) log.info("the drives of this node catch up", { hintCount });
       this.isTold ||= lagging.length > 0;
       return false;
     }
@@ -144,7 +144,8 @@ export class Readiness {
     // A survey takes up to a second, and a node may have written without the drive until the next one.
     const backMs = nowMs - this.awayMs - LOOK_MS - 2_000;
     return own.filter(
-      (one) => one.isAway || one.needsComparison || one.needsRebuild || (one.owed > 0 && one.owedForMs >= backMs),
+      (one) =>
+        one.isAway || one.needsComparison || one.needsRebuild || (one.hintCount > 0 && one.oldestHintMs >= backMs),
     );
   }
 }

@@ -101,7 +101,7 @@ export class RebuildJob extends DriveHeal implements Job {
     if (isUndecided) throw new QuorumError("ReadQuorum", "a drive that is offline is needed to judge a version");
     // The key changed during its heal, and may do so each time. As a missed write it keeps only this key from voting.
     const behind = this.targets.flatMap(({ position }) => (lacking.includes(position) ? [position] : []));
-    if (behind.length > 0) this.kept.book.owe({ key, stamp: this.set.clock.nowNs(), removed: [] }, behind);
+    if (behind.length > 0) this.kept.hintStore.addHint({ key, stamp: this.set.clock.nowNs(), removed: [] }, behind);
   }
 
   end({ status }: Pass): void {
@@ -112,7 +112,7 @@ export class RebuildJob extends DriveHeal implements Job {
   async idle(status: JobStatus): Promise<void> {
     this.progress.failed = status.failed.length + status.dropped;
     if (this.id === "" || status.id !== this.id || status.endedMs === null || this.progress.failed > 0) return;
-    await this.kept.book.flush();
+    await this.kept.hintStore.flush();
     this.requireTargets();
     await this.kept.markWhole(this.targets.map(({ bay }) => bay));
     (this.lines ?? this.newLines()).end(this.progress); // after a restart only retries may have been left

@@ -8,7 +8,7 @@
  * period. Nothing readable is removed.
  */
 import { forEachLimit } from "../core/map-limit.ts";
-import type { DebtBook } from "../erasure/repair/debt-book.ts";
+import type { HintStore } from "../erasure/repair/hint-store.ts";
 import type { Dangling } from "../erasure/repair/inspect-key.ts";
 import { removeOrphans, removeStaleUploads } from "../erasure/repair/orphans.ts";
 import { quarantineId, quarantineVersions } from "../erasure/repair/quarantine-version.ts";
@@ -65,7 +65,7 @@ export class ScanJob implements Job {
 
   constructor(
     readonly set: ErasureSet,
-    private readonly book: DebtBook,
+    private readonly hintStore: HintStore,
     private readonly settings: ScanSettings,
     private readonly deps: RepairDeps,
   ) {
@@ -128,7 +128,7 @@ export class ScanJob implements Job {
       status.found++;
       set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
     }
-    if (dangling.length > 0 && !this.book.isOwed(key)) await this.judgeDangling(key, dangling, status);
+    if (dangling.length > 0 && !this.hintStore.hasHint(key)) await this.judgeDangling(key, dangling, status);
   }
 
   async end({ status }: Pass): Promise<void> {

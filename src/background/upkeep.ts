@@ -1,5 +1,5 @@
 /** Upkeep: the table of background jobs of a node. A new job is one file, and one row here (ADR 0060). */
-import type { DebtFacts } from "../erasure/repair/debt-book.ts";
+import type { HintFacts } from "../erasure/repair/hint-store.ts";
 import { countQuarantine } from "../erasure/repair/quarantine-version.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Job } from "../jobs/job.ts";
@@ -7,12 +7,12 @@ import { type JobKind, JobRunner, type RunnerDeps } from "../jobs/runner.ts";
 import { estimatedEndMs } from "../jobs/status.ts";
 import type { JobFacts, RoundFacts, UpkeepFacts } from "../observe/upkeep-families.ts";
 import { COMPARISON, ComparisonJob } from "./comparison.ts";
-import { REPLAY, ReplayJob } from "./debt-replay.ts";
 import { recordNames } from "./heal/lost-records.ts";
 import { LOST_REVIEW, LostReviewJob } from "./heal/lost-review.ts";
 import type { RepairDeps } from "./heal/repair-key.ts";
+import { REPLAY, ReplayJob } from "./hint-replay.ts";
 import type { KeptSet } from "./kept-set.ts";
-import type { LeftDebts } from "./left-debts.ts";
+import type { OrphanedHints } from "./orphaned-hints.ts";
 import { REBUILD, RebuildJob } from "./rebuild.ts";
 import { noScannerTotals, ScanJob, type ScannerTotals, type ScanSettings, scanKind } from "./scanner.ts";
 import { ScrubJob, type ScrubSettings, scrubKind } from "./scrub.ts";
@@ -23,7 +23,7 @@ export interface UpkeepOptions extends RunnerDeps, RepairDeps {
   readonly sets: readonly KeptSet[];
   readonly settings: UpkeepSettings;
   /** Absent: no other node writes to the drives. */
-  readonly left?: LeftDebts;
+  readonly left?: OrphanedHints;
 }
 
 export class Upkeep {
@@ -39,14 +39,15 @@ export class Upkeep {
     const { settings } = options;
     this.replay = this.add(
       REPLAY,
-      ({ set, book }) => new ReplayJob(set, book, { ...options, onIdle: () => this.comparison.on(set)?.wake() }),
+      ({ set, hintStore }) =>
+        new ReplayJob(set, hintStore, { ...options, onIdle: () => this.comparison.on(set)?.wake() }),
     );
-    this.comparison = this.add(COMPARISON, ({ set, book }) => {
+    this.comparison = this.add(COMPARISON, ({ set, hintStore }) => {
       const isReplaying = (): boolean => this.replay.on(set)?.isRunning === true;
-      return new ComparisonJob(set, book, { ...options, isReplaying });
+      return new ComparisonJob(set, hintStore, { ...options, isReplaying });
     });
     this.rebuild = this.add(REBUILD, (kept) => new RebuildJob(kept, options));
-    this.scanner = this.add(scanKind(settings), ({ set, book }) => new ScanJob(set, book, settings, options));
+    this.scanner = this.add(scanKind(settings), ({ set, hintStore }) => new ScanJob(set, hintStore, settings, options));
     this.scrub =
       settings.scrubDays > 0 ? this.add(scrubKind(settings), ({ set }) => new ScrubJob(set, settings, options)) : null;
     this.add(LOST_REVIEW, ({ set }) => new LostReviewJob(set, options));
@@ -92,7 +93,7 @@ export class Upkeep {
     const lost = await Promise.all(sets.map(({ set }) => recordNames(set)));
     const comparisons = comparison.jobs.reduce((sum, job) => sum + job.comparisons, 0);
     return {
-      debts: sets.flatMap(({ set, book }) => book.facts().map((facts) => debtOf(set, facts))),
+      hints: sets.flatMap(({ set, hintStore }) => hintStore.facts().map((facts) => hintFactsOf(set, facts))),
       belowFull,
       secondsLeft,
       jobs: this.runners.flatMap(factsOf),
@@ -117,7 +118,7 @@ function sumOf<K extends string>(
   return sum;
 }
 
-function debtOf(set: ErasureSet, facts: DebtFacts): UpkeepFacts["debts"][number] {
+function hintFactsOf(set: ErasureSet, facts: HintFacts): UpkeepFacts["hints"][number] {
   const { position, bytes, keys, oldestMs, isIncomplete } = facts;
   const endpoint = set.drives[position]?.endpoint ?? `pool ${set.poolIndex} set ${set.setIndex} drive ${position}`;
   return { endpoint, bytes, keys, oldestMs, isIncomplete, lateBytes: set.lateness.of(position) };

@@ -27,7 +27,7 @@ export const PEER_TOPIC = {
   stopHeal: 11,
   pollHeal: 12,
   /** What drives have missed is in somebody's way: give it to them now. */
-  payDebts: 13,
+  replayHints: 13,
   /** An administrator wants all nodes to restart or to stop. */
   service: 14,
 } as const;

@@ -87,7 +87,7 @@ export interface StoreSettings {
   readonly gatheringBytes?: number;
   readonly spareBytes?: number;
   /** Limit for the debts of one drive. */
-  readonly debtBytesMax?: number;
+  readonly hintBytesMax?: number;
 }
 
 /** The store over the drives, without a network in front. */
@@ -174,7 +174,7 @@ export async function assembleStore(
       const silent = await stopBays(bays);
       await healQueue.stop();
       await background.idle();
-      for (const { book } of sets) await book.close();
+      for (const { hintStore } of sets) await hintStore.close();
       const open = drives();
       for (const endpoint of await closeBays(bays, silent, syncs, clock))
         log.warn("drive", {
@@ -264,7 +264,7 @@ async function openPools(
         sets,
         own.map(({ guard }) => guard),
       );
-      for (const one of kept) await one.book.open();
+      for (const one of kept) await one.hintStore.open();
       for (const set of sets) {
         const { decided, waiting } = await resolveAll(set);
         if (decided > 0 || waiting.length > 0) log.info("operations in doubt", { decided, waiting: waiting.length });
@@ -311,12 +311,12 @@ function setsOf(pool: OpenedPool, poolIndex: number, layout: PoolLayout, shared:
     const isReplaced = replaced.includes(position);
     return { place, position, endpoints, format, isReplaced, means, onState };
   });
-  const { standardParity, reducedParity, debtBytesMax } = settings;
+  const { standardParity, reducedParity, hintBytesMax } = settings;
   const { log, seenAs } = ground;
   return Array.from({ length: setCount }, (_, setIndex) => {
     const bays = places.slice(setIndex * setSize, (setIndex + 1) * setSize);
     const shape = { poolIndex, setIndex, bays, standardParity, reducedParity };
-    return new KeptSet({ ...shape, resources, background, log, debtBytesMax, seenAs });
+    return new KeptSet({ ...shape, resources, background, log, hintBytesMax, seenAs });
   });
 }
 

@@ -9,7 +9,7 @@ import { DoubtSweep } from "../background/doubt-sweep.ts";
 import { DriveWatch } from "../background/drive-watch.ts";
 import { HealReports } from "../background/heal/heal-report.ts";
 import { HealSequences } from "../background/heal/heal-sequences.ts";
-import { LeftDebts } from "../background/left-debts.ts";
+import { OrphanedHints } from "../background/orphaned-hints.ts";
 import { Readiness } from "../background/readiness.ts";
 import { Upkeep, type UpkeepSettings } from "../background/upkeep.ts";
 import { JsonTopic } from "../core/json-topic.ts";
@@ -20,7 +20,7 @@ import type { Clock } from "../sys/clock.ts";
 import type { AssembledStore } from "./assemble-store.ts";
 
 /** A drive that missed a removal cannot remove its bucket. Only the node that removed the version has the proof. */
-const PAY_DEBTS = new JsonTopic(PEER_TOPIC.payDebts, { question: {}, answer: {} });
+const REPLAY_HINTS = new JsonTopic(PEER_TOPIC.replayHints, { question: {}, answer: {} });
 
 export interface CareOptions {
   readonly store: AssembledStore;
@@ -57,7 +57,7 @@ export class Care {
       clockOf,
       log,
       load: this.load,
-      left: new LeftDebts(peers, clock),
+      left: new OrphanedHints(peers, clock),
       lateness: () => this.lag.lastSeconds,
       settings,
     });
@@ -69,13 +69,13 @@ export class Care {
     this.share.gains.listen(() => upkeep.leaseGained());
     queue.overflows.listen(() => upkeep.scanner.wake("forced"));
     returns.listen(() => upkeep.driveReturned());
-    PAY_DEBTS.answer(peers, () => {
+    REPLAY_HINTS.answer(peers, () => {
       upkeep.replay.wake("forced");
       return {};
     });
     pools.leftovers.listen(() => {
       upkeep.replay.wake("forced");
-      background.track(PAY_DEBTS.askAll(peers.others, {}, clock).then(() => undefined));
+      background.track(REPLAY_HINTS.askAll(peers.others, {}, clock).then(() => undefined));
     });
     const shared = pools.isShared ? pools.allSets : [];
     this.doubts = shared.map((set) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), log }));

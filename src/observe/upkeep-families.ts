@@ -26,7 +26,7 @@ export interface JobFacts {
 }
 export interface UpkeepFacts {
   readonly jobs: readonly JobFacts[];
-  readonly debts: readonly {
+  readonly hints: readonly {
     readonly endpoint: string;
     readonly bytes: number;
     readonly keys: number;
@@ -69,32 +69,32 @@ export interface UpkeepFacts {
 }
 
 export function upkeepFamilies({ gauge, counter }: Families, facts: UpkeepFacts, nowMs: number): void {
-  const debts = (of: (debt: UpkeepFacts["debts"][number]) => number | null): Row[] =>
-    facts.debts.map((debt) => [{ drive: debt.endpoint }, of(debt)]);
+  const hints = (of: (facts: UpkeepFacts["hints"][number]) => number | null): Row[] =>
+    facts.hints.map((hints) => [{ drive: hints.endpoint }, of(hints)]);
   gauge(
-    "sherd_drive_debt_bytes",
+    "sherd_drive_hint_bytes",
     "Bytes of notes about writes that the drive missed",
-    debts((d) => d.bytes),
+    hints((d) => d.bytes),
   );
   gauge(
-    "sherd_drive_debt_keys",
+    "sherd_drive_hint_keys",
     "Keys with writes that the drive missed",
-    debts((d) => d.keys),
+    hints((d) => d.keys),
   );
   gauge(
-    "sherd_drive_debt_oldest_seconds",
+    "sherd_drive_hint_oldest_seconds",
     "Age of the oldest write that the drive missed",
-    debts((d) => (d.oldestMs === null ? 0 : Math.max(0, nowMs - d.oldestMs) / 1000)),
+    hints((d) => (d.oldestMs === null ? 0 : Math.max(0, nowMs - d.oldestMs) / 1000)),
   );
   gauge(
-    "sherd_drive_debt_unknown",
+    "sherd_drive_hints_incomplete",
     "1 = a comparison has to find out what the drive missed",
-    debts((d) => (d.isIncomplete ? 1 : 0)),
+    hints((d) => (d.isIncomplete ? 1 : 0)),
   );
   gauge(
     "sherd_drive_late_bytes",
     "Kept in memory for acknowledged writes that the drive has not answered yet",
-    debts((d) => d.lateBytes),
+    hints((d) => d.lateBytes),
   );
   gauge(
     "sherd_objects_below_full_redundancy",
@@ -106,13 +106,13 @@ export function upkeepFamilies({ gauge, counter }: Families, facts: UpkeepFacts,
     "Estimated time until all drives are up to date; absent while a drive is away or the speed is not known",
     [[{}, facts.secondsLeft]],
   );
-  counter("sherd_debt_settled_total", "Keys that were brought up to date on drives after a missed write", [
+  counter("sherd_hints_replayed_total", "Keys that were brought up to date on drives after a missed write", [
     [{}, facts.replay.settled],
   ]);
-  counter("sherd_debt_failed_total", "Failed attempts to bring a key up to date after a missed write", [
+  counter("sherd_hints_failed_total", "Failed attempts to bring a key up to date after a missed write", [
     [{}, facts.replay.failed],
   ]);
-  counter("sherd_debt_comparisons_total", "Comparisons of all drives of a set by their indexes", [
+  counter("sherd_drive_comparisons_total", "Comparisons of all drives of a set by their indexes", [
     [{}, facts.replay.comparisons],
   ]);
   gauge("sherd_lost_versions", "Versions of the whole store with too few shards to be read", [[{}, facts.lost]]);

@@ -50,14 +50,14 @@ for (const effect of ["flip", Errno.EIO] as const)
     disk.fail({ prefix: "/d1/bucket/k/xl.meta", effect, times: 1 });
     await putBytes(store.pools, "k", SECOND, V2);
     await store.pools.background.idle();
-    expect(store.book.owes(0)).toBe(true);
+    expect(store.hintStore.hasHintsFor(0)).toBe(true);
     expect([await sizeOf(store, V1), await sizeOf(store, V2)]).toEqual([FIRST.length, SECOND.length]);
     await store.replay.round(signal);
     expect({ keysOwed: keysOwed(store), differing: await unlike(store, ["k"]) }).toEqual({
       keysOwed: 0,
       differing: [],
     });
-    await store.book.close();
+    await store.hintStore.close();
   });
 
 for (let count = 1; count <= DRIVES.length; count++)
@@ -70,20 +70,20 @@ for (let count = 1; count <= DRIVES.length; count++)
     for (const drive of DRIVES.slice(0, count)) damage(disk, drive);
     await putBytes(store.pools, "k", SECOND);
     await store.pools.background.idle();
-    expect(DRIVES.map((_, position) => store.book.owes(position))).toEqual(DRIVES.map((_, i) => i < count));
+    expect(DRIVES.map((_, position) => store.hintStore.hasHintsFor(position))).toEqual(DRIVES.map((_, i) => i < count));
     expect((await getBytes(store.pools, "k"))?.equals(SECOND)).toBe(true);
     await store.replay.round(signal);
     expect({ keysOwed: keysOwed(store), differing: await unlike(store, ["k"]) }).toEqual({
       keysOwed: 0,
       differing: [],
     });
-    await store.book.close();
+    await store.hintStore.close();
   });
 
 test("a drive that lost an xl.meta is no witness against its versions until it has been healed", async () => {
   const disk = SimulatedDisk.create(codec, 7, DRIVES);
   const store = await withoutThird(disk, 7);
-  await store.replay.round(signal).then(() => store.book.flush());
+  await store.replay.round(signal).then(() => store.hintStore.flush());
   await flushed(store);
   disk.discard("/d3/bucket/k"); // as if it had not been given it
   damage(disk, "/d2");
@@ -94,18 +94,21 @@ test("a drive that lost an xl.meta is no witness against its versions until it h
   await store.pools.background.idle();
   expect([await sizeOf(store, V1), await sizeOf(store, V2)]).toEqual(["ReadQuorum", SECOND.length]);
   await store.replay.round(signal);
-  expect({ size: await sizeOf(store, V1), owes: store.book.owes(1) }).toEqual({ size: "ReadQuorum", owes: true });
+  expect({ size: await sizeOf(store, V1), hasHintsFor: store.hintStore.hasHintsFor(1) }).toEqual({
+    size: "ReadQuorum",
+    hasHintsFor: true,
+  });
   drives[3] = away;
   await store.replay.round(signal);
   expect({ size: await sizeOf(store, V1), keysOwed: keysOwed(store) }).toEqual({ size: FIRST.length, keysOwed: 0 });
   expect(await unlike(store, ["k"])).toEqual([]);
-  await store.book.close();
+  await store.hintStore.close();
 });
 
 test("a heal leaves an unreadable xl.meta while an absent drive may know its content", async () => {
   const disk = SimulatedDisk.create(codec, 9, DRIVES);
   const store = await withoutThird(disk, 9);
-  store.set.debt = null; // that the third drive missed one is not known any more
+  store.set.hints = null; // that the third drive missed one is not known any more
   await putBytes(store.pools, "k", SECOND, V2);
   await flushed(store);
   damage(disk, "/d2");
@@ -118,7 +121,7 @@ test("a heal leaves an unreadable xl.meta while an absent drive may know its con
   expect(await sizeOf(store, V1)).toBe(FIRST.length);
   await healDrives(store.pools, { deep: true, signal });
   expect(await unlike(store, ["k"])).toEqual([]);
-  await store.book.close();
+  await store.hintStore.close();
 });
 
 const ALL = listRequest({ allVersions: true });
@@ -154,7 +157,7 @@ for (let count = 1; count <= DRIVES.length; count++)
     await deleteKey(pools, "other");
     await flushed(store);
     expect(await pools.removeBucket("bucket")).toBe("gone");
-    await store.book.close();
+    await store.hintStore.close();
   });
 
 test("versions that absent drives may have are not removed, and are read when they are back", async () => {
@@ -172,7 +175,7 @@ test("versions that absent drives may have are not removed, and are read when th
   );
   drives.splice(2, 2, ...away);
   expect((await getBytes(store.pools, "k"))?.equals(FIRST)).toBe(true);
-  await store.book.close();
+  await store.hintStore.close();
 });
 
 test("the rest of a damaged key with versions is quarantined, unless it has to be kept", async () => {
@@ -192,5 +195,5 @@ test("the rest of a damaged key with versions is quarantined, unless it has to b
     versionId: "damaged",
     positions: [0, 1, 2, 3],
   });
-  await store.book.close();
+  await store.hintStore.close();
 });

@@ -17,23 +17,23 @@ test.each([
   let starts = 0;
   const start = (): Promise<KeptStore> => keptStore(disk, ++starts, { index });
   const fresh = await start();
-  expect(fresh.book.needsComparison(0)).toBe(false);
+  expect(fresh.hintStore.needsComparison(0)).toBe(false);
   await fresh.pools.makeBucket("bucket");
   for (const key of ["a", "b"]) await putBytes(fresh.pools, key, Buffer.alloc(900));
   await fresh.close();
   const own = await start();
-  expect(own.book.needsComparison(0)).toBe(false);
+  expect(own.hintStore.needsComparison(0)).toBe(false);
   await own.close();
 
   for (const drive of DRIVES) await disk.run(removed.map((name) => step.removeTree(`${drive}/.minio.sys/${name}`)));
   await disk.run([step.removeTree("/d4/bucket/a")]);
   await (await start()).close();
   const taken = await start();
-  expect([taken.book.hasForeignWrites, await unlike(taken, ["a", "b"])]).toEqual([true, ["a"]]);
+  expect([taken.hintStore.hasForeignWrites, await unlike(taken, ["a", "b"])]).toEqual([true, ["a"]]);
   await taken.replay.round(signal);
-  expect([taken.book.hasForeignWrites, await unlike(taken, ["a", "b"])]).toEqual([false, []]);
+  expect([taken.hintStore.hasForeignWrites, await unlike(taken, ["a", "b"])]).toEqual([false, []]);
   await taken.close();
   const later = await start();
-  expect(later.book.needsComparison(0)).toBe(false);
+  expect(later.hintStore.needsComparison(0)).toBe(false);
   await later.close();
 });

@@ -6,7 +6,7 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
 import { healKey } from "../../src/erasure/repair/heal-version.ts";
-import type { Committed, DebtSink } from "../../src/erasure/set/damage.ts";
+import type { Committed, HintSink } from "../../src/erasure/set/damage.ts";
 import { WAIT_MS } from "../../src/storage/drive/wait-limits.ts";
 import { Op } from "../../src/sys/disk.ts";
 import { type SimulatedClock, timed } from "./seeded.ts";
@@ -36,15 +36,15 @@ async function hung(seed: number): Promise<Hung> {
   const store = await guardedStore(codec, disk, { seed, deadlineMs: DEADLINE_MS });
   const position = seed % DRIVES.length;
   const owed: string[] = [];
-  const debt: DebtSink = {
-    owe({ key }: Committed, positions): void {
+  const hints: HintSink = {
+    addHint({ key }: Committed, positions): void {
       if (key.bucket === "bucket") for (const of of positions) owed.push(`${key.path} ${of}`);
     },
     behind: () => null,
     unaccounted: () => null,
     removed: () => null,
   };
-  store.set.debt = debt;
+  store.set.hints = hints;
   return { ...store, disk, position, owed };
 }
 

@@ -94,11 +94,11 @@ test.each(["two sets", "two pools"] as const)(
     await at.restart(["/d5"]);
     const [first, second] = at.store.keptSets;
     for (const bay of first?.bays.slice(0, 3) ?? []) bay.guard.takeOut();
-    second?.book.owe({ key: { bucket: "bucket", path: keys[0] as string }, stamp: 1n, removed: [] }, [1]);
+    second?.hintStore.addHint({ key: { bucket: "bucket", path: keys[0] as string }, stamp: 1n, removed: [] }, [1]);
     const upkeep = upkeepOf(at.store, { scanIntervalMs: DAY_MS });
     upkeep.start();
     await at.time.pass(1_000);
-    expect([second?.set.rebuilding.size, second?.book.owes(1)]).toEqual([0, false]);
+    expect([second?.set.rebuilding.size, second?.hintStore.hasHintsFor(1)]).toEqual([0, false]);
     for (const path of keys)
       expect(
         (await at.run(inspectKey(second?.set as ErasureSet, { bucket: "bucket", path }, { deep: true }))).lacking,
@@ -163,11 +163,11 @@ test("a lost version holds up neither a rebuild, nor a replay, nor the other ver
   await at.run(putBytes(at.store.pools, "k", BIG, kept));
   await at.restart(["/d3"]);
   const key = { bucket: "bucket", path: "k" };
-  at.store.kept.book.owe({ key, stamp: 1n, removed: [] }, [2]);
+  at.store.kept.hintStore.addHint({ key, stamp: 1n, removed: [] }, [2]);
   const upkeep = upkeepOf(at.store);
   await at.run(upkeep.rebuild.round(signal));
   await at.run(upkeep.replay.round(signal));
-  expect([at.store.set.rebuilding.size, at.store.kept.book.owes(2)]).toEqual([0, false]);
+  expect([at.store.set.rebuilding.size, at.store.kept.hintStore.hasHintsFor(2)]).toEqual([0, false]);
   expect(rebuildOf(upkeep).progress).toMatchObject({ lost: 1, failed: 0 });
   const state = await at.run(at.store.set.drives[2]?.read(key));
   expect(state?.ok === true && XlMeta.decode(state.value.meta as Uint8Array).find(kept)).toBeDefined();

@@ -1,7 +1,7 @@
 /** A simulated store with a book of debts and its replay, as a server has them, and looks at what drives lack. */
 import { Upkeep, type UpkeepOptions, type UpkeepSettings } from "../../src/background/upkeep.ts";
 import { loadCodec } from "../../src/codec/native.ts";
-import type { DebtBook } from "../../src/erasure/repair/debt-book.ts";
+import type { HintStore } from "../../src/erasure/repair/hint-store.ts";
 import { inspectKey } from "../../src/erasure/repair/inspect-key.ts";
 import { createLog } from "../../src/observe/log.ts";
 import type { IndexOptions } from "../../src/storage/index/drive-index.ts";
@@ -16,7 +16,7 @@ export const signal = new AbortController().signal;
 export const quietLog = createLog({ json: true, quiet: true, clock, write: () => undefined });
 
 export interface KeptStore extends SimulatedStore {
-  readonly book: DebtBook;
+  readonly hintStore: HintStore;
   readonly upkeep: Upkeep;
   /** Replays missed writes, and then compares the drives if that is needed. */
   readonly replay: { round(signal: AbortSignal): Promise<void> };
@@ -32,16 +32,16 @@ export interface KeptOptions {
 export async function keptStore(disk: SimulatedDisk, seed: number, options: KeptOptions = {}): Promise<KeptStore> {
   const { bytesMax, index, without = [] } = options;
   const outside = { clock: options.clock ?? clock, rng: seededRng(seed), ...(index === undefined ? {} : { index }) };
-  const shape = { without, ...(bytesMax === undefined ? {} : { debtBytesMax: bytesMax }) };
+  const shape = { without, ...(bytesMax === undefined ? {} : { hintBytesMax: bytesMax }) };
   const store = await simulatedStore(codec, disk, outside, shape);
-  const { book } = store.kept;
+  const { hintStore } = store.kept;
   const upkeep = upkeepOf(store);
   const round = async (end: AbortSignal): Promise<void> => {
     upkeep.replay.wake("forced");
     await upkeep.replay.round(end);
     await upkeep.comparison.round(end);
   };
-  return { ...store, book, upkeep, replay: { round } };
+  return { ...store, hintStore, upkeep, replay: { round } };
 }
 
 /** The background jobs of a server without clients. They are not started. */
@@ -75,6 +75,8 @@ export async function unlike({ set }: SimulatedStore, keys: Iterable<string>): P
 }
 
 /** How many keys some drive is owed; null = not known. */
-export function keysOwed({ book }: Pick<KeptStore, "book">): number | null {
-  return book.facts().some(({ position }) => book.needsComparison(position)) ? null : new Set(book.namesOwed()).size;
+export function keysOwed({ hintStore }: Pick<KeptStore, "hintStore">): number | null {
+  return hintStore.facts().some(({ position }) => hintStore.needsComparison(position))
+    ? null
+    : new Set(hintStore.hintedNames()).size;
 }

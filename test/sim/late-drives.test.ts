@@ -6,7 +6,7 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
 import { healKey } from "../../src/erasure/repair/heal-version.ts";
-import type { Committed, DebtSink } from "../../src/erasure/set/damage.ts";
+import type { Committed, HintSink } from "../../src/erasure/set/damage.ts";
 import type { Drive } from "../../src/storage/drive/drive.ts";
 import { WAIT_MS } from "../../src/storage/drive/wait-limits.ts";
 import { Op } from "../../src/sys/disk.ts";
@@ -50,13 +50,13 @@ async function late(
   const clock = new SimulatedClock(startMs);
   const store = await simulatedStore(codec, disk, { clock, rng: seededRng(seed) }, { deadlineMs });
   const owed: number[] = [];
-  const debt: DebtSink = {
-    owe: (_: Committed, positions) => void owed.push(...positions),
+  const hints: HintSink = {
+    addHint: (_: Committed, positions) => void owed.push(...positions),
     behind: () => null,
     unaccounted: () => null,
     removed: () => null,
   };
-  store.set.debt = debt;
+  store.set.hints = hints;
   return { ...store, disk, clock, owed };
 }
 

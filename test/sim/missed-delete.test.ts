@@ -89,7 +89,7 @@ async function closeAll(store: SimulatedStore): Promise<void> {
   for (const drive of store.drives) await drive?.close();
 }
 
-test("a missed delete reaches the drive by its debt, and the key stays deleted while the others are replaced", async () => {
+test("a missed delete reaches the drive by its hint, and the key stays deleted while the others are replaced", async () => {
   const disk = SimulatedDisk.create(codec, 1, DRIVES);
   const store = await keptStore(disk, 1);
   await deletedWithout(disk, store);
@@ -97,17 +97,17 @@ test("a missed delete reaches the drive by its debt, and the key stays deleted w
   await store.replay.round(signal);
   expect({ k: await heldBy(store, "k"), small: await heldBy(store, "small") }).toEqual({ k: 0, small: 0 });
   expect(await unlike(store, ["k", "small", "versions"])).toEqual([]);
-  await store.book.close();
+  await store.hintStore.close();
   await closeAll(store);
   const last = await replaceTheOthers(disk, keptStore);
   expect({ k: await heldBy(last, "k"), versions: await heldBy(last, "versions") }).toEqual({ k: 0, versions: 4 });
 });
 
-test("debts survive a clean stop, with their deletes", async () => {
+test("hints survive a clean stop, with their deletes", async () => {
   const disk = SimulatedDisk.create(codec, 2, DRIVES);
   const store = await keptStore(disk, 2);
   await deletedWithout(disk, store);
-  await store.book.close();
+  await store.hintStore.close();
   await closeAll(store);
   const again = await keptStore(disk.fork(2), 3);
   expect(keysOwed(again)).toBe(3);
@@ -120,7 +120,7 @@ test("debts survive a clean stop, with their deletes", async () => {
   expect(await unlike(again, ["k", "small", "versions"])).toEqual([]);
 });
 
-test("without a debt, settled deletes on most drives let any heal remove the key", async () => {
+test("without a hint, settled deletes on most drives let any heal remove the key", async () => {
   const disk = SimulatedDisk.create(codec, 3, DRIVES);
   const store = await simulatedStore(codec, disk, { clock, rng: seededRng(3) });
   await deletedWithout(disk, store);

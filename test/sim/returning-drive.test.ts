@@ -123,7 +123,7 @@ test("a replaced drive that comes back does not undo the writes of its replaceme
   expect({
     state: bay.guard.state,
     rebuildingSize: store.set.rebuilding.size,
-    isIncomplete: store.book.facts()[3]?.isIncomplete,
+    isIncomplete: store.hintStore.facts()[3]?.isIncomplete,
   }).toEqual({ state: "ok", rebuildingSize: 0, isIncomplete: true });
   await judge(disk, store, model, ["/d1", "/d2", "/d3"]);
   await store.replay.round(signal);

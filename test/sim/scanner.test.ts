@@ -283,7 +283,7 @@ test("no version is quarantined while it is young, owed, or a drive is away", as
   drives[3] = null;
   expect((await store.scan()).quarantined).toBe(0);
   drives[3] = away;
-  store.book.owe({ key: { bucket: "bucket", path: "big" }, stamp: clock.nowNs(), removed: [] }, [1]);
+  store.hintStore.addHint({ key: { bucket: "bucket", path: "big" }, stamp: clock.nowNs(), removed: [] }, [1]);
   expect((await store.scan()).quarantined).toBe(0);
   expect(await listQuarantine(store.set)).toEqual([]);
   expect(await isThere(store.disk, "/d1/bucket/big/xl.meta")).toBe(true);

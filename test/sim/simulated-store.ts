@@ -41,7 +41,7 @@ export interface StoreShape {
   readonly wrap?: (drive: Drive, position: number) => Drive;
   /** Drives that are not there, by position in their pool. */
   readonly without?: readonly number[];
-  readonly debtBytesMax?: number;
+  readonly hintBytesMax?: number;
   readonly deadlineMs?: number;
   /** The options of each commit log. The default log is small, so that it is applied often. */
   readonly commitLog?: LogOptions;
@@ -104,7 +104,7 @@ export async function simulatedStore(
     parityGrows: shape.parityGrows ?? false,
     writeBytesMax: BLOCKS_BYTES_MAX,
     readBytesMax: BLOCKS_BYTES_MAX,
-    ...(shape.debtBytesMax === undefined ? {} : { debtBytesMax: shape.debtBytesMax }),
+    ...(shape.hintBytesMax === undefined ? {} : { hintBytesMax: shape.hintBytesMax }),
   });
   const [first] = store.sets as [KeptSet];
   return {

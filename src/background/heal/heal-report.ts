@@ -28,8 +28,8 @@ export interface DriveReport {
   readonly position: number;
   readonly isAway: boolean;
   /** Keys that the node owes the drive, and the age of the oldest debt. */
-  readonly owed: number;
-  readonly owedForMs: number;
+  readonly hintCount: number;
+  readonly oldestHintMs: number;
   /** The node does not know what the drive has missed, until it has compared the drives of the set. */
   readonly needsComparison: boolean;
   /** Only the drive's own node says so. */
@@ -59,7 +59,7 @@ export interface Survey {
 }
 
 const FLAGS = { isAway: false, needsComparison: false, needsRebuild: false, isBusy: false };
-const DRIVE: DriveReport = { ...FLAGS, set: 0, position: 0, owed: 0, owedForMs: 0, work: NO_WORK };
+const DRIVE: DriveReport = { ...FLAGS, set: 0, position: 0, hintCount: 0, oldestHintMs: 0, work: NO_WORK };
 const REPORT = new JsonTopic<object, NodeReport>(PEER_TOPIC.healReport, {
   question: {},
   answer: { isReady: false, drives: [DRIVE], damaged: 0, scanned: 0 },
@@ -86,8 +86,8 @@ export interface HealReportsOptions {
   readonly clock: Clock;
 }
 
-export function isBehind({ owed, needsComparison, needsRebuild }: DriveReport): boolean {
-  return owed > 0 || needsComparison || needsRebuild;
+export function isBehind({ hintCount, needsComparison, needsRebuild }: DriveReport): boolean {
+  return hintCount > 0 || needsComparison || needsRebuild;
 }
 
 export class HealReports {
@@ -117,7 +117,8 @@ export class HealReports {
    */
   async countKeys({ others }: Survey, sets: readonly number[]): Promise<number | null> {
     const sizeOf = ({ report }: Survey["others"][number]): number =>
-      report?.drives.reduce((sum, { set, owed }) => sum + (sets.includes(set) ? owed : 0), report.damaged) ?? 0;
+      report?.drives.reduce((sum, { set, hintCount }) => sum + (sets.includes(set) ? hintCount : 0), report.damaged) ??
+      0;
     const asked = others.filter((one) => sizeOf(one) > 0).map(({ peer }) => peer);
     const parts = Math.min(PARTS_MAX, Math.ceil(others.reduce((sum, one) => sum + sizeOf(one), 1) / PART_KEYS));
     let count = 0;
@@ -141,19 +142,19 @@ export class HealReports {
     };
   }
 
-  private drivesOf({ set, book, bays }: KeptSet, number: number): DriveReport[] {
+  private drivesOf({ set, hintStore, bays }: KeptSet, number: number): DriveReport[] {
     const { upkeep, clock } = this.options;
     const rebuild = upkeep.rebuild.on(set);
     const isRebuilding = rebuild?.isRunning === true && rebuild.job.repeats === 0;
-    return book.facts().map(({ position, keys, oldestMs, isIncomplete }) => {
+    return hintStore.facts().map(({ position, keys, oldestMs, isIncomplete }) => {
       const drive = set.drives[position] ?? null;
       const needsRebuild = bays[position]?.distant === null && bays[position].lacksKeys;
       return {
         set: number,
         position,
         isAway: !isOnline(drive),
-        owed: keys,
-        owedForMs: oldestMs === null ? 0 : clock.nowMs() - oldestMs,
+        hintCount: keys,
+        oldestHintMs: oldestMs === null ? 0 : clock.nowMs() - oldestMs,
         needsComparison: isIncomplete,
         needsRebuild,
         isBusy: needsRebuild ? isRebuilding : isIncomplete && upkeep.comparison.on(set)?.isRunning === true,
@@ -189,7 +190,7 @@ export class HealReports {
     const { pools, queue } = this.options;
     const asked = this.options.sets.filter((_, number) => numbers.includes(number));
     const sets = new Set<ErasureSet>(asked.map(({ set }) => set));
-    for (const { book } of asked) yield* book.namesOwed();
+    for (const { hintStore } of asked) yield* hintStore.hintedNames();
     for (const name of queue.names()) {
       const slash = name.indexOf("/");
       const key = { bucket: name.slice(0, slash), path: name.slice(slash + 1) };

@@ -87,9 +87,9 @@ function progressOf(told: readonly DriveReport[], contents: Contents | null): Om
     failed: sum(({ work }) => work.failed),
     bytes: sum(({ work }) => work.bytes),
     isRebuilt: false,
-    total: sum(({ owed, work }) => owed + work.done),
+    total: sum(({ hintCount, work }) => hintCount + work.done),
     totalBytes: 0,
-    secondsLeft: longest(told.map((one) => (one.needsComparison ? null : secondsFor(one.owed, one.work)))),
+    secondsLeft: longest(told.map((one) => (one.needsComparison ? null : secondsFor(one.hintCount, one.work)))),
   };
 }
 
@@ -114,7 +114,7 @@ async function lackingIn(
         if (usage.ok) held[position] = (held[position] ?? 0) + (usage.value?.objects ?? 0);
       },
     );
-  return Math.max(0, ...behind.map((one) => (one.needsRebuild ? objects - (held[one.position] ?? 0) : one.owed)));
+  return Math.max(0, ...behind.map((one) => (one.needsRebuild ? objects - (held[one.position] ?? 0) : one.hintCount)));
 }
 
 /** Null: too few drives have a complete index. */

@@ -42,9 +42,9 @@ import { type NextStep, nextStep } from "./next-step.ts";
 import { keepUnchanged } from "./other-pools.ts";
 import type { PoolReading } from "./read-version.ts";
 import {
+  addHintsForMissed,
   type CommitPlan,
   mayHold,
-  oweMissed,
   removedIn,
   settle,
   settleInBackground,
@@ -154,7 +154,7 @@ async function attempt(
   if (verdict !== "committed")
     return { asking, outcomes: [...outcomes], votes: votes.map((v) => (v === "late" ? "unknown" : v)), verdict, anew };
   const done = { plan, name, stamp, votes, changes: asking.changes, isFirstTry: isFirst && anew.size === 0 };
-  oweMissed(set, done, anew);
+  addHintsForMissed(set, done, anew);
   if (votes.includes("late")) settleWithLate(set, done, { round, answers: outcomes }, background);
   else settle(set, done, background);
   return null;
@@ -175,7 +175,7 @@ async function finishOrRollBack(
   if (!set.isShared && fastQuorum === quorum && !outcomes.includes(null)) return "unknown";
   const fate = await fateOf(set, asking, votes, contest);
   if (fate !== "committed") return fate;
-  oweMissed(set, { plan, name: nameOf(key), stamp, votes, changes, isFirstTry: false }, anew);
+  addHintsForMissed(set, { plan, name: nameOf(key), stamp, votes, changes, isFirstTry: false }, anew);
   settleInBackground(set, { key, stamp, removed: removedIn(changes) }, background);
   plan.missedBy?.(missedIn(votes));
   return fate;

@@ -68,7 +68,7 @@ export function witnessesOf(set: ErasureSet, key: ObjectPath, few: number): read
 
 /** Whether no drive of the set is away, hangs, is being rebuilt or has missed a write of the key. */
 export function isWhole(set: ErasureSet, key: ObjectPath): boolean {
-  return set.debt?.behind(key) == null && set.byNode.every((position) => set.hindrance(position) === 0);
+  return set.hints?.behind(key) == null && set.byNode.every((position) => set.hindrance(position) === 0);
 }
 
 /** Asks the first few drives, and the others only if the answers of these do not suffice. */
@@ -250,7 +250,7 @@ function leastHindered(set: ErasureSet, behind: ReadonlySet<number> | null, orde
  * that these have the newest state that is left.
  */
 function behindOf(set: ErasureSet, key: ObjectPath): ReadonlySet<number> | null {
-  const behind = set.debt?.behind(key) ?? null;
+  const behind = set.hints?.behind(key) ?? null;
   if (behind === null) return null;
   for (let i = 0; i < set.drives.length; i++) if (!behind.has(i) && !set.rebuilding.has(i)) return behind;
   return null;
@@ -269,7 +269,7 @@ function distrusted(
   const behind = behindOf(set, key);
   if (behind === null || !set.isShared) return behind;
   const isAllSeen = states.every((state) => state !== undefined && isReadable(state.meta));
-  return isAllSeen ? (set.debt?.unaccounted() ?? null) : behind;
+  return isAllSeen ? (set.hints?.unaccounted() ?? null) : behind;
 }
 
 type Slow = PendingAnswer<DriveOutcome<KeyState>>;

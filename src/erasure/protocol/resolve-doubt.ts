@@ -182,7 +182,7 @@ async function settleEverywhere(set: ErasureSet, decided: Committed): Promise<bo
   const done = await callDrives(set, (drive) => drive.settle(key, stamp));
   set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
   const silent = [...done.keys()].filter((i) => done[i]?.ok === false);
-  if (silent.length > 0) set.debt?.owe(decided, silent); // a drive that does not answer may lack it
+  if (silent.length > 0) set.hints?.addHint(decided, silent); // a drive that does not answer may lack it
   return done.every((o, i) => set.drives[i] === null || o.ok);
 }
 

@@ -90,17 +90,17 @@ export interface Acknowledged {
  * Notes which drives missed the write. It does so before the client is answered, so that a clean stop cannot forget it.
  * A drive that began anew is noted too: it lacks the other versions.
  */
-export function oweMissed(set: ErasureSet, done: Acknowledged, anew: ReadonlySet<number>): void {
+export function addHintsForMissed(set: ErasureSet, done: Acknowledged, anew: ReadonlySet<number>): void {
   const { plan, votes } = done;
   if (anew.size === 0 && votes.every(isDone)) return;
   const missed = [...votes.keys()].filter((i) => (votes[i] !== "late" && !isDone(votes[i])) || anew.has(i));
   if (anew.size > 0) set.resources.damage.report({ bucket: plan.key.bucket, path: plan.key.path, why: "missed-write" });
-  if (missed.length > 0) owe(set, done, missed);
+  if (missed.length > 0) addHint(set, done, missed);
 }
 
 /** Notes a debt. Only a delete has to name versions: a put that is healed later replaces the same versions again. */
-function owe(set: ErasureSet, { plan, stamp, changes }: Acknowledged, missed: readonly number[]): void {
-  set.debt?.owe({ key: plan.key, stamp, removed: removedIn(changes) }, missed);
+function addHint(set: ErasureSet, { plan, stamp, changes }: Acknowledged, missed: readonly number[]): void {
+  set.hints?.addHint({ key: plan.key, stamp, removed: removedIn(changes) }, missed);
 }
 
 /** The ids of the versions that the changes remove, if they do. */
@@ -143,7 +143,7 @@ export function settle(set: ErasureSet, done: Acknowledged, background: Backgrou
  * Reports the key to be healed if the set has no debt book. A debt book knows already which drives missed the write.
  */
 function reportMissed(set: ErasureSet, { bucket, path }: ObjectPath): void {
-  if (set.debt === null) set.resources.damage.report({ bucket, path, why: "missed-write" });
+  if (set.hints === null) set.resources.damage.report({ bucket, path, why: "missed-write" });
 }
 
 async function settleSlowly(
@@ -198,7 +198,7 @@ class LateVotes extends LateAnswers implements Unsettled {
     const vote = voteOf(plan, answer);
     if (!isDone(vote)) {
       this.isTakenByAll = false;
-      owe(set, done, [position]);
+      addHint(set, done, [position]);
       reportMissed(set, plan.key);
     }
     const drive = set.drives[position] ?? null;
@@ -242,7 +242,7 @@ async function settleDecided(set: ErasureSet, decided: Committed): Promise<void>
   set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
   const settled = await set.each((drive) => drive.settle(key, stamp));
   const silent = [...settled.keys()].filter((i) => settled[i]?.ok === false);
-  if (silent.length > 0) set.debt?.owe(decided, silent);
+  if (silent.length > 0) set.hints?.addHint(decided, silent);
   forgetUnsettled(set, nameOf(key), stamp);
 }
 

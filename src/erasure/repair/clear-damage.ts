@@ -91,7 +91,7 @@ export async function isBeyondReading(sets: readonly ErasureSet[], key: ObjectPa
 }
 
 async function damageOf(set: ErasureSet, key: ObjectPath): Promise<Damage> {
-  const behind = set.debt?.behind(key) ?? null;
+  const behind = set.hints?.behind(key) ?? null;
   const rests: Rest[] = [];
   /** The number of drives that may still have a version: all but those that show none or a damaged file. */
   let mayHold = set.size;

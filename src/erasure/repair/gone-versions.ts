@@ -37,12 +37,12 @@ export function goneVersions(
   const held = reading.metas[position]?.versions ?? [];
   if (held.length === 0 || own === undefined || own.prev !== null) return [];
   const kept = new Set([...versions.map((v) => v.header), ...undecided].map((header) => header.versionId));
-  const isOwed: Proof = ({ versionId, modTime }) => modTime <= (removed?.get(versionId) ?? -1n);
+  const hasHint: Proof = ({ versionId, modTime }) => modTime <= (removed?.get(versionId) ?? -1n);
   const isDeletedSince = keyIsGone(reading, position, own.stamp);
   const isBehindGap = rebuilding.has(position) ? othersShowNone(reading, rebuilding) : NO_PROOF;
   return held.flatMap(({ header }) => {
     if (kept.has(header.versionId)) return [];
-    return isOwed(header) || isDeletedSince(header) || isBehindGap(header) ? [header.versionId] : [];
+    return hasHint(header) || isDeletedSince(header) || isBehindGap(header) ? [header.versionId] : [];
   });
 }
 

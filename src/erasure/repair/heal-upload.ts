@@ -21,7 +21,7 @@ export async function healUpload(
   key: ObjectPath,
   healMeta: () => Promise<HealOutcome>,
 ): Promise<HealOutcome> {
-  const leftOver = [...set.positions].filter((position) => set.debt?.removed(position, key)?.has(UPLOAD_ENDED));
+  const leftOver = [...set.positions].filter((position) => set.hints?.removed(position, key)?.has(UPLOAD_ENDED));
   if (leftOver.length > 0) return await removeFrom(set, key, leftOver);
   const before = await readKeyUnreported(set, key);
   const meta = await healMeta();

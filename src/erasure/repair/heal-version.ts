@@ -148,7 +148,7 @@ async function targetAt(set: ErasureSet, reading: KeyReading, position: number, 
   const stamp = reading.states[position]?.stamp ?? (await stampOfReplaced(set, reading.key, position));
   if (drive === null || stamp === null) return null;
   const lacking = await lackingVersions(set, reading, position, how);
-  const removed = set.debt?.removed(position, reading.key) ?? null;
+  const removed = set.hints?.removed(position, reading.key) ?? null;
   const gone = goneVersions(reading, position, { removed, rebuilding: set.rebuilding });
   return lacking.length + gone.length === 0 ? null : { drive, position, stamp, lacking, gone };
 }
@@ -165,7 +165,7 @@ function groupsOf(targets: readonly Target[]): (readonly Target[])[] {
 
 /** True if the drive is owed a removal and is in doubt about a newer write: nothing is removed from it then. */
 function isRemovalPutOff(set: ErasureSet, { key, states }: KeyReading, position: number): boolean {
-  return states[position]?.prev != null && (set.debt?.removed(position, key)?.size ?? 0) > 0;
+  return states[position]?.prev != null && (set.hints?.removed(position, key)?.size ?? 0) > 0;
 }
 
 /** True if the drive did not answer. A replaced drive is not silent: it has nothing to tell. */

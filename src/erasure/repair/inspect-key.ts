@@ -40,7 +40,7 @@ export async function inspectKey(set: ErasureSet, key: ObjectPath, how: HealHow)
  * it could still make a version whole.
  */
 export function danglingVersions(set: ErasureSet, reading: KeyReading): readonly Dangling[] {
-  if (set.rebuilding.size > 0 || set.debt?.behind(reading.key) != null) return [];
+  if (set.rebuilding.size > 0 || set.hints?.behind(reading.key) != null) return [];
   const isWhole = set.drives.every((drive, i) => {
     const state = reading.states[i];
     return drive !== null && drive.state === "ok" && state?.prev === null && !isUnreadable(reading, i);

@@ -1,6 +1,6 @@
 /**
  * The two interfaces to which reads and writes report what drives lack. DamageSink takes hints about keys with too
- * little redundancy; the drives remain the truth. DebtSink keeps which writes a drive missed. Neither may make its
+ * little redundancy; the drives remain the truth. HintSink keeps which writes a drive missed. Neither may make its
  * caller wait.
  */
 import type { ObjectPath, Stamp } from "../../storage/drive/drive.ts";
@@ -22,9 +22,9 @@ export interface Committed {
   /** Ids of the versions that the write removed. */
   readonly removed: readonly string[];
 }
-export interface DebtSink {
+export interface HintSink {
   /** Notes that the drives at these positions missed the write. */
-  owe(committed: Committed, positions: readonly number[]): void;
+  addHint(committed: Committed, positions: readonly number[]): void;
   /**
    * Positions of the drives that missed a write of the key, so that their answers about it may be out of date. Null =
    * no drive.

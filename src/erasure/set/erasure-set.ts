@@ -27,7 +27,7 @@ import type { Clock } from "../../sys/clock.ts";
 import type { Disk } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
 import type { BackgroundWork } from "./background-work.ts";
-import type { DamageSink, DebtSink } from "./damage.ts";
+import type { DamageSink, HintSink } from "./damage.ts";
 import type { DigestLanes } from "./digest-lanes.ts";
 import { Lateness } from "./lateness.ts";
 import { Patience } from "./patience.ts";
@@ -100,7 +100,7 @@ export class ErasureSet {
   /** Positions of drives that came empty and are being rebuilt: what such a drive lacks proves nothing. */
   readonly rebuilding = new Set<number>();
   /** Keeps the writes that drives missed; null = nobody keeps them. */
-  debt: DebtSink | null = null;
+  hints: HintSink | null = null;
   /** Keys whose writes queue with those of other nodes; null = there are no other nodes. */
   contended: ContendedKeys | null = null;
   /** The last unsettled write of each key. The next commit of the key tells the drives that it is settled. */

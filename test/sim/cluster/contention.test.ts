@@ -98,7 +98,7 @@ test("a removal that is found committed afterwards is owed to the drive that mis
   await at.run(at.clients.remove({ node: 1, key }));
   await timeout();
   at.expect("ok ok");
-  expect(at.set(1).debt?.removed(3, PATH)?.has("null")).toBe(true);
+  expect(at.set(1).hints?.removed(3, PATH)?.has("null")).toBe(true);
 });
 
 test("a removal stays owed to a drive that takes another write during the heal", async () => {

@@ -99,7 +99,7 @@ test("keys are counted once also when they do not fit into one answer", async ()
   for (const node of [1, 2])
     for (let i = 0; i < 26_000; i++) {
       const key = { bucket: "bucket", path: String(i + node * 1_000) };
-      at.all.store(node).sets[0]?.book.owe({ key, stamp: 1n, removed: [] }, [3]);
+      at.all.store(node).sets[0]?.hintStore.addHint({ key, stamp: 1n, removed: [] }, [3]);
     }
   expect((await at.status(3)).belowFull).toBe(27_000);
 });
@@ -108,8 +108,8 @@ test.each(["its drive", "an empty drive"])("a node that returns with %s is ready
   const at = await Scene.missed();
   if (how === "an empty drive") {
     at.all.node(4).disk.wipe("/n4d1");
-    for (const { book } of [1, 2].flatMap((node) => at.all.store(node).sets))
-      for (const owed of book.owedTo(3)) book.settled(3, owed); // only the rebuild is waited for
+    for (const { hintStore } of [1, 2].flatMap((node) => at.all.store(node).sets))
+      for (const owed of hintStore.hintsFor(3)) hintStore.settled(3, owed); // only the rebuild is waited for
   }
   await at.start(4);
   expect([await at.health(4, "ready"), await at.health(4, "live"), await at.health(1, "ready")]).toEqual([
@@ -188,8 +188,8 @@ test("a pool that is lost for all nodes makes none of them unready", async () =>
 test.each(["small", "large"])("a %s store that another server left uneven is not called safe", async (size) => {
   const at = await Scene.missed();
   const { time } = at.all;
-  for (const { book } of [1, 2].flatMap((node) => at.all.store(node).sets))
-    for (const owed of book.owedTo(3)) book.settled(3, owed); // another server keeps no hints
+  for (const { hintStore } of [1, 2].flatMap((node) => at.all.store(node).sets))
+    for (const owed of hintStore.hintsFor(3)) hintStore.settled(3, owed); // another server keeps no hints
   for (const node of [1, 2, 3]) await time.finish(at.all.node(node).stop());
   const markOf = (node: number): string => `/n${node}d1/.minio.sys/sherd/${FOREIGN_NOTE}`;
   for (const node of [1, 2, 3, 4]) await at.all.node(node).disk.run([step.writeFile(markOf(node), new Uint8Array(0))]);

@@ -33,8 +33,9 @@ test("a listing fails rather than leave out a key that only drives show which ar
   await all.time.pass(3_000);
   await all.time.finish(all.node(1).rest());
   all.network.mend(1, 4);
-  const [{ set, book }] = all.store(2).sets as [KeptSet];
-  for (const position of [0, 1, 2]) await all.time.finish(book.joins(position, set.drives[position] as Drive, false));
+  const [{ set, hintStore }] = all.store(2).sets as [KeptSet];
+  for (const position of [0, 1, 2])
+    await all.time.finish(hintStore.joins(position, set.drives[position] as Drive, false));
   const listing = all.store(2).pools.list(listRequest({}));
   expect(await all.time.finish(listing.catch((error: { code: string }) => error.code))).toBe("ReadQuorum");
 });

@@ -420,9 +420,9 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     test: "ask at once",
   },
   {
-    name: "nodes: ready before the debts are paid",
+    name: "nodes: ready before the hints are replayed",
     file: "src/background/readiness.ts",
-    find: " || (one.owed > 0 && one.owedForMs >= backMs)",
+    find: " || (one.owed > 0 && one.oldestHintMs >= backMs)",
     replace: "",
     by: HEALING,
     test: "with its drive",

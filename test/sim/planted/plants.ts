@@ -317,7 +317,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a drive that answers late and did not take the write is owed nothing",
     file: "src/erasure/protocol/settle-write.ts",
-    find: "      owe(set, done, [position]);\n",
+    find: "      addHint(set, done, [position]);\n",
     replace: "",
     by: "test/sim/late-drives.test.ts",
     test: "is owed what it does not take",

@@ -62,7 +62,7 @@ test.each<[readonly Answer[], readonly number[], bigint | null, readonly string[
   [["both", "none", "none", "away"], [], null, []],
   [["both", "lost", "lost", "lost"], [], null, []], // nothing says when
   [["both", "none", "none", "bad"], [0], null, [NEW, OLD]],
-])("drives that say %p, rebuilt %p, debt up to %p: gone is %p", (answers, rebuilt, owed, gone) => {
+])("drives that say %p, rebuilt %p, hint up to %p: gone is %p", (answers, rebuilt, owed, gone) => {
   const removed = owed === null ? null : new Map([[OLD, owed]]);
   expect(goneVersions(readingOf(answers), 0, { removed, rebuilding: new Set(rebuilt) })).toEqual([...gone]);
 });

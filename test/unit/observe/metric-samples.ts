@@ -11,7 +11,7 @@ const ROUND = { pool: 0, set: 0, round: 2, keys: 10, startedMs: 900_000, endedMs
 const UPKEEP: UpkeepFacts = {
   lost: 0,
   jobs: [{ job: "scrub", pool: 0, set: 0, isRunning: true, isSuspended: false, failedKeys: 0 }],
-  debts: [{ endpoint: "/d2", bytes: 100, keys: 2, oldestMs: 990_000, isIncomplete: false, lateBytes: 0 }],
+  hints: [{ endpoint: "/d2", bytes: 100, keys: 2, oldestMs: 990_000, isIncomplete: false, lateBytes: 0 }],
   secondsLeft: 30,
   belowFull: 2,
   replay: { settled: 1, failed: 0, comparisons: 1 },

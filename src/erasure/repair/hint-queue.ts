@@ -1,5 +1,5 @@
 /**
- * DebtAccount: the operations that one drive missed, in memory and as the texts of the notes that other drives keep.
+ * HintQueue: the operations that one drive missed, in memory and as the texts of the notes that other drives keep.
  * Pure; the bytes of all notes are bounded.
  *
  * A note is one segment: up to SEGMENT_BYTES of lines `["bucket","path","stamp",sinceMs,"removed"]`, and a last line
@@ -19,7 +19,7 @@ export interface Missed {
   readonly removed: string;
   readonly sinceMs: number;
 }
-export interface Owed {
+export interface Hint {
   readonly key: ObjectPath;
   /** The stamp of the newest operation that the drive missed. */
   readonly stamp: Stamp;
@@ -50,7 +50,7 @@ export interface Segment {
   readonly holders: Set<number>;
 }
 
-export class DebtAccount {
+export class HintQueue {
   private readonly entries = new Map<string, Entry>();
   private readonly segments = new Map<number, Segment>();
   private current: Segment | null = null;
@@ -74,16 +74,16 @@ export class DebtAccount {
   has(name: string): boolean {
     return this.entries.has(name);
   }
-  get(name: string): Owed | null {
+  get(name: string): Hint | null {
     const entry = this.entries.get(name);
-    return entry === undefined ? null : owedBy(entry);
+    return entry === undefined ? null : hintOf(entry);
   }
   names(): IterableIterator<string> {
     return this.entries.keys();
   }
   /** Oldest first. */
-  all(): readonly Owed[] {
-    return [...this.entries.values()].map(owedBy);
+  all(): readonly Hint[] {
+    return [...this.entries.values()].map(hintOf);
   }
 
   /**
@@ -226,7 +226,7 @@ export class DebtAccount {
   }
 }
 
-function owedBy({ key, sinceMs, lines }: Entry): Owed {
+function hintOf({ key, sinceMs, lines }: Entry): Hint {
   let stamp = 0n;
   const removed = new Map<string, Stamp>();
   for (const line of lines.values()) {

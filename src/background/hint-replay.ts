@@ -7,7 +7,7 @@
  * proportional to the number of missed writes. If it is not known what a drive missed, the drives of its set are
  * compared (`comparison.ts`).
  */
-import type { DebtBook } from "../erasure/repair/debt-book.ts";
+import type { HintStore } from "../erasure/repair/hint-store.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Entry, Job } from "../jobs/job.ts";
 import type { JobKind } from "../jobs/runner.ts";
@@ -17,7 +17,7 @@ import { type Drive, nameOf } from "../storage/drive/drive.ts";
 import { isBucketDirectory } from "../storage/drive/paths.ts";
 import { type HealWork, NO_WORK, WorkCounter } from "./heal/heal-work.ts";
 import { type RepairDeps, repairKey } from "./heal/repair-key.ts";
-import type { LeftDebts } from "./left-debts.ts";
+import type { OrphanedHints } from "./orphaned-hints.ts";
 
 const RETRY_MS = 5_000;
 /**
@@ -33,7 +33,7 @@ export const REPLAY: JobKind = { name: "replay", scope: "memory", pollMs: RETRY_
 
 export interface ReplayDeps extends RepairDeps {
   /** Absent: no other node writes to the drives. */
-  readonly left?: LeftDebts | undefined;
+  readonly left?: OrphanedHints | undefined;
   /** Called when what could be replayed has been. */
   readonly onIdle: () => void;
 }
@@ -50,7 +50,7 @@ export class ReplayJob implements Job {
 
   constructor(
     readonly set: ErasureSet,
-    private readonly book: DebtBook,
+    private readonly hintStore: HintStore,
     private readonly deps: ReplayDeps,
   ) {}
 
@@ -61,7 +61,7 @@ export class ReplayJob implements Job {
   /** `isForced`: a drive may have come back. */
   async due({ round }: JobStatus, isForced: boolean): Promise<string | null> {
     if (isForced) this.resting.clear();
-    await this.deps.left?.takeOver(this.set, this.book);
+    await this.deps.left?.takeOver(this.set, this.hintStore);
     this.places = this.findPlaces();
     return this.places.length > 0 ? String(round + 1) : null;
   }
@@ -79,7 +79,7 @@ export class ReplayJob implements Job {
   *entries(): Generator<Entry> {
     const seen = new Set<string>();
     for (const { drive, position } of this.places)
-      for (const { key } of this.book.owedTo(position)) {
+      for (const { key } of this.hintStore.hintsFor(position)) {
         if (drive.state === "faulty") break;
         if (seen.has(nameOf(key))) continue;
         seen.add(nameOf(key));
@@ -92,18 +92,18 @@ export class ReplayJob implements Job {
    * Debts stay if the key changed meanwhile, or if a drive whose answer is needed is away.
    */
   async visit({ key }: Entry): Promise<void> {
-    const debts = this.book.owedOf(key);
+    const hints = this.hintStore.hintsOf(key);
     const outcome = await repairKey(this.set, key, this.deps, { deep: false }).catch((error: unknown) => {
       this.totals.failed++;
-      for (const { position, work } of this.places) if (debts[position] != null) work.failed++;
+      for (const { position, work } of this.places) if (hints[position] != null) work.failed++;
       throw error;
     });
     const { silent, lacking, isUndecided, healed, bytes } = outcome;
     for (const place of this.places) {
       const { position, work } = place;
-      const debt = debts[position] ?? null;
-      if (debt === null || isUndecided || silent.includes(position) || lacking.includes(position)) continue;
-      this.book.settled(position, debt);
+      const hint = hints[position] ?? null;
+      if (hint === null || isUndecided || silent.includes(position) || lacking.includes(position)) continue;
+      this.hintStore.settled(position, hint);
       place.settled++;
       this.totals.settled++;
       work.done++;
@@ -118,7 +118,7 @@ export class ReplayJob implements Job {
       await this.removeBuckets(at.drive);
       this.leave(at);
     }
-    await this.book.flush();
+    await this.hintStore.flush();
   }
 
   idle(): void {
@@ -127,10 +127,10 @@ export class ReplayJob implements Job {
 
   /** The drives that are owed something and can take it now. */
   private findPlaces(): readonly Place[] {
-    const { set, book } = this;
+    const { set, hintStore } = this;
     const places: Place[] = [];
     for (const [position, drive] of set.drives.entries()) {
-      if (drive === null || drive.state === "faulty" || !book.owes(position)) {
+      if (drive === null || drive.state === "faulty" || !hintStore.hasHintsFor(position)) {
         this.work.delete(drive);
         continue;
       }
@@ -139,7 +139,7 @@ export class ReplayJob implements Job {
       if (rest !== undefined && rest.untilMs > startedMs) continue;
       const work = this.work.get(drive) ?? new WorkCounter(startedMs);
       this.work.set(drive, Object.assign(work, { failed: 0, retries: rest?.tries ?? 0 }));
-      places.push({ drive, position, work, startedMs, before: book.facts()[position]?.keys ?? 0, settled: 0 });
+      places.push({ drive, position, work, startedMs, before: hintStore.facts()[position]?.keys ?? 0, settled: 0 });
     }
     return places;
   }
@@ -147,7 +147,7 @@ export class ReplayJob implements Job {
   /** A drive on which nothing could be settled rests, so that the next attempts do not fill the log. */
   private leave({ drive, position, work, startedMs, before, settled }: Place): void {
     const nowMs = this.set.clock.elapsedMs();
-    const left = this.book.facts()[position]?.keys ?? 0;
+    const left = this.hintStore.facts()[position]?.keys ?? 0;
     if (left === 0) this.work.delete(drive);
     if (settled === 0 && left > 0) {
       const tries = work.retries + 1;

@@ -1,5 +1,5 @@
 /**
- * DebtBook: what the drives of one set are owed, kept durably on the other drives of the set below
+ * HintStore: what the drives of one set are owed, kept durably on the other drives of the set below
  * `.minio.sys/sherd/debt/` (docs/protocol.md §4).
  *
  * A write that misses a drive is noted in memory before it is acknowledged. A timer writes the notes, many at a time,
@@ -14,16 +14,16 @@
 import { type Drive, type DriveOutcome, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 import { FOREIGN_NOTE } from "../../storage/local/foreign-mark.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
-import type { Committed, DebtSink } from "../set/damage.ts";
+import type { Committed, HintSink } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { DebtAccount, type Owed, type Segment } from "./debt-account.ts";
+import { type Hint, HintQueue, type Segment } from "./hint-queue.ts";
 
 const FLUSH_MS = 500;
-export const DEBT_BYTES_MAX = 16 * 1024 * 1024;
+export const HINT_BYTES_MAX = 16 * 1024 * 1024;
 const INCOMPLETE = "incomplete";
 const UNSURE = "unsure";
 
-export interface DebtFacts {
+export interface HintFacts {
   readonly position: number;
   readonly bytes: number;
   readonly keys: number;
@@ -32,8 +32,8 @@ export interface DebtFacts {
   readonly isIncomplete: boolean;
 }
 
-export class DebtBook implements DebtSink {
-  private readonly accounts: readonly DebtAccount[];
+export class HintStore implements HintSink {
+  private readonly accounts: readonly HintQueue[];
   /** Each node keeps its own notes. A node that is alone is number 0. */
   private readonly folder: string;
   private readonly runMark: string;
@@ -62,16 +62,16 @@ export class DebtBook implements DebtSink {
   constructor(
     private readonly set: ErasureSet,
     private readonly background: BackgroundWork,
-    bytesMax = DEBT_BYTES_MAX,
+    bytesMax = HINT_BYTES_MAX,
   ) {
     const { node } = set.resources.stamps;
     this.folder = folderOf(node);
     this.runMark = `${this.folder}/run`;
-    this.accounts = set.drives.map(() => new DebtAccount(bytesMax));
+    this.accounts = set.drives.map(() => new HintQueue(bytesMax));
     this.seen = set.drives.map(() => 0);
   }
 
-  owe({ key, stamp, removed }: Committed, positions: readonly number[]): void {
+  addHint({ key, stamp, removed }: Committed, positions: readonly number[]): void {
     const sinceMs = this.set.resources.clock.nowMs();
     for (const position of positions)
       for (const id of removed.length === 0 ? [""] : removed)
@@ -82,7 +82,7 @@ export class DebtBook implements DebtSink {
   behind(key: ObjectPath): ReadonlySet<number> | null {
     let found: Set<number> | null = null;
     for (let position = 0; position < this.accounts.length; position++) {
-      const account = this.accounts[position] as DebtAccount;
+      const account = this.accounts[position] as HintQueue;
       const isUnknown = account.isIncomplete || this.isUnsure(position);
       if (!isUnknown && (account.keys === 0 || !account.has(nameOf(key)))) continue;
       found ??= new Set();
@@ -106,7 +106,7 @@ export class DebtBook implements DebtSink {
 
   // ---- what is owed
 
-  facts(): readonly DebtFacts[] {
+  facts(): readonly HintFacts[] {
     return this.accounts.map(({ bytes, keys, oldestMs, isIncomplete }, position) => ({
       position,
       bytes: keys === 0 ? 0 : bytes,
@@ -116,25 +116,25 @@ export class DebtBook implements DebtSink {
     }));
   }
   /** Names of the keys that drives are owed. A key comes once for each drive. */
-  *namesOwed(): Iterable<string> {
+  *hintedNames(): Iterable<string> {
     for (const account of this.accounts) yield* account.names();
   }
-  isOwed(key: ObjectPath): boolean {
+  hasHint(key: ObjectPath): boolean {
     return this.accounts.some((account) => account.has(nameOf(key)));
   }
   /** Oldest first. */
-  owedTo(position: number): readonly Owed[] {
+  hintsFor(position: number): readonly Hint[] {
     return this.accounts[position]?.all() ?? [];
   }
   /** What each drive is owed of one key, by position; null = nothing. */
-  owedOf(key: ObjectPath): readonly (Owed | null)[] {
+  hintsOf(key: ObjectPath): readonly (Hint | null)[] {
     return this.accounts.map((account) => account.get(nameOf(key)));
   }
-  owes(position: number): boolean {
+  hasHintsFor(position: number): boolean {
     return (this.accounts[position]?.keys ?? 0) > 0;
   }
-  settled(position: number, owed: Owed): void {
-    this.accounts[position]?.settled(nameOf(owed.key), owed.stamp);
+  settled(position: number, hint: Hint): void {
+    this.accounts[position]?.settled(nameOf(hint.key), hint.stamp);
     this.flushLater();
   }
 
@@ -264,7 +264,7 @@ export class DebtBook implements DebtSink {
     return isAll;
   }
 
-  private async load(position: number, account: DebtAccount): Promise<void> {
+  private async load(position: number, account: HintQueue): Promise<void> {
     for (const [holder, drive] of this.set.drives.entries()) {
       const names = await drive?.upkeep.noteNames(`${this.folder}/${position}`);
       if (drive === null || names?.ok !== true) continue;
@@ -363,7 +363,7 @@ export class DebtBook implements DebtSink {
     return kept > 0;
   }
 
-  private async remove(account: DebtAccount, segment: Segment, name: string): Promise<void> {
+  private async remove(account: HintQueue, segment: Segment, name: string): Promise<void> {
     for (const holder of segment.holders) {
       const gone = await this.set.drives[holder]?.upkeep.writeNote(name, null, false);
       if (gone?.ok === true) segment.holders.delete(holder);
@@ -382,6 +382,7 @@ export class DebtBook implements DebtSink {
   }
 }
 
+/** The directory keeps the name that earlier builds gave it, so that their hints are still replayed. */
 function folderOf(node: number): string {
   return node === 0 ? "debt" : `debt-${node}`;
 }

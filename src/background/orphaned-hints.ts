@@ -1,10 +1,10 @@
 /**
- * LeftDebts: what drives missed of the writes of a node that is gone (docs/protocol.md §4). The next node that is there
- * takes over its notes: when it has gone, and for each drive that returns later. A node that did not stop cleanly may
- * not have noted its last writes, so the drives are compared too.
+ * OrphanedHints: what drives missed of the writes of a node that is gone (docs/protocol.md §4). The next node that is
+ * there takes over its notes: when it has gone, and for each drive that returns later. A node that did not stop cleanly
+ * may not have noted its last writes, so the drives are compared too.
  */
 import type { Peers } from "../core/peers.ts";
-import type { DebtBook } from "../erasure/repair/debt-book.ts";
+import type { HintStore } from "../erasure/repair/hint-store.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline } from "../erasure/set/health.ts";
 import type { Clock } from "../sys/clock.ts";
@@ -18,7 +18,7 @@ interface Absence {
   readonly taken: Map<ErasureSet, readonly number[]>;
 }
 
-export class LeftDebts {
+export class OrphanedHints {
   /** By the number of the node. */
   private readonly absences = new Map<number, Absence>();
   private readonly uncompared = new Set<ErasureSet>();
@@ -29,7 +29,7 @@ export class LeftDebts {
   ) {}
 
   /** Called before each round of paying debts. */
-  async takeOver(set: ErasureSet, book: DebtBook): Promise<void> {
+  async takeOver(set: ErasureSet, hintStore: HintStore): Promise<void> {
     this.look();
     for (const [node, { sinceMs, taken }] of this.absences) {
       if (this.clock.elapsedMs() - sinceMs < GONE_MS) continue;
@@ -38,7 +38,7 @@ export class LeftDebts {
       taken.set(set, there);
       // A drive that returns may be owed something, and may have the only notes about others.
       if (there.length < set.dataShards || there.every((position) => before.includes(position))) continue;
-      if (!(await book.inherit(node, there))) this.uncompared.add(set);
+      if (!(await hintStore.inherit(node, there))) this.uncompared.add(set);
     }
   }
 

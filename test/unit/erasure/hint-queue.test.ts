@@ -1,6 +1,6 @@
 /** The debts to a drive, in memory and as notes. */
 import { expect, test } from "bun:test";
-import { DebtAccount, type Missed } from "../../../src/erasure/repair/debt-account.ts";
+import { HintQueue, type Missed } from "../../../src/erasure/repair/hint-queue.ts";
 
 const missed = (path: string, stamp: bigint, removed = ""): Missed => ({
   key: { bucket: "b", path },
@@ -10,15 +10,15 @@ const missed = (path: string, stamp: bigint, removed = ""): Missed => ({
 });
 
 /** Reads the notes as another process does. */
-function reread(account: DebtAccount): DebtAccount {
-  const again = new DebtAccount(1_000_000);
+function reread(account: HintQueue): HintQueue {
+  const again = new HintQueue(1_000_000);
   for (const { segment, text } of account.dirty())
     if (text !== null) expect(again.load(segment.number, text, 1)).toBe(true);
   return again;
 }
 
 test("of a key the newest operation counts, and every removed version", () => {
-  const account = new DebtAccount(1_000_000);
+  const account = new HintQueue(1_000_000);
   for (const one of [
     missed("k", 1n),
     missed("k", 5n, "v1"),
@@ -42,7 +42,7 @@ test("of a key the newest operation counts, and every removed version", () => {
 });
 
 test("an operation missed after the repair began stays owed", () => {
-  const account = new DebtAccount(1_000_000);
+  const account = new HintQueue(1_000_000);
   account.add(missed("k", 5n, "v1"));
   account.add(missed("k", 8n));
   account.settled("b/k", 5n);
@@ -53,7 +53,7 @@ test("an operation missed after the repair began stays owed", () => {
 });
 
 test("a key overwritten many times costs one entry, and its notes are removed when it is settled", () => {
-  const account = new DebtAccount(200_000);
+  const account = new HintQueue(200_000);
   for (let i = 1; i <= 5_000; i++) {
     expect(account.add(missed("hot", BigInt(i)))).toBe(true);
     for (const { segment, text } of account.dirty()) if (text === null) account.forget(segment);
@@ -62,8 +62,8 @@ test("a key overwritten many times costs one entry, and its notes are removed wh
   expect(account.bytes).toBeLessThan(70_000);
 });
 
-test("debts beyond the bound are replaced by a comparison, and no more are kept", () => {
-  const account = new DebtAccount(500);
+test("hints beyond the bound are replaced by a comparison, and no more are kept", () => {
+  const account = new HintQueue(500);
   let taken = 0;
   while (account.add(missed(`k${taken}`, 1n))) taken++;
   expect(taken).toBeGreaterThan(5);
@@ -72,9 +72,9 @@ test("debts beyond the bound are replaced by a comparison, and no more are kept"
 });
 
 test("a damaged note is reported and not used", () => {
-  const account = new DebtAccount(1_000_000);
+  const account = new HintQueue(1_000_000);
   account.add(missed("k", 1n, "v1"));
   const text = account.dirty()[0]?.text as string;
   for (const bad of ["", text.slice(5), text.replace("v1", "v2"), text.slice(0, -3)])
-    expect(new DebtAccount(1_000_000).load(1, bad, 0)).toBe(false);
+    expect(new HintQueue(1_000_000).load(1, bad, 0)).toBe(false);
 });

@@ -49,7 +49,7 @@ for (let seed = 1; seed <= 4; seed++) {
     expect(await unlike(store, model.keys())).toEqual([]);
     for (const [key, bytes] of model)
       expect((await getBytes(store.pools, key))?.equals(bytes as Buffer) ?? null).toBe(bytes === null ? null : true);
-    await store.book.close();
+    await store.hintStore.close();
   });
 }
 
@@ -59,9 +59,9 @@ test("notes survive a clean stop, and the next process gives the drive the write
   await store.pools.makeBucket("bucket");
   const model = await workWithout(disk, store, 5);
   const owed = keysOwed(store);
-  await store.book.close();
+  await store.hintStore.close();
   const again = await open(disk.fork(5), 6);
-  expect({ keysOwed: keysOwed(again), comparesAll: again.book.comparesAll }).toEqual({
+  expect({ keysOwed: keysOwed(again), comparesAll: again.hintStore.comparesAll }).toEqual({
     keysOwed: owed,
     comparesAll: false,
   });
@@ -79,12 +79,15 @@ test("after a crash all drives are compared, since the latest notes may be lost"
   for (let i = 0; i < 12; i++) await putBytes(store.pools, `k${i}`, Buffer.alloc(4000, "new"));
   lift();
   const again = await open(disk.afterCrash(7, "ordered"), 8);
-  expect({ comparesAll: again.book.comparesAll, keysOwed: keysOwed(again) }).toEqual({
+  expect({ comparesAll: again.hintStore.comparesAll, keysOwed: keysOwed(again) }).toEqual({
     comparesAll: true,
     keysOwed: null,
   });
   await again.replay.round(signal);
-  expect({ comparesAll: again.book.comparesAll, comparisons: again.upkeep.comparison.jobs[0]?.comparisons }).toEqual({
+  expect({
+    comparesAll: again.hintStore.comparesAll,
+    comparisons: again.upkeep.comparison.jobs[0]?.comparisons,
+  }).toEqual({
     comparesAll: false,
     comparisons: 1,
   });
@@ -104,9 +107,9 @@ test("a drive owed more notes than the bound is compared instead", async () => {
   for (let i = 0; i < 12; i++) await putBytes(store.pools, `k${i}`, Buffer.alloc(4000, "new"));
   await store.pools.background.idle();
   lift();
-  expect(store.book.facts()[0]).toMatchObject({ keys: 0, bytes: 0, isIncomplete: true });
+  expect(store.hintStore.facts()[0]).toMatchObject({ keys: 0, bytes: 0, isIncomplete: true });
   await store.replay.round(signal);
-  expect(store.book.facts()[0]).toMatchObject({ isIncomplete: false });
+  expect(store.hintStore.facts()[0]).toMatchObject({ isIncomplete: false });
   expect(
     await unlike(
       store,
@@ -135,7 +138,7 @@ test("writes that a drive misses during its comparison stay owed", async () => {
   await store.pools.background.idle();
   lift();
   await store.replay.round(signal);
-  expect({ isIncomplete: store.book.facts()[0]?.isIncomplete, keysOwed: keysOwed(store) }).toEqual({
+  expect({ isIncomplete: store.hintStore.facts()[0]?.isIncomplete, keysOwed: keysOwed(store) }).toEqual({
     isIncomplete: false,
     keysOwed: 1,
   });
@@ -153,12 +156,12 @@ test("drives that are owed a write answer for it when all that know more came ba
   await putBytes(whole.pools, "k", Buffer.alloc(900, "k"));
   await whole.pools.background.idle();
   for (const drive of whole.drives) await drive?.flush();
-  await whole.book.close();
-  const { pools, set, book } = await open(disk, 10, { without: [0, 1] });
+  await whole.hintStore.close();
+  const { pools, set, hintStore } = await open(disk, 10, { without: [0, 1] });
   // A note that cannot be settled.
-  book.owe({ key: { bucket: "bucket", path: "k" }, stamp: 2n ** 62n, removed: [] }, [2, 3]);
+  hintStore.addHint({ key: { bucket: "bucket", path: "k" }, stamp: 2n ** 62n, removed: [] }, [2, 3]);
   expect(await getBytes(pools, "k").catch((error: { code: string }) => error.code)).toBe("ReadQuorum");
   for (const position of [0, 1]) set.rebuilding.add(position);
   expect((await getBytes(pools, "k"))?.toString().length).toBe(900);
-  await book.close();
+  await hintStore.close();
 });
