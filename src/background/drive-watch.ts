@@ -1,6 +1,6 @@
 /**
  * DriveWatch checks every drive bay once a second. A drive that disappears is closed. A drive that appears is opened
- * and serves within seconds. KeptSet tells the set what the drive may have missed before it serves. Afterwards
+ * and serves within seconds. ManagedSet tells the set what the drive may have missed before it serves. Afterwards
  * operations in doubt on the drive are resolved, and an empty drive is rebuilt.
  */
 import type { Locks } from "../core/locks.ts";
@@ -11,12 +11,12 @@ import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Log } from "../observe/log.ts";
 import type { Arrival } from "../storage/bay/drive-bay.ts";
 import { type Clock, untilBeat } from "../sys/clock.ts";
-import type { KeptSet } from "./kept-set.ts";
+import type { ManagedSet } from "./managed-set.ts";
 
 const LOOK_MS = 1_000;
 
 export interface WatchOptions {
-  readonly sets: readonly KeptSet[];
+  readonly sets: readonly ManagedSet[];
   readonly locks: Locks;
   readonly background: BackgroundWork;
   readonly clock: Clock;

@@ -6,7 +6,7 @@ import { compareKeys } from "../core/key-order.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline } from "../erasure/set/health.ts";
 import type { Entry, Pass } from "../jobs/job.ts";
-import type { IndexRangeAnswer, IndexRangeAsked } from "../storage/drive/drive-upkeep.ts";
+import type { IndexRangeAnswer, IndexRangeAsked } from "../storage/drive/drive-maintenance.ts";
 import { encodeKey } from "../storage/drive/key-path.ts";
 
 const RANGE_KEYS = 1_000;
@@ -66,7 +66,7 @@ export class RangeComparison {
    * compared without having taken part.
    */
   private async ask(asked: IndexRangeAsked, withRows: boolean): Promise<readonly IndexRangeAnswer[] | null> {
-    const outcomes = await this.set.each((drive) => drive.upkeep.indexRange(asked, withRows));
+    const outcomes = await this.set.each((drive) => drive.maintenance.indexRange(asked, withRows));
     const answers = outcomes.flatMap((o, i) => (o.ok ? [o.value] : isOnline(this.set.drives[i] ?? null) ? [null] : []));
     return answers.every((answer) => answer !== null) ? answers : null;
   }

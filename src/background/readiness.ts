@@ -8,7 +8,7 @@ import { RoundWorker } from "../jobs/worker.ts";
 import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
 import { type DriveReport, type HealReports, isBehind, type Survey } from "./heal/heal-report.ts";
-import type { KeptSet } from "./kept-set.ts";
+import type { ManagedSet } from "./managed-set.ts";
 
 const LOOK_MS = 500;
 /** A node that is connected and gives no report is waited for so long. It may be starting, or of an older version. */
@@ -19,7 +19,7 @@ const STALLED_MS = 5 * 60_000;
 const TAKEOVER_MS = 60_000;
 
 export interface ReadinessOptions {
-  readonly sets: readonly KeptSet[];
+  readonly sets: readonly ManagedSet[];
   readonly reports: HealReports;
   /** Whether the store has other nodes. */
   readonly isShared: boolean;

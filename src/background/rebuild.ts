@@ -15,7 +15,7 @@ import { REBUILD_ID_NOTE } from "../storage/repair/rebuild-mark.ts";
 import { DriveHeal, HealProgress, RebuildLog } from "./heal/drive-healer.ts";
 import { type HealWork, NO_WORK } from "./heal/heal-work.ts";
 import type { RepairDeps } from "./heal/repair-key.ts";
-import type { KeptSet } from "./kept-set.ts";
+import type { ManagedSet } from "./managed-set.ts";
 
 /** Not throttled: redundancy goes before latency. */
 export const REBUILD: JobKind = { name: "rebuild", scope: "node", pollMs: 60_000, speed: null };
@@ -42,7 +42,7 @@ export class RebuildJob extends DriveHeal implements Job {
   private doneBefore = 0;
 
   constructor(
-    private readonly kept: KeptSet,
+    private readonly kept: ManagedSet,
     deps: RepairDeps,
   ) {
     super(kept.set, { ...deps, deep: false });
@@ -147,10 +147,10 @@ export class RebuildJob extends DriveHeal implements Job {
     for (const [position, bay] of this.kept.bays.entries()) {
       const { drive, guard } = bay;
       if (!bay.isReplaced || drive === null || !isOnline(guard)) continue;
-      const note = await guard.upkeep.readNote(REBUILD_ID_NOTE);
+      const note = await guard.maintenance.readNote(REBUILD_ID_NOTE);
       const known = note.ok && note.value !== null ? Buffer.from(note.value).toString() : null;
       const id = known ?? this.set.resources.rng.uuid();
-      if (known !== null || (await guard.upkeep.writeNote(REBUILD_ID_NOTE, Buffer.from(id), false)).ok)
+      if (known !== null || (await guard.maintenance.writeNote(REBUILD_ID_NOTE, Buffer.from(id), false)).ok)
         targets.push({ bay, position, drive, id });
     }
     return targets;

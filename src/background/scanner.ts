@@ -19,7 +19,7 @@ import type { JobKind } from "../jobs/runner.ts";
 import { bucketsOfSet } from "../jobs/set-buckets.ts";
 import { hasPassed, type JobStatus } from "../jobs/status.ts";
 import { walkKeys } from "../jobs/walk-keys.ts";
-import type { UpkeepFacts } from "../observe/upkeep-families.ts";
+import type { MaintenanceFacts } from "../observe/maintenance-families.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
 import { isBucketDirectory, isUploadKey, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import { inspectOrRepair, type RepairDeps, repairKey } from "./heal/repair-key.ts";
@@ -41,7 +41,7 @@ export interface ScanSettings {
   readonly scanGraceMs: number;
   readonly staleUploadMs: number;
 }
-export type ScannerTotals = { -readonly [K in Exclude<keyof UpkeepFacts["scan"], "sets">]: number };
+export type ScannerTotals = { -readonly [K in Exclude<keyof MaintenanceFacts["scan"], "sets">]: number };
 
 export function scanKind({ scanSpeed, scanIntervalMs }: ScanSettings): JobKind {
   const speed = { operationsPerSecond: SPEEDS[scanSpeed], bytesPerSecond: 2 ** 40 };
@@ -133,9 +133,9 @@ export class ScanJob implements Job {
 
   async end({ status }: Pass): Promise<void> {
     const { set, totals, settings, deps } = this;
-    const checked = await set.each((drive) => drive.upkeep.checkIndex());
+    const checked = await set.each((drive) => drive.maintenance.checkIndex());
     const damaged = checked.filter((o) => o.ok && !o.value).length;
-    const swept = await set.each((drive) => drive.upkeep.sweepStaging(this.nsAgo(settings.scanGraceMs)));
+    const swept = await set.each((drive) => drive.maintenance.sweepStaging(this.nsAgo(settings.scanGraceMs)));
     const staged = swept.reduce((sum, o) => sum + (o.ok ? o.value : 0), 0);
     const uploads = await this.expireUploads();
     totals.staged += staged;
@@ -198,7 +198,7 @@ export class ScanJob implements Job {
     const bucket = this.uncheckedBucket;
     const paths = this.unchecked[position]?.splice(0) ?? [];
     if (paths.length === 0) return;
-    const added = await this.set.drives[position]?.upkeep.indexMissing(bucket, paths);
+    const added = await this.set.drives[position]?.maintenance.indexMissing(bucket, paths);
     const rows = added?.ok === true ? added.value : 0;
     this.totals.indexRows += rows;
     status.found += rows;
@@ -211,7 +211,7 @@ export class ScanJob implements Job {
     let rows = 0;
     for (const drive of this.set.drives) {
       for (let after: string | null = ""; drive !== null && after !== null; ) {
-        const verified = await drive.upkeep.verifyIndex(bucket, after, INDEX_KEYS);
+        const verified = await drive.maintenance.verifyIndex(bucket, after, INDEX_KEYS);
         if (!verified.ok || verified.value === null) break;
         await pass.pace(1 + verified.value.keys);
         rows += verified.value.repaired;

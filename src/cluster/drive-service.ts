@@ -61,7 +61,7 @@ const SILENT_LOOKS = 5;
 
 interface Row {
   readonly name: PlainCallName;
-  readonly isUpkeep: boolean;
+  readonly isMaintenance: boolean;
   readonly args: readonly Shape<unknown>[];
   readonly answer: Shape<unknown>;
   readonly bytesMax: number;
@@ -70,10 +70,10 @@ const ROWS: readonly (Row | undefined)[] = Object.entries(PLAIN_CALLS).reduce<(R
   (rows, [key, { number, args, answer }]) => {
     const name = key as PlainCallName;
     const bytesMax = LARGE_CALLS.has(name) ? LARGE_CALL_BYTES : CALL_BYTES;
-    const isUpkeep = !(name in DRIVE_CALLS);
+    const isMaintenance = !(name in DRIVE_CALLS);
     rows[number] = {
       name,
-      isUpkeep,
+      isMaintenance,
       args: args as readonly Shape<unknown>[],
       answer: answer as Shape<unknown>,
       bytesMax,
@@ -205,11 +205,11 @@ export class DriveService implements LinkUser, CallAnswers {
     } else this.files.serve(drive, frame, call, () => this.begin(call));
   }
 
-  private pass(drive: Drive, { name, isUpkeep }: Row, args: readonly unknown[]): Promise<DriveOutcome<unknown>> {
+  private pass(drive: Drive, { name, isMaintenance }: Row, args: readonly unknown[]): Promise<DriveOutcome<unknown>> {
     if (name === "hold") return this.holds.hold(drive, args[0] as ObjectPath, args[1] as string);
     if (name === "release") return this.holds.release(drive, args[0] as ObjectPath);
     if (name === "help") checkVersions(args[3] as Change);
-    const calls = (isUpkeep ? drive.upkeep : drive) as unknown as AnyCalls;
+    const calls = (isMaintenance ? drive.maintenance : drive) as unknown as AnyCalls;
     return calls[name as CallName](args[0], args[1], args[2], args[3]);
   }
 

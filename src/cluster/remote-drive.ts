@@ -21,8 +21,14 @@ import {
   type Frame as ShardFrame,
   type ShardWriter,
 } from "../storage/drive/drive.ts";
-import { type CallName, type CallPolicy, DRIVE_CALLS, forwarding, UPKEEP_CALLS } from "../storage/drive/drive-calls.ts";
-import type { DriveUpkeep } from "../storage/drive/drive-upkeep.ts";
+import {
+  type CallName,
+  type CallPolicy,
+  DRIVE_CALLS,
+  forwarding,
+  MAINTENANCE_CALLS,
+} from "../storage/drive/drive-calls.ts";
+import type { DriveMaintenance } from "../storage/drive/drive-maintenance.ts";
 import type { CallClient, Question } from "./call-client.ts";
 import type { Lanes } from "./node-calls.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./wire/call-shapes.ts";
@@ -52,7 +58,7 @@ interface AnyRow {
 
 export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements Drive {
   readonly near = null;
-  readonly upkeep: DriveUpkeep = new RemoteUpkeep(this);
+  readonly maintenance: DriveMaintenance = new RemoteMaintenance(this);
   private readonly window = new Semaphore(WINDOW_BYTES);
   private lastWriter = 0;
 
@@ -154,7 +160,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
     });
   }
 
-  // ---- for RemoteWriter and RemoteUpkeep
+  // ---- for RemoteWriter and RemoteMaintenance
 
   ask<T>(lane: CallClient | null, question: Question<T>): Promise<DriveOutcome<T>> {
     const { id, endpoint } = this.place;
@@ -180,7 +186,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   }
 }
 
-class RemoteUpkeep extends forwarding<DriveUpkeep>(UPKEEP_CALLS) {
+class RemoteMaintenance extends forwarding<DriveMaintenance>(MAINTENANCE_CALLS) {
   constructor(private readonly drive: RemoteDrive) {
     super();
   }

@@ -8,6 +8,7 @@ import { CLUSTER_OPTIONS } from "./cluster-options.ts";
 import { IDENTITY_VARIABLE, ignoredEnvironment, refuseUnknownVariables } from "./environment.ts";
 import type { Environment } from "./environment-files.ts";
 import { FRONT_OPTIONS } from "./front-options.ts";
+import { MAINTENANCE_OPTIONS } from "./maintenance-options.ts";
 import { type OptionRow, row } from "./option-row.ts";
 import {
   addressList,
@@ -28,7 +29,6 @@ import {
   storageClassText,
 } from "./option-values.ts";
 import { PROTECTION_OPTIONS } from "./protection-options.ts";
-import { UPKEEP_OPTIONS } from "./upkeep-options.ts";
 import { UsageError } from "./usage-error.ts";
 
 const OPTIONS = {
@@ -247,7 +247,7 @@ const OPTIONS = {
   }),
   ...FRONT_OPTIONS,
   ...CLUSTER_OPTIONS,
-  ...UPKEEP_OPTIONS,
+  ...MAINTENANCE_OPTIONS,
   restore: row({
     flag: "restore",
     env: "RESTORE",

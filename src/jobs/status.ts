@@ -75,7 +75,7 @@ export function estimatedEndMs(status: JobStatus, nowMs: number): number | null 
 
 /** Throws QuorumError if fewer than half of the drives answer: a new record would replace the one that they have. */
 export async function loadStatus(set: ErasureSet, note: string): Promise<JobStatus> {
-  const outcomes = await set.each((drive) => drive.upkeep.readNote(note));
+  const outcomes = await set.each((drive) => drive.maintenance.readNote(note));
   const answers = outcomes.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
   if (2 * answers.length < set.size)
     throw new QuorumError("ReadQuorum", `${answers.length} of ${set.size} drives of the set answer`);
@@ -91,7 +91,7 @@ export async function loadStatus(set: ErasureSet, note: string): Promise<JobStat
 export async function saveStatus(set: ErasureSet, note: string, status: JobStatus): Promise<void> {
   status.saves++;
   const bytes = new TextEncoder().encode(`${JSON.stringify(status)}\n`);
-  await set.each((drive) => drive.upkeep.writeNote(note, bytes, false));
+  await set.each((drive) => drive.maintenance.writeNote(note, bytes, false));
 }
 
 /** Decodes a JSON note. Null if there is none or it is damaged. */

@@ -5,7 +5,7 @@
 
 import { HealQueue } from "../background/heal/heal-queue.ts";
 import { repairKey } from "../background/heal/repair-key.ts";
-import { KeptSet } from "../background/kept-set.ts";
+import { ManagedSet } from "../background/managed-set.ts";
 import { QuorumLocks } from "../cluster/quorum-locks.ts";
 import type { Codec } from "../codec/native.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
@@ -94,7 +94,7 @@ export interface StoreSettings {
 export interface AssembledStore {
   readonly pools: Pools;
   readonly layouts: readonly PoolLayout[];
-  readonly sets: readonly KeptSet[];
+  readonly sets: readonly ManagedSet[];
   readonly resources: SetResources;
   readonly syncs: GroupSyncs;
   readonly background: BackgroundWork;
@@ -246,11 +246,11 @@ interface Shared {
 async function openPools(
   seen: readonly SeenLayout[],
   shared: Shared,
-): Promise<{ readonly pools: Pools; readonly sets: readonly KeptSet[] }> {
+): Promise<{ readonly pools: Pools; readonly sets: readonly ManagedSet[] }> {
   const { background, resources, ground } = shared;
   const { log, acceptLoss } = ground;
   const opened: Pool[] = [];
-  const all: KeptSet[] = [];
+  const all: ManagedSet[] = [];
   let deploymentId: string | null = null;
   const open = async (some: readonly SeenLayout[]): Promise<void> => {
     for (const { layout, places, pool: found } of some) {
@@ -299,7 +299,7 @@ async function whenPossible<T>(work: () => Promise<T>, others: OtherNodes | unde
   }
 }
 
-function setsOf(pool: OpenedPool, poolIndex: number, layout: PoolLayout, shared: Shared): KeptSet[] {
+function setsOf(pool: OpenedPool, poolIndex: number, layout: PoolLayout, shared: Shared): ManagedSet[] {
   const { endpoints, setSize, setCount } = layout;
   const { means, resources, background, returns, settings, ground } = shared;
   const { format, replaced } = pool;
@@ -316,7 +316,7 @@ function setsOf(pool: OpenedPool, poolIndex: number, layout: PoolLayout, shared:
   return Array.from({ length: setCount }, (_, setIndex) => {
     const bays = places.slice(setIndex * setSize, (setIndex + 1) * setSize);
     const shape = { poolIndex, setIndex, bays, standardParity, reducedParity };
-    return new KeptSet({ ...shape, resources, background, log, hintBytesMax, seenAs });
+    return new ManagedSet({ ...shape, resources, background, log, hintBytesMax, seenAs });
   });
 }
 

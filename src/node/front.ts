@@ -1,5 +1,4 @@
 /** Builds the HTTP handler of a server: S3, STS, the admin API, metrics and health checks. */
-
 import type { AdminOptions } from "../admin/serve.ts";
 import { serveAside } from "../admin/serve-aside.ts";
 import { answerService } from "../admin/service-operations.ts";
@@ -23,7 +22,7 @@ import { createS3Handler } from "../s3/pipeline.ts";
 import { errorCodeOf, errorMessageOf, errorStatusOf } from "../s3/wire/error-reply.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import { fetchTransport } from "../sys/transport.ts";
-import type { Care } from "./care.ts";
+import type { Maintenance } from "./maintenance.ts";
 import type { Neighbours } from "./neighbours.ts";
 import type { OpenedIdentities } from "./open-identities.ts";
 import type { OpenedStore, Outside } from "./open-store.ts";
@@ -31,7 +30,7 @@ import type { OpenedStore, Outside } from "./open-store.ts";
 export interface FrontOptions {
   readonly options: ServerOptions;
   readonly store: OpenedStore;
-  readonly care: Care;
+  readonly maintenance: Maintenance;
   readonly neighbours: Neighbours | null;
   readonly objects: ObjectContext;
   readonly identities: OpenedIdentities;
@@ -93,7 +92,7 @@ function s3Handler(shared: Shared, admin: AdminOptions): HttpHandler {
     aside: (exchange) =>
       serveAside(exchange, {
         pools: store.pools,
-        readiness: shared.care.readiness,
+        readiness: shared.maintenance.readiness,
         metrics,
         kms: objects.transforms.kms,
         isPublic: options.metricsAuth === "public",
@@ -122,8 +121,8 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       ...(neighbours === null ? {} : { nodes: neighbours }),
       peers: store.peers,
       nodeLocks: store.nodeLocks,
-      heals: shared.care.heals,
-      healReports: shared.care.reports,
+      heals: shared.maintenance.heals,
+      healReports: shared.maintenance.reports,
       transport: fetchTransport(shared.trust),
       server: {
         deploymentId: store.pools.options.deploymentId,

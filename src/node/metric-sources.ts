@@ -9,13 +9,13 @@ import { clusterHealth, rebuildingIn } from "../erasure/set/health.ts";
 import type { CountedKms } from "../kms/counted-kms.ts";
 import type { Metrics } from "../observe/metrics.ts";
 import { readProcessUsage } from "../observe/process-usage.ts";
-import type { Care } from "./care.ts";
+import type { Maintenance } from "./maintenance.ts";
 import type { Neighbours } from "./neighbours.ts";
 import type { OpenedStore } from "./open-store.ts";
 
 export function metricSources(
   store: OpenedStore,
-  { upkeep, reports }: Care,
+  { jobs, reports }: Maintenance,
   neighbours: Neighbours | null,
   kms: CountedKms | null,
 ): ConstructorParameters<typeof Metrics>[0]["sources"] {
@@ -54,8 +54,8 @@ export function metricSources(
         .flatMap(({ bays }) => bays)
         .filter(({ distant }) => distant === null)
         .map(({ guard }) => ({ endpoint: guard.endpoint, ...guard.stats() })),
-    upkeep: async () => await upkeep.facts(await healStatus(pools, reports)),
-    rebuild: () => upkeep.rebuilt,
+    maintenance: async () => await jobs.facts(await healStatus(pools, reports)),
+    rebuild: () => jobs.rebuilt,
     nativePool: () => store.native.stats(),
     blocks: () => ({ writes: store.resources.blocks, reads: store.resources.readBlocks }),
     commitLogs: () => store.drives().map((drive) => ({ endpoint: drive.endpoint, ...drive.logStats() })),

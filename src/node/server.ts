@@ -25,11 +25,11 @@ import { Metrics } from "../observe/metrics.ts";
 import { judgeIdentityEnvironment } from "../settings/identity-environment.ts";
 import { threadCpuMs } from "../sys/machine.ts";
 import { withSharedTurns } from "../sys/shared-turns.ts";
-import { Care } from "./care.ts";
 import { connectionsMaxOf } from "./descriptors.ts";
 import { entranceOf } from "./entrance.ts";
 import { frontOf } from "./front.ts";
 import { makeInitialBuckets } from "./initial-buckets.ts";
+import { Maintenance } from "./maintenance.ts";
 import { memoryBudget } from "./memory-budget.ts";
 import { metricSources } from "./metric-sources.ts";
 import { openIdentities } from "./open-identities.ts";
@@ -124,20 +124,26 @@ export async function startServer(
   const { derivations } = memoryBudget(given.memoryLimitBytes);
   const identities = await openIdentities({ ...outside, pools, register, codec, kms, trust, options, derivations });
 
-  const care = new Care({ store, settings: options, clock, clockOf: (job) => namedWaits(clock, work, job), log });
-  const sources = metricSources(store, care, neighbours, counted);
+  const maintenance = new Maintenance({
+    store,
+    settings: options,
+    clock,
+    clockOf: (job) => namedWaits(clock, work, job),
+    log,
+  });
+  const sources = metricSources(store, maintenance, neighbours, counted);
   const server = `${reachableHost(options.address)}:${options.address.port}`;
-  const metrics = new Metrics({ sources, clock, lag: care.lag, turns, server, version: VERSION });
+  const metrics = new Metrics({ sources, clock, lag: maintenance.lag, turns, server, version: VERSION });
 
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const asked = Promise.withResolvers<"restart" | "stop">();
-  const parts = { store, care, neighbours, objects, identities, metrics };
+  const parts = { store, maintenance, neighbours, objects, identities, metrics };
   const front = { ...parts, options, outside, trust, scheme, asked: asked.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
-  const handlerAt = (port: number): HttpHandler => care.load.counted(frontOf(front, port));
+  const handlerAt = (port: number): HttpHandler => maintenance.load.counted(frontOf(front, port));
   const http = open(handlerAt, identities.providers.certificates);
   const watch = certificates === null ? null : watchCertificates(certificates, http, outside);
-  care.start();
+  maintenance.start();
   const notice = startTakeoverNotice({ objects, config: identities.config, sets: pools.allSets, log });
 
   return {
@@ -153,7 +159,7 @@ export async function startServer(
       const finished = await http.stop(options.drainTimeoutMs);
       watch?.stop();
       await Promise.all([identities.iam.stop(), objects.buckets.stop(), notice.stop()]);
-      await care.stop();
+      await maintenance.stop();
       work.stop();
       await store.close();
       neighbours?.cluster.stop();

@@ -73,7 +73,7 @@ export class TimeKeeper {
   private async readNotes(set: ErasureSet): Promise<void> {
     await hearDrives(
       set,
-      (drive) => drive.upkeep.readNote(NOTE),
+      (drive) => drive.maintenance.readNote(NOTE),
       (_, note) => {
         const text = note.ok && note.value !== null ? Buffer.from(note.value).toString() : "";
         if (/^\d{1,15}\n$/.test(text)) this.time.witness(Number(text));
@@ -104,7 +104,7 @@ export class TimeKeeper {
       });
     const bytes = Buffer.from(`${Math.floor(this.time.reachedMs ?? believedMs)}\n`);
     const write = (drive: Drive): Promise<DriveOutcome<void>> =>
-      drive.node === undefined ? drive.upkeep.writeNote(NOTE, bytes, false) : Promise.resolve(good(undefined));
+      drive.node === undefined ? drive.maintenance.writeNote(NOTE, bytes, false) : Promise.resolve(good(undefined));
     await Promise.all(this.sets.map((set) => hearDrives(set, write, () => undefined)));
   }
 }

@@ -15,11 +15,11 @@ import {
 import type { EventLoopLag } from "./event-loop-lag.ts";
 import { type LogFacts, logFamilies } from "./log-families.ts";
 import type { LongTurns } from "./long-turns.ts";
+import { type MaintenanceFacts, maintenanceFamilies } from "./maintenance-families.ts";
 import { translatedToV3, type V3Selection } from "./metrics-v3.ts";
 import { nodeFamilies, type OtherNodeFacts } from "./node-families.ts";
 import type { ProcessUsage } from "./process-usage.ts";
 import { type ApiCounter, RequestCounters, TTFB_SECONDS } from "./request-counters.ts";
-import { type UpkeepFacts, upkeepFamilies } from "./upkeep-families.ts";
 import { type BucketUsageFacts, bucketUsageFamilies, clusterUsageFamilies, type UsageFacts } from "./usage-families.ts";
 
 export type MetricsKind = "node" | "cluster" | "bucket" | "resource";
@@ -89,7 +89,7 @@ export interface MetricSources {
   kms(): Promise<KmsFacts | null>;
   driveCalls(): readonly DriveCallFacts[];
   /** Facts about debts, scanner and scrub. Null if they do not run. */
-  upkeep(): Promise<UpkeepFacts | null>;
+  maintenance(): Promise<MaintenanceFacts | null>;
   nativePool(): {
     readonly threads: number;
     readonly idle: number;
@@ -164,10 +164,10 @@ export class Metrics {
       driveCallFamilies(families, this.options.sources.driveCalls());
       this.processFamilies(families, usage);
       this.ownFamilies(families);
-      const upkeep = await this.options.sources.upkeep();
+      const maintenance = await this.options.sources.maintenance();
       const nowMs = this.options.clock.nowMs();
-      if (upkeep !== null) upkeepFamilies(families, upkeep, nowMs);
-      const scanned = (upkeep?.scan.sets ?? []).flatMap(({ endedMs }) => (endedMs === null ? [] : [endedMs]));
+      if (maintenance !== null) maintenanceFamilies(families, maintenance, nowMs);
+      const scanned = (maintenance?.scan.sets ?? []).flatMap(({ endedMs }) => (endedMs === null ? [] : [endedMs]));
       const scannedMs = scanned.length === 0 ? null : Math.max(...scanned);
       lastActivityFamilies(families, { scannedMs, healedMs: this.options.sources.healedMs() }, nowMs);
       const kms = await this.options.sources.kms();

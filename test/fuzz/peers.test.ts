@@ -143,7 +143,7 @@ function followed(drive: Drive): { readonly drive: Drive; readonly answers: Prom
     new Proxy(target, {
       get(from, name) {
         const value = Reflect.get(from, name) as unknown;
-        if (name === "upkeep") return follow(value as object);
+        if (name === "maintenance") return follow(value as object);
         if (name === "near" || typeof value !== "function") return value;
         return (...args: unknown[]): unknown => {
           const answer = (value as (...given: unknown[]) => unknown).apply(from, args);

@@ -4,8 +4,8 @@ import { healDrives } from "../../src/background/heal/drive-healer.ts";
 import { isOfDamage } from "../../src/erasure/repair/clear-damage.ts";
 import type { Drive } from "../../src/storage/drive/drive.ts";
 import { Errno } from "../../src/sys/disk.ts";
-import { codec, type KeptStore, keptStore, keysOwed, signal, unlike } from "./kept-store.ts";
 import { listQuarantine } from "./listed-quarantine.ts";
+import { codec, keysOwed, type ManagedStore, managedStore, signal, unlike } from "./managed-store.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, deleteKey, getBytes, listRequest, putBytes, walked } from "./simulated-store.ts";
 
@@ -14,11 +14,11 @@ const V2 = "22222222-2222-4222-8222-222222222222";
 const FIRST = Buffer.alloc(500_000, "first"); // beside xl.meta, so that what is flipped there is no shard
 const SECOND = Buffer.alloc(900, "second");
 
-async function flushed(store: KeptStore): Promise<void> {
+async function flushed(store: ManagedStore): Promise<void> {
   await store.pools.background.idle();
   for (const drive of store.drives) await drive?.flush();
 }
-async function sizeOf({ pools }: KeptStore, versionId: string): Promise<number | string | undefined> {
+async function sizeOf({ pools }: ManagedStore, versionId: string): Promise<number | string | undefined> {
   return await pools.readVersion("bucket", "k", versionId).then(
     (version) => version?.sizeBytes,
     (error: { code: string }) => error.code,
@@ -29,8 +29,8 @@ function damage(disk: SimulatedDisk, drive: string): void {
 }
 
 /** The first version is on all drives but the third. */
-async function withoutThird(disk: SimulatedDisk, seed: number): Promise<KeptStore> {
-  const store = await keptStore(disk, seed);
+async function withoutThird(disk: SimulatedDisk, seed: number): Promise<ManagedStore> {
+  const store = await managedStore(disk, seed);
   await store.pools.makeBucket("bucket");
   const lift = disk.fail({ prefix: "/d3", effect: Errno.EROFS });
   await putBytes(store.pools, "k", FIRST, V1);
@@ -42,7 +42,7 @@ async function withoutThird(disk: SimulatedDisk, seed: number): Promise<KeptStor
 for (const effect of ["flip", Errno.EIO] as const)
   test(`a read that goes wrong once (${effect}) under a put takes nothing from the drive`, async () => {
     const disk = SimulatedDisk.create(codec, 1, DRIVES);
-    const store = await keptStore(disk, 1);
+    const store = await managedStore(disk, 1);
     await store.pools.makeBucket("bucket");
     await putBytes(store.pools, "k", FIRST, V1);
     await flushed(store);
@@ -63,7 +63,7 @@ for (const effect of ["flip", Errno.EIO] as const)
 for (let count = 1; count <= DRIVES.length; count++)
   test(`a put is taken over an xl.meta that ${count} of four drives cannot read, and they are owed it`, async () => {
     const disk = SimulatedDisk.create(codec, count, DRIVES);
-    const store = await keptStore(disk, count);
+    const store = await managedStore(disk, count);
     await store.pools.makeBucket("bucket");
     await putBytes(store.pools, "k", FIRST);
     await flushed(store);
@@ -129,7 +129,7 @@ const ALL = listRequest({ allVersions: true });
 for (let count = 1; count <= DRIVES.length; count++)
   test(`a key whose xl.meta ${count} of four drives cannot read is deleted, and nothing of it comes back`, async () => {
     const disk = SimulatedDisk.create(codec, count + 20, DRIVES);
-    const store = await keptStore(disk, count + 20);
+    const store = await managedStore(disk, count + 20);
     const { pools } = store;
     await pools.makeBucket("bucket");
     await putBytes(pools, "k", FIRST);
@@ -162,7 +162,7 @@ for (let count = 1; count <= DRIVES.length; count++)
 
 test("versions that absent drives may have are not removed, and are read when they are back", async () => {
   const disk = SimulatedDisk.create(codec, 31, DRIVES);
-  const store = await keptStore(disk, 31);
+  const store = await managedStore(disk, 31);
   await store.pools.makeBucket("bucket");
   await putBytes(store.pools, "k", FIRST);
   await flushed(store);
@@ -180,7 +180,7 @@ test("versions that absent drives may have are not removed, and are read when th
 
 test("the rest of a damaged key with versions is quarantined, unless it has to be kept", async () => {
   const disk = SimulatedDisk.create(codec, 33, DRIVES);
-  const store = await keptStore(disk, 33);
+  const store = await managedStore(disk, 33);
   await store.pools.makeBucket("bucket");
   await putBytes(store.pools, "k", FIRST, V1);
   await flushed(store);

@@ -8,7 +8,7 @@ import { encodeKey } from "../../src/storage/drive/key-path.ts";
 import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
 import type { Clock } from "../../src/sys/clock.ts";
 import { Errno, step } from "../../src/sys/disk.ts";
-import { clock, codec, type KeptStore, keptStore, signal, unlike } from "./kept-store.ts";
+import { clock, codec, type ManagedStore, managedStore, signal, unlike } from "./managed-store.ts";
 import { MemoryTables } from "./memory-tables.ts";
 import { SimulatedClock } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
@@ -20,19 +20,19 @@ const KEYS = ["a", "a/b", "a//b", "/a", "a/../b", "a/xl.meta", "x".repeat(300), 
 const PATHS = KEYS.map(encodeKey);
 const bodyOf = (key: string): Buffer => Buffer.alloc(key.length % 2 === 0 ? 300_000 : 900, key);
 
-async function opened(disk: SimulatedDisk, seed: number, by: Clock = clock): Promise<KeptStore> {
+async function opened(disk: SimulatedDisk, seed: number, by: Clock = clock): Promise<ManagedStore> {
   const tables = new MemoryTables();
   const gentle = { ...clock, sleep: () => Promise.resolve() };
   const index = { tables, clock: gentle, summaries: new SummaryCache(), warn: () => undefined };
-  const store = await keptStore(disk, seed, { index, clock: by });
+  const store = await managedStore(disk, seed, { index, clock: by });
   for (const drive of store.drives) await drive?.indexed();
   return store;
 }
-async function flush({ pools, drives }: KeptStore): Promise<void> {
+async function flush({ pools, drives }: ManagedStore): Promise<void> {
   await pools.background.idle();
   for (const drive of drives) expect(await drive?.flush()).toBe(true);
 }
-async function shown({ pools }: KeptStore): Promise<string[]> {
+async function shown({ pools }: ManagedStore): Promise<string[]> {
   const page = await pools.list(listRequest());
   expect(page).toEqual(await walked(pools, listRequest()));
   return page.entries.map(({ key }) => key);

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
 import { step } from "../../src/sys/disk.ts";
-import { clock, codec, type KeptStore, keptStore, signal, unlike } from "./kept-store.ts";
+import { clock, codec, type ManagedStore, managedStore, signal, unlike } from "./managed-store.ts";
 import { MemoryTables } from "./memory-tables.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, putBytes } from "./simulated-store.ts";
@@ -15,7 +15,7 @@ test.each([
   const gentle = { ...clock, sleep: () => Promise.resolve() };
   const index = { tables: new MemoryTables(), clock: gentle, summaries: new SummaryCache(), warn: () => undefined };
   let starts = 0;
-  const start = (): Promise<KeptStore> => keptStore(disk, ++starts, { index });
+  const start = (): Promise<ManagedStore> => managedStore(disk, ++starts, { index });
   const fresh = await start();
   expect(fresh.hintStore.needsComparison(0)).toBe(false);
   await fresh.pools.makeBucket("bucket");

@@ -3,7 +3,7 @@
  * one written before.
  */
 import { expect, test } from "bun:test";
-import { clock, codec } from "./kept-store.ts";
+import { clock, codec } from "./managed-store.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { getBytes, mounts, putBytes, type StoreShape, simulatedStore } from "./simulated-store.ts";

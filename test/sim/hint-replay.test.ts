@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { ComparisonJob } from "../../src/background/comparison.ts";
 import { Errno } from "../../src/sys/disk.ts";
-import { codec, type KeptStore as Kept, keysOwed, keptStore as open, signal, unlike } from "./kept-store.ts";
+import { codec, type ManagedStore as Kept, keysOwed, managedStore as open, signal, unlike } from "./managed-store.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, deleteKey, getBytes, putBytes, tagKey } from "./simulated-store.ts";
@@ -86,7 +86,7 @@ test("after a crash all drives are compared, since the latest notes may be lost"
   await again.replay.round(signal);
   expect({
     comparesAll: again.hintStore.comparesAll,
-    comparisons: again.upkeep.comparison.jobs[0]?.comparisons,
+    comparisons: again.maintenance.comparison.jobs[0]?.comparisons,
   }).toEqual({
     comparesAll: false,
     comparisons: 1,
@@ -121,7 +121,7 @@ test("a drive owed more notes than the bound is compared instead", async () => {
 test("writes that a drive misses during its comparison stay owed", async () => {
   const disk = SimulatedDisk.create(codec, 11, DRIVES);
   const store = await open(disk, 11, { bytesMax: 200 });
-  const comparison = store.upkeep.comparison.jobs[0] as ComparisonJob;
+  const comparison = store.maintenance.comparison.jobs[0] as ComparisonJob;
   const visit = comparison.visit.bind(comparison);
   comparison.visit = async (entry, pass) => {
     await visit(entry, pass);

@@ -1,8 +1,8 @@
 /** Background jobs on several sets and pools, in virtual time: deadlines, independence of sets, cursors and retries. */
 import { expect, spyOn, test } from "bun:test";
 import { type HealItem, healPath } from "../../src/background/heal/heal-path.ts";
+import type { MaintenanceJobs } from "../../src/background/maintenance-jobs.ts";
 import type { RebuildJob } from "../../src/background/rebuild.ts";
-import type { Upkeep } from "../../src/background/upkeep.ts";
 import { good } from "../../src/core/fan-out.ts";
 import { sourceOf } from "../../src/core/streams/byte-stream.ts";
 import { inspectKey } from "../../src/erasure/repair/inspect-key.ts";
@@ -13,7 +13,7 @@ import { JobRunner } from "../../src/jobs/runner.ts";
 import type { Drive } from "../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
 import { step } from "../../src/sys/disk.ts";
-import { quietLog, signal, upkeepOf } from "./kept-store.ts";
+import { quietLog, signal, upkeepOf } from "./managed-store.ts";
 import { getBytes, putBytes } from "./simulated-store.ts";
 import { BIG, SHAPES, TimedStore } from "./timed-store.ts";
 
@@ -37,8 +37,8 @@ function jobOver(set: ErasureSet, count: number, visit: Job["visit"]): Job {
     visit,
   };
 }
-function rebuildOf(upkeep: Upkeep, set = 0): RebuildJob {
-  return upkeep.rebuild.jobs[set] as RebuildJob;
+function rebuildOf(maintenance: MaintenanceJobs, set = 0): RebuildJob {
+  return maintenance.rebuild.jobs[set] as RebuildJob;
 }
 
 test.each([0, 1])("four sets of 1 PB meet a deadline of 30 days under load, %i s late", async (lateness) => {
@@ -95,19 +95,19 @@ test.each(["two sets", "two pools"] as const)(
     const [first, second] = at.store.keptSets;
     for (const bay of first?.bays.slice(0, 3) ?? []) bay.guard.takeOut();
     second?.hintStore.addHint({ key: { bucket: "bucket", path: keys[0] as string }, stamp: 1n, removed: [] }, [1]);
-    const upkeep = upkeepOf(at.store, { scanIntervalMs: DAY_MS });
-    upkeep.start();
+    const maintenance = upkeepOf(at.store, { scanIntervalMs: DAY_MS });
+    maintenance.start();
     await at.time.pass(1_000);
     expect([second?.set.rebuilding.size, second?.hintStore.hasHintsFor(1)]).toEqual([0, false]);
     for (const path of keys)
       expect(
         (await at.run(inspectKey(second?.set as ErasureSet, { bucket: "bucket", path }, { deep: true }))).lacking,
       ).toEqual([]);
-    for (const runner of [upkeep.scanner, upkeep.scrub]) {
+    for (const runner of [maintenance.scanner, maintenance.scrub]) {
       expect(runner?.jobs.map(({ totals }) => totals.rounds)).toEqual([0, 1]);
       expect(runner?.loops.map(({ error }) => error !== "")).toEqual([true, false]);
     }
-    await at.run(upkeep.stop());
+    await at.run(maintenance.stop());
   },
 );
 
@@ -164,11 +164,11 @@ test("a lost version holds up neither a rebuild, nor a replay, nor the other ver
   await at.restart(["/d3"]);
   const key = { bucket: "bucket", path: "k" };
   at.store.kept.hintStore.addHint({ key, stamp: 1n, removed: [] }, [2]);
-  const upkeep = upkeepOf(at.store);
-  await at.run(upkeep.rebuild.round(signal));
-  await at.run(upkeep.replay.round(signal));
+  const maintenance = upkeepOf(at.store);
+  await at.run(maintenance.rebuild.round(signal));
+  await at.run(maintenance.replay.round(signal));
   expect([at.store.set.rebuilding.size, at.store.kept.hintStore.hasHintsFor(2)]).toEqual([0, false]);
-  expect(rebuildOf(upkeep).progress).toMatchObject({ lost: 1, failed: 0 });
+  expect(rebuildOf(maintenance).progress).toMatchObject({ lost: 1, failed: 0 });
   const state = await at.run(at.store.set.drives[2]?.read(key));
   expect(state?.ok === true && XlMeta.decode(state.value.meta as Uint8Array).find(kept)).toBeDefined();
   at.store.kept.bays[0]?.guard.takeOut();
@@ -221,15 +221,15 @@ test("a rebuild does not end while the other drives are offline and the buckets 
   const at = await TimedStore.open(SHAPES["one set"]);
   await at.run(putBytes(at.store.pools, "k", Buffer.alloc(900)));
   await at.restart(["/d4"]);
-  const upkeep = upkeepOf(at.store);
-  const entries = rebuildOf(upkeep).entries.bind(rebuildOf(upkeep));
-  rebuildOf(upkeep).entries = async function* (pass) {
+  const maintenance = upkeepOf(at.store);
+  const entries = rebuildOf(maintenance).entries.bind(rebuildOf(maintenance));
+  rebuildOf(maintenance).entries = async function* (pass) {
     for await (const entry of entries(pass)) {
       if (entry.key.path === "") for (const bay of at.store.kept.bays.slice(0, 3)) bay.guard.takeOut();
       yield entry;
     }
   };
-  expect(await at.run(upkeep.rebuild.round(signal).catch(String))).toContain("no read quorum");
+  expect(await at.run(maintenance.rebuild.round(signal).catch(String))).toContain("no read quorum");
   expect(at.store.set.rebuilding.size).toBe(1);
 });
 

@@ -1,6 +1,6 @@
 /** Versions in quarantine on any drive of a set, each once, with the positions that have a part. */
 import type { ErasureSet } from "../../src/erasure/set/erasure-set.ts";
-import type { QuarantinedVersion } from "../../src/storage/drive/drive-upkeep.ts";
+import type { QuarantinedVersion } from "../../src/storage/drive/drive-maintenance.ts";
 
 export interface ListedVersion {
   readonly version: QuarantinedVersion;
@@ -8,7 +8,7 @@ export interface ListedVersion {
 }
 
 export async function listQuarantine(set: ErasureSet): Promise<readonly ListedVersion[]> {
-  const outcomes = await set.each((drive) => drive.upkeep.quarantined());
+  const outcomes = await set.each((drive) => drive.maintenance.quarantined());
   const parts = outcomes.flatMap((outcome, position) =>
     outcome.ok ? outcome.value.map((version) => ({ version, position })) : [],
   );

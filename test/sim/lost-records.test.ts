@@ -6,8 +6,8 @@ import { listLostVersions } from "../../src/admin/lost-operations.ts";
 import { recordLost } from "../../src/background/heal/lost-records.ts";
 import { repairKey } from "../../src/background/heal/repair-key.ts";
 import { step } from "../../src/sys/disk.ts";
-import { quietLog, signal, upkeepOf } from "./kept-store.ts";
 import { listQuarantine } from "./listed-quarantine.ts";
+import { quietLog, signal, upkeepOf } from "./managed-store.ts";
 import { deleteKey, getBytes, mounts, putBytes } from "./simulated-store.ts";
 import { BIG, SHAPES, TimedStore } from "./timed-store.ts";
 
@@ -36,10 +36,10 @@ async function find(at: TimedStore, job: "scanner" | "scrub"): Promise<void> {
       await at.run(repairKey(set, report, { locks: pools.locks, log: quietLog }, { deep: report.why === "shard" }));
 }
 async function runJobsForTwoMinutes(at: TimedStore): Promise<void> {
-  const upkeep = upkeepOf(at.store, { scanIntervalMs: DAY_MS, scrubDays: 0 });
-  upkeep.start();
+  const maintenance = upkeepOf(at.store, { scanIntervalMs: DAY_MS, scrubDays: 0 });
+  maintenance.start();
   await at.time.pass(120_000);
-  await at.run(upkeep.stop());
+  await at.run(maintenance.stop());
 }
 function shardFiles(at: TimedStore, drive: string, key: string): string[] {
   const folder = `${drive}/bucket/${key}`;

@@ -1,7 +1,7 @@
 /** A committed version with fewer than k shards is lost, not absent: it is listed, and reading it says so. */
 import { expect, test } from "bun:test";
 import { healKey } from "../../src/erasure/repair/heal-version.ts";
-import { clock, codec } from "./kept-store.ts";
+import { clock, codec } from "./managed-store.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import {

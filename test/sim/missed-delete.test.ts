@@ -9,7 +9,7 @@ import { healKey } from "../../src/erasure/repair/heal-version.ts";
 import type { LocalDrive } from "../../src/storage/local/local-drive.ts";
 import { unmarkRebuild } from "../../src/storage/repair/rebuild-mark.ts";
 import { Errno } from "../../src/sys/disk.ts";
-import { clock, codec, type KeptStore, keptStore, keysOwed, quietLog, signal, unlike } from "./kept-store.ts";
+import { clock, codec, keysOwed, type ManagedStore, managedStore, quietLog, signal, unlike } from "./managed-store.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import {
@@ -91,7 +91,7 @@ async function closeAll(store: SimulatedStore): Promise<void> {
 
 test("a missed delete reaches the drive by its hint, and the key stays deleted while the others are replaced", async () => {
   const disk = SimulatedDisk.create(codec, 1, DRIVES);
-  const store = await keptStore(disk, 1);
+  const store = await managedStore(disk, 1);
   await deletedWithout(disk, store);
   expect({ k: await heldBy(store, "k"), small: await heldBy(store, "small") }).toEqual({ k: 1, small: 1 });
   await store.replay.round(signal);
@@ -99,17 +99,17 @@ test("a missed delete reaches the drive by its hint, and the key stays deleted w
   expect(await unlike(store, ["k", "small", "versions"])).toEqual([]);
   await store.hintStore.close();
   await closeAll(store);
-  const last = await replaceTheOthers(disk, keptStore);
+  const last = await replaceTheOthers(disk, managedStore);
   expect({ k: await heldBy(last, "k"), versions: await heldBy(last, "versions") }).toEqual({ k: 0, versions: 4 });
 });
 
 test("hints survive a clean stop, with their deletes", async () => {
   const disk = SimulatedDisk.create(codec, 2, DRIVES);
-  const store = await keptStore(disk, 2);
+  const store = await managedStore(disk, 2);
   await deletedWithout(disk, store);
   await store.hintStore.close();
   await closeAll(store);
-  const again = await keptStore(disk.fork(2), 3);
+  const again = await managedStore(disk.fork(2), 3);
   expect(keysOwed(again)).toBe(3);
   await again.replay.round(signal);
   expect({ k: await heldBy(again, "k"), small: await heldBy(again, "small"), keysOwed: keysOwed(again) }).toEqual({
@@ -139,7 +139,7 @@ test("without proof of a delete, a single copy stays on its drive and is not cop
 
 test("a missed delete does not remove a key that was written again after it", async () => {
   const disk = SimulatedDisk.create(codec, 5, DRIVES);
-  const store = await keptStore(disk, 5);
+  const store = await managedStore(disk, 5);
   await deletedWithout(disk, store);
   await putBytes(store.pools, "k", Buffer.alloc(700_000, "again"));
   await store.pools.background.idle();
@@ -151,7 +151,7 @@ test("a missed delete does not remove a key that was written again after it", as
 test("a drive that missed a change of metadata does not outvote one that has it", async () => {
   for (let seed = 1; seed <= 4; seed++) {
     const disk = SimulatedDisk.create(codec, seed, DRIVES);
-    const store: KeptStore = await keptStore(disk, seed);
+    const store: ManagedStore = await managedStore(disk, seed);
     await store.pools.makeBucket("bucket");
     await putBytes(store.pools, "k", Buffer.alloc(3000, "k"));
     await tagKey(store.pools, "k", `old=${seed}`);
@@ -173,7 +173,7 @@ test("a drive that missed a change of metadata does not outvote one that has it"
 
 test("a read of a key makes the repair queue remove the rest that a missed delete left", async () => {
   const disk = SimulatedDisk.create(codec, 7, DRIVES);
-  const store = await keptStore(disk, 7);
+  const store = await managedStore(disk, 7);
   await deletedWithout(disk, store);
   const queue = new HealQueue(clock, quietLog);
   queue.start(async (damage) => {

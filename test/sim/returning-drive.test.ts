@@ -7,7 +7,7 @@ import { DriveWatch } from "../../src/background/drive-watch.ts";
 import { QuorumError } from "../../src/core/quorum-error.ts";
 import type { DriveBay } from "../../src/storage/bay/drive-bay.ts";
 import { Errno } from "../../src/sys/disk.ts";
-import { codec, type KeptStore, keptStore, quietLog, signal, unlike } from "./kept-store.ts";
+import { codec, type ManagedStore, managedStore, quietLog, signal, unlike } from "./managed-store.ts";
 import { SimulatedClock, seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, deleteKey, getBytes, putBytes } from "./simulated-store.ts";
@@ -17,16 +17,16 @@ type Model = Map<string, Buffer | null>;
 /** A drive that failed is tried again by then. */
 const PROBED_MS = 6_000;
 
-type Kept = KeptStore & { readonly clock: SimulatedClock };
+type Kept = ManagedStore & { readonly clock: SimulatedClock };
 
 async function open(disk: SimulatedDisk, seed: number, clock: SimulatedClock = new SimulatedClock()): Promise<Kept> {
-  const store = await keptStore(disk, seed, { clock });
+  const store = await managedStore(disk, seed, { clock });
   const { locks, background } = store.pools;
   new DriveWatch({ sets: [store.kept], locks, background, clock, log: quietLog, rebuild: () => undefined });
   return { ...store, clock };
 }
 
-async function write({ pools }: KeptStore, model: Model, seed: number, what: string): Promise<void> {
+async function write({ pools }: ManagedStore, model: Model, seed: number, what: string): Promise<void> {
   const { next } = seededRng(seed);
   for (let i = 0; i < 16; i++) {
     const key = `k${Math.floor(next() * 12)}`;

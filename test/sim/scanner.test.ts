@@ -1,17 +1,17 @@
 /** Scanner, scrub and quarantine on simulated drives: they repair what is damaged and leave the rest alone. */
 import { expect, spyOn, test } from "bun:test";
 import { HealQueue } from "../../src/background/heal/heal-queue.ts";
+import type { MaintenanceJobs } from "../../src/background/maintenance-jobs.ts";
 import { quarantineText } from "../../src/background/quarantine-report.ts";
 import type { ScannerTotals } from "../../src/background/scanner.ts";
-import type { Upkeep } from "../../src/background/upkeep.ts";
 import { good } from "../../src/core/fan-out.ts";
 import { healKey } from "../../src/erasure/repair/heal-version.ts";
 import { restoreQuarantined } from "../../src/erasure/repair/quarantine-version.ts";
 import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
 import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
 import { Errno, Ignore, step } from "../../src/sys/disk.ts";
-import { clock, codec, type KeptStore, keptStore, quietLog, signal, unlike, upkeepOf } from "./kept-store.ts";
 import { listQuarantine } from "./listed-quarantine.ts";
+import { clock, codec, type ManagedStore, managedStore, quietLog, signal, unlike, upkeepOf } from "./managed-store.ts";
 import { MemoryTables } from "./memory-tables.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, deleteKey, getBytes, putBytes, tagKey } from "./simulated-store.ts";
@@ -24,11 +24,11 @@ interface Scanner {
   readonly totals: ScannerTotals;
   round(signal: AbortSignal): Promise<void>;
 }
-interface Scanned extends KeptStore {
+interface Scanned extends ManagedStore {
   readonly disk: SimulatedDisk;
   readonly tables: MemoryTables;
   readonly queue: HealQueue;
-  readonly scrub: NonNullable<Upkeep["scrub"]>;
+  readonly scrub: NonNullable<MaintenanceJobs["scrub"]>;
   scanner(graceMs?: number, staleUploadMs?: number): Scanner;
   /** One round, and the repairs that it asked for. */
   scan(graceMs?: number): Promise<Scanner["totals"]>;
@@ -39,7 +39,7 @@ async function scanned(seed: number): Promise<Scanned> {
   const tables = new MemoryTables();
   const gentle = { ...clock, sleep: () => Promise.resolve() };
   const index = { tables, clock: gentle, summaries: new SummaryCache(), warn: () => undefined };
-  const store = await keptStore(disk, seed, { index });
+  const store = await managedStore(disk, seed, { index });
   for (const drive of store.drives) await drive?.indexed();
   await store.pools.makeBucket("bucket");
   const queue = new HealQueue(clock, quietLog);
@@ -59,7 +59,7 @@ async function scanned(seed: number): Promise<Scanned> {
     await queue.idle();
     return one.totals;
   };
-  const scrub = store.upkeep.scrub as Scanned["scrub"];
+  const scrub = store.maintenance.scrub as Scanned["scrub"];
   return { ...store, disk, tables, queue, scrub, scanner, scan };
 }
 
@@ -71,13 +71,13 @@ async function filled(seed: number): Promise<Scanned> {
   await flush(store);
   return store;
 }
-async function flush({ pools, drives }: KeptStore): Promise<void> {
+async function flush({ pools, drives }: ManagedStore): Promise<void> {
   await pools.background.idle();
   for (const drive of drives) expect(await drive?.flush()).toBe(true);
 }
 const KEYS = ["a/big", "a/b/big", "big", "a/small", "small"];
 
-async function dataDirOf({ set }: KeptStore, path: string, position: number): Promise<string> {
+async function dataDirOf({ set }: ManagedStore, path: string, position: number): Promise<string> {
   const state = await set.drives[position]?.read({ bucket: "bucket", path });
   if (state?.ok !== true || state.value.meta === null) throw new Error(`no ${path} on drive ${position}`);
   return [...XlMeta.decode(state.value.meta).dataDirs()][0] as string;
@@ -246,7 +246,7 @@ for (const path of ["big", "small"]) {
     expect(kept).toMatchObject({ version: { bucket: "bucket", path, versionId: "null" }, positions: [0] });
     const id = kept?.version.id as string;
     const drives = await set.each(async (drive) =>
-      good({ endpoint: drive.endpoint, found: await drive.upkeep.quarantined() }),
+      good({ endpoint: drive.endpoint, found: await drive.maintenance.quarantined() }),
     );
     expect(quarantineText(drives.flatMap((drive) => (drive.ok ? [drive.value] : [])))).toContain(
       `${id}  bucket/${path}  version null`,
@@ -278,8 +278,8 @@ test("a quarantined version can be read again when another drive with a shard of
 test("no version is quarantined while it is young, owed, or a drive is away", async () => {
   const store = await dangling(12, "big");
   for (let i = 0; i < 3; i++) expect((await store.scan(FOR_EVER)).quarantined).toBe(0);
-  const drives = store.set.drives as (KeptStore["drives"][number] | null)[];
-  const away = drives[3] as KeptStore["drives"][number];
+  const drives = store.set.drives as (ManagedStore["drives"][number] | null)[];
+  const away = drives[3] as ManagedStore["drives"][number];
   drives[3] = null;
   expect((await store.scan()).quarantined).toBe(0);
   drives[3] = away;

@@ -2,7 +2,7 @@
  * The real store (`node/assemble-store.ts`) on a disk of the test, usually a simulated one, in the state after a start:
  * doubts are decided, and nothing is in memory. The default is four drives, 2+2. Damage is listed and not healed.
  */
-import type { KeptSet } from "../../src/background/kept-set.ts";
+import type { ManagedSet } from "../../src/background/managed-set.ts";
 import type { Codec } from "../../src/codec/native.ts";
 import type { PoolLayout } from "../../src/config/endpoints.ts";
 import { bad } from "../../src/core/fan-out.ts";
@@ -48,8 +48,8 @@ export interface StoreShape {
 }
 export interface SimulatedStore extends Pick<AssembledStore, "pools" | "background" | "close"> {
   /** The set of the first pool. */
-  readonly kept: KeptSet;
-  readonly keptSets: readonly KeptSet[];
+  readonly kept: ManagedSet;
+  readonly keptSets: readonly ManagedSet[];
   readonly set: ErasureSet;
   readonly sets: readonly ErasureSet[];
   /** The drives of all pools as they were opened. */
@@ -106,7 +106,7 @@ export async function simulatedStore(
     readBytesMax: BLOCKS_BYTES_MAX,
     ...(shape.hintBytesMax === undefined ? {} : { hintBytesMax: shape.hintBytesMax }),
   });
-  const [first] = store.sets as [KeptSet];
+  const [first] = store.sets as [ManagedSet];
   return {
     pools: store.pools,
     background: store.background,

@@ -4,7 +4,7 @@ import { lookAt } from "../../src/erasure/repair/walk-set.ts";
 import type { ErasureSet } from "../../src/erasure/set/erasure-set.ts";
 import { step } from "../../src/sys/disk.ts";
 import { NodeClock, SimulatedTime } from "./cluster/simulated-time.ts";
-import { codec } from "./kept-store.ts";
+import { codec } from "./managed-store.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { mounts, type SimulatedStore, simulatedStore } from "./simulated-store.ts";

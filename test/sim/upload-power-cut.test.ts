@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { inspectKey } from "../../src/erasure/repair/inspect-key.ts";
 import type { Drive } from "../../src/storage/drive/drive.ts";
 import { forgetfulClock } from "./forgetful-clock.ts";
-import { codec } from "./kept-store.ts";
+import { codec } from "./managed-store.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { DRIVES, getBytes, type SimulatedStore, simulatedStore } from "./simulated-store.ts";

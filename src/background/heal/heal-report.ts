@@ -9,8 +9,8 @@ import type { Pools } from "../../erasure/pools/pools.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { isOnline } from "../../erasure/set/health.ts";
 import type { Clock } from "../../sys/clock.ts";
-import type { KeptSet } from "../kept-set.ts";
-import type { Upkeep } from "../upkeep.ts";
+import type { MaintenanceJobs } from "../maintenance-jobs.ts";
+import type { ManagedSet } from "../managed-set.ts";
 import type { HealQueue } from "./heal-queue.ts";
 import { type HealWork, NO_WORK } from "./heal-work.ts";
 
@@ -78,9 +78,9 @@ const KEYS = new JsonTopic<KeysAsked, readonly number[]>(PEER_TOPIC.damagedKeys,
 
 export interface HealReportsOptions {
   readonly pools: Pools;
-  readonly sets: readonly KeptSet[];
+  readonly sets: readonly ManagedSet[];
   readonly queue: HealQueue;
-  readonly upkeep: Upkeep;
+  readonly jobs: MaintenanceJobs;
   readonly isReady: () => boolean;
   readonly peers: Peers;
   readonly clock: Clock;
@@ -132,19 +132,19 @@ export class HealReports {
   }
 
   private report(): NodeReport {
-    const { sets, queue, upkeep, isReady } = this.options;
+    const { sets, queue, jobs, isReady } = this.options;
     const drives = sets.flatMap((kept, number) => this.drivesOf(kept, number));
     return {
       isReady: isReady(),
       drives: drives.filter((drive) => drive.isAway || isBehind(drive)),
       damaged: queue.length + queue.givenUp.size,
-      scanned: upkeep.scanned.objects,
+      scanned: jobs.scanned.objects,
     };
   }
 
-  private drivesOf({ set, hintStore, bays }: KeptSet, number: number): DriveReport[] {
-    const { upkeep, clock } = this.options;
-    const rebuild = upkeep.rebuild.on(set);
+  private drivesOf({ set, hintStore, bays }: ManagedSet, number: number): DriveReport[] {
+    const { jobs, clock } = this.options;
+    const rebuild = jobs.rebuild.on(set);
     const isRebuilding = rebuild?.isRunning === true && rebuild.job.repeats === 0;
     return hintStore.facts().map(({ position, keys, oldestMs, isIncomplete }) => {
       const drive = set.drives[position] ?? null;
@@ -157,8 +157,8 @@ export class HealReports {
         oldestHintMs: oldestMs === null ? 0 : clock.nowMs() - oldestMs,
         needsComparison: isIncomplete,
         needsRebuild,
-        isBusy: needsRebuild ? isRebuilding : isIncomplete && upkeep.comparison.on(set)?.isRunning === true,
-        work: (needsRebuild ? rebuild?.job.work : upkeep.replay.on(set)?.job.workOn(drive)) ?? NO_WORK,
+        isBusy: needsRebuild ? isRebuilding : isIncomplete && jobs.comparison.on(set)?.isRunning === true,
+        work: (needsRebuild ? rebuild?.job.work : jobs.replay.on(set)?.job.workOn(drive)) ?? NO_WORK,
       };
     });
   }

@@ -54,7 +54,7 @@ export async function recordLost(
       known.add(name);
       const bytes = Buffer.from(JSON.stringify(record ?? fresh));
       const needy = set.drives.filter((_, i) => record === null || byDrive[i]?.includes(name) !== true);
-      await Promise.all(needy.map(async (drive) => await drive?.upkeep.writeNote(pathOf(name), bytes, true)));
+      await Promise.all(needy.map(async (drive) => await drive?.maintenance.writeNote(pathOf(name), bytes, true)));
     }
     const place = { bucket, key: fresh.key, version: versionId, pool: set.poolIndex, set: set.setIndex };
     if (record === null) log.error("a version is lost", { ...place, message: reason });
@@ -78,7 +78,7 @@ async function recordsOfKey(set: ErasureSet, key: ObjectPath): Promise<readonly 
 export async function recordNames(
   set: ErasureSet,
 ): Promise<{ readonly names: readonly string[]; readonly isFull: boolean }> {
-  const listed = await set.each((drive) => drive.upkeep.noteNames(ROOT));
+  const listed = await set.each((drive) => drive.maintenance.noteNames(ROOT));
   const folders = [...new Set(listed.flatMap((outcome) => (outcome.ok ? outcome.value : [])))].sort();
   const each = await Promise.all(folders.map((folder) => namesIn(set, `${ROOT}/${folder}`)));
   return { names: each.flat(), isFull: each.some(({ length }) => length >= FOLDER_RECORDS_MAX) };
@@ -87,7 +87,7 @@ export async function recordNames(
 /** Null: no drive that answers has a readable copy. */
 export async function readRecord(set: ErasureSet, name: string): Promise<LostRecord | null> {
   for (const position of set.byNode) {
-    const note = await set.drives[position]?.upkeep.readNote(pathOf(name));
+    const note = await set.drives[position]?.maintenance.readNote(pathOf(name));
     const record = note?.ok === true ? parseNote(RECORD, note.value) : null;
     if (record !== null) return record;
   }
@@ -95,7 +95,7 @@ export async function readRecord(set: ErasureSet, name: string): Promise<LostRec
 }
 
 export async function removeRecord(set: ErasureSet, name: string): Promise<void> {
-  await set.each((drive) => drive.upkeep.writeNote(pathOf(name), null, false));
+  await set.each((drive) => drive.maintenance.writeNote(pathOf(name), null, false));
 }
 
 /** The version of a record as it is now. "gone": it was deleted or overwritten. "unknown": the drives cannot tell. */
@@ -120,7 +120,7 @@ async function namesIn(set: ErasureSet, folder: string): Promise<readonly string
   return [...new Set((await namesByDrive(set, folder)).flat())].sort();
 }
 async function namesByDrive(set: ErasureSet, folder: string): Promise<readonly (readonly string[])[]> {
-  const listed = await set.each((drive) => drive.upkeep.noteNames(folder));
+  const listed = await set.each((drive) => drive.maintenance.noteNames(folder));
   return listed.map((outcome) => (outcome.ok ? outcome.value.filter((name) => NAME.test(name)) : []));
 }
 

@@ -1,10 +1,10 @@
 /**
  * PLAIN_CALLS: each call of a drive whose arguments and answer are plain data, with its number in frames and the shapes
- * of both. The client and the service are made from it. The compiler refuses a call of DRIVE_CALLS or UPKEEP_CALLS
+ * of both. The client and the service are made from it. The compiler refuses a call of DRIVE_CALLS or MAINTENANCE_CALLS
  * without a row here, and a row that does not fit its call. Calls that carry data of objects are in data-calls.ts.
  */
 import type { DriveCalls, DriveOutcome, PartSendings } from "../../storage/drive/drive.ts";
-import type { DriveUpkeep, QuarantinedVersion } from "../../storage/drive/drive-upkeep.ts";
+import type { DriveMaintenance, QuarantinedVersion } from "../../storage/drive/drive-maintenance.ts";
 import type { BucketUsage } from "../../storage/drive/usage.ts";
 import { change, commitAnswer, fenceAnswer, keyState, terms } from "./commit-shapes.ts";
 import {
@@ -36,7 +36,7 @@ import {
 
 /** Their bytes go as bulk (data-calls.ts). */
 export type DataCallName = "stage" | "stageWhole" | "readFrames";
-type All = DriveCalls & DriveUpkeep;
+type All = DriveCalls & DriveMaintenance;
 export type PlainCallName = Exclude<keyof All, DataCallName>;
 
 type ArgumentsOf<F> = F extends (...args: infer A) => unknown ? A : never;

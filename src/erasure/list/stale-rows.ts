@@ -19,7 +19,7 @@ export async function recheckRow(set: ErasureSet, bucket: string, key: string): 
   let wasWrong = false;
   await hearDrives(
     set,
-    (drive) => drive.upkeep.recheckRow(bucket, key),
+    (drive) => drive.maintenance.recheckRow(bucket, key),
     (_, outcome) => {
       wasWrong ||= outcome.ok && outcome.value;
     },
@@ -37,7 +37,7 @@ export async function recheckAfterMiss(sets: readonly ErasureSet[], bucket: stri
     const position = set.byNode.find((one) => set.hindrance(one) === 0);
     const drive = position === undefined ? null : set.drives[position];
     if (position === undefined || drive == null) continue;
-    const [outcome] = await set.patience.wait([position], [drive.upkeep.recheckRow(bucket, key)]);
+    const [outcome] = await set.patience.wait([position], [drive.maintenance.recheckRow(bucket, key)]);
     if (outcome?.ok === true && outcome.value) await recheckRow(set, bucket, key);
   }
 }
@@ -53,7 +53,7 @@ export async function recheckPrefix(
   const verify = async (drive: Drive | null): Promise<void> => {
     for (let after: string | null = prefix; drive !== null && isOnline(drive) && after?.startsWith(prefix) === true; ) {
       signal.throwIfAborted();
-      const verified = await drive.upkeep.verifyIndex(bucket, after, ROWS_AT_ONCE);
+      const verified = await drive.maintenance.verifyIndex(bucket, after, ROWS_AT_ONCE);
       after = verified.ok ? (verified.value?.last ?? null) : null;
     }
   };
@@ -65,7 +65,7 @@ export async function addMissingRow(set: ErasureSet, { bucket, path }: ObjectPat
   if (bucket === SYSTEM_BUCKET) return;
   await hearDrives(
     set,
-    (drive) => drive.upkeep.indexMissing(bucket, [path]),
+    (drive) => drive.maintenance.indexMissing(bucket, [path]),
     () => undefined,
   );
 }
@@ -106,7 +106,7 @@ async function removeLeftovers(set: ErasureSet, key: ObjectPath): Promise<boolea
   let [witnesses, folders, isThere] = [0, 0, false];
   await hearDrives(
     set,
-    (drive) => drive.upkeep.leftovers(key, false),
+    (drive) => drive.maintenance.leftovers(key, false),
     (position, outcome) => {
       if (!outcome.ok) return;
       if (!set.rebuilding.has(position)) witnesses++;
@@ -115,7 +115,7 @@ async function removeLeftovers(set: ErasureSet, key: ObjectPath): Promise<boolea
     },
   );
   if (isThere || witnesses < deleteQuorum(set.size)) return false;
-  const tell = (drive: Drive) => drive.upkeep.leftovers(key, true);
+  const tell = (drive: Drive) => drive.maintenance.leftovers(key, true);
   if (folders > 0) await tellDrives(set, { positions: set.present(), needed: deleteQuorum(set.size), tell });
   return true;
 }

@@ -122,7 +122,7 @@ async function removeFrom(
   if (keepsAside)
     for (const dataDir of dataDirs.length === 0 ? [""] : dataDirs) {
       const modTimeNs = state.stamp;
-      const kept = await drive.upkeep.quarantine({
+      const kept = await drive.maintenance.quarantine({
         ...key,
         id: quarantineId(key, { versionId: `${DAMAGED} ${dataDir}`, modTimeNs }),
         versionId: DAMAGED,
@@ -138,7 +138,7 @@ async function removeFrom(
   if (!left.ok) throw left.error;
   if (left.value.meta !== null) return; // somebody has written the key since
   for (const name of dataDirs) {
-    const gone = await drive.upkeep.discardData(key, name);
+    const gone = await drive.maintenance.discardData(key, name);
     if (!gone.ok) throw gone.error;
   }
 }

@@ -164,7 +164,7 @@ export class HintStore implements HintSink {
   async unmarkForeign(): Promise<void> {
     for (const position of [...this.foreign]) {
       if (this.needsComparison(position)) continue;
-      const removed = await this.set.drives[position]?.upkeep.writeNote(FOREIGN_NOTE, null, false);
+      const removed = await this.set.drives[position]?.maintenance.writeNote(FOREIGN_NOTE, null, false);
       if (removed?.ok === true) this.foreign.delete(position);
     }
   }
@@ -173,17 +173,17 @@ export class HintStore implements HintSink {
 
   /** Reads the notes and marks the run as open. Called at the start, before any request is served. */
   async open(): Promise<void> {
-    const marks = await this.set.each((drive) => drive.upkeep.readNote(this.runMark));
+    const marks = await this.set.each((drive) => drive.maintenance.readNote(this.runMark));
     const read = marks.map(textOfNote);
     const runs = read.map(runOf);
     const last = Math.max(0, ...runs);
     this.comparesAll = last > 0 && !read.some((text) => text === `${last} clean\n`);
-    for (const [position, note] of (await this.set.each((drive) => drive.upkeep.readNote(FOREIGN_NOTE))).entries())
+    for (const [position, note] of (await this.set.each((drive) => drive.maintenance.readNote(FOREIGN_NOTE))).entries())
       if (note.ok && note.value !== null) this.foreign.add(position);
     this.comparesAll ||= this.foreign.size > 0;
     this.run = last + 1;
     for (const [position, account] of this.accounts.entries()) await this.load(position, account);
-    for (const note of await this.set.each((drive) => drive.upkeep.readNote(`${this.folder}/seen`)))
+    for (const note of await this.set.each((drive) => drive.maintenance.readNote(`${this.folder}/seen`)))
       for (const [i, run] of textOfNote(note).split(" ").map(Number).entries())
         if (i < this.seen.length && run > (this.seen[i] as number)) this.seen[i] = run;
     for (const [position, run] of runs.entries()) {
@@ -200,7 +200,7 @@ export class HintStore implements HintSink {
   }
   private async noteSeen(): Promise<void> {
     const text = new TextEncoder().encode(this.seen.join(" "));
-    await this.set.each((drive) => drive.upkeep.writeNote(`${this.folder}/seen`, text, true));
+    await this.set.each((drive) => drive.maintenance.writeNote(`${this.folder}/seen`, text, true));
   }
 
   // ---- drives that come later
@@ -211,16 +211,20 @@ export class HintStore implements HintSink {
    */
   async joins(position: number, drive: Drive, isReplaced: boolean): Promise<void> {
     this.joining.add(position);
-    const own = textOfNote(await drive.upkeep.readNote(this.runMark));
+    const own = textOfNote(await drive.maintenance.readNote(this.runMark));
     const run = runOf(own);
     if (!isReplaced && run < (this.seen[position] as number)) this.unsure.add(position);
-    const mark = await drive.upkeep.readNote(FOREIGN_NOTE);
+    const mark = await drive.maintenance.readNote(FOREIGN_NOTE);
     if (mark.ok && mark.value !== null) for (const positions of [this.foreign, this.unsure]) positions.add(position);
     if (run > this.run) this.comparesAll = true; // the drive took part in a run in which no present drive did
     if (run !== this.run) await this.adopt(drive);
     this.run = Math.max(this.run, run) + 1;
     await this.flush();
-    const marked = await drive.upkeep.writeNote(this.runMark, new TextEncoder().encode(`${this.run} open\n`), true);
+    const marked = await drive.maintenance.writeNote(
+      this.runMark,
+      new TextEncoder().encode(`${this.run} open\n`),
+      true,
+    );
     if (marked.ok) this.seen[position] = this.run;
     await this.begin();
   }
@@ -244,7 +248,7 @@ export class HintStore implements HintSink {
    */
   async inherit(node: number, positions: readonly number[]): Promise<boolean> {
     const folder = folderOf(node);
-    const marks = (await this.set.each((drive) => drive.upkeep.readNote(`${folder}/run`))).map(textOfNote);
+    const marks = (await this.set.each((drive) => drive.maintenance.readNote(`${folder}/run`))).map(textOfNote);
     let isAll = marks.includes(`${Math.max(...marks.map(runOf))} clean\n`);
     for (const position of positions)
       for (const drive of this.set.drives)
@@ -255,10 +259,10 @@ export class HintStore implements HintSink {
 
   /** False: a note is damaged, or says that more was missed than is noted. */
   private async adoptNotes(drive: Drive, folder: string, position: number): Promise<boolean> {
-    const names = await drive.upkeep.noteNames(`${folder}/${position}`);
+    const names = await drive.maintenance.noteNames(`${folder}/${position}`);
     let isAll = true;
     for (const name of names.ok ? names.value : []) {
-      const note = /^\d{1,12}$/.test(name) ? await drive.upkeep.readNote(`${folder}/${position}/${name}`) : null;
+      const note = /^\d{1,12}$/.test(name) ? await drive.maintenance.readNote(`${folder}/${position}/${name}`) : null;
       if (note === null || this.accounts[position]?.adopt(textOfNote(note)) !== true) isAll = false;
     }
     return isAll;
@@ -266,7 +270,7 @@ export class HintStore implements HintSink {
 
   private async load(position: number, account: HintQueue): Promise<void> {
     for (const [holder, drive] of this.set.drives.entries()) {
-      const names = await drive?.upkeep.noteNames(`${this.folder}/${position}`);
+      const names = await drive?.maintenance.noteNames(`${this.folder}/${position}`);
       if (drive === null || names?.ok !== true) continue;
       for (const name of names.value) {
         if (name === INCOMPLETE) {
@@ -278,7 +282,7 @@ export class HintStore implements HintSink {
           this.noted.add(`${position}/${name}`);
         }
         if (!/^\d{1,12}$/.test(name)) continue;
-        const note = await drive.upkeep.readNote(`${this.folder}/${position}/${name}`);
+        const note = await drive.maintenance.readNote(`${this.folder}/${position}/${name}`);
         const text = note.ok && note.value !== null ? Buffer.from(note.value).toString("utf8") : "";
         if (!account.load(Number(name), text, holder)) account.isIncomplete = true;
       }
@@ -297,7 +301,7 @@ export class HintStore implements HintSink {
 
   private async mark(state: "open" | "clean"): Promise<readonly DriveOutcome<void>[]> {
     const text = new TextEncoder().encode(`${this.run} ${state}\n`);
-    return await this.set.each((drive) => drive.upkeep.writeNote(this.runMark, text, true));
+    return await this.set.each((drive) => drive.maintenance.writeNote(this.runMark, text, true));
   }
 
   private flushLater(): void {
@@ -339,7 +343,7 @@ export class HintStore implements HintSink {
     if (isSo === this.noted.has(note)) return;
     const bytes = isSo ? new TextEncoder().encode("compare\n") : null;
     const done = await this.others(position, (drive) =>
-      drive.upkeep.writeNote(`${this.folder}/${note}`, bytes, name === UNSURE),
+      drive.maintenance.writeNote(`${this.folder}/${note}`, bytes, name === UNSURE),
     );
     if (!done.some((o) => o?.ok === true)) return;
     if (isSo) this.noted.add(note);
@@ -355,7 +359,7 @@ export class HintStore implements HintSink {
       const holder = (position + i) % this.set.size;
       const drive = this.set.drives[holder];
       if (drive == null || drive.state === "faulty") continue;
-      const written = await drive.upkeep.writeNote(note.name, bytes, false);
+      const written = await drive.maintenance.writeNote(note.name, bytes, false);
       if (!written.ok) continue;
       segment.holders.add(holder);
       kept++;
@@ -365,7 +369,7 @@ export class HintStore implements HintSink {
 
   private async remove(account: HintQueue, segment: Segment, name: string): Promise<void> {
     for (const holder of segment.holders) {
-      const gone = await this.set.drives[holder]?.upkeep.writeNote(name, null, false);
+      const gone = await this.set.drives[holder]?.maintenance.writeNote(name, null, false);
       if (gone?.ok === true) segment.holders.delete(holder);
     }
     // A note that could not be removed is read again at the next start, and its keys are looked at once more.

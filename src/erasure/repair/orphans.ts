@@ -52,7 +52,7 @@ export async function removeOrphans(
     const drive = set.drives[position];
     if (drive == null || !still.some((s) => s.position === position && s.name === name)) continue;
     if (!(await isOldData(drive, key, name, how))) continue;
-    if ((await drive.upkeep.discardData(key, name)).ok) removed++;
+    if ((await drive.maintenance.discardData(key, name)).ok) removed++;
   }
   return removed;
 }
@@ -63,7 +63,7 @@ async function isOldData(
   name: string,
   how: { readonly untouchedSinceNs: bigint },
 ): Promise<boolean> {
-  const found = await drive?.upkeep.dataDirectory(key, name);
+  const found = await drive?.maintenance.dataDirectory(key, name);
   if (found?.ok !== true || found.value === null) return false;
   return found.value.onlyParts && found.value.changedNs < how.untouchedSinceNs;
 }
@@ -110,7 +110,7 @@ async function lastActivity(drive: Drive, path: string): Promise<bigint | null> 
       for (const { header } of XlMeta.decode(state.value.meta).versions) see(header.modTime);
     for (const { name, isDirectory } of names.value) {
       if (!isDirectory) continue;
-      const folder = await drive.upkeep.dataDirectory({ bucket: SYSTEM_BUCKET, path }, name);
+      const folder = await drive.maintenance.dataDirectory({ bucket: SYSTEM_BUCKET, path }, name);
       if (!folder.ok) return null;
       see(folder.value?.changedNs ?? 0n);
       const parts = await drive.readParts(path, name);

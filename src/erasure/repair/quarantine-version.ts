@@ -7,7 +7,7 @@ import { present } from "../../core/assert.ts";
 import type { Locks } from "../../core/locks.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
-import type { QuarantinedVersion } from "../../storage/drive/drive-upkeep.ts";
+import type { QuarantinedVersion } from "../../storage/drive/drive-maintenance.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { isReadable, XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { KeyReading } from "../protocol/judge-key.ts";
@@ -54,7 +54,7 @@ async function moveFrom(
   for (const version of versions) {
     const alone = XlMeta.empty();
     alone.setEncoded(present(meta.find(version.versionId), "its version"), meta.inlineData(version.versionId));
-    const kept = await drive.upkeep.quarantine({
+    const kept = await drive.maintenance.quarantine({
       ...key,
       id: quarantineId(key, version),
       versionId: version.versionId,
@@ -101,7 +101,7 @@ export async function replaceOn(
 export async function restoreQuarantined(set: ErasureSet, id: string, locks: Locks): Promise<number> {
   let restored = 0;
   for (const drive of set.drives) {
-    const kept = await drive?.upkeep.quarantined();
+    const kept = await drive?.maintenance.quarantined();
     if (drive === null || kept?.ok !== true) continue;
     for (const version of kept.value)
       if (version.id === id && (await restoreOn(set, drive, version, locks))) restored++;
@@ -111,11 +111,11 @@ export async function restoreQuarantined(set: ErasureSet, id: string, locks: Loc
 
 /** Removes a version from quarantine for good, and returns the number of drives. */
 export async function dropQuarantined(set: ErasureSet, id: string): Promise<number> {
-  const ids = await set.each((drive) => drive.upkeep.quarantinedIds());
+  const ids = await set.each((drive) => drive.maintenance.quarantinedIds());
   let dropped = 0;
   for (const [position, found] of ids.entries()) {
     if (!found.ok || !found.value.includes(id)) continue;
-    const gone = await present(set.drives[position], "a drive that answered").upkeep.dropQuarantined(id);
+    const gone = await present(set.drives[position], "a drive that answered").maintenance.dropQuarantined(id);
     if (!gone.ok) throw gone.error;
     dropped++;
   }
@@ -124,7 +124,7 @@ export async function dropQuarantined(set: ErasureSet, id: string): Promise<numb
 
 /** The number of versions in quarantine. */
 export async function countQuarantine(set: ErasureSet): Promise<number> {
-  const ids = await set.each((drive) => drive.upkeep.quarantinedIds());
+  const ids = await set.each((drive) => drive.maintenance.quarantinedIds());
   return new Set(ids.flatMap((found) => (found.ok ? found.value : []))).size;
 }
 
@@ -143,7 +143,7 @@ async function restoreOn(set: ErasureSet, drive: Drive, version: QuarantinedVers
   const own = present(alone.find(version.versionId), "the version in quarantine");
   meta.setEncoded(own, alone.inlineData(version.versionId));
   const op = set.resources.rng.uuid();
-  const staged = await drive.upkeep.stageQuarantined(version, op);
+  const staged = await drive.maintenance.stageQuarantined(version, op);
   if (!staged.ok) throw staged.error;
   const made = await drive.makeBucket(key.bucket);
   if (!made.ok && made.error.code !== "Exists") throw made.error;
@@ -152,7 +152,7 @@ async function restoreOn(set: ErasureSet, drive: Drive, version: QuarantinedVers
   const now = await drive.read(key);
   if (!now.ok) throw now.error;
   if (now.value.meta === null || XlMeta.decode(now.value.meta).find(version.versionId) === undefined) return false;
-  const dropped = await drive.upkeep.dropQuarantined(version.id);
+  const dropped = await drive.maintenance.dropQuarantined(version.id);
   if (!dropped.ok) throw dropped.error;
   return true;
 }

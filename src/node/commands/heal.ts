@@ -3,7 +3,7 @@
  * could not be healed.
  */
 import { type HealProgress, healDrives, RebuildLog } from "../../background/heal/drive-healer.ts";
-import { Upkeep } from "../../background/upkeep.ts";
+import { MaintenanceJobs } from "../../background/maintenance-jobs.ts";
 import { usageOfBuckets } from "../../erasure/list/bucket-usage.ts";
 import { openStore } from "../open-store.ts";
 import { type RunCommand, refuseNodes } from "./command.ts";
@@ -15,7 +15,7 @@ export const heal: RunCommand = async ({ options, endpoints }, outside) => {
   const { pools, sets } = store;
   const { signal } = new AbortController();
   const alone = { lease: () => signal, load: { inFlight: 0, begun: 0 }, lateness: () => 0, clockOf: () => clock };
-  const { replay, comparison } = new Upkeep({ ...alone, sets, locks: pools.locks, log, settings: options });
+  const { replay, comparison } = new MaintenanceJobs({ ...alone, sets, locks: pools.locks, log, settings: options });
   // A set that fails here fails in the walk below too, which reports it.
   for (const runner of [replay, comparison]) await Promise.allSettled([runner.round(signal)]);
   // The indexes of the drives know how many objects there are, if they are complete.

@@ -3,7 +3,7 @@
  * one, so a new call needs no code there.
  */
 import type { DriveCalls, DriveOutcome } from "./drive.ts";
-import type { DriveUpkeep } from "./drive-upkeep.ts";
+import type { DriveMaintenance } from "./drive-maintenance.ts";
 
 export type CallPolicy =
   /** Times out at the deadline. The call may still take effect. */
@@ -56,7 +56,7 @@ export const DRIVE_CALLS = {
   removeUpload: "timed",
 } as const satisfies Readonly<Record<keyof DriveCalls, CallPolicy>>;
 
-export const UPKEEP_CALLS = {
+export const MAINTENANCE_CALLS = {
   readNote: "timed",
   writeNote: "timed",
   noteNames: "timed",
@@ -77,9 +77,9 @@ export const UPKEEP_CALLS = {
   quarantinedIds: "timed",
   stageQuarantined: "unhurried",
   dropQuarantined: "unhurried",
-} as const satisfies Readonly<Record<keyof DriveUpkeep, CallPolicy>>;
+} as const satisfies Readonly<Record<keyof DriveMaintenance, CallPolicy>>;
 
-export type CallName = keyof DriveCalls | keyof DriveUpkeep;
+export type CallName = keyof DriveCalls | keyof DriveMaintenance;
 /** No call has more than four arguments. */
 type AnyCall = (a: unknown, b: unknown, c: unknown, d: unknown) => Promise<DriveOutcome<unknown>>;
 /** A drive's calls, or its maintenance calls, by name, for code that forwards them. */

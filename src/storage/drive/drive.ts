@@ -11,7 +11,7 @@ import type { Outcome } from "../../core/fan-out.ts";
 import type { KeptFile } from "../../sys/kept-file.ts";
 import type { XlMeta } from "../xl-meta/xl-meta.ts";
 import type { XlHeader } from "../xl-meta/xl-meta-header.ts";
-import type { DriveUpkeep } from "./drive-upkeep.ts";
+import type { DriveMaintenance } from "./drive-maintenance.ts";
 import type { IndexListRequest, IndexPage } from "./index-page.ts";
 import type { BucketUsage } from "./usage.ts";
 
@@ -423,7 +423,7 @@ export interface Drive extends DriveCalls {
   /** null = the drive is in another thread or node. */
   readonly near: NearDrive | null;
   /** The calls for maintenance. */
-  readonly upkeep: DriveUpkeep;
+  readonly maintenance: DriveMaintenance;
 }
 
 /** A data directory that a commit adds to a key. */

@@ -29,8 +29,15 @@ import {
   type ShardFile,
   type ShardWriter,
 } from "./drive.ts";
-import { type AnyCalls, type CallName, type CallPolicy, DRIVE_CALLS, forwarding, UPKEEP_CALLS } from "./drive-calls.ts";
-import type { DriveUpkeep } from "./drive-upkeep.ts";
+import {
+  type AnyCalls,
+  type CallName,
+  type CallPolicy,
+  DRIVE_CALLS,
+  forwarding,
+  MAINTENANCE_CALLS,
+} from "./drive-calls.ts";
+import type { DriveMaintenance } from "./drive-maintenance.ts";
 import { WAIT_MS } from "./wait-limits.ts";
 
 const SUSPECT_AFTER = 3;
@@ -67,7 +74,7 @@ export interface GuardOptions {
 
 /** Has the calls of DRIVE_CALLS, each with the deadline rule of the table. */
 export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements Drive, NearDrive {
-  readonly upkeep: DriveUpkeep = new GuardedUpkeep(this);
+  readonly maintenance: DriveMaintenance = new GuardedMaintenance(this);
   private health: DriveState = "ok";
   /** Counts refusals, I/O errors and timeouts. As long as it is unchanged, every call was executed. */
   troubles = 0;
@@ -154,9 +161,16 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     return this.pass(this.drive, name, policy, a, b, c, d);
   }
 
-  /** Called by GuardedUpkeep. */
-  forwardUpkeep(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): GuardedResult {
-    return this.pass(this.drive?.upkeep ?? null, name, policy, a, b, c, d);
+  /** Called by GuardedMaintenance. */
+  forwardMaintenance(
+    name: CallName,
+    policy: CallPolicy,
+    a: unknown,
+    b: unknown,
+    c: unknown,
+    d: unknown,
+  ): GuardedResult {
+    return this.pass(this.drive?.maintenance ?? null, name, policy, a, b, c, d);
   }
 
   /** `to`: may be null only while every call is refused. */
@@ -437,14 +451,14 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   }
 }
 
-/** Has the calls of UPKEEP_CALLS, each with the deadline rule of the table. */
-class GuardedUpkeep extends forwarding<DriveUpkeep>(UPKEEP_CALLS) {
+/** Has the calls of MAINTENANCE_CALLS, each with the deadline rule of the table. */
+class GuardedMaintenance extends forwarding<DriveMaintenance>(MAINTENANCE_CALLS) {
   constructor(private readonly guard: GuardedDrive) {
     super();
   }
 
   override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): GuardedResult {
-    return this.guard.forwardUpkeep(name, policy, a, b, c, d);
+    return this.guard.forwardMaintenance(name, policy, a, b, c, d);
   }
 }
 

@@ -45,7 +45,7 @@ import type { Tree } from "../index/index-build.ts";
 import { BucketOrder } from "./bucket-order.ts";
 import { DriveUploads } from "./drive-uploads.ts";
 import { markForeign } from "./foreign-mark.ts";
-import { LocalUpkeep } from "./local-upkeep.ts";
+import { LocalMaintenance } from "./local-maintenance.ts";
 
 /** Smaller files are written through the page cache, which is cheaper for them. */
 const DIRECT_BYTES_MIN = 64 * 1024;
@@ -95,7 +95,7 @@ export interface LogStats {
 export class LocalDrive implements Drive {
   readonly id: string;
   readonly endpoint: string;
-  readonly upkeep: LocalUpkeep;
+  readonly maintenance: LocalMaintenance;
   /** True if the commit log has lost records, so the absence of a key proves nothing. Determined at open. */
   readonly hasGap: boolean;
   private readonly disk: Disk;
@@ -121,7 +121,7 @@ export class LocalDrive implements Drive {
     this.hasGap = log.hasGap;
     this.disk = options.disk;
     this.groupSync = options.groupSync;
-    this.upkeep = new LocalUpkeep({
+    this.maintenance = new LocalMaintenance({
       files,
       groupSync: options.groupSync,
       index,

@@ -11,7 +11,7 @@ import { loadCodec } from "../../../src/codec/native.ts";
 import { bad } from "../../../src/core/fan-out.ts";
 import { PEER_TOPIC } from "../../../src/core/peers.ts";
 import type { HttpExchange } from "../../../src/http/server.ts";
-import type { Care } from "../../../src/node/care.ts";
+import type { Maintenance } from "../../../src/node/maintenance.ts";
 import { DriveError } from "../../../src/storage/drive/drive.ts";
 import { FOREIGN_NOTE } from "../../../src/storage/local/foreign-mark.ts";
 import { Errno, step } from "../../../src/sys/disk.ts";
@@ -30,24 +30,24 @@ class Scene {
     const at = new Scene(await SimulatedCluster.start(codec, 1, FOUR));
     const { time } = at.all;
     await time.pass(2_000);
-    for (const node of [1, 2, 3]) await time.finish(at.care(node).upkeep.scanner.stop());
+    for (const node of [1, 2, 3]) await time.finish(at.maintenance(node).jobs.scanner.stop());
     await time.finish(at.all.node(4).stop());
     const clients = new KeyClients(at.all);
     for (const key of KEYS) await time.finish(clients.put({ node: 1, key }, 900));
     for (const key of KEYS.slice(8)) await time.finish(clients.put({ node: 2, key }, 900));
     return at;
   }
-  care(node: number): Care {
-    return this.all.node(node).process?.care as Care;
+  maintenance(node: number): Maintenance {
+    return this.all.node(node).process?.maintenance as Maintenance;
   }
   async start(...nodes: number[]): Promise<void> {
     await this.all.time.finish(Promise.all(nodes.map((node) => this.all.node(node).start())));
   }
   status(node: number): Promise<HealStatus> {
-    return this.all.time.finish(healStatus(this.all.store(node).pools, this.care(node).reports));
+    return this.all.time.finish(healStatus(this.all.store(node).pools, this.maintenance(node).reports));
   }
   becomesReady(node: number, ms: number): Promise<boolean> {
-    return this.all.time.run(() => this.care(node).readiness.isReady, ms);
+    return this.all.time.run(() => this.maintenance(node).readiness.isReady, ms);
   }
   async keysOnLast(): Promise<number> {
     const [drive] = this.all.store(4).drives();
@@ -57,14 +57,14 @@ class Scene {
   async health(node: number, what: string, rawQuery = ""): Promise<number> {
     const { promise, resolve: send } = Promise.withResolvers<number>();
     const exchange = { request: { method: "GET", rawPath: `/minio/health/${what}`, rawQuery }, response: { send } };
-    const aside = { pools: this.all.store(node).pools, readiness: this.care(node).readiness, kms: null };
+    const aside = { pools: this.all.store(node).pools, readiness: this.maintenance(node).readiness, kms: null };
     await this.all.time.finish(serveAside(exchange as unknown as HttpExchange, aside as Aside));
     return await promise;
   }
   /** The answer's JSON, or `{ code }`. */
   heal(node: number, path: string, query: object = {}, options: object = {}): Promise<Record<string, unknown>> {
     const { all } = this;
-    const context = { pools: all.store(node).pools, heals: this.care(node).heals, clock: all.node(node).clock };
+    const context = { pools: all.store(node).pools, heals: this.maintenance(node).heals, clock: all.node(node).clock };
     const body = (): Promise<Uint8Array> => Promise.resolve(Buffer.from(JSON.stringify(options)));
     const request = { query: Object.entries(query), address: "client", body };
     const call = new AdminCall(context as unknown as AdminContext, request as unknown as AdminRequest, [path]);
@@ -84,7 +84,7 @@ test("every node counts a missed key once, whichever nodes wrote it, and tells p
     expect(await at.status(node)).toMatchObject({ belowFull: 16, drives: [{ position: 3, done: 0, total: 24 }] });
   at.all.network.delayMs = 20;
   const doneBy = (node: number): number =>
-    at.care(node).upkeep.replay.jobs[0]?.workOn(at.all.store(node).sets[0]?.set.drives[3] ?? null).done ?? 0;
+    at.maintenance(node).jobs.replay.jobs[0]?.workOn(at.all.store(node).sets[0]?.set.drives[3] ?? null).done ?? 0;
   await at.all.time.run(() => doneBy(1) >= 4, 20_000);
   at.all.network.delayMs = 0.5;
   const { secondsLeft, drives } = await at.status(3);
@@ -128,8 +128,8 @@ test("after a loss of power, half of the nodes are ready without waiting for the
   at.all.network.delayMs = 50;
   await at.start(1, 2, 3);
   await at.all.time.pass(1_500);
-  expect(at.care(1).upkeep.comparison.jobs[0]?.comparisons).toBe(0);
-  expect([1, 2, 3].filter((node) => at.care(node).readiness.isReady).length).toBeGreaterThanOrEqual(2);
+  expect(at.maintenance(1).jobs.comparison.jobs[0]?.comparisons).toBe(0);
+  expect([1, 2, 3].filter((node) => at.maintenance(node).readiness.isReady).length).toBeGreaterThanOrEqual(2);
   at.all.network.delayMs = 0.5;
   await at.start(4);
   for (const node of [1, 2, 3, 4]) expect(await at.becomesReady(node, 30_000)).toBe(true);
@@ -196,12 +196,12 @@ test.each(["small", "large"])("a %s store that another server left uneven is not
   await at.start(1, 2, 3, 4);
   const comparing = Promise.withResolvers<void>();
   for (const node of [1, 2, 3, 4]) {
-    await time.finish(at.care(node).upkeep.scanner.stop());
-    const job = at.care(node).upkeep.comparison.jobs[0] as ComparisonJob;
+    await time.finish(at.maintenance(node).jobs.scanner.stop());
+    const job = at.maintenance(node).jobs.comparison.jobs[0] as ComparisonJob;
     const visit = job.visit.bind(job);
     job.visit = (entry, pass) => comparing.promise.then(() => visit(entry, pass));
   }
-  const readyNodes = (): number => [1, 2, 3, 4].filter((node) => at.care(node).readiness.isReady).length;
+  const readyNodes = (): number => [1, 2, 3, 4].filter((node) => at.maintenance(node).readiness.isReady).length;
   await time.pass(size === "small" ? 5_000 : 65_000);
   expect(readyNodes() >= 2).toBe(size === "large");
   expect(readyNodes() > 0).toBe(size === "large");
@@ -233,7 +233,7 @@ test("nodes of a version that gives no reports hold a rolling update up for ten 
 
 test("a heal that one node runs is joined, polled, replaced and stopped through the others", async () => {
   const at = await Scene.missed();
-  for (const node of [1, 2]) await at.all.time.finish(at.care(node).upkeep.replay.stop());
+  for (const node of [1, 2]) await at.all.time.finish(at.maintenance(node).jobs.replay.stop());
   await at.start(4);
   await at.heal(3, "bucket", {}, { dryRun: true });
   await at.all.time.pass(2_000);

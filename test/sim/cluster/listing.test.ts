@@ -1,6 +1,6 @@
 /** Listings while nodes are away. */
 import { expect, test } from "bun:test";
-import type { KeptSet } from "../../../src/background/kept-set.ts";
+import type { ManagedSet } from "../../../src/background/managed-set.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { listRequest, NO_SIGNAL, putBytes } from "../simulated-store.ts";
@@ -33,7 +33,7 @@ test("a listing fails rather than leave out a key that only drives show which ar
   await all.time.pass(3_000);
   await all.time.finish(all.node(1).rest());
   all.network.mend(1, 4);
-  const [{ set, hintStore }] = all.store(2).sets as [KeptSet];
+  const [{ set, hintStore }] = all.store(2).sets as [ManagedSet];
   for (const position of [0, 1, 2])
     await all.time.finish(hintStore.joins(position, set.drives[position] as Drive, false));
   const listing = all.store(2).pools.list(listRequest({}));

@@ -85,7 +85,9 @@ test("a holder that is cut off is told before the lock passes on", async () => {
 test.each(ENDS)("one node cares for a set, and another one within 3 s when it is %s", async (_, end) => {
   const all = await SimulatedCluster.start(codec, 1, { ...FOUR, hasCare: true });
   const caring = (nodes: readonly number[]): number[] =>
-    nodes.filter((n) => all.node(n).process?.care?.share.of(all.store(n).pools.allSets[0] as ErasureSet) != null);
+    nodes.filter(
+      (n) => all.node(n).process?.maintenance?.leases.of(all.store(n).pools.allSets[0] as ErasureSet) != null,
+    );
   const scanners = (): Set<string> =>
     new Set(all.log.splice(0).flatMap((line) => (line.includes("scan round done") ? [line.slice(0, 6)] : [])));
   await all.time.pass(2_000);

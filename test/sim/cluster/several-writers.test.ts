@@ -118,7 +118,7 @@ test("a drive is given all that it missed by the nodes that wrote it, also after
   await at.do(Promise.all(all.nodes.map((node) => node.start())));
   await all.time.pass(60_000);
   const [drive] = all.store(4).drives();
-  expect(await drive?.upkeep.quarantined()).toEqual({ ok: true, value: [] });
+  expect(await drive?.maintenance.quarantined()).toEqual({ ok: true, value: [] });
   for (const one of keys)
     expect(await drive?.read({ bucket: "bucket", path: one.key })).toMatchObject({ ok: true, value: { meta: null } });
 });

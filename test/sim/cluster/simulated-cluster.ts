@@ -9,7 +9,7 @@ import type { PoolLayout } from "../../../src/config/endpoints.ts";
 import { NO_PEERS } from "../../../src/core/peers.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import { type AssembledStore, assembleStore, type Ground } from "../../../src/node/assemble-store.ts";
-import { Care } from "../../../src/node/care.ts";
+import { Maintenance } from "../../../src/node/maintenance.ts";
 import { createLog } from "../../../src/observe/log.ts";
 import { type DistantDrive, lookAtRoot } from "../../../src/storage/bay/drive-root.ts";
 import { type DriveFormat, freshFormats } from "../../../src/storage/bay/format.ts";
@@ -61,7 +61,7 @@ export interface NodeProcess {
   readonly clock: NodeClock;
   readonly store: AssembledStore;
   readonly catalog: BucketCatalog;
-  readonly care: Care | null;
+  readonly maintenance: Maintenance | null;
   /** Resolves when it was killed. */
   readonly ended: Promise<void>;
 }
@@ -126,9 +126,9 @@ export class SimulatedNode {
     if (cluster.shape.hasKeyLocks === false) for (const { set } of store.sets) set.contended = null;
     if (cluster.shape.scatters === true)
       store.pools.chooser.choose = (sets) => Promise.resolve(sets[Math.floor(own.next() * sets.length)] as ErasureSet);
-    const care = cluster.shape.hasCare ? careOf(store, clock, log, cluster.shape) : null;
-    care?.start();
-    this.process = { clock, store, catalog: new BucketCatalog(store.pools, clock, store.register), care, ended };
+    const maintenance = cluster.shape.hasCare ? careOf(store, clock, log, cluster.shape) : null;
+    maintenance?.start();
+    this.process = { clock, store, catalog: new BucketCatalog(store.pools, clock, store.register), maintenance, ended };
   }
 
   private async assemble(ground: Ground): Promise<AssembledStore> {
@@ -173,7 +173,7 @@ export class SimulatedNode {
   /** Its care stops, and what it had begun ends. */
   async rest(): Promise<void> {
     await this.process?.store.register.stop();
-    await this.process?.care?.stop();
+    await this.process?.maintenance?.stop();
     await this.process?.store.healQueue.stop();
     await this.process?.store.background.idle();
   }
@@ -183,7 +183,7 @@ export class SimulatedNode {
   /** As by an operator: what the process knows is written down. */
   async stop(): Promise<void> {
     const { process } = this;
-    await process?.care?.stop();
+    await process?.maintenance?.stop();
     await process?.store.close();
     this.kill();
   }
@@ -320,8 +320,8 @@ function beginningAlike(own: Rng): Rng {
   return { ...own, fill };
 }
 
-function careOf(store: AssembledStore, clock: NodeClock, log: Ground["log"], shape: ClusterShape): Care {
-  return new Care({
+function careOf(store: AssembledStore, clock: NodeClock, log: Ground["log"], shape: ClusterShape): Maintenance {
+  return new Maintenance({
     store,
     clock,
     clockOf: () => clock,

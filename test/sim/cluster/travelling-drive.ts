@@ -25,9 +25,9 @@ import {
   type CallPolicy,
   DRIVE_CALLS,
   forwarding,
-  UPKEEP_CALLS,
+  MAINTENANCE_CALLS,
 } from "../../../src/storage/drive/drive-calls.ts";
-import type { DriveUpkeep } from "../../../src/storage/drive/drive-upkeep.ts";
+import type { DriveMaintenance } from "../../../src/storage/drive/drive-maintenance.ts";
 import { COPY_BYTES_MAX } from "../../../src/storage/local/meta-copier.ts";
 import type { Caller, Undelivered } from "./simulated-network.ts";
 
@@ -90,18 +90,18 @@ function arrived<T>(endpoint: string, answer: DriveOutcome<T> | Undelivered): Dr
   return answer;
 }
 
-class TravellingUpkeep extends forwarding<DriveUpkeep>(UPKEEP_CALLS) {
+class TravellingUpkeep extends forwarding<DriveMaintenance>(MAINTENANCE_CALLS) {
   constructor(private readonly of: TravellingDrive) {
     super();
   }
   override forward(name: CallName, _policy: CallPolicy, ...given: Arguments): Answer {
-    return this.of.ask(name, given, (drive) => drive.upkeep);
+    return this.of.ask(name, given, (drive) => drive.maintenance);
   }
 }
 
 export class TravellingDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements Drive {
   readonly near = null;
-  readonly upkeep: DriveUpkeep = new TravellingUpkeep(this);
+  readonly maintenance: DriveMaintenance = new TravellingUpkeep(this);
 
   constructor(
     readonly id: string,

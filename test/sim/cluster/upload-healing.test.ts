@@ -89,7 +89,7 @@ test("no other node may be stopped while a drive lacks a part", async () => {
   drive.putPart = (request) => putPart.call(drive, { ...request, uploadPath: "multipart/no/such" });
   await sendBoth(all, upload);
   const mayStop = async (): Promise<boolean | undefined> =>
-    (await all.time.finish(Promise.resolve(all.node(3).process?.care?.readiness.withoutThisNode())))?.writable;
+    (await all.time.finish(Promise.resolve(all.node(3).process?.maintenance?.readiness.withoutThisNode())))?.writable;
   await all.time.pass(20_000);
   expect(await mayStop()).toBe(false);
   drive.putPart = putPart;

@@ -4,7 +4,7 @@ import { RANGE_OPERATIONS, RangeComparison } from "../../../src/background/range
 import { good } from "../../../src/core/fan-out.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { DriveOutcome } from "../../../src/storage/drive/drive.ts";
-import type { IndexRangeAnswer, IndexRangeAsked } from "../../../src/storage/drive/drive-upkeep.ts";
+import type { IndexRangeAnswer, IndexRangeAsked } from "../../../src/storage/drive/drive-maintenance.ts";
 
 test("a range of a thousand keys counts for many looks, because it takes as much time", async () => {
   const ends = ["k1", "k2", null];
@@ -12,7 +12,7 @@ test("a range of a thousand keys counts for many looks, because it takes as much
     const last = limit > 1_000 ? null : (ends[after === "" ? 0 : Number(after.slice(1))] ?? null);
     return Promise.resolve(good({ hash: "same", keys: 1_000, last, rows: null } as unknown as IndexRangeAnswer));
   };
-  const drives = [0, 1].map(() => ({ state: "ok", upkeep: { indexRange } }));
+  const drives = [0, 1].map(() => ({ state: "ok", maintenance: { indexRange } }));
   const each = (work: (drive: unknown) => Promise<unknown>): Promise<unknown[]> => Promise.all(drives.map(work));
   const set = { drives, each } as unknown as ErasureSet;
   const looks: number[] = [];

@@ -1,12 +1,12 @@
 /** Arguments and an answer of every call of a drive: the compiler refuses a call that has none. */
 import type { DataCallName, PlainCallName } from "../../../src/cluster/wire/call-shapes.ts";
 import type { Change, DriveCalls, DriveOutcome, KeyState, PutChange } from "../../../src/storage/drive/drive.ts";
-import type { DriveUpkeep, QuarantinedVersion } from "../../../src/storage/drive/drive-upkeep.ts";
+import type { DriveMaintenance, QuarantinedVersion } from "../../../src/storage/drive/drive-maintenance.ts";
 import { usageOf } from "../../../src/storage/drive/usage.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { put } from "../../contract/changes.ts";
 
-type All = DriveCalls & DriveUpkeep;
+type All = DriveCalls & DriveMaintenance;
 type ValueOf<F> = F extends (...args: never[]) => Promise<DriveOutcome<infer V>> ? V : never;
 type Samples = {
   readonly [K in PlainCallName]: { readonly args: Parameters<All[K]>; readonly answer: ValueOf<All[K]> };

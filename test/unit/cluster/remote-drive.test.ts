@@ -87,9 +87,11 @@ test.each(Object.keys(EVERY_CALL) as PlainCallName[])(
       return Promise.resolve(good(answer));
     };
     const group = { hold: () => Promise.resolve(good(true)), [name]: call } as Partial<Drive>;
-    const isUpkeep = !(name in DRIVE_CALLS);
-    const { drive } = await connected(isUpkeep ? { upkeep: group as unknown as Drive["upkeep"] } : group);
-    const calls = (isUpkeep ? drive.upkeep : drive) as unknown as Record<string, typeof call>;
+    const isMaintenance = !(name in DRIVE_CALLS);
+    const { drive } = await connected(
+      isMaintenance ? { maintenance: group as unknown as Drive["maintenance"] } : group,
+    );
+    const calls = (isMaintenance ? drive.maintenance : drive) as unknown as Record<string, typeof call>;
     if (name === "release") await drive.hold(...EVERY_CALL.hold.args); // only what a caller holds is released
     const outcome = await (calls[name] as typeof call).call(calls, ...args);
     expect(must(outcome)).toEqual(answer as never);

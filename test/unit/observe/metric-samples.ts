@@ -2,13 +2,13 @@
 import { EventLoopLag } from "../../../src/observe/event-loop-lag.ts";
 import { createLog } from "../../../src/observe/log.ts";
 import { LongTurns } from "../../../src/observe/long-turns.ts";
+import type { MaintenanceFacts } from "../../../src/observe/maintenance-families.ts";
 import { type MetricSources, Metrics } from "../../../src/observe/metrics.ts";
 import type { ProcessUsage } from "../../../src/observe/process-usage.ts";
-import type { UpkeepFacts } from "../../../src/observe/upkeep-families.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 
 const ROUND = { pool: 0, set: 0, round: 2, keys: 10, startedMs: 900_000, endedMs: 998_000, doneMs: 1_100_000 };
-const UPKEEP: UpkeepFacts = {
+const UPKEEP: MaintenanceFacts = {
   lost: 0,
   jobs: [{ job: "scrub", pool: 0, set: 0, isRunning: true, isSuspended: false, failedKeys: 0 }],
   hints: [{ endpoint: "/d2", bytes: 100, keys: 2, oldestMs: 990_000, isIncomplete: false, lateBytes: 0 }],
@@ -74,7 +74,7 @@ export const SOURCES: MetricSources = {
   driveCalls: () => [
     { endpoint: "/d1", waiting: 3, refused: 0, timeouts: 1, ioErrors: 2, means: new Map([["commit", 1.5]]) },
   ],
-  upkeep: () => Promise.resolve(UPKEEP),
+  maintenance: () => Promise.resolve(UPKEEP),
   nativePool: () => ({ threads: 4, idle: 1, waiting: 6, completed: 900 }),
   blocks: () => ({
     writes: { lentBytes: 65536, strayBytes: 0, capacityBytes: 1e8 },

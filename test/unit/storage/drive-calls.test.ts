@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { good } from "../../../src/core/fan-out.ts";
 import type { Drive, DriveCalls } from "../../../src/storage/drive/drive.ts";
-import { DRIVE_CALLS, UPKEEP_CALLS } from "../../../src/storage/drive/drive-calls.ts";
-import type { DriveUpkeep } from "../../../src/storage/drive/drive-upkeep.ts";
+import { DRIVE_CALLS, MAINTENANCE_CALLS } from "../../../src/storage/drive/drive-calls.ts";
+import type { DriveMaintenance } from "../../../src/storage/drive/drive-maintenance.ts";
 import { GuardedDrive } from "../../../src/storage/drive/guarded-drive.ts";
 import { realClock } from "../../../src/sys/clock.ts";
 
@@ -12,7 +12,7 @@ const echo: object = new Proxy(
   {},
   {
     get: (_, name) =>
-      name === "upkeep"
+      name === "maintenance"
         ? echo
         : name === "state"
           ? "ok"
@@ -28,8 +28,8 @@ test("a guard passes on every call unchanged", async () => {
   for (const name of Object.keys(DRIVE_CALLS))
     if (!opened.includes(name))
       expect(await (guard as unknown as Echoing)[name]?.(1, 2, 3, 4)).toEqual(good([name, 1, 2, 3, 4]));
-  for (const name of Object.keys(UPKEEP_CALLS) as (keyof DriveUpkeep)[])
-    expect(await (guard.upkeep as unknown as Echoing)[name]?.("a", "b")).toEqual(
+  for (const name of Object.keys(MAINTENANCE_CALLS) as (keyof DriveMaintenance)[])
+    expect(await (guard.maintenance as unknown as Echoing)[name]?.("a", "b")).toEqual(
       good([name, "a", "b", undefined, undefined]),
     );
 });

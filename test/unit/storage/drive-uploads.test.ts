@@ -93,7 +93,7 @@ test("staged data that nobody commits or unstages are swept after a week", async
   let elapsedMs = 0;
   const drive = await openDrive(simulatedDisk(1), { clock: Object.assign(clock, { elapsedMs: () => elapsedMs }) });
   must(await drive.stageWhole(DATA_DIR, DATA_DIR, 1, new Uint8Array(1)));
-  const sweep = async (): Promise<number> => must(await drive.upkeep.sweepStaging(2n ** 62n));
+  const sweep = async (): Promise<number> => must(await drive.maintenance.sweepStaging(2n ** 62n));
   expect(await sweep()).toBe(0);
   elapsedMs = 8 * 86_400_000;
   expect(await sweep()).toBe(1);

@@ -1,5 +1,5 @@
 /**
- * CareShare decides which node scans and scrubs a set: the one that holds the set's lock (ADR 0049). The first node of
+ * SetLeases decides which node scans and scrubs a set: the one that holds the set's lock (ADR 0049). The first node of
  * the set that answers, counted from the number of the set, claims it, so that sets spread over the nodes. The others
  * claim it when nobody has for a moment, and give it back when that node asks for it. Two nodes that care for one set
  * do double work and no harm.
@@ -16,7 +16,7 @@ const LOOK_MS = 500;
 const FREE_LOOKS = 2;
 const NEVER_LOST = new AbortController().signal;
 
-export interface CareShareOptions {
+export interface SetLeasesOptions {
   /** All sets of the deployment. */
   readonly sets: readonly ErasureSet[];
   /** The numbers of the nodes that have drives of a set. */
@@ -35,13 +35,13 @@ interface Share {
   freeLooks: number;
 }
 
-export class CareShare {
+export class SetLeases {
   /** Emits when this node begins to care for a set. */
   readonly gains = new Emitter();
   private readonly shares = new Map<ErasureSet, Share>();
   private stopTimer: (() => void) | null = null;
 
-  constructor(private readonly options: CareShareOptions) {
+  constructor(private readonly options: SetLeasesOptions) {
     const { sets, nodesOf, peers } = options;
     for (const [number, set] of sets.entries()) {
       const nodes = nodesOf(set);

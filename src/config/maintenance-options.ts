@@ -2,7 +2,7 @@
 import { row } from "./option-row.ts";
 import { durationMs, integerBetween, oneOf, optionalSizeBytes } from "./option-values.ts";
 
-export const UPKEEP_OPTIONS = {
+export const MAINTENANCE_OPTIONS = {
   scanSpeed: row({
     flag: "scanner-speed",
     env: "SCANNER_SPEED",

@@ -1,7 +1,7 @@
 /**
- * KeptSet joins an erasure set with its drive bays and its HintStore. When a drive appears while the server runs,
- * KeptSet decides what it counts for. A drive that was away is owed what it missed. An empty drive does not vote until
- * it is rebuilt.
+ * ManagedSet joins an erasure set with its drive bays and its HintStore. When a drive appears while the server runs,
+ * ManagedSet decides what it counts for. A drive that was away is owed what it missed. An empty drive does not vote
+ * until it is rebuilt.
  */
 import { Emitter } from "../core/emitter.ts";
 import { HintStore } from "../erasure/repair/hint-store.ts";
@@ -13,7 +13,7 @@ import { canRebuild } from "../storage/bay/use-drive.ts";
 import type { Drive } from "../storage/drive/drive.ts";
 import { unmarkRebuild } from "../storage/repair/rebuild-mark.ts";
 
-export interface KeptSetOptions {
+export interface ManagedSetOptions {
   readonly poolIndex: number;
   readonly setIndex: number;
   /** One entry for each position of the set. */
@@ -29,7 +29,7 @@ export interface KeptSetOptions {
   readonly seenAs?: ((drive: Drive, position: number) => Drive | null) | undefined;
 }
 
-export class KeptSet implements SetOfBay {
+export class ManagedSet implements SetOfBay {
   readonly bays: readonly DriveBay[];
   readonly set: ErasureSet;
   readonly hintStore: HintStore;
@@ -37,7 +37,7 @@ export class KeptSet implements SetOfBay {
   readonly arrivals = new Emitter<Arrival>();
   private readonly log: Log;
 
-  constructor({ bays, resources, background, log, ...shape }: KeptSetOptions) {
+  constructor({ bays, resources, background, log, ...shape }: ManagedSetOptions) {
     this.log = log;
     this.bays = bays.map((one) => new DriveBay({ ...one, set: this }));
     const drives = this.bays.map(({ guard, distant }) => distant ?? guard);

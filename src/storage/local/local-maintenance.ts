@@ -1,4 +1,4 @@
-/** LocalUpkeep: implements DriveUpkeep on a mounted directory. */
+/** LocalMaintenance: implements DriveMaintenance on a mounted directory. */
 import { bad, good } from "../../core/fan-out.ts";
 import { type Disk, Errno, Ignore, step } from "../../sys/disk.ts";
 import type { TableChange } from "../../sys/ordered-table.ts";
@@ -6,12 +6,12 @@ import { dataDirsIn } from "../commit/key-writes.ts";
 import { DriveError, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "../drive/drive.ts";
 import type {
   DataDirectory,
-  DriveUpkeep,
+  DriveMaintenance,
   IndexRangeAnswer,
   IndexRangeAsked,
   IndexVerified,
   QuarantinedVersion,
-} from "../drive/drive-upkeep.ts";
+} from "../drive/drive-maintenance.ts";
 import { decodeKey, encodeKey, formerPath } from "../drive/key-path.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
@@ -26,7 +26,7 @@ import { Quarantine } from "./quarantine.ts";
 
 const IO_BATCH = 32;
 
-export interface LocalUpkeepOptions {
+export interface LocalMaintenanceOptions {
   readonly files: DriveFiles;
   readonly groupSync: GroupSync;
   readonly index: DriveIndex | null;
@@ -38,13 +38,13 @@ export interface LocalUpkeepOptions {
   readonly isWanted: (op: string) => boolean;
 }
 
-export class LocalUpkeep implements DriveUpkeep {
+export class LocalMaintenance implements DriveMaintenance {
   private readonly files: DriveFiles;
   private readonly disk: Disk;
   private readonly notes: DriveNotes;
   private readonly quarantineStore: Quarantine;
 
-  constructor(private readonly options: LocalUpkeepOptions) {
+  constructor(private readonly options: LocalMaintenanceOptions) {
     this.files = options.files;
     this.disk = options.files.disk;
     this.notes = new DriveNotes(options.files, options.groupSync);

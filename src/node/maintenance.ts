@@ -3,15 +3,15 @@
  * scrub, and the watch for drives that come and go. It slows down while clients send requests.
  */
 
-import { CareShare } from "../background/care-share.ts";
 import { ClientLoad } from "../background/client-load.ts";
 import { DoubtSweep } from "../background/doubt-sweep.ts";
 import { DriveWatch } from "../background/drive-watch.ts";
 import { HealReports } from "../background/heal/heal-report.ts";
 import { HealSequences } from "../background/heal/heal-sequences.ts";
+import { MaintenanceJobs, type MaintenanceSettings } from "../background/maintenance-jobs.ts";
 import { OrphanedHints } from "../background/orphaned-hints.ts";
 import { Readiness } from "../background/readiness.ts";
-import { Upkeep, type UpkeepSettings } from "../background/upkeep.ts";
+import { SetLeases } from "../background/set-leases.ts";
 import { JsonTopic } from "../core/json-topic.ts";
 import { PEER_TOPIC } from "../core/peers.ts";
 import { EventLoopLag } from "../observe/event-loop-lag.ts";
@@ -22,21 +22,21 @@ import type { AssembledStore } from "./assemble-store.ts";
 /** A drive that missed a removal cannot remove its bucket. Only the node that removed the version has the proof. */
 const REPLAY_HINTS = new JsonTopic(PEER_TOPIC.replayHints, { question: {}, answer: {} });
 
-export interface CareOptions {
+export interface MaintenanceOptions {
   readonly store: AssembledStore;
-  readonly settings: UpkeepSettings;
+  readonly settings: MaintenanceSettings;
   readonly clock: Clock;
   /** A view of `clock` whose long turns are reported under the name of the job. */
   readonly clockOf: (job: string) => Clock;
   readonly log: Log;
 }
 
-export class Care {
+export class Maintenance {
   /** Counts the clients' requests, so that background work can give way to them. */
   readonly load = new ClientLoad();
   readonly lag: EventLoopLag;
-  readonly upkeep: Upkeep;
-  readonly share: CareShare;
+  readonly jobs: MaintenanceJobs;
+  readonly leases: SetLeases;
   readonly reports: HealReports;
   readonly readiness: Readiness;
   readonly heals: HealSequences;
@@ -44,15 +44,15 @@ export class Care {
   /** Empty if no other node writes to the drives. */
   private readonly doubts: readonly DoubtSweep[];
 
-  constructor({ store, settings, clock, clockOf, log }: CareOptions) {
+  constructor({ store, settings, clock, clockOf, log }: MaintenanceOptions) {
     const { pools, sets, background, returns, peers, healQueue: queue } = store;
     const { locks } = pools;
     this.lag = new EventLoopLag(clock);
-    this.drives = new DriveWatch({ sets, locks, background, clock, log, rebuild: () => this.upkeep.rebuild.wake() });
-    this.share = new CareShare({ sets: pools.allSets, nodesOf: store.nodesOf, locks: store.nodeLocks, peers, clock });
-    this.upkeep = new Upkeep({
+    this.drives = new DriveWatch({ sets, locks, background, clock, log, rebuild: () => this.jobs.rebuild.wake() });
+    this.leases = new SetLeases({ sets: pools.allSets, nodesOf: store.nodesOf, locks: store.nodeLocks, peers, clock });
+    this.jobs = new MaintenanceJobs({
       sets,
-      lease: (set) => this.share.of(set),
+      lease: (set) => this.leases.of(set),
       locks,
       clockOf,
       log,
@@ -61,20 +61,20 @@ export class Care {
       lateness: () => this.lag.lastSeconds,
       settings,
     });
-    const { upkeep } = this;
+    const { jobs } = this;
     const isReady = (): boolean => this.readiness.isReady;
-    this.reports = new HealReports({ pools, sets, queue, upkeep, isReady, peers, clock });
+    this.reports = new HealReports({ pools, sets, queue, jobs, isReady, peers, clock });
     this.readiness = new Readiness({ sets, reports: this.reports, isShared: pools.isShared, clock, log });
     this.heals = new HealSequences({ store: pools, peers, clock, rng: store.resources.rng, log });
-    this.share.gains.listen(() => upkeep.leaseGained());
-    queue.overflows.listen(() => upkeep.scanner.wake("forced"));
-    returns.listen(() => upkeep.driveReturned());
+    this.leases.gains.listen(() => jobs.leaseGained());
+    queue.overflows.listen(() => jobs.scanner.wake("forced"));
+    returns.listen(() => jobs.driveReturned());
     REPLAY_HINTS.answer(peers, () => {
-      upkeep.replay.wake("forced");
+      jobs.replay.wake("forced");
       return {};
     });
     pools.leftovers.listen(() => {
-      upkeep.replay.wake("forced");
+      jobs.replay.wake("forced");
       background.track(REPLAY_HINTS.askAll(peers.others, {}, clock).then(() => undefined));
     });
     const shared = pools.isShared ? pools.allSets : [];
@@ -83,8 +83,8 @@ export class Care {
 
   start(): void {
     this.lag.start();
-    this.share.start();
-    this.upkeep.start();
+    this.leases.start();
+    this.jobs.start();
     this.drives.start();
     for (const sweep of this.doubts) sweep.start();
     this.readiness.start();
@@ -95,8 +95,8 @@ export class Care {
     await this.readiness.stop();
     await this.heals.stop();
     await Promise.all(this.doubts.map((sweep) => sweep.stop()));
-    await this.upkeep.stop();
-    this.share.stop();
+    await this.jobs.stop();
+    this.leases.stop();
     this.lag.stop();
   }
 }

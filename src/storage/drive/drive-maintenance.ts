@@ -1,5 +1,5 @@
 /**
- * The calls of a drive that only maintenance uses: durable notes (small named files), comparing its key index with
+ * The calls of a drive that only maintenance uses: durable notes (small named files), comparing its key key index with
  * other drives and with its tree, removing unreferenced data, and quarantine. Errors are returned as values, as in
  * drive.ts.
  */
@@ -50,7 +50,7 @@ export interface QuarantinedVersion {
   readonly meta: Uint8Array;
 }
 
-export interface DriveUpkeep {
+export interface DriveMaintenance {
   /** Reads a note by its name, for example `a/b`; null = there is none. */
   readNote(name: string): Promise<DriveOutcome<Uint8Array | null>>;
   /**

@@ -1,32 +1,32 @@
-/** Upkeep: the table of background jobs of a node. A new job is one file, and one row here (ADR 0060). */
+/** MaintenanceJobs: the table of background jobs of a node. A new job is one file, and one row here (ADR 0060). */
 import type { HintFacts } from "../erasure/repair/hint-store.ts";
 import { countQuarantine } from "../erasure/repair/quarantine-version.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Job } from "../jobs/job.ts";
 import { type JobKind, JobRunner, type RunnerDeps } from "../jobs/runner.ts";
 import { estimatedEndMs } from "../jobs/status.ts";
-import type { JobFacts, RoundFacts, UpkeepFacts } from "../observe/upkeep-families.ts";
+import type { JobFacts, MaintenanceFacts, RoundFacts } from "../observe/maintenance-families.ts";
 import { COMPARISON, ComparisonJob } from "./comparison.ts";
 import { recordNames } from "./heal/lost-records.ts";
 import { LOST_REVIEW, LostReviewJob } from "./heal/lost-review.ts";
 import type { RepairDeps } from "./heal/repair-key.ts";
 import { REPLAY, ReplayJob } from "./hint-replay.ts";
-import type { KeptSet } from "./kept-set.ts";
+import type { ManagedSet } from "./managed-set.ts";
 import type { OrphanedHints } from "./orphaned-hints.ts";
 import { REBUILD, RebuildJob } from "./rebuild.ts";
 import { noScannerTotals, ScanJob, type ScannerTotals, type ScanSettings, scanKind } from "./scanner.ts";
 import { ScrubJob, type ScrubSettings, scrubKind } from "./scrub.ts";
 
-export interface UpkeepSettings extends ScanSettings, ScrubSettings {}
+export interface MaintenanceSettings extends ScanSettings, ScrubSettings {}
 
-export interface UpkeepOptions extends RunnerDeps, RepairDeps {
-  readonly sets: readonly KeptSet[];
-  readonly settings: UpkeepSettings;
+export interface MaintenanceJobsOptions extends RunnerDeps, RepairDeps {
+  readonly sets: readonly ManagedSet[];
+  readonly settings: MaintenanceSettings;
   /** Absent: no other node writes to the drives. */
   readonly left?: OrphanedHints;
 }
 
-export class Upkeep {
+export class MaintenanceJobs {
   readonly replay: JobRunner<ReplayJob>;
   readonly comparison: JobRunner<ComparisonJob>;
   readonly rebuild: JobRunner<RebuildJob>;
@@ -35,7 +35,7 @@ export class Upkeep {
   readonly scrub: JobRunner<ScrubJob> | null;
   private readonly runners: JobRunner<Job>[] = [];
 
-  constructor(private readonly options: UpkeepOptions) {
+  constructor(private readonly options: MaintenanceJobsOptions) {
     const { settings } = options;
     this.replay = this.add(
       REPLAY,
@@ -53,7 +53,7 @@ export class Upkeep {
     this.add(LOST_REVIEW, ({ set }) => new LostReviewJob(set, options));
   }
 
-  private add<J extends Job>(kind: JobKind, jobOf: (set: KeptSet) => J): JobRunner<J> {
+  private add<J extends Job>(kind: JobKind, jobOf: (set: ManagedSet) => J): JobRunner<J> {
     const runner = new JobRunner(kind, this.options.sets.map(jobOf), this.options);
     this.runners.push(runner);
     return runner;
@@ -86,7 +86,10 @@ export class Upkeep {
   }
 
   /** Collects the facts for the metrics. The argument has those that only all nodes together know. */
-  async facts({ belowFull, secondsLeft }: Pick<UpkeepFacts, "belowFull" | "secondsLeft">): Promise<UpkeepFacts> {
+  async facts({
+    belowFull,
+    secondsLeft,
+  }: Pick<MaintenanceFacts, "belowFull" | "secondsLeft">): Promise<MaintenanceFacts> {
     const { sets } = this.options;
     const { replay, comparison, scanner, scrub } = this;
     const quarantined = await Promise.all(sets.map(({ set }) => countQuarantine(set)));
@@ -118,7 +121,7 @@ function sumOf<K extends string>(
   return sum;
 }
 
-function hintFactsOf(set: ErasureSet, facts: HintFacts): UpkeepFacts["hints"][number] {
+function hintFactsOf(set: ErasureSet, facts: HintFacts): MaintenanceFacts["hints"][number] {
   const { position, bytes, keys, oldestMs, isIncomplete } = facts;
   const endpoint = set.drives[position]?.endpoint ?? `pool ${set.poolIndex} set ${set.setIndex} drive ${position}`;
   return { endpoint, bytes, keys, oldestMs, isIncomplete, lateBytes: set.lateness.of(position) };

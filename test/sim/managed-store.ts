@@ -1,5 +1,9 @@
 /** A simulated store with a book of debts and its replay, as a server has them, and looks at what drives lack. */
-import { Upkeep, type UpkeepOptions, type UpkeepSettings } from "../../src/background/upkeep.ts";
+import {
+  MaintenanceJobs,
+  type MaintenanceJobsOptions,
+  type MaintenanceSettings,
+} from "../../src/background/maintenance-jobs.ts";
 import { loadCodec } from "../../src/codec/native.ts";
 import type { HintStore } from "../../src/erasure/repair/hint-store.ts";
 import { inspectKey } from "../../src/erasure/repair/inspect-key.ts";
@@ -15,9 +19,9 @@ export const clock = realClock();
 export const signal = new AbortController().signal;
 export const quietLog = createLog({ json: true, quiet: true, clock, write: () => undefined });
 
-export interface KeptStore extends SimulatedStore {
+export interface ManagedStore extends SimulatedStore {
   readonly hintStore: HintStore;
-  readonly upkeep: Upkeep;
+  readonly maintenance: MaintenanceJobs;
   /** Replays missed writes, and then compares the drives if that is needed. */
   readonly replay: { round(signal: AbortSignal): Promise<void> };
 }
@@ -29,29 +33,33 @@ export interface KeptOptions {
   readonly clock?: Clock;
 }
 
-export async function keptStore(disk: SimulatedDisk, seed: number, options: KeptOptions = {}): Promise<KeptStore> {
+export async function managedStore(
+  disk: SimulatedDisk,
+  seed: number,
+  options: KeptOptions = {},
+): Promise<ManagedStore> {
   const { bytesMax, index, without = [] } = options;
   const outside = { clock: options.clock ?? clock, rng: seededRng(seed), ...(index === undefined ? {} : { index }) };
   const shape = { without, ...(bytesMax === undefined ? {} : { hintBytesMax: bytesMax }) };
   const store = await simulatedStore(codec, disk, outside, shape);
   const { hintStore } = store.kept;
-  const upkeep = upkeepOf(store);
+  const maintenance = upkeepOf(store);
   const round = async (end: AbortSignal): Promise<void> => {
-    upkeep.replay.wake("forced");
-    await upkeep.replay.round(end);
-    await upkeep.comparison.round(end);
+    maintenance.replay.wake("forced");
+    await maintenance.replay.round(end);
+    await maintenance.comparison.round(end);
   };
-  return { ...store, hintStore, upkeep, replay: { round } };
+  return { ...store, hintStore, maintenance, replay: { round } };
 }
 
 /** The background jobs of a server without clients. They are not started. */
 export function upkeepOf(
   store: SimulatedStore,
-  settings: Partial<UpkeepSettings> = {},
-  deps: Partial<UpkeepOptions> = {},
-): Upkeep {
+  settings: Partial<MaintenanceSettings> = {},
+  deps: Partial<MaintenanceJobsOptions> = {},
+): MaintenanceJobs {
   const scan = { scanSpeed: "fastest", scanIntervalMs: 0, scanGraceMs: 0, staleUploadMs: 2 ** 52 } as const;
-  return new Upkeep({
+  return new MaintenanceJobs({
     sets: store.keptSets,
     locks: store.pools.locks,
     log: quietLog,
@@ -75,7 +83,7 @@ export async function unlike({ set }: SimulatedStore, keys: Iterable<string>): P
 }
 
 /** How many keys some drive is owed; null = not known. */
-export function keysOwed({ hintStore }: Pick<KeptStore, "hintStore">): number | null {
+export function keysOwed({ hintStore }: Pick<ManagedStore, "hintStore">): number | null {
   return hintStore.facts().some(({ position }) => hintStore.needsComparison(position))
     ? null
     : new Set(hintStore.hintedNames()).size;

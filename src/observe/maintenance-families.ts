@@ -24,7 +24,7 @@ export interface JobFacts {
   readonly isSuspended: boolean;
   readonly failedKeys: number;
 }
-export interface UpkeepFacts {
+export interface MaintenanceFacts {
   readonly jobs: readonly JobFacts[];
   readonly hints: readonly {
     readonly endpoint: string;
@@ -68,8 +68,8 @@ export interface UpkeepFacts {
   readonly quarantined: number;
 }
 
-export function upkeepFamilies({ gauge, counter }: Families, facts: UpkeepFacts, nowMs: number): void {
-  const hints = (of: (facts: UpkeepFacts["hints"][number]) => number | null): Row[] =>
+export function maintenanceFamilies({ gauge, counter }: Families, facts: MaintenanceFacts, nowMs: number): void {
+  const hints = (of: (facts: MaintenanceFacts["hints"][number]) => number | null): Row[] =>
     facts.hints.map((hints) => [{ drive: hints.endpoint }, of(hints)]);
   gauge(
     "sherd_drive_hint_bytes",
@@ -142,7 +142,7 @@ function jobFamilies(gauge: Families["gauge"], jobs: readonly JobFacts[]): void 
   );
 }
 
-function scanFamilies({ gauge, counter }: Families, scan: UpkeepFacts["scan"]): void {
+function scanFamilies({ gauge, counter }: Families, scan: MaintenanceFacts["scan"]): void {
   counter("minio_node_scanner_objects_scanned", "Objects that the scanner looked at", [[{}, scan.objects]]);
   counter("minio_node_scanner_versions_scanned", "Versions that the scanner looked at", [[{}, scan.versions]]);
   counter("minio_node_scanner_directories_scanned", "Directories that the scanner looked at", [[{}, scan.directories]]);
