@@ -13,7 +13,7 @@ import { StorageClassError } from "./config/storage-class.ts";
 import { VERSION } from "./config/version.ts";
 import { OperatingError } from "./core/errors.ts";
 import { KmsError } from "./kms/kms.ts";
-import type { CommandOutside, OnDrives } from "./node/commands/command.ts";
+import type { CommandRuntime, OnDrives } from "./node/commands/command.ts";
 import { flush } from "./node/commands/flush.ts";
 import { heal } from "./node/commands/heal.ts";
 import { lost } from "./node/commands/lost.ts";
@@ -58,7 +58,7 @@ async function main(): Promise<void> {
       return;
     case "lost":
       holdProcess();
-      exitFlushed(await lost(command, outsideOf(command), say));
+      exitFlushed(await lost(command, runtimeOf(command), say));
       return;
     case "plan":
     case "heal":
@@ -66,7 +66,7 @@ async function main(): Promise<void> {
     case "drive flush":
     case "drive repair":
       holdProcess();
-      exitFlushed(await COMMANDS[command.name](command, outsideOf(command), say));
+      exitFlushed(await COMMANDS[command.name](command, runtimeOf(command), say));
   }
 }
 
@@ -95,7 +95,7 @@ function memoryLimitOf({ memoryLimitBytes }: ServerOptions): number {
   return Math.min(memoryLimitBytes || Number.POSITIVE_INFINITY, cgroupMemoryLimit());
 }
 
-function outsideOf({ options, name }: Extract<Command, { options: ServerOptions }>): CommandOutside {
+function runtimeOf({ options, name }: Extract<Command, { options: ServerOptions }>): CommandRuntime {
   const clock = realClock();
   const { columns, hasColours } = terminalOf(process);
   const progress = new Progress({ clock, columns, write: (text) => process.stderr.write(text) });
@@ -127,7 +127,7 @@ async function serve(command: OnDrives): Promise<void> {
   const { options, endpoints } = command;
   withEngineOptions(process, memoryLimitOf(options));
   holdProcess();
-  const outside = outsideOf(command);
+  const runtime = runtimeOf(command);
   const { promise: stopAsked, resolve: askToStop } = Promise.withResolvers<string>();
   // The handlers are set before the start, so that a signal during the start also stops the server in order.
   const waiting = new AbortController(); // ends the wait for drives that another process uses
@@ -136,24 +136,24 @@ async function serve(command: OnDrives): Promise<void> {
       askToStop(signal);
       waiting.abort();
     });
-  const supervisor = supervisorOf(process.env["NOTIFY_SOCKET"] ?? "", outside.log);
+  const supervisor = supervisorOf(process.env["NOTIFY_SOCKET"] ?? "", runtime.log);
   supervisor?.starting();
-  const server = await startServer(options, endpoints, { ...outside, stop: waiting.signal }).catch(restartIfMistaken);
+  const server = await startServer(options, endpoints, { ...runtime, stop: waiting.signal }).catch(restartIfMistaken);
   process.on("SIGHUP", () => server.lookAtCertificates());
   supervisor?.serving(server.url);
   if (options.json) process.stdout.write(`${JSON.stringify({ event: "listening", address: server.url })}\n`);
   else if (!options.quiet) process.stdout.write(greeting(server.url, options));
   if (options.rootIsDefault && (options.json || options.quiet))
-    outside.log.warn("the published default credentials open this server: set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD");
+    runtime.log.warn("the published default credentials open this server: set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD");
   if (options.ignoredEnvironment.length > 0)
-    outside.log.info("environment without effect", { names: options.ignoredEnvironment.join(" ") });
+    runtime.log.info("environment without effect", { names: options.ignoredEnvironment.join(" ") });
   if (options.ignoredFlags.length > 0)
-    outside.log.info("flags without effect", { names: options.ignoredFlags.join(" ") });
+    runtime.log.info("flags without effect", { names: options.ignoredFlags.join(" ") });
   const why = await Promise.race([stopAsked, server.asked]);
-  outside.log.info("stopping", { signal: why });
+  runtime.log.info("stopping", { signal: why });
   if (why !== "restart") supervisor?.stopping();
   const finished = await server.stop();
-  if (!finished) outside.log.warn("some requests did not finish in time");
+  if (!finished) runtime.log.warn("some requests did not finish in time");
   if (why === "restart") startAgain(process);
   exitFlushed(why === "drive taken" ? 1 : 0);
 }

@@ -5,7 +5,7 @@
 
 import type { HeaderList, HttpExchange, HttpRequest } from "../http/server.ts";
 import { IamError } from "../iam/iam-error.ts";
-import { type Refusal, ServedRequest, type ServingMeans, type Surface } from "../observe/served-request.ts";
+import { type Refusal, ServedRequest, type ServingDeps, type Surface } from "../observe/served-request.ts";
 import { SettingsError } from "../settings/errors.ts";
 import { AdminCall, type AdminReply, type AdminRequest } from "./call.ts";
 import type { AdminContext } from "./context.ts";
@@ -17,7 +17,7 @@ const VERSION = "v3";
 const KMS_PREFIX = "/minio/kms/";
 const KMS_VERSION = "v1";
 
-export interface AdminOptions extends ServingMeans {
+export interface AdminOptions extends ServingDeps {
   readonly context: AdminContext;
   readonly hostId: string;
   /** Authenticates a request like S3 does. */

@@ -76,7 +76,7 @@ export interface CertificateOptions {
   readonly certPassword: string | null;
 }
 
-export interface CertificateOutside {
+export interface CertificateDeps {
   readonly absolute: (path: string) => string;
   readonly homeFolder?: string;
   readonly systemTrust?: SystemTrust;
@@ -91,12 +91,12 @@ export interface CertificateOutside {
  */
 export async function certificatesOf(
   options: CertificateOptions,
-  outside: CertificateOutside,
+  deps: CertificateDeps,
 ): Promise<CertificateFolder | null> {
-  const folder = folderOf(options, outside);
+  const folder = folderOf(options, deps);
   if (folder === null) return null;
   try {
-    return await openCertificates(folder, options.certPassword, outside);
+    return await openCertificates(folder, options.certPassword, deps);
   } catch (error) {
     // The default folder may be out of reach: in a container, the home directory often belongs to root.
     const isDefault = options.certsDir === null && options.configDir === null;
@@ -109,22 +109,22 @@ export async function certificatesOf(
  * Returns whom this server trusts. `CAs` counts also for a server that speaks plain HTTP. Its own certificate is
  * trusted, because all nodes may share one that nobody has issued.
  */
-export function trustStoreOf(options: CertificateOptions, outside: CertificateOutside): TrustStore {
-  const folder = folderOf(options, outside);
+export function trustStoreOf(options: CertificateOptions, deps: CertificateDeps): TrustStore {
+  const folder = folderOf(options, deps);
   const paths = folder === null ? [] : [`${folder}/CAs`, `${folder}/public.crt`];
-  return new TrustStore(outside.clock, outside.systemTrust ?? {}, paths);
+  return new TrustStore(deps.clock, deps.systemTrust ?? {}, paths);
 }
 
-function folderOf({ certsDir, configDir }: CertificateOptions, outside: CertificateOutside): string | null {
+function folderOf({ certsDir, configDir }: CertificateOptions, deps: CertificateDeps): string | null {
   const named = certsDir ?? (configDir === null ? null : `${configDir}/certs`);
-  if (named !== null) return outside.absolute(named);
-  return outside.homeFolder === undefined ? null : `${outside.homeFolder}/.minio/certs`;
+  if (named !== null) return deps.absolute(named);
+  return deps.homeFolder === undefined ? null : `${deps.homeFolder}/.minio/certs`;
 }
 
 async function openCertificates(
   directory: string,
   password: string | null,
-  outside: CertificateOutside,
+  deps: CertificateDeps,
 ): Promise<CertificateFolder | null> {
   const opened = await CertificateFolder.open(directory, password);
   if (opened === null && password !== null)
@@ -133,8 +133,8 @@ async function openCertificates(
       `a password for private keys is set, but ${directory} has no certificate`,
     );
   if (opened === null) return null;
-  for (const message of opened.refused) outside.log.error("certificate not used", { message });
-  outside.log.info("certificate", described(opened.folder.main));
-  tellExpired(opened.folder.main, outside);
+  for (const message of opened.refused) deps.log.error("certificate not used", { message });
+  deps.log.info("certificate", described(opened.folder.main));
+  tellExpired(opened.folder.main, deps);
   return opened.folder;
 }

@@ -18,7 +18,7 @@ import { MetaCopier } from "../storage/local/meta-copier.ts";
 import { untilBeat } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";
 import { hello, NO_FACTS, type NodeFacts, PROTOCOL_VERSION, pulse } from "./hello.ts";
-import { isNodeCall, NODE_CALL_BYTES, type NodeMeans, serveNodeCall } from "./node-calls.ts";
+import { isNodeCall, NODE_CALL_BYTES, type NodeDeps, serveNodeCall } from "./node-calls.ts";
 import type { PeerAnswers } from "./peer-answers.ts";
 import { type CallAnswers, refuseStamp, ServedCall } from "./served-call.ts";
 import { ServedFiles } from "./served-files.ts";
@@ -100,7 +100,7 @@ export interface ServiceOptions extends LinkOptions {
 export class DriveService implements LinkUser, CallAnswers {
   private readonly link: FrameLink;
   private readonly files: ServedFiles;
-  private readonly nodeMeans: NodeMeans;
+  private readonly nodeDeps: NodeDeps;
   private readonly calls = new Map<number, ServedCall>();
   private readonly holds = new CallerHolds();
   private fields = new MsgpackWriter(FIELDS_BYTES);
@@ -119,7 +119,7 @@ export class DriveService implements LinkUser, CallAnswers {
     this.link = new FrameLink(connection, this, options);
     this.files = new ServedFiles(options.room, this.failed);
     const { clock, room } = options;
-    this.nodeMeans = { clock, room, copier: new MetaCopier(room, clock) };
+    this.nodeDeps = { clock, room, copier: new MetaCopier(room, clock) };
     this.link.start();
     this.greet();
     this.look();
@@ -192,7 +192,7 @@ export class DriveService implements LinkUser, CallAnswers {
     if (frame.number === read.number) this.read(drive, frame, call);
     else if (frame.number === commit.number) this.commit(drive, frame, call);
     else if (isNodeCall(frame.number))
-      serveNodeCall(this.options.self.drives, frame, call, this.nodeMeans, () => this.begin(call));
+      serveNodeCall(this.options.self.drives, frame, call, this.nodeDeps, () => this.begin(call));
     else if (row !== undefined) {
       const args = row.args.map((shape) => shape.read(frame.fields));
       this.begin(call);

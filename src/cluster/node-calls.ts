@@ -95,7 +95,7 @@ export function isNodeCall(number: number): boolean {
 }
 
 /** What serves the calls of one connection. */
-export interface NodeMeans extends Pick<LinkOptions, "clock" | "room"> {
+export interface NodeDeps extends Pick<LinkOptions, "clock" | "room"> {
   readonly copier: MetaCopier;
 }
 
@@ -107,7 +107,7 @@ export function serveNodeCall(
   own: readonly Drive[],
   { number, fields, region }: Frame,
   call: ServedCall,
-  { clock, room, copier }: NodeMeans,
+  { clock, room, copier }: NodeDeps,
   begin: () => void,
 ): void {
   const count = fields.arrayHeader();

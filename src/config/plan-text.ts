@@ -47,7 +47,7 @@ export function planText(
   return lines.join("\n");
 }
 
-interface Means {
+interface Deps {
   /** Returns the drive's part of its file system, which other drives may share. */
   readonly share: (endpoint: string, what: "totalBytes" | "freeBytes") => number;
   readonly states: (endpoints: readonly string[]) => string;
@@ -59,7 +59,7 @@ function poolLines(
   index: number,
   layout: PoolLayout,
   classes: PlanClasses,
-  { share, states, escaped }: Means,
+  { share, states, escaped }: Deps,
 ): string[] {
   const { setSize, setCount } = layout;
   const data = setSize - classes.standardParity;

@@ -3,7 +3,7 @@
  * Jobs that share a Pace take turns: one slice of one job runs in each turn of the event loop.
  */
 
-export interface PaceMeans {
+export interface PaceDeps {
   elapsedMs(): number;
   /** Resolves when all other work that was ready has run. */
   yieldNow(): Promise<void>;
@@ -16,7 +16,7 @@ export class Pace {
   /** The turn of the job that paused last. */
   private turn: Promise<void> = Promise.resolve();
 
-  constructor(private readonly clock: PaceMeans) {
+  constructor(private readonly clock: PaceDeps) {
     this.started = clock.elapsedMs();
   }
 

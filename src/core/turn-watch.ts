@@ -14,7 +14,7 @@ const QUIET_BEATS = 2;
 /** The cause that is reported when the thread did not get the processor. */
 export const MACHINE = "machine";
 
-export interface WatchMeans {
+export interface WatchDeps {
   elapsedMs(): number;
   /** Processor time used by the thread. */
   cpuMs(): number;
@@ -34,7 +34,7 @@ export class TurnWatch {
 
   /** `told` is called for each long turn. */
   constructor(
-    private readonly means: WatchMeans,
+    private readonly deps: WatchDeps,
     private readonly told: (operation: string, ms: number) => void,
   ) {}
 
@@ -53,17 +53,17 @@ export class TurnWatch {
   }
 
   private heard(): void {
-    const now = this.means.elapsedMs();
+    const now = this.deps.elapsedMs();
     const ms = now - this.lastMs;
     this.lastMs = now;
     if (!(ms > LONG_MS)) return;
-    const ranMs = this.means.cpuMs() - this.lastCpuMs;
+    const ranMs = this.deps.cpuMs() - this.lastCpuMs;
     this.told(ranMs < Math.min(ms / 2, LONG_MS) ? MACHINE : this.working, ms);
   }
 
   private beatLater(): void {
-    this.lastCpuMs = this.means.cpuMs();
-    this.stopTimer = this.means.after(BEAT_MS, this.beat);
+    this.lastCpuMs = this.deps.cpuMs();
+    this.stopTimer = this.deps.after(BEAT_MS, this.beat);
   }
 
   private readonly beat = (): void => {

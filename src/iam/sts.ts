@@ -43,7 +43,7 @@ export interface SessionRequest {
   readonly tokenRevokeType: string;
 }
 
-export interface StsMeans {
+export interface StsDeps {
   readonly iam: IamStore;
   /** Limits wrong passwords. */
   readonly brake: LoginBrake;
@@ -53,7 +53,7 @@ export interface StsMeans {
 const unsupported = (action: string): StsError => new StsError("InvalidParameterValue", `Unsupported action ${action}`);
 
 export async function assumeRole(
-  { iam }: StsMeans,
+  { iam }: StsDeps,
   { signer, values }: { readonly signer: FoundIdentity; readonly values: ConditionValues },
   request: SessionRequest,
 ): Promise<StoredIdentity> {
@@ -95,7 +95,7 @@ function durationValue(key: string, { duration }: SessionRequest): readonly stri
 }
 
 export async function assumeRoleWithWebIdentity(
-  { iam, providers }: StsMeans,
+  { iam, providers }: StsDeps,
   from: { readonly action: string; readonly token: string; readonly accessToken: string; readonly roleArn: string },
   request: SessionRequest,
 ): Promise<{ readonly identity: StoredIdentity; readonly subject: string }> {
@@ -159,7 +159,7 @@ function demandNotDenied(iam: IamStore, names: readonly string[], request: Sessi
 const LDAP_NAME_MAX = 1024;
 
 export async function assumeRoleWithLdapIdentity(
-  { iam, providers, brake }: StsMeans,
+  { iam, providers, brake }: StsDeps,
   from: { readonly action: string; readonly name: string; readonly password: string; readonly address: string },
   request: SessionRequest,
 ): Promise<StoredIdentity> {
@@ -199,7 +199,7 @@ async function loggedIn(
 }
 
 export async function assumeRoleWithCertificate(
-  { iam, providers }: StsMeans,
+  { iam, providers }: StsDeps,
   from: { readonly action: string; readonly isTls: boolean; readonly certificate: ClientCertificate | null },
   request: SessionRequest,
 ): Promise<StoredIdentity> {

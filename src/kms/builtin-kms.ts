@@ -15,7 +15,7 @@ const KEY_BYTES = 32;
 const IV_BYTES = 16;
 const NONCE_BYTES = 12;
 
-export interface KmsMeans {
+export interface KmsDeps {
   readonly codec: Codec;
   readonly rng: Pick<Rng, "fill">;
 }
@@ -26,25 +26,25 @@ export class BuiltinKms implements Kms {
   private constructor(
     readonly defaultKeyId: string,
     private readonly master: Uint8Array,
-    private readonly means: KmsMeans,
+    private readonly deps: KmsDeps,
   ) {}
 
   /** Returns null if the text is not `<id>:<base64 of 32 bytes>`. */
-  static parse(text: string, means: KmsMeans): BuiltinKms | null {
+  static parse(text: string, deps: KmsDeps): BuiltinKms | null {
     const colon = text.indexOf(":");
     const encoded = text.slice(colon + 1);
     const key = new Uint8Array(Buffer.from(encoded, "base64"));
     if (colon <= 0 || key.length !== KEY_BYTES || Buffer.from(key).toString("base64") !== encoded) return null;
-    return new BuiltinKms(text.slice(0, colon), key, means);
+    return new BuiltinKms(text.slice(0, colon), key, deps);
   }
 
   generateKey(keyId: string | null, context: KmsContext): Promise<DataKey> {
     if (keyId !== null && keyId !== this.defaultKeyId) return Promise.reject(this.unknown(keyId));
-    const random = this.means.rng.fill(new Uint8Array(IV_BYTES + NONCE_BYTES));
-    const plaintext = this.means.rng.fill(new Uint8Array(KEY_BYTES));
+    const random = this.deps.rng.fill(new Uint8Array(IV_BYTES + NONCE_BYTES));
+    const plaintext = this.deps.rng.fill(new Uint8Array(KEY_BYTES));
     const iv = random.subarray(0, IV_BYTES);
     const sealed = sealSmall(
-      this.means.codec,
+      this.deps.codec,
       { cipher: "AES-256-GCM", key: this.sealingKey(iv), nonce: random.subarray(IV_BYTES) },
       plaintext,
       Buffer.from(contextText(context)),
@@ -55,7 +55,7 @@ export class BuiltinKms implements Kms {
   async decryptKey(keyId: string, ciphertext: Uint8Array, context: KmsContext): Promise<Uint8Array> {
     if (keyId !== this.defaultKeyId) throw this.unknown(keyId);
     const { aead, sealed } = this.parse(ciphertext);
-    const key = openSmall(this.means.codec, aead, sealed, Buffer.from(contextText(context)));
+    const key = openSmall(this.deps.codec, aead, sealed, Buffer.from(contextText(context)));
     if (key === null || key.length !== KEY_BYTES)
       throw new KmsError("CannotDecrypt", `A data key does not open under the master key ${keyId}.`);
     return key;

@@ -5,7 +5,7 @@ import { trimEndOf } from "../core/formats/trim.ts";
 import { openHttpClient } from "../sys/net/http-client.ts";
 import { PrivateKeyError } from "../sys/net/private-key.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
-import { BuiltinKms, type KmsMeans } from "./builtin-kms.ts";
+import { BuiltinKms, type KmsDeps } from "./builtin-kms.ts";
 import { identityOfApiKey } from "./kes-api-key.ts";
 import { KesKms } from "./kes-kms.ts";
 import { type Kms, KmsError } from "./kms.ts";
@@ -30,22 +30,22 @@ export interface KmsOptions {
   readonly kmsAutoEncryption?: boolean;
 }
 
-interface KmsDeps extends KmsMeans {
+interface OpenKmsDeps extends KmsDeps {
   readonly trust: TrustStore;
 }
 
 /** Returns null if no KMS is configured. Servers are not contacted, because they may start later. */
-export async function openKms(options: KmsOptions, means: KmsDeps): Promise<Kms | null> {
+export async function openKms(options: KmsOptions, deps: OpenKmsDeps): Promise<Kms | null> {
   const asked = [options.kmsSecretKey !== null, options.kesEndpoint !== null, options.vaultEndpoint !== null];
   if (asked.filter(Boolean).length > 1)
     throw refused("only one of MINIO_KMS_SECRET_KEY, MINIO_KMS_KES_ENDPOINT and SHERD_KMS_VAULT_ENDPOINT may be set");
-  if (options.kesEndpoint !== null) return await openKes(options, options.kesEndpoint, means.trust);
-  if (options.vaultEndpoint !== null) return await openVault(options, options.vaultEndpoint, means);
+  if (options.kesEndpoint !== null) return await openKes(options, options.kesEndpoint, deps.trust);
+  if (options.vaultEndpoint !== null) return await openVault(options, options.vaultEndpoint, deps);
   if (options.kmsSecretKey === null) {
     refuseRemains(options);
     return null;
   }
-  const kms = BuiltinKms.parse(options.kmsSecretKey, means);
+  const kms = BuiltinKms.parse(options.kmsSecretKey, deps);
   if (kms === null) throw refused("MINIO_KMS_SECRET_KEY must be NAME:KEY, where KEY is base64 of 32 bytes");
   return kms;
 }
@@ -79,7 +79,7 @@ async function openKes(options: KmsOptions, endpoint: string, trust: TrustStore)
   return new KesKms(endpoints, options.kesKeyName, await clientOf(files, trust, identity));
 }
 
-async function openVault(options: KmsOptions, endpoint: string, { rng, trust }: KmsDeps): Promise<Kms> {
+async function openVault(options: KmsOptions, endpoint: string, { rng, trust }: OpenKmsDeps): Promise<Kms> {
   if (options.vaultToken === null || options.vaultKeyName === null)
     throw refused("SHERD_KMS_VAULT_TOKEN and SHERD_KMS_VAULT_KEY_NAME must be set with the endpoint");
   const { vaultToken: token, vaultKeyName: defaultKeyId, vaultMount: mount } = options;

@@ -33,12 +33,12 @@ function contextOf(path: string, withRoot: boolean): KmsContext {
 
 export async function sealDocument(
   kms: Kms,
-  means: { readonly codec: Codec; readonly rng: Pick<Rng, "fill"> },
+  deps: { readonly codec: Codec; readonly rng: Pick<Rng, "fill"> },
   path: string,
   plaintext: Uint8Array,
 ): Promise<Uint8Array> {
   const key = await kms.generateKey(null, contextOf(path, true));
-  const nonce = means.rng.fill(new Uint8Array(NONCE_BYTES));
+  const nonce = deps.rng.fill(new Uint8Array(NONCE_BYTES));
   try {
     const header = Buffer.from(
       JSON.stringify({
@@ -51,7 +51,7 @@ export async function sealDocument(
     const start = Buffer.alloc(5);
     start[0] = FORMAT;
     start.writeUInt32LE(header.length, 1);
-    const body = sealSegments(means.codec, { cipher: "AES-256-GCM", key: key.plaintext, nonce }, plaintext);
+    const body = sealSegments(deps.codec, { cipher: "AES-256-GCM", key: key.plaintext, nonce }, plaintext);
     return new Uint8Array(Buffer.concat([start, header, body]));
   } finally {
     key.plaintext.fill(0);

@@ -33,7 +33,7 @@ import type { Log } from "../observe/log.ts";
 import { closeBays, stopBays } from "../storage/bay/drive-bay.ts";
 import { flushDrives } from "../storage/bay/flush-drives.ts";
 import { type OpenedPool, openPool } from "../storage/bay/open-pool.ts";
-import type { DriveMeans, OtherNodes } from "../storage/bay/use-drive.ts";
+import type { DriveDeps, OtherNodes } from "../storage/bay/use-drive.ts";
 import type { Drive } from "../storage/drive/drive.ts";
 import { GroupSyncs } from "../storage/files/group-syncs.ts";
 import type { LocalDrive } from "../storage/local/local-drive.ts";
@@ -43,7 +43,7 @@ import type { SharedDisk } from "../sys/disk.ts";
 import { lookAtPools, refuseWithout, type SeenLayout } from "./seen-pools.ts";
 
 /** What the store is built on. */
-export interface Ground extends Omit<DriveMeans, "syncs" | "warn"> {
+export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
   readonly codec: Codec;
   /** Reads and writes the drives' files, and runs the codec's jobs. */
   readonly disk: SharedDisk;
@@ -116,35 +116,35 @@ export interface AssembledStore {
 /** Opens every pool and starts the heal queue. Throws StartError. */
 export async function assembleStore(
   layouts: readonly PoolLayout[],
-  ground: Ground,
+  deps: StoreDeps,
   settings: StoreSettings,
 ): Promise<AssembledStore> {
-  const { clock, log, disk } = ground;
+  const { clock, log, disk } = deps;
   const background = new BackgroundWork((error) => log.error("background work failed", { message: messageOf(error) }));
-  const healQueue = new HealQueue(ground.clockOf?.("repair") ?? clock, log);
-  const resources = resourcesOf(ground, settings, {
-    damage: ground.damage ?? healQueue,
+  const healQueue = new HealQueue(deps.clockOf?.("repair") ?? clock, log);
+  const resources = resourcesOf(deps, settings, {
+    damage: deps.damage ?? healQueue,
     background,
     hasSeveralPools: layouts.length > 1,
   });
   const syncs = new GroupSyncs(disk);
-  const means: DriveMeans = { ...ground, syncs, warn: (message) => log.warn("drive", { message }) };
+  const driveDeps: DriveDeps = { ...deps, syncs, warn: (message) => log.warn("drive", { message }) };
   const returns = new Emitter();
   const seen = await lookAtPools(layouts, {
     native: disk,
-    means,
-    absolute: ground.absolute,
-    refusesNew: ground.refusesNew === true,
+    deps: driveDeps,
+    absolute: deps.absolute,
+    refusesNew: deps.refusesNew === true,
   });
-  const { pools, sets } = await openPools(seen, { ground, settings, resources, means, background, returns });
+  const { pools, sets } = await openPools(seen, { deps, settings, resources, driveDeps, background, returns });
   healQueue.start(healerOf(pools, log));
   const bays = sets.flatMap((one) => one.bays);
   const drives = (): LocalDrive[] => bays.flatMap(({ drive }) => (drive === null ? [] : [drive]));
   for (const drive of drives()) background.track(drive.sweep().then(() => undefined));
-  const peers = ground.peers ?? NO_PEERS;
-  const nodeLocks = new QuorumLocks(peers, clock, ground.rng);
+  const peers = deps.peers ?? NO_PEERS;
+  const nodeLocks = new QuorumLocks(peers, clock, deps.rng);
   const nodesOf = (set: ErasureSet): readonly number[] =>
-    ground.nodesWith?.(set.drives.flatMap((drive) => drive?.endpoint ?? [])) ??
+    deps.nodesWith?.(set.drives.flatMap((drive) => drive?.endpoint ?? [])) ??
     Array.from({ length: peers.place.count }, (_, node) => node);
   if (pools.isShared)
     for (const set of pools.allSets) set.contended = new ContendedKeys(nodeLocks, nodesOf(set), clock);
@@ -197,12 +197,12 @@ async function tellDoubts(closed: readonly LocalDrive[], log: Log): Promise<void
 
 /** What all erasure sets share. */
 function resourcesOf(
-  ground: Ground,
+  deps: StoreDeps,
   settings: StoreSettings,
   by: Pick<SetResources, "damage" | "background" | "hasSeveralPools">,
 ): SetResources {
-  const { codec, disk, clock, rng, log } = ground;
-  const blocks = new BlockPool(settings.writeBytesMax, (bytes) => codec.diskMemory(bytes), ground.nextTurn);
+  const { codec, disk, clock, rng, log } = deps;
+  const blocks = new BlockPool(settings.writeBytesMax, (bytes) => codec.diskMemory(bytes), deps.nextTurn);
   const spare = new SpareBuffers(settings.spareBytes);
   return {
     codec,
@@ -216,28 +216,28 @@ function resourcesOf(
     }),
     spare,
     copier: new MetaCopier(spare, clock),
-    readBlocks: new BlockPool(settings.readBytesMax, (bytes) => codec.diskMemory(bytes), ground.nextTurn),
+    readBlocks: new BlockPool(settings.readBytesMax, (bytes) => codec.diskMemory(bytes), deps.nextTurn),
     clock,
     rng,
-    time: ground.time,
+    time: deps.time,
     log,
-    stamps: new Stamps(stampClock(ground), rng, ground.node),
+    stamps: new Stamps(stampClock(deps), rng, deps.node),
     ...by,
     inlineBytesMax: settings.inlineBytesMax,
     parityGrows: settings.parityGrows,
   };
 }
 
-function stampClock({ peers, clock, time }: Ground): Pick<Clock, "nowNs" | "nowMs"> {
+function stampClock({ peers, clock, time }: StoreDeps): Pick<Clock, "nowNs" | "nowMs"> {
   const source = peers?.time ?? clock;
   return time === undefined ? source : { nowMs: () => source.nowMs(), nowNs: () => time.stampNs(source.nowNs()) };
 }
 
 interface Shared {
-  readonly ground: Ground;
+  readonly deps: StoreDeps;
   readonly settings: StoreSettings;
   readonly resources: SetResources;
-  readonly means: DriveMeans;
+  readonly driveDeps: DriveDeps;
   readonly background: BackgroundWork;
   readonly returns: Emitter;
 }
@@ -247,8 +247,8 @@ async function openPools(
   seen: readonly SeenLayout[],
   shared: Shared,
 ): Promise<{ readonly pools: Pools; readonly sets: readonly ManagedSet[] }> {
-  const { background, resources, ground } = shared;
-  const { log, acceptLoss } = ground;
+  const { background, resources, deps } = shared;
+  const { log, acceptLoss } = deps;
   const opened: Pool[] = [];
   const all: ManagedSet[] = [];
   let deploymentId: string | null = null;
@@ -259,7 +259,7 @@ async function openPools(
       const kept = setsOf(pool, opened.length, layout, shared);
       const sets = kept.map(({ set }) => set);
       const own = kept.flatMap(({ bays }) => bays).filter(({ distant }) => distant === null);
-      await ground.meet?.(
+      await deps.meet?.(
         deploymentId,
         sets,
         own.map(({ guard }) => guard),
@@ -279,7 +279,7 @@ async function openPools(
   const oneByOne = (): Pools[] => opened.map((one) => poolsOf([one]));
   const formatted = seen.filter(({ pool }) => pool.verdict.kind === "ready");
   await open(formatted);
-  const patient = <T>(work: () => Promise<T>): Promise<T> => whenPossible(work, ground.others);
+  const patient = <T>(work: () => Promise<T>): Promise<T> => whenPossible(work, deps.others);
   const known = await patient(() => knownPools(oneByOne(), { isAlone: seen.length === 1, log }));
   if (acceptLoss !== true) refuseWithout(awayPools(known.pools, argumentsOf(formatted)));
   await open(seen.slice(formatted.length));
@@ -301,18 +301,18 @@ async function whenPossible<T>(work: () => Promise<T>, others: OtherNodes | unde
 
 function setsOf(pool: OpenedPool, poolIndex: number, layout: PoolLayout, shared: Shared): ManagedSet[] {
   const { endpoints, setSize, setCount } = layout;
-  const { means, resources, background, returns, settings, ground } = shared;
+  const { driveDeps, resources, background, returns, settings, deps } = shared;
   const { format, replaced } = pool;
   const onState = (endpoint: string, state: string): void => {
-    ground.log.warn("drive state", { endpoint, state });
+    deps.log.warn("drive state", { endpoint, state });
     if (state === "ok") returns.emit();
   };
   const places = pool.places.map((place, position) => {
     const isReplaced = replaced.includes(position);
-    return { place, position, endpoints, format, isReplaced, means, onState };
+    return { place, position, endpoints, format, isReplaced, deps: driveDeps, onState };
   });
   const { standardParity, reducedParity, hintBytesMax } = settings;
-  const { log, seenAs } = ground;
+  const { log, seenAs } = deps;
   return Array.from({ length: setCount }, (_, setIndex) => {
     const bays = places.slice(setIndex * setSize, (setIndex + 1) * setSize);
     const shape = { poolIndex, setIndex, bays, standardParity, reducedParity };

@@ -11,11 +11,11 @@ import type { TrustStore } from "../sys/net/trust-store.ts";
 import { neighboursOf } from "./find-neighbours.ts";
 import { FrontDoor } from "./front-door.ts";
 import type { Neighbours } from "./neighbours.ts";
-import type { Outside } from "./open-store.ts";
+import type { Runtime } from "./open-store.ts";
 
 type Listening = Pick<HttpServerOptions, "handlerAt" | "asksForCertificates" | "upgrade">;
 
-export interface EntranceMeans extends Outside {
+export interface EntranceDeps extends Runtime {
   readonly certificates: CertificateFolder | null;
   readonly trust: TrustStore;
   readonly codec: Codec;
@@ -34,17 +34,17 @@ export interface Entrance {
 export async function entranceOf(
   options: ServerOptions,
   endpoints: readonly string[],
-  means: EntranceMeans,
+  deps: EntranceDeps,
 ): Promise<Entrance> {
   const door = new FrontDoor(() => neighbours?.cluster.refusesWrites() ?? null);
-  const neighbours = await neighboursOf(options, endpoints, { ...means, connected: () => means.returns.emit() });
+  const neighbours = await neighboursOf(options, endpoints, { ...deps, connected: () => deps.returns.emit() });
   if (neighbours === null)
     return {
       neighbours,
-      open: (handlerAt, knowsCertificates) => means.listen({ handlerAt, asksForCertificates: knowsCertificates }),
+      open: (handlerAt, knowsCertificates) => deps.listen({ handlerAt, asksForCertificates: knowsCertificates }),
     };
   const { listener: upgrade } = neighbours.cluster;
-  const http = means.listen({ upgrade, asksForCertificates: true, handlerAt: () => door.handle });
+  const http = deps.listen({ upgrade, asksForCertificates: true, handlerAt: () => door.handle });
   await neighbours.find();
   return {
     neighbours,

@@ -13,9 +13,9 @@ import { SpareBuffers } from "../core/memory/spare-buffers.ts";
 import type { CertificateFolder } from "../http/tls.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import { Neighbours } from "./neighbours.ts";
-import type { Outside } from "./open-store.ts";
+import type { Runtime } from "./open-store.ts";
 
-export interface NeighboursMeans extends Outside {
+export interface NeighboursDeps extends Runtime {
   readonly certificates: CertificateFolder | null;
   readonly trust: TrustStore;
   readonly codec: Codec;
@@ -27,7 +27,7 @@ export interface NeighboursMeans extends Outside {
 export async function neighboursOf(
   options: ServerOptions,
   endpoints: readonly string[],
-  means: NeighboursMeans,
+  deps: NeighboursDeps,
 ): Promise<Neighbours | null> {
   const layouts = layoutPools(endpoints, options.setDriveCount);
   const nodes = nodeEndpoints(
@@ -35,7 +35,7 @@ export async function neighboursOf(
     options.address.port,
   );
   if (nodes === null) return null;
-  const { certificates } = means;
+  const { certificates } = deps;
   if (nodes.isTls !== (certificates !== null))
     throw new EndpointsError(
       "BadEndpoints",
@@ -44,18 +44,18 @@ export async function neighboursOf(
         : "the drives are named by http, and this node has a certificate: write https, or remove it from --certs-dir",
     );
   return new Neighbours({
-    ...means,
+    ...deps,
     layouts,
     endpoints: nodes,
     hosts: nodes.hosts,
     ownName: options.node,
     keys: await keysOf(options),
-    processKey: new ProcessKey(means.rng),
-    ciphers: new NativeRecordCiphers(means.codec),
+    processKey: new ProcessKey(deps.rng),
+    ciphers: new NativeRecordCiphers(deps.codec),
     hostOfDrive: (endpoint) => nodes.hostOf(endpoint).name,
     room: new SpareBuffers(),
     facts: factsOf(options, layouts),
-    trust: nodes.isTls ? means.trust : null,
+    trust: nodes.isTls ? deps.trust : null,
   });
 }
 

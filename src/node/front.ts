@@ -12,7 +12,7 @@ import { LoginBrake } from "../iam/login-brake.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Metrics } from "../observe/metrics.ts";
 import { requestIds } from "../observe/request-ids.ts";
-import type { ServingMeans } from "../observe/served-request.ts";
+import type { ServingDeps } from "../observe/served-request.ts";
 import { AccessFacts } from "../s3/auth/access-facts.ts";
 import type { AuthOptions } from "../s3/auth/authenticate.ts";
 import { signedCall } from "../s3/auth/signed-call.ts";
@@ -25,7 +25,7 @@ import { fetchTransport } from "../sys/transport.ts";
 import type { Maintenance } from "./maintenance.ts";
 import type { Neighbours } from "./neighbours.ts";
 import type { OpenedIdentities } from "./open-identities.ts";
-import type { OpenedStore, Outside } from "./open-store.ts";
+import type { OpenedStore, Runtime } from "./open-store.ts";
 
 export interface FrontOptions {
   readonly options: ServerOptions;
@@ -35,7 +35,7 @@ export interface FrontOptions {
   readonly objects: ObjectContext;
   readonly identities: OpenedIdentities;
   readonly metrics: Metrics;
-  readonly outside: Outside;
+  readonly runtime: Runtime;
   readonly trust: TrustStore;
   readonly scheme: "http" | "https";
   /** Called when an administrator asks for a restart or a stop through the admin API. */
@@ -44,16 +44,16 @@ export interface FrontOptions {
 
 /** `port` is the port that the server listens on. */
 export function frontOf(parts: FrontOptions, port: number): HttpHandler {
-  const { options, store, identities, outside } = parts;
+  const { options, store, identities, runtime } = parts;
   const auth: AuthOptions = {
     identities: identities.iam,
     region: options.region,
-    nowMs: () => outside.clock.nowMs(),
+    nowMs: () => runtime.clock.nowMs(),
     signingKeys: new SigningKeys(),
     signatureV2: options.signatureV2,
   };
   const hostId = Bun.hash.xxHash64(store.pools.options.deploymentId).toString(16).padStart(16, "0");
-  const { clock, log, rng } = outside;
+  const { clock, log, rng } = runtime;
   const serving = { log, newRequestId: requestIds(rng), elapsedMs: () => clock.elapsedMs() };
   const shared: Shared = { ...parts, auth, hostId, serving };
   answerService(store.peers, clock, parts.asked);
@@ -63,12 +63,12 @@ export function frontOf(parts: FrontOptions, port: number): HttpHandler {
 interface Shared extends FrontOptions {
   readonly auth: AuthOptions;
   readonly hostId: string;
-  readonly serving: Omit<ServingMeans, "counts">;
+  readonly serving: Omit<ServingDeps, "counts">;
 }
 
 function s3Handler(shared: Shared, admin: AdminOptions): HttpHandler {
   const { options, store, objects, auth, hostId, serving, metrics, identities } = shared;
-  const { clock, log } = shared.outside;
+  const { clock, log } = shared.runtime;
   return createS3Handler({
     ...serving,
     counts: metrics.requests,
@@ -104,8 +104,8 @@ function s3Handler(shared: Shared, admin: AdminOptions): HttpHandler {
 }
 
 function adminOptions(shared: Shared, port: number): AdminOptions {
-  const { options, store, neighbours, objects, identities, auth, outside, asked, metrics, scheme, hostId } = shared;
-  const { clock, rng } = outside;
+  const { options, store, neighbours, objects, identities, auth, runtime, asked, metrics, scheme, hostId } = shared;
+  const { clock, rng } = runtime;
   const set = store.pools.allSets[0] as ErasureSet;
   return {
     ...shared.serving,
@@ -131,7 +131,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
         scheme,
         version: VERSION,
         startedMs: clock.nowMs(),
-        cores: outside.cores,
+        cores: runtime.cores,
         standardParity: set.standardParity,
         reducedParity: set.reducedParity,
       },

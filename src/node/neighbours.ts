@@ -12,7 +12,7 @@ import { isOnline, setHealth } from "../erasure/set/health.ts";
 import { OwnerError } from "../storage/bay/drive-owners.ts";
 import { type DistantDrive, lookAtRoot, type Root } from "../storage/bay/drive-root.ts";
 import { objectionToFormat, prepare } from "../storage/bay/fresh-pool.ts";
-import { type DriveMeans, type OtherNodes, tmpFormat } from "../storage/bay/use-drive.ts";
+import { type DriveDeps, type OtherNodes, tmpFormat } from "../storage/bay/use-drive.ts";
 import type { Drive } from "../storage/drive/drive.ts";
 import type { SharedDisk } from "../sys/disk.ts";
 
@@ -122,7 +122,7 @@ export class Neighbours implements OtherNodes, NodesSeen {
   }
 
   /** Answers what other nodes ask about the places of this node's drives. */
-  answer(disk: SharedDisk, means: Pick<DriveMeans, "allowRootDrive" | "clock" | "rng">): void {
+  answer(disk: SharedDisk, deps: Pick<DriveDeps, "allowRootDrive" | "clock" | "rng">): void {
     const own = this.options.layouts.map(({ endpoints }) => endpoints.filter((endpoint) => this.isOwn(endpoint)));
     const look = async (endpoint: string): Promise<Root> =>
       await lookAtRoot({ endpoint, path: this.pathOf(endpoint), disk: disk.lane() });
@@ -136,11 +136,11 @@ export class Neighbours implements OtherNodes, NodesSeen {
       prepareFormat: async (place, format) => {
         const endpoint = at(place);
         const roots = await Promise.all((own[place.pool] ?? []).map(look));
-        const objection = await objectionToFormat(means, roots);
+        const objection = await objectionToFormat(deps, roots);
         if (objection !== null) return objection[1];
         const root = roots.find((one) => one.endpoint === endpoint) as Root;
         if (root.reading.kind !== "unformatted") return "it is not empty";
-        return await prepare(means, { root, format, tmp: tmpFormat(means.rng, root.path) });
+        return await prepare(deps, { root, format, tmp: tmpFormat(deps.rng, root.path) });
       },
     });
   }

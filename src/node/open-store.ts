@@ -19,7 +19,7 @@ import type { Clock } from "../sys/clock.ts";
 import type { SystemTrust } from "../sys/net/trust-store.ts";
 import type { Rng } from "../sys/rng.ts";
 import { SqliteTables } from "../sys/sqlite-tables.ts";
-import { type AssembledStore, assembleStore, type Ground } from "./assemble-store.ts";
+import { type AssembledStore, assembleStore, type StoreDeps } from "./assemble-store.ts";
 import { keptFilesMaxOf } from "./descriptors.ts";
 import { checkMemoryLimit, loggedKeysOfDrive, memoryBudget } from "./memory-budget.ts";
 import type { Neighbours } from "./neighbours.ts";
@@ -30,7 +30,7 @@ const INLINE_BYTES_DEFAULT = 128 * 1024;
 const THREADS_MAX = 256;
 const TIERS = { auto: -1, portable: 0, neon: 1, avx2: 3, avx512: 4 } as const;
 
-export interface Outside {
+export interface Runtime {
   readonly clock: Clock;
   readonly rng: Rng;
   readonly log: Log;
@@ -64,13 +64,13 @@ export interface OpenedStore extends AssembledStore {
 }
 
 /** Loads the codec and starts its threads. */
-export function startCodec(options: ServerOptions, outside: Outside): Pick<OpenedStore, "codec" | "native"> {
+export function startCodec(options: ServerOptions, runtime: Runtime): Pick<OpenedStore, "codec" | "native"> {
   const codec = codecOf(options);
   const native = new NativePool(codec, {
-    threads: options.codecThreads > 0 ? options.codecThreads : outside.cores,
+    threads: options.codecThreads > 0 ? options.codecThreads : runtime.cores,
     threadsMax: THREADS_MAX,
     keptFilesMax: keptFilesMaxOf(options),
-    work: outside.work,
+    work: runtime.work,
   });
   return { codec, native };
 }
@@ -86,24 +86,24 @@ export function codecOf(options: Pick<ServerOptions, "codecTier">): Codec {
 export async function openStore(
   options: ServerOptions,
   endpoints: readonly string[],
-  outside: Outside,
-  { codec, native } = startCodec(options, outside),
+  runtime: Runtime,
+  { codec, native } = startCodec(options, runtime),
   neighbours: Neighbours | null = null,
 ): Promise<OpenedStore> {
-  const { clock, rng, log, owner, driveWaitMs } = outside;
+  const { clock, rng, log, owner, driveWaitMs } = runtime;
   const layouts = layoutPools(endpoints, options.setDriveCount);
   const all = layouts.flatMap((layout) => layout.endpoints);
   const drives = neighbours === null ? all : all.filter((endpoint) => neighbours.isOwn(endpoint));
   const owners = new DriveOwners({ disk: native, clock, rng, identity: owner });
   const say = (message: string): void => log.warn("drives in use", { message });
   await owners.takeAll(
-    drives.map((endpoint) => neighbours?.pathOf(endpoint) ?? outside.absolute(endpoint)),
+    drives.map((endpoint) => neighbours?.pathOf(endpoint) ?? runtime.absolute(endpoint)),
     driveWaitMs,
     say,
-    outside.stop,
+    runtime.stop,
   );
   try {
-    return await openOwned(options, layouts, { codec, native, owners, neighbours }, outside);
+    return await openOwned(options, layouts, { codec, native, owners, neighbours }, runtime);
   } catch (error) {
     await owners.releaseAll();
     throw error;
@@ -121,7 +121,7 @@ async function openOwned(
   }: Pick<OpenedStore, "codec" | "native" | "owners"> & {
     readonly neighbours: Neighbours | null;
   },
-  { clock, rng, log, absolute, work, refusesNew, memoryLimitBytes = Number.POSITIVE_INFINITY }: Outside,
+  { clock, rng, log, absolute, work, refusesNew, memoryLimitBytes = Number.POSITIVE_INFINITY }: Runtime,
 ): Promise<OpenedStore> {
   const classes = storageClassesOf(
     layouts.map((l) => l.setSize),
@@ -135,7 +135,7 @@ async function openOwned(
   const warn = (message: string): void => log.warn("drive", { message });
   const place = (endpoint: string): string => neighbours?.pathOf(endpoint) ?? absolute(endpoint);
   const keeper = new TimeKeeper({ clock, log, acceptClock: options.acceptClock });
-  const ground: Ground = {
+  const deps: StoreDeps = {
     codec,
     disk: native,
     clock,
@@ -145,7 +145,7 @@ async function openOwned(
     log,
     absolute: place,
     owners,
-    ...(neighbours === null ? {} : groundWith(neighbours)),
+    ...(neighbours === null ? {} : clusterDeps(neighbours)),
     time: keeper.time,
     async meet(deploymentId, sets, own) {
       await neighbours?.meet(deploymentId, sets, own);
@@ -157,8 +157,8 @@ async function openOwned(
     commitLog: { ...LOG_DEFAULTS, totalBytes: options.logSizeBytes, applyAfterMs: options.applyAfterMs, keysMax },
     index: { tables, clock, summaries: new SummaryCache(), warn },
   };
-  neighbours?.answer(native, ground);
-  const store = await assembleStore(layouts, ground, {
+  neighbours?.answer(native, deps);
+  const store = await assembleStore(layouts, deps, {
     ...classes,
     inlineBytesMax: options.inlineBlockBytes ?? INLINE_BYTES_DEFAULT,
     parityGrows: options.storageClassOptimize === "availability",
@@ -177,7 +177,7 @@ async function openOwned(
   return { ...store, codec, native, owners, time: keeper.time, close };
 }
 
-function groundWith(neighbours: Neighbours): Pick<Ground, "others" | "peers" | "node" | "nodesWith"> {
+function clusterDeps(neighbours: Neighbours): Pick<StoreDeps, "others" | "peers" | "node" | "nodesWith"> {
   const { cluster } = neighbours;
   return {
     others: neighbours,

@@ -5,7 +5,7 @@
 import type { PoolLayout } from "../config/endpoints.ts";
 import { nestedPaths } from "../storage/bay/nested-drives.ts";
 import { lookAtPool, type OpenPoolOptions, type SeenPool, StartError } from "../storage/bay/open-pool.ts";
-import type { DriveMeans } from "../storage/bay/use-drive.ts";
+import type { DriveDeps } from "../storage/bay/use-drive.ts";
 import type { SharedDisk } from "../sys/disk.ts";
 
 export interface SeenLayout {
@@ -22,7 +22,7 @@ export async function lookAtPools(
   layouts: readonly PoolLayout[],
   by: {
     readonly native: SharedDisk;
-    readonly means: DriveMeans;
+    readonly deps: DriveDeps;
     readonly absolute: (path: string) => string;
     readonly refusesNew: boolean;
   },
@@ -30,7 +30,7 @@ export async function lookAtPools(
   const seen: SeenLayout[] = [];
   for (const layout of layouts) {
     const { endpoints, setSize } = layout;
-    const places = { ...by.means, endpoints, paths: endpoints.map(by.absolute), setSize, disk: by.native };
+    const places = { ...by.deps, endpoints, paths: endpoints.map(by.absolute), setSize, disk: by.native };
     seen.push({ layout, places, pool: await lookAtPool(places) });
   }
   const isNew = ({ pool }: SeenLayout): boolean => pool.verdict.kind === "fresh";

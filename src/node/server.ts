@@ -33,7 +33,7 @@ import { Maintenance } from "./maintenance.ts";
 import { memoryBudget } from "./memory-budget.ts";
 import { metricSources } from "./metric-sources.ts";
 import { openIdentities } from "./open-identities.ts";
-import { type OpenedStore, type Outside, openStore, startCodec } from "./open-store.ts";
+import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-store.ts";
 import { hasTiers, startTakeoverNotice } from "./takeover/takeover-notice.ts";
 
 const HEADER_BYTES_MAX = 64 * 1024;
@@ -42,12 +42,12 @@ async function objectContext(
   options: ServerOptions,
   store: OpenedStore,
   kms: Kms | null,
-  { rng, log, work, ...outside }: Outside & { readonly work: TurnWatch },
+  { rng, log, work, ...runtime }: Runtime & { readonly work: TurnWatch },
 ): Promise<ObjectContext> {
-  const clock = namedWaits(withSharedTurns(outside.clock), work);
+  const clock = namedWaits(withSharedTurns(runtime.clock), work);
   const { codec, native, resources } = store;
-  const budget = memoryBudget(outside.memoryLimitBytes);
-  const means = { codec, jobs: native, rng: resources.rng, lanes: resources.digests, senders: resources.senders, kms };
+  const budget = memoryBudget(runtime.memoryLimitBytes);
+  const deps = { codec, jobs: native, rng: resources.rng, lanes: resources.digests, senders: resources.senders, kms };
   return {
     store: store.pools,
     buckets: new BucketCatalog(store.pools, clock, store.register, {
@@ -64,16 +64,16 @@ async function objectContext(
     hasTiers: await hasTiers(store.pools),
     quotas: new QuotaLedger(),
     defaultChecksum: options.defaultChecksum ? "CRC64NVME" : null,
-    transforms: newTransforms(means, options, [resources.readBlocks], budget.transforms),
+    transforms: newTransforms(deps, options, [resources.readBlocks], budget.transforms),
   };
 }
 
 async function masterKeysOf(
   options: ServerOptions,
-  means: Parameters<typeof openKms>[1],
-  clock: Outside["clock"],
+  deps: Parameters<typeof openKms>[1],
+  clock: Runtime["clock"],
 ): Promise<{ readonly kms: Kms | null; readonly counted: CountedKms | null }> {
-  const master = await openKms(options, means);
+  const master = await openKms(options, deps);
   const counted = master === null ? null : new CountedKms(master);
   return { kms: withCache(counted, clock), counted };
 }
@@ -94,35 +94,35 @@ export interface RunningSherd {
 export async function startServer(
   options: ServerOptions,
   endpoints: readonly string[],
-  given: Outside,
+  given: Runtime,
 ): Promise<RunningSherd> {
   const { clock, rng, log } = given;
   const turns = new LongTurns(clock, log, threadCpuMs);
   const { watch: work } = turns;
-  const outside: Outside = { ...given, work };
+  const runtime: Runtime = { ...given, work };
 
   // Settings are checked before a drive is touched.
   judgeIdentityEnvironment(options.identityEnvironment);
-  const certificates = await certificatesOf(options, outside);
-  const trust = trustStoreOf(options, outside);
-  const { codec, native } = startCodec(options, outside);
+  const certificates = await certificatesOf(options, runtime);
+  const trust = trustStoreOf(options, runtime);
+  const { codec, native } = startCodec(options, runtime);
   const { kms, counted } = await masterKeysOf(options, { codec, rng, trust }, clock);
 
   const slowClients = new SlowClients([]);
   const sendBulk = threadSender(codec, native);
   const returns = new Emitter();
   const { neighbours, open } = await entranceOf(options, endpoints, {
-    ...outside,
+    ...runtime,
     ...{ certificates, trust, codec, returns },
-    listen: (by) => listen(options, { ...outside, ...by, tls: certificates, calls: codec, sendBulk, slowClients }),
+    listen: (by) => listen(options, { ...runtime, ...by, tls: certificates, calls: codec, sendBulk, slowClients }),
   });
-  const store = await openStore(options, endpoints, outside, { codec, native }, neighbours);
+  const store = await openStore(options, endpoints, runtime, { codec, native }, neighbours);
   returns.listen(() => store.returns.emit());
-  const objects = await objectContext(options, store, kms, { ...outside, work });
+  const objects = await objectContext(options, store, kms, { ...runtime, work });
   await makeInitialBuckets(objects, options.initialBuckets, log);
   const { pools, register } = store;
   const { derivations } = memoryBudget(given.memoryLimitBytes);
-  const identities = await openIdentities({ ...outside, pools, register, codec, kms, trust, options, derivations });
+  const identities = await openIdentities({ ...runtime, pools, register, codec, kms, trust, options, derivations });
 
   const maintenance = new Maintenance({
     store,
@@ -138,11 +138,11 @@ export async function startServer(
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const asked = Promise.withResolvers<"restart" | "stop">();
   const parts = { store, maintenance, neighbours, objects, identities, metrics };
-  const front = { ...parts, options, outside, trust, scheme, asked: asked.resolve };
+  const front = { ...parts, options, runtime, trust, scheme, asked: asked.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
   const handlerAt = (port: number): HttpHandler => maintenance.load.counted(frontOf(front, port));
   const http = open(handlerAt, identities.providers.certificates);
-  const watch = certificates === null ? null : watchCertificates(certificates, http, outside);
+  const watch = certificates === null ? null : watchCertificates(certificates, http, runtime);
   maintenance.start();
   const notice = startTakeoverNotice({ objects, config: identities.config, sets: pools.allSets, log });
 
@@ -179,7 +179,7 @@ function listen(
     HttpServerOptions,
     "tls" | "calls" | "sendBulk" | "asksForCertificates" | "handlerAt" | "work" | "slowClients" | "upgrade"
   > &
-    Pick<Outside, "clock" | "log" | "memoryLimitBytes">,
+    Pick<Runtime, "clock" | "log" | "memoryLimitBytes">,
 ): RunningServer {
   return startHttpServer({
     host: options.address.host,
@@ -210,7 +210,7 @@ function stackOf(error: unknown): string {
   return error instanceof Error ? (error.stack ?? error.message) : String(error);
 }
 
-function watchCertificates(folder: CertificateFolder, http: RunningServer, { clock, log }: Outside): CertificateWatch {
+function watchCertificates(folder: CertificateFolder, http: RunningServer, { clock, log }: Runtime): CertificateWatch {
   const watch = new CertificateWatch({ folder, clock, log, renewed: () => http.certificatesRenewed() });
   watch.start();
   return watch;

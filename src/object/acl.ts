@@ -38,11 +38,11 @@ export async function getObjectAcl(
 export async function putObjectAcl(
   ctx: ObjectContext,
   request: TaggingRequest,
-  means: { readonly bucketOwner: string; readonly change: (current: Acl) => Acl },
+  deps: { readonly bucketOwner: string; readonly change: (current: Acl) => Acl },
 ): Promise<{ readonly versionId: string }> {
   return await patchVersion(ctx, request, (current) => {
-    const acl = means.change(decodeAcl(current.metaSys.get(ACL_KEY), means.bucketOwner));
-    return { metaSys: new Map([[ACL_KEY, storedAcl(acl, means.bucketOwner)]]) };
+    const acl = deps.change(decodeAcl(current.metaSys.get(ACL_KEY), deps.bucketOwner));
+    return { metaSys: new Map([[ACL_KEY, storedAcl(acl, deps.bucketOwner)]]) };
   });
 }
 

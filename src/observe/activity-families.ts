@@ -11,7 +11,7 @@ export interface DriveCallFacts {
   /** Calls that ended with an error of the disk. */
   readonly ioErrors: number;
   /** Mean time of the last minute in ms, by the name of the call. */
-  readonly means: ReadonlyMap<string, number>;
+  readonly deps: ReadonlyMap<string, number>;
 }
 
 export interface KmsFacts {
@@ -48,8 +48,8 @@ export function driveCallFamilies({ gauge, counter }: Families, drives: readonly
   gauge(
     `${NAME}_latency_us`,
     "Mean time of a call in the last minute, in microseconds",
-    drives.flatMap(({ endpoint, means }) =>
-      [...means].map(([call, ms]): Row => [{ drive: endpoint, api: `storage.${call}` }, Math.round(ms * 1000)]),
+    drives.flatMap(({ endpoint, deps }) =>
+      [...deps].map(([call, ms]): Row => [{ drive: endpoint, api: `storage.${call}` }, Math.round(ms * 1000)]),
     ),
   );
 }

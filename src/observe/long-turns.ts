@@ -31,8 +31,8 @@ export class LongTurns {
     /** Returns the processor time used by the thread, in ms. */
     cpuMs: () => number,
   ) {
-    const means = { elapsedMs: () => clock.elapsedMs(), after: clock.after.bind(clock), cpuMs };
-    this.watch = new TurnWatch(means, (operation, ms) => this.add(operation === "" ? UNNAMED : operation, ms));
+    const deps = { elapsedMs: () => clock.elapsedMs(), after: clock.after.bind(clock), cpuMs };
+    this.watch = new TurnWatch(deps, (operation, ms) => this.add(operation === "" ? UNNAMED : operation, ms));
   }
 
   families({ counter }: Families): void {

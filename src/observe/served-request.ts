@@ -13,7 +13,7 @@ import type { ApiCounter, RequestCounters } from "./request-counters.ts";
 /** Status that is logged when the client disconnected before the response. MinIO and nginx use the same number. */
 const CANCELED = 499;
 
-export interface ServingMeans {
+export interface ServingDeps {
   readonly log: Log;
   /** Returns a new request id in upper-case hexadecimal. */
   readonly newRequestId: () => string;
@@ -53,11 +53,11 @@ export class ServedRequest {
   /** `api` is the operation under which the request is counted until `named` is called. */
   constructor(
     readonly exchange: HttpExchange,
-    private readonly means: ServingMeans,
+    private readonly deps: ServingDeps,
     private api = "Unknown",
   ) {
-    this.startedMs = means.elapsedMs();
-    this.id = means.newRequestId();
+    this.startedMs = deps.elapsedMs();
+    this.id = deps.newRequestId();
   }
 
   /** Sets the operation. Called once, when it is known. */
@@ -84,7 +84,7 @@ export class ServedRequest {
     if (status >= 500 && status !== 501) {
       const stack = code === "InternalError" && error instanceof Error ? error.stack : undefined;
       const facts = { requestId: this.id, api: this.api, ...about, code, message: messageOf(error) };
-      this.means.log.error("request failed", { ...facts, drives: drivesOf(error), stack });
+      this.deps.log.error("request failed", { ...facts, drives: drivesOf(error), stack });
     }
     const { response } = this.exchange;
     if (refusal.sendLate !== undefined) await refusal.sendLate();
@@ -95,7 +95,7 @@ export class ServedRequest {
 
   private begin(): void {
     this.isBegun = true;
-    this.ofBucket = this.means.counts.begin(this.api, this.bucket);
+    this.ofBucket = this.deps.counts.begin(this.api, this.bucket);
   }
 
   /**
@@ -104,7 +104,7 @@ export class ServedRequest {
    */
   private count(status: number): void {
     const { api, bucket } = this;
-    const { counts } = this.means;
+    const { counts } = this.deps;
     const { response, receivedBytes } = this.exchange;
     if (!this.isBegun) this.begin();
     const isCanceled = response.clientLeft;

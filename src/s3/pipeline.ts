@@ -11,13 +11,13 @@ import { isBucketName } from "../object/context/names.ts";
 import { rescueContext } from "../object/context/rescue.ts";
 import type { VersionInfo } from "../object/context/types.ts";
 import type { Rejection } from "../observe/request-counters.ts";
-import { type Refusal, ServedRequest, type ServingMeans, type Surface } from "../observe/served-request.ts";
+import { type Refusal, ServedRequest, type ServingDeps, type Surface } from "../observe/served-request.ts";
 import { denied } from "./auth/access.ts";
 import { type AuthOptions, authenticate, forAnyRegion, type Identity } from "./auth/authenticate.ts";
 import type { Call, PostedForm } from "./call/call.ts";
 import { withoutLeadingSlashes } from "./call/headers.ts";
 import type { Operation, Target } from "./call/operation.ts";
-import { type CallFacts, type CallMeans, RequestCall } from "./call/request-call.ts";
+import { type CallDeps, type CallFacts, RequestCall } from "./call/request-call.ts";
 import { corsHeaders, preflight } from "./operations/cors.ts";
 import { validatorHeaders } from "./operations/object-operations.ts";
 import { asPut } from "./operations/post-object.ts";
@@ -46,7 +46,7 @@ const REJECTIONS: ReadonlyMap<string, Rejection> = new Map<S3Code, Rejection>([
 ]);
 const NOWHERE: Place = { bucket: "", key: "", hostBucket: "", isSite: false };
 
-export interface S3Options extends CallMeans, ServingMeans {
+export interface S3Options extends CallDeps, ServingDeps {
   /** Domains for virtual-host requests: `bucket.domain`. */
   readonly domains: readonly string[];
   /** Domains for websites: `bucket.domain` serves the bucket as a website. */
@@ -207,8 +207,8 @@ function readsLateErrors({ headers }: HttpRequest): boolean {
 }
 
 /** Makes a call that is authorized again at its change, unless it is root's. */
-function callOf(operation: Operation, means: CallMeans, request: HttpRequest, facts: CallFacts): RequestCall {
-  const call = new RequestCall(means, request, facts);
+function callOf(operation: Operation, deps: CallDeps, request: HttpRequest, facts: CallFacts): RequestCall {
+  const call = new RequestCall(deps, request, facts);
   if (facts.identity.principal.kind !== "root") call.remember(() => authorize(operation, call));
   return call;
 }

@@ -13,11 +13,11 @@ import {
   assumeRoleWithLdapIdentity,
   assumeRoleWithWebIdentity,
   type SessionRequest,
+  type StsDeps,
   StsError,
   type StsErrorCode,
-  type StsMeans,
 } from "../iam/sts.ts";
-import { type Refusal, ServedRequest, type ServingMeans, type Surface } from "../observe/served-request.ts";
+import { type Refusal, ServedRequest, type ServingDeps, type Surface } from "../observe/served-request.ts";
 import { type AuthOptions, authenticate, forAnyRegion } from "./auth/authenticate.ts";
 import { RequestValues } from "./auth/request-values.ts";
 import { wholeBody } from "./auth/signed-call.ts";
@@ -56,7 +56,7 @@ const IAM_CODES: Partial<Record<IamErrorCode, StsErrorCode>> = {
   NoSuchUser: "AccessDenied",
 };
 
-export interface StsOptions extends StsMeans, ServingMeans {
+export interface StsOptions extends StsDeps, ServingDeps {
   readonly auth: AuthOptions;
 }
 

@@ -89,14 +89,14 @@ test("`sherd plan` says both and changes nothing", async () => {
   const command = parseCommandLine(["plan", path], {});
   if (command.name !== "plan") throw new Error(JSON.stringify(command));
   const looks = { files: driveFiles, look: lookAtDrive, whyNotFormatted: () => Promise.resolve(null) };
-  const means = {
+  const deps = {
     codec,
     rng: realRng(),
     trust: new TrustStore({ elapsedMs: () => 0 }, {}, []),
     ...looks,
     options: command.options,
   };
-  const { text } = await planAdvice([{ argument: "./d", drives: [path], setSize: 1 }], means);
+  const { text } = await planAdvice([{ argument: "./d", drives: [path], setSize: 1 }], deps);
   expect(text).toContain(`can read keys and passwords in .minio.sys on ${path}: a start closes it`);
   expect(text).toContain(`chmod o-rwx ${path}`);
   expect([path, join(path, ".minio.sys"), join(path, "bucket")].map(permissions)).toEqual([0o755, 0o755, 0o755]);

@@ -9,7 +9,7 @@ import type { IamStore } from "../../src/iam/iam-store.ts";
 import { putPolicy, setAttached } from "../../src/iam/policies.ts";
 import { clientTokenOf, isSignedBy, signToken } from "../../src/iam/session-token.ts";
 import { addSession, removeSessions, sessionsOf } from "../../src/iam/sessions.ts";
-import { assumeRole, type StsMeans } from "../../src/iam/sts.ts";
+import { assumeRole, type StsDeps } from "../../src/iam/sts.ts";
 import { putUser, removeUser, setUserStatus } from "../../src/iam/users.ts";
 import type { ObjectContext } from "../../src/object/context/context.ts";
 import { VersionWrite } from "../../src/object/write-version.ts";
@@ -58,7 +58,7 @@ test("AssumeRole that waits behind the change of its caller's secret makes no ke
   if (signer === null) throw new Error("anna is unknown");
   await at.do(putUser(one, "anna", { secretKey: "another-secret" }));
   const made = assumeRole(
-    { iam: one } as StsMeans,
+    { iam: one } as StsDeps,
     { signer, values: new Map() },
     { duration: "", policy: "", tokenRevokeType: "" },
   );

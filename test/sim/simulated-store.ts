@@ -12,7 +12,7 @@ import type { Pools } from "../../src/erasure/pools/pools.ts";
 import type { DamageReport } from "../../src/erasure/set/damage.ts";
 import type { ErasureSet } from "../../src/erasure/set/erasure-set.ts";
 import type { ListPage, ListRequest } from "../../src/erasure/store.ts";
-import { type AssembledStore, assembleStore, type Ground } from "../../src/node/assemble-store.ts";
+import { type AssembledStore, assembleStore, type StoreDeps } from "../../src/node/assemble-store.ts";
 import { createLog } from "../../src/observe/log.ts";
 import type { LogOptions } from "../../src/storage/commit/drive-log.ts";
 import { type Drive, DriveError, type DriveOutcome, type ObjectPath } from "../../src/storage/drive/drive.ts";
@@ -80,7 +80,7 @@ export async function simulatedStore(
     const { event, endpoint, state } = JSON.parse(line) as Record<string, string>;
     if (event === "drive state") states.push(`${endpoint} ${state}`);
   };
-  const ground: Ground = {
+  const deps: StoreDeps = {
     codec,
     disk,
     clock,
@@ -97,7 +97,7 @@ export async function simulatedStore(
     seenAs: (guard, i) => (shape.without?.includes(i) === true ? null : (shape.wrap?.(guard, i) ?? guard)),
   };
   const layouts = shape.layouts ?? (shape.pools ?? [DRIVES]).map(oneSet);
-  const store = await assembleStore(layouts, ground, {
+  const store = await assembleStore(layouts, deps, {
     standardParity: shape.parity ?? 2,
     reducedParity: shape.reducedParity ?? 1,
     inlineBytesMax: shape.inlineBytesMax ?? 131_072,

@@ -16,7 +16,7 @@ const SILENT_MS = 2_000;
 
 export class SilentClientError extends OperatingError<"SilentClient"> {}
 
-export interface SlowSendersMeans {
+export interface SlowSendersDeps {
   readonly after: (ms: number, run: () => void) => unknown;
   /** Memory for collecting bodies. Default: GATHERING_BYTES. */
   readonly gatheringBytes?: number | undefined;
@@ -40,16 +40,16 @@ export class SlowSenders {
   /** `pools` are the pools whose blocks are filled from bodies. */
   constructor(
     pools: readonly BlockPool[],
-    private readonly means: SlowSendersMeans,
+    private readonly deps: SlowSendersDeps,
   ) {
-    this.gathering = new BlockPool(means.gatheringBytes ?? GATHERING_BYTES);
+    this.gathering = new BlockPool(deps.gatheringBytes ?? GATHERING_BYTES);
     this.pressure = new MemoryPressure([...pools, this.gathering]);
-    this.silent = new DeadlineWatch(means.after, SILENT_MS);
+    this.silent = new DeadlineWatch(deps.after, SILENT_MS);
   }
 
   /** Returns a SlowSenders for other pools, with the same callbacks. */
   beside(pools: readonly BlockPool[]): SlowSenders {
-    return new SlowSenders(pools, this.means);
+    return new SlowSenders(pools, this.deps);
   }
 
   /**
@@ -58,7 +58,7 @@ export class SlowSenders {
    */
   next(body: ByteSource, client: Client | undefined): Promise<Uint8Array | null> {
     const { promise, resolve, reject } = Promise.withResolvers<Uint8Array | null>();
-    const { silent, pressure, means } = this;
+    const { silent, pressure, deps } = this;
     let { lendings } = pressure;
     const waiting = silent.begin(() => {
       if (!pressure.isStuck(client, lendings)) {
@@ -68,7 +68,7 @@ export class SlowSenders {
         return;
       }
       const why = `nothing of the body came for ${SILENT_MS} ms, and others waited for its memory`;
-      means.gaveUp(client, why);
+      deps.gaveUp(client, why);
       reject(new SilentClientError("SilentClient", why));
     });
     body.next().then(

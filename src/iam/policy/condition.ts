@@ -184,7 +184,7 @@ export function parseConditions(document: unknown, hasVariables: boolean): Condi
   return conditions;
 }
 
-function conditionOf(name: string, keyName: string, means: { wanted: string[]; hasVariables: boolean }): Condition {
+function conditionOf(name: string, keyName: string, deps: { wanted: string[]; hasVariables: boolean }): Condition {
   const qualifier: Qualifier = QUALIFIERS.find((q) => name.startsWith(q)) ?? "";
   const rest = name.slice(qualifier.length);
   const ifExists = rest.endsWith("IfExists");
@@ -193,11 +193,11 @@ function conditionOf(name: string, keyName: string, means: { wanted: string[]; h
     throw malformed(`${JSON.stringify(keyName.slice(0, 128))} is not a condition key.`);
   const key = conditionKey(keyName);
   const isOptional = ifExists || qualifier === "ForAllValues:";
-  const facts = { key, operator, wanted: means.wanted, isOptional };
-  if (operator === "Null" && !ifExists) return { ...facts, needs: [key], holds: nullTest(key, means.wanted) };
+  const facts = { key, operator, wanted: deps.wanted, isOptional };
+  if (operator === "Null" && !ifExists) return { ...facts, needs: [key], holds: nullTest(key, deps.wanted) };
   const found = OPERATORS.get(operator);
   if (found === undefined) throw malformed(`Condition operator ${JSON.stringify(name.slice(0, 128))} is not known.`);
-  const tests = means.wanted.map((value) => found.test(value, means.hasVariables));
+  const tests = deps.wanted.map((value) => found.test(value, deps.hasVariables));
   const { negated } = found;
   const agrees = (actual: string, values: ConditionValues): boolean =>
     tests.some(({ test }) => test(actual, values)) !== negated;

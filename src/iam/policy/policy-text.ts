@@ -39,11 +39,11 @@ export class PolicyText {
   ) {}
 
   /** Parses a text. `isWild` says that `*` and `?` are wildcards. */
-  static parse(text: string, means: { readonly isWild: boolean; readonly hasVariables: boolean }): PolicyText {
-    const parts = means.hasVariables ? partsOf(text) : [{ text, isLiteral: false }];
+  static parse(text: string, deps: { readonly isWild: boolean; readonly hasVariables: boolean }): PolicyText {
+    const parts = deps.hasVariables ? partsOf(text) : [{ text, isLiteral: false }];
     const variables = parts.flatMap((part) => ("key" in part ? [part.key] : []));
-    const fixed = variables.length > 0 ? null : build(parts, means.isWild, null);
-    return new PolicyText(parts, means.isWild, fixed, variables, text);
+    const fixed = variables.length > 0 ? null : build(parts, deps.isWild, null);
+    return new PolicyText(parts, deps.isWild, fixed, variables, text);
   }
 
   matches(text: string, values: ConditionValues): boolean {

@@ -4,19 +4,19 @@ import type { Command } from "../../config/command-line.ts";
 import { EndpointsError } from "../../config/endpoints.ts";
 import { isUrl } from "../../config/node-endpoints.ts";
 import type { Progress } from "../../observe/progress.ts";
-import type { Outside } from "../open-store.ts";
+import type { Runtime } from "../open-store.ts";
 
 export type OnDrives = Extract<
   Command,
   { name: "server" | "plan" | "heal" | "quarantine" | "drive flush" | "drive repair" }
 >;
 
-export interface CommandOutside extends Outside {
+export interface CommandRuntime extends Runtime {
   readonly progress: Progress;
 }
 
 /** `say` writes to the standard output. Returns the exit code of the process. */
-export type RunCommand = (command: OnDrives, outside: CommandOutside, say: (text: string) => void) => Promise<number>;
+export type RunCommand = (command: OnDrives, runtime: CommandRuntime, say: (text: string) => void) => Promise<number>;
 
 /** What to do on a node of a cluster, where a command could reach the drives of one node only. */
 const ON_A_NODE = {

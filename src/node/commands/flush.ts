@@ -5,10 +5,10 @@
 import { openStore } from "../open-store.ts";
 import { type RunCommand, refuseNodes } from "./command.ts";
 
-export const flush: RunCommand = async ({ options, endpoints }, outside) => {
-  const { log } = outside;
+export const flush: RunCommand = async ({ options, endpoints }, runtime) => {
+  const { log } = runtime;
   refuseNodes("drive flush", endpoints);
-  const store = await openStore(options, endpoints, outside);
+  const store = await openStore(options, endpoints, runtime);
   const left = await store.flush();
   for (const message of left) log.error("not flushed", { message });
   const drives = store.drives().length;

@@ -8,10 +8,10 @@ import { usageOfBuckets } from "../../erasure/list/bucket-usage.ts";
 import { openStore } from "../open-store.ts";
 import { type RunCommand, refuseNodes } from "./command.ts";
 
-export const heal: RunCommand = async ({ options, endpoints }, outside) => {
-  const { clock, log, progress } = outside;
+export const heal: RunCommand = async ({ options, endpoints }, runtime) => {
+  const { clock, log, progress } = runtime;
   refuseNodes("heal", endpoints);
-  const store = await openStore(options, endpoints, outside);
+  const store = await openStore(options, endpoints, runtime);
   const { pools, sets } = store;
   const { signal } = new AbortController();
   const alone = { lease: () => signal, load: { inFlight: 0, begun: 0 }, lateness: () => 0, clockOf: () => clock };

@@ -6,7 +6,7 @@ import { OperatingError } from "../../core/errors.ts";
 import { RemoteClient } from "../../remote/client.ts";
 import { RemoteError } from "../../remote/errors.ts";
 import { fetchTransport } from "../../sys/transport.ts";
-import type { CommandOutside } from "./command.ts";
+import type { CommandRuntime } from "./command.ts";
 
 const PATH = "/minio/admin/v3/lost-versions";
 const text = z.string();
@@ -25,13 +25,13 @@ class LostError extends OperatingError<"Refused"> {}
 
 export async function lost(
   command: LostCommand,
-  outside: CommandOutside,
+  runtime: CommandRuntime,
   say: (text: string) => void,
 ): Promise<number> {
   const { json } = command.options;
   const warnings = new Set<string>();
   let count = 0;
-  for await (const { pool, set, readable, overflowed, versions } of pages(command, outside)) {
+  for await (const { pool, set, readable, overflowed, versions } of pages(command, runtime)) {
     if (!readable) warnings.add(`pool ${pool}, set ${set} has no read quorum: what it has lost is not known`);
     if (overflowed) warnings.add(`pool ${pool}, set ${set} has lost more than can be listed: the log names all`);
     count += versions.length;
@@ -49,11 +49,11 @@ function lineOf({ bucket, key, versionId, modTime, found }: Page["versions"][num
   return `${JSON.stringify(`${bucket}/${key}`)}  ${version}  found lost ${found}`;
 }
 
-async function* pages({ url, options }: LostCommand, outside: CommandOutside): AsyncGenerator<Page> {
+async function* pages({ url, options }: LostCommand, runtime: CommandRuntime): AsyncGenerator<Page> {
   const credentials = { accessKey: options.rootUser, secretKey: options.rootPassword, sessionToken: "" };
   const client = new RemoteClient(
     { origin: url.origin, region: options.region, credentials },
-    { transport: fetchTransport(trustStoreOf(options, outside)), clock: outside.clock },
+    { transport: fetchTransport(trustStoreOf(options, runtime)), clock: runtime.clock },
   );
   for (let marker = "0/"; marker !== ""; ) {
     const { body } = await client.call({ method: "GET", path: PATH, query: { marker } }).catch((error: unknown) => {

@@ -19,8 +19,8 @@ import { planOfNode } from "../plan-of-node.ts";
 import { planAdvice } from "../takeover/plan-advice.ts";
 import { LOOK_THREADS_MAX, type RunCommand } from "./command.ts";
 
-export const plan: RunCommand = async ({ options, endpoints }, outside, say) => {
-  const { absolute, cores, rng, progress } = outside;
+export const plan: RunCommand = async ({ options, endpoints }, runtime, say) => {
+  const { absolute, cores, rng, progress } = runtime;
   const layouts = layoutPools(endpoints, options.setDriveCount);
   const nodes = nodeEndpoints(
     layouts.flatMap((layout) => layout.endpoints),
@@ -54,9 +54,9 @@ export const plan: RunCommand = async ({ options, endpoints }, outside, say) => 
     return await whyNotMounted(await Promise.all(looks));
   };
   const onProgress = (done: number, total: number): void => progress.show({ done, total, unit: "buckets" });
-  const trust = trustStoreOf(options, outside);
-  const means = { codec, rng, trust, files: driveFiles, look: lookAtDrive, whyNotFormatted, options, onProgress };
-  const { text, isPossible } = await planAdvice(pools, means);
+  const trust = trustStoreOf(options, runtime);
+  const deps = { codec, rng, trust, files: driveFiles, look: lookAtDrive, whyNotFormatted, options, onProgress };
+  const { text, isPossible } = await planAdvice(pools, deps);
   progress.end();
   say(text);
   return isPossible ? 0 : 1;

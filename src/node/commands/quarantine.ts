@@ -8,26 +8,26 @@ import { NativePool } from "../../codec/pool.ts";
 import { layoutPools } from "../../config/endpoints.ts";
 import { DriveFiles } from "../../storage/files/drive-files.ts";
 import { readQuarantine } from "../../storage/local/quarantine.ts";
-import { type Outside, openStore } from "../open-store.ts";
+import { openStore, type Runtime } from "../open-store.ts";
 import { LOOK_THREADS_MAX, type OnDrives, type RunCommand, refuseNodes } from "./command.ts";
 
-export const quarantine: RunCommand = async (command, outside, say) => {
+export const quarantine: RunCommand = async (command, runtime, say) => {
   const { options, endpoints } = command;
   refuseNodes("quarantine", endpoints);
   const id = options.restore ?? options.drop;
   if (id === null) {
-    const drives = await listed(command, outside);
+    const drives = await listed(command, runtime);
     say(quarantineText(drives));
     return drives.every(({ found }) => found.ok) ? 0 : 1;
   }
-  const store = await openStore(options, endpoints, outside);
+  const store = await openStore(options, endpoints, runtime);
   const { text, failed } = await quarantineCommand(store.pools, { id, restores: options.restore !== null });
   say(text);
   await store.close();
   return failed ? 1 : 0;
 };
 
-async function listed({ options, endpoints }: OnDrives, { cores, rng, absolute }: Outside): Promise<DriveQuarantine[]> {
+async function listed({ options, endpoints }: OnDrives, { cores, rng, absolute }: Runtime): Promise<DriveQuarantine[]> {
   const disk = new NativePool(loadCodec(), { threads: cores, threadsMax: LOOK_THREADS_MAX });
   const drives = layoutPools(endpoints, options.setDriveCount).flatMap((layout) => layout.endpoints);
   const each = drives.map(async (endpoint) => {

@@ -13,9 +13,9 @@ import { RepairError, repairLog } from "../../storage/repair/repair-log.ts";
 import { repairText } from "../../storage/repair/repair-text.ts";
 import { LOOK_THREADS_MAX, type RunCommand, refuseNodes } from "./command.ts";
 
-export const repair: RunCommand = async ({ options, endpoints }, outside, say) => {
+export const repair: RunCommand = async ({ options, endpoints }, runtime, say) => {
   refuseNodes("drive repair", endpoints);
-  const { clock, rng, cores, owner, driveWaitMs, absolute, progress } = outside;
+  const { clock, rng, cores, owner, driveWaitMs, absolute, progress } = runtime;
   const disk = new NativePool(loadCodec(), { threads: cores, threadsMax: LOOK_THREADS_MAX });
   const owners = new DriveOwners({ disk, clock, rng, identity: owner });
   let code = 0;
@@ -25,12 +25,12 @@ export const repair: RunCommand = async ({ options, endpoints }, outside, say) =
       try {
         progress.restart();
         const onProgress = (done: number, total: number): void => progress.show({ done, total, unit: "records" });
-        const means = { disk, clock, rng, root, size: LOG_DEFAULTS, onProgress };
+        const deps = { disk, clock, rng, root, size: LOG_DEFAULTS, onProgress };
         // Whoever asks about a drive that is well is told so, also while a server uses it.
-        let report = await repairLog({ ...means, dryRun: true });
+        let report = await repairLog({ ...deps, dryRun: true });
         if (report.damage !== null && !options.dryRun) {
           await owners.takeAll([root], driveWaitMs, (message) => say(`${message}\n`));
-          report = await repairLog({ ...means, dryRun: false });
+          report = await repairLog({ ...deps, dryRun: false });
         }
         progress.end();
         say(repairText(report));

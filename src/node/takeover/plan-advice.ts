@@ -23,7 +23,7 @@ export interface PlannedPool {
   readonly setSize: number;
 }
 
-export interface PlanMeans {
+export interface PlanDeps {
   readonly codec: Codec;
   readonly rng: Rng;
   readonly trust: TrustStore;
@@ -40,12 +40,12 @@ export interface PlanAdvice {
   readonly isPossible: boolean;
 }
 
-export async function planAdvice(pools: readonly PlannedPool[], means: PlanMeans): Promise<PlanAdvice> {
-  const found = pools.flatMap(({ drives }) => drives).map((path) => ({ path, ...means.look(path) }));
+export async function planAdvice(pools: readonly PlannedPool[], deps: PlanDeps): Promise<PlanAdvice> {
+  const found = pools.flatMap(({ drives }) => drives).map((path) => ({ path, ...deps.look(path) }));
   const notes = [...ownersOf(found), ...openOf(found)];
   const obstacles = troublesOf(found);
   if (obstacles.length > 0) return advice(notes, obstacles, false);
-  const judged = pools.map(({ drives, setSize }) => peekFormats(means.files, drives, setSize));
+  const judged = pools.map(({ drives, setSize }) => peekFormats(deps.files, drives, setSize));
   for (const { notes: more, obstacle } of judged) {
     notes.push(...more);
     if (obstacle !== null) obstacles.push(obstacle);
@@ -53,10 +53,10 @@ export async function planAdvice(pools: readonly PlannedPool[], means: PlanMeans
   const deployments = new Set(judged.flatMap(({ deploymentId }) => (deploymentId === null ? [] : [deploymentId])));
   if (deployments.size > 1) obstacles.push("the pools are of different deployments");
   const isNew = judged.every((pool) => pool.isNew);
-  const refused = isNew ? await means.whyNotFormatted(found.map(({ path }) => path)) : null;
+  const refused = isNew ? await deps.whyNotFormatted(found.map(({ path }) => path)) : null;
   if (refused !== null) obstacles.push(refused);
   if (obstacles.length > 0 || isNew) return advice(notes, obstacles, isNew);
-  const { codec, rng, trust, files, options, onProgress = () => undefined } = means;
+  const { codec, rng, trust, files, options, onProgress = () => undefined } = deps;
   const { rootUser, rootPassword } = options;
   const kms = await openKms(options, { codec, rng, trust });
   const seal = new ConfigSeal({ codec, rng, kms, envelope: new PasswordEnvelope(codec, rng), rootUser, rootPassword });

@@ -21,7 +21,7 @@ const SHORT_RUN = 256;
 const SELECTORS_MAX = 18_002;
 const RUN_B = 1;
 
-export interface Bzip2Means {
+export interface Bzip2Deps {
   /** Memory of BZIP2_MEMORY_BYTES, aligned to 4. */
   readonly memory: Uint8Array;
   /** Lets other requests run. `units` is the work since the last call: symbols, table entries and bytes. */
@@ -32,7 +32,7 @@ export interface Bzip2Means {
 class Pace {
   private units = 0;
 
-  constructor(private readonly yieldNow: Bzip2Means["yieldNow"]) {}
+  constructor(private readonly yieldNow: Bzip2Deps["yieldNow"]) {}
 
   /** How many units fit into the current step, at least one. */
   get room(): number {
@@ -50,10 +50,10 @@ class Pace {
 }
 
 /** Decodes all streams up to the end of the data. */
-export async function decodeBzip2(reader: ByteReader, sink: ByteSink, means: Bzip2Means): Promise<void> {
+export async function decodeBzip2(reader: ByteReader, sink: ByteSink, deps: Bzip2Deps): Promise<void> {
   const bits = new BitReader(reader);
   const table = bzip2CrcTable();
-  const pace = new Pace(means.yieldNow);
+  const pace = new Pace(deps.yieldNow);
   while (await bits.hasMore()) {
     const level = (await bits.take(16)) === 0x425a && (await bits.take(8)) === 0x68 ? (await bits.take(8)) - 0x30 : 0;
     if (level < 1 || level > 9) throw new FormatError("no bzip2 stream");
@@ -66,11 +66,11 @@ export async function decodeBzip2(reader: ByteReader, sink: ByteSink, means: Bzi
         break;
       }
       if (magic[0] !== BLOCK_MAGIC[0] || magic[1] !== BLOCK_MAGIC[1]) throw new FormatError("no bzip2 block");
-      const links = new Uint32Array(means.memory.buffer, means.memory.byteOffset, 9 * LEVEL_BYTES);
+      const links = new Uint32Array(deps.memory.buffer, deps.memory.byteOffset, 9 * LEVEL_BYTES);
       const block = new BlockDecoder(bits, links, pace);
       const length = await block.decode(level * LEVEL_BYTES);
       const output = new BlockOutput(links, length, block.origin, table);
-      await writeOut(output, means.memory.subarray(4 * 9 * LEVEL_BYTES, BZIP2_MEMORY_BYTES), { sink, pace });
+      await writeOut(output, deps.memory.subarray(4 * 9 * LEVEL_BYTES, BZIP2_MEMORY_BYTES), { sink, pace });
       if (output.checksum !== crc) throw new FormatError("a bzip2 block is damaged");
       combined = ((combined << 1) | (combined >>> 31)) ^ crc;
     }
@@ -231,14 +231,14 @@ class BlockDecoder {
   }
 
   private async symbols(
-    means: { readonly alphabet: Uint8Array; readonly selectors: Uint8Array; readonly codes: readonly PrefixCode[] },
+    deps: { readonly alphabet: Uint8Array; readonly selectors: Uint8Array; readonly codes: readonly PrefixCode[] },
     bytesMax: number,
   ): Promise<number> {
     const { bits, pace } = this;
-    const block = new SymbolDecoder(bits, means.alphabet, { links: this.links, counts: this.counts, bytesMax });
-    for (const selector of means.selectors) {
+    const block = new SymbolDecoder(bits, deps.alphabet, { links: this.links, counts: this.counts, bytesMax });
+    for (const selector of deps.selectors) {
       await bits.ready((GROUP_SYMBOLS * CODE_BITS_MAX) / 8 + 4);
-      const isOver = block.group(means.codes[selector] as PrefixCode);
+      const isOver = block.group(deps.codes[selector] as PrefixCode);
       await pace.did(GROUP_SYMBOLS);
       for (let done = block.fill(pace.room); done > 0; done = block.fill(pace.room)) await pace.did(done);
       if (isOver) return block.length;

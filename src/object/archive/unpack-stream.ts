@@ -16,7 +16,7 @@ import { ObjectError } from "../context/errors.ts";
 import { BZIP2_MEMORY_BYTES, decodeBzip2 } from "./bzip2-blocks.ts";
 import { decodeLz4, LZ4_MEMORY_BYTES } from "./lz4-frames.ts";
 
-export interface UnpackMeans extends Pick<ObjectContext, "transforms" | "clock"> {
+export interface UnpackDeps extends Pick<ObjectContext, "transforms" | "clock"> {
   /** Whose share of the memory pool the stream takes. */
   readonly client: Client | undefined;
 }
@@ -39,7 +39,7 @@ const MAGIC: Readonly<Record<Packing, readonly number[]>> = {
  * `expected` is not null, a stream of another format is an error, too.
  */
 export async function unpackStream(
-  means: UnpackMeans,
+  deps: UnpackDeps,
   source: ByteSource,
   broken: (cause: unknown) => Error,
   expected: Packing | null = null,
@@ -64,7 +64,7 @@ export async function unpackStream(
   if (packing === "gzip") return throughTransform(whole, createGunzip(), broken);
   if (packing === "zstd") return throughTransform(whole, createZstdDecompress(), broken);
   const decode = { lz4, s2, bzip2 }[packing];
-  return pipeContent({ stream: (sink) => decode(means, whole, sink).catch(rethrown(broken)) }, 0, 1);
+  return pipeContent({ stream: (sink) => decode(deps, whole, sink).catch(rethrown(broken)) }, 0, 1);
 }
 
 function packingOf(first: Uint8Array): Packing | null {
@@ -80,18 +80,18 @@ function rethrown(broken: (cause: unknown) => Error): (error: unknown) => never 
   };
 }
 
-async function lz4({ transforms, client }: UnpackMeans, source: ByteSource, sink: ByteSink): Promise<void> {
+async function lz4({ transforms, client }: UnpackDeps, source: ByteSource, sink: ByteSink): Promise<void> {
   using memory = await transforms.unpackBlocks.acquire(LZ4_MEMORY_BYTES, client);
   await decodeLz4(new ByteReader(source), sink, memory.bytes);
 }
 
-async function bzip2({ transforms, clock, client }: UnpackMeans, source: ByteSource, sink: ByteSink): Promise<void> {
+async function bzip2({ transforms, clock, client }: UnpackDeps, source: ByteSource, sink: ByteSink): Promise<void> {
   using memory = await transforms.unpackBlocks.acquire(BZIP2_MEMORY_BYTES, client);
-  const means = { memory: memory.bytes, yieldNow: () => clock.yieldNow() };
-  await decodeBzip2(new ByteReader(source), sink, means);
+  const deps = { memory: memory.bytes, yieldNow: () => clock.yieldNow() };
+  await decodeBzip2(new ByteReader(source), sink, deps);
 }
 
-async function s2({ transforms, client }: UnpackMeans, source: ByteSource, sink: ByteSink): Promise<void> {
+async function s2({ transforms, client }: UnpackDeps, source: ByteSource, sink: ByteSink): Promise<void> {
   using memory = await transforms.unpackBlocks.acquire(DECOMPRESS_BYTES, client);
   const everything = { skip: 0, left: Number.POSITIVE_INFINITY };
   const decompress = new DecompressSink(transforms.jobs, sink, memory.bytes, everything);

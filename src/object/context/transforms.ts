@@ -63,7 +63,7 @@ export interface TransformOptions {
 
 /** `shardBlocks` are the pools into which the store reads. */
 export function newTransforms(
-  means: Pick<Transforms, "codec" | "jobs" | "rng" | "lanes" | "kms" | "senders">,
+  deps: Pick<Transforms, "codec" | "jobs" | "rng" | "lanes" | "kms" | "senders">,
   options: TransformOptions,
   shardBlocks: readonly BlockPool[] = [],
   sizes: Readonly<typeof POOL_SIZES> = POOL_SIZES,
@@ -76,13 +76,13 @@ export function newTransforms(
   const readBlocks = new BlockPool(sizes.readBytes);
   const writeBlocks = new BlockPool(sizes.writeBytes);
   return {
-    ...means,
+    ...deps,
     etags: new KnownEtags(),
     members: new KnownMembers(),
     readBlocks,
     reads: new MemoryPressure([readBlocks, ...shardBlocks]),
     writeBlocks,
-    senders: means.senders.beside([writeBlocks]),
+    senders: deps.senders.beside([writeBlocks]),
     unpackBlocks: new BlockPool(sizes.unpackBytes),
     encryptAll: options.kmsAutoEncryption,
     compression: options.compressionEnable ? compression : null,

@@ -19,7 +19,7 @@ import { type Call, type HeaderValues, type PostedForm, reply } from "./call.ts"
 import { EarlyResponse } from "./early-response.ts";
 import { withoutLeadingSlashes } from "./headers.ts";
 
-export interface CallMeans {
+export interface CallDeps {
   readonly objects: ObjectContext;
   readonly codec: Codec;
   readonly auth: AuthOptions;
@@ -59,7 +59,7 @@ export class RequestCall implements Call, PermitDeps {
   permit: RequestPermit | undefined = undefined;
 
   constructor(
-    private readonly means: CallMeans,
+    private readonly deps: CallDeps,
     readonly request: HttpRequest,
     facts: CallFacts,
   ) {
@@ -72,7 +72,7 @@ export class RequestCall implements Call, PermitDeps {
     this.requestId = facts.requestId;
     this.commonHeaders = facts.commonHeaders;
     this.objects =
-      this.key === "" ? { ...means.objects, confirm: (stored) => this.permit?.renew(stored) } : means.objects;
+      this.key === "" ? { ...deps.objects, confirm: (stored) => this.permit?.renew(stored) } : deps.objects;
     this.hoisted = facts.identity.isPresigned ? withLowerNames(facts.query) : null;
   }
 
@@ -85,11 +85,11 @@ export class RequestCall implements Call, PermitDeps {
   }
 
   get codec(): Codec {
-    return this.means.codec;
+    return this.deps.codec;
   }
 
   get access(): Access {
-    this.knownAccess ??= new Access(this.means.access, this.identity.principal, this.values());
+    this.knownAccess ??= new Access(this.deps.access, this.identity.principal, this.values());
     return this.knownAccess;
   }
 
@@ -121,13 +121,13 @@ export class RequestCall implements Call, PermitDeps {
   }
 
   get buckets(): Buckets {
-    return this.means.objects.buckets;
+    return this.deps.objects.buckets;
   }
 
   presentPrincipal(): Principal {
     const { found, principal } = this.identity;
     if (found === null) return principal;
-    const present = findAgain(this.means.auth.identities, found);
+    const present = findAgain(this.deps.auth.identities, found);
     if (present === null) throw denied();
     return present.principal;
   }
@@ -135,17 +135,17 @@ export class RequestCall implements Call, PermitDeps {
   judgeAs(principal: Principal, stored: Bucket | null): void {
     const { values, principal: before } = this.access;
     const present = principal === before ? values : values.withPrincipal(principal);
-    this.knownAccess = new Access(this.means.access, principal, present, stored);
+    this.knownAccess = new Access(this.deps.access, principal, present, stored);
   }
 
   private values(): RequestValues {
     const { request, query, identity } = this;
-    const { region, nowMs } = this.means.auth;
+    const { region, nowMs } = this.deps.auth;
     return new RequestValues({ request, query, identity, region, nowMs, parameter: (name) => this.parameter(name) });
   }
 
   get usableSpace(): Call["usableSpace"] {
-    return this.means.usableSpace;
+    return this.deps.usableSpace;
   }
 
   keepAlive(headers: HeaderValues = {}): void {
@@ -154,7 +154,7 @@ export class RequestCall implements Call, PermitDeps {
   }
 
   keyOf(text: string): string {
-    return this.means.dropsLeadingSlashes ? withoutLeadingSlashes(text) : text;
+    return this.deps.dropsLeadingSlashes ? withoutLeadingSlashes(text) : text;
   }
 
   parameter(name: string): string | undefined {

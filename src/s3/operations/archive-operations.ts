@@ -23,7 +23,7 @@ import { WireError } from "../wire/wire-error.ts";
 export async function serveMember(
   call: Call,
   { archive, inner }: AskedArchive,
-  means: { readonly withBody: boolean; readonly overrideHeaders: (headers: Header[]) => void },
+  deps: { readonly withBody: boolean; readonly overrideHeaders: (headers: Header[]) => void },
 ): Promise<null> {
   refuseUnsupported(call);
   if (call.query.has("partNumber"))
@@ -44,9 +44,9 @@ export async function serveMember(
     ["Last-Modified", httpDate(opened.info.modTimeNs)],
     ["Content-Type", contentTypeOf(inner)],
   ];
-  means.overrideHeaders(headers);
+  deps.overrideHeaders(headers);
   headers.push(...call.commonHeaders);
-  if (!means.withBody) {
+  if (!deps.withBody) {
     call.response.start(200, headers, member.sizeBytes);
     await call.response.end();
     return null;

@@ -22,7 +22,7 @@ import {
   withoutLeadingSlashes,
 } from "../call/headers.ts";
 import { declaredChecksum, type RawBody, requestBody } from "../call/request-body.ts";
-import type { CallMeans } from "../call/request-call.ts";
+import type { CallDeps } from "../call/request-call.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { BEFORE_FILE_BYTES_MAX, type Form, formBoundary, openForm } from "../wire/form-data.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
@@ -54,7 +54,7 @@ const KEY_FIELD_MAX = 2048;
 export async function asPut(
   request: HttpRequest,
   bucket: string,
-  { dropsLeadingSlashes, auth }: Pick<CallMeans, "dropsLeadingSlashes" | "auth">,
+  { dropsLeadingSlashes, auth }: Pick<CallDeps, "dropsLeadingSlashes" | "auth">,
 ): Promise<PostedForm> {
   const type = request.headers.get("content-type");
   const boundary = formBoundary(type);

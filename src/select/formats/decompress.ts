@@ -5,7 +5,7 @@
 import { createGunzip } from "node:zlib";
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import { pipeContent } from "../../core/streams/pipe-content.ts";
-import { type Packing, type UnpackMeans, unpackStream } from "../../object/archive/unpack-stream.ts";
+import { type Packing, type UnpackDeps, unpackStream } from "../../object/archive/unpack-stream.ts";
 import { SelectError } from "../values/errors.ts";
 
 /**
@@ -50,13 +50,13 @@ export async function gunzip(
 
 /** Like `gunzip`, for the other formats. */
 export async function unpack(
-  means: UnpackMeans,
+  deps: UnpackDeps,
   packing: Packing,
   produce: (sink: ByteSink) => Promise<void>,
   consume: (bytes: Uint8Array) => Promise<void>,
 ): Promise<void> {
   await using packed = pipeContent({ stream: produce }, 0, 1);
-  await using plain = await unpackStream(means, packed, () => notIn(packing), packing);
+  await using plain = await unpackStream(deps, packed, () => notIn(packing), packing);
   for (let bytes = await plain.next(); bytes !== null; bytes = await plain.next()) await consume(bytes);
 }
 

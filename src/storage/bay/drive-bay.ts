@@ -16,7 +16,7 @@ import { inUse } from "./drive-owners.ts";
 import { lookAtRoot } from "./drive-root.ts";
 import { type DriveFormat, formatAt, judgeDrive } from "./format.ts";
 import type { OpenedPlace } from "./open-pool.ts";
-import { type DriveMeans, type Used, useDrive } from "./use-drive.ts";
+import { type DriveDeps, type Used, useDrive } from "./use-drive.ts";
 
 /** Exponential backoff after a formatted drive failed to open. An attempt may read the whole commit log. */
 const BACKOFF_MS_MIN = 1_000;
@@ -35,7 +35,7 @@ export interface BayOptions {
   readonly endpoints: readonly string[];
   readonly format: DriveFormat;
   readonly isReplaced: boolean;
-  readonly means: DriveMeans;
+  readonly deps: DriveDeps;
   readonly onState: (endpoint: string, state: DriveState) => void;
   readonly set: SetOfBay;
 }
@@ -78,8 +78,8 @@ export class DriveBay implements OpenedDrive {
   private wasEmpty = false;
 
   constructor(private readonly options: BayOptions) {
-    const { place, means, format, position, onState } = options;
-    const { clock, deadlineMs } = means;
+    const { place, deps, format, position, onState } = options;
+    const { clock, deadlineMs } = deps;
     this.drive = place.drive;
     this.device = place.device;
     this.isReplaced = options.isReplaced;
@@ -117,7 +117,7 @@ export class DriveBay implements OpenedDrive {
   /** Polls the drive, unless the previous poll is still running, so that calls do not pile up on a hung drive. */
   look(): Promise<void> {
     if (this.polling !== null || this.isClosed || this.distant !== null) return Promise.resolve();
-    this.polledMs = this.options.means.clock.elapsedMs();
+    this.polledMs = this.options.deps.clock.elapsedMs();
     this.polling = this.pollOnce().finally(() => {
       this.polling = null;
     });
@@ -129,8 +129,8 @@ export class DriveBay implements OpenedDrive {
     this.isClosed = true;
     if (this.polling === null) return true;
     // The poll has already timed out.
-    if (this.options.means.clock.elapsedMs() - this.polledMs > SILENT_MS) return false;
-    return (await whileResponsive(this.disk, this.options.means.clock, this.polling.then(boxed))) !== null;
+    if (this.options.deps.clock.elapsedMs() - this.polledMs > SILENT_MS) return false;
+    return (await whileResponsive(this.disk, this.options.deps.clock, this.polling.then(boxed))) !== null;
   }
 
   private async pollOnce(): Promise<void> {
@@ -142,14 +142,14 @@ export class DriveBay implements OpenedDrive {
 
   private async mustDetach(drive: LocalDrive): Promise<boolean> {
     // The server writes nothing to this drive, so `sherd drive repair` may take it.
-    if (drive.hasGap) await this.options.means.owners?.release(this.path);
+    if (drive.hasGap) await this.options.deps.owners?.release(this.path);
     const missing = await drive.missing();
     if (missing !== null) {
       this.warn(`${missing.message} It is used again as soon as it is there`);
       return true;
     }
     if (!(await drive.wantsReopening())) return false;
-    const servedMs = this.options.means.clock.elapsedMs() - this.attachedMs;
+    const servedMs = this.options.deps.clock.elapsedMs() - this.attachedMs;
     if (servedMs < this.reopenMs) return false;
     this.reopenMs = servedMs > REOPEN_MS_MAX ? REOPEN_MS_MIN : Math.min(REOPEN_MS_MAX, 2 * this.reopenMs);
     this.warn(`${this.endpoint} takes no writes and is opened anew`);
@@ -162,7 +162,7 @@ export class DriveBay implements OpenedDrive {
     this.isDetaching = true;
     if (!this.guard.isIdle) return;
     await drive.abandon();
-    await this.options.means.owners?.release(this.path);
+    await this.options.deps.owners?.release(this.path);
     this.guard.leaveEmpty();
     this.drive = null;
     this.isDetaching = false;
@@ -172,8 +172,8 @@ export class DriveBay implements OpenedDrive {
   // ---- attaching
 
   private async tryToAttach(): Promise<void> {
-    const { means, place, format, position } = this.options;
-    const { clock, owners } = means;
+    const { deps, place, format, position } = this.options;
+    const { clock, owners } = deps;
     if (this.backoffMs > 0 && clock.elapsedMs() - this.triedMs < this.backoffMs) return;
     await owners?.release(place.path); // the lock may be on the directory underneath a newer mount
     const claim = (await owners?.take(place.path)) ?? "ours";
@@ -189,7 +189,7 @@ export class DriveBay implements OpenedDrive {
       await owners?.release(place.path);
       return; // wait one more poll, because a mount may be in progress
     }
-    const used = await useDrive(means, root, verdict, {
+    const used = await useDrive(deps, root, verdict, {
       endpoints: this.options.endpoints,
       isStarting: false,
       canRebuild: this.options.set.canRebuild(this),
@@ -220,7 +220,7 @@ export class DriveBay implements OpenedDrive {
     this.isReplaced = isReplaced;
     this.why = null;
     this.backoffMs = 0;
-    this.attachedMs = this.options.means.clock.elapsedMs();
+    this.attachedMs = this.options.deps.clock.elapsedMs();
     try {
       await this.options.set.arrives(this, { drive, isReplaced });
     } catch (error) {
@@ -234,7 +234,7 @@ export class DriveBay implements OpenedDrive {
   }
 
   private warn(message: string): void {
-    this.options.means.warn(message);
+    this.options.deps.warn(message);
   }
 }
 

@@ -42,7 +42,7 @@ export interface DistantDrive {
 }
 
 /** Where an unformatted drive's directory is located. */
-export type Ground =
+export type MountKind =
   /** The folder is on a file system that is mounted at it or above. */
   | "mounted"
   /** The folder is on the root file system. */
@@ -59,7 +59,7 @@ export interface Root extends Place {
   readonly device: number;
   readonly inode: number;
   /** Null: the drive is formatted, or cannot be read. */
-  readonly ground: Ground | null;
+  readonly mount: MountKind | null;
   /** If the folder does not exist: the nearest existing folder above it. */
   readonly above: string;
   /** The drive is unresponsive. */
@@ -83,7 +83,7 @@ async function statOf(disk: DriveDisk, path: string): Promise<Stat> {
 }
 
 export function unreadable(place: Place, { isSilent = false, trouble = null as string | null }): Root {
-  const nowhere = { device: -1, inode: -1, ground: null, above: "" };
+  const nowhere = { device: -1, inode: -1, mount: null, above: "" };
   return { ...place, ...nowhere, isSilent, trouble, reading: { kind: "offline" } };
 }
 
@@ -101,9 +101,10 @@ export async function lookAtRoot(place: Place): Promise<Root> {
   if (inside.error !== 0) return unreadable(place, { trouble: await whyNot(place, inside.error) });
   const { error, bytes } = await readFormat(disk, `${path}/${SYSTEM_BUCKET}/format.json`);
   const found = { ...place, device: inside.device, inode: inside.inode, above: "", isSilent: false, trouble: null };
-  if (error === Errno.ENOENT) return { ...found, ground: await groundOf(disk, path), reading: { kind: "unformatted" } };
+  if (error === Errno.ENOENT)
+    return { ...found, mount: await mountKindOf(disk, path), reading: { kind: "unformatted" } };
   if (error !== 0) return unreadable(place, { trouble: await whyNot(place, error) });
-  return { ...found, ground: null, reading: readingOf(bytes) };
+  return { ...found, mount: null, reading: readingOf(bytes) };
 }
 
 /** Reads the file at `path`, whose content may be larger than the first buffer. */
@@ -147,11 +148,11 @@ async function absent(place: Place): Promise<Root> {
   while (above !== "/" && (await statOf(disk, above)).error === Errno.ENOENT) above = parentOf(above);
   const names = above === "/" ? null : await namesIn(disk, above);
   const isEmpty = names?.every((name) => OF_FILE_SYSTEMS.has(name)) === true;
-  const isMounted = (await groundOf(disk, above)) === "mounted";
+  const isMounted = (await mountKindOf(disk, above)) === "mounted";
   const isNewMount = isEmpty && isMounted && (await isTopOfMount(disk, above));
-  const ground = isNewMount ? "below new mount" : isEmpty && !isMounted ? "below empty folder" : "to be made";
+  const mount = isNewMount ? "below new mount" : isEmpty && !isMounted ? "below empty folder" : "to be made";
   const found = { ...place, device: -1, inode: -1, above, isSilent: false, trouble: null };
-  return { ...found, ground, reading: { kind: "unformatted" } };
+  return { ...found, mount, reading: { kind: "unformatted" } };
 }
 
 export function parentOf(path: string): string {
@@ -178,7 +179,7 @@ export async function namesIn(
   return names;
 }
 
-export async function groundOf(disk: DriveDisk, path: string): Promise<"mounted" | "root"> {
+export async function mountKindOf(disk: DriveDisk, path: string): Promise<"mounted" | "root"> {
   const [own, root] = [await statOf(disk, path), await statOf(disk, "/")];
   if (own.device !== root.device) return "mounted";
   return (await mountOf(disk, path)) === (await mountOf(disk, "/")) ? "root" : "mounted";

@@ -10,11 +10,11 @@ import { whileResponsive } from "../files/while-responsive.ts";
 import { preparedFormats, type Root, whyNot } from "./drive-root.ts";
 import { type DriveFormat, freshFormats, judgeDrive } from "./format.ts";
 import { nestingOf } from "./nested-drives.ts";
-import { type DriveMeans, prepareFormat, takeFormat, tmpFormat } from "./use-drive.ts";
+import { type DriveDeps, prepareFormat, takeFormat, tmpFormat } from "./use-drive.ts";
 
 /** Why the local drives must not be formatted, with the StartError code; null = they may be. */
 export async function objectionToFormat(
-  { allowRootDrive }: Pick<DriveMeans, "allowRootDrive">,
+  { allowRootDrive }: Pick<DriveDeps, "allowRootDrive">,
   roots: readonly Root[],
 ): Promise<["NotMounted" | "WrongDrive", string] | null> {
   const own = roots.filter(({ distant = null }) => distant === null);
@@ -33,7 +33,7 @@ export async function whyNotMounted(roots: readonly Root[]): Promise<string | nu
   const existing: Root[] = [];
   // A directory that contains a system directory was being formatted when a start was interrupted.
   for (const root of roots)
-    if (root.ground === "root" && (await root.disk.run([step.stat(`${root.path}/${SYSTEM_BUCKET}`)])).error !== 0)
+    if (root.mount === "root" && (await root.disk.run([step.stat(`${root.path}/${SYSTEM_BUCKET}`)])).error !== 0)
       existing.push(root);
   if (existing.length > 0) {
     const which = existing.map(({ endpoint }) => endpoint).join(", ");
@@ -42,7 +42,7 @@ export async function whyNotMounted(roots: readonly Root[]): Promise<string | nu
   }
   // For example `/mnt/disk1/data`, each in its own empty directory. New sibling directories are taken to be a test
   // setup.
-  const below = roots.filter(({ ground }) => ground === "below empty folder");
+  const below = roots.filter(({ mount }) => mount === "below empty folder");
   if (below.length < 2 || new Set(below.map(({ above }) => above)).size < below.length) return null;
   const which = below.map(({ above }) => above).join(", ");
   return `empty folders on the root file system: ${which}. Are the drives not mounted there? Nothing was written. Mount them and start again. If the data are to lie there, start with --allow-root-drive (or MINIO_CI_CD=1)`;
@@ -72,7 +72,7 @@ export interface Fresh {
   readonly tmp: string;
 }
 
-export interface NewPool extends DriveMeans {
+export interface NewPool extends DriveDeps {
   readonly setSize: number;
   /** Null = this is the first pool of a new deployment. */
   readonly deploymentId: string | null;
@@ -98,7 +98,7 @@ export async function prepareFormats(options: NewPool, roots: readonly Root[]): 
 
 /** Creates the directory and writes the temporary format file. Returns the reason for a failure, or null. */
 export async function prepare(
-  { clock }: Pick<DriveMeans, "clock">,
+  { clock }: Pick<DriveDeps, "clock">,
   { root, format, tmp }: Fresh,
 ): Promise<string | null> {
   if (root.distant != null) return await root.distant.prepareFormat(format);

@@ -12,25 +12,16 @@ import { boxed } from "../files/group-syncs.ts";
 import { whileResponsive } from "../files/while-responsive.ts";
 import type { LocalDrive } from "../local/local-drive.ts";
 import { isMarkedForRebuild } from "../repair/rebuild-mark.ts";
-import { groundOf, lookAtRoot, type Place, type Root, unreadable, whyNot } from "./drive-root.ts";
+import { lookAtRoot, mountKindOf, type Place, type Root, unreadable, whyNot } from "./drive-root.ts";
 import { type DriveFormat, type DriveVerdict, judgeFormats, type PoolVerdict } from "./format.ts";
 import { type Fresh, finishFormats, objectionToFormat, prepareFormats } from "./fresh-pool.ts";
-import {
-  canRebuild,
-  type DriveMeans,
-  open,
-  refusalText,
-  takeFormat,
-  type Used,
-  unused,
-  useDrive,
-} from "./use-drive.ts";
+import { canRebuild, type DriveDeps, open, refusalText, takeFormat, type Used, unused, useDrive } from "./use-drive.ts";
 
 export class StartError extends OperatingError<
   "SameDriveTwice" | "WrongDrive" | "NoQuorum" | "BadFormat" | "NoAccess" | "NotMounted" | "PoolAway"
 > {}
 
-export interface OpenPoolOptions extends DriveMeans {
+export interface OpenPoolOptions extends DriveDeps {
   /** The endpoints as the operator wrote them, and their absolute paths, in the same order. */
   readonly endpoints: readonly string[];
   readonly paths: readonly string[];
@@ -158,7 +149,7 @@ interface Opening extends Used {
 }
 
 function opened(
-  { warn }: Pick<DriveMeans, "warn">,
+  { warn }: Pick<DriveDeps, "warn">,
   format: DriveFormat,
   roots: readonly Root[],
   used: readonly Opening[],
@@ -200,10 +191,10 @@ const UNRESPONSIVE = "it does not answer. It is used as soon as it does";
 
 /** Lists why drives could not be read, for the end of a message. */
 function troublesOf(roots: readonly Root[]): string {
-  const reasons = roots.flatMap(({ endpoint, isSilent, trouble, reading, ground, device }) => {
+  const reasons = roots.flatMap(({ endpoint, isSilent, trouble, reading, mount, device }) => {
     const isAbsent =
       device < 0 && reading.kind === "unformatted" ? "there is no folder: is its drive not mounted?" : null;
-    const isEmpty = ground === "root" ? "it is empty and on the root file system: is its drive not mounted?" : null;
+    const isEmpty = mount === "root" ? "it is empty and on the root file system: is its drive not mounted?" : null;
     const words = isSilent ? "it does not answer" : (trouble ?? isAbsent ?? isEmpty);
     const why = reading.kind === "corrupt" ? reading.reason : words;
     return why === null ? [] : [`${endpoint}: ${why}`];
@@ -228,8 +219,8 @@ function refuseTwice(roots: readonly Root[]): void {
 
 // ---- a fresh pool
 
-async function refuseFresh(means: DriveMeans, roots: readonly Root[]): Promise<void> {
-  const objection = await objectionToFormat(means, roots);
+async function refuseFresh(deps: DriveDeps, roots: readonly Root[]): Promise<void> {
+  const objection = await objectionToFormat(deps, roots);
   if (objection !== null) throw new StartError(...objection);
 }
 
@@ -244,7 +235,7 @@ async function formatPool(options: OpenPoolOptions, roots: readonly Root[]): Pro
   if (typeof fresh === "string") return fresh;
   const used: Opening[] = [];
   for (const one of fresh) used.push(await openFresh(options, one));
-  if (!options.allowRootDrive && (await groundOf(first.disk, first.path)) === "root")
+  if (!options.allowRootDrive && (await mountKindOf(first.disk, first.path)) === "root")
     options.warn("formatting drives on the root file system: fine to try things out; for real data use mounted drives");
   return opened(options, present(fresh[0], "a first drive").format, roots, used);
 }

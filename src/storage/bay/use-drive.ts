@@ -19,7 +19,7 @@ import { type DriveOwners, inUse } from "./drive-owners.ts";
 import { type DistantDrive, lookAtRoot, type Root, whyNot } from "./drive-root.ts";
 import { type DriveFormat, type DriveVerdict, serializeFormat } from "./format.ts";
 
-export interface DriveMeans {
+export interface DriveDeps {
   readonly allowRootDrive: boolean;
   /** Accepts an empty drive even if the others cannot rebuild it. */
   readonly acceptLoss?: boolean;
@@ -75,12 +75,12 @@ export function canRebuild(whole: number, size: number): boolean {
   return whole >= Math.ceil(size / 2);
 }
 
-export async function useDrive(means: DriveMeans, root: Root, verdict: DriveVerdict, pool: Pool): Promise<Used> {
+export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdict, pool: Pool): Promise<Used> {
   switch (verdict.kind) {
     case "accepted":
-      return await open(means, root, verdict.format, await isMarkedForRebuild(root.disk, root.path));
+      return await open(deps, root, verdict.format, await isMarkedForRebuild(root.disk, root.path));
     case "heal":
-      return await takeReplacement(means, root, verdict.format, pool);
+      return await takeReplacement(deps, root, verdict.format, pool);
     case "offline":
       return unused(root.trouble ?? "it does not answer");
     case "refused":
@@ -103,16 +103,16 @@ export function refusalText(
  * Why an empty drive among formatted ones is not used. It may be a replacement, the wrong disk, or a mount point
  * without its drive. Null = it is used.
  */
-function objectionTo(means: DriveMeans, root: Root, pool: Pool): string | null {
-  const unmounted = unmountedIn(means, root, pool);
-  if (unmounted !== null || pool.canRebuild || means.acceptLoss === true) return unmounted;
+function objectionTo(deps: DriveDeps, root: Root, pool: Pool): string | null {
+  const unmounted = unmountedIn(deps, root, pool);
+  if (unmounted !== null || pool.canRebuild || deps.acceptLoss === true) return unmounted;
   return "it is empty, and too few drives of its set are whole to rebuild it: mount the drive that belongs there, or bring the others back. If they are lost for good, start with --accept-loss";
 }
 
-function unmountedIn({ allowRootDrive }: DriveMeans, { ground, path }: Root, { isStarting }: Pool): string | null {
-  if (ground === "mounted" || ground === "below new mount") return null;
-  if (allowRootDrive && (ground === "root" || isStarting)) return null;
-  if (ground !== "root")
+function unmountedIn({ allowRootDrive }: DriveDeps, { mount, path }: Root, { isStarting }: Pool): string | null {
+  if (mount === "mounted" || mount === "below new mount") return null;
+  if (allowRootDrive && (mount === "root" || isStarting)) return null;
+  if (mount !== "root")
     return `there is no folder ${path}: is its drive not mounted? Mount it. If it is mounted, make the folder: it is rebuilt there`;
   return "it is empty and on the root file system while the other drives are formatted: is its drive not mounted? Mount it; if it is meant to be there, start with --allow-root-drive";
 }
@@ -120,8 +120,8 @@ function unmountedIn({ allowRootDrive }: DriveMeans, { ground, path }: Root, { i
 /**
  * Adopts an empty drive. The rebuild mark is written first, because a formatted drive without it would count as intact.
  */
-async function takeReplacement(means: DriveMeans, found: Root, format: DriveFormat, pool: Pool): Promise<Used> {
-  const objection = objectionTo(means, found, pool);
+async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat, pool: Pool): Promise<Used> {
+  const objection = objectionTo(deps, found, pool);
   if (objection !== null) return unused(objection);
   const isAbsent = found.device < 0;
   if (isAbsent) await found.disk.run([step.mkdirPath(found.path, found.above)]);
@@ -133,10 +133,10 @@ async function takeReplacement(means: DriveMeans, found: Root, format: DriveForm
     if (!(error instanceof RebuildMarkError)) throw error;
     return unused(`it is empty and cannot be written: ${await whyNot(root, Number(error.detail["error"]))}`);
   }
-  const tmp = tmpFormat(means.rng, root.path);
+  const tmp = tmpFormat(deps.rng, root.path);
   const { error } = await root.disk.run([...prepareFormat(root.path, tmp, format), ...takeFormat(root.path, tmp)]);
   if (error !== 0) return unused(`it is empty and cannot be written: ${await whyNot(root, error)}`);
-  return await open(means, root, format, true);
+  return await open(deps, root, format, true);
 }
 
 // ---- format.json: written to a temporary file, then renamed
@@ -155,10 +155,10 @@ export function takeFormat(path: string, tmp: string): readonly Step[] {
 }
 
 /** Opens a drive that has this format. */
-export async function open(means: DriveMeans, root: Root, format: DriveFormat, isReplaced: boolean): Promise<Used> {
+export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isReplaced: boolean): Promise<Used> {
   assert(root.device >= 0, "an opened drive was looked at");
   await root.disk.run([step.unrelatedChildren(root.path)]); // makes the file system place buckets apart from each other
-  const { rng, clock, syncs, owners, index, commitLog, warn } = means;
+  const { rng, clock, syncs, owners, index, commitLog, warn } = deps;
   const claim = await owners?.take(root.path); // only a folder that was just created is not ours yet
   if (typeof claim === "object") return unused(inUse(["it"], claim.heldBy));
   if (commitLog?.reservesSpace === true) await releaseStartSpace(root.disk, root.path);

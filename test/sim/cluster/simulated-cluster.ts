@@ -8,7 +8,7 @@ import type { Codec } from "../../../src/codec/native.ts";
 import type { PoolLayout } from "../../../src/config/endpoints.ts";
 import { NO_PEERS } from "../../../src/core/peers.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
-import { type AssembledStore, assembleStore, type Ground } from "../../../src/node/assemble-store.ts";
+import { type AssembledStore, assembleStore, type StoreDeps } from "../../../src/node/assemble-store.ts";
 import { Maintenance } from "../../../src/node/maintenance.ts";
 import { createLog } from "../../../src/observe/log.ts";
 import { type DistantDrive, lookAtRoot } from "../../../src/storage/bay/drive-root.ts";
@@ -122,7 +122,7 @@ export class SimulatedNode {
       clock,
       write: (line) => cluster.log.push(`node ${number} ${line}`),
     });
-    const store = await this.assemble(this.ground(rng, log));
+    const store = await this.assemble(this.deps(rng, log));
     if (cluster.shape.hasKeyLocks === false) for (const { set } of store.sets) set.contended = null;
     if (cluster.shape.scatters === true)
       store.pools.chooser.choose = (sets) => Promise.resolve(sets[Math.floor(own.next() * sets.length)] as ErasureSet);
@@ -131,15 +131,15 @@ export class SimulatedNode {
     this.process = { clock, store, catalog: new BucketCatalog(store.pools, clock, store.register), maintenance, ended };
   }
 
-  private async assemble(ground: Ground): Promise<AssembledStore> {
+  private async assemble(deps: StoreDeps): Promise<AssembledStore> {
     const { layouts, shape } = this.cluster;
     const { parity, reducedParity = parity, inlineBytesMax } = shape;
     const settings = { standardParity: parity, reducedParity, inlineBytesMax, parityGrows: false };
     const room = { writeBytesMax: BLOCKS_BYTES_MAX, readBytesMax: BLOCKS_BYTES_MAX };
-    return await assembleStore(layouts, ground, { ...settings, ...room });
+    return await assembleStore(layouts, deps, { ...settings, ...room });
   }
 
-  private ground(rng: Rng, log: Ground["log"]): Ground {
+  private deps(rng: Rng, log: StoreDeps["log"]): StoreDeps {
     const { cluster, clock, disk } = this;
     return {
       codec: cluster.codec,
@@ -320,7 +320,7 @@ function beginningAlike(own: Rng): Rng {
   return { ...own, fill };
 }
 
-function careOf(store: AssembledStore, clock: NodeClock, log: Ground["log"], shape: ClusterShape): Maintenance {
+function careOf(store: AssembledStore, clock: NodeClock, log: StoreDeps["log"], shape: ClusterShape): Maintenance {
   return new Maintenance({
     store,
     clock,

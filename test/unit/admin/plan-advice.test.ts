@@ -28,14 +28,14 @@ async function plan(
   const command = parseCommandLine(["plan", "./d"], env);
   if (command.name !== "plan") throw new Error(JSON.stringify(command));
   const looks = { files: driveFiles, look: lookAtDrive, whyNotFormatted: () => Promise.resolve(unmounted) };
-  const means = {
+  const deps = {
     codec,
     rng: realRng(),
     trust: new TrustStore({ elapsedMs: () => 0 }, {}, []),
     ...looks,
     options: command.options,
   };
-  return await planAdvice([{ argument, drives, setSize: drives.length }], means);
+  return await planAdvice([{ argument, drives, setSize: drives.length }], deps);
 }
 
 /** Drives of a fixture, without the ones that are not wanted. */

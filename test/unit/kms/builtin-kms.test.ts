@@ -6,9 +6,9 @@ import { contextText, KmsError } from "../../../src/kms/kms.ts";
 import { isSealedDocument, openDocument, sealDocument } from "../../../src/kms/sealed-document.ts";
 import { realRng } from "../../../src/sys/rng.ts";
 
-const means = { codec: loadCodec(), rng: realRng() };
+const deps = { codec: loadCodec(), rng: realRng() };
 const KEY = "my-key:QaL+NF7RZ6QIBzS1WPIyovH3AwsdwjQRFQiJmRstrGU=";
-const kms = BuiltinKms.parse(KEY, means) as BuiltinKms;
+const kms = BuiltinKms.parse(KEY, deps) as BuiltinKms;
 const context = new Map([["bucket", "bucket/a/b"]]);
 
 function codeOf(error: unknown): string {
@@ -24,7 +24,7 @@ test.each([
   "id:QaL+NF7RZ6QIBzS1WPIyovH3AwsdwjQRFQiJmRstrGU",
   "id:QaL+NF7RZ6QIBzS1WPIyovH3AwsdwjQRFQiJmRstrGU==",
 ])("%p is not a master key", (text) => {
-  expect(BuiltinKms.parse(text, means)).toBeNull();
+  expect(BuiltinKms.parse(text, deps)).toBeNull();
 });
 
 test("a data key opens only unchanged and with its own context", async () => {
@@ -45,7 +45,7 @@ test("a data key opens only unchanged and with its own context", async () => {
 
 test("a ChaCha20 data key of an older release opens", async () => {
   // The published pair of MinIO's JSON form.
-  const old = BuiltinKms.parse("my-key:eEm+JI9/q4JhH8QwKvf3LKo4DEBl6QbfvAl1CAbMIv8=", means) as BuiltinKms;
+  const old = BuiltinKms.parse("my-key:eEm+JI9/q4JhH8QwKvf3LKo4DEBl6QbfvAl1CAbMIv8=", deps) as BuiltinKms;
   const ciphertext = Buffer.from(
     '{"aead":"ChaCha20Poly1305","iv":"JbI+vwvYww1lCb5VpkAFuQ==","nonce":"ARjIjJxBSD541Gz8","bytes":"KCbEc2sA0TLvA7aWTWa23AdccVfJMpOxwgG8hm+4PaNrxYfy1xFWZg2gEenVrOgv"}',
   );
@@ -66,22 +66,22 @@ test("a context is JSON with names in byte order and MinIO's escapes", () => {
 });
 
 test.each([0, 1, 16_383, 16_384, 16_385, 50_000])("a document of %p bytes is sealed and opened", async (bytes) => {
-  const plaintext = means.rng.fill(new Uint8Array(bytes));
+  const plaintext = deps.rng.fill(new Uint8Array(bytes));
   const path = "config/iam/users/u/identity.json";
-  const sealed = await sealDocument(kms, means, path, plaintext);
+  const sealed = await sealDocument(kms, deps, path, plaintext);
   expect(isSealedDocument(sealed)).toBe(true);
-  expect(await openDocument(kms, means.codec, path, sealed)).toEqual(plaintext);
-  expect(await openDocument(kms, means.codec, "config/iam/users/v/identity.json", sealed).catch(codeOf)).toBe(
+  expect(await openDocument(kms, deps.codec, path, sealed)).toEqual(plaintext);
+  expect(await openDocument(kms, deps.codec, "config/iam/users/v/identity.json", sealed).catch(codeOf)).toBe(
     "CannotDecrypt",
   );
   for (let i = 0; i < sealed.length; i += 1 + Math.floor(sealed.length / 150)) {
     const changed = sealed.slice();
     changed[i] = (changed[i] as number) ^ 1;
-    const outcome = await openDocument(kms, means.codec, path, changed).catch(codeOf);
+    const outcome = await openDocument(kms, deps.codec, path, changed).catch(codeOf);
     // The last character of base64 has bits that mean nothing: such a change may open, to the same bytes.
     if (typeof outcome === "string") expect(["CannotDecrypt", "KeyNotFound"]).toContain(outcome);
     else expect(outcome).toEqual(plaintext);
   }
   for (const cut of [0, 4, 5, 60, sealed.length - 1])
-    expect(await openDocument(kms, means.codec, path, sealed.subarray(0, cut)).catch(codeOf)).toBe("CannotDecrypt");
+    expect(await openDocument(kms, deps.codec, path, sealed.subarray(0, cut)).catch(codeOf)).toBe("CannotDecrypt");
 });

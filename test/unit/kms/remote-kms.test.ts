@@ -104,7 +104,7 @@ test("an absent, refusing or broken server gives an error with the reason", asyn
     expect(await kms.generateKey(null, context).catch(code)).toBe(expected);
 });
 
-const means = { codec: loadCodec(), rng: realRng(), trust };
+const deps = { codec: loadCodec(), rng: realRng(), trust };
 const NONE: KmsOptions = {
   kmsSecretKey: null,
   kesEndpoint: null,
@@ -121,7 +121,7 @@ const NONE: KmsOptions = {
 };
 
 test("contradictory or incomplete options are refused with a reason", async () => {
-  expect(await openKms(NONE, means)).toBeNull();
+  expect(await openKms(NONE, deps)).toBeNull();
   for (const wrong of [
     { kmsSecretKey: "x" },
     { kesEndpoint: "https://k:7373" },
@@ -137,8 +137,8 @@ test("contradictory or incomplete options are refused with a reason", async () =
     { kmsAutoEncryption: true },
     { vaultEndpoint: "https://v:8200", kesEndpoint: "https://k:7373", kesKeyName: "k" },
   ])
-    expect(await openKms({ ...NONE, ...wrong }, means).catch(code)).toBe("NotSupported");
-  expect((await openKms({ ...NONE, kesEndpoint: "https://a:1,https://b:2/", kesKeyName: "k" }, means))?.kind).toBe(
+    expect(await openKms({ ...NONE, ...wrong }, deps).catch(code)).toBe("NotSupported");
+  expect((await openKms({ ...NONE, kesEndpoint: "https://a:1,https://b:2/", kesKeyName: "k" }, deps))?.kind).toBe(
     "kes",
   );
 });
@@ -170,11 +170,11 @@ test("a KES accepts the API key of its client, and refuses others and none", asy
   const server = kesOverTls(new Keys(), identityOfApiKey(API_KEY)?.cert ?? "", folder);
   const options = { ...NONE, kesEndpoint: server.endpoint, kesKeyName: "first", kesCaPath: server.caFile };
   try {
-    const kms = await openKms({ ...options, kesApiKey: API_KEY }, means);
+    const kms = await openKms({ ...options, kesApiKey: API_KEY }, deps);
     const key = await kms?.generateKey(null, context);
     expect(key?.plaintext.length).toBe(32);
     for (const kesApiKey of [null, "kes:v1:AGtR4PvKXNjz+/MlBX2Djg0qxwS3C4OjoDzsuFSQr82e"]) {
-      const stranger = await openKms({ ...options, kesApiKey }, means);
+      const stranger = await openKms({ ...options, kesApiKey }, deps);
       expect(await stranger?.generateKey(null, context).catch(code)).toBe("Unavailable");
     }
   } finally {
