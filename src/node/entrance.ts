@@ -8,10 +8,10 @@ import type { Emitter } from "../core/emitter.ts";
 import type { HttpHandler, HttpServerOptions, RunningServer } from "../http/server.ts";
 import type { CertificateFolder } from "../http/tls.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
-import { neighboursOf } from "./find-neighbours.ts";
+import { peerNodesOf } from "./find-peers.ts";
 import { FrontDoor } from "./front-door.ts";
-import type { Neighbours } from "./neighbours.ts";
 import type { Runtime } from "./open-store.ts";
+import type { PeerNodes } from "./peer-nodes.ts";
 
 type Listening = Pick<HttpServerOptions, "handlerAt" | "asksForCertificates" | "upgrade">;
 
@@ -26,7 +26,7 @@ export interface EntranceDeps extends Runtime {
 
 export interface Entrance {
   /** Null = all drives are folders of this machine. */
-  readonly neighbours: Neighbours | null;
+  readonly peerNodes: PeerNodes | null;
   /** Serves clients from now on. `knowsCertificates`: those of clients are of use. */
   open(handlerAt: (port: number) => HttpHandler, knowsCertificates: boolean): RunningServer;
 }
@@ -36,18 +36,18 @@ export async function entranceOf(
   endpoints: readonly string[],
   deps: EntranceDeps,
 ): Promise<Entrance> {
-  const door = new FrontDoor(() => neighbours?.cluster.refusesWrites() ?? null);
-  const neighbours = await neighboursOf(options, endpoints, { ...deps, connected: () => deps.returns.emit() });
-  if (neighbours === null)
+  const door = new FrontDoor(() => peerNodes?.cluster.refusesWrites() ?? null);
+  const peerNodes = await peerNodesOf(options, endpoints, { ...deps, connected: () => deps.returns.emit() });
+  if (peerNodes === null)
     return {
-      neighbours,
+      peerNodes,
       open: (handlerAt, knowsCertificates) => deps.listen({ handlerAt, asksForCertificates: knowsCertificates }),
     };
-  const { listener: upgrade } = neighbours.cluster;
+  const { listener: upgrade } = peerNodes.cluster;
   const http = deps.listen({ upgrade, asksForCertificates: true, handlerAt: () => door.handle });
-  await neighbours.find();
+  await peerNodes.find();
   return {
-    neighbours,
+    peerNodes,
     open: (handlerAt) => {
       door.open(handlerAt(http.port));
       return http;

@@ -23,15 +23,15 @@ import { errorCodeOf, errorMessageOf, errorStatusOf } from "../s3/wire/error-rep
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import { fetchTransport } from "../sys/transport.ts";
 import type { Maintenance } from "./maintenance.ts";
-import type { Neighbours } from "./neighbours.ts";
 import type { OpenedIdentities } from "./open-identities.ts";
 import type { OpenedStore, Runtime } from "./open-store.ts";
+import type { PeerNodes } from "./peer-nodes.ts";
 
 export interface FrontOptions {
   readonly options: ServerOptions;
   readonly store: OpenedStore;
   readonly maintenance: Maintenance;
-  readonly neighbours: Neighbours | null;
+  readonly peerNodes: PeerNodes | null;
   readonly objects: ObjectContext;
   readonly identities: OpenedIdentities;
   readonly metrics: Metrics;
@@ -104,7 +104,7 @@ function s3Handler(shared: Shared, admin: AdminOptions): HttpHandler {
 }
 
 function adminOptions(shared: Shared, port: number): AdminOptions {
-  const { options, store, neighbours, objects, identities, auth, runtime, asked, metrics, scheme, hostId } = shared;
+  const { options, store, peerNodes, objects, identities, auth, runtime, asked, metrics, scheme, hostId } = shared;
   const { clock, rng } = runtime;
   const set = store.pools.allSets[0] as ErasureSet;
   return {
@@ -118,7 +118,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       clock,
       rng,
       control: asked,
-      ...(neighbours === null ? {} : { nodes: neighbours }),
+      ...(peerNodes === null ? {} : { nodes: peerNodes }),
       peers: store.peers,
       nodeLocks: store.nodeLocks,
       heals: shared.maintenance.heals,
@@ -127,7 +127,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       server: {
         deploymentId: store.pools.options.deploymentId,
         region: options.region,
-        endpoint: neighbours?.cluster.name ?? `${reachableHost(options.address)}:${port}`,
+        endpoint: peerNodes?.cluster.name ?? `${reachableHost(options.address)}:${port}`,
         scheme,
         version: VERSION,
         startedMs: clock.nowMs(),

@@ -10,13 +10,13 @@ import type { CountedKms } from "../kms/counted-kms.ts";
 import type { Metrics } from "../observe/metrics.ts";
 import { readProcessUsage } from "../observe/process-usage.ts";
 import type { Maintenance } from "./maintenance.ts";
-import type { Neighbours } from "./neighbours.ts";
 import type { OpenedStore } from "./open-store.ts";
+import type { PeerNodes } from "./peer-nodes.ts";
 
 export function metricSources(
   store: OpenedStore,
   { jobs, reports }: Maintenance,
-  neighbours: Neighbours | null,
+  peerNodes: PeerNodes | null,
   kms: CountedKms | null,
 ): ConstructorParameters<typeof Metrics>[0]["sources"] {
   const { pools } = store;
@@ -59,8 +59,8 @@ export function metricSources(
     nativePool: () => store.native.stats(),
     blocks: () => ({ writes: store.resources.blocks, reads: store.resources.readBlocks }),
     commitLogs: () => store.drives().map((drive) => ({ endpoint: drive.endpoint, ...drive.logStats() })),
-    otherNodes: () => neighbours?.cluster.otherNodes() ?? [],
-    refusedNodeConnections: () => neighbours?.cluster.refusals.total ?? 0,
+    otherNodes: () => peerNodes?.cluster.otherNodes() ?? [],
+    refusedNodeConnections: () => peerNodes?.cluster.refusals.total ?? 0,
     groupSyncs: () =>
       store.syncs
         .all()

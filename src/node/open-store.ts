@@ -22,7 +22,7 @@ import { SqliteTables } from "../sys/sqlite-tables.ts";
 import { type AssembledStore, assembleStore, type StoreDeps } from "./assemble-store.ts";
 import { keptFilesMaxOf } from "./descriptors.ts";
 import { checkMemoryLimit, loggedKeysOfDrive, memoryBudget } from "./memory-budget.ts";
-import type { Neighbours } from "./neighbours.ts";
+import type { PeerNodes } from "./peer-nodes.ts";
 import { TimeKeeper } from "./time-keeper.ts";
 
 const INLINE_BYTES_DEFAULT = 128 * 1024;
@@ -80,7 +80,7 @@ export function codecOf(options: Pick<ServerOptions, "codecTier">): Codec {
 }
 
 /**
- * Throws OwnerError if another process keeps a drive locked, StartError if the drives cannot be opened. `neighbours`:
+ * Throws OwnerError if another process keeps a drive locked, StartError if the drives cannot be opened. `peerNodes`:
  * the other nodes, if some drives are theirs.
  */
 export async function openStore(
@@ -88,22 +88,22 @@ export async function openStore(
   endpoints: readonly string[],
   runtime: Runtime,
   { codec, native } = startCodec(options, runtime),
-  neighbours: Neighbours | null = null,
+  peerNodes: PeerNodes | null = null,
 ): Promise<OpenedStore> {
   const { clock, rng, log, owner, driveWaitMs } = runtime;
   const layouts = layoutPools(endpoints, options.setDriveCount);
   const all = layouts.flatMap((layout) => layout.endpoints);
-  const drives = neighbours === null ? all : all.filter((endpoint) => neighbours.isOwn(endpoint));
+  const drives = peerNodes === null ? all : all.filter((endpoint) => peerNodes.isOwn(endpoint));
   const owners = new DriveOwners({ disk: native, clock, rng, identity: owner });
   const say = (message: string): void => log.warn("drives in use", { message });
   await owners.takeAll(
-    drives.map((endpoint) => neighbours?.pathOf(endpoint) ?? runtime.absolute(endpoint)),
+    drives.map((endpoint) => peerNodes?.pathOf(endpoint) ?? runtime.absolute(endpoint)),
     driveWaitMs,
     say,
     runtime.stop,
   );
   try {
-    return await openOwned(options, layouts, { codec, native, owners, neighbours }, runtime);
+    return await openOwned(options, layouts, { codec, native, owners, peerNodes }, runtime);
   } catch (error) {
     await owners.releaseAll();
     throw error;
@@ -117,9 +117,9 @@ async function openOwned(
     codec,
     native,
     owners,
-    neighbours,
+    peerNodes,
   }: Pick<OpenedStore, "codec" | "native" | "owners"> & {
-    readonly neighbours: Neighbours | null;
+    readonly peerNodes: PeerNodes | null;
   },
   { clock, rng, log, absolute, work, refusesNew, memoryLimitBytes = Number.POSITIVE_INFINITY }: Runtime,
 ): Promise<OpenedStore> {
@@ -127,13 +127,13 @@ async function openOwned(
     layouts.map((l) => l.setSize),
     { standard: options.standardClass, reduced: options.reducedClass },
   );
-  const drives = layouts.flatMap(({ endpoints }) => endpoints).filter((one) => neighbours?.isOwn(one) ?? true).length;
-  checkMemoryLimit(memoryLimitBytes, { drives, isClustered: neighbours !== null }, log);
+  const drives = layouts.flatMap(({ endpoints }) => endpoints).filter((one) => peerNodes?.isOwn(one) ?? true).length;
+  checkMemoryLimit(memoryLimitBytes, { drives, isClustered: peerNodes !== null }, log);
   const budget = memoryBudget(memoryLimitBytes);
   const keysMax = loggedKeysOfDrive(budget, drives);
   const tables = new SqliteTables(new CachedReads(codec), budget.indexCacheBytes / drives);
   const warn = (message: string): void => log.warn("drive", { message });
-  const place = (endpoint: string): string => neighbours?.pathOf(endpoint) ?? absolute(endpoint);
+  const place = (endpoint: string): string => peerNodes?.pathOf(endpoint) ?? absolute(endpoint);
   const keeper = new TimeKeeper({ clock, log, acceptClock: options.acceptClock });
   const deps: StoreDeps = {
     codec,
@@ -145,10 +145,10 @@ async function openOwned(
     log,
     absolute: place,
     owners,
-    ...(neighbours === null ? {} : clusterDeps(neighbours)),
+    ...(peerNodes === null ? {} : clusterDeps(peerNodes)),
     time: keeper.time,
     async meet(deploymentId, sets, own) {
-      await neighbours?.meet(deploymentId, sets, own);
+      await peerNodes?.meet(deploymentId, sets, own);
       await keeper.load(sets);
     },
     allowRootDrive: options.allowRootDrive,
@@ -157,7 +157,7 @@ async function openOwned(
     commitLog: { ...LOG_DEFAULTS, totalBytes: options.logSizeBytes, applyAfterMs: options.applyAfterMs, keysMax },
     index: { tables, clock, summaries: new SummaryCache(), warn },
   };
-  neighbours?.answer(native, deps);
+  peerNodes?.answer(native, deps);
   const store = await assembleStore(layouts, deps, {
     ...classes,
     inlineBytesMax: options.inlineBlockBytes ?? INLINE_BYTES_DEFAULT,
@@ -177,12 +177,12 @@ async function openOwned(
   return { ...store, codec, native, owners, time: keeper.time, close };
 }
 
-function clusterDeps(neighbours: Neighbours): Pick<StoreDeps, "others" | "peers" | "node" | "nodesWith"> {
-  const { cluster } = neighbours;
+function clusterDeps(peerNodes: PeerNodes): Pick<StoreDeps, "others" | "peers" | "node" | "nodesWith"> {
+  const { cluster } = peerNodes;
   return {
-    others: neighbours,
+    others: peerNodes,
     peers: cluster,
     node: cluster.place,
-    nodesWith: (endpoints) => neighbours.nodesWith(endpoints),
+    nodesWith: (endpoints) => peerNodes.nodesWith(endpoints),
   };
 }

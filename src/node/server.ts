@@ -111,12 +111,12 @@ export async function startServer(
   const slowClients = new SlowClients([]);
   const sendBulk = threadSender(codec, native);
   const returns = new Emitter();
-  const { neighbours, open } = await entranceOf(options, endpoints, {
+  const { peerNodes, open } = await entranceOf(options, endpoints, {
     ...runtime,
     ...{ certificates, trust, codec, returns },
     listen: (by) => listen(options, { ...runtime, ...by, tls: certificates, calls: codec, sendBulk, slowClients }),
   });
-  const store = await openStore(options, endpoints, runtime, { codec, native }, neighbours);
+  const store = await openStore(options, endpoints, runtime, { codec, native }, peerNodes);
   returns.listen(() => store.returns.emit());
   const objects = await objectContext(options, store, kms, { ...runtime, work });
   await makeInitialBuckets(objects, options.initialBuckets, log);
@@ -131,13 +131,13 @@ export async function startServer(
     clockOf: (job) => namedWaits(clock, work, job),
     log,
   });
-  const sources = metricSources(store, maintenance, neighbours, counted);
+  const sources = metricSources(store, maintenance, peerNodes, counted);
   const server = `${reachableHost(options.address)}:${options.address.port}`;
   const metrics = new Metrics({ sources, clock, lag: maintenance.lag, turns, server, version: VERSION });
 
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const asked = Promise.withResolvers<"restart" | "stop">();
-  const parts = { store, maintenance, neighbours, objects, identities, metrics };
+  const parts = { store, maintenance, peerNodes, objects, identities, metrics };
   const front = { ...parts, options, runtime, trust, scheme, asked: asked.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
   const handlerAt = (port: number): HttpHandler => maintenance.load.counted(frontOf(front, port));
@@ -152,7 +152,7 @@ export async function startServer(
       asked.promise,
       identities.wantsRestart,
       driveTaken(store, log),
-      neighbours?.mistaken ?? asked.promise,
+      peerNodes?.mistaken ?? asked.promise,
     ]),
     lookAtCertificates: () => watch?.lookNow(),
     async stop() {
@@ -162,7 +162,7 @@ export async function startServer(
       await maintenance.stop();
       work.stop();
       await store.close();
-      neighbours?.cluster.stop();
+      peerNodes?.cluster.stop();
       return finished;
     },
   };

@@ -1,5 +1,5 @@
 /**
- * Neighbours: the other nodes of a store, as its assembly sees them. It says which drives are folders of this machine,
+ * PeerNodes: the other nodes of a store, as its assembly sees them. It says which drives are folders of this machine,
  * passes on questions about the formats of the others, and waits until enough of them are there.
  */
 import type { NodesSeen } from "../admin/server-list.ts";
@@ -25,14 +25,14 @@ const GRACE_MS = 5_000;
 /** A set without a read quorum is waited for so long if another set of its pool has one (ADR 0070). */
 const LOST_SET_MS = 30_000;
 
-export interface NeighboursOptions extends ClusterOptions {
+export interface PeerNodesOptions extends ClusterOptions {
   readonly layouts: readonly PoolLayout[];
   readonly endpoints: NodeEndpoints;
   /** Ends all waiting. */
   readonly stop?: AbortSignal;
 }
 
-export class Neighbours implements OtherNodes, NodesSeen {
+export class PeerNodes implements OtherNodes, NodesSeen {
   readonly cluster: Cluster;
   /** Resolves when this node turns out to be another host than it thought. A start under way throws ClusterError. */
   readonly mistaken: Promise<"restart">;
@@ -42,7 +42,7 @@ export class Neighbours implements OtherNodes, NodesSeen {
   private sinceMs = 0;
   private mistake: string | null = null;
 
-  constructor(private readonly options: NeighboursOptions) {
+  constructor(private readonly options: PeerNodesOptions) {
     this.cluster = new Cluster(options);
     this.mistaken = this.cluster.mistaken.then((message) => {
       options.log.warn("node restarts under another name", { message });

@@ -12,10 +12,10 @@ import { VERSION } from "../config/version.ts";
 import { SpareBuffers } from "../core/memory/spare-buffers.ts";
 import type { CertificateFolder } from "../http/tls.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
-import { Neighbours } from "./neighbours.ts";
 import type { Runtime } from "./open-store.ts";
+import { PeerNodes } from "./peer-nodes.ts";
 
-export interface NeighboursDeps extends Runtime {
+export interface PeerNodesDeps extends Runtime {
   readonly certificates: CertificateFolder | null;
   readonly trust: TrustStore;
   readonly codec: Codec;
@@ -24,11 +24,11 @@ export interface NeighboursDeps extends Runtime {
 }
 
 /** Returns null if all drives are folders of this machine. */
-export async function neighboursOf(
+export async function peerNodesOf(
   options: ServerOptions,
   endpoints: readonly string[],
-  deps: NeighboursDeps,
-): Promise<Neighbours | null> {
+  deps: PeerNodesDeps,
+): Promise<PeerNodes | null> {
   const layouts = layoutPools(endpoints, options.setDriveCount);
   const nodes = nodeEndpoints(
     layouts.flatMap((layout) => layout.endpoints),
@@ -43,7 +43,7 @@ export async function neighboursOf(
         ? "the drives are named by https, and this node has no certificate: see --certs-dir"
         : "the drives are named by http, and this node has a certificate: write https, or remove it from --certs-dir",
     );
-  return new Neighbours({
+  return new PeerNodes({
     ...deps,
     layouts,
     endpoints: nodes,
