@@ -54,7 +54,7 @@ const terms: CommitTerms = { stamp: STAMP, prior: null, settles: [STAMP - 5n] };
 
 const accepted = good({ accepted: true } as const);
 const done = good(undefined);
-const near = {
+const access = {
   readNow: () => state,
   copyNow: () => -1,
   commitNow: (
@@ -76,7 +76,7 @@ const local = {
   id: "id",
   endpoint: "/d",
   state: "ok",
-  near,
+  local: access,
   stage: () => Promise.resolve(good(writer)),
   readFrames: () => Promise.resolve(done),
 } as unknown as Drive;

@@ -62,7 +62,7 @@ interface Doubtful {
 async function doubtsOf(set: ErasureSet): Promise<ReadonlyMap<string, Doubtful>> {
   const found = new Map<string, Doubtful>();
   for (const drive of set.drives) {
-    const doubts = drive?.near == null ? null : await drive.doubts(null);
+    const doubts = drive?.local == null ? null : await drive.doubts(null);
     if (drive === null || doubts?.ok !== true) continue;
     for (const key of doubts.value) {
       const state = await drive.read(key);

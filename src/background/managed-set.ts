@@ -40,7 +40,7 @@ export class ManagedSet implements SetOfBay {
   constructor({ bays, resources, background, log, ...shape }: ManagedSetOptions) {
     this.log = log;
     this.bays = bays.map((one) => new DriveBay({ ...one, set: this }));
-    const drives = this.bays.map(({ guard, distant }) => distant ?? guard);
+    const drives = this.bays.map(({ guard, remote }) => remote ?? guard);
     const seen = drives.map((drive, i) => (shape.seenAs === undefined ? drive : shape.seenAs(drive, i)));
     const { poolIndex, setIndex, standardParity, reducedParity } = shape;
     this.set = new ErasureSet(poolIndex, setIndex, seen, standardParity, reducedParity, resources);
@@ -52,7 +52,7 @@ export class ManagedSet implements SetOfBay {
 
   canRebuild(place: DriveBay): boolean {
     const others = this.bays.filter((bay) => bay !== place);
-    const whole = others.filter((bay) => bay.distant !== null || (bay.drive !== null && !bay.lacksKeys));
+    const whole = others.filter((bay) => bay.remote !== null || (bay.drive !== null && !bay.lacksKeys));
     return canRebuild(whole.length, this.set.size);
   }
 

@@ -92,7 +92,7 @@ export class Readiness {
     const isUnknown = others.some(({ peer, report }) => peer.isConnected && report === null);
     const behind = drives.filter(isBehind);
     const ids = new Set(behind.map(({ set, position }) => sets[set]?.set.drives[position]?.id));
-    for (const { bays } of sets) for (const { distant, guard } of bays) if (distant === null) ids.add(guard.id);
+    for (const { bays } of sets) for (const { remote, guard } of bays) if (remote === null) ids.add(guard.id);
     return clusterHealth(
       sets.map(({ set }) => set),
       { without: (id) => isUnknown || ids.has(id) },
@@ -138,7 +138,7 @@ export class Readiness {
   private lagging(drives: readonly DriveReport[], nowMs: number): readonly DriveReport[] {
     const own = drives.filter(({ set, position }) => {
       const bay = this.options.sets[set]?.bays[position];
-      return bay?.distant === null && isOnline(bay.guard) && bay.guard.noSpaceErrors === 0 && !bay.drive?.writeFailure;
+      return bay?.remote === null && isOnline(bay.guard) && bay.guard.noSpaceErrors === 0 && !bay.drive?.writeFailure;
     });
     if (own.some(({ isAway }) => isAway)) this.awayMs = nowMs;
     // A survey takes up to a second, and a node may have written without the drive until the next one.

@@ -228,7 +228,7 @@ export class DriveService implements LinkUser, CallAnswers {
   private read(drive: Drive, frame: Frame, call: ServedCall): void {
     const key = objectPath.read(frame.fields);
     this.begin(call);
-    const state = drive.near?.readNow(key) ?? null;
+    const state = drive.local?.readNow(key) ?? null;
     if (state === null) call.follow(drive.read(key));
     else call.answered(good(state));
   }
@@ -244,7 +244,7 @@ export class DriveService implements LinkUser, CallAnswers {
     this.begin(call);
     checkVersions(changed);
     if (!isInRange(at.stamp, this.options.clock)) refuseStamp(call);
-    else if (drive.near?.commitNow(key, changed, at, call) !== true) call.follow(drive.commit(key, changed, at));
+    else if (drive.local?.commitNow(key, changed, at, call) !== true) call.follow(drive.commit(key, changed, at));
     else if (region !== null) this.options.room.give(region);
   }
 

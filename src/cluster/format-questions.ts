@@ -5,7 +5,7 @@
 import { FormatError } from "../core/format-error.ts";
 import { LentBytes, MsgpackReader, MsgpackWriter } from "../core/formats/msgpack.ts";
 import { PEER_TOPIC, type Peers } from "../core/peers.ts";
-import type { DistantDrive } from "../storage/bay/drive-root.ts";
+import type { RemoteBay } from "../storage/bay/drive-root.ts";
 import { type DriveFormat, type FormatReading, parseFormat, serializeFormat } from "../storage/bay/format.ts";
 import type { Drive } from "../storage/drive/drive.ts";
 import type { PeerNode } from "./peer-node.ts";
@@ -47,7 +47,7 @@ function readFrom<T>(shape: Shape<T>, from: Uint8Array): T {
 }
 
 /** The place of a drive that another node has. */
-export class PlaceElsewhere implements DistantDrive {
+export class PlaceElsewhere implements RemoteBay {
   constructor(
     private readonly node: PeerNode,
     private readonly at: DrivePlace & { readonly endpoint: string },

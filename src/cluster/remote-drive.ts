@@ -57,7 +57,7 @@ interface AnyRow {
 }
 
 export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements Drive {
-  readonly near = null;
+  readonly local = null;
   readonly maintenance: DriveMaintenance = new RemoteMaintenance(this);
   private readonly window = new Semaphore(WINDOW_BYTES);
   private lastWriter = 0;

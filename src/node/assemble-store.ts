@@ -258,7 +258,7 @@ async function openPools(
       deploymentId = pool.format.deploymentId;
       const kept = setsOf(pool, opened.length, layout, shared);
       const sets = kept.map(({ set }) => set);
-      const own = kept.flatMap(({ bays }) => bays).filter(({ distant }) => distant === null);
+      const own = kept.flatMap(({ bays }) => bays).filter(({ remote }) => remote === null);
       await deps.meet?.(
         deploymentId,
         sets,

@@ -23,7 +23,7 @@ export function metricSources(
   return {
     drives: async () => {
       const ofSets = store.sets.map(async ({ set, bays }) =>
-        (await driveFactsOf(set)).map((facts, i) => ({ ...facts, isDistant: bays[i]?.distant != null })),
+        (await driveFactsOf(set)).map((facts, i) => ({ ...facts, isRemote: bays[i]?.remote != null })),
       );
       return (await Promise.all(ofSets)).flat();
     },
@@ -52,7 +52,7 @@ export function metricSources(
     driveCalls: () =>
       store.sets
         .flatMap(({ bays }) => bays)
-        .filter(({ distant }) => distant === null)
+        .filter(({ remote }) => remote === null)
         .map(({ guard }) => ({ endpoint: guard.endpoint, ...guard.stats() })),
     maintenance: async () => await jobs.facts(await healStatus(pools, reports)),
     rebuild: () => jobs.rebuilt,

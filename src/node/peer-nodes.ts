@@ -10,7 +10,7 @@ import type { NodeEndpoints } from "../config/node-endpoints.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline, setHealth } from "../erasure/set/health.ts";
 import { OwnerError } from "../storage/bay/drive-owners.ts";
-import { type DistantDrive, lookAtRoot, type Root } from "../storage/bay/drive-root.ts";
+import { lookAtRoot, type RemoteBay, type Root } from "../storage/bay/drive-root.ts";
 import { objectionToFormat, prepare } from "../storage/bay/fresh-pool.ts";
 import { type DriveDeps, type OtherNodes, tmpFormat } from "../storage/bay/use-drive.ts";
 import type { Drive } from "../storage/drive/drive.ts";
@@ -110,7 +110,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
 
   // ---- OtherNodes
 
-  distant(endpoint: string): DistantDrive | null {
+  remote(endpoint: string): RemoteBay | null {
     if (this.isOwn(endpoint)) return null;
     const node = this.cluster.node(this.options.endpoints.hostOf(endpoint).name);
     return new PlaceElsewhere(node, { ...(this.places.get(endpoint) as DrivePlace), endpoint });

@@ -59,7 +59,7 @@ export async function lookAtPools(
 }
 
 function ownPaths({ places: { paths, endpoints, others } }: SeenLayout): readonly string[] {
-  return paths.filter((_, i) => (others?.distant(endpoints[i] as string) ?? null) === null);
+  return paths.filter((_, i) => (others?.remote(endpoints[i] as string) ?? null) === null);
 }
 
 /** Throws StartError if there is a pool in `away`: the arguments of pools that have objects and were not found. */

@@ -40,7 +40,7 @@ export interface DriveFacts {
   readonly driveIndex: number;
   readonly online: boolean;
   /** True if another node has the drive. */
-  readonly isDistant?: boolean;
+  readonly isRemote?: boolean;
   /** Null if the drive does not answer. */
   readonly space: {
     readonly totalBytes: number;
@@ -424,7 +424,7 @@ function distribution(apis: ReadonlyMap<string, ApiCounter>, labels: Labels): Ro
 
 /** The metrics of the cluster show the space of all drives, because they may be the only ones that are collected. */
 function driveFamilies({ gauge }: Families, all: readonly DriveFacts[], kind: MetricsKind): void {
-  const drives = all.filter((d) => d.isDistant !== true);
+  const drives = all.filter((d) => d.isRemote !== true);
   const online = drives.filter((d) => d.online).length;
   const each = (of: (space: NonNullable<DriveFacts["space"]>) => number): Row[] =>
     (kind === "cluster" ? all : drives).map((d) => [driveLabels(d), d.space === null ? null : of(d.space)]);

@@ -41,35 +41,35 @@ for (const maker of DRIVE_MAKERS) {
     on(
       "what is copied at once is what is read: never of a key that is absent, in doubt or larger than the room",
       async (drive) => {
-        const { near } = drive;
-        if (near === null) return; // it is in another thread or node
+        const { local } = drive;
+        if (local === null) return; // it is in another thread or node
         const into = new Uint8Array(new ArrayBuffer(65_536));
         const mayCopy = async (): Promise<void> => {
           const { meta } = must(await drive.read(KEY));
-          const bytes = near.copyNow(KEY, into);
+          const bytes = local.copyNow(KEY, into);
           if (bytes > 0) expect(Buffer.from(into.subarray(0, bytes)).equals(meta ?? new Uint8Array(0))).toBe(true);
           const room = new Uint8Array(new ArrayBuffer((meta?.length ?? 1) - 1));
-          expect(near.copyNow(KEY, room)).toBeLessThanOrEqual(0);
+          expect(local.copyNow(KEY, room)).toBeLessThanOrEqual(0);
         };
-        expect(near.copyNow(KEY, into)).toBeLessThanOrEqual(0);
+        expect(local.copyNow(KEY, into)).toBeLessThanOrEqual(0);
         expect(await commit(drive, put(10n, "one"), 10n)).toBe("accepted");
-        expect(near.copyNow(KEY, into)).toBeLessThanOrEqual(0);
+        expect(local.copyNow(KEY, into)).toBeLessThanOrEqual(0);
         must(await drive.settle(KEY, 10n));
-        expect(near.copyNow(KEY, into)).toBeGreaterThan(0); // it was just written: it is in memory
+        expect(local.copyNow(KEY, into)).toBeGreaterThan(0); // it was just written: it is in memory
         await mayCopy();
         if (drive instanceof LocalDrive) await drive.flush();
         await mayCopy();
         expect(await commit(drive, remove("null"), 20n)).toBe("accepted");
         must(await drive.settle(KEY, 20n));
-        expect(near.copyNow(KEY, into)).toBeLessThanOrEqual(0);
+        expect(local.copyNow(KEY, into)).toBeLessThanOrEqual(0);
       },
     );
 
     on("what is read at once is what is read: in doubt, settled, absent, and in the tree", async (drive) => {
-      const { near } = drive;
-      if (near === null) return;
+      const { local } = drive;
+      if (local === null) return;
       const isSame = async (): Promise<boolean> => {
-        const now = near.readNow(KEY);
+        const now = local.readNow(KEY);
         if (now !== null) expect(now).toEqual(must(await drive.read(KEY)));
         return now !== null;
       };
@@ -78,7 +78,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(await isSame()).toBe(true); // it was just written: it is in memory
       expect(await commit(drive, put(20n, "two"), 20n)).toBe("accepted");
       expect(await isSame()).toBe(true);
-      expect(near.readNow(KEY)?.prev?.stamp).toBe(10n);
+      expect(local.readNow(KEY)?.prev?.stamp).toBe(10n);
       must(await drive.settle(KEY, 20n));
       must(await drive.fence(KEY, 30n));
       expect(await isSame()).toBe(true);
@@ -92,8 +92,8 @@ for (const maker of DRIVE_MAKERS) {
     on(
       "a commit that is taken at once is told its answer later, once; one that is not changes nothing",
       async (drive) => {
-        const { near } = drive;
-        if (near === null) return;
+        const { local } = drive;
+        if (local === null) return;
         let told: DriveOutcome<CommitAnswer>[] = [];
         const now = async (
           change: Change,
@@ -110,7 +110,7 @@ for (const maker of DRIVE_MAKERS) {
               resolve();
             },
           };
-          if (!near.commitNow(key, change, terms(stamp, more), waiter)) {
+          if (!local.commitNow(key, change, terms(stamp, more), waiter)) {
             expect(await shown(drive)).toEqual(before);
             return "not taken";
           }

@@ -144,7 +144,7 @@ function followed(drive: Drive): { readonly drive: Drive; readonly answers: Prom
       get(from, name) {
         const value = Reflect.get(from, name) as unknown;
         if (name === "maintenance") return follow(value as object);
-        if (name === "near" || typeof value !== "function") return value;
+        if (name === "local" || typeof value !== "function") return value;
         return (...args: unknown[]): unknown => {
           const answer = (value as (...given: unknown[]) => unknown).apply(from, args);
           if (answer instanceof Promise) answers.push(answer);

@@ -10,7 +10,7 @@ import { processLocks } from "../../src/core/process-locks.ts";
 import { QuorumError } from "../../src/core/quorum-error.ts";
 import { resolveDoubt } from "../../src/erasure/protocol/resolve-doubt.ts";
 import { healKey } from "../../src/erasure/repair/heal-version.ts";
-import { type Drive, DriveError, type NearDrive } from "../../src/storage/drive/drive.ts";
+import { type Drive, DriveError, type LocalAccess } from "../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
 import { realClock } from "../../src/sys/clock.ts";
 import { seededRng, turns } from "./seeded.ts";
@@ -25,7 +25,7 @@ const NEW = Buffer.alloc(700_000, "new");
 
 /** The near side of a drive that answers no call at once. */
 const NO_HOLD = { release: () => Promise.resolve() };
-const DECLINES: NearDrive = {
+const DECLINES: LocalAccess = {
   holdNow: () => NO_HOLD,
   readRun: () => Promise.resolve(bad(new DriveError("Faulty", "no runs"))),
   readNow: () => null,
@@ -57,7 +57,7 @@ test("S3, S4: an attempt that could not be taken back everywhere is not tried ag
     return new Proxy(drive, {
       get(target, name, receiver) {
         // Every attempt begins with it.
-        if (name === "near" && isArmed) return { ...DECLINES, commitNow: () => ++commits < 0 };
+        if (name === "local" && isArmed) return { ...DECLINES, commitNow: () => ++commits < 0 };
         // The drive keeps what it was told to take back, and nobody knows.
         if (name === "restore" && isArmed)
           return () => Promise.resolve(bad(new DriveError("Io", "/d1: the answer is lost")));

@@ -268,7 +268,7 @@ describe("the memory of inline shards", () => {
     const drive = set.drives[0] as Drive;
     const { promise: arrived, resolve: arrive } = Promise.withResolvers<void>();
     const commit: Drive["commit"] = (...asked) => arrived.then(() => drive.commit(...asked));
-    (set.drives as Drive[])[0] = Object.create(drive, { near: { value: null }, commit: { value: commit } }) as Drive;
+    (set.drives as Drive[])[0] = Object.create(drive, { local: { value: null }, commit: { value: commit } }) as Drive;
     const given = spyOn(set.resources.spare, "give");
     const known = new Map(KEYS.map((key) => [key, Buffer.alloc(70_000, `${key} `)]));
     for (const [key, bytes] of known) await timed(clock, putBytes(pools, key, bytes));

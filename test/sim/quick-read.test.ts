@@ -26,7 +26,7 @@ async function opened(parity = 2): Promise<Quick> {
   const wrap = (drive: Drive): Drive =>
     new Proxy(drive, {
       get(target, name) {
-        if (name === "near" && !store.isOn) return null;
+        if (name === "local" && !store.isOn) return null;
         const value: unknown = Reflect.get(target, name, target);
         return typeof value === "function" ? (value.bind(target) as unknown) : value;
       },

@@ -203,7 +203,7 @@ test.each(["this node", "another node"])(
     for (let seed = 1; seed <= 8; seed++) {
       const { pools, set, disk, clock, damage } = await cold(seed);
       if (node === "another node")
-        for (const drive of set.drives) Object.defineProperty(drive, "near", { value: null });
+        for (const drive of set.drives) Object.defineProperty(drive, "local", { value: null });
       const lift = disk.fail({
         prefix: DRIVES[seed % 4] as string,
         effect: "hang",

@@ -148,7 +148,7 @@ export class HealReports {
     const isRebuilding = rebuild?.isRunning === true && rebuild.job.repeats === 0;
     return hintStore.facts().map(({ position, keys, oldestMs, isIncomplete }) => {
       const drive = set.drives[position] ?? null;
-      const needsRebuild = bays[position]?.distant === null && bays[position].lacksKeys;
+      const needsRebuild = bays[position]?.remote === null && bays[position].lacksKeys;
       return {
         set: number,
         position,

@@ -43,7 +43,7 @@ export async function removePlainly(
 /** Null if the key is contended, a drive of the set is hindered, or this node's drive cannot answer at once. */
 function guessKey(set: ErasureSet, key: ObjectPath): KeyReading | null {
   if (set.contended?.wantsLock(nameOf(key)) === true || !isWhole(set, key)) return null;
-  const state = set.drives[set.byNode[0] as number]?.near?.readNow(key) ?? null;
+  const state = set.drives[set.byNode[0] as number]?.local?.readNow(key) ?? null;
   const reading = state === null ? null : agreeing(set, key, new Array<KeyState>(set.size).fill(state), set.size);
   return reading === null ? null : { ...reading, isGuess: true };
 }

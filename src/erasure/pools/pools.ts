@@ -507,7 +507,7 @@ function changed(path: ObjectPath): Overtaken {
 
 /** Every change of a key writes the inline data of all its versions again, so a large xl.meta gets no more of them. */
 function hasLargeMeta(set: ErasureSet, path: ObjectPath): boolean {
-  return set.drives.some((drive) => drive?.near?.hasLargeMeta?.(path) === true);
+  return set.drives.some((drive) => drive?.local?.hasLargeMeta?.(path) === true);
 }
 
 /** True if the shards are small enough for xl.meta; see docs/format.md §5.9. */

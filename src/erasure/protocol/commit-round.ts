@@ -97,7 +97,7 @@ export class CommitRound implements Leaver, Watched {
 
   /** Sends COMMIT to the drive at a position. */
   ask(drive: Drive, position: number, change: Change, terms: CommitTerms): void {
-    if (drive.near?.commitNow(this.key, change, terms, new Asked(this, position)) === true) return;
+    if (drive.local?.commitNow(this.key, change, terms, new Asked(this, position)) === true) return;
     drive.commit(this.key, change, terms).then(
       (answer) => this.heard(position, answer),
       (error: unknown) => this.broken(position, error),

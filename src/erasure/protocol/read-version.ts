@@ -18,7 +18,7 @@ const NOBODY: ReadonlySet<number> = new Set();
 
 /** How a drive is asked for its state of a key: by `read`, or by a call that tells more about the key besides. */
 export type Ask = (drive: Drive, key: ObjectPath) => KeyState | Promise<DriveOutcome<KeyState>>;
-const plainRead: Ask = (drive, key) => drive.near?.readNow(key) ?? drive.read(key);
+const plainRead: Ask = (drive, key) => drive.local?.readNow(key) ?? drive.read(key);
 
 /** Reads a key. `all`: asks every drive. Writers need that, because they pass each drive's stamp as `prior`. */
 export function readKey(set: ErasureSet, key: ObjectPath, all = false, how: Ask = plainRead): Promise<KeyReading> {

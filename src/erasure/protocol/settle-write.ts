@@ -223,16 +223,16 @@ export function mayHold(vote: CommitVote | undefined): boolean {
 /** Tells every drive that may have the stamp that it is settled. A drive whose answer is unknown may have taken it. */
 function tellSettled(set: ErasureSet, { plan, stamp, votes }: Acknowledged): readonly Promise<DriveOutcome<void>>[] {
   const answers: Promise<DriveOutcome<void>>[] = [];
-  let far: number[] | null = null;
+  let remote: number[] | null = null;
   for (let i = 0; i < votes.length; i++) {
     const drive = set.drives[i];
     if (drive == null || !mayHold(votes[i])) continue;
     if (drive.node === undefined) answers.push(drive.settle(plan.key, stamp));
-    else if (far === null) far = [i];
-    else far.push(i);
+    else if (remote === null) remote = [i];
+    else remote.push(i);
   }
-  if (far !== null)
-    for (const { node, drives } of groupByNode(set.drives, far)) answers.push(node.settle(drives, plan.key, stamp));
+  if (remote !== null)
+    for (const { node, drives } of groupByNode(set.drives, remote)) answers.push(node.settle(drives, plan.key, stamp));
   return answers;
 }
 

@@ -82,26 +82,26 @@ async function readWithOthers(
   const order = (withContent ? witnessesOf(set, key, few) : set.byNode)?.slice(0, few);
   if (fileBytes === null || order === undefined) return null;
   const groups = groupByNode(set.drives, order);
-  const far: number[] = [];
+  const remote: number[] = [];
   const asked: Promise<DriveOutcome<MetaCopies | null>>[] = [];
   for (const { node, drives, positions } of groups) {
     const answer = node.copyMetas(drives, key, fileBytes);
     for (const position of positions) {
-      far.push(position);
+      remote.push(position);
       asked.push(answer);
     }
   }
   const { codec, copier, spare } = set.resources;
-  const near = order.filter((position) => !far.includes(position));
-  const ownDrives = near.map((position) => set.drives[position] as Drive);
-  const copying = near.length === 0 ? null : copier.copy(ownDrives, key, fileBytes);
-  const answers = far.length === 0 ? [] : await set.patience.wait(far, asked);
+  const local = order.filter((position) => !remote.includes(position));
+  const ownDrives = local.map((position) => set.drives[position] as Drive);
+  const copying = local.length === 0 ? null : copier.copy(ownDrives, key, fileBytes);
+  const answers = remote.length === 0 ? [] : await set.patience.wait(remote, asked);
   const own = copying instanceof Promise ? await copying : copying;
   // All reads share the slots, so nothing is awaited from here on.
-  let isComplete = near.length === 0 || fillSlots(codec.glance, order, near, own);
+  let isComplete = local.length === 0 || fillSlots(codec.glance, order, local, own);
   if (own !== null) spare.give(own);
   for (const { positions } of groups) {
-    const answer = answers[far.indexOf(positions[0] as number)];
+    const answer = answers[remote.indexOf(positions[0] as number)];
     using copies = answer?.ok === true ? answer.value : null;
     isComplete &&= fillSlots(codec.glance, order, positions, copies?.files ?? null);
   }
@@ -140,9 +140,9 @@ function takeFiles(set: ErasureSet, key: ObjectPath, few: number, glance: Glance
   return true;
 }
 
-/** Copies the xl.meta of a drive of this process into a slot. Answers as NearDrive.copyNow. */
+/** Copies the xl.meta of a drive of this process into a slot. Answers as LocalAccess.copyNow. */
 function takeFile(drive: Drive | null | undefined, key: ObjectPath, glance: Glance, slot: number): number {
-  const bytes = drive?.near?.copyNow(key, glance.slots[slot] as Uint8Array) ?? 0;
+  const bytes = drive?.local?.copyNow(key, glance.slots[slot] as Uint8Array) ?? 0;
   if (bytes > 0) glance.setSize(slot, bytes);
   return bytes;
 }

@@ -215,7 +215,7 @@ export class ErasureSet {
 
   /** Learns from an answer whether the drive of another node lacks keys. Of its own drives this node knows it. */
   learn(position: number, { lacksKeys }: KeyState): void {
-    if (this.drives[position]?.near !== null) return;
+    if (this.drives[position]?.local !== null) return;
     if (lacksKeys === true) this.rebuilding.add(position);
     else if (this.rebuilding.size > 0) this.rebuilding.delete(position);
   }

@@ -18,14 +18,14 @@ export interface HeldData {
 
 export class ReadPin implements Disposable {
   private readonly holds: KeyHold[] = [];
-  private readonly far: Drive[] = [];
+  private readonly remote: Drive[] = [];
 
   constructor(
     private readonly sets: readonly ErasureSet[],
     private readonly key: ObjectPath,
   ) {
     for (const set of sets)
-      for (const drive of set.drives) if (drive?.near != null) this.holds.push(drive.near.holdNow(key));
+      for (const drive of set.drives) if (drive?.local != null) this.holds.push(drive.local.holdNow(key));
   }
 
   /**
@@ -35,14 +35,14 @@ export class ReadPin implements Disposable {
   reach(set: ErasureSet, { places, k, hasMore }: HeldData): boolean | Promise<boolean> {
     const dataDir = places.find((place) => place !== null)?.dataDir;
     const isOfUse = (position: number): boolean => hasMore || places.some((place) => place?.position === position);
-    const far = set.present().filter((position) => set.drives[position]?.near === null && isOfUse(position));
-    if (far.length === 0 || dataDir === undefined) return true;
-    const near = places.filter((place) => place !== null && set.drives[place.position]?.near != null).length;
-    return this.holdFar(set, far, dataDir, k - near);
+    const remote = set.present().filter((position) => set.drives[position]?.local === null && isOfUse(position));
+    if (remote.length === 0 || dataDir === undefined) return true;
+    const local = places.filter((place) => place !== null && set.drives[place.position]?.local != null).length;
+    return this.holdRemote(set, remote, dataDir, k - local);
   }
 
   /** True if `needed` drives hold the data. A drive that hangs is waited for only if the others are too few. */
-  private async holdFar(
+  private async holdRemote(
     set: ErasureSet,
     positions: readonly number[],
     dataDir: string,
@@ -50,13 +50,13 @@ export class ReadPin implements Disposable {
   ): Promise<boolean> {
     const driveAt = (position: number): Drive => set.drives[position] as Drive;
     const take = (position: number, answer: DriveOutcome<boolean>): void => {
-      if (answer.ok && answer.value) this.far.push(driveAt(position));
+      if (answer.ok && answer.value) this.remote.push(driveAt(position));
     };
     const asked = positions.map((position) => ({ position, answer: driveAt(position).hold(this.key, dataDir) }));
     const slow = await set.patience.hear(asked, take);
-    if (this.far.length < needed) for (const { position, answer } of slow) take(position, await answer);
+    if (this.remote.length < needed) for (const { position, answer } of slow) take(position, await answer);
     else for (const { position, answer } of slow) this.releaseLate(set, driveAt(position), answer);
-    return this.far.length >= needed;
+    return this.remote.length >= needed;
   }
 
   /** Releases what a drive holds only after it was given up. */
@@ -71,7 +71,7 @@ export class ReadPin implements Disposable {
     const { background } = (this.sets[0] as ErasureSet).resources;
     const released: Promise<unknown>[] = [];
     for (const hold of this.holds.splice(0)) released.push(hold.release());
-    for (const drive of this.far.splice(0)) released.push(drive.release(this.key));
+    for (const drive of this.remote.splice(0)) released.push(drive.release(this.key));
     if (!released.every(isAnswered))
       background.track(
         Promise.all(released).then(() => undefined),

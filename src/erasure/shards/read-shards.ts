@@ -214,7 +214,7 @@ class BlockReader {
     if (this.needsParity || this.broken.size > 0 || this.again.length > 0) return false;
     for (let shard = 0; shard < layout.k; shard++) {
       const place = layout.places[shard] ?? null;
-      if (place === null || set.drives[place.position]?.near == null || set.patience.isHanging(place.position))
+      if (place === null || set.drives[place.position]?.local == null || set.patience.isHanging(place.position))
         return false;
     }
     return true;
@@ -338,7 +338,7 @@ class BlockRun {
   private readShard(set: ErasureSet, shard: number, kept: KeptFile | undefined): Promise<DriveOutcome<void>> {
     const { block, layout, pieces, shardBytes } = this;
     const { position, dataDir } = layout.places[shard] as ShardPlace;
-    const near = set.drives[position]?.near;
+    const local = set.drives[position]?.local;
     const [first] = pieces as readonly [Piece];
     const count = pieces.length;
     const stride = shardBytes * layout.k;
@@ -346,9 +346,9 @@ class BlockRun {
     const shards = block.bytes.subarray(shard * shardBytes, count * stride);
     const offset = first.block * (HASH_BYTES + Math.ceil(layout.blockBytes / layout.k));
     const file = { ...layout.key, dataDir, part: first.part };
-    return near == null
+    return local == null
       ? Promise.resolve({ ok: false, error: set.noDrive(position) })
-      : near.readRun(file, { hashes, shards, stride, shardBytes, offset, count, kept });
+      : local.readRun(file, { hashes, shards, stride, shardBytes, offset, count, kept });
   }
 
   async send(sink: ByteSink): Promise<void> {

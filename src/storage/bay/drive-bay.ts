@@ -60,7 +60,7 @@ export class DriveBay implements OpenedDrive {
   /** The drive as its set sees it, even while the bay is empty. */
   readonly guard: GuardedDrive;
   /** Set for a remote drive, which its own node manages; null = a local drive. */
-  readonly distant: Drive | null;
+  readonly remote: Drive | null;
   drive: LocalDrive | null;
   device: number;
   /** The drive was empty and its rebuild has not finished. */
@@ -86,7 +86,7 @@ export class DriveBay implements OpenedDrive {
     this.why = place.why;
     this.attachedMs = clock.elapsedMs();
     const { driveId } = formatAt(format, position);
-    this.distant = place.distant?.drive(driveId) ?? null;
+    this.remote = place.remote?.drive(driveId) ?? null;
     this.guard = new GuardedDrive(place.drive, {
       clock,
       onState,
@@ -116,7 +116,7 @@ export class DriveBay implements OpenedDrive {
 
   /** Polls the drive, unless the previous poll is still running, so that calls do not pile up on a hung drive. */
   look(): Promise<void> {
-    if (this.polling !== null || this.isClosed || this.distant !== null) return Promise.resolve();
+    if (this.polling !== null || this.isClosed || this.remote !== null) return Promise.resolve();
     this.polledMs = this.options.deps.clock.elapsedMs();
     this.polling = this.pollOnce().finally(() => {
       this.polling = null;

@@ -28,11 +28,11 @@ export interface Place {
   readonly path: string;
   readonly disk: DriveDisk;
   /** Set for a remote drive; absent for a local one. */
-  readonly distant?: DistantDrive | null;
+  readonly remote?: RemoteBay | null;
 }
 
 /** A remote drive. Its own node opens, formats and monitors it. */
-export interface DistantDrive {
+export interface RemoteBay {
   /** Returns the drive, given the id that the pool's format assigns to this position. */
   drive(id: string): Drive;
   /** Reads the drive's current format from its node. */
@@ -88,9 +88,9 @@ export function unreadable(place: Place, { isSilent = false, trouble = null as s
 }
 
 export async function lookAtRoot(place: Place): Promise<Root> {
-  const { path, disk, distant = null } = place;
-  if (distant !== null) {
-    const reading = await distant.readFormat();
+  const { path, disk, remote = null } = place;
+  if (remote !== null) {
+    const reading = await remote.readFormat();
     const trouble = reading.kind === "offline" ? "its node does not answer" : null;
     return { ...unreadable(place, { trouble }), reading };
   }

@@ -17,7 +17,7 @@ export async function objectionToFormat(
   { allowRootDrive }: Pick<DriveDeps, "allowRootDrive">,
   roots: readonly Root[],
 ): Promise<["NotMounted" | "WrongDrive", string] | null> {
-  const own = roots.filter(({ distant = null }) => distant === null);
+  const own = roots.filter(({ remote = null }) => remote === null);
   // Data written to a mount point would be hidden by the next mount, or fill the system's disk.
   const why = allowRootDrive ? null : await whyNotMounted(own);
   if (why !== null) return ["NotMounted", why];
@@ -57,7 +57,7 @@ export async function finishFormats(roots: readonly Root[]): Promise<boolean> {
   if (reference === undefined) return false;
   let isChanged = false;
   for (const [position, root] of roots.entries()) {
-    if (root.reading.kind !== "unformatted" || root.distant != null) continue;
+    if (root.reading.kind !== "unformatted" || root.remote != null) continue;
     const prepared = [...(await preparedFormats(root))];
     const own = prepared.find(([, found]) => judgeDrive(found, reference.format, position).kind === "accepted");
     if (own !== undefined) isChanged = (await root.disk.run(takeFormat(root.path, own[0]))).error === 0 || isChanged;
@@ -101,7 +101,7 @@ export async function prepare(
   { clock }: Pick<DriveDeps, "clock">,
   { root, format, tmp }: Fresh,
 ): Promise<string | null> {
-  if (root.distant != null) return await root.distant.prepareFormat(format);
+  if (root.remote != null) return await root.remote.prepareFormat(format);
   const make = root.device < 0 ? [step.mkdirPath(root.path, root.above)] : [];
   const writing = root.disk.run([...make, ...prepareFormat(root.path, tmp, format), step.syncfs(root.path)]);
   const written = await whileResponsive(root.disk, clock, writing);
@@ -110,7 +110,7 @@ export async function prepare(
 }
 
 async function undoPrepare({ root, tmp }: Fresh): Promise<void> {
-  if (root.distant != null) return; // a leftover file there matches no other format
+  if (root.remote != null) return; // a leftover file there matches no other format
   const emptied = [step.unlink(tmp, Ignore.any), step.rmdir(`${root.path}/${SYSTEM_BUCKET}`, Ignore.any)];
   await root.disk.run(root.device < 0 ? [...emptied, step.rmdirUp(root.path, root.above)] : emptied);
 }

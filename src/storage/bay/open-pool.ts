@@ -85,9 +85,9 @@ async function lookAtRoots(options: Omit<OpenPoolOptions, "deploymentId">): Prom
   return await Promise.all(
     options.paths.map(async (path, i) => {
       const endpoint = options.endpoints[i] as string;
-      const distant = options.others?.distant(endpoint) ?? null;
-      const place = { endpoint, path, disk: options.disk.lane(), distant };
-      if (distant !== null) return await lookAtRoot(place);
+      const remote = options.others?.remote(endpoint) ?? null;
+      const place = { endpoint, path, disk: options.disk.lane(), remote };
+      if (remote !== null) return await lookAtRoot(place);
       const isSilent = options.owners?.isSilent(path) === true;
       const inspected = isSilent ? null : whileResponsive(place.disk, options.clock, lookAtRoot(place));
       return (await inspected) ?? unreadable(place, { isSilent: true });
@@ -135,8 +135,8 @@ async function rebuildableSets(
       continue;
     }
     const marks = own.map(async ({ kind }, i) => {
-      const { disk, path, distant } = roots[first + i] as Root;
-      if (distant != null) return kind === "accepted";
+      const { disk, path, remote } = roots[first + i] as Root;
+      if (remote != null) return kind === "accepted";
       return kind === "accepted" && !(await isMarkedForRebuild(disk, path));
     });
     sets.push(canRebuild((await Promise.all(marks)).filter(Boolean).length, setSize));
@@ -156,9 +156,9 @@ function opened(
 ): OpenedPool {
   const open = roots.filter((_, i) => used[i]?.hasOpenBuckets === true);
   if (open.length > 0) warn(openDrivesText(open.map(({ path }) => path)));
-  const places = roots.map(({ endpoint, path, disk, distant = null }, i): OpenedPlace => {
+  const places = roots.map(({ endpoint, path, disk, remote = null }, i): OpenedPlace => {
     const { drive, device, why, opening } = used[i] as Opening;
-    return { endpoint, path, disk, distant, drive, device, why, opening };
+    return { endpoint, path, disk, remote, drive, device, why, opening };
   });
   const replaced = [...used.keys()].filter((i) => used[i]?.drive !== null && used[i]?.isReplaced === true);
   return { format, drives: places.map(({ drive }) => drive), places, replaced };
@@ -171,7 +171,7 @@ async function use(
   verdict: DriveVerdict,
   isRebuildable: boolean,
 ): Promise<Opening> {
-  if (root.distant != null) {
+  if (root.remote != null) {
     // The drive's own node logs this too. Log it here with both positions: the operator may have swapped the hosts.
     if (verdict.kind === "refused")
       options.warn(`${root.endpoint} is not used: ${refusalText(root, verdict, options)}`);
@@ -230,7 +230,7 @@ async function refuseFresh(deps: DriveDeps, roots: readonly Root[]): Promise<voi
  */
 async function formatPool(options: OpenPoolOptions, roots: readonly Root[]): Promise<OpenedPool | string> {
   const first = present(roots[0], "a first drive");
-  if (first.distant != null) return `all drives are empty, and the node of ${first.endpoint} formats them`;
+  if (first.remote != null) return `all drives are empty, and the node of ${first.endpoint} formats them`;
   const fresh = await prepareFormats(options, roots);
   if (typeof fresh === "string") return fresh;
   const used: Opening[] = [];
@@ -241,7 +241,7 @@ async function formatPool(options: OpenPoolOptions, roots: readonly Root[]): Pro
 }
 
 async function openFresh(options: OpenPoolOptions, { root, format, tmp }: Fresh): Promise<Opening> {
-  if (root.distant != null) return { ...unused(null), opening: null }; // its own node renames the format into place
+  if (root.remote != null) return { ...unused(null), opening: null }; // its own node renames the format into place
   const opening = (async (): Promise<Used> => {
     const { error } = await root.disk.run(takeFormat(root.path, tmp));
     if (error !== 0) return unused(await whyNot(root, error));

@@ -16,7 +16,7 @@ import { detachLog } from "../repair/detach-log.ts";
 import { isMarkedForRebuild, markRebuild, RebuildMarkError } from "../repair/rebuild-mark.ts";
 import { closeSystemFolder, hasOpenBuckets } from "./drive-modes.ts";
 import { type DriveOwners, inUse } from "./drive-owners.ts";
-import { type DistantDrive, lookAtRoot, type Root, whyNot } from "./drive-root.ts";
+import { lookAtRoot, type RemoteBay, type Root, whyNot } from "./drive-root.ts";
 import { type DriveFormat, type DriveVerdict, serializeFormat } from "./format.ts";
 
 export interface DriveDeps {
@@ -41,7 +41,7 @@ export interface DriveDeps {
 /** The peers that hold the cluster's other drives. */
 export interface OtherNodes {
   /** Finds the remote drive for an endpoint; null = the drive is local. */
-  distant(endpoint: string): DistantDrive | null;
+  remote(endpoint: string): RemoteBay | null;
   /** Resolves when it is time to check the peers again. `why`: what is missing. */
   wait(why: string): Promise<void>;
 }

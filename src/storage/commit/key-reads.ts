@@ -72,7 +72,7 @@ export class KeyReads {
     return this.locks.acquire(nameOf(key));
   }
 
-  /** Implements NearDrive.readNow. */
+  /** Implements LocalAccess.readNow. */
   readNow(key: ObjectPath): KeyState | null {
     const name = nameOf(key);
     const entry = this.parts.overlay.get(name);
@@ -81,7 +81,7 @@ export class KeyReads {
     return state;
   }
 
-  /** Implements NearDrive.copyNow. */
+  /** Implements LocalAccess.copyNow. */
   copyNow(key: ObjectPath, into: Uint8Array): number {
     const { overlay, images, files } = this.parts;
     const entry = overlay.get(nameOf(key));
@@ -90,7 +90,7 @@ export class KeyReads {
     return images.copyNow(entry.image, into);
   }
 
-  /** Implements NearDrive.copy. */
+  /** Implements LocalAccess.copy. */
   async copy(key: ObjectPath, into: Uint8Array): Promise<DriveOutcome<number>> {
     const known = this.copyNow(key, into);
     if (known !== NOT_IN_MEMORY) return good(known);
@@ -105,7 +105,7 @@ export class KeyReads {
     return isSame || !copied.ok ? copied : good(-1);
   }
 
-  /** Implements NearDrive.readRun. */
+  /** Implements LocalAccess.readRun. */
   async readRun(file: ShardFile, run: FrameRun): Promise<DriveOutcome<void>> {
     const { files } = this.parts;
     const path = `${files.objectDirectory(file)}/${file.dataDir}/part.${file.part}`;

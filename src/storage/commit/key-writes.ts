@@ -17,7 +17,7 @@ import {
   type FenceAnswer,
   type KeyHold,
   type KeyState,
-  type NearDrive,
+  type LocalAccess,
   type NewDirectory,
   nameOf,
   type ObjectPath,
@@ -71,7 +71,7 @@ interface Cleanup extends Pick<Doubt, "newDirs" | "oldDirs"> {
 }
 const NO_DIRECTORIES: readonly NewDirectory[] = [];
 
-export class KeyWrites extends KeyReads implements NearDrive {
+export class KeyWrites extends KeyReads implements LocalAccess {
   readonly held = new HeldKeys();
   readonly removals = new RecentRemovals();
   private readonly images: RecordImages;
@@ -87,7 +87,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
     this.images = new RecordImages(parts);
   }
 
-  /** Implements NearDrive.hasLargeMeta. */
+  /** Implements LocalAccess.hasLargeMeta. */
   hasLargeMeta(key: ObjectPath): boolean {
     return this.images.isLarge(key);
   }
@@ -98,7 +98,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
     return entry === undefined || entry.doubt === null ? [] : [entry.key];
   }
 
-  /** Implements NearDrive.commitNow. A heal is declined, because it may bring data. */
+  /** Implements LocalAccess.commitNow. A heal is declined, because it may bring data. */
   commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean {
     const { log, changes, gate, files } = this.parts;
     if (this.parts.reserve?.needsAdmission === true) return false;
@@ -282,7 +282,7 @@ export class KeyWrites extends KeyReads implements NearDrive {
     });
   }
 
-  /** Implements NearDrive.holdNow. */
+  /** Implements LocalAccess.holdNow. */
   holdNow(key: ObjectPath): KeyHold {
     return this.held.hold(nameOf(key));
   }

@@ -359,7 +359,7 @@ export interface DriveCalls extends BucketCalls, ShardCalls, KeyCalls, ListCalls
  * Fast paths of a drive in the caller's thread, mostly synchronous. A method may decline for any reason; the caller
  * then falls back to the equivalent call of DriveCalls.
  */
-export interface NearDrive {
+export interface LocalAccess {
   /** Like `hold`, for data that the caller is about to locate. */
   holdNow(key: ObjectPath): KeyHold;
   /** Like `read`, if all that it needs is in memory, the kernel's page cache included. Null = declined. */
@@ -383,7 +383,7 @@ export interface NearDrive {
   commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean;
 }
 
-/** A result of NearDrive.copyNow: negative EAGAIN. */
+/** A result of LocalAccess.copyNow: negative EAGAIN. */
 export const NOT_IN_MEMORY = -11;
 
 /**
@@ -394,7 +394,7 @@ export interface DriveNode {
   /** Calls `settle` on each drive. Returns when all have, with an error if any failed. */
   settle(drives: readonly Drive[], key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>>;
   /**
-   * Does NearDrive.copy on each of the drives. `fileBytes`: the size of each xl.meta; 0 = any, the same for all.
+   * Does LocalAccess.copy on each of the drives. `fileBytes`: the size of each xl.meta; 0 = any, the same for all.
    * Null: a drive declines or is slow, or its xl.meta has another size. The caller then uses `read`.
    */
   copyMetas(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Promise<DriveOutcome<MetaCopies | null>>;
@@ -421,7 +421,7 @@ export interface Drive extends DriveCalls {
   /** The same object for all drives of one peer. Absent for a local drive. */
   readonly node?: DriveNode;
   /** null = the drive is in another thread or node. */
-  readonly near: NearDrive | null;
+  readonly local: LocalAccess | null;
   /** The calls for maintenance. */
   readonly maintenance: DriveMaintenance;
 }

@@ -24,7 +24,7 @@ import {
   type FrameRun,
   type KeyHold,
   type KeyState,
-  type NearDrive,
+  type LocalAccess,
   type ObjectPath,
   type ShardFile,
   type ShardWriter,
@@ -73,7 +73,7 @@ export interface GuardOptions {
 }
 
 /** Has the calls of DRIVE_CALLS, each with the deadline rule of the table. */
-export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements Drive, NearDrive {
+export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements Drive, LocalAccess {
   readonly maintenance: DriveMaintenance = new GuardedMaintenance(this);
   private health: DriveState = "ok";
   /** Counts refusals, I/O errors and timeouts. As long as it is unchanged, every call was executed. */
@@ -221,41 +221,41 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
   // ---- fast paths
 
-  get near(): NearDrive | null {
-    return this.drive === null || this.drive.near === null ? null : this;
+  get local(): LocalAccess | null {
+    return this.drive === null || this.drive.local === null ? null : this;
   }
   holdNow(key: ObjectPath): KeyHold {
-    return this.drive?.near?.holdNow(key) ?? NO_HOLD;
+    return this.drive?.local?.holdNow(key) ?? NO_HOLD;
   }
   hasLargeMeta(key: ObjectPath): boolean {
-    return this.drive?.near?.hasLargeMeta?.(key) ?? false;
+    return this.drive?.local?.hasLargeMeta?.(key) ?? false;
   }
   readNow(key: ObjectPath): KeyState | null {
     if (this.state !== "ok" || this.lacksKeys) return null;
-    const state = this.drive?.near?.readNow(key) ?? null;
+    const state = this.drive?.local?.readNow(key) ?? null;
     if (state !== null) this.judge(null);
     return state;
   }
   readRun(file: ShardFile, run: FrameRun): Promise<DriveOutcome<void>> {
-    const near = this.drive?.near ?? null;
-    if (near === null) return Promise.resolve(bad(new DriveError("Faulty", `${this.endpoint} is in no place here`)));
-    return this.refused() ?? this.held(this.run(near.readRun(file, run)));
+    const local = this.drive?.local ?? null;
+    if (local === null) return Promise.resolve(bad(new DriveError("Faulty", `${this.endpoint} is in no place here`)));
+    return this.refused() ?? this.held(this.run(local.readRun(file, run)));
   }
   copyNow(key: ObjectPath, into: Uint8Array): number {
     if (this.state !== "ok" || this.lacksKeys) return -1;
-    const bytes = this.drive?.near?.copyNow(key, into) ?? -1;
+    const bytes = this.drive?.local?.copyNow(key, into) ?? -1;
     if (bytes > 0) this.judge(null);
     return bytes;
   }
   copy(key: ObjectPath, into: Uint8Array): Promise<DriveOutcome<number>> {
-    const near = this.drive?.near ?? null;
-    if (near === null || this.state !== "ok" || this.lacksKeys) return Promise.resolve(good(-1));
-    return this.refused() ?? this.held(this.run(near.copy(key, into)));
+    const local = this.drive?.local ?? null;
+    if (local === null || this.state !== "ok" || this.lacksKeys) return Promise.resolve(good(-1));
+    return this.refused() ?? this.held(this.run(local.copy(key, into)));
   }
   commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean {
     if (this.refusal() !== null) return false;
     const call = new GuardedCommit(this, waiter, this.options.clock.elapsedMs());
-    if (this.drive?.near?.commitNow(key, change, terms, call) !== true) return false;
+    if (this.drive?.local?.commitNow(key, change, terms, call) !== true) return false;
     this.inFlight++;
     this.watch.watch(call);
     return true;

@@ -23,7 +23,7 @@ import {
   type FenceAnswer,
   type Frame,
   type KeyState,
-  type NearDrive,
+  type LocalAccess,
   nameOf,
   type ObjectPath,
   type PartNumbers,
@@ -178,7 +178,7 @@ export class LocalDrive implements Drive {
   get state(): DriveState {
     return this.log.health.failure === null ? "ok" : "suspect";
   }
-  get near(): NearDrive {
+  get local(): LocalAccess {
     return this.log.commits;
   }
   get writeFailure(): DriveError | null {

@@ -29,7 +29,7 @@ export class MetaCopier {
     // One byte more than the files have, so that a longer file shows.
     const into = this.room.take(drives.length * fileBytes + 1);
     for (let i = 0; i < drives.length; i++) {
-      const bytes = drives[i]?.near?.copyNow(key, into.subarray(i * fileBytes, (i + 1) * fileBytes + 1));
+      const bytes = drives[i]?.local?.copyNow(key, into.subarray(i * fileBytes, (i + 1) * fileBytes + 1));
       if (bytes === fileBytes) continue;
       this.room.give(into);
       return bytes === NOT_IN_MEMORY ? this.read(drives, key, fileBytes) : null;
@@ -58,7 +58,7 @@ export class MetaCopier {
 
   private async readOne(drive: Drive, key: ObjectPath, fileBytes: number): Promise<Copied> {
     const into = this.room.take(fileBytes === 0 ? COPY_BYTES_MAX : fileBytes + 1);
-    const copied = await drive.near?.copy(key, into);
+    const copied = await drive.local?.copy(key, into);
     if (copied?.ok === true && copied.value > 0) return into.subarray(0, copied.value);
     if (copied?.ok === false) await copied.error.letsGo; // a drive that hangs may still write into the memory
     this.room.give(into);

@@ -1,5 +1,5 @@
 /** What goes wrong in a simulated cluster: each fault begins at a moment of its own, and ends again. */
-import type { Drive, NearDrive } from "../../../src/storage/drive/drive.ts";
+import type { Drive, LocalAccess } from "../../../src/storage/drive/drive.ts";
 import type { AnyCalls, CallName } from "../../../src/storage/drive/drive-calls.ts";
 import { Errno } from "../../../src/sys/disk.ts";
 import type { SimulatedCluster, SimulatedNode } from "./simulated-cluster.ts";
@@ -110,7 +110,7 @@ export function delayCalls(cluster: SimulatedCluster): void {
   const delayed = (drive: Drive, { clock }: SimulatedNode): Drive =>
     new Proxy(drive, {
       get(_, name: string): unknown {
-        if (name === "near") return drive.near === null ? null : withoutCommitNow(drive.near);
+        if (name === "local") return drive.local === null ? null : withoutCommitNow(drive.local);
         const share = DELAYED_SHARE[name];
         if (share === undefined) return bound(drive, name);
         return async (...given: Parameters<AnyCalls["commit"]>) => {
@@ -126,8 +126,8 @@ export function delayCalls(cluster: SimulatedCluster): void {
     }
 }
 
-function withoutCommitNow(near: NearDrive): NearDrive {
-  return new Proxy(near, { get: (_, name: string) => (name === "commitNow" ? () => false : bound(near, name)) });
+function withoutCommitNow(local: LocalAccess): LocalAccess {
+  return new Proxy(local, { get: (_, name: string) => (name === "commitNow" ? () => false : bound(local, name)) });
 }
 
 function bound(owner: object, name: string): unknown {

@@ -69,8 +69,8 @@ export class Race {
     const seen = this.set(node).drives as Drive[];
     for (const number of drives)
       seen[number - 1] = new Proxy(seen[number - 1] as Drive, {
-        get(drive, name: CallName | "near" | "copyMeta"): unknown {
-          if (name === "near") return null;
+        get(drive, name: CallName | "local" | "copyMeta"): unknown {
+          if (name === "local") return null;
           const kind = name === "copyMeta" ? "read" : name;
           if (!(kind in DRIVE_CALLS)) return Reflect.get(drive, name);
           return (...given: Parameters<AnyCalls[CallName]>) => {

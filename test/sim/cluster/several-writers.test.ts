@@ -283,7 +283,7 @@ test("a download begins although another node replaces the key, and the first dr
   await all.time.pass(1_000);
   const { set } = all.store(1).sets[0] as { set: ErasureSet };
   const order = set.distribution({ bucket: "bucket", path: key });
-  const asked = [1, 2].map((shard) => set.drives[order.indexOf(shard)] as Drive).find((drive) => drive.near === null);
+  const asked = [1, 2].map((shard) => set.drives[order.indexOf(shard)] as Drive).find((drive) => drive.local === null);
   const hold = asked?.hold.bind(asked) as Drive["hold"];
   const holdLate = async (...given: Parameters<Drive["hold"]>): ReturnType<Drive["hold"]> => {
     await clients.put({ node: 2, key }, LARGE);

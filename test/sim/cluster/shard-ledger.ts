@@ -2,7 +2,7 @@
  * ShardLedger: which drives have accepted which version. It watches the drives themselves, so it checks the invariant
  * "spare shards at the acknowledgement" without trusting the coordinator's count.
  */
-import type { Change, Drive, NearDrive, ObjectPath } from "../../../src/storage/drive/drive.ts";
+import type { Change, Drive, LocalAccess, ObjectPath } from "../../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { decodeVersion } from "../../../src/storage/xl-meta/xl-meta-version.ts";
 import type { Content } from "./key-history.ts";
@@ -23,7 +23,7 @@ export class ShardLedger {
 
   /** Records from now on what the guard of a drive accepts. */
   watch(guard: Drive): void {
-    const drive = guard as Drive & NearDrive;
+    const drive = guard as Drive & LocalAccess;
     const [commit, commitNow, help] = [drive.commit.bind(drive), drive.commitNow.bind(drive), drive.help.bind(drive)];
     drive.commit = async (key, change, terms) => {
       const answer = await commit(key, change, terms);

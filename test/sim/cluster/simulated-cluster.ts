@@ -11,7 +11,7 @@ import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import { type AssembledStore, assembleStore, type StoreDeps } from "../../../src/node/assemble-store.ts";
 import { Maintenance } from "../../../src/node/maintenance.ts";
 import { createLog } from "../../../src/observe/log.ts";
-import { type DistantDrive, lookAtRoot } from "../../../src/storage/bay/drive-root.ts";
+import { lookAtRoot, type RemoteBay } from "../../../src/storage/bay/drive-root.ts";
 import { type DriveFormat, freshFormats } from "../../../src/storage/bay/format.ts";
 import { prepareFormat, takeFormat, tmpFormat } from "../../../src/storage/bay/use-drive.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
@@ -154,7 +154,7 @@ export class SimulatedNode {
       commitLog: { segmentBytes: 65_536, totalBytes: 262_144, retryMs: 0 },
       index: null,
       others: {
-        distant: (endpoint) => cluster.distantDrive(this, endpoint),
+        remote: (endpoint) => cluster.distantDrive(this, endpoint),
         wait: () => clock.sleep(RETRY_MS),
       },
       peers: this.peers ?? NO_PEERS,
@@ -279,7 +279,7 @@ export class SimulatedCluster {
   }
 
   /** What `from` sees of another node's drive; null = it is its own. */
-  distantDrive(from: SimulatedNode, endpoint: string): DistantDrive | null {
+  distantDrive(from: SimulatedNode, endpoint: string): RemoteBay | null {
     if (from.endpoints.includes(endpoint)) return null;
     const { network } = this;
     const to = this.nodes.find((node) => node.endpoints.includes(endpoint)) as SimulatedNode;

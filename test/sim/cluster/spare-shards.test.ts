@@ -211,7 +211,7 @@ test("a read whose answers are from before and after a write does not take the n
   // Node 4 and one drive of node 3 answer at once. The others answer their first read after the write.
   for (const drive of drives.slice(0, 5) as Drive[]) {
     const read = drive.read.bind(drive);
-    Object.defineProperty(drive, "near", { value: null });
+    Object.defineProperty(drive, "local", { value: null });
     Object.assign(drive, { read: (path: ObjectPath) => written.promise.then(() => read(path)) });
   }
   const reading = readKey(all.store(2).pools.allSets[0] as ErasureSet, KEY, true);

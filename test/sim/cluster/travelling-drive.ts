@@ -100,7 +100,7 @@ class TravellingUpkeep extends forwarding<DriveMaintenance>(MAINTENANCE_CALLS) {
 }
 
 export class TravellingDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements Drive {
-  readonly near = null;
+  readonly local = null;
   readonly maintenance: DriveMaintenance = new TravellingUpkeep(this);
 
   constructor(
@@ -136,7 +136,7 @@ export class TravellingDrive extends forwarding<DriveCalls>(DRIVE_CALLS) impleme
   async copyMeta(key: ObjectPath, fileBytes: number): Promise<DriveOutcome<Uint8Array | null>> {
     const answer = await this.way.call(async (drive) => {
       const into = new Uint8Array(new ArrayBuffer(fileBytes === 0 ? COPY_BYTES_MAX : fileBytes + 1));
-      const bytes = (await drive.near?.copy(copied(key), into)) ?? good(0);
+      const bytes = (await drive.local?.copy(copied(key), into)) ?? good(0);
       const isCopied = bytes.ok && bytes.value > 0 && (fileBytes === 0 || bytes.value === fileBytes);
       return good(isCopied ? into.slice(0, bytes.value) : null);
     });

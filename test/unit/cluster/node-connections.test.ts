@@ -39,7 +39,7 @@ const drive = {
   id: "id",
   endpoint: "/d",
   state: "ok",
-  near: null,
+  local: null,
   settle: () => Promise.resolve(good(undefined)),
   readFrames: (_file: unknown, frames: readonly { readonly slot: Uint8Array }[]) => {
     for (const { slot } of frames) slot.fill(7);

@@ -71,7 +71,7 @@ async function attached(
 }
 
 function served(answers: Partial<Drive>): Drive {
-  return { id: "id", endpoint: "/d", state: "ok", near: null, ...answers } as Drive;
+  return { id: "id", endpoint: "/d", state: "ok", local: null, ...answers } as Drive;
 }
 
 const never = (): Promise<never> => new Promise(() => undefined);

@@ -9,15 +9,15 @@ const [THERE, BACK] = [randomBytes(32), randomBytes(32)];
 const ignored = (): void => undefined;
 
 function ends(isAes: boolean, cut: (waiting: number) => number) {
-  const [near, far] = MemoryConnection.pair({ cut });
+  const [local, far] = MemoryConnection.pair({ cut });
   const common = { ciphers: CIPHERS, isAes, recordsPerKey: 5, forged: ignored };
-  const sender = new SealedConnection(near, { ...common, sendKey: THERE, receiveKey: BACK });
+  const sender = new SealedConnection(local, { ...common, sendKey: THERE, receiveKey: BACK });
   const receiver = new SealedConnection(far, { ...common, sendKey: BACK, receiveKey: THERE });
   const pieces: Buffer[] = [];
   const [drained, closed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   sender.start({ received: ignored, drained: drained.resolve, closed: ignored });
   receiver.start({ received: (bytes) => pieces.push(Buffer.from(bytes)), drained: ignored, closed: closed.resolve });
-  return { near, sender, pieces, drained: drained.promise, closed: closed.promise };
+  return { local, sender, pieces, drained: drained.promise, closed: closed.promise };
 }
 
 test.each([true, false])("writes of any size arrive in any pieces, over changes of keys (AES: %p)", async (isAes) => {
@@ -59,8 +59,8 @@ test("nothing is passed on of a record that is changed, repeated, out of order, 
     [recordsBy(BACK), ""],
   ];
   for (const [records, arrives] of attacks) {
-    const { near, pieces, closed } = ends(true, (waiting) => waiting);
-    near.write(Buffer.concat(records));
+    const { local, pieces, closed } = ends(true, (waiting) => waiting);
+    local.write(Buffer.concat(records));
     await closed;
     expect(Buffer.concat(pieces).toString()).toBe(arrives);
   }

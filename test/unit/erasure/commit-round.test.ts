@@ -11,7 +11,7 @@ import {
   type Drive,
   DriveError,
   type DriveOutcome,
-  type NearDrive,
+  type LocalAccess,
 } from "../../../src/storage/drive/drive.ts";
 import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
 import { SimulatedClock } from "../../sim/seeded.ts";
@@ -38,12 +38,12 @@ function placeOf(size: number): Place {
 /** A drive that takes commits at once; its answer is the test's. */
 function quickDrive(): { readonly drive: Drive; readonly waiters: CommitWaiter[] } {
   const waiters: CommitWaiter[] = [];
-  const commitNow: NearDrive["commitNow"] = (_key, _change, _terms, waiter) => waiters.push(waiter) > 0;
-  return { drive: { near: { commitNow } } as unknown as Drive, waiters };
+  const commitNow: LocalAccess["commitNow"] = (_key, _change, _terms, waiter) => waiters.push(waiter) > 0;
+  return { drive: { local: { commitNow } } as unknown as Drive, waiters };
 }
 /** One that has something to wait for. */
 function slowDrive(answer: Promise<DriveOutcome<CommitAnswer>>): Drive {
-  return { near: null, commit: () => answer } as unknown as Drive;
+  return { local: null, commit: () => answer } as unknown as Drive;
 }
 /** Returns the result of a promise after some turns; null: it is still pending. */
 async function soon<T>(promise: Promise<T>): Promise<T | string | null> {

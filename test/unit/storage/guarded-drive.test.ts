@@ -6,7 +6,7 @@ import {
   type Drive,
   DriveError,
   type DriveState,
-  type NearDrive,
+  type LocalAccess,
 } from "../../../src/storage/drive/drive.ts";
 import { GuardedDrive } from "../../../src/storage/drive/guarded-drive.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
@@ -119,8 +119,8 @@ test("a writer whose close is refused does not keep its file open", async () => 
 
 test("a commit that hangs after it was accepted ends with one Timeout, and counts as under way until it answers", async () => {
   const waiting: CommitWaiter[] = [];
-  const commitNow: NearDrive["commitNow"] = (_key, _change, _terms, waiter) => waiting.push(waiter) > 0;
-  const { drive, fire } = setup({ near: { commitNow } as NearDrive, space: () => Promise.resolve(good(SPACE)) }, 2);
+  const commitNow: LocalAccess["commitNow"] = (_key, _change, _terms, waiter) => waiting.push(waiter) > 0;
+  const { drive, fire } = setup({ local: { commitNow } as LocalAccess, space: () => Promise.resolve(good(SPACE)) }, 2);
   const told: string[] = [];
   const ask = (): boolean =>
     drive.commitNow(

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { closeDrives } from "../../../src/storage/bay/close-drives.ts";
-import { type DistantDrive, lookAtRoot } from "../../../src/storage/bay/drive-root.ts";
+import { lookAtRoot, type RemoteBay } from "../../../src/storage/bay/drive-root.ts";
 import { type DriveFormat, type FormatReading, formatAt, freshFormats } from "../../../src/storage/bay/format.ts";
 import { prepare } from "../../../src/storage/bay/fresh-pool.ts";
 import { nestedPaths } from "../../../src/storage/bay/nested-drives.ts";
@@ -79,13 +79,13 @@ function distantDrives(
   prepareFormat: (format: DriveFormat) => string | null = () => null,
 ): OtherNodes {
   const drive = (): Drive => new GuardedDrive(null, { clock: new SimulatedClock(), onState: () => undefined });
-  const distant: DistantDrive = {
+  const remote: RemoteBay = {
     drive,
     readFormat: () => Promise.resolve(readFormat()),
     prepareFormat: (format) => Promise.resolve(prepareFormat(format)),
   };
   return {
-    distant: (endpoint) => (endpoints.includes(endpoint) ? distant : null),
+    remote: (endpoint) => (endpoints.includes(endpoint) ? remote : null),
     wait: (why) => Promise.reject(new GaveUp(why)),
   };
 }
