@@ -11,7 +11,7 @@ interface Timers {
 }
 
 /** How long `askAll` waits for a node, in ms. */
-const PATIENCE_MS = 1_000;
+const TIMEOUT_MS = 1_000;
 
 export class JsonTopic<Question, Answer> {
   constructor(
@@ -28,7 +28,7 @@ export class JsonTopic<Question, Answer> {
   /** The answers in the order of `peers`. A node that takes more than a second counts as one that did not answer. */
   async askAll(peers: readonly Peer[], question: Question, timers: Timers): Promise<(Answer | null)[]> {
     const late = Promise.withResolvers<null>();
-    const stop = timers.after(PATIENCE_MS, () => late.resolve(null));
+    const stop = timers.after(TIMEOUT_MS, () => late.resolve(null));
     const answers = await Promise.all(peers.map((peer) => Promise.race([this.ask(peer, question), late.promise])));
     stop();
     return answers;

@@ -28,7 +28,7 @@ const SLOW = {
   /** Size of the pieces that are written while memory is scarce. */
   pieceBytes: 128 * 1024,
   /** A client that needs longer for a piece gives way. */
-  patienceMs: 20,
+  timeoutMs: 20,
   /**
    * A client that cannot give way is disconnected after it has read nothing for so long, if nobody else got memory in
    * that time.
@@ -369,7 +369,7 @@ export class Responder implements HttpResponder, ByteSink {
         timer = setTimeout(() => {
           timer = setTimeout(stalled, stallMs);
           slowClients.begin(giveWay, this.client);
-        }, SLOW.patienceMs);
+        }, SLOW.timeoutMs);
       else look(0, 0);
       carrier.onDrain = () => settle(carrier.isClosed ? new HttpError("ClientGone", "the client went away") : null);
     });

@@ -279,11 +279,11 @@ async function openPools(
   const oneByOne = (): Pools[] => opened.map((one) => poolsOf([one]));
   const formatted = seen.filter(({ pool }) => pool.verdict.kind === "ready");
   await open(formatted);
-  const patient = <T>(work: () => Promise<T>): Promise<T> => whenPossible(work, deps.others);
-  const known = await patient(() => knownPools(oneByOne(), { isAlone: seen.length === 1, log }));
+  const retrying = <T>(work: () => Promise<T>): Promise<T> => whenPossible(work, deps.others);
+  const known = await retrying(() => knownPools(oneByOne(), { isAlone: seen.length === 1, log }));
   if (acceptLoss !== true) refuseWithout(awayPools(known.pools, argumentsOf(formatted)));
   await open(seen.slice(formatted.length));
-  const suspended = await patient(() => suspendedPools(known, oneByOne(), argumentsOf(seen), resources.clock.nowNs()));
+  const suspended = await retrying(() => suspendedPools(known, oneByOne(), argumentsOf(seen), resources.clock.nowNs()));
   return { pools: poolsOf(opened.map((one, i) => ({ ...one, isSuspended: suspended.has(i) }))), sets: all };
 }
 

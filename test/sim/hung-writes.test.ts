@@ -56,7 +56,7 @@ async function expectWholeAfter(lift: () => void, store: Hung, known: ReadonlyMa
   await timed(clock, pools.background.idle());
   const { blocks, readBlocks } = set.resources;
   expect([blocks, readBlocks].map((pool) => pool.lentBytes + pool.strayBytes)).toEqual([0, 0]);
-  expect([set.writePatience.isHanging(position), set.patience.isHanging(position)]).toEqual([false, false]);
+  expect([set.writeTimeout.isHanging(position), set.readTimeout.isHanging(position)]).toEqual([false, false]);
   for (const drive of DRIVES) {
     const staged = disk.tree(`${drive}/.minio.sys/tmp`).filter((name) => !name.startsWith("."));
     expect({ drive, staged }).toEqual({ drive, staged: [] });
@@ -85,7 +85,7 @@ test("large bodies under way wait a moment for a drive that hangs, the next ones
       Promise.all([put("one", LARGE), put("two", LARGE), put("whole", LARGE.subarray(9e5))]),
     );
     expect({ seed, first: first.ms <= A_MOMENT_MS + AT_ONCE_MS || first.ms }).toEqual({ seed, first: true });
-    expect({ seed, isHanging: set.writePatience.isHanging(position) }).toEqual({ seed, isHanging: true });
+    expect({ seed, isHanging: set.writeTimeout.isHanging(position) }).toEqual({ seed, isHanging: true });
     for (const [i, size] of [3_500_000, 600_000, 2_000_000].entries()) {
       const { ms } = await timed(clock, put(`next-${i}`, LARGE.subarray(0, size)));
       expect({ seed, i, next: ms <= 1 || ms }).toEqual({ seed, i, next: true });

@@ -1,7 +1,7 @@
 /**
- * Reads wait only a moment for a drive that hangs, as long as the others can answer (`erasure/set/patience.ts`): reads
- * of metadata and of data, of present and absent keys, and those that writes need. Where the others cannot answer,
- * reads wait for the drive.
+ * Reads wait only a moment for a drive that hangs, as long as the others can answer (`erasure/set/drive-timeouts.ts`):
+ * reads of metadata and of data, of present and absent keys, and those that writes need. Where the others cannot
+ * answer, reads wait for the drive.
  */
 import { expect, test } from "bun:test";
 import { randomUUID } from "node:crypto";
@@ -92,11 +92,11 @@ test("every kind of read waits once for a drive that hangs, and all work when it
     expect(await within(getBytes(pools, "new"))).toEqual(SMALL);
     // Once for the metadata and once for the data: then it is known.
     expect({ seed, sum: times.reduce((sum, ms) => sum + ms, 0) <= 2 * ONCE_MS || times }).toEqual({ seed, sum: true });
-    expect(set.patience.isHanging(hanging)).toBe(true);
+    expect(set.readTimeout.isHanging(hanging)).toBe(true);
     lift();
     await clock.advance(1_000);
     await timed(clock, pools.background.idle());
-    expect(set.patience.isHanging(hanging)).toBe(false);
+    expect(set.readTimeout.isHanging(hanging)).toBe(false);
     expect([set.resources.blocks.lentBytes, set.resources.readBlocks.lentBytes]).toEqual([0, 0]);
     for (const key of ["a", "b", "c", "new", "large-1"]) {
       await timed(clock, healKey(set, { bucket: "bucket", path: key }, pools.locks, { deep: true }));
@@ -157,10 +157,10 @@ test("listings, of indexes and walked, usage and the buckets wait once for a dri
     }
     expect(slow.tables.reads).toBeGreaterThan(before + order.length); // listings are of the indexes
     expect({ seed, order, sum: sum <= ONCE_MS || sum }).toEqual({ seed, order, sum: true });
-    expect({ seed, isHanging: set.patience.isHanging(hanging) }).toEqual({ seed, isHanging: true });
+    expect({ seed, isHanging: set.readTimeout.isHanging(hanging) }).toEqual({ seed, isHanging: true });
     lift();
     await clock.advance(1_000);
-    expect({ seed, isHanging: set.patience.isHanging(hanging) }).toEqual({ seed, isHanging: false });
+    expect({ seed, isHanging: set.readTimeout.isHanging(hanging) }).toEqual({ seed, isHanging: false });
   }
 });
 
@@ -190,10 +190,10 @@ test("a listing begins its page again without a drive that stops answering", asy
     const page = await timed(clock, pools.list(listRequest({ limit: 2 })));
     expect([seed, calls, page.value.entries.map((entry) => entry.key)]).toEqual([seed, 2, ["e", "f"]]);
     expect({ seed, ms: page.ms <= ONCE_MS || page.ms }).toEqual({ seed, ms: true });
-    expect({ seed, isHanging: set.patience.isHanging(seed % 2) }).toEqual({ seed, isHanging: true });
+    expect({ seed, isHanging: set.readTimeout.isHanging(seed % 2) }).toEqual({ seed, isHanging: true });
     lift();
     await clock.advance(10);
-    expect({ seed, isHanging: set.patience.isHanging(seed % 2) }).toEqual({ seed, isHanging: false });
+    expect({ seed, isHanging: set.readTimeout.isHanging(seed % 2) }).toEqual({ seed, isHanging: false });
   }
 });
 
@@ -281,7 +281,7 @@ test("where all drives are slow it is the load, and no drive gets more requests 
     for (const drive of DRIVES) disk.fail({ prefix: drive, effect, ops: [Op.readFrame, Op.readFrames] });
     const got = await timed(clock, Promise.all(["large-1", "large-2"].map((key) => getBytes(pools, key))));
     expect(got.value.map((bytes) => bytes?.equals(LARGE))).toEqual([true, true]);
-    expect([seed, DRIVES.map((_, position) => set.patience.isHanging(position))]).toEqual([
+    expect([seed, DRIVES.map((_, position) => set.readTimeout.isHanging(position))]).toEqual([
       seed,
       [false, false, false, false],
     ]);

@@ -268,7 +268,7 @@ class SetListing {
   async fill(): Promise<void> {
     const dry = this.drives.filter(({ isDry }) => isDry);
     const positions = dry.map(({ drive }) => this.set.drives.indexOf(drive));
-    const answers = await this.set.patience.wait(
+    const answers = await this.set.readTimeout.wait(
       positions,
       dry.map((entries) => entries.fill()),
     );

@@ -37,7 +37,7 @@ export async function recheckAfterMiss(sets: readonly ErasureSet[], bucket: stri
     const position = set.byNode.find((one) => set.hindrance(one) === 0);
     const drive = position === undefined ? null : set.drives[position];
     if (position === undefined || drive == null) continue;
-    const [outcome] = await set.patience.wait([position], [drive.maintenance.recheckRow(bucket, key)]);
+    const [outcome] = await set.readTimeout.wait([position], [drive.maintenance.recheckRow(bucket, key)]);
     if (outcome?.ok === true && outcome.value) await recheckRow(set, bucket, key);
   }
 }

@@ -42,7 +42,7 @@ export interface RoundRules {
   /** The commit removes a version: a drive that does not have it has done its part. */
   readonly removes: boolean;
   /** The other drives are waited for until they hang, and not for a moment only. */
-  readonly isPatient?: boolean;
+  readonly waitsForAll?: boolean;
 }
 
 /** The parts of an erasure set that a round needs. */
@@ -189,7 +189,7 @@ export class CommitRound implements Leaver, Watched {
     this.isLeaving = true;
     const { lateness } = this.place;
     if (this.answers.every((answer, i) => answer !== null || lateness.isHanging(i))) this.end();
-    else if (this.rules.isPatient === true) this.waitUnlessSilent(WAIT_MS.commit);
+    else if (this.rules.waitsForAll === true) this.waitUnlessSilent(WAIT_MS.commit);
     else lateness.leaveSoon(this);
   }
 

@@ -282,10 +282,10 @@ function failureOf(
 
 /** Sends COMMIT to every drive, on the condition that the drive still has what it showed. */
 function askAll(set: ErasureSet, asking: Asking, known: Unsettled | undefined): CommitRound {
-  const { key, quorum, fastQuorum = quorum, wanted = 0, removes, wantsAll: isPatient = false } = asking.plan;
+  const { key, quorum, fastQuorum = quorum, wanted = 0, removes, wantsAll: waitsForAll = false } = asking.plan;
   const enough = Math.max(fastQuorum, wanted);
   const fewest = Math.max(quorum, Math.min(fastQuorum, ackFloor(set, set.standardParity)));
-  const round = new CommitRound(set, key, { enough, quorum: fewest, removes, isPatient });
+  const round = new CommitRound(set, key, { enough, quorum: fewest, removes, waitsForAll });
   // Of several nodes, another one may have written since the write that this node knows of.
   const own = set.isShared ? undefined : known;
   for (let i = 0; i < set.size; i++) ask(round, set, asking, i, priorOf(asking.plan.reading, i, own));

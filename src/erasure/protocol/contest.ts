@@ -20,7 +20,7 @@ const CONTEST_MS = 20_000;
  * A write of another node that is in doubt for longer than this is decided by whom it hinders, in ms. Each failed try
  * adds as much, so that slow nodes do not undo each other's writes for ever.
  */
-const PATIENCE_MS = 100;
+const TIMEOUT_MS = 100;
 /** The longest pause between two looks at the drives, and between two tries. In ms. */
 const PAUSE_MS_MAX = 64;
 const BACK_OFF_MS_MAX = 1_024;
@@ -88,7 +88,7 @@ export class Contest {
         seen = newest;
         seenMs = clock.elapsedMs();
       }
-      if (stamps.isForeign(newest) && clock.elapsedMs() - seenMs <= PATIENCE_MS * (1 + this.tries)) {
+      if (stamps.isForeign(newest) && clock.elapsedMs() - seenMs <= TIMEOUT_MS * (1 + this.tries)) {
         if (this.isOver) return false;
         await this.pause();
         continue;

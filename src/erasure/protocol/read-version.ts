@@ -7,8 +7,8 @@
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
 import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
+import type { PendingAnswer } from "../set/drive-timeouts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import type { PendingAnswer } from "../set/patience.ts";
 import { deleteQuorum, readQuorum, writeQuorum } from "../set/quorum.ts";
 import { agreeing, InDoubt, judgeKey, type KeyReading, Restless } from "./judge-key.ts";
 
@@ -36,11 +36,13 @@ function answersToWrite({ size, standardParity: m, isShared }: ErasureSet): numb
 }
 
 /** Reads a key from every drive, and waits for each however long it takes. */
-export function readKeyPatiently(set: ErasureSet, key: ObjectPath): Promise<KeyReading> {
+export function readKeyWaitingForAll(set: ErasureSet, key: ObjectPath): Promise<KeyReading> {
   return readEach(set, key, judge);
 }
 
-/** As `readKeyPatiently`, but drives that differ are not reported, so that nothing is healed because of this read. */
+/**
+ * As `readKeyWaitingForAll`, but drives that differ are not reported, so that nothing is healed because of this read.
+ */
 export function readKeyUnreported(set: ErasureSet, key: ObjectPath): Promise<KeyReading> {
   return readEach(set, key, (_, __, seen) => judgeKey(set, key, seen, distrusted(set, key, seen)).reading);
 }
@@ -296,7 +298,7 @@ async function ask(
     else take(set, where, position, answer);
   }
   if (asked.length === 0) return asked;
-  return await set.patience.hear(asked, (position, outcome) => {
+  return await set.readTimeout.hear(asked, (position, outcome) => {
     if (outcome.ok) take(set, where, position, outcome.value);
   });
 }

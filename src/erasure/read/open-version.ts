@@ -12,7 +12,7 @@ import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import type { DriveOutcome } from "../../storage/drive/drive.ts";
 import { InDoubt, type KeyReading, Restless } from "../protocol/judge-key.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";
-import { readKeyInTime, readKeyPatiently } from "../protocol/read-version.ts";
+import { readKeyInTime, readKeyWaitingForAll } from "../protocol/read-version.ts";
 import { shardSources } from "../protocol/shard-sources.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { HeldData } from "../set/read-pin.ts";
@@ -102,7 +102,7 @@ export class PinnedVersion implements VersionReader {
  * and mixes inline shards with shard files if that is needed.
  */
 async function openMixed(set: ErasureSet, reading: KeyReading, merged: MergedVersion): Promise<OpenedData | null> {
-  const all = reading.partial ? await readKeyPatiently(set, reading.key) : reading;
+  const all = reading.partial ? await readKeyWaitingForAll(set, reading.key) : reading;
   const again = findVersion(combine([set], [all]), merged.header.versionId)?.merged;
   if (again?.header.modTime !== merged.header.modTime) return null;
   const fuller = shardSources(all, again);
@@ -209,7 +209,7 @@ async function streamFiles(
   let known = reading;
   let found = merged;
   let isReplaced = false;
-  for (const ask of [readKeyInTime, readKeyPatiently, null]) {
+  for (const ask of [readKeyInTime, readKeyWaitingForAll, null]) {
     const rest = { offset: range.offset + sent, length: range.length - sent };
     const canAskMore = ask !== null && isIncomplete(known);
     const { layout } = shardSources(known, found);

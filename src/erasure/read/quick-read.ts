@@ -95,7 +95,7 @@ async function readWithOthers(
   const local = order.filter((position) => !remote.includes(position));
   const ownDrives = local.map((position) => set.drives[position] as Drive);
   const copying = local.length === 0 ? null : copier.copy(ownDrives, key, fileBytes);
-  const answers = remote.length === 0 ? [] : await set.patience.wait(remote, asked);
+  const answers = remote.length === 0 ? [] : await set.readTimeout.wait(remote, asked);
   const own = copying instanceof Promise ? await copying : copying;
   // All reads share the slots, so nothing is awaited from here on.
   let isComplete = local.length === 0 || fillSlots(codec.glance, order, local, own);

@@ -7,7 +7,7 @@
 import type { ObjectPath } from "../../storage/drive/drive.ts";
 import { decodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { KeyReading } from "../protocol/judge-key.ts";
-import { readKeyPatiently } from "../protocol/read-version.ts";
+import { readKeyWaitingForAll } from "../protocol/read-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { type HealHow, lackingVersions } from "./heal-version.ts";
 
@@ -26,7 +26,7 @@ export interface KeyCondition {
 
 export async function inspectKey(set: ErasureSet, key: ObjectPath, how: HealHow): Promise<KeyCondition> {
   using _pin = set.pin(key); // an overwrite must not take away what is being looked at
-  const reading = await readKeyPatiently(set, key);
+  const reading = await readKeyWaitingForAll(set, key);
   const lacking: number[] = [];
   for (const [position, drive] of set.drives.entries()) {
     if (drive === null || reading.states[position] === undefined) continue;

@@ -11,7 +11,7 @@ import type { QuarantinedVersion } from "../../storage/drive/drive-maintenance.t
 import { later } from "../../storage/drive/key-memory.ts";
 import { isReadable, XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { KeyReading } from "../protocol/judge-key.ts";
-import { readKeyPatiently } from "../protocol/read-version.ts";
+import { readKeyWaitingForAll } from "../protocol/read-version.ts";
 import { isInDoubt } from "../protocol/resolve-doubt.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { type Dangling, danglingVersions, dataDirOfVersion } from "./inspect-key.ts";
@@ -30,7 +30,7 @@ export async function quarantineVersions(
   locks: Locks,
 ): Promise<number> {
   using _ = await locks.acquire(nameOf(key));
-  const reading = await readKeyPatiently(set, key);
+  const reading = await readKeyWaitingForAll(set, key);
   const still = danglingVersions(set, reading).filter((found) =>
     wanted.some(
       (w) => w.position === found.position && w.versionId === found.versionId && w.modTimeNs === found.modTimeNs,

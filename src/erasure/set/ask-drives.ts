@@ -10,8 +10,8 @@
  *   a form of its own, `CommitRound`, because small writes consist of little else.
  */
 import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
+import type { PendingAnswer } from "./drive-timeouts.ts";
 import type { ErasureSet } from "./erasure-set.ts";
-import type { PendingAnswer } from "./patience.ts";
 import { deleteQuorum, readQuorum } from "./quorum.ts";
 
 type Take<T> = (position: number, outcome: DriveOutcome<T>) => void;
@@ -22,7 +22,7 @@ export function hearDrives<T>(
   ask: (drive: Drive) => Promise<DriveOutcome<T>>,
   take: Take<T>,
 ): Promise<readonly PendingAnswer<DriveOutcome<T>>[]> {
-  return set.patience.hear(asked(set, set.present(), ask), take);
+  return set.readTimeout.hear(asked(set, set.present(), ask), take);
 }
 
 function asked<T>(
@@ -73,7 +73,7 @@ export async function askDrives<T, R>(set: ErasureSet, question: Question<T, R>)
   for (let at = 0; at < order.length && found.length < needed; ) {
     const positions = order.slice(at, ofAll ? order.length : at + needed - found.length);
     at += positions.length;
-    slow.push(...(await set.patience.hear(asked(set, positions, ask), take)));
+    slow.push(...(await set.readTimeout.hear(asked(set, positions, ask), take)));
   }
   for (const { position, answer } of slow) {
     if (found.length >= needed) break;

@@ -29,8 +29,8 @@ import type { Rng } from "../../sys/rng.ts";
 import type { BackgroundWork } from "./background-work.ts";
 import type { DamageSink, HintSink } from "./damage.ts";
 import type { DigestLanes } from "./digest-lanes.ts";
+import { DriveTimeouts } from "./drive-timeouts.ts";
 import { Lateness } from "./lateness.ts";
-import { Patience } from "./patience.ts";
 import { distributionFrom, distributionStart } from "./placement.ts";
 import { ReadPin } from "./read-pin.ts";
 import type { Stamps } from "./stamps.ts";
@@ -108,11 +108,11 @@ export class ErasureSet {
   /** Counts acknowledged commits that drives have not answered. */
   readonly lateness: Lateness;
   /** Decides how long a read waits for a drive. */
-  readonly patience: Patience;
+  readonly readTimeout: DriveTimeouts;
   /** Decides how long a write waits for a drive to take data, parts or a bucket. */
-  readonly writePatience: Patience;
+  readonly writeTimeout: DriveTimeouts;
   /** Decides how long a fence, a precommit or a rollback waits for a drive. */
-  readonly stepPatience: Patience;
+  readonly stepTimeout: DriveTimeouts;
   /** Positions of the drives of each node, if the set spans several nodes; else empty. */
   readonly nodes: readonly (readonly number[])[];
 
@@ -131,9 +131,9 @@ export class ErasureSet {
     const isSilent = drives.some((drive) => drive?.isSilent !== undefined)
       ? (position: number): boolean => drives[position]?.isSilent === true
       : null;
-    this.patience = new Patience(drives.length, standardParity, resources.clock, WAIT_MS.read, isSilent);
-    this.writePatience = new Patience(drives.length, standardParity, resources.clock, WAIT_MS.transfer, isSilent);
-    this.stepPatience = new Patience(drives.length, standardParity, resources.clock, WAIT_MS.commit, isSilent);
+    this.readTimeout = new DriveTimeouts(drives.length, standardParity, resources.clock, WAIT_MS.read, isSilent);
+    this.writeTimeout = new DriveTimeouts(drives.length, standardParity, resources.clock, WAIT_MS.transfer, isSilent);
+    this.stepTimeout = new DriveTimeouts(drives.length, standardParity, resources.clock, WAIT_MS.commit, isSilent);
     const nodes = [...Map.groupBy(this.byNode, (position) => drives[position]?.node).values()];
     this.nodes = nodes.length > 1 ? nodes : [];
     this.distributions = drives.map((_, start) => distributionFrom(start, drives.length));
@@ -168,9 +168,7 @@ export class ErasureSet {
   /** True while a change that was sent to the drive is overdue. Drives of silent nodes count too. */
   isHanging(position: number): boolean {
     return (
-      this.lateness.isHanging(position) ||
-      this.stepPatience.isHanging(position) ||
-      this.writePatience.isHanging(position)
+      this.lateness.isHanging(position) || this.stepTimeout.isHanging(position) || this.writeTimeout.isHanging(position)
     );
   }
 
@@ -197,7 +195,7 @@ export class ErasureSet {
   hindrance(position: number, behind: ReadonlySet<number> | null = null): number {
     const drive = this.drives[position];
     if (drive == null) return 3;
-    if (drive.state !== "ok" || behind?.has(position) === true || this.patience.isHanging(position)) return 2;
+    if (drive.state !== "ok" || behind?.has(position) === true || this.readTimeout.isHanging(position)) return 2;
     return this.rebuilding.has(position) ? 1 : 0;
   }
 

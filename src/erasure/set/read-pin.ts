@@ -53,7 +53,7 @@ export class ReadPin implements Disposable {
       if (answer.ok && answer.value) this.remote.push(driveAt(position));
     };
     const asked = positions.map((position) => ({ position, answer: driveAt(position).hold(this.key, dataDir) }));
-    const slow = await set.patience.hear(asked, take);
+    const slow = await set.readTimeout.hear(asked, take);
     if (this.remote.length < needed) for (const { position, answer } of slow) take(position, await answer);
     else for (const { position, answer } of slow) this.releaseLate(set, driveAt(position), answer);
     return this.remote.length >= needed;

@@ -6,8 +6,8 @@ import { bad, isAnswered } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, DriveError, type DriveErrorCode, type DriveOutcome, letGo } from "../../storage/drive/drive.ts";
 import { reasonsOf } from "./drive-reasons.ts";
+import type { PendingAnswer } from "./drive-timeouts.ts";
 import type { ErasureSet } from "./erasure-set.ts";
-import type { PendingAnswer } from "./patience.ts";
 import { deleteQuorum } from "./quorum.ts";
 
 export interface Telling<T> {
@@ -30,7 +30,7 @@ export async function tellDrives<T>(set: ErasureSet, telling: Telling<T>): Promi
   const { positions, needed, wanted = needed, tell, fine = [] } = telling;
   const outcomes: DriveOutcome<T>[] = [];
   let taken = 0;
-  const slow = await set.writePatience.hear(
+  const slow = await set.writeTimeout.hear(
     positions.map((position) => ({ position, answer: tell(set.drives[position] as Drive, position) })),
     (position, outcome: DriveOutcome<T>) => {
       outcomes[position] = outcome;
@@ -64,7 +64,7 @@ export async function callDrives<T>(
     else outcomes[position] = answer;
   }
   const hanging = calls.filter(({ position, answer }) => !isAnswered(answer) && set.isHanging(position));
-  const slow = await set.stepPatience.hear(
+  const slow = await set.stepTimeout.hear(
     calls.filter((one) => !hanging.includes(one)),
     (position, outcome) => {
       outcomes[position] = outcome;

@@ -73,9 +73,9 @@ export async function streamShards(
   range: { offset: number; length: number; canAskMore?: boolean },
   sink: ByteSink,
 ): Promise<void> {
-  const isPatient = range.canAskMore !== true;
+  const waitsForAll = range.canAskMore !== true;
   const blocks = new BlockReader(set, layout, planPieces(layout, range.offset, range.length), {
-    isPatient,
+    waitsForAll,
     client: sink.client,
   });
   let next = blocks.next();
@@ -160,11 +160,11 @@ class BlockReader {
     private readonly pieces: Iterator<Piece>,
     private readonly how: {
       /** Waits for drives that hang if there are no others. */
-      readonly isPatient: boolean;
+      readonly waitsForAll: boolean;
       readonly client: Client | undefined;
     },
   ) {
-    const hangs = (place: ShardPlace | null): boolean => place === null || set.patience.isHanging(place.position);
+    const hangs = (place: ShardPlace | null): boolean => place === null || set.readTimeout.isHanging(place.position);
     this.needsParity = layout.places.slice(0, layout.k).some(hangs);
     this.advance();
   }
@@ -214,7 +214,7 @@ class BlockReader {
     if (this.needsParity || this.broken.size > 0 || this.again.length > 0) return false;
     for (let shard = 0; shard < layout.k; shard++) {
       const place = layout.places[shard] ?? null;
-      if (place === null || set.drives[place.position]?.local == null || set.patience.isHanging(place.position))
+      if (place === null || set.drives[place.position]?.local == null || set.readTimeout.isHanging(place.position))
         return false;
     }
     return true;
@@ -271,10 +271,10 @@ class BlockReader {
 
   private async read(piece: Piece, block: Block): Promise<ReadBlock> {
     const { set, layout, broken } = this;
-    const { isPatient } = this.how;
+    const { waitsForAll } = this.how;
     const first = new ReadBlock(block, layout, piece);
     try {
-      if (await first.gather(set, { broken, isPatient })) return first;
+      if (await first.gather(set, { broken, waitsForAll })) return first;
     } catch (error) {
       first.release();
       throw error;
@@ -283,7 +283,7 @@ class BlockReader {
     this.needsParity = true;
     const second = new ReadBlock(await this.acquire(piece), layout, piece);
     try {
-      await second.gather(set, { broken, isPatient });
+      await second.gather(set, { broken, waitsForAll });
       return second;
     } catch (error) {
       second.release();
@@ -324,7 +324,7 @@ class BlockRun {
     const readings = Array.from({ length: layout.k }, (_, shard) => run.readShard(set, shard, files[shard]));
     const positions = layout.places.slice(0, layout.k).map((place) => place?.position ?? 0);
     const { k, m } = layout;
-    const outcomes = m === 0 ? await Promise.all(readings) : await set.patience.wait(positions, readings);
+    const outcomes = m === 0 ? await Promise.all(readings) : await set.readTimeout.wait(positions, readings);
     if (outcomes.length === k && outcomes.every((outcome) => outcome?.ok === true)) return run;
     for (const reading of readings) if (!isAnswered(reading)) block.holdUntil(reading.then(letGo));
     for (const outcome of outcomes) {
@@ -402,14 +402,14 @@ class ReadBlock {
    */
   async gather(
     set: ErasureSet,
-    { broken, isPatient }: { readonly broken: Set<number>; readonly isPatient: boolean },
+    { broken, waitsForAll }: { readonly broken: Set<number>; readonly waitsForAll: boolean },
   ): Promise<boolean> {
     const { k, m, places, key } = this.layout;
     const { slots } = this;
     const hasOthers = places.slice(slots).some((place) => place !== null);
-    const hangs = (shard: number): boolean => set.patience.isHanging((places[shard] as ShardPlace).position);
+    const hangs = (shard: number): boolean => set.readTimeout.isHanging((places[shard] as ShardPlace).position);
     // A drive that hangs keeps each block that it is given, so it is asked only as the last resort.
-    const isLastResort = m === 0 || (isPatient && !hasOthers);
+    const isLastResort = m === 0 || (waitsForAll && !hasOthers);
     const candidates = [...places.keys()].filter(
       (shard) => places[shard] !== null && shard < slots && (isLastResort || !hangs(shard)),
     );
@@ -423,7 +423,7 @@ class ReadBlock {
       at += tried.length;
       const readings = tried.map((shard) => this.readShard(set, shard));
       const positions = tried.map((shard) => (places[shard] as ShardPlace).position);
-      const outcomes = m === 0 ? await Promise.all(readings) : await set.patience.wait(positions, readings);
+      const outcomes = m === 0 ? await Promise.all(readings) : await set.readTimeout.wait(positions, readings);
       for (const [i, outcome] of outcomes.entries()) {
         const shard = tried[i] as number;
         if (outcome === null) this.leave(shard, readings[i] as Promise<DriveOutcome<void>>);

@@ -259,7 +259,7 @@ class ShardFiles {
    */
   private leaveOutHanging(): void {
     const { set } = this;
-    const hanging = this.positions().filter((position) => set.writePatience.isHanging(position));
+    const hanging = this.positions().filter((position) => set.writeTimeout.isHanging(position));
     for (const position of hanging) {
       const isSilent = set.drives[position]?.isSilent === true;
       const fewest = isSilent ? Math.max(this.wanted, this.quorum) : this.quorum;
@@ -319,7 +319,7 @@ class ShardFiles {
   async discard(): Promise<void> {
     const asked = this.set.present().map((position) => ({ position, answer: this.discardOn(position) }));
     const waited = asked.filter(({ position }) => this.lettingGo[position] === null && !this.set.isHanging(position));
-    await this.set.writePatience.hear(waited, () => undefined);
+    await this.set.writeTimeout.hear(waited, () => undefined);
   }
 
   private async discardOn(position: number): Promise<DriveOutcome<void>> {

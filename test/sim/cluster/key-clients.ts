@@ -15,7 +15,7 @@ import type { SimulatedCluster } from "./simulated-cluster.ts";
 /** What a bucket is in its history. */
 const BUCKET: Content = 1_000_000;
 /** A client that was not answered for so long gives up. */
-const PATIENCE_MS = 90_000;
+const TIMEOUT_MS = 90_000;
 const ENTRIES = { tag: "X-Amz-Tagging", note: "X-Amz-Meta-Note" } as const;
 
 class Refused extends Error {}
@@ -250,7 +250,7 @@ export class KeyClients {
     history.push(op);
     const told = { ...op };
     const { promise: gaveUp, resolve: giveUp } = Promise.withResolvers<void>();
-    const stop = time.after(PATIENCE_MS, giveUp);
+    const stop = time.after(TIMEOUT_MS, giveUp);
     const doing = work(process.store.pools, told).then(
       () => this.judge(op, told, null, key),
       (error: unknown) => this.judge(op, told, error, key),

@@ -2,8 +2,8 @@
 import { expect } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { bad } from "../../../src/core/fan-out.ts";
+import { DriveTimeouts } from "../../../src/erasure/set/drive-timeouts.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
-import { Patience } from "../../../src/erasure/set/patience.ts";
 import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
 import { type AnyCalls, type CallName, DRIVE_CALLS } from "../../../src/storage/drive/drive-calls.ts";
 import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
@@ -52,14 +52,14 @@ export class Race {
   private neverGivesUp(node: number): void {
     const set = this.set(node);
     Object.assign(set, { nodes: [] }); // so that W drives of three commit a write, as they do while a node is offline
-    Object.assign(set, { stepPatience: new Patience(set.size, set.standardParity, set.clock, WAIT_MS.call) });
+    Object.assign(set, { stepTimeout: new DriveTimeouts(set.size, set.standardParity, set.clock, WAIT_MS.call) });
     Object.assign(set.lateness.stragglers, { watch: () => undefined });
     Object.assign(set, { isHanging: () => false });
   }
 
   waitsForReads(node: number): void {
     const set = this.set(node);
-    Object.assign(set, { patience: new Patience(set.size, set.standardParity, set.clock, WAIT_MS.call) });
+    Object.assign(set, { readTimeout: new DriveTimeouts(set.size, set.standardParity, set.clock, WAIT_MS.call) });
   }
 
   /** Disturbs the calls of a node to some drives, until the returned function is called. */

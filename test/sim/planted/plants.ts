@@ -387,7 +387,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "an upload begins, or ends, while a drive is late with it",
     file: COMMIT,
-    find: "{ enough, quorum: fewest, removes, isPatient }",
+    find: "{ enough, quorum: fewest, removes, waitsForAll }",
     replace: "{ enough, quorum: fewest, removes }",
     by: "test/sim/late-drives.test.ts",
     test: "an upload waits for all",
@@ -395,7 +395,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "load is taken for drives that hang",
-    file: "src/erasure/set/patience.ts",
+    file: "src/erasure/set/drive-timeouts.ts",
     find: "return drives > this.parity;",
     replace: "return drives > this.parity + 99;",
     by: "test/sim/slow-reads.test.ts",
@@ -404,7 +404,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "reads of metadata wait for a drive that hangs",
-    file: "src/erasure/set/patience.ts",
+    file: "src/erasure/set/drive-timeouts.ts",
     find: "const found = answers.every(isAnswered)",
     replace: "const found = answers.length > 0",
     by: "test/sim/slow-reads.test.ts",
@@ -413,7 +413,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a drive that hangs is waited for again and again",
-    file: "src/erasure/set/patience.ts",
+    file: "src/erasure/set/drive-timeouts.ts",
     find: "isAnswered(answer) || !this.isHanging(position)",
     replace: "answer !== null || position < 0",
     by: "test/sim/slow-reads.test.ts",

@@ -172,7 +172,7 @@ test("a drive that throws ends the round with its error, and answered requests g
 });
 
 test("a patient round waits for the others until they hang, and for those that do so already not at all", async () => {
-  const patient: RoundRules = { enough: 2, removes: false, isPatient: true };
+  const patient: RoundRules = { enough: 2, removes: false, waitsForAll: true };
   const place = placeOf(3);
   const round = new CommitRound(place, KEY, patient);
   for (const position of [0, 1]) round.answered(position, YES);

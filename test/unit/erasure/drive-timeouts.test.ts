@@ -1,6 +1,6 @@
 /** How long reads wait for each drive: four drives, of which two may be missing, and a limit of 100 ms. */
 import { expect, test } from "bun:test";
-import { Patience } from "../../../src/erasure/set/patience.ts";
+import { DriveTimeouts } from "../../../src/erasure/set/drive-timeouts.ts";
 import { SimulatedClock } from "../../sim/seeded.ts";
 
 const LIMIT_MS = 100;
@@ -9,7 +9,7 @@ const OVER_MS = LIMIT_MS * 1.25;
 
 /** Asks drives that answer after so many milliseconds. */
 async function hear(
-  patience: Patience,
+  timeouts: DriveTimeouts,
   clock: SimulatedClock,
   answers: readonly number[],
 ): Promise<{ readonly told: number[]; readonly slow: number[]; readonly ms: number }> {
@@ -17,7 +17,7 @@ async function hear(
   const told: number[] = [];
   const asked = answers.map((ms, position) => ({ position, answer: clock.sleep(ms).then(() => ({})) }));
   let isOver = false;
-  const hearing = patience
+  const hearing = timeouts
     .hear(asked, (position) => told.push(position))
     .then((slow) => {
       isOver = true;
@@ -37,16 +37,16 @@ test.each<[string, readonly number[], readonly number[], number]>([
   ["all are: it is the load", [300, 300, 300, 300], [], 305],
 ])("%s", async (_, answers, hanging, mostMs) => {
   const clock = new SimulatedClock();
-  const patience = new Patience(4, 2, clock, LIMIT_MS);
-  const { told, slow, ms } = await hear(patience, clock, answers);
+  const timeouts = new DriveTimeouts(4, 2, clock, LIMIT_MS);
+  const { told, slow, ms } = await hear(timeouts, clock, answers);
   expect({ slow, told: told.sort() }).toEqual({
     slow: [...hanging],
     told: [0, 1, 2, 3].filter((position) => !hanging.includes(position)),
   });
   expect(ms).toBeLessThanOrEqual(mostMs + 5);
-  expect([0, 1, 2, 3].filter((position) => patience.isHanging(position))).toEqual([...hanging]);
+  expect([0, 1, 2, 3].filter((position) => timeouts.isHanging(position))).toEqual([...hanging]);
   await clock.advance(2_000);
-  expect([0, 1, 2, 3].some((position) => patience.isHanging(position))).toBe(false); // all have answered
+  expect([0, 1, 2, 3].some((position) => timeouts.isHanging(position))).toBe(false); // all have answered
 });
 
 test.each<[string, readonly number[], readonly number[], number]>([
@@ -56,10 +56,10 @@ test.each<[string, readonly number[], readonly number[], number]>([
   ["three are: it is this machine", [1, 2, 3], [], 1_005],
 ])("%s", async (_, silent, hanging, mostMs) => {
   const clock = new SimulatedClock();
-  const patience = new Patience(4, 2, clock, 5_000, (position) => silent.includes(position));
+  const timeouts = new DriveTimeouts(4, 2, clock, 5_000, (position) => silent.includes(position));
   const answers = [0, 1, 2, 3].map((position) => (silent.includes(position) ? 1_000 : 5));
-  expect([0, 1, 2, 3].filter((position) => patience.isHanging(position))).toEqual([...hanging]);
-  const outcomes = patience.wait(
+  expect([0, 1, 2, 3].filter((position) => timeouts.isHanging(position))).toEqual([...hanging]);
+  const outcomes = timeouts.wait(
     [0, 1, 2, 3],
     answers.map((ms) => clock.sleep(ms).then(() => ({}))),
   );
@@ -76,9 +76,9 @@ test.each<[string, readonly number[], readonly number[], number]>([
 
 test("a hanging drive is not waited for again until it has answered", async () => {
   const clock = new SimulatedClock();
-  const patience = new Patience(4, 2, clock, LIMIT_MS);
-  await hear(patience, clock, [5, 5, 5, 500]);
-  expect(await hear(patience, clock, [5, 5, 5, 50])).toEqual({ told: [0, 1, 2], slow: [3], ms: 5 });
+  const timeouts = new DriveTimeouts(4, 2, clock, LIMIT_MS);
+  await hear(timeouts, clock, [5, 5, 5, 500]);
+  expect(await hear(timeouts, clock, [5, 5, 5, 50])).toEqual({ told: [0, 1, 2], slow: [3], ms: 5 });
   await clock.advance(1_000);
-  expect((await hear(patience, clock, [5, 5, 5, 50])).slow).toEqual([]);
+  expect((await hear(timeouts, clock, [5, 5, 5, 50])).slow).toEqual([]);
 });

@@ -1,5 +1,5 @@
 /**
- * Patience: waits for calls to the drives of a set, up to a limit (storage/drive/wait-limits.ts defines *slow* and
+ * DriveTimeouts: waits for calls to the drives of a set, up to a limit (storage/drive/wait-limits.ts defines *slow* and
  * *hangs*). A call that is given up goes on, and its drive counts as hanging until that call ends. So only the first
  * request pays for a drive that hangs. If more drives are slow than the parity can replace, the cause is load, and no
  * call is given up.
@@ -20,7 +20,7 @@ export interface PendingAnswer<T> {
   readonly answer: Promise<T>;
 }
 
-export class Patience {
+export class DriveTimeouts {
   private readonly watch: DeadlineWatch;
   private readonly silenceWatch: DeadlineWatch;
   /** By position: calls under way that have taken over half of the limit, and calls that were given up. */
@@ -133,7 +133,7 @@ class WatchedCalls<T extends object> implements Watched {
   private readonly found: (T | null)[] = [];
 
   constructor(
-    private readonly patience: Patience,
+    private readonly timeouts: DriveTimeouts,
     private readonly positions: readonly number[],
     private readonly resolve: (found: (T | null)[]) => void,
   ) {
@@ -142,27 +142,27 @@ class WatchedCalls<T extends object> implements Watched {
   }
 
   answered(index: number, value: T): void {
-    const { patience, state } = this;
+    const { timeouts, state } = this;
     const position = this.positions[index] as number;
-    if (state !== "new") patience.countSlow(position, -1);
+    if (state !== "new") timeouts.countSlow(position, -1);
     if (state === "given up") {
-      patience.countGivenUp(position, -1);
+      timeouts.countGivenUp(position, -1);
       return;
     }
     this.found[index] = value;
     this.left--;
     if (this.left > 0) return;
-    patience.over(this);
+    timeouts.over(this);
     this.resolve(this.found);
   }
 
   late(): void {
-    const { patience } = this;
+    const { timeouts } = this;
     if (this.state === "new") {
       this.state = "slow";
-      this.eachLeft((position) => patience.countSlow(position, 1));
-      patience.again(this);
-    } else if (patience.isLoad) patience.again(this);
+      this.eachLeft((position) => timeouts.countSlow(position, 1));
+      timeouts.again(this);
+    } else if (timeouts.isLoad) timeouts.again(this);
     else this.giveUp();
   }
 
@@ -174,11 +174,11 @@ class WatchedCalls<T extends object> implements Watched {
     return this.found.every((answer, i) => answer !== null || isSuch(this.positions[i] as number));
   }
   giveUp(): void {
-    const { patience } = this;
-    if (this.state === "new") this.eachLeft((position) => patience.countSlow(position, 1));
-    patience.over(this);
+    const { timeouts } = this;
+    if (this.state === "new") this.eachLeft((position) => timeouts.countSlow(position, 1));
+    timeouts.over(this);
     this.state = "given up";
-    this.eachLeft((position) => patience.countGivenUp(position, 1));
+    this.eachLeft((position) => timeouts.countGivenUp(position, 1));
     this.resolve(this.found);
   }
 
