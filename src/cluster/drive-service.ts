@@ -36,7 +36,7 @@ const LARGE_CALL_BYTES = 257 * 1024 * 1024;
 const CALL_BYTES = 8 * 1024 * 1024;
 const LARGE_CALLS: ReadonlySet<PlainCallName> = new Set([
   "commit",
-  "help",
+  "rollForward",
   "quarantine",
   "stageQuarantined",
   "writeNote",
@@ -208,7 +208,7 @@ export class DriveService implements LinkUser, CallAnswers {
   private pass(drive: Drive, { name, isMaintenance }: Row, args: readonly unknown[]): Promise<DriveOutcome<unknown>> {
     if (name === "hold") return this.holds.hold(drive, args[0] as ObjectPath, args[1] as string);
     if (name === "release") return this.holds.release(drive, args[0] as ObjectPath);
-    if (name === "help") checkVersions(args[3] as Change);
+    if (name === "rollForward") checkVersions(args[3] as Change);
     const calls = (isMaintenance ? drive.maintenance : drive) as unknown as AnyCalls;
     return calls[name as CallName](args[0], args[1], args[2], args[3]);
   }

@@ -191,7 +191,7 @@ for (const maker of DRIVE_MAKERS) {
       must(await drive.settle(KEY, 10n));
       await stage(drive, { op: "op2", dataDir: D2 }, shardFile(1, 2));
       await commit(drive, put(20n, "two", { dataDir: D2, data: staged("op2") }), 20n);
-      expect(must(await drive.restore(KEY, 20n, 20n))).toBe(true);
+      expect(must(await drive.rollBack(KEY, 20n, 20n))).toBe(true);
       expect([await frame(drive, { dataDir: D1 }, 0), await frame(drive, { dataDir: D2 }, 0)]).toEqual([
         "good",
         "NotFound",
@@ -204,7 +204,7 @@ for (const maker of DRIVE_MAKERS) {
     on("staged data that a restore took back can be committed again at a larger stamp", async (drive) => {
       await stage(drive, { op: "op1", dataDir: D1 }, shardFile(1, 1));
       await commit(drive, put(10n, "one", { dataDir: D1, data: staged("op1") }), 10n);
-      must(await drive.restore(KEY, 10n, 10n));
+      must(await drive.rollBack(KEY, 10n, 10n));
       expect(await commit(drive, put(20n, "one", { dataDir: D1, data: staged("op1") }), 20n)).toBe("accepted");
       expect(await frame(drive, { dataDir: D1 }, 0)).toBe("good");
     });
@@ -349,7 +349,7 @@ for (const maker of DRIVE_MAKERS) {
       await begin(drive);
       for (const part of [1, 2]) await putPart(drive, part, part, `r${part}`);
       expect(await commit(drive, complete([2]), 20n)).toBe("accepted");
-      expect(must(await drive.restore(KEY, 20n, 20n))).toBe(true);
+      expect(must(await drive.rollBack(KEY, 20n, 20n))).toBe(true);
       expect(await records(drive)).toEqual([
         [1, "r1"],
         [2, "r2"],
@@ -366,7 +366,7 @@ for (const maker of DRIVE_MAKERS) {
       await commit(drive, complete([1]), 20n);
       const again = await made.reopen();
       must(await again.fence(KEY, 30n));
-      expect(must(await again.restore(KEY, 30n, 20n))).toBe(true);
+      expect(must(await again.rollBack(KEY, 30n, 20n))).toBe(true);
       expect(await records(again)).toEqual([
         [1, "r1"],
         [2, "r2"],

@@ -39,7 +39,7 @@ async function oldOrNew(
   if (stamp !== 20n) return wrong; // a settle is not synced: the old one may be in doubt again
   const fence = stamp + 1_000n;
   must(await drive.fence(KEY, fence));
-  if (!must(await drive.restore(KEY, fence, stamp))) wrong.push("it cannot be taken back");
+  if (!must(await drive.rollBack(KEY, fence, stamp))) wrong.push("it cannot be taken back");
   if (((await tags(drive))?.[0] ?? null) !== options.old) wrong.push("what was taken back still shows");
   await whole("taken back");
   return wrong;
@@ -101,7 +101,7 @@ const HISTORIES: Readonly<Record<string, History>> = {
       await stage(drive, { op: "op2", dataDir: D2 }, shardFile(1, 2));
       const change = (stamp: bigint): Change => put(stamp, "new", { dataDir: D2, data: { kind: "staged", op: "op2" } });
       await commit(drive, change(15n), 15n);
-      must(await drive.restore(KEY, 15n, 15n));
+      must(await drive.rollBack(KEY, 15n, 15n));
       if ((await commit(drive, change(20n), 20n)) === "accepted") answered("commit");
     },
     judge: (drive, answered) =>

@@ -229,7 +229,7 @@ for (const maker of DRIVE_MAKERS) {
     on("a restore puts back what was there; the stamp stays refused, a larger one is taken", async (drive) => {
       await settled(drive, 10n, "old");
       await commit(drive, put(20n, "new"), 20n);
-      expect(must(await drive.restore(KEY, 20n, 20n))).toBe(true);
+      expect(must(await drive.rollBack(KEY, 20n, 20n))).toBe(true);
       expect(await shown(drive)).toEqual({ tags: ["old"], stamp: 10n, prev: "settled" });
       expect(must(await drive.doubts(null))).toEqual([]);
       expect(await commit(drive, put(20n, "new"), 20n)).toBe("stale");
@@ -238,17 +238,17 @@ for (const maker of DRIVE_MAKERS) {
 
     on("what was settled is not gone, however many writes have followed", async (drive) => {
       for (let stamp = 10n; stamp < 30n; stamp++) await settled(drive, stamp, "x");
-      expect(must(await drive.restore(KEY, 10n, 10n))).toBe(false);
+      expect(must(await drive.rollBack(KEY, 10n, 10n))).toBe(false);
     });
 
     on("a restored first write leaves nothing, and a restored delete brings the key back", async (drive) => {
       await commit(drive, put(20n, "new"), 20n);
-      expect(must(await drive.restore(KEY, 20n, 20n))).toBe(true);
+      expect(must(await drive.rollBack(KEY, 20n, 20n))).toBe(true);
       expect(must(await drive.readDirectory("bucket", ""))).toEqual([]);
       await settled(drive, 30n, "kept");
       expect(await commit(drive, remove(), 40n)).toBe("accepted");
       expect(await tags(drive)).toBeNull();
-      expect(must(await drive.restore(KEY, 40n, 40n))).toBe(true);
+      expect(must(await drive.rollBack(KEY, 40n, 40n))).toBe(true);
       expect(await shown(drive)).toEqual({ tags: ["kept"], stamp: 30n, prev: "settled" });
     });
 
@@ -256,8 +256,8 @@ for (const maker of DRIVE_MAKERS) {
       "a restore of what is settled does nothing and says so; of what is not there, that it is gone",
       async (drive) => {
         await settled(drive, 10n, "old");
-        expect(must(await drive.restore(KEY, 10n, 10n))).toBe(false);
-        expect(must(await drive.restore(KEY, 5n, 5n))).toBe(true);
+        expect(must(await drive.rollBack(KEY, 10n, 10n))).toBe(false);
+        expect(must(await drive.rollBack(KEY, 5n, 5n))).toBe(true);
         expect(await tags(drive)).toEqual(["old"]);
       },
     );
@@ -279,7 +279,7 @@ for (const maker of DRIVE_MAKERS) {
 
     on("a fence does not count at or below the last stamp that was accepted, a restored one too", async (drive) => {
       await commit(drive, put(20n, "new"), 20n);
-      must(await drive.restore(KEY, 20n, 20n));
+      must(await drive.rollBack(KEY, 20n, 20n));
       expect(must(await drive.fence(KEY, 20n)).promised).toBe(false);
       expect(must(await drive.fence(KEY, 21n)).promised).toBe(true);
     });
@@ -288,24 +288,24 @@ for (const maker of DRIVE_MAKERS) {
       await settled(drive, 10n, "old");
       await commit(drive, put(20n, "new"), 20n);
       must(await drive.fence(KEY, 30n));
-      expect(must(await drive.restore(KEY, 20n, 20n))).toBe(false);
+      expect(must(await drive.rollBack(KEY, 20n, 20n))).toBe(false);
       expect(await tags(drive)).toEqual(["new"]);
       must(await drive.fence(KEY, 40n));
-      expect(must(await drive.restore(KEY, 30n, 20n))).toBe(false);
-      expect(must(await drive.restore(KEY, 40n, 20n))).toBe(true);
+      expect(must(await drive.rollBack(KEY, 30n, 20n))).toBe(false);
+      expect(must(await drive.rollBack(KEY, 40n, 20n))).toBe(true);
       expect(await tags(drive)).toEqual(["old"]);
     });
 
     on("help is taken under the newest fence only", async (drive) => {
       await settled(drive, 10n, "old");
-      expect(must(await drive.help(KEY, 30n, 20n, put(20n, "new")))).toBe(false);
+      expect(must(await drive.rollForward(KEY, 30n, 20n, put(20n, "new")))).toBe(false);
       must(await drive.fence(KEY, 30n));
       must(await drive.fence(KEY, 40n));
-      expect(must(await drive.help(KEY, 30n, 20n, put(20n, "new")))).toBe(false);
+      expect(must(await drive.rollForward(KEY, 30n, 20n, put(20n, "new")))).toBe(false);
       expect(await tags(drive)).toEqual(["old"]);
-      expect(must(await drive.help(KEY, 40n, 20n, put(20n, "new")))).toBe(true);
+      expect(must(await drive.rollForward(KEY, 40n, 20n, put(20n, "new")))).toBe(true);
       expect(await shown(drive)).toEqual({ tags: ["new"], stamp: 20n, prev: ["old"] });
-      expect(must(await drive.help(KEY, 40n, 20n, put(20n, "new")))).toBe(true); // it has it
+      expect(must(await drive.rollForward(KEY, 40n, 20n, put(20n, "new")))).toBe(true); // it has it
     });
 
     on("the fast quorum and a precommit under the newest fence survive a restart", async (first, reopen) => {
@@ -324,32 +324,32 @@ for (const maker of DRIVE_MAKERS) {
     });
 
     on("a restore that comes before its commit refuses that commit, also after a restart", async (drive, reopen) => {
-      expect(must(await drive.restore(KEY, 20n, 20n))).toBe(true);
+      expect(must(await drive.rollBack(KEY, 20n, 20n))).toBe(true);
       expect(await commit(await reopen(), put(20n, "late"), 20n)).toBe("stale");
     });
 
     on("help is refused after a removal that found nothing", async (drive) => {
       must(await drive.fence(KEY, 30n));
       expect(await commit(drive, remove("null"), 40n)).toBe("missing");
-      expect(must(await drive.help(KEY, 30n, 20n, put(20n, "removed")))).toBe(false);
+      expect(must(await drive.rollForward(KEY, 30n, 20n, put(20n, "removed")))).toBe(false);
     });
 
     on("help is refused when something was accepted since the fence, even if that is restored again", async (drive) => {
       must(await drive.fence(KEY, 30n));
       await commit(drive, put(35n, "later"), 35n);
-      must(await drive.restore(KEY, 35n, 35n));
-      expect(must(await drive.help(KEY, 30n, 20n, put(20n, "new")))).toBe(false);
+      must(await drive.rollBack(KEY, 35n, 35n));
+      expect(must(await drive.rollForward(KEY, 30n, 20n, put(20n, "new")))).toBe(false);
       expect(await tags(drive)).toBeNull();
     });
 
     on("help is refused over a newer state and over a doubt", async (drive) => {
       await settled(drive, 25n, "newer");
       must(await drive.fence(KEY, 30n));
-      expect(must(await drive.help(KEY, 30n, 20n, put(20n, "old")))).toBe(false);
+      expect(must(await drive.rollForward(KEY, 30n, 20n, put(20n, "old")))).toBe(false);
       const other = { bucket: "bucket", path: "other" };
       await commit(drive, put(5n, "doubt"), 5n, { key: other });
       must(await drive.fence(other, 30n));
-      expect(must(await drive.help(other, 30n, 20n, put(20n, "new")))).toBe(false);
+      expect(must(await drive.rollForward(other, 30n, 20n, put(20n, "new")))).toBe(false);
       expect(await tags(drive, other)).toEqual(["doubt"]);
     });
   });
@@ -405,7 +405,7 @@ for (const maker of DRIVE_MAKERS) {
         } as const;
         expect(await commit(drive, patch, 20n, { settles: [10n] })).toBe("accepted");
         expect(await shown(drive)).toEqual({ tags: ["patched"], stamp: 20n, prev: ["one"] });
-        expect(must(await drive.restore(KEY, 20n, 20n))).toBe(true);
+        expect(must(await drive.rollBack(KEY, 20n, 20n))).toBe(true);
         expect(await tags(drive)).toEqual(["one"]);
         expect(
           await commit(
@@ -436,7 +436,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(await shown(again)).toEqual({ tags: ["new"], stamp: 20n, prev: ["old"] });
       expect(await tags(again, { bucket: "bucket", path: "other" })).toEqual(["other"]);
       must(await again.fence(KEY, 30n));
-      expect(must(await again.restore(KEY, 30n, 20n))).toBe(true);
+      expect(must(await again.rollBack(KEY, 30n, 20n))).toBe(true);
       expect(await tags(again)).toEqual(["old"]);
       expect(await tags(await reopen())).toEqual(["old"]);
     });
@@ -447,7 +447,7 @@ for (const maker of DRIVE_MAKERS) {
       const again = await reopen();
       expect(must(await again.doubts(null))).toEqual([expect.objectContaining(KEY)]);
       must(await again.fence(KEY, 30n));
-      expect(must(await again.restore(KEY, 30n, 20n))).toBe(true);
+      expect(must(await again.rollBack(KEY, 30n, 20n))).toBe(true);
       expect(await tags(again)).toEqual(["old"]);
     });
 

@@ -153,7 +153,7 @@ export class Drive {
   }
 
   /** Takes back the operation `expect`. True: the drive does not have it, and has not kept it. */
-  restore(fence: Stamp, expect: Stamp): boolean {
+  rollBack(fence: Stamp, expect: Stamp): boolean {
     if (this.plant !== "undo-overtakes-commit") this.promised = Math.max(this.promised, expect);
     if (this.cur.stamp !== expect) return !this.accepted.includes(expect) && expect > this.forgotten;
     if (this.prev === null || (fence < this.fenced && this.plant !== "undo-not-fenced")) return false;
@@ -173,7 +173,7 @@ export class Drive {
   }
 
   /** True: the drive has the operation now. */
-  help(fence: Stamp, stamp: Stamp, change: Change): boolean {
+  rollForward(fence: Stamp, stamp: Stamp, change: Change): boolean {
     if (this.cur.stamp === stamp) return true;
     const newest = this.plant === "help-passes-removal" ? this.last : this.promised;
     if ((this.fenced !== fence || newest > fence) && this.plant !== "help-late") return false;

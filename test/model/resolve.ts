@@ -1,6 +1,6 @@
 /**
  * How a coordinator decides the newest operation in doubt (docs/protocol.md §3.4). The code is
- * src/erasure/protocol/resolve-doubt.ts and src/erasure/protocol/help-drives.ts.
+ * src/erasure/protocol/resolve-doubt.ts and src/erasure/protocol/roll-forward.ts.
  */
 import type { Change, Fenced, Held, Stamp, State, Version } from "./drive.ts";
 import {
@@ -67,7 +67,7 @@ function* decide(by: Coordinator, doubt: State, fence: Stamp): Steps<Stamp | "op
     yield* by.ask(`restore ${doubt.stamp}`, (position) =>
       answers[position]?.hasPromised === true && answers[position].state.stamp !== doubt.stamp
         ? null
-        : (drive) => drive.restore(fence, doubt.stamp),
+        : (drive) => drive.rollBack(fence, doubt.stamp),
     );
     return "open";
   }
@@ -77,10 +77,10 @@ function* decide(by: Coordinator, doubt: State, fence: Stamp): Steps<Stamp | "op
   const mayBeFencedOut = world.shape.hasOtherPools === true && world.plant !== "few-are-helped";
   const needed = Math.max(doubtCopies(world, doubt), mayBeFencedOut ? half(answers.length) : 1);
   if (!isCommitted && isHeld && holders >= needed) {
-    const able = without.filter((position) => takers.some((holder) => mayBeHelped(by, answers[position], holder)));
+    const able = without.filter((position) => takers.some((holder) => mayRollForward(by, answers[position], holder)));
     const changeFor = (position: number): Change | null =>
       derivedChange(by, doubt, (answers[position] as Fenced).state);
-    isCommitted = yield* help(by, { fence, stamp: doubt.stamp, able, wanted: quorum - holders, changeFor });
+    isCommitted = yield* rollForward(by, { fence, stamp: doubt.stamp, able, wanted: quorum - holders, changeFor });
     if (isCommitted && needsPrecommit && world.plant !== "resolver-skips-precommit")
       isCommitted = yield* precommit(by, fence, doubt.stamp, quorum);
   }
@@ -96,7 +96,7 @@ export function* precommit(by: Coordinator, fence: Stamp, stamp: Stamp, quorum: 
 }
 
 /** True if the drive has promised, and has what the holder had before the operation, or something older. */
-export function mayBeHelped({ world }: Coordinator, answer: Fenced | undefined, holder: State): boolean {
+export function mayRollForward({ world }: Coordinator, answer: Fenced | undefined, holder: State): boolean {
   if (answer?.hasPromised !== true) return false;
   const lastChange = ({ stamp, versions }: Held): Stamp =>
     world.plant === "help-by-stamps" ? stamp : Math.max(stamp, ...versions.map(({ changed }) => changed));
@@ -105,7 +105,7 @@ export function mayBeHelped({ world }: Coordinator, answer: Fenced | undefined, 
   return world.plant === "help-any" || isAlike || lastChange(answer.state) <= lastChange(before);
 }
 
-interface Helping {
+interface RollForward {
   readonly fence: Stamp;
   readonly stamp: Stamp;
   readonly able: readonly number[];
@@ -114,7 +114,7 @@ interface Helping {
 }
 
 /** Gives the operation to one drive after the other. True: as many as are wanted have taken it. */
-function* help(by: Coordinator, { fence, stamp, able, wanted, changeFor }: Helping): Steps<boolean> {
+function* rollForward(by: Coordinator, { fence, stamp, able, wanted, changeFor }: RollForward): Steps<boolean> {
   if (wanted <= 0) return true;
   if (able.length < wanted) return false;
   let taken = 0;
@@ -122,7 +122,7 @@ function* help(by: Coordinator, { fence, stamp, able, wanted, changeFor }: Helpi
     const change = changeFor(position);
     if (change === null) return false;
     const answers = yield* by.ask(`help ${stamp}`, (asked) =>
-      asked === position ? (drive) => drive.help(fence, stamp, change) : null,
+      asked === position ? (drive) => drive.rollForward(fence, stamp, change) : null,
     );
     if (answers[position] === true && ++taken === wanted) return true;
   }

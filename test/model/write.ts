@@ -5,7 +5,7 @@
 import type { Change, CommitAnswer, Fenced, Stamp, State, Terms, Version } from "./drive.ts";
 import { allOf, count, fastRule, half, hasCopy, highestOf, holdersMin, isLevel, type Reading } from "./judge.ts";
 import { look } from "./read.ts";
-import { fenceAll, mayBeHelped, precommit, resolve, settleAll } from "./resolve.ts";
+import { fenceAll, mayRollForward, precommit, resolve, settleAll } from "./resolve.ts";
 import type { Answers, Coordinator, Steps } from "./world.ts";
 
 const TRIES = 2;
@@ -109,7 +109,7 @@ function* endOf(by: Coordinator, attempt: Attempt): Steps<Fate> {
   const isRefused = count(votes, (vote) => vote === "refused" || vote === "untouched") > votes.length - plan.fastQuorum;
   if (isRefused || plant === "writer-undoes-unsure") {
     const back = yield* by.ask(`restore ${stamp}`, (position) =>
-      mayHold(votes[position]) ? (drive) => drive.restore(stamp, stamp) : null,
+      mayHold(votes[position]) ? (drive) => drive.rollBack(stamp, stamp) : null,
     );
     if (votes.every((vote, position) => !mayHold(vote) || back[position] === true)) return "gone";
   }
@@ -145,7 +145,7 @@ function* hear(by: Coordinator, { plan, stamp, votes }: Attempt, fence: Stamp): 
   // It names no fence: if it came late, it would undo the help that is given under that fence.
   const authority = by.world.plant === "question-undoes-help" ? fence : stamp;
   const isSure = yield* by.ask(`restore ${stamp}`, (position) =>
-    has[position] === false ? (drive) => drive.restore(authority, stamp) : null,
+    has[position] === false ? (drive) => drive.rollBack(authority, stamp) : null,
   );
   return fences.map((fenced, position) => ({
     vote: votes[position],
@@ -236,7 +236,7 @@ function* isGone(
 ): Steps<boolean> {
   const mayKeep = ({ vote, has }: Witness): boolean => mayHold(vote) && has !== false;
   const back = yield* by.ask(`restore ${stamp}`, (position) =>
-    mayKeep(witnesses[position] as Witness) ? (drive) => drive.restore(fence, stamp) : null,
+    mayKeep(witnesses[position] as Witness) ? (drive) => drive.rollBack(fence, stamp) : null,
   );
   const keepers = witnesses.filter((witness, position) => mayKeep(witness) && back[position] !== true);
   if (keepers.length === 0) return true;
@@ -268,11 +268,15 @@ function* finish(
   const holders = fencedHolders(witnesses);
   if (holders.length === 0) return false;
   if (holders.length < half(witnesses.length) && by.world.plant !== "writer-helps-from-few") return false;
-  const able = witnesses.map(({ has, fenced }) => has === false && holders.some((one) => mayBeHelped(by, fenced, one)));
+  const able = witnesses.map(
+    ({ has, fenced }) => has === false && holders.some((one) => mayRollForward(by, fenced, one)),
+  );
   const wanted = plan.quorum - holders.length;
   if (count(able, (isAble) => isAble) < wanted) return false;
   const taken = yield* by.ask(`help ${stamp}`, (position) =>
-    wanted > 0 && able[position] === true ? (drive) => drive.help(fence, stamp, plan.changeAt(stamp, position)) : null,
+    wanted > 0 && able[position] === true
+      ? (drive) => drive.rollForward(fence, stamp, plan.changeAt(stamp, position))
+      : null,
   );
   if (count(taken, (hasTaken) => hasTaken === true) < wanted) return false;
   return plan.fastQuorum === plan.quorum || (yield* precommit(by, fence, stamp, plan.quorum));

@@ -46,7 +46,7 @@ class History {
     for (let i = 0; i < OPERATIONS && !this.isOver(); i++) {
       const p = this.rng.next();
       if (p < 0.1) await drive.flush();
-      else if (known.prev !== undefined && p < 0.3) await this.restore(drive, path, known);
+      else if (known.prev !== undefined && p < 0.3) await this.rollBack(drive, path, known);
       else await this.change(drive, path, known, p);
     }
   }
@@ -68,9 +68,9 @@ class History {
     Object.assign(known, { prev: known.tag, tag: next, maybe: null, stamp });
   }
 
-  private async restore(drive: LocalDrive, path: string, known: Known): Promise<void> {
+  private async rollBack(drive: LocalDrive, path: string, known: Known): Promise<void> {
     known.maybe = { tag: known.prev as string | null };
-    const answer = await drive.restore(keyOf(path), known.stamp, known.stamp);
+    const answer = await drive.rollBack(keyOf(path), known.stamp, known.stamp);
     if (this.isOver() || !answer.ok || !answer.value) return;
     Object.assign(known, { tag: known.prev, prev: undefined, maybe: null });
   }

@@ -59,7 +59,7 @@ test("S3, S4: an attempt that could not be taken back everywhere is not tried ag
         // Every attempt begins with it.
         if (name === "local" && isArmed) return { ...DECLINES, commitNow: () => ++commits < 0 };
         // The drive keeps what it was told to take back, and nobody knows.
-        if (name === "restore" && isArmed)
+        if (name === "rollBack" && isArmed)
           return () => Promise.resolve(bad(new DriveError("Io", "/d1: the answer is lost")));
         const value: unknown = Reflect.get(target, name, receiver);
         return typeof value === "function" ? value.bind(target) : value;

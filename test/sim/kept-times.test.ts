@@ -60,7 +60,7 @@ test("an unfinished write of an older time does not take the version that it wou
   await putBytes(store.pools, "k", Buffer.alloc(900, "v"));
   await store.pools.background.idle();
   for (const [i, drive] of store.set.drives.entries())
-    Object.assign(drive ?? {}, { restore: silent }, i < 2 ? {} : { commitNow: () => false, commit: silent });
+    Object.assign(drive ?? {}, { rollBack: silent }, i < 2 ? {} : { commitNow: () => false, commit: silent });
   expect(await extract(store.pools, "k", Buffer.alloc(900, "e")).catch((e: unknown) => String(e))).toMatch("unknown");
   const again = await open(disk.fork(2), 2, { parity: 1 });
   expect((await getBytes(again.pools, "k"))?.toString().slice(0, 3)).toBe("vvv");

@@ -37,13 +37,13 @@ KeyWrites.prototype.commitNow = function declining(...call): boolean {
   return state.faults.failing === undefined && commitNow.apply(this, call);
 };
 
-const { commit, help } = LocalDrive.prototype;
+const { commit, rollForward } = LocalDrive.prototype;
 const broken = () => Promise.resolve(bad(new DriveError("Io", "a fault of the trial")));
 LocalDrive.prototype.commit = function failing(...call) {
   return fails("commit", `${this.endpoint}/${call[0].path}`) ? broken() : commit.apply(this, call);
 };
-LocalDrive.prototype.help = function failing(...call) {
-  return fails("commit", `${this.endpoint}/${call[0].path}`) ? broken() : help.apply(this, call);
+LocalDrive.prototype.rollForward = function failing(...call) {
+  return fails("commit", `${this.endpoint}/${call[0].path}`) ? broken() : rollForward.apply(this, call);
 };
 
 const { run } = NativePool.prototype;

@@ -417,6 +417,8 @@ async function takeBack(
   votes: readonly CommitVote[],
 ): Promise<boolean> {
   set.trace("roll back", key, stamp);
-  const gone = await callDrives(set, (drive, i) => (mayHold(votes[i]) ? drive.restore(key, stamp, stamp) : good(true)));
+  const gone = await callDrives(set, (drive, i) =>
+    mayHold(votes[i]) ? drive.rollBack(key, stamp, stamp) : good(true),
+  );
   return gone.every((o, i) => votes[i] === "untouched" || (o.ok && o.value));
 }

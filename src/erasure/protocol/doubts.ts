@@ -119,7 +119,7 @@ export function hasVersion(meta: Uint8Array | null, versionIds: ReadonlySet<stri
  * True if the drive has nothing newer than `holder` had before the operation that it has in doubt. A heal gives a drive
  * a newer stamp for the same versions, so equal versions suffice too.
  */
-export function mayBeHelped(state: KeyState, { prev }: KeyState): boolean {
+export function mayRollForward(state: KeyState, { prev }: KeyState): boolean {
   if (prev === null) return false;
   const [own, before] = [state.meta, prev.meta].map((meta) =>
     versionsOf(meta)

@@ -15,7 +15,7 @@ import { deleteQuorum, holdersMin, readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/tell-drives.ts";
 import type { CommitVote } from "./commit-round.ts";
 import type { Contest } from "./contest.ts";
-import { hasVersion, keepsVersion, mayBeHelped, roundsOf, settledOf, versionIdsOf } from "./doubts.ts";
+import { hasVersion, keepsVersion, mayRollForward, roundsOf, settledOf, versionIdsOf } from "./doubts.ts";
 import { precommit } from "./resolve-doubt.ts";
 import { type Changes, type CommitPlan, mayHold, removedIn } from "./settle-write.ts";
 
@@ -190,7 +190,7 @@ async function hasWrite(drive: Drive, position: number, asking: Asking): Promise
   if (again?.ok === true && again.value.accepted) return true;
   // A drive that has forgotten the write refuses it too. A restore tells the difference. It does not name the fence:
   // if it came late, it would undo the help that is given under that fence.
-  const isWithout = await drive.restore(plan.key, terms.stamp, terms.stamp);
+  const isWithout = await drive.rollBack(plan.key, terms.stamp, terms.stamp);
   return isWithout.ok && isWithout.value ? false : null;
 }
 
@@ -209,7 +209,7 @@ async function isGone(set: ErasureSet, asking: Asking, { fence, witnesses }: Hea
   const { plan, terms, askedMs } = asking;
   const mayKeep = ({ vote, has }: Witness): boolean => mayHold(vote) && has !== false;
   const answers = await callDrives(set, (drive, i) =>
-    mayKeep(witnesses[i] as Witness) ? drive.restore(plan.key, fence, terms.stamp) : good(false),
+    mayKeep(witnesses[i] as Witness) ? drive.rollBack(plan.key, fence, terms.stamp) : good(false),
   );
   set.trace("roll back", plan.key, terms.stamp);
   const isRestored = (position: number): boolean => answers[position]?.ok === true && answers[position].value;
@@ -254,14 +254,14 @@ async function finish(set: ErasureSet, { plan, changes, terms }: Asking, hearing
   if (holders.length < readQuorum(set.size)) return false;
   const wanted = quorum - holders.length;
   const given = witnesses.map(({ has, fenced }, position) =>
-    wanted > 0 && has === false && fenced?.promised === true && holders.some((one) => mayBeHelped(fenced.state, one))
+    wanted > 0 && has === false && fenced?.promised === true && holders.some((one) => mayRollForward(fenced.state, one))
       ? (changes[position] ?? null)
       : null,
   );
   if (given.filter((change) => change !== null).length < wanted) return false;
   const answers = await callDrives(set, (drive, position) => {
     const change = given[position] ?? null;
-    return change === null ? good(false) : drive.help(key, fence, terms.stamp, change);
+    return change === null ? good(false) : drive.rollForward(key, fence, terms.stamp, change);
   });
   if (answers.filter((answer) => answer.ok && answer.value).length < wanted) return false;
   if (fastQuorum > quorum && !(await precommit(set, key, { fence, stamp: terms.stamp, quorum }))) return false;

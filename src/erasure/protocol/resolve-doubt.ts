@@ -20,8 +20,8 @@ import type { Committed } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/tell-drives.ts";
-import { doubtCopies, doubtQuorum, evidenceOf, hasRival, mayBeHelped, removedBy, roundsOf } from "./doubts.ts";
-import { type Helping, helpDrives } from "./help-drives.ts";
+import { doubtCopies, doubtQuorum, evidenceOf, hasRival, mayRollForward, removedBy, roundsOf } from "./doubts.ts";
+import { type RollForward, rollForwardDrives } from "./roll-forward.ts";
 
 export type Resolution = "settled" | "restored" | "clear" | "waiting";
 type Decided = Omit<Committed, "key"> & { readonly kind: Resolution };
@@ -90,11 +90,11 @@ const TRACED = { settled: "roll forward", restored: "roll back", waiting: "still
  * True if no drive that answered the fence has the operation any more. A drive that is offline or hangs keeps its
  * doubt, and a later resolver rolls it back there.
  */
-async function rollBack(set: ErasureSet, { key, fence, doubt, answers }: Helping): Promise<boolean> {
+async function rollBack(set: ErasureSet, { key, fence, doubt, answers }: RollForward): Promise<boolean> {
   const back = await callDrives(set, (drive, i) => {
     const answer = answers[i];
     const lacksIt = answer?.ok === true && answer.value.promised && answer.value.state.stamp !== doubt.stamp;
-    return lacksIt ? good(true) : drive.restore(key, fence, doubt.stamp);
+    return lacksIt ? good(true) : drive.rollBack(key, fence, doubt.stamp);
   });
   return back.every((outcome, i) => (outcome.ok ? outcome.value : answers[i]?.ok !== true));
 }
@@ -144,8 +144,8 @@ function judge(set: ErasureSet, answers: readonly DriveOutcome<FenceAnswer>[], d
  * Brings the operation, which may have been acknowledged, to its quorum. Only drives are helped that have nothing newer
  * than what the holders had before it. True: the operation is committed.
  */
-async function rollForward(set: ErasureSet, helping: Helping, votes: Votes): Promise<boolean> {
-  const { key, fence, answers, doubt } = helping;
+async function rollForward(set: ErasureSet, completion: RollForward, votes: Votes): Promise<boolean> {
+  const { key, fence, answers, doubt } = completion;
   const { holders, quorum, takers, without } = votes;
   if (holders < doubtCopies(doubt, set.size, set.dataShards)) return false;
   // A write to another pool may have fenced a majority without seeing this operation, and rests on its absence.
@@ -153,10 +153,11 @@ async function rollForward(set: ErasureSet, helping: Helping, votes: Votes): Pro
   // Drives that lack a version count as holders of its removal, also after its writer has taken that back.
   if (takers.length === 0) return false;
   const isAble = (answer: DriveOutcome<FenceAnswer> | undefined): boolean =>
-    answer?.ok === true && takers.some((holder) => mayBeHelped(answer.value.state, holder));
+    answer?.ok === true && takers.some((holder) => mayRollForward(answer.value.state, holder));
   const able = without.filter((position) => isAble(answers[position]));
   const wanted = quorum - holders;
-  if (able.length < wanted || (wanted > 0 && (await helpDrives(set, helping, able, wanted)) < wanted)) return false;
+  if (able.length < wanted || (wanted > 0 && (await rollForwardDrives(set, completion, able, wanted)) < wanted))
+    return false;
   if (!roundsOf(takers, quorum).needsPrecommit) return true;
   return await precommit(set, key, { fence, stamp: doubt.stamp, quorum });
 }

@@ -70,22 +70,22 @@ export function mayFence(stamp: Stamp, { fenced, last }: Memory): boolean {
  * it. A settled operation is not gone, even if others have followed it. If so many have followed that the drive no
  * longer knows, it refuses.
  */
-export function decideRestore(
+export function decideRollBack(
   state: KeyState,
   memory: Memory,
   request: { readonly stamp: Stamp; readonly expect: Stamp },
-): "restore" | "gone" | "refused" {
+): "rollBack" | "gone" | "refused" {
   const { fenced, forgotten } = memory;
   const mayHaveIt = hasAccepted(memory, request.expect) || request.expect <= forgotten;
   if (state.stamp !== request.expect) return mayHaveIt ? "refused" : "gone";
-  return state.prev === null || request.stamp < fenced ? "refused" : "restore";
+  return state.prev === null || request.stamp < fenced ? "refused" : "rollBack";
 }
 
 /**
  * ROLLFORWARD: applies the operation `stamp` under the fence `fence`. "there": the drive already has it. A promise
  * above the fence refuses it, because that promise is the only trace of a delete that found nothing.
  */
-export function decideHelp(
+export function decideRollForward(
   state: KeyState,
   { fenced, promised }: Memory,
   request: { readonly fence: Stamp; readonly stamp: Stamp; readonly change: Change },

@@ -30,7 +30,7 @@ export async function tidyAfterSettle(
  * Moves the data of a rolled-back commit back to its source, so that the operation can be retried. Data that cannot be
  * moved goes to the trash.
  */
-export async function tidyAfterRestore(
+export async function tidyAfterRollBack(
   files: DriveFiles,
   key: ObjectPath,
   doubt: Pick<Doubt, "newDirs">,

@@ -146,13 +146,13 @@ export class KeyReads {
    * Reads a key, waiting for the disk and for data that is being moved into place. A rollback does not wait for the
    * data of the operation that it undoes.
    */
-  protected async wait(key: ObjectPath, purpose: "read" | "commit" | "restore"): Promise<DriveOutcome<KeyState>> {
+  protected async wait(key: ObjectPath, purpose: "read" | "commit" | "rollBack"): Promise<DriveOutcome<KeyState>> {
     const { overlay, images, files } = this.parts;
     const name = nameOf(key);
     for (;;) {
       const entry = overlay.get(name);
       if (entry !== undefined) {
-        const missing = purpose === "restore" || entry.arriving === null ? null : await this.awaitData(entry);
+        const missing = purpose === "rollBack" || entry.arriving === null ? null : await this.awaitData(entry);
         if (missing !== null) return bad(missing);
         const meta = await images.read(entry.image);
         if (!meta.ok) return meta;

@@ -34,14 +34,14 @@ import type { Doubt, Entry } from "../log/overlay.ts";
 import { readMeta } from "../xl-meta/xl-meta.ts";
 import {
   decideCommit,
-  decideHelp,
   decideInlineRemoval,
   decidePrecommit,
-  decideRestore,
+  decideRollBack,
+  decideRollForward,
   mayFence,
   type Refusal,
 } from "./commit-rules.ts";
-import { tidyAfterRestore, tidyAfterSettle } from "./commit-tidy.ts";
+import { tidyAfterRollBack, tidyAfterSettle } from "./commit-tidy.ts";
 import { HeldKeys } from "./held-keys.ts";
 import { KeyReads, unfinished } from "./key-reads.ts";
 import {
@@ -311,7 +311,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     return good({ promised, state: current.value });
   }
 
-  restore(key: ObjectPath, stamp: Stamp, expect: Stamp): Promise<DriveOutcome<boolean>> {
+  rollBack(key: ObjectPath, stamp: Stamp, expect: Stamp): Promise<DriveOutcome<boolean>> {
     return this.exclusively(key, (name) => this.restoreLocked(key, name, stamp, expect));
   }
 
@@ -340,9 +340,9 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     expect: Stamp,
   ): Promise<DriveOutcome<boolean>> {
     const { log, memory, overlay, files, changes } = this.parts;
-    const current = await this.wait(key, "restore");
+    const current = await this.wait(key, "rollBack");
     if (!current.ok) return current;
-    const decision = decideRestore(current.value, memory.of(name), { stamp, expect });
+    const decision = decideRollBack(current.value, memory.of(name), { stamp, expect });
     if (decision === "gone") {
       const failure = await this.promise(key, expect, current.value); // the commit may still be in flight
       return failure === null ? good(true) : bad(failure);
@@ -351,25 +351,25 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const doubt = entry?.doubt ?? null;
     if (decision === "refused" || entry === undefined || doubt === null) return good(false);
     const meta = current.value.prev?.meta ?? null;
-    const failed = await log.appendUrgent({ type: "restore", key, stamp, expect }, ({ sequence }) => {
+    const failed = await log.appendUrgent({ type: "rollBack", key, stamp, expect }, ({ sequence }) => {
       const { image, stamp: before } = doubt.prev;
       const now = overlay.get(name) ?? entry; // the previous state may have been applied meanwhile
       overlay.set({ ...now, stamp: before, image, doubt: null, arriving: null }, false);
-      memory.restore(name, expect, before);
+      memory.rollBack(name, expect, before);
       changes?.changed(sequence, key, readMeta(meta), before);
     });
     if (failed !== null) return bad(failed);
-    const undone = await tidyAfterRestore(files, key, doubt);
+    const undone = await tidyAfterRollBack(files, key, doubt);
     return undone.ok ? good(true) : undone;
   }
 
-  help(key: ObjectPath, fence: Stamp, stamp: Stamp, change: Change): Promise<DriveOutcome<boolean>> {
+  rollForward(key: ObjectPath, fence: Stamp, stamp: Stamp, change: Change): Promise<DriveOutcome<boolean>> {
     return this.exclusively(key, async (name) => {
       const current = await this.read(key);
       if (!current.ok) return current;
       const state = current.value;
       this.removals.note(key, change);
-      const applied = decideHelp(state, this.parts.memory.of(name), { fence, stamp, change });
+      const applied = decideRollForward(state, this.parts.memory.of(name), { fence, stamp, change });
       if (applied === "damaged") return bad(this.damaged(key));
       if (typeof applied === "string") return good(applied === "there");
       const answer = await this.accept(key, change, { state, terms: { stamp }, applied });

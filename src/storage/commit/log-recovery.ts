@@ -15,7 +15,7 @@ import type { FoundRecord } from "../log/log-replay.ts";
 import type { Doubt, Entry, Image, Overlay } from "../log/overlay.ts";
 import { isReadable, readMeta, stampOf } from "../xl-meta/xl-meta.ts";
 import type { CommitSink } from "./commit-sink.ts";
-import { tidyAfterRestore, tidyAfterSettle } from "./commit-tidy.ts";
+import { tidyAfterRollBack, tidyAfterSettle } from "./commit-tidy.ts";
 
 const READS_AT_ONCE = 64;
 /** Errors that mean a later move has superseded this one. */
@@ -32,7 +32,7 @@ type Move =
       readonly replaces: boolean;
     }
   | {
-      readonly kind: "settle" | "restore";
+      readonly kind: "settle" | "rollBack";
       readonly key: ObjectPath;
       readonly doubt: Pick<Doubt, "newDirs" | "oldDirs">;
     };
@@ -73,8 +73,8 @@ export class LogRecovery {
       case "promise":
         memory.promise(nameOf(record.key), record.stamp);
         return;
-      case "restore":
-        return this.restore(found, nameOf(record.key), record.expect);
+      case "rollBack":
+        return this.rollBack(found, nameOf(record.key), record.expect);
       case "remove": {
         const entry = overlay.get(nameOf(record.key));
         overlay.set(goneEntry(record.key, found, entry), true);
@@ -167,7 +167,7 @@ export class LogRecovery {
       this.moves.push({ kind: "settle", key: entry.key, doubt });
   }
 
-  private restore(found: FoundRecord, name: string, expect: bigint): Promise<void> | void {
+  private rollBack(found: FoundRecord, name: string, expect: bigint): Promise<void> | void {
     const { overlay, memory } = this.parts;
     const entry = overlay.get(name);
     if (entry === undefined || entry.doubt === null || entry.stamp !== expect) {
@@ -178,8 +178,8 @@ export class LogRecovery {
     const stored = this.doubtful.get(sequence)?.prev ?? null;
     this.doubtful.delete(sequence);
     overlay.set({ ...entry, stamp: prev.stamp, image: prev.image, doubt: null }, false);
-    memory.restore(name, expect, prev.stamp);
-    if (newDirs.length > 0) this.moves.push({ kind: "restore", key: entry.key, doubt: entry.doubt });
+    memory.rollBack(name, expect, prev.stamp);
+    if (newDirs.length > 0) this.moves.push({ kind: "rollBack", key: entry.key, doubt: entry.doubt });
     return stored?.kind === "before"
       ? this.notifySinkOfImage(found.sequence, entry.key, prev.image, prev.stamp)
       : this.notifySink(found.sequence, entry.key, stored, prev.stamp);
@@ -230,7 +230,7 @@ export class LogRecovery {
       const newDirs = doubt.newDirs.filter((dir) => (lastBring.get(dir.from) ?? -1) < at);
       const done = await (move.kind === "settle"
         ? tidyAfterSettle(files, move.key, doubt)
-        : tidyAfterRestore(files, move.key, { newDirs }));
+        : tidyAfterRollBack(files, move.key, { newDirs }));
       if (!done.ok && done.error.code !== "NotFound") return done.error;
     }
     return null;

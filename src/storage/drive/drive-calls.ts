@@ -37,10 +37,10 @@ export const DRIVE_CALLS = {
   commit: "timed",
   settle: "timed",
   fence: "timed",
-  restore: "timed",
+  rollBack: "timed",
   hold: "timed",
   release: "timed",
-  help: "timed",
+  rollForward: "timed",
   precommit: "timed",
   doubts: "timed",
 

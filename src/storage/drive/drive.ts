@@ -277,7 +277,7 @@ export interface KeyCalls {
    * Rolls back the in-doubt operation `expect`. True: the drive does not have the operation, whether or not it had it
    * before.
    */
-  restore(key: ObjectPath, stamp: Stamp, expect: Stamp): Promise<DriveOutcome<boolean>>;
+  rollBack(key: ObjectPath, stamp: Stamp, expect: Stamp): Promise<DriveOutcome<boolean>>;
   /** Keys with an operation in doubt on this drive: all of them, or `only` this key if it has one. */
   doubts(only: ObjectPath | null): Promise<DriveOutcome<readonly ObjectPath[]>>;
   /**
@@ -287,7 +287,7 @@ export interface KeyCalls {
   hold(key: ObjectPath, dataDir: string): Promise<DriveOutcome<boolean>>;
   release(key: ObjectPath): Promise<DriveOutcome<void>>;
   /** Applies the operation `stamp`, which may have been acknowledged, under the fence `fence`. */
-  help(key: ObjectPath, fence: Stamp, stamp: Stamp, change: Change): Promise<DriveOutcome<boolean>>;
+  rollForward(key: ObjectPath, fence: Stamp, stamp: Stamp, change: Change): Promise<DriveOutcome<boolean>>;
   /**
    * Records that the operation `stamp` may commit without its fast quorum. True: the drive has done so, or has settled
    * the operation. False: it lacks the operation, or `fence` is not its newest fence.

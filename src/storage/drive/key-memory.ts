@@ -96,7 +96,7 @@ export class KeyMemory {
     this.promise(name, stamp);
   }
   /** Records that the operation `expect` was rolled back, and that the key is at `stamp` again. */
-  restore(name: string, expect: Stamp, stamp: Stamp): void {
+  rollBack(name: string, expect: Stamp, stamp: Stamp): void {
     const memory = this.of(name);
     memory.earlier = memory.earlier?.filter((s) => s !== expect) ?? null;
     memory.stamp = stamp;

@@ -451,8 +451,8 @@ export class LocalDrive implements Drive {
   fence(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<FenceAnswer>> {
     return this.log.commits.fence(key, stamp);
   }
-  restore(key: ObjectPath, stamp: Stamp, expect: Stamp): Promise<DriveOutcome<boolean>> {
-    return this.log.commits.restore(key, stamp, expect);
+  rollBack(key: ObjectPath, stamp: Stamp, expect: Stamp): Promise<DriveOutcome<boolean>> {
+    return this.log.commits.rollBack(key, stamp, expect);
   }
   /** For remote callers, which name the data directory that they read. Local callers use `holdNow`. */
   async hold(key: ObjectPath, dataDir: string): Promise<DriveOutcome<boolean>> {
@@ -467,11 +467,11 @@ export class LocalDrive implements Drive {
     await this.log.commits.held.release(nameOf(key));
     return good(undefined);
   }
-  help(key: ObjectPath, fence: Stamp, stamp: Stamp, change: Change): Promise<DriveOutcome<boolean>> {
-    const help = (): Promise<DriveOutcome<boolean>> => this.log.commits.help(key, fence, stamp, change);
+  rollForward(key: ObjectPath, fence: Stamp, stamp: Stamp, change: Change): Promise<DriveOutcome<boolean>> {
+    const rollForward = (): Promise<DriveOutcome<boolean>> => this.log.commits.rollForward(key, fence, stamp, change);
     const op = operationOf(change);
     const staged = op === null ? undefined : this.staged.get(op);
-    return op === null || staged === undefined ? help() : this.commitStaged(op, staged, help);
+    return op === null || staged === undefined ? rollForward() : this.commitStaged(op, staged, rollForward);
   }
   precommit(key: ObjectPath, fence: Stamp, stamp: Stamp): Promise<DriveOutcome<boolean>> {
     return this.log.commits.precommit(key, fence, stamp);

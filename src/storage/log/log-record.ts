@@ -13,7 +13,7 @@ import { keptAs, storedAs } from "../drive/key-path.ts";
 
 export const HEADER_BYTES = 24;
 const ALIGN = 8;
-const TYPE = { commit: 1, settle: 2, fence: 3, restore: 4, promise: 5, dropBucket: 6, remove: 7 } as const;
+const TYPE = { commit: 1, settle: 2, fence: 3, rollBack: 4, promise: 5, dropBucket: 6, remove: 7 } as const;
 const TYPE_MAX = 7;
 const HAS_IMAGE = 1;
 const IMAGE_IN_FILE = 2;
@@ -59,7 +59,7 @@ export type LogRecord =
   /** The commits with these sequences are settled. */
   | { readonly type: "settle"; readonly sequences: readonly number[] }
   | { readonly type: "fence"; readonly key: ObjectPath; readonly stamp: Stamp }
-  | { readonly type: "restore"; readonly key: ObjectPath; readonly stamp: Stamp; readonly expect: Stamp }
+  | { readonly type: "rollBack"; readonly key: ObjectPath; readonly stamp: Stamp; readonly expect: Stamp }
   | { readonly type: "promise"; readonly key: ObjectPath; readonly stamp: Stamp }
   /** The bucket is removed, which invalidates all earlier records of its keys. */
   | { readonly type: "dropBucket"; readonly bucket: string }
@@ -98,7 +98,7 @@ export function recordBytesMax(record: LogRecord): number {
     case "dropBucket":
       return paddedLength(HEADER_BYTES + 2 + textMax(record.bucket));
     case "fence":
-    case "restore":
+    case "rollBack":
     case "promise":
     case "remove":
       return paddedLength(HEADER_BYTES + 24 + keyMax(record.key));
@@ -161,7 +161,7 @@ export class RecordWriter {
       case "dropBucket":
         this.text(record.bucket);
         return { image: 0, prev: 0 };
-      case "restore":
+      case "rollBack":
         this.stamp(record.stamp);
         this.stamp(record.expect);
         break;
@@ -361,10 +361,10 @@ class RecordReader {
         const stamp = this.stamp();
         return { type: type === TYPE.fence ? "fence" : "promise", stamp, key: this.key() };
       }
-      case TYPE.restore: {
+      case TYPE.rollBack: {
         const stamp = this.stamp();
         const expect = this.stamp();
-        return { type: "restore", stamp, expect, key: this.key() };
+        return { type: "rollBack", stamp, expect, key: this.key() };
       }
       case TYPE.dropBucket:
         return { type: "dropBucket", bucket: this.text() };

@@ -98,7 +98,7 @@ function restart({ rng }: SimulatedCluster, node: SimulatedNode, kill: () => voi
 type Ending = () => void | Promise<void>;
 
 /** The share of the calls of each kind that `delayCalls` holds back. */
-const DELAYED_SHARE: Readonly<Record<string, number>> = { commit: 0.08, fence: 0.08, settle: 0.08, restore: 0.4 };
+const DELAYED_SHARE: Readonly<Record<string, number>> = { commit: 0.08, fence: 0.08, settle: 0.08, rollBack: 0.4 };
 const DELAY_MS_MAX = 400;
 
 /**

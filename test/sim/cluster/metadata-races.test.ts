@@ -17,7 +17,7 @@ test("a read that meets a refused change of metadata and an overwrite does not s
   at.waitsForReads(4);
   const read = at.disturb(4, "read", [second], DELAYED);
   await at.run(at.clients.get({ node: 4, key }));
-  at.disturb(3, "restore", [second], REFUSED);
+  at.disturb(3, "rollBack", [second], REFUSED);
   await at.run(resolveDoubt(at.set(3), PATH));
   await at.put(2);
   await at.run(resolveDoubt(at.set(2), PATH));

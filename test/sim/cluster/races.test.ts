@@ -190,10 +190,10 @@ test("help that comes after another resolver has undone the change is refused", 
   at.disturb(1, "commit", [2, 3], DELAYED);
   await at.run(at.clients.tag({ node: 1, key }, 7));
   at.disturb(2, "all", [3], REFUSED);
-  const help = at.disturb(2, "help", [2], DELAYED);
+  const rollForward = at.disturb(2, "rollForward", [2], DELAYED);
   await at.run(resolveDoubt(at.set(2), PATH));
   await at.run(resolveDoubt(at.set(3), PATH));
-  await help();
+  await rollForward();
   await at.get(3, [3]);
   await at.get(3, [2]);
   at.expect("ok unknown 1 1");
@@ -226,13 +226,13 @@ test.each([
 ])("a refused write does not count because a resolver settles it below its rival, if %s", async (_, away, outcomes) => {
   const at = await Race.start();
   const commit = at.disturb(1, "commit", [2, 3, 4], DELAYED);
-  const restore = at.disturb(1, "restore", [1], DELAYED);
+  const rollBack = at.disturb(1, "rollBack", [1], DELAYED);
   await at.put(1, { over: 1 });
   await at.put(2, { over: 1 });
   await commit();
   await at.run(resolveDoubt(at.set(3), PATH));
   at.disturb(1, "all", away, REFUSED);
-  await restore();
+  await rollBack();
   await at.get(3);
   at.expect(outcomes);
 });
@@ -255,7 +255,7 @@ test("two removals that each have half of the drives do not count together", asy
   const at = await Race.start();
   const first = at.disturb(1, "commit", [1, 2], DELAYED);
   at.disturb(1, "commit", [3, 4], REFUSED);
-  at.disturb(1, "restore", [1, 2], DELAYED);
+  at.disturb(1, "rollBack", [1, 2], DELAYED);
   await at.run(at.clients.remove({ node: 1, key }));
   at.disturb(2, "commit", [1, 2], DELAYED);
   await at.run(at.clients.remove({ node: 2, key }));
@@ -267,12 +267,12 @@ test("two removals that each have half of the drives do not count together", asy
 test("a removal that one drive has settled is not acknowledged while its version can be read", async () => {
   const at = await Race.start();
   at.disturb(1, "commit", [3, 4], REFUSED);
-  const restore = at.disturb(1, "restore", [2], DELAYED);
+  const rollBack = at.disturb(1, "rollBack", [2], DELAYED);
   await at.run(at.clients.remove({ node: 1, key }));
   const drive = at.set(3).drives[1] as Drive;
   const state = await at.all.time.finish(drive.read(PATH));
   await at.run(drive.settle(PATH, state.ok ? state.value.stamp : 0n));
-  await restore();
+  await rollBack();
   await at.get(3);
   at.expect("ok failed 1");
 });
@@ -380,7 +380,7 @@ test.each([900, 60_000])(
   async (size) => {
     const at = await Race.start({ parity: 1 });
     for (const node of [1, 3]) at.disturb(node, "all", [4], REFUSED);
-    for (const call of ["read", "fence", "restore"] as const) at.disturb(2, call, [4], REFUSED);
+    for (const call of ["read", "fence", "rollBack"] as const) at.disturb(2, call, [4], REFUSED);
     const settle = at.disturb(1, "settle", [3], DELAYED);
     await at.put(1);
     const timeout = at.disturb(2, "commit", [4], LOST);

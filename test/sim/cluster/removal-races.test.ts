@@ -74,12 +74,12 @@ test("late help does not bring a version to a drive that has counted for its rem
   at.disturb(1, "commit", [3, 4], DELAYED);
   await at.put(1);
   at.disturb(3, "all", [3], REFUSED);
-  const help = at.disturb(3, "help", [4], DELAYED);
+  const rollForward = at.disturb(3, "rollForward", [4], DELAYED);
   await at.run(resolveDoubt(at.set(3), PATH));
   await at.get(2, [4]);
   at.disturb(4, "commit", [1], REFUSED);
   await at.run(at.clients.remove({ node: 4, key }));
-  await help();
+  await rollForward();
   await at.get(2);
   at.expect("unknown 1 ok 0");
 });
@@ -87,12 +87,12 @@ test("late help does not bring a version to a drive that has counted for its rem
 test("a removal that was taken back is not finished by a resolver that saw it before", async () => {
   const at = await missedByThird();
   at.disturb(1, "commit", [2, 3], REFUSED);
-  const restore = at.disturb(1, "restore", [1], DELAYED);
+  const rollBack = at.disturb(1, "rollBack", [1], DELAYED);
   await at.run(at.clients.removeIf({ node: 1, key }, 1));
   at.disturb(2, "all", [2], REFUSED);
   const fence = at.disturb(2, "fence", [1, 3], DELAYED);
   await at.run(resolveDoubt(at.set(2), PATH));
-  await restore();
+  await rollBack();
   await fence();
   await at.get(3);
   at.expect("ok failed 1");

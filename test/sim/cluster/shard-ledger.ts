@@ -24,7 +24,11 @@ export class ShardLedger {
   /** Records from now on what the guard of a drive accepts. */
   watch(guard: Drive): void {
     const drive = guard as Drive & LocalAccess;
-    const [commit, commitNow, help] = [drive.commit.bind(drive), drive.commitNow.bind(drive), drive.help.bind(drive)];
+    const [commit, commitNow, rollForward] = [
+      drive.commit.bind(drive),
+      drive.commitNow.bind(drive),
+      drive.rollForward.bind(drive),
+    ];
     drive.commit = async (key, change, terms) => {
       const answer = await commit(key, change, terms);
       if (answer.ok && answer.value.accepted) this.note(drive, key, change, terms.stamp);
@@ -37,8 +41,8 @@ export class ShardLedger {
           waiter.answered(answer);
         },
       });
-    drive.help = async (key, fence, stamp, change) => {
-      const answer = await help(key, fence, stamp, change);
+    drive.rollForward = async (key, fence, stamp, change) => {
+      const answer = await rollForward(key, fence, stamp, change);
       if (answer.ok && answer.value) this.note(drive, key, change, stamp);
       return answer;
     };

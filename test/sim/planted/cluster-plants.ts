@@ -133,7 +133,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: help brings only the last change of metadata",
-    file: "src/erasure/protocol/help-drives.ts",
+    file: "src/erasure/protocol/roll-forward.ts",
     find: "held?.header.modTime === modTime ? held : before",
     replace: "before",
     by: METADATA,
@@ -318,7 +318,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: help-any",
     file: RESOLVE,
-    find: " && takers.some((holder) => mayBeHelped(answer.value.state, holder))",
+    find: " && takers.some((holder) => mayRollForward(answer.value.state, holder))",
     replace: "",
     by: RACES,
     test: "something newer",

@@ -136,8 +136,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "undo dropped (of a failed write)",
     file: COMMIT,
-    find: "mayHold(votes[i]) ? drive.restore(key, stamp, stamp)",
-    replace: "false ? drive.restore(key, stamp, stamp)",
+    find: "mayHold(votes[i]) ? drive.rollBack(key, stamp, stamp)",
+    replace: "false ? drive.rollBack(key, stamp, stamp)",
     ...CLIENTS,
   },
   {
@@ -242,7 +242,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a holder without its data",
     file: READS,
-    find: 'const missing = purpose === "restore" || entry.arriving === null ? null : await this.awaitData(entry);',
+    find: 'const missing = purpose === "rollBack" || entry.arriving === null ? null : await this.awaitData(entry);',
     replace: "if (entry.arriving !== null) await entry.arriving;\n        const missing = null;",
     by: "test/unit/storage/commit-log.test.ts",
     test: "without the data of a commit",

@@ -188,7 +188,7 @@ test("doubts, promises and fences survive a crash, and restored changes do not c
   await write(drive, "doubt", 10n, "old");
   must(await drive.commit(keyOf("doubt"), put(20n, "new"), terms(20n)));
   must(await drive.commit(keyOf("restored"), put(21n, "x"), terms(21n)));
-  must(await drive.restore(keyOf("restored"), 21n, 21n));
+  must(await drive.rollBack(keyOf("restored"), 21n, 21n));
   must(await drive.fence(keyOf("fenced"), 50n));
   must(await drive.commit(keyOf("doubt"), put(60n, "refused"), terms(60n)));
   const again = await openDrive(disk.fork(2));

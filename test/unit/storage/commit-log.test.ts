@@ -270,7 +270,7 @@ test("an operation that stays in doubt is written again, so that its segment is 
   const again = await openDrive(disk.fork(3));
   expect(must(await again.doubts(null))).toContainEqual(keyOf("doubtful"));
   must(await again.fence(keyOf("doubtful"), 1000n));
-  expect(must(await again.restore(keyOf("doubtful"), 1000n, 10n))).toBe(true);
+  expect(must(await again.rollBack(keyOf("doubtful"), 1000n, 10n))).toBe(true);
   expect(await tagAt(again, "doubtful")).toBe("before");
 });
 
@@ -302,7 +302,7 @@ test("a log of which most is in doubt is not written again for it, and holds up 
  */
 async function takenBack(drive: LocalDrive): Promise<unknown[]> {
   const { meta, prev } = must(await drive.read(keyOf("key")));
-  expect(must(await drive.restore(keyOf("key"), 20n, 20n))).toBe(true);
+  expect(must(await drive.rollBack(keyOf("key"), 20n, 20n))).toBe(true);
   const restored = await tagAt(drive, "key");
   expect(await drive.flush()).toBe(true);
   return [tagOf(meta), tagOf(prev?.meta ?? null), prev?.stamp, restored, await tagAt(drive, "key")];
@@ -354,7 +354,7 @@ test("a delete after a commit that was taken back removes what reached the tree 
   await clock.advance(300); // it is being applied, and replaced meanwhile
   expect(must(await drive.commit(keyOf("key"), put(20n, "after"), terms(20n))).accepted).toBe(true);
   isHeld.add(Op.seal);
-  const restored = drive.restore(keyOf("key"), 20n, 20n);
+  const restored = drive.rollBack(keyOf("key"), 20n, 20n);
   await turns();
   gates.get(Op.place)?.resolve();
   await turns();
@@ -414,7 +414,7 @@ test.each([
   for (const call of [
     drive.fence(keyOf("key"), 40n),
     drive.settle(keyOf("key"), 10n),
-    drive.restore(keyOf("key"), 40n, 10n),
+    drive.rollBack(keyOf("key"), 40n, 10n),
     drive.makeBucket("more"),
     drive.removeBucket("bucket"),
     drive.removeUpload("multipart/x/y"),
@@ -632,7 +632,7 @@ test("a commit without its data can be taken back", async () => {
   disk.fail({ prefix: `${ROOT}/bucket`, effect: Errno.EIO, ops: [Op.rename], times: 1 });
   const change = { ...put(20n, "x"), data: { kind: "staged", op: "op" } } as const;
   expect((await drive.commit(keyOf("a"), change as Change, terms(20n))).ok).toBe(false);
-  expect(must(await drive.restore(keyOf("a"), 20n, 20n))).toBe(true);
+  expect(must(await drive.rollBack(keyOf("a"), 20n, 20n))).toBe(true);
   expect([await tagAt(drive, "a"), must(await drive.read(keyOf("a"))).prev]).toEqual(["old", null]);
 });
 
@@ -696,7 +696,7 @@ test("a follower gets each change in order, and after a restart those behind its
   await write(drive, "a", 10n, "x");
   await erase(drive, "a", 11n);
   must(await drive.commit(keyOf("b"), put(12n, "x"), terms(12n)));
-  must(await drive.restore(keyOf("b"), 12n, 12n));
+  must(await drive.rollBack(keyOf("b"), 12n, 12n));
   await turns();
   const first = heard.splice(0);
   expect(first.map((line) => line.slice(line.indexOf(" ") + 1))).toEqual([

@@ -3,8 +3,8 @@ import { describe, expect, test } from "bun:test";
 import {
   applyChange,
   decideCommit,
-  decideHelp,
-  decideRestore,
+  decideRollBack,
+  decideRollForward,
   mayFence,
 } from "../../../src/storage/commit/commit-rules.ts";
 import { stateShown } from "../../../src/storage/commit/key-reads.ts";
@@ -34,7 +34,7 @@ const STATES = {
 const CHANGES = { put: put(30n, "more"), remove: remove(), "remove another": remove(OTHER_ID), patch: PATCH };
 
 /** The tags of what a drive then has, or why it takes nothing. */
-function told(decision: ReturnType<typeof decideCommit | typeof decideHelp>): unknown {
+function told(decision: ReturnType<typeof decideCommit | typeof decideRollForward>): unknown {
   return typeof decision === "string" ? decision : tagsOf(decision.meta);
 }
 
@@ -86,23 +86,23 @@ test.each([
 
 test.each<[keyof typeof STATES, bigint, bigint, bigint, string]>([
   // state  stamp expect fenced answer
-  ["doubt", 20n, 20n, 0n, "restore"],
-  ["doubt", 30n, 20n, 30n, "restore"],
+  ["doubt", 20n, 20n, 0n, "rollBack"],
+  ["doubt", 30n, 20n, 30n, "rollBack"],
   ["doubt", 29n, 20n, 30n, "refused"],
   ["doubt", 30n, 19n, 0n, "gone"],
   ["old", 30n, 10n, 0n, "refused"],
   ["old", 30n, 20n, 0n, "gone"],
   ["none", 30n, 20n, 0n, "gone"],
 ])("RESTORE over %p at %p of %p, fenced at %p: %s", (state, stamp, expected, fenced, answer) => {
-  expect(decideRestore(STATES[state], memory(fenced, 0n), { stamp, expect: expected })).toBe(
-    answer as ReturnType<typeof decideRestore>,
+  expect(decideRollBack(STATES[state], memory(fenced, 0n), { stamp, expect: expected })).toBe(
+    answer as ReturnType<typeof decideRollBack>,
   );
 });
 
 test("RESTORE of an operation that was settled is refused, also if another one has followed", () => {
   const followed = { ...memory(0n, 0n), stamp: 10n, earlier: [5n] };
-  expect(decideRestore(STATES.old, followed, { stamp: 50n, expect: 5n })).toBe("refused");
-  expect(decideRestore(STATES.old, followed, { stamp: 50n, expect: 6n })).toBe("gone");
+  expect(decideRollBack(STATES.old, followed, { stamp: 50n, expect: 5n })).toBe("refused");
+  expect(decideRollBack(STATES.old, followed, { stamp: 50n, expect: 6n })).toBe("gone");
 });
 
 test.each<[keyof typeof STATES, bigint, bigint, bigint, unknown]>([
@@ -119,7 +119,7 @@ test.each<[keyof typeof STATES, bigint, bigint, bigint, unknown]>([
   "HELP under the fence 50n over %p with %p, fenced at %p and the last commit at %p",
   (state, stamp, fenced, last, answer) => {
     const asked = { fence: 50n, stamp, change: CHANGES.put };
-    expect(told(decideHelp(STATES[state], memory(fenced, last), asked))).toEqual(answer);
+    expect(told(decideRollForward(STATES[state], memory(fenced, last), asked))).toEqual(answer);
   },
 );
 

@@ -83,7 +83,7 @@ test("a part that comes while a Complete is in doubt costs no part when that is 
   const complete = { ...(put(20n, "object") as PutChange), dataDir: DATA_DIR, data };
   expect(must((await timed(clock, drive.commit(object, complete, terms(20n)))).value).accepted).toBe(true);
   expect((await timed(clock, send(drive, 2))).value.ok).toBe(false);
-  expect(must((await timed(clock, drive.restore(object, 20n, 20n))).value)).toBe(true);
+  expect(must((await timed(clock, drive.rollBack(object, 20n, 20n))).value)).toBe(true);
   const [record] = must((await timed(clock, drive.readParts(UPLOAD, DATA_DIR))).value).values();
   expect(decodePartMeta(record?.inPlace as Uint8Array).etag).toBe("1");
 });

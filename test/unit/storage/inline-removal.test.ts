@@ -40,7 +40,7 @@ test("it is removed without a read, and can be restored, also after a restart", 
   const again = await openSimulated(disk.fork(2), 2);
   for (const one of [drive, again]) {
     expect(must(await one.read(KEY))).toMatchObject({ meta: null, prev: { meta, stamp: 10n } });
-    expect(must(await one.restore(KEY, 30n, 20n))).toBe(true);
+    expect(must(await one.rollBack(KEY, 30n, 20n))).toBe(true);
     expect(must(await one.read(KEY)).meta).toEqual(meta);
   }
 });

@@ -63,7 +63,7 @@ const RECORDS: readonly LogRecord[] = [
   },
   { type: "settle", sequences: [1, 2 ** 40 + 3] },
   { type: "fence", key, stamp: 3n },
-  { type: "restore", key, stamp: 4n, expect: 3n },
+  { type: "rollBack", key, stamp: 4n, expect: 3n },
   { type: "promise", key, stamp: 5n },
   { type: "dropBucket", bucket: "bucket" },
   { type: "remove", key },

@@ -23,7 +23,7 @@ import type { MergedVersion } from "./merge-versions.ts";
 import { patchBetween } from "./patch-changes.ts";
 import { shardSources } from "./shard-sources.ts";
 
-export interface Helping {
+export interface RollForward {
   readonly key: ObjectPath;
   /** The stamp under which all drives were fenced. */
   readonly fence: Stamp;
@@ -36,22 +36,22 @@ export interface Helping {
  * Gives the operation to the drives at these positions, until `wanted` have taken it. Returns how many have. None does
  * if the operation brought several versions, or if too few shards are left.
  */
-export async function helpDrives(
+export async function rollForwardDrives(
   set: ErasureSet,
-  helping: Helping,
+  completion: RollForward,
   positions: readonly number[],
   wanted: number,
 ): Promise<number> {
-  const { key, fence, doubt } = helping;
+  const { key, fence, doubt } = completion;
   let taken = 0;
   for (const position of positions) {
     const drive = set.drives[position];
     if (taken === wanted || drive == null) continue;
     const op = set.resources.rng.uuid();
     try {
-      const change = await changeFor(set, helping, position, op);
+      const change = await changeFor(set, completion, position, op);
       if (change === null) return taken;
-      const answer = await drive.help(key, fence, doubt.stamp, change);
+      const answer = await drive.rollForward(key, fence, doubt.stamp, change);
       if (answer.ok && answer.value) taken++;
     } catch (error) {
       if (!(error instanceof QuorumError) && !(error instanceof DriveError)) throw error;
@@ -66,7 +66,7 @@ export async function helpDrives(
 /** The change that brings the drive what the operation brought to its holders. Null: it cannot be made. */
 async function changeFor(
   set: ErasureSet,
-  { key, doubt, answers }: Helping,
+  { key, doubt, answers }: RollForward,
   position: number,
   op: string,
 ): Promise<Change | null> {
