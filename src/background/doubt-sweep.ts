@@ -4,7 +4,7 @@
  * decides at its start, and when a drive returns.
  */
 import type { Locks } from "../core/locks.ts";
-import { Contest } from "../erasure/protocol/contest.ts";
+import { Contention } from "../erasure/protocol/contention.ts";
 import type { BackgroundWork } from "../erasure/set/background-work.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { RoundWorker } from "../jobs/worker.ts";
@@ -47,7 +47,7 @@ export class DoubtSweep {
       now.set(name, stamp);
       if (this.seen.get(name) !== stamp || end.aborted) continue;
       using _ = await locks.acquire(name);
-      await new Contest(set, key).clear(background);
+      await new Contention(set, key).clear(background);
     }
     this.seen = now;
   }

@@ -1,6 +1,6 @@
 /**
  * How a coordinator commits one change (docs/protocol.md §3.1, §3.6). The code is
- * src/erasure/protocol/commit-version.ts and src/erasure/protocol/fate.ts.
+ * src/erasure/protocol/commit-version.ts and src/erasure/protocol/write-outcome.ts.
  */
 import type { Change, CommitAnswer, Fenced, Stamp, State, Terms, Version } from "./drive.ts";
 import { allOf, count, fastRule, half, hasCopy, highestOf, holdersMin, isLevel, type Reading } from "./judge.ts";
@@ -26,7 +26,7 @@ export interface Plan {
 
 /** "overtaken": it has no effect, and the key is to be read again. "failed": it has no effect. */
 export type Ending = "committed" | "overtaken" | "failed" | "unknown";
-type Fate = "committed" | "gone" | "unknown";
+type WriteOutcome = "committed" | "gone" | "unknown";
 /** "untouched": the drive was not asked. */
 type Vote = "accepted" | "missing" | "refused" | "untouched" | "unknown";
 
@@ -52,9 +52,9 @@ export function* commitChange(by: Coordinator, plan: Plan): Steps<Ending> {
   for (let tries = 0; tries < TRIES; tries++) {
     const stamp = by.stampAbove(floor);
     const { votes, answers } = yield* askAll(by, plan, stamp, [...settles]);
-    const fate = yield* endOf(by, { plan, stamp, votes });
-    if (fate === "committed") settleAll(by, stamp, plan.removes ?? []);
-    if (fate !== "gone") return fate;
+    const writeOutcome = yield* endOf(by, { plan, stamp, votes });
+    if (writeOutcome === "committed") settleAll(by, stamp, plan.removes ?? []);
+    if (writeOutcome !== "gone") return writeOutcome;
     const decided = answers.some((answer) => answer?.vote === "doubt") ? yield* resolve(by) : "clear";
     if (typeof decided === "number") settles.push(decided);
     if (answers.some((answer) => answer?.vote === "prior")) return "overtaken";
@@ -102,7 +102,7 @@ function isDone(vote: Vote | undefined): boolean {
   return vote === "accepted" || vote === "missing";
 }
 
-function* endOf(by: Coordinator, attempt: Attempt): Steps<Fate> {
+function* endOf(by: Coordinator, attempt: Attempt): Steps<WriteOutcome> {
   const { plant } = by.world;
   const { plan, stamp, votes } = attempt;
   if (count(votes, isDone) >= plan.fastQuorum) return "committed";
@@ -113,12 +113,12 @@ function* endOf(by: Coordinator, attempt: Attempt): Steps<Fate> {
     );
     if (votes.every((vote, position) => !mayHold(vote) || back[position] === true)) return "gone";
   }
-  return plant === "retry-unclean" ? "gone" : yield* fateOf(by, attempt);
+  return plant === "retry-unclean" ? "gone" : yield* outcomeOf(by, attempt);
 }
 
 // ---- the fate of a write that could not be taken back
 
-interface Witness {
+interface DriveVote {
   readonly vote: Vote | undefined;
   readonly fenced: Fenced | undefined;
   /** Undefined: the drive cannot tell, or may still be given the write. */
@@ -128,7 +128,7 @@ interface Witness {
   readonly keeps: boolean | undefined;
 }
 
-function* hear(by: Coordinator, { plan, stamp, votes }: Attempt, fence: Stamp): Steps<readonly Witness[]> {
+function* collectVotes(by: Coordinator, { plan, stamp, votes }: Attempt, fence: Stamp): Steps<readonly DriveVote[]> {
   const fences = yield* fenceAll(by, fence);
   const terms = { stamp, prior: null, promised: null, settles: [] };
   const isShown = (position: number): boolean => fences[position]?.state.stamp === stamp;
@@ -162,16 +162,16 @@ function* hear(by: Coordinator, { plan, stamp, votes }: Attempt, fence: Stamp): 
   }));
 }
 
-function* fateOf(by: Coordinator, attempt: Attempt): Steps<Fate> {
+function* outcomeOf(by: Coordinator, attempt: Attempt): Steps<WriteOutcome> {
   const { plan, stamp } = attempt;
   for (let looks = 0; looks < FATE_LOOKS; looks++) {
     yield* by.pause(20);
     const fence = by.stampAbove(Math.max(stamp, highestOf(yield* look(by))));
-    const witnesses = yield* hear(by, attempt, fence);
-    const found = (plan.removes === null ? judgeWrite : judgeRemoval)(by, plan, witnesses);
+    const voters = yield* collectVotes(by, attempt, fence);
+    const found = (plan.removes === null ? judgeWrite : judgeRemoval)(by, plan, voters);
     if (found === "committed") return found;
-    if (found === "short" && (yield* isGone(by, attempt, fence, witnesses))) return "gone";
-    if (found === "open" && (yield* finish(by, attempt, fence, witnesses))) return "committed";
+    if (found === "short" && (yield* isGone(by, attempt, fence, voters))) return "gone";
+    if (found === "open" && (yield* finish(by, attempt, fence, voters))) return "committed";
   }
   return "unknown";
 }
@@ -179,45 +179,43 @@ function* fateOf(by: Coordinator, attempt: Attempt): Steps<Fate> {
 /** "short": the write never had its quorum, and may be taken back. */
 type Finding = "committed" | "short" | "open";
 
-function isSettled({ has, isInDoubt }: Witness): boolean {
+function isSettled({ has, isInDoubt }: DriveVote): boolean {
   return has === true && !isInDoubt;
 }
 
-function judgeWrite({ world }: Coordinator, { quorum, fastQuorum }: Plan, witnesses: readonly Witness[]): Finding {
-  const holders = count(witnesses, ({ has }) => has === true);
-  const isProof = holders >= half(witnesses.length) || world.plant === "settled-once";
-  if ((holders >= quorum && fastQuorum === quorum) || (isProof && witnesses.some(isSettled))) return "committed";
-  const without = count(witnesses, ({ has }) => has === false);
-  const fenced = fencedHolders(witnesses);
+function judgeWrite({ world }: Coordinator, { quorum, fastQuorum }: Plan, voters: readonly DriveVote[]): Finding {
+  const holders = count(voters, ({ has }) => has === true);
+  const isProof = holders >= half(voters.length) || world.plant === "settled-once";
+  if ((holders >= quorum && fastQuorum === quorum) || (isProof && voters.some(isSettled))) return "committed";
+  const without = count(voters, ({ has }) => has === false);
+  const fenced = fencedHolders(voters);
   const notPrecommitted = without + fenced.length - fastRule(fenced, quorum).precommitted;
-  return without > witnesses.length - fastQuorum && notPrecommitted > witnesses.length - quorum ? "short" : "open";
+  return without > voters.length - fastQuorum && notPrecommitted > voters.length - quorum ? "short" : "open";
 }
 
-function fencedHolders(witnesses: readonly Witness[]): readonly State[] {
-  return witnesses.flatMap(({ fenced, isInDoubt }) =>
-    isInDoubt && fenced?.hasPromised === true ? [fenced.state] : [],
-  );
+function fencedHolders(voters: readonly DriveVote[]): readonly State[] {
+  return voters.flatMap(({ fenced, isInDoubt }) => (isInDoubt && fenced?.hasPromised === true ? [fenced.state] : []));
 }
 
 /** Drives that lack the version count for every removal of it. So that a removal counts does not say who took it. */
-function judgeRemoval({ world }: Coordinator, plan: Plan, witnesses: readonly Witness[]): Finding {
+function judgeRemoval({ world }: Coordinator, plan: Plan, voters: readonly DriveVote[]): Finding {
   const { quorum, removes } = plan;
   const isNamed = ({ id }: Version): boolean => removes?.includes(id) === true;
-  if (count(witnesses, ({ has, vote }) => has === true || vote === "missing") >= quorum) return "committed";
-  const isRid = ({ has, fenced }: Witness): boolean =>
+  if (count(voters, ({ has, vote }) => has === true || vote === "missing") >= quorum) return "committed";
+  const isRid = ({ has, fenced }: DriveVote): boolean =>
     has === true ||
     (fenced?.hasPromised === true && fenced.state.prev === null && !fenced.state.versions.some(isNamed));
-  const isLeft = witnesses.some(isSettled) && count(witnesses, ({ keeps }) => keeps === false) >= quorum;
-  const counts = isLeft || (witnesses.some(({ has }) => has === true) && count(witnesses, isRid) >= quorum);
+  const isLeft = voters.some(isSettled) && count(voters, ({ keeps }) => keeps === false) >= quorum;
+  const counts = isLeft || (voters.some(({ has }) => has === true) && count(voters, isRid) >= quorum);
   if (counts && (plan.isPlain || world.plant === "removal-takes-credit")) return "committed";
-  const isAgainst = (witness: Witness, position: number): boolean => {
-    const state = witness.fenced?.state;
-    if (witness.has !== false || state === undefined) return false;
+  const isAgainst = (voter: DriveVote, position: number): boolean => {
+    const state = voter.fenced?.state;
+    if (voter.has !== false || state === undefined) return false;
     return (
       (state.prev ?? state).versions.some(isNamed) || hadVersion(plan, position) || world.plant === "absence-is-against"
     );
   };
-  return count(witnesses, isAgainst) > witnesses.length - quorum ? "short" : "open";
+  return count(voters, isAgainst) > voters.length - quorum ? "short" : "open";
 }
 
 /** True if the drive had every version to remove when it was read. */
@@ -232,29 +230,28 @@ function* isGone(
   by: Coordinator,
   { plan, stamp }: Attempt,
   fence: Stamp,
-  witnesses: readonly Witness[],
+  voters: readonly DriveVote[],
 ): Steps<boolean> {
-  const mayKeep = ({ vote, has }: Witness): boolean => mayHold(vote) && has !== false;
+  const mayKeep = ({ vote, has }: DriveVote): boolean => mayHold(vote) && has !== false;
   const back = yield* by.ask(`restore ${stamp}`, (position) =>
-    mayKeep(witnesses[position] as Witness) ? (drive) => drive.rollBack(fence, stamp) : null,
+    mayKeep(voters[position] as DriveVote) ? (drive) => drive.rollBack(fence, stamp) : null,
   );
-  const keepers = witnesses.filter((witness, position) => mayKeep(witness) && back[position] !== true);
+  const keepers = voters.filter((voter, position) => mayKeep(voter) && back[position] !== true);
   if (keepers.length === 0) return true;
   // Silent drives may keep the write if they are too few to roll it forward. A drive without the version counts for
   // a removal.
-  const isClean = ({ has, fenced }: Witness, position: number): boolean =>
+  const isClean = ({ has, fenced }: DriveVote, position: number): boolean =>
     (has === false || back[position] === true) &&
     (plan.removes === null || plan.removes.every((id) => fenced && allOf(fenced.state).some((held) => held.id === id)));
   const change = plan.changeAt(stamp, 0);
-  const copies = Math.max(holdersMin(witnesses.length), change.kind === "put" ? change.version.k : 0);
-  const areFew = witnesses.length - count(witnesses, isClean) < copies || by.world.plant === "writer-abandons-holders";
+  const copies = Math.max(holdersMin(voters.length), change.kind === "put" ? change.version.k : 0);
+  const areFew = voters.length - count(voters, isClean) < copies || by.world.plant === "writer-abandons-holders";
   if (areFew && keepers.every(({ fenced }) => fenced === undefined)) return true;
   if (keepers.some(({ fenced, isInDoubt }) => fenced === undefined || isInDoubt)) return false;
-  const isRefuser = ({ vote, has }: Witness, position: number): boolean =>
+  const isRefuser = ({ vote, has }: DriveVote, position: number): boolean =>
     vote === "refused" && has === false && (plan.removes === null || hadVersion(plan, position));
   return (
-    count(witnesses, (witness, position) => witness.keeps === true || isRefuser(witness, position)) >
-    witnesses.length - plan.quorum
+    count(voters, (voter, position) => voter.keeps === true || isRefuser(voter, position)) > voters.length - plan.quorum
   );
 }
 
@@ -263,14 +260,12 @@ function* finish(
   by: Coordinator,
   { plan, stamp }: Attempt,
   fence: Stamp,
-  witnesses: readonly Witness[],
+  voters: readonly DriveVote[],
 ): Steps<boolean> {
-  const holders = fencedHolders(witnesses);
+  const holders = fencedHolders(voters);
   if (holders.length === 0) return false;
-  if (holders.length < half(witnesses.length) && by.world.plant !== "writer-helps-from-few") return false;
-  const able = witnesses.map(
-    ({ has, fenced }) => has === false && holders.some((one) => mayRollForward(by, fenced, one)),
-  );
+  if (holders.length < half(voters.length) && by.world.plant !== "writer-helps-from-few") return false;
+  const able = voters.map(({ has, fenced }) => has === false && holders.some((one) => mayRollForward(by, fenced, one)));
   const wanted = plan.quorum - holders.length;
   if (count(able, (isAble) => isAble) < wanted) return false;
   const taken = yield* by.ask(`help ${stamp}`, (position) =>

@@ -103,18 +103,18 @@ export async function removeLeftoversBelow(set: ErasureSet, bucket: string, dire
  * lost only its own xl.meta still holds shards that a heal needs. Returns whether the key is absent.
  */
 async function removeLeftovers(set: ErasureSet, key: ObjectPath): Promise<boolean> {
-  let [witnesses, folders, isThere] = [0, 0, false];
+  let [voters, folders, isThere] = [0, 0, false];
   await hearDrives(
     set,
     (drive) => drive.maintenance.leftovers(key, false),
     (position, outcome) => {
       if (!outcome.ok) return;
-      if (!set.rebuilding.has(position)) witnesses++;
+      if (!set.rebuilding.has(position)) voters++;
       if (outcome.value === null) isThere = true;
       else folders += outcome.value;
     },
   );
-  if (isThere || witnesses < deleteQuorum(set.size)) return false;
+  if (isThere || voters < deleteQuorum(set.size)) return false;
   const tell = (drive: Drive) => drive.maintenance.leftovers(key, true);
   if (folders > 0) await tellDrives(set, { positions: set.present(), needed: deleteQuorum(set.size), tell });
   return true;

@@ -26,7 +26,7 @@ import { encodePartMeta } from "../../storage/xl-meta/part-meta.ts";
 import { INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { decodeVersion, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import { commitChange } from "../protocol/commit-version.ts";
-import { Contest } from "../protocol/contest.ts";
+import { Contention } from "../protocol/contention.ts";
 import { findVersion, locateKey, placeOf, storedVersion } from "../read/locate.ts";
 import { isBeyondReading, isOfDamage } from "../repair/clear-damage.ts";
 import { UPLOAD_ENDED } from "../repair/heal-upload.ts";
@@ -338,7 +338,7 @@ export class Uploads {
     const { set } = ref.handle as UploadPlace;
     const object = await placeOf(this.pools, ref.bucket, ref.key);
     using _ = await this.pools.locks.acquire(nameOf(object));
-    if (!(await new Contest(set, object).clear(this.pools.background)))
+    if (!(await new Contention(set, object).clear(this.pools.background)))
       throw new QuorumError("ReadQuorum", `a write of ${nameOf(object)} is in doubt and cannot be decided yet`);
     return (await this.readParts(ref, only)).parts;
   }

@@ -34,8 +34,7 @@ import {
   NOT_ASKED,
   type RoundAnswer,
 } from "./commit-round.ts";
-import { Contest } from "./contest.ts";
-import { type Asking, type Fate, fateOf } from "./fate.ts";
+import { Contention } from "./contention.ts";
 import type { KeyReading } from "./judge-key.ts";
 import type { MergedVersion } from "./merge-versions.ts";
 import { type NextStep, nextStep } from "./next-step.ts";
@@ -51,6 +50,7 @@ import {
   settleWithLate,
   voteOf,
 } from "./settle-write.ts";
+import { type Attempt, outcomeOf, type WriteOutcome } from "./write-outcome.ts";
 
 const NONE: ReadonlySet<number> = new Set();
 const NO_STAMPS: readonly Stamp[] = [];
@@ -73,7 +73,7 @@ const OVERTAKEN_MAX = 50;
  */
 export async function writeOnRead<T>(sets: readonly ErasureSet[], name: string, work: () => Promise<T>): Promise<T> {
   let lock: Disposable | null = null;
-  let contest: Contest | null = null;
+  let contention: Contention | null = null;
   try {
     for (let tries = 1; ; tries++) {
       for (const { contended } of sets) if (contended?.wantsLock(name) === true) lock ??= await contended.lock(name);
@@ -85,8 +85,8 @@ export async function writeOnRead<T>(sets: readonly ErasureSet[], name: string, 
         if (sets.length > 1 && tries > 1) sets[0]?.contended?.note(name);
         if (tries < OVERTAKEN_MAX) continue;
         if (sets[0] === undefined) throw error;
-        contest ??= new Contest(sets[0], error.key);
-        if (!(await contest.mayTryAgain())) throw error;
+        contention ??= new Contention(sets[0], error.key);
+        if (!(await contention.mayTryAgain())) throw error;
       }
     }
   } finally {
@@ -100,30 +100,30 @@ export async function writeOnRead<T>(sets: readonly ErasureSet[], name: string, 
  */
 export async function commitChange(set: ErasureSet, plan: CommitPlan, background: BackgroundWork): Promise<Stamp> {
   const { key, reading } = plan;
-  let contest: Contest | null = null;
+  let contention: Contention | null = null;
   let floor = later(reading?.highest ?? 0n, plan.above ?? 0n);
   if (set.isShared && reading !== null && reading.merged.differing.length > 0) await demandLevel(set, reading, floor);
   try {
     for (;;) {
       const stamp = set.resources.stamps.above(floor);
       if (plan.elsewhere !== undefined) await demandUnchanged(plan.elsewhere, stamp, background);
-      const failed = await attempt(set, plan, { stamp, isFirst: contest === null, background });
+      const failed = await attempt(set, plan, { stamp, isFirst: contention === null, background });
       if (failed === null) return stamp;
-      contest ??= new Contest(set, key);
-      const fate = await finishOrRollBack(set, failed, contest, background);
-      if (fate === "committed") return stamp;
-      const step = await afterFailure(set, failed, { fate, contest, background });
-      if (step !== "retry" || !(await contest.mayTryAgain())) throw errorFor(set, step, failed, fate);
+      contention ??= new Contention(set, key);
+      const writeOutcome = await finishOrRollBack(set, failed, contention, background);
+      if (writeOutcome === "committed") return stamp;
+      const step = await afterFailure(set, failed, { writeOutcome, contention, background });
+      if (step !== "retry" || !(await contention.mayTryAgain())) throw errorFor(set, step, failed, writeOutcome);
       for (const refused of refusalsIn(failed)) floor = later(floor, refused.stamp);
     }
   } finally {
-    contest?.leave();
+    contention?.leave();
   }
 }
 
 /** A round of COMMIT that missed its fast quorum. */
 interface FailedRound {
-  readonly asking: Asking;
+  readonly asking: Attempt;
   readonly outcomes: readonly (RoundAnswer | null)[];
   /** A drive that was given up has the vote "unknown". */
   readonly votes: readonly CommitVote[];
@@ -164,44 +164,48 @@ async function attempt(
 async function finishOrRollBack(
   set: ErasureSet,
   { asking, outcomes, votes, verdict, anew }: FailedRound,
-  contest: Contest,
+  contention: Contention,
   background: BackgroundWork,
-): Promise<Fate> {
+): Promise<WriteOutcome> {
   const { plan, changes } = asking;
   const { key, quorum, fastQuorum = quorum } = plan;
   const { stamp } = asking.terms;
   if (verdict === "refused" && (await takeBack(set, key, stamp, votes))) return "gone";
   // On a single node nobody else decides writes, so a fence reveals nothing new about a plain one that all drives met.
   if (!set.isShared && fastQuorum === quorum && !outcomes.includes(null)) return "unknown";
-  const fate = await fateOf(set, asking, votes, contest);
-  if (fate !== "committed") return fate;
+  const writeOutcome = await outcomeOf(set, asking, votes, contention);
+  if (writeOutcome !== "committed") return writeOutcome;
   addHintsForMissed(set, { plan, name: nameOf(key), stamp, votes, changes, isFirstTry: false }, anew);
   settleInBackground(set, { key, stamp, removed: removedIn(changes) }, background);
   plan.missedBy?.(missedIn(votes));
-  return fate;
+  return writeOutcome;
 }
 
 /** Removes what stood in the way of an attempt, as far as a writer can, and says how to go on. */
 async function afterFailure(
   set: ErasureSet,
   failed: FailedRound,
-  { fate, contest, background }: { fate: "gone" | "unknown"; contest: Contest; background: BackgroundWork },
+  {
+    writeOutcome,
+    contention,
+    background,
+  }: { writeOutcome: "gone" | "unknown"; contention: Contention; background: BackgroundWork },
 ): Promise<NextStep> {
   const { asking, outcomes, votes } = failed;
   const { key, reading, quorum, giveUpOn } = asking.plan;
   const reasons = new Set(refusalsIn(failed).map(({ reason }) => reason));
   if (reasons.has("doubt") || reasons.has("prior")) set.contended?.note(nameOf(key));
-  if (fate === "gone" && reading === null) await contest.queue(); // other writes queue before they read again
-  const isCleared = reasons.has("doubt") && (await contest.clear(background));
+  if (writeOutcome === "gone" && reading === null) await contention.queue(); // other writes queue before they read again
+  const isCleared = reasons.has("doubt") && (await contention.clear(background));
   const hasUnreadDrive = outcomes.every((o) => o?.ok === true) && hasSlowDrive(set, reading);
   const isConflict = reasons.size > 0;
-  const mayGiveUp = fate === "gone" && (!isConflict || judgeCommit(votes, quorum) === "committed");
+  const mayGiveUp = writeOutcome === "gone" && (!isConflict || judgeCommit(votes, quorum) === "committed");
   const hasNewPlan = mayGiveUp && giveUpOn?.(missedIn(votes), isConflict || hasUnreadDrive) === true;
-  const step = nextStep({ fate, reasons, isCleared, hasUnreadDrive, hasNewPlan });
+  const step = nextStep({ writeOutcome, reasons, isCleared, hasUnreadDrive, hasNewPlan });
   set.trace("write refused", key, asking.terms.stamp, {
     votes: votes.join(),
     reasons: [...reasons].join(),
-    fate,
+    writeOutcome,
     step,
   });
   return step;
@@ -215,9 +219,14 @@ function missedIn(votes: readonly CommitVote[]): readonly number[] {
   return [...votes.keys()].filter((position) => votes[position] !== "accepted");
 }
 
-function errorFor(set: ErasureSet, step: NextStep, { asking, outcomes, votes }: FailedRound, fate: Fate): QuorumError {
+function errorFor(
+  set: ErasureSet,
+  step: NextStep,
+  { asking, outcomes, votes }: FailedRound,
+  writeOutcome: WriteOutcome,
+): QuorumError {
   const { key } = asking.plan;
-  const error = failureOf(asking.plan, outcomes, votes, fate);
+  const error = failureOf(asking.plan, outcomes, votes, writeOutcome);
   if (step === "reread") return new Overtaken(key, error);
   if (step === "unknown") set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
   return error;
@@ -261,7 +270,7 @@ function failureOf(
   plan: CommitPlan,
   outcomes: readonly (RoundAnswer | null)[],
   votes: readonly CommitVote[],
-  fate: Fate,
+  writeOutcome: WriteOutcome,
 ): QuorumError {
   const reasons = reasonsOf(outcomes.flatMap((o) => (o === null || o.ok ? [] : [o.error])));
   const accepted = votes.filter((v) => v === "accepted").length;
@@ -276,12 +285,12 @@ function failureOf(
     isDamaged: outcomes.some(isDamaged),
     lacksBucket: outcomes.some((outcome) => hasFailedWith("NotFound", outcome)),
   };
-  if (fate === "unknown") return new QuorumError("OutcomeUnknown", `${words}; the outcome is unknown`, detail);
+  if (writeOutcome === "unknown") return new QuorumError("OutcomeUnknown", `${words}; the outcome is unknown`, detail);
   return new QuorumError(full ? "StorageFull" : "WriteQuorum", words, detail);
 }
 
 /** Sends COMMIT to every drive, on the condition that the drive still has what it showed. */
-function askAll(set: ErasureSet, asking: Asking, known: Unsettled | undefined): CommitRound {
+function askAll(set: ErasureSet, asking: Attempt, known: Unsettled | undefined): CommitRound {
   const { key, quorum, fastQuorum = quorum, wanted = 0, removes, wantsAll: waitsForAll = false } = asking.plan;
   const enough = Math.max(fastQuorum, wanted);
   const fewest = Math.max(quorum, Math.min(fastQuorum, ackFloor(set, set.standardParity)));
@@ -292,7 +301,7 @@ function askAll(set: ErasureSet, asking: Asking, known: Unsettled | undefined): 
   return round;
 }
 
-function ask(round: CommitRound, set: ErasureSet, asking: Asking, position: number, prior: Stamp | null): void {
+function ask(round: CommitRound, set: ErasureSet, asking: Attempt, position: number, prior: Stamp | null): void {
   const { changes, terms } = asking;
   const drive = set.drives[position] ?? null;
   const change = changes[position] ?? null;
@@ -312,7 +321,7 @@ function ask(round: CommitRound, set: ErasureSet, asking: Asking, position: numb
  * What the drive had promised when it was read. Null: it was not read, or no other node writes, so that the stamp tells
  * enough.
  */
-function promisedAt(set: ErasureSet, { plan }: Asking, position: number): Stamp | null {
+function promisedAt(set: ErasureSet, { plan }: Attempt, position: number): Stamp | null {
   const isKnown = set.isShared && plan.reading?.isGuess !== true;
   return isKnown ? (plan.reading?.states[position]?.promised ?? null) : null;
 }
@@ -343,7 +352,7 @@ function tooLate({ endpoint }: Drive): DriveError {
  */
 function askAnew(
   set: ErasureSet,
-  asking: Asking,
+  asking: Attempt,
   anew: ReadonlySet<number>,
   first: readonly (RoundAnswer | null)[],
 ): Promise<readonly (RoundAnswer | null)[]> {

@@ -3,7 +3,7 @@ import type { Refusal } from "../../storage/commit/commit-rules.ts";
 
 export interface FailedAttempt {
   /** "gone": the attempt has no effect, and never will have one. */
-  readonly fate: "gone" | "unknown";
+  readonly writeOutcome: "gone" | "unknown";
   /** Why drives refused it. */
   readonly reasons: ReadonlySet<Refusal>;
   /** The earlier write that drives had in doubt has been decided since. */
@@ -20,8 +20,8 @@ export interface FailedAttempt {
  */
 export type NextStep = "retry" | "reread" | "fail" | "unknown";
 
-export function nextStep({ fate, reasons, isCleared, hasUnreadDrive, hasNewPlan }: FailedAttempt): NextStep {
-  if (fate === "unknown") return "unknown"; // a second attempt could make the write happen twice
+export function nextStep({ writeOutcome, reasons, isCleared, hasUnreadDrive, hasNewPlan }: FailedAttempt): NextStep {
+  if (writeOutcome === "unknown") return "unknown"; // a second attempt could make the write happen twice
   if (hasNewPlan || reasons.has("prior")) return "reread";
   if (reasons.has("doubt") ? isCleared : reasons.has("stale")) return "retry";
   return hasUnreadDrive ? "reread" : "fail";

@@ -16,7 +16,7 @@ import type { BackgroundWork } from "../set/background-work.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum } from "../set/quorum.ts";
-import { Contest } from "./contest.ts";
+import { Contention } from "./contention.ts";
 import type { KeyReading } from "./judge-key.ts";
 import type { PoolReading } from "./read-version.ts";
 
@@ -46,7 +46,7 @@ export async function keepUnchanged(pool: PoolReading, stamp: Stamp, background:
     const where = `too few drives of pool ${set.poolIndex + 1} can confirm the state of ${nameOf(key)}`;
     throw new QuorumError("WriteQuorum", `${where}${words}`, detail);
   }
-  await new Contest(set, key).clear(background); // if that fails, the next reading says why
+  await new Contention(set, key).clear(background); // if that fails, the next reading says why
   if (set.isShared) await set.clock.sleep(set.resources.rng.next() * PAUSE_MS);
   return false;
 }

@@ -63,9 +63,9 @@ export function fewOf(set: ErasureSet): number {
  * The positions in the order in which they are asked. Null if one of the first `few` is being rebuilt or is behind, so
  * that its answer proves nothing.
  */
-export function witnessesOf(set: ErasureSet, key: ObjectPath, few: number): readonly number[] | null {
+export function votersOf(set: ErasureSet, key: ObjectPath, few: number): readonly number[] | null {
   const order = readOrder(set, key);
-  return isWitnessed(set, key, order, few) ? order : null;
+  return allCanVote(set, key, order, few) ? order : null;
 }
 
 /** Whether no drive of the set is away, hangs, is being rebuilt or has missed a write of the key. */
@@ -79,7 +79,7 @@ async function readFew(set: ErasureSet, key: ObjectPath, how: Ask): Promise<KeyR
   const few = fewOf(set);
   const states = silence(set);
   const slow = await ask(set, key, order.slice(0, few), { into: states, how });
-  const quick = slow.length === 0 && isWitnessed(set, key, order, few) ? agreeing(set, key, states, few) : null;
+  const quick = slow.length === 0 && allCanVote(set, key, order, few) ? agreeing(set, key, states, few) : null;
   // Absence is believed only if every drive says so: drives may have lost a key without knowing.
   if (quick !== null && (quick.merged.versions.length > 0 || how !== plainRead)) return quick;
   const slower = await ask(set, key, order.slice(few), { into: states, how });
@@ -101,7 +101,7 @@ function agreed(
   order: readonly number[],
   states: readonly (KeyState | undefined)[],
 ): KeyReading | null {
-  return isWitnessed(set, key, order, set.size) ? agreeing(set, key, states, set.size) : null;
+  return allCanVote(set, key, order, set.size) ? agreeing(set, key, states, set.size) : null;
 }
 
 interface Asked {
@@ -195,7 +195,7 @@ function silence(set: ErasureSet): (KeyState | undefined)[] {
 }
 
 /** True if none of the first `few` drives is being rebuilt or behind. What such drives lack is not there. */
-function isWitnessed(set: ErasureSet, key: ObjectPath, order: readonly number[], few: number): boolean {
+function allCanVote(set: ErasureSet, key: ObjectPath, order: readonly number[], few: number): boolean {
   const behind = behindOf(set, key);
   for (let n = 0; n < few; n++) {
     const position = order[n] as number;

@@ -7,7 +7,7 @@ import type { Locks } from "../../core/locks.ts";
 import { nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { Contest } from "./contest.ts";
+import { Contention } from "./contention.ts";
 import { InDoubt, Restless } from "./judge-key.ts";
 
 /** How long a reading is begun again: a page of a listing may meet many such writes. In ms. */
@@ -44,7 +44,7 @@ async function readAgain<T>(by: Deciding, locked: string | null, read: () => Pro
       const name = nameOf(key);
       // A write of this node has the lock until it is decided.
       using _ = name === locked ? null : await by.locks.acquire(name);
-      for (const set of by.setsOf(key)) if (!(await new Contest(set, key).clear(by.background))) throw error;
+      for (const set of by.setsOf(key)) if (!(await new Contention(set, key).clear(by.background))) throw error;
     }
 }
 

@@ -21,7 +21,7 @@ import type { Copied } from "../../storage/local/meta-copier.ts";
 import { isPurged } from "../../storage/xl-meta/version-state.ts";
 import { readHeader, VERSION_FLAG, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { type AnyVersion, isReadable, type ObjectVersion, readVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import { fewOf, isWhole, witnessesOf } from "../protocol/read-version.ts";
+import { fewOf, isWhole, votersOf } from "../protocol/read-version.ts";
 import { type ErasureSet, groupByNode } from "../set/erasure-set.ts";
 import type { StoredVersion } from "../store.ts";
 import { asStored } from "./locate.ts";
@@ -79,7 +79,7 @@ async function readWithOthers(
 ): Promise<QuickVersion | null> {
   const fileBytes = isWhole(set, key) ? ownFileBytes(set, key, withContent) : null;
   const few = fewOf(set);
-  const order = (withContent ? witnessesOf(set, key, few) : set.byNode)?.slice(0, few);
+  const order = (withContent ? votersOf(set, key, few) : set.byNode)?.slice(0, few);
   if (fileBytes === null || order === undefined) return null;
   const groups = groupByNode(set.drives, order);
   const remote: number[] = [];
@@ -134,7 +134,7 @@ function judged(glance: Glance, few: number, versionId: string | undefined, with
 
 /** Copies the xl.meta of the first `few` drives into the slots. False: one of them does not have it in memory. */
 function takeFiles(set: ErasureSet, key: ObjectPath, few: number, glance: Glance): boolean {
-  const order = witnessesOf(set, key, few);
+  const order = votersOf(set, key, few);
   if (order === null) return false;
   for (let n = 0; n < few; n++) if (takeFile(set.drives[order[n] as number], key, glance, n) <= 0) return false;
   return true;

@@ -97,8 +97,8 @@ async function damageOf(set: ErasureSet, key: ObjectPath): Promise<Damage> {
   let mayHold = set.size;
   let damaged = 0;
   const take = (position: number, answer: DriveOutcome<KeyState>): void => {
-    const isWitness = !set.rebuilding.has(position) && behind?.has(position) !== true;
-    if (!answer.ok || !isWitness || answer.value.prev !== null) return;
+    const canVote = !set.rebuilding.has(position) && behind?.has(position) !== true;
+    if (!answer.ok || !canVote || answer.value.prev !== null) return;
     const { meta } = answer.value;
     if (meta !== null) rests.push({ drive: present(set.drives[position], "a drive"), state: answer.value });
     if (meta !== null && !isReadable(meta)) damaged++;

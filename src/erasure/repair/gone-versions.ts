@@ -53,10 +53,10 @@ export function goneVersions(
 function keyIsGone(reading: KeyReading, position: number, ownStamp: Stamp): Proof {
   const latest = (header: XlHeader): Stamp => (header.modTime > ownStamp ? header.modTime : ownStamp);
   return (header) => {
-    const witnesses = reading.states.filter(
+    const voters = reading.states.filter(
       (state, i) => i !== position && state?.meta === null && state.prev === null && state.stamp > latest(header),
     );
-    return witnesses.length >= deleteQuorum(reading.states.length);
+    return voters.length >= deleteQuorum(reading.states.length);
   };
 }
 
@@ -66,12 +66,12 @@ function keyIsGone(reading: KeyReading, position: number, ownStamp: Stamp): Proo
  */
 function othersShowNone({ states, metas }: KeyReading, rebuilding: ReadonlySet<number>): Proof {
   if (states.some((state) => state !== undefined && state.prev !== null)) return NO_PROOF;
-  const witnesses = metas.filter((meta, i) => {
+  const voters = metas.filter((meta, i) => {
     const state = states[i];
     const isReadable = state !== undefined && (state.meta === null || (meta !== null && meta !== undefined));
     return isReadable && !rebuilding.has(i);
   });
-  if (witnesses.length < readQuorum(states.length)) return NO_PROOF;
-  const shown = new Set(witnesses.flatMap((meta) => meta?.versions ?? []).map(({ header }) => versionName(header)));
+  if (voters.length < readQuorum(states.length)) return NO_PROOF;
+  const shown = new Set(voters.flatMap((meta) => meta?.versions ?? []).map(({ header }) => versionName(header)));
   return (header) => !shown.has(versionName(header));
 }

@@ -6,7 +6,7 @@ import { describe, expect, test } from "bun:test";
 import type { BucketCatalog } from "../../../src/bucket/catalog.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { good } from "../../../src/core/fan-out.ts";
-import { Contest } from "../../../src/erasure/protocol/contest.ts";
+import { Contention } from "../../../src/erasure/protocol/contention.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { Drive, ObjectPath } from "../../../src/storage/drive/drive.ts";
@@ -252,8 +252,8 @@ test("a write does not wait for ever while other nodes write without a pause", a
   const read = (): ReturnType<Drive["read"]> =>
     Promise.resolve(good({ meta: null, stamp: (stamp += 8n), prev: { meta: null, stamp: 0n }, promised: 0n }));
   for (const drive of set.drives) Object.assign(drive ?? {}, { read });
-  const contest = new Contest(set, { bucket: "bucket", path: key });
-  expect(await at.do(contest.clear(at.all.store(1).background))).toBe(false);
+  const contention = new Contention(set, { bucket: "bucket", path: key });
+  expect(await at.do(contention.clear(at.all.store(1).background))).toBe(false);
 });
 
 test("a slow drive takes a removal when it is needed", async () => {

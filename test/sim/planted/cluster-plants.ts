@@ -5,7 +5,7 @@ const RULES = "src/storage/commit/commit-rules.ts";
 const COMMIT = "src/erasure/protocol/commit-version.ts";
 const RESOLVE = "src/erasure/protocol/resolve-doubt.ts";
 const DOUBTS = "src/erasure/protocol/doubts.ts";
-const FATE = "src/erasure/protocol/fate.ts";
+const FATE = "src/erasure/protocol/write-outcome.ts";
 const HEAL = "src/erasure/repair/heal-version.ts";
 const CATALOG = "src/bucket/catalog.ts";
 const RACES = "test/sim/cluster/races.test.ts";
@@ -286,7 +286,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: retry-unclean",
     file: COMMIT,
-    find: "await fateOf(set, asking, votes, contest)",
+    find: "await outcomeOf(set, asking, votes, contention)",
     replace: '"gone"',
     by: RACES,
     test: "happen twice",
@@ -294,7 +294,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: settled on one drive counts as committed",
     file: FATE,
-    find: "isHalf(witnesses, isHolder) && ",
+    find: "isHalf(voters, isHolder) && ",
     replace: "",
     by: RACES,
     test: "below its rival",

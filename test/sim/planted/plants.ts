@@ -111,8 +111,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "retry-unclean",
     file: "src/erasure/protocol/next-step.ts",
-    find: 'if (fate === "unknown") return',
-    replace: 'if (fate === "unknown" && reasons.size === 0) return',
+    find: 'if (writeOutcome === "unknown") return',
+    replace: 'if (writeOutcome === "unknown" && reasons.size === 0) return',
     by: "test/sim/commit-rules.test.ts",
     test: "is not tried again",
     isQuick: true,

@@ -4,7 +4,7 @@ import { type NextStep, nextStep } from "../../../src/erasure/protocol/next-step
 import type { Refusal } from "../../../src/storage/commit/commit-rules.ts";
 
 type Row = readonly [
-  fate: "gone" | "unknown",
+  writeOutcome: "gone" | "unknown",
   reasons: readonly Refusal[],
   isCleared: boolean,
   hasUnreadDrive: boolean,
@@ -22,8 +22,10 @@ test.each<readonly [...Row, NextStep]>([
   ["gone", ["missing"], false, false, "fail"],
   ["gone", [], false, true, "reread"],
   ["gone", [], false, false, "fail"],
-])("%s, refused for %j, cleared %p, unread drive %p: %s", (fate, reasons, isCleared, hasUnreadDrive, step) => {
-  expect(nextStep({ fate, reasons: new Set(reasons), isCleared, hasUnreadDrive, hasNewPlan: false })).toBe(step);
-  const replanned = nextStep({ fate, reasons: new Set(reasons), isCleared, hasUnreadDrive, hasNewPlan: true });
-  expect(replanned).toBe(fate === "gone" ? "reread" : "unknown");
+])("%s, refused for %j, cleared %p, unread drive %p: %s", (writeOutcome, reasons, isCleared, hasUnreadDrive, step) => {
+  expect(nextStep({ writeOutcome, reasons: new Set(reasons), isCleared, hasUnreadDrive, hasNewPlan: false })).toBe(
+    step,
+  );
+  const replanned = nextStep({ writeOutcome, reasons: new Set(reasons), isCleared, hasUnreadDrive, hasNewPlan: true });
+  expect(replanned).toBe(writeOutcome === "gone" ? "reread" : "unknown");
 });

@@ -1,5 +1,5 @@
 /**
- * fateOf: finds out what became of a write that could not be taken back, because another node decides on it
+ * outcomeOf: finds out what became of a write that could not be taken back, because another node decides on it
  * (docs/protocol.md §3.6). A fence keeps drives that lack the write from being given it by others. Then each drive says
  * whether it has the write.
  *
@@ -14,7 +14,7 @@ import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum, holdersMin, readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/tell-drives.ts";
 import type { CommitVote } from "./commit-round.ts";
-import type { Contest } from "./contest.ts";
+import type { Contention } from "./contention.ts";
 import { hasVersion, keepsVersion, mayRollForward, roundsOf, settledOf, versionIdsOf } from "./doubts.ts";
 import { precommit } from "./resolve-doubt.ts";
 import { type Changes, type CommitPlan, mayHold, removedIn } from "./settle-write.ts";
@@ -27,7 +27,7 @@ const FINISHING_LOOKS = 14;
 const REFUSAL_MS = 10_000;
 
 /** What the drives are asked in one attempt. */
-export interface Asking {
+export interface Attempt {
   readonly plan: CommitPlan;
   readonly changes: Changes;
   readonly terms: CommitTerms;
@@ -36,10 +36,10 @@ export interface Asking {
 }
 
 /** What became of a write that did not reach its quorum. "gone": it has no effect, and never will have one. */
-export type Fate = "committed" | "gone" | "unknown";
+export type WriteOutcome = "committed" | "gone" | "unknown";
 
 /** What one drive says. */
-interface Witness {
+interface DriveVote {
   readonly vote: CommitVote | undefined;
   /** Null: the drive did not answer the fence. */
   readonly fenced: FenceAnswer | null;
@@ -51,104 +51,104 @@ interface Witness {
 }
 
 /** What the drives say under one fence. */
-interface Hearing {
+interface VoteRound {
   readonly fence: Stamp;
-  readonly witnesses: readonly Witness[];
+  readonly voters: readonly DriveVote[];
 }
 
 /** "short": the write never had its quorum, and may be taken back. */
 type Finding = "committed" | "short" | "open";
 
 /** `votes`: the answers to the write itself. */
-export async function fateOf(
+export async function outcomeOf(
   set: ErasureSet,
-  asking: Asking,
+  asking: Attempt,
   votes: readonly CommitVote[],
-  contest: Contest,
-): Promise<Fate> {
+  contention: Contention,
+): Promise<WriteOutcome> {
   const removed = new Set(removedIn(asking.changes));
   let isRivalled = false;
-  for (let look = 0; look < LOOKS || (isRivalled && (await contest.mayTryAgain())); look++) {
-    if (look > 0 || votes.includes("refused")) await contest.pause();
-    const hearing = await hear(set, asking, votes);
-    const { witnesses } = hearing;
-    const found = removed.size === 0 ? judgeWrite(asking, witnesses) : judgeRemoval(asking, removed, witnesses);
-    set.trace("fence", asking.plan.key, asking.terms.stamp, { fence: String(hearing.fence), found });
+  for (let look = 0; look < LOOKS || (isRivalled && (await contention.mayTryAgain())); look++) {
+    if (look > 0 || votes.includes("refused")) await contention.pause();
+    const round = await collectVotes(set, asking, votes);
+    const { voters } = round;
+    const found = removed.size === 0 ? judgeWrite(asking, voters) : judgeRemoval(asking, removed, voters);
+    set.trace("fence", asking.plan.key, asking.terms.stamp, { fence: String(round.fence), found });
     if (found === "committed") return found;
-    if (found === "short" && (await isGone(set, asking, hearing))) return "gone";
-    if (found === "open" && (await finish(set, asking, hearing))) return "committed";
-    const answered = count(witnesses, ({ fenced }) => fenced !== null);
-    const mayFinish = answered >= asking.plan.quorum && isHalf(witnesses, ({ isInDoubt }) => isInDoubt);
-    const isOvertaken = witnesses.some(({ fenced }) => fenced?.promised === false);
+    if (found === "short" && (await isGone(set, asking, round))) return "gone";
+    if (found === "open" && (await finish(set, asking, round))) return "committed";
+    const answered = count(voters, ({ fenced }) => fenced !== null);
+    const mayFinish = answered >= asking.plan.quorum && isHalf(voters, ({ isInDoubt }) => isInDoubt);
+    const isOvertaken = voters.some(({ fenced }) => fenced?.promised === false);
     const mayDecide = mayFinish || (isOvertaken && answered >= deleteQuorum(set.size));
     isRivalled =
       (answered === set.size || (mayDecide && look < FINISHING_LOOKS)) &&
-      (isOvertaken || witnesses.some(({ isInDoubt }) => isInDoubt));
+      (isOvertaken || voters.some(({ isInDoubt }) => isInDoubt));
   }
   return "unknown";
 }
 
-function count(witnesses: readonly Witness[], isCounted: (witness: Witness, position: number) => boolean): number {
-  return witnesses.filter(isCounted).length;
+function count(voters: readonly DriveVote[], isCounted: (voter: DriveVote, position: number) => boolean): number {
+  return voters.filter(isCounted).length;
 }
 
 /** No write passes half of the drives without deciding what these have in doubt. */
-function isHalf(witnesses: readonly Witness[], isCounted: (witness: Witness) => boolean): boolean {
-  return count(witnesses, isCounted) >= readQuorum(witnesses.length);
+function isHalf(voters: readonly DriveVote[], isCounted: (voter: DriveVote) => boolean): boolean {
+  return count(voters, isCounted) >= readQuorum(voters.length);
 }
 
-function isHolder({ has }: Witness): boolean {
+function isHolder({ has }: DriveVote): boolean {
   return has === true;
 }
-function hasSettled({ has, isInDoubt }: Witness): boolean {
+function hasSettled({ has, isInDoubt }: DriveVote): boolean {
   return has === true && !isInDoubt;
 }
 
 /** The states of the drives that have the write in doubt, and have promised. */
-function fencedHolders(witnesses: readonly Witness[]): readonly KeyState[] {
-  return witnesses.flatMap(({ fenced, isInDoubt }) => (isInDoubt && fenced?.promised === true ? [fenced.state] : []));
+function fencedHolders(voters: readonly DriveVote[]): readonly KeyState[] {
+  return voters.flatMap(({ fenced, isInDoubt }) => (isInDoubt && fenced?.promised === true ? [fenced.state] : []));
 }
 
-function judgeWrite({ plan: { quorum, fastQuorum = quorum } }: Asking, witnesses: readonly Witness[]): Finding {
-  if (fastQuorum === quorum && count(witnesses, isHolder) >= quorum) return "committed";
-  if (isHalf(witnesses, isHolder) && witnesses.some(hasSettled)) return "committed";
-  const without = count(witnesses, ({ has }) => has === false);
-  const holders = fencedHolders(witnesses);
+function judgeWrite({ plan: { quorum, fastQuorum = quorum } }: Attempt, voters: readonly DriveVote[]): Finding {
+  if (fastQuorum === quorum && count(voters, isHolder) >= quorum) return "committed";
+  if (isHalf(voters, isHolder) && voters.some(hasSettled)) return "committed";
+  const without = count(voters, ({ has }) => has === false);
+  const holders = fencedHolders(voters);
   const notPrecommitted = without + holders.length - roundsOf(holders, quorum).precommitted;
-  return without > witnesses.length - fastQuorum && notPrecommitted > witnesses.length - quorum ? "short" : "open";
+  return without > voters.length - fastQuorum && notPrecommitted > voters.length - quorum ? "short" : "open";
 }
 
 /**
  * Drives that lack the version count for every removal of it. So only a quorum of its own shows that this removal took
  * the version. For a plain removal it is enough that the version is gone.
  */
-function judgeRemoval(asking: Asking, versionIds: ReadonlySet<string>, witnesses: readonly Witness[]): Finding {
+function judgeRemoval(asking: Attempt, versionIds: ReadonlySet<string>, voters: readonly DriveVote[]): Finding {
   const { quorum, isPlainRemoval = false } = asking.plan;
-  if (count(witnesses, ({ has, vote }) => has === true || vote === "missing") >= quorum) return "committed";
-  if (isPlainRemoval && isVersionGone(quorum, versionIds, witnesses)) return "committed";
-  const isAgainst = ({ has, fenced }: Witness, position: number): boolean =>
+  if (count(voters, ({ has, vote }) => has === true || vote === "missing") >= quorum) return "committed";
+  if (isPlainRemoval && isVersionGone(quorum, versionIds, voters)) return "committed";
+  const isAgainst = ({ has, fenced }: DriveVote, position: number): boolean =>
     has === false &&
     fenced !== null &&
     (hasVersion(settledOf(fenced.state), versionIds) || hadVersion(asking, position));
-  return count(witnesses, isAgainst) > witnesses.length - quorum ? "short" : "open";
+  return count(voters, isAgainst) > voters.length - quorum ? "short" : "open";
 }
 
-function isVersionGone(quorum: number, versionIds: ReadonlySet<string>, witnesses: readonly Witness[]): boolean {
-  const left = count(witnesses, ({ fenced, keeps }) => fenced !== null && !keeps);
-  if (witnesses.some(hasSettled) && left >= quorum) return true;
-  const isRid = ({ has, fenced }: Witness): boolean => {
+function isVersionGone(quorum: number, versionIds: ReadonlySet<string>, voters: readonly DriveVote[]): boolean {
+  const left = count(voters, ({ fenced, keeps }) => fenced !== null && !keeps);
+  if (voters.some(hasSettled) && left >= quorum) return true;
+  const isRid = ({ has, fenced }: DriveVote): boolean => {
     if (has === true || fenced?.promised !== true) return has === true;
     const { meta, prev, lacksKeys } = fenced.state;
     return prev === null && lacksKeys !== true && isReadable(meta) && !hasVersion(meta, versionIds);
   };
-  return witnesses.some(isHolder) && count(witnesses, isRid) >= quorum;
+  return voters.some(isHolder) && count(voters, isRid) >= quorum;
 }
 
 /**
  * True if the write is a removal, and the drive had all its versions when it was read. A drive that lacked one would
  * count for the removal as soon as rivals have taken the others.
  */
-function hadVersion({ plan: { reading }, changes }: Asking, position: number): boolean {
+function hadVersion({ plan: { reading }, changes }: Attempt, position: number): boolean {
   if (reading === null || reading.isGuess === true) return false;
   const ids = new Set(removedIn(changes));
   const had = reading.merged.versions.filter((one) => ids.has(one.header.versionId) && one.copies.includes(position));
@@ -156,7 +156,7 @@ function hadVersion({ plan: { reading }, changes }: Asking, position: number): b
 }
 
 /** Fences the drives, and asks those that nobody can give the write any more whether they have it. */
-async function hear(set: ErasureSet, asking: Asking, votes: readonly CommitVote[]): Promise<Hearing> {
+async function collectVotes(set: ErasureSet, asking: Attempt, votes: readonly CommitVote[]): Promise<VoteRound> {
   const { plan, changes, terms } = asking;
   let highest = terms.stamp;
   for (const state of await callDrives(set, (drive) => drive.read(plan.key)))
@@ -169,7 +169,7 @@ async function hear(set: ErasureSet, asking: Asking, votes: readonly CommitVote[
     return fenced.value.state.stamp === terms.stamp ? good(true) : hasWrite(drive, position, asking).then(good);
   });
   const removed = new Set(removedIn(changes));
-  const witnesses = answers.map((answer, i): Witness => {
+  const voters = answers.map((answer, i): DriveVote => {
     const fenced = fences[i]?.ok === true ? fences[i].value : null;
     const isShown = fenced?.state.stamp === terms.stamp;
     const told = answer.ok ? answer.value : null;
@@ -179,11 +179,11 @@ async function hear(set: ErasureSet, asking: Asking, votes: readonly CommitVote[
     const keeps = fenced !== null && !isShown && keepsVersion(fenced.state, removed, terms.stamp);
     return { vote: votes[i], fenced, has, isInDoubt: isShown && fenced.state.prev !== null, keeps };
   });
-  return { fence, witnesses };
+  return { fence, voters };
 }
 
 /** Null: the drive cannot tell. */
-async function hasWrite(drive: Drive, position: number, asking: Asking): Promise<boolean | null> {
+async function hasWrite(drive: Drive, position: number, asking: Attempt): Promise<boolean | null> {
   const { plan, changes, terms } = asking;
   const change = changes[position] ?? null;
   const again = change === null ? null : await drive.commit(plan.key, change, terms);
@@ -205,39 +205,39 @@ function isClosedTo({ promised, state }: FenceAnswer, stamp: Stamp): boolean {
  * resolver to roll it forward. It is also gone if it is in doubt nowhere, and so many drives that
  * refused it, or that keep the version which it removes, show that it never had its quorum.
  */
-async function isGone(set: ErasureSet, asking: Asking, { fence, witnesses }: Hearing): Promise<boolean> {
+async function isGone(set: ErasureSet, asking: Attempt, { fence, voters }: VoteRound): Promise<boolean> {
   const { plan, terms, askedMs } = asking;
-  const mayKeep = ({ vote, has }: Witness): boolean => mayHold(vote) && has !== false;
+  const mayKeep = ({ vote, has }: DriveVote): boolean => mayHold(vote) && has !== false;
   const answers = await callDrives(set, (drive, i) =>
-    mayKeep(witnesses[i] as Witness) ? drive.rollBack(plan.key, fence, terms.stamp) : good(false),
+    mayKeep(voters[i] as DriveVote) ? drive.rollBack(plan.key, fence, terms.stamp) : good(false),
   );
   set.trace("roll back", plan.key, terms.stamp);
   const isRestored = (position: number): boolean => answers[position]?.ok === true && answers[position].value;
-  const keepers = witnesses.filter((witness, i) => mayKeep(witness) && !isRestored(i));
+  const keepers = voters.filter((voter, i) => mayKeep(voter) && !isRestored(i));
   if (keepers.length === 0) return true;
-  const isClean = (witness: Witness, i: number): boolean =>
-    (witness.has === false || isRestored(i)) && keepsAll(witness, removedIn(asking.changes));
+  const isClean = (voter: DriveVote, i: number): boolean =>
+    (voter.has === false || isRestored(i)) && keepsAll(voter, removedIn(asking.changes));
   const areSilent = keepers.every(({ fenced }) => fenced === null);
-  if (areSilent && set.size - count(witnesses, isClean) < copiesToFinish(set, asking)) return true;
+  if (areSilent && set.size - count(voters, isClean) < copiesToFinish(set, asking)) return true;
   if (keepers.some(({ fenced, isInDoubt }) => fenced === null || isInDoubt)) return false;
   const isRecent = set.clock.elapsedMs() - askedMs < REFUSAL_MS;
-  const isRefuser = ({ vote, has, fenced }: Witness, position: number): boolean =>
+  const isRefuser = ({ vote, has, fenced }: DriveVote, position: number): boolean =>
     vote === "refused" &&
     has === false &&
     fenced?.state.lacksKeys !== true &&
     (!plan.removes || hadVersion(asking, position));
-  return count(witnesses, (one, i) => one.keeps || (isRecent && isRefuser(one, i))) > set.size - plan.quorum;
+  return count(voters, (one, i) => one.keeps || (isRecent && isRefuser(one, i))) > set.size - plan.quorum;
 }
 
 /** A drive that lacks a version counts for its removal, even if it never took the removal. */
-function keepsAll({ fenced }: Witness, removed: readonly string[]): boolean {
+function keepsAll({ fenced }: DriveVote, removed: readonly string[]): boolean {
   if (fenced === null) return removed.length === 0;
   const held = new Set([settledOf(fenced.state), fenced.state.meta].flatMap(versionIdsOf));
   return removed.every((id) => held.has(id));
 }
 
 /** A resolver rolls the write forward only from so many drives. No object has fewer data shards than a read quorum. */
-function copiesToFinish({ size }: ErasureSet, { changes }: Asking): number {
+function copiesToFinish({ size }: ErasureSet, { changes }: Attempt): number {
   return changes.some((change) => change?.kind === "put" && change.data.kind !== "none")
     ? readQuorum(size)
     : holdersMin(size);
@@ -247,13 +247,13 @@ function copiesToFinish({ size }: ErasureSet, { changes }: Asking): number {
  * Helps drives to a write that half of the drives have in doubt. A resolver may find too few shards for that, but the
  * writer has all of them. True: the write is committed.
  */
-async function finish(set: ErasureSet, { plan, changes, terms }: Asking, hearing: Hearing): Promise<boolean> {
-  const { fence, witnesses } = hearing;
+async function finish(set: ErasureSet, { plan, changes, terms }: Attempt, round: VoteRound): Promise<boolean> {
+  const { fence, voters } = round;
   const { key, quorum, fastQuorum = quorum } = plan;
-  const holders = fencedHolders(witnesses);
+  const holders = fencedHolders(voters);
   if (holders.length < readQuorum(set.size)) return false;
   const wanted = quorum - holders.length;
-  const given = witnesses.map(({ has, fenced }, position) =>
+  const given = voters.map(({ has, fenced }, position) =>
     wanted > 0 && has === false && fenced?.promised === true && holders.some((one) => mayRollForward(fenced.state, one))
       ? (changes[position] ?? null)
       : null,

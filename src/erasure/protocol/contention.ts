@@ -1,5 +1,5 @@
 /**
- * Contest: how a write goes on when writes of other nodes are in its way (docs/protocol.md §3.6). A drive takes one
+ * Contention: how a write goes on when writes of other nodes are in its way (docs/protocol.md §3.6). A drive takes one
  * write of a key at a time, so of several nodes that write at once none may reach its quorum. Each takes its write
  * back, queues for the lock of the key, waits for a moment that chance decides, and tries again.
  */
@@ -15,7 +15,7 @@ const TRIES = 4;
 /** Retries of a resolver while drives are offline, which may be what keeps it from deciding. */
 const DEGRADED_TRIES = 5;
 /** How long a request tries against writes of other nodes, in ms. */
-const CONTEST_MS = 20_000;
+const CONTENTION_MS = 20_000;
 /**
  * A write of another node that is in doubt for longer than this is decided by whom it hinders, in ms. Each failed try
  * adds as much, so that slow nodes do not undo each other's writes for ever.
@@ -25,7 +25,7 @@ const TIMEOUT_MS = 100;
 const PAUSE_MS_MAX = 64;
 const BACK_OFF_MS_MAX = 1_024;
 
-export class Contest {
+export class Contention {
   private tries = 0;
   private lock: Disposable | null = null;
   private readonly sinceMs: number;
@@ -62,7 +62,7 @@ export class Contest {
   }
 
   private get isOver(): boolean {
-    return this.set.clock.elapsedMs() - this.sinceMs > CONTEST_MS;
+    return this.set.clock.elapsedMs() - this.sinceMs > CONTENTION_MS;
   }
 
   async pause(limitMs = PAUSE_MS_MAX): Promise<void> {
