@@ -139,7 +139,7 @@ async function serve(command: OnDrives): Promise<void> {
   const supervisor = supervisorOf(process.env["NOTIFY_SOCKET"] ?? "", runtime.log);
   supervisor?.starting();
   const server = await startServer(options, endpoints, { ...runtime, stop: waiting.signal }).catch(restartIfMistaken);
-  process.on("SIGHUP", () => server.lookAtCertificates());
+  process.on("SIGHUP", () => server.inspectCertificates());
   supervisor?.serving(server.url);
   if (options.json) process.stdout.write(`${JSON.stringify({ event: "listening", address: server.url })}\n`);
   else if (!options.quiet) process.stdout.write(greeting(server.url, options));

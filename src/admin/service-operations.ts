@@ -9,7 +9,7 @@ import { AdminError } from "./errors.ts";
 const ACTIONS = { restart: "ServiceRestart", stop: "ServiceStop" } as const;
 /** A stop closes the connections at once, so it waits so many ms for the answer to leave. */
 const ANSWER_MS = 100;
-const SERVICE = new JsonTopic(PEER_TOPIC.service, { question: { action: "", dryRun: false }, answer: {} });
+const SERVICE = new JsonTopic(PEER_TOPIC.service, { request: { action: "", dryRun: false }, answer: {} });
 
 /** Lets this node restart or stop when an administrator has asked another one. */
 export function answerService(peers: Peers, clock: Clock, control: AdminContext["control"]): void {

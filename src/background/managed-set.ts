@@ -47,21 +47,21 @@ export class ManagedSet implements SetOfBay {
     this.hintStore = new HintStore(this.set, background, shape.hintBytesMax);
     this.set.hints = this.hintStore;
     // Before any operation is resolved: a drive that lacks keys must not vote on them.
-    for (const [position, bay] of this.bays.entries()) if (bay.lacksKeys) this.set.rebuilding.add(position);
+    for (const [position, bay] of this.bays.entries()) if (bay.isIncomplete) this.set.rebuilding.add(position);
   }
 
   canRebuild(place: DriveBay): boolean {
     const others = this.bays.filter((bay) => bay !== place);
-    const whole = others.filter((bay) => bay.remote !== null || (bay.drive !== null && !bay.lacksKeys));
+    const whole = others.filter((bay) => bay.remote !== null || (bay.drive !== null && !bay.isIncomplete));
     return canRebuild(whole.length, this.set.size);
   }
 
   async arrives(place: DriveBay, { drive, isReplaced }: Arrival): Promise<void> {
     const position = this.bays.indexOf(place);
-    const lacksKeys = isReplaced || drive.hasGap;
-    if (lacksKeys) this.set.rebuilding.add(position);
+    const isIncomplete = isReplaced || drive.hasGap;
+    if (isIncomplete) this.set.rebuilding.add(position);
     await this.hintStore.joins(position, drive, isReplaced);
-    if (!lacksKeys) this.set.rebuilding.delete(position); // the original drive is back in place of its replacement
+    if (!isIncomplete) this.set.rebuilding.delete(position); // the original drive is back in place of its replacement
   }
 
   async arrived(place: DriveBay, arrival: Arrival): Promise<void> {
@@ -76,7 +76,7 @@ export class ManagedSet implements SetOfBay {
       if (!bay.isReplaced || bay.drive === null || (await bay.drive.missing()) !== null) continue;
       await unmarkRebuild(bay.disk, bay.path);
       bay.isReplaced = false;
-      if (!bay.lacksKeys) this.set.rebuilding.delete(this.bays.indexOf(bay));
+      if (!bay.isIncomplete) this.set.rebuilding.delete(this.bays.indexOf(bay));
     }
   }
 

@@ -77,7 +77,8 @@ export class Readiness {
       }, 0);
     const here = abilities(({ online }) => online);
     return heard.some(({ drives }) => {
-      const offlineIn = (number: number): number => drives.filter(({ set, isAway }) => set === number && isAway).length;
+      const offlineIn = (number: number): number =>
+        drives.filter(({ set, isOffline }) => set === number && isOffline).length;
       return abilities((set, number) => set.drives - offlineIn(number)) > here;
     });
   }
@@ -140,12 +141,12 @@ export class Readiness {
       const bay = this.options.sets[set]?.bays[position];
       return bay?.remote === null && isOnline(bay.guard) && bay.guard.noSpaceErrors === 0 && !bay.drive?.writeFailure;
     });
-    if (own.some(({ isAway }) => isAway)) this.awayMs = nowMs;
+    if (own.some(({ isOffline }) => isOffline)) this.awayMs = nowMs;
     // A survey takes up to a second, and a node may have written without the drive until the next one.
     const backMs = nowMs - this.awayMs - LOOK_MS - 2_000;
     return own.filter(
       (one) =>
-        one.isAway || one.needsComparison || one.needsRebuild || (one.hintCount > 0 && one.oldestHintMs >= backMs),
+        one.isOffline || one.needsComparison || one.needsRebuild || (one.hintCount > 0 && one.oldestHintMs >= backMs),
     );
   }
 }

@@ -33,9 +33,9 @@ const LOOK_MS = { busy: 100, idle: 1_000 } as const;
 /** Looks without a byte, after which its drives hang, and after which it is away. */
 const SILENT = { hanging: 2, away: 20 } as const;
 
-export interface Question<T> {
+export interface Request<T> {
   /** Default: a call to a drive. */
-  readonly kind?: typeof FRAME.question;
+  readonly kind?: typeof FRAME.request;
   readonly number: number;
   /** For errors. */
   readonly name: string;
@@ -115,40 +115,40 @@ export class CallClient implements LinkUser {
   }
 
   /** `drive`: the number that the other node gives the drive. `endpoint`: its name in errors; "" = none. */
-  call<T>(question: Question<T>, drive = 0, endpoint = ""): Promise<DriveOutcome<T>> {
+  call<T>(request: Request<T>, drive = 0, endpoint = ""): Promise<DriveOutcome<T>> {
     if (!this.link.isOpen || this.calls.size >= CALLS_MAX) {
       const why = this.link.isOpen ? `${CALLS_MAX} calls are under way already` : this.reason;
-      return Promise.resolve(bad(new DriveError("Faulty", `${nameOfCall(question, endpoint)}: ${why}`)));
+      return Promise.resolve(bad(new DriveError("Faulty", `${nameOfCall(request, endpoint)}: ${why}`)));
     }
-    const { kind = FRAME.call, number, place = 0, bulk = null } = question;
+    const { kind = FRAME.call, number, place = 0, bulk = null } = request;
     const id = this.nextId();
     if (this.fields.length > FIELDS_KEPT) this.fields = new MsgpackWriter(FIELDS_BYTES);
     else this.fields.clear();
-    question.write(this.fields);
+    request.write(this.fields);
     if (this.asked++ === 0 && this.isIdle) this.look();
     const { promise, resolve } = Promise.withResolvers<DriveOutcome<T>>();
     const frame = this.link.writer.send({ kind, id, number, drive, place }, this.fields, bulk);
-    const call = new PendingCall(this, { id, frame, question: question as Question<unknown>, endpoint, resolve });
+    const call = new PendingCall(this, { id, frame, request: request as Request<unknown>, endpoint, resolve });
     this.calls.set(id, call);
-    if (question.isQuick === true) this.quickWatch.watch(call);
-    else if (question.isTimed) this.watch.watch(call);
+    if (request.isQuick === true) this.quickWatch.watch(call);
+    else if (request.isTimed) this.watch.watch(call);
     return promise;
   }
 
   /** Asks the node itself, and not one of its drives. `from`: the name of this node. */
   ask(
     topic: number,
-    { question, from, isQuick }: { readonly question: Uint8Array; readonly from: string; readonly isQuick: boolean },
+    { request, from, isQuick }: { readonly request: Uint8Array; readonly from: string; readonly isQuick: boolean },
   ): Promise<DriveOutcome<Uint8Array>> {
     return this.call({
-      kind: FRAME.question,
+      kind: FRAME.request,
       number: topic,
       name: `question ${topic}`,
       isTimed: true,
       isQuick,
       write: (to) => {
         text.write(to, from);
-        bytes.write(to, question);
+        bytes.write(to, request);
       },
       read: ({ fields }) => bytes.read(fields),
     });
@@ -250,14 +250,14 @@ export class CallClient implements LinkUser {
   }
 }
 
-function nameOfCall({ name }: Pick<Question<unknown>, "name">, endpoint: string): string {
+function nameOfCall({ name }: Pick<Request<unknown>, "name">, endpoint: string): string {
   return endpoint === "" ? name : `${endpoint}: ${name}`;
 }
 
 interface Asked {
   readonly id: number;
   readonly frame: number;
-  readonly question: Question<unknown>;
+  readonly request: Request<unknown>;
   readonly endpoint: string;
   readonly resolve: (outcome: DriveOutcome<never>) => void;
 }
@@ -276,18 +276,18 @@ class PendingCall implements Watched {
     return this.asked.frame;
   }
   get name(): string {
-    return nameOfCall(this.asked.question, this.asked.endpoint);
+    return nameOfCall(this.asked.request, this.asked.endpoint);
   }
   get isQuick(): boolean {
-    return this.asked.question.isQuick === true;
+    return this.asked.request.isQuick === true;
   }
   get keepsRegion(): boolean {
-    return this.asked.question.keepsRegion === true && this.free === null;
+    return this.asked.request.keepsRegion === true && this.free === null;
   }
 
   /** Nothing is read for a caller that has gone. */
   read(frame: Frame): DriveOutcome<unknown> {
-    return good(this.free === null ? this.asked.question.read(frame) : undefined);
+    return good(this.free === null ? this.asked.request.read(frame) : undefined);
   }
 
   end(outcome: DriveOutcome<unknown>): void {

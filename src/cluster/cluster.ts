@@ -14,7 +14,7 @@ import { DialBack } from "./dial-back.ts";
 import { type Hello, NO_FACTS, type NodeFacts } from "./hello.ts";
 import { NodeListener, type PeerOptions } from "./node-connections.ts";
 import { differences, refusalOf } from "./node-facts.ts";
-import { PeerAnswers } from "./peer-answers.ts";
+import { PeerHandlers } from "./peer-handlers.ts";
 import { type Judgement, PeerNode } from "./peer-node.ts";
 import { RefusalLog } from "./refusal-log.ts";
 
@@ -51,9 +51,9 @@ export class Cluster implements Peers {
   private readonly furtherNames = new Set<string>();
   private readonly mistake = Promise.withResolvers<string>();
   private readonly nodes: readonly PeerNode[];
-  private readonly answers = new PeerAnswers();
+  private readonly answers = new PeerHandlers();
   private readonly drives: Drive[] = [];
-  private readonly self: { readonly drives: readonly Drive[]; readonly answers: PeerAnswers; facts: NodeFacts };
+  private readonly self: { readonly drives: readonly Drive[]; readonly answers: PeerHandlers; facts: NodeFacts };
   /** Resolves at the next attempt to dial that ends. */
   private dialled = Promise.withResolvers<void>();
   /** By host: settings that differ from those of this node. */

@@ -8,7 +8,7 @@ import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
 import { MsgpackWriter } from "../core/formats/msgpack.ts";
 import { messageOf } from "../core/message-of.ts";
-import { QUESTION_BYTES_MAX } from "../core/peers.ts";
+import { REQUEST_BYTES_MAX } from "../core/peers.ts";
 import { CallerHolds } from "../storage/drive/caller-holds.ts";
 import { type Change, type Drive, DriveError, type DriveOutcome, type ObjectPath } from "../storage/drive/drive.ts";
 import { type AnyCalls, type CallName, DRIVE_CALLS } from "../storage/drive/drive-calls.ts";
@@ -19,7 +19,7 @@ import { untilBeat } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";
 import { hello, NO_FACTS, type NodeFacts, PROTOCOL_VERSION, pulse } from "./hello.ts";
 import { isNodeCall, NODE_CALL_BYTES, type NodeDeps, serveNodeCall } from "./node-calls.ts";
-import type { PeerAnswers } from "./peer-answers.ts";
+import type { PeerHandlers } from "./peer-handlers.ts";
 import { type CallAnswers, refuseStamp, ServedCall } from "./served-call.ts";
 import { ServedFiles } from "./served-files.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./wire/call-shapes.ts";
@@ -41,7 +41,7 @@ const LARGE_CALLS: ReadonlySet<PlainCallName> = new Set([
   "stageQuarantined",
   "writeNote",
 ]);
-const QUESTION_BYTES = QUESTION_BYTES_MAX + 4096;
+const QUESTION_BYTES = REQUEST_BYTES_MAX + 4096;
 /** Bytes of calls and answers that a connection holds beside the windows of its drives, until the other side waits. */
 const HELD_BYTES = 32 * 1024 * 1024;
 const HELD_CALLS = 8_192;
@@ -89,7 +89,7 @@ export interface ServedSelf {
   /** Their places are their numbers in frames. More may come behind them. */
   readonly drives: readonly Drive[];
   readonly facts?: NodeFacts;
-  readonly answers?: PeerAnswers;
+  readonly answers?: PeerHandlers;
 }
 
 export interface ServiceOptions extends LinkOptions {
@@ -144,7 +144,7 @@ export class DriveService implements LinkUser, CallAnswers {
 
   boundOf({ kind, number }: FrameHead): number {
     if (kind === FRAME.ping || kind === FRAME.cancel) return 0;
-    if (kind === FRAME.question) return QUESTION_BYTES;
+    if (kind === FRAME.request) return QUESTION_BYTES;
     if (kind !== FRAME.call) return -1;
     if (isNodeCall(number)) return NODE_CALL_BYTES;
     return ROWS[number]?.bytesMax ?? (this.files.has(number) ? BULK_BYTES_MAX : -1);
@@ -153,7 +153,7 @@ export class DriveService implements LinkUser, CallAnswers {
   took(frame: Frame): void {
     if (frame.kind === FRAME.ping) this.tellStates();
     else if (frame.kind === FRAME.cancel) this.calls.get(frame.id)?.cancel();
-    else if (frame.kind === FRAME.question) this.answerQuestion(frame);
+    else if (frame.kind === FRAME.request) this.answerQuestion(frame);
     else this.serve(frame);
   }
 
@@ -218,11 +218,11 @@ export class DriveService implements LinkUser, CallAnswers {
     if (frame.region !== null) throw new FormatError("a question carries no data");
     const call = new ServedCall(this, frame.id, bytes, frame.fields.remaining);
     const from = text.read(frame.fields);
-    const question = bytes.read(frame.fields);
+    const request = bytes.read(frame.fields);
     this.begin(call);
     const { answers } = this.options.self;
     if (answers === undefined) call.answered(bad(new DriveError("Faulty", "this node answers no questions")));
-    else call.follow(answers.answer(frame.number, question, from));
+    else call.follow(answers.answer(frame.number, request, from));
   }
 
   private read(drive: Drive, frame: Frame, call: ServedCall): void {

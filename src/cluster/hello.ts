@@ -8,13 +8,13 @@ import { count, list, mapOf, oneOf, record, type Shape, text } from "./wire/shap
 
 export const PROTOCOL_VERSION = 4;
 
-export interface ToldDrive {
+export interface DriveStatus {
   readonly id: string;
   readonly endpoint: string;
   readonly state: DriveState;
 }
 
-export interface ToldPool {
+export interface PoolFacts {
   readonly drives: number;
   readonly setSize: number;
 }
@@ -24,7 +24,7 @@ export interface NodeFacts {
   readonly start: string;
   /** The deployment of the drives; "" = not known yet. */
   readonly deployment: string;
-  readonly pools: readonly ToldPool[];
+  readonly pools: readonly PoolFacts[];
   /** Settings that should be the same on all nodes, by the names under which operators know them. */
   readonly settings: ReadonlyMap<string, string>;
   readonly version: string;
@@ -46,7 +46,7 @@ export const NO_FACTS: NodeFacts = {
 export interface Hello {
   readonly version: number;
   /** A drive's place here is its number in frames. */
-  readonly drives: readonly ToldDrive[];
+  readonly drives: readonly DriveStatus[];
   readonly facts: NodeFacts;
 }
 
@@ -61,11 +61,11 @@ const driveState: Shape<DriveState> = oneOf(DRIVE_STATES);
 export const pulse: Shape<Pulse> = record<Pulse>({ states: list(driveState), nowMs: count });
 export const hello: Shape<Hello> = record<Hello>({
   version: count,
-  drives: list(record<ToldDrive>({ id: text, endpoint: text, state: driveState })),
+  drives: list(record<DriveStatus>({ id: text, endpoint: text, state: driveState })),
   facts: record<NodeFacts>({
     start: text,
     deployment: text,
-    pools: list(record<ToldPool>({ drives: count, setSize: count })),
+    pools: list(record<PoolFacts>({ drives: count, setSize: count })),
     settings: mapOf(text, text),
     version: text,
     startedMs: count,

@@ -13,7 +13,7 @@ import {
 } from "../storage/drive/drive.ts";
 import { isInRange } from "../storage/drive/stamp-range.ts";
 import { COPY_BYTES_MAX, type Copied, type MetaCopier } from "../storage/local/meta-copier.ts";
-import type { CallClient, Question } from "./call-client.ts";
+import type { CallClient, Request } from "./call-client.ts";
 import { refuseStamp, type ServedCall } from "./served-call.ts";
 import type { Frame } from "./wire/frame.ts";
 import type { LinkOptions } from "./wire/frame-link.ts";
@@ -76,11 +76,11 @@ export class NodeCalls implements DriveNode {
     });
   }
 
-  private ask<T>(drives: readonly Drive[], question: Question<T>): Promise<DriveOutcome<T>> {
+  private ask<T>(drives: readonly Drive[], request: Request<T>): Promise<DriveOutcome<T>> {
     const endpoint = drives[0]?.endpoint ?? "";
     const { calls } = this.lanes;
-    if (calls !== null) return calls.call(question, 0, endpoint);
-    return Promise.resolve(bad(new DriveError("Faulty", `${endpoint}: ${question.name}: no connection to its node`)));
+    if (calls !== null) return calls.call(request, 0, endpoint);
+    return Promise.resolve(bad(new DriveError("Faulty", `${endpoint}: ${request.name}: no connection to its node`)));
   }
 }
 

@@ -1,5 +1,5 @@
 /** Compares what two nodes say of themselves. */
-import type { NodeFacts, ToldPool } from "./hello.ts";
+import type { NodeFacts, PoolFacts } from "./hello.ts";
 
 /** Why a node with these facts cannot be used; null = it can. */
 export function refusalOf(own: NodeFacts, other: NodeFacts): string | null {
@@ -9,7 +9,7 @@ export function refusalOf(own: NodeFacts, other: NodeFacts): string | null {
   return here === there ? null : `its arguments name ${there}, those here ${here}`;
 }
 
-function shapeOf(pools: readonly ToldPool[]): string {
+function shapeOf(pools: readonly PoolFacts[]): string {
   const each = pools.map(({ drives, setSize }) => `${drives} drives in sets of ${setSize}`);
   return each.length === 0 ? "no drives" : each.join(" and ");
 }

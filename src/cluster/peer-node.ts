@@ -76,10 +76,10 @@ export class PeerNode implements Peer {
     return this.first.promise;
   }
 
-  async ask(topic: PeerTopic, question: Uint8Array, isQuick = true): Promise<Outcome<Uint8Array>> {
+  async ask(topic: PeerTopic, request: Uint8Array, isQuick = true): Promise<Outcome<Uint8Array>> {
     const { calls } = this.remote;
     if (calls === null) return bad(new DriveError("Faulty", `${this.name}: there is no connection`));
-    return await calls.ask(topic, { question, from: this.options.ownName(), isQuick });
+    return await calls.ask(topic, { request, from: this.options.ownName(), isQuick });
   }
 
   start(): void {

@@ -17,16 +17,16 @@ const EARLY_MS = 300;
 const LISTED_MAX = 500;
 
 const CLAIM = { name: "", purpose: "", id: "", node: 0, quorum: 0 };
-const ASK = new JsonTopic(PEER_TOPIC.askLock, {
-  question: { ...CLAIM, ticket: 0, round: 0, isHeld: false },
+const ASK = new JsonTopic(PEER_TOPIC.requestLock, {
+  request: { ...CLAIM, ticket: 0, round: 0, isHeld: false },
   answer: { isGranted: false, ticket: 0 },
 });
 const CALL = new JsonTopic(PEER_TOPIC.lockTurn, {
-  question: { id: "", round: 0, voter: 0, isGranted: false },
+  request: { id: "", round: 0, voter: 0, isGranted: false },
   answer: {},
 });
-const RELEASE = new JsonTopic(PEER_TOPIC.releaseLock, { question: { name: "", id: "" }, answer: {} });
-const LIST = new JsonTopic(PEER_TOPIC.listLocks, { question: {}, answer: [{ ...CLAIM, ageMs: 0 }] });
+const RELEASE = new JsonTopic(PEER_TOPIC.releaseLock, { request: { name: "", id: "" }, answer: {} });
+const LIST = new JsonTopic(PEER_TOPIC.listLocks, { request: {}, answer: [{ ...CLAIM, ageMs: 0 }] });
 
 export class QuorumLocks implements NodeLocks {
   private readonly table: LockTable;
@@ -86,7 +86,7 @@ export class QuorumLocks implements NodeLocks {
 
   async list(): Promise<readonly GrantedLock[]> {
     const { others, place } = this.peers;
-    const lists = (await LIST.askAll(others, {}, this.clock)).toSpliced(place.number, 0, this.table.grants());
+    const lists = (await LIST.broadcast(others, {}, this.clock)).toSpliced(place.number, 0, this.table.grants());
     const found = new Map<string, GrantedLock>();
     for (const [voter, grants] of lists.entries())
       for (const grant of grants ?? []) {

@@ -29,7 +29,7 @@ import {
   MAINTENANCE_CALLS,
 } from "../storage/drive/drive-calls.ts";
 import type { DriveMaintenance } from "../storage/drive/drive-maintenance.ts";
-import type { CallClient, Question } from "./call-client.ts";
+import type { CallClient, Request } from "./call-client.ts";
 import type { Lanes } from "./node-calls.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./wire/call-shapes.ts";
 import { change, commitAnswer, terms } from "./wire/commit-shapes.ts";
@@ -162,14 +162,14 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
 
   // ---- for RemoteWriter and RemoteMaintenance
 
-  ask<T>(lane: CallClient | null, question: Question<T>): Promise<DriveOutcome<T>> {
+  ask<T>(lane: CallClient | null, request: Request<T>): Promise<DriveOutcome<T>> {
     const { id, endpoint } = this.place;
     const { number } = this;
     if (lane === null || number < 0) {
       const why = lane === null ? "no connection to its node" : `its node does not have the drive ${id}`;
-      return Promise.resolve(bad(new DriveError("Faulty", `${endpoint}: ${question.name}: ${why}`)));
+      return Promise.resolve(bad(new DriveError("Faulty", `${endpoint}: ${request.name}: ${why}`)));
     }
-    return lane.call(question, number, endpoint);
+    return lane.call(request, number, endpoint);
   }
 
   /** Waits until the drive's window has room for so many bytes; `askWithin` gives it back. */
@@ -177,8 +177,8 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
     return this.window;
   }
 
-  async askWithin<T>(lane: CallClient | null, bytes: number, question: Question<T>): Promise<DriveOutcome<T>> {
-    const outcome = await this.ask(lane, question);
+  async askWithin<T>(lane: CallClient | null, bytes: number, request: Request<T>): Promise<DriveOutcome<T>> {
+    const outcome = await this.ask(lane, request);
     const free = letGo(outcome);
     if (free === undefined) this.window.release(bytes);
     else free.then(() => this.window.release(bytes), broken);

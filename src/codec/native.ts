@@ -11,7 +11,7 @@ import { readFileSync, writeSync } from "node:fs";
 import embeddedLibrary from "../../build/libsherd-codec.so" with { type: "file" };
 import { assert } from "../core/assert.ts";
 import { HASH_BYTES } from "./bitrot.ts";
-import { Glance } from "./glance.ts";
+import { MetaComparer } from "./meta-comparer.ts";
 
 const { ptr: P, u64, u64_fast: U, u32, i32, void: VOID } = FFIType;
 const SYMBOLS = {
@@ -129,7 +129,7 @@ export const TIER_NAMES = ["portable", "NEON", "AVX2", "AVX2+GFNI", "AVX-512+GFN
 const SHARDS_MAX = 16;
 
 export class Codec {
-  private knownGlance: Glance | null = null;
+  private knownComparer: MetaComparer | null = null;
   private readonly plans = new Map<number, { readonly memory: Uint8Array; readonly pointer: number }>();
   private readonly callbacks: JSCallback[] = [];
 
@@ -213,9 +213,9 @@ export class Codec {
   }
 
   /** The one Glance of this thread. */
-  get glance(): Glance {
-    this.knownGlance ??= new Glance(this);
-    return this.knownGlance;
+  get metaComparer(): MetaComparer {
+    this.knownComparer ??= new MetaComparer(this);
+    return this.knownComparer;
   }
 
   /** Writes the HighwayHash-256 of `data` with MinIO's bitrot key to `out`. */

@@ -10,36 +10,36 @@ interface Timers {
   after(ms: number, run: () => void): () => void;
 }
 
-/** How long `askAll` waits for a node, in ms. */
+/** How long `broadcast` waits for a node, in ms. */
 const TIMEOUT_MS = 1_000;
 
-export class JsonTopic<Question, Answer> {
+export class JsonTopic<Request, Answer> {
   constructor(
     private readonly topic: PeerTopic,
-    private readonly samples: { readonly question: Question; readonly answer: Answer },
+    private readonly samples: { readonly request: Request; readonly answer: Answer },
   ) {}
 
   /** Null: the node did not answer, or its answer has another shape. Never throws. */
-  async ask(peer: Peer, question: Question): Promise<Answer | null> {
-    const outcome = await peer.ask(this.topic, encode(question));
+  async ask(peer: Peer, request: Request): Promise<Answer | null> {
+    const outcome = await peer.ask(this.topic, encode(request));
     return outcome.ok ? decode(outcome.value, this.samples.answer) : null;
   }
 
   /** The answers in the order of `peers`. A node that takes more than a second counts as one that did not answer. */
-  async askAll(peers: readonly Peer[], question: Question, timers: Timers): Promise<(Answer | null)[]> {
+  async broadcast(peers: readonly Peer[], request: Request, timers: Timers): Promise<(Answer | null)[]> {
     const late = Promise.withResolvers<null>();
     const stop = timers.after(TIMEOUT_MS, () => late.resolve(null));
-    const answers = await Promise.all(peers.map((peer) => Promise.race([this.ask(peer, question), late.promise])));
+    const answers = await Promise.all(peers.map((peer) => Promise.race([this.ask(peer, request), late.promise])));
     stop();
     return answers;
   }
 
   /** Answers the questions of other nodes. A question of another shape fails. */
-  answer(peers: Peers, answerer: (question: Question) => Answer | Promise<Answer>): void {
+  answer(peers: Peers, answerer: (request: Request) => Answer | Promise<Answer>): void {
     peers.answer(this.topic, (bytes) => {
-      const question = decode(bytes, this.samples.question);
-      if (question === null) throw new FormatError(`a question about topic ${this.topic} has another shape`);
-      const answer = answerer(question);
+      const request = decode(bytes, this.samples.request);
+      if (request === null) throw new FormatError(`a question about topic ${this.topic} has another shape`);
+      const answer = answerer(request);
       return answer instanceof Promise ? answer.then(encode) : Promise.resolve(encode(answer));
     });
   }

@@ -13,7 +13,7 @@ export const PEER_TOPIC = {
   /** A first format is to be written aside on a drive. */
   prepareFormat: 3,
   /** A lock is claimed or renewed. */
-  askLock: 4,
+  requestLock: 4,
   /** A claim is granted now, or is to give way. */
   lockTurn: 5,
   releaseLock: 6,
@@ -33,14 +33,14 @@ export const PEER_TOPIC = {
 } as const;
 export type PeerTopic = (typeof PEER_TOPIC)[keyof typeof PEER_TOPIC];
 
-export const QUESTION_BYTES_MAX = 1024 * 1024;
+export const REQUEST_BYTES_MAX = 1024 * 1024;
 
 export interface Peer {
   /** The host and port by which the operator named the node. */
   readonly name: string;
   readonly isConnected: boolean;
   /** Fails when the connection is lost, when the node does not know the topic, and when it takes too long. */
-  ask(topic: PeerTopic, question: Uint8Array): Promise<Outcome<Uint8Array>>;
+  ask(topic: PeerTopic, request: Uint8Array): Promise<Outcome<Uint8Array>>;
 }
 
 export interface Peers {
@@ -51,7 +51,7 @@ export interface Peers {
   /** The time for stamps, which is never far ahead of most other nodes. Default: the clock of this node. */
   readonly time?: { nowNs(): bigint; nowMs(): number };
   /** Answers what other nodes ask about a topic. A topic has one answerer. If it throws, its question fails. */
-  answer(topic: PeerTopic, answerer: (question: Uint8Array, from: string) => Promise<Uint8Array>): void;
+  answer(topic: PeerTopic, answerer: (request: Uint8Array, from: string) => Promise<Uint8Array>): void;
 }
 
 /** The node with this number. Null for this node, and for a number that no node has. */

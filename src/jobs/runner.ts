@@ -10,9 +10,9 @@ import type { Clock } from "../sys/clock.ts";
 import { backoffMs, untilRetry } from "./failed-keys.ts";
 import type { Job, Speed } from "./job.ts";
 import { JobRun } from "./job-run.ts";
+import { LogLimiter } from "./log-limiter.ts";
 import { emptyStatus, type JobStatus, loadStatus, nextPass } from "./status.ts";
 import { type ClientLoadFacts, Throttle } from "./throttle.ts";
-import { ToldCauses } from "./told-causes.ts";
 import { RoundWorker } from "./worker.ts";
 
 const NEVER = new AbortController().signal;
@@ -91,7 +91,7 @@ export class SetLoop<J extends Job> {
   private readonly clock: Clock;
   private readonly worker: RoundWorker;
   private readonly throttle: Throttle | null;
-  private readonly causes: ToldCauses;
+  private readonly causes: LogLimiter;
   private readonly note: string | null;
 
   /** `share`: the part of the job's speed that this set may use now. */
@@ -104,7 +104,7 @@ export class SetLoop<J extends Job> {
     const { name, scope, speed } = kind;
     const clock = deps.clockOf(name);
     this.clock = clock;
-    this.causes = new ToldCauses(clock);
+    this.causes = new LogLimiter(clock);
     const everyMs = (): number => this.pauseMs();
     this.worker = new RoundWorker({ name, clock, log: deps.log, everyMs, round: (signal) => this.logged(signal) });
     this.throttle = speed === null ? null : new Throttle({ ...deps, clock, speed: () => scaled(speed, share()) });

@@ -2,8 +2,8 @@
 
 import { compareKeys } from "../core/key-order.ts";
 import { QuorumError } from "../core/quorum-error.ts";
-import { askDrives } from "../erasure/set/ask-drives.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import { queryDrives } from "../erasure/set/query-drives.ts";
 import { readQuorum } from "../erasure/set/quorum.ts";
 
 export interface SetBucket {
@@ -15,7 +15,7 @@ export interface SetBucket {
 /** Every bucket that exists or may exist, in key order. Throws QuorumError if fewer than half of the drives answer. */
 export async function bucketsOfSet(set: ErasureSet): Promise<readonly SetBucket[]> {
   const needed = readQuorum(set.size);
-  const listed = await askDrives(set, {
+  const listed = await queryDrives(set, {
     needed,
     ofAll: true,
     ask: (drive) => drive.listBuckets(),

@@ -40,7 +40,7 @@ import type { LocalDrive } from "../storage/local/local-drive.ts";
 import { MetaCopier } from "../storage/local/meta-copier.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { SharedDisk } from "../sys/disk.ts";
-import { lookAtPools, refuseWithout, type SeenLayout } from "./seen-pools.ts";
+import { inspectPools, refuseWithout, type SeenLayout } from "./seen-pools.ts";
 
 /** What the store is built on. */
 export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
@@ -130,7 +130,7 @@ export async function assembleStore(
   const syncs = new GroupSyncs(disk);
   const driveDeps: DriveDeps = { ...deps, syncs, warn: (message) => log.warn("drive", { message }) };
   const returns = new Emitter();
-  const seen = await lookAtPools(layouts, {
+  const seen = await inspectPools(layouts, {
     native: disk,
     deps: driveDeps,
     absolute: deps.absolute,

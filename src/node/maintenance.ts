@@ -20,7 +20,7 @@ import type { Clock } from "../sys/clock.ts";
 import type { AssembledStore } from "./assemble-store.ts";
 
 /** A drive that missed a removal cannot remove its bucket. Only the node that removed the version has the proof. */
-const REPLAY_HINTS = new JsonTopic(PEER_TOPIC.replayHints, { question: {}, answer: {} });
+const REPLAY_HINTS = new JsonTopic(PEER_TOPIC.replayHints, { request: {}, answer: {} });
 
 export interface MaintenanceOptions {
   readonly store: AssembledStore;
@@ -75,7 +75,7 @@ export class Maintenance {
     });
     pools.leftovers.listen(() => {
       jobs.replay.wake("forced");
-      background.track(REPLAY_HINTS.askAll(peers.others, {}, clock).then(() => undefined));
+      background.track(REPLAY_HINTS.broadcast(peers.others, {}, clock).then(() => undefined));
     });
     const shared = pools.isShared ? pools.allSets : [];
     this.doubts = shared.map((set) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), log }));

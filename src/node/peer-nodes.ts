@@ -4,13 +4,13 @@
  */
 import type { NodesSeen } from "../admin/server-list.ts";
 import { Cluster, ClusterError, type ClusterOptions } from "../cluster/cluster.ts";
-import { answerAboutFormats, type DrivePlace, PlaceElsewhere } from "../cluster/format-questions.ts";
+import { answerAboutFormats, type DrivePlace, PlaceElsewhere } from "../cluster/format-rpc.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
 import type { NodeEndpoints } from "../config/node-endpoints.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline, setHealth } from "../erasure/set/health.ts";
 import { OwnerError } from "../storage/bay/drive-owners.ts";
-import { lookAtRoot, type RemoteBay, type Root } from "../storage/bay/drive-root.ts";
+import { inspectRoot, type RemoteBay, type Root } from "../storage/bay/drive-root.ts";
 import { objectionToFormat, prepare } from "../storage/bay/fresh-pool.ts";
 import { type DriveDeps, type OtherNodes, tmpFormat } from "../storage/bay/use-drive.ts";
 import type { Drive } from "../storage/drive/drive.ts";
@@ -125,7 +125,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   answer(disk: SharedDisk, deps: Pick<DriveDeps, "allowRootDrive" | "clock" | "rng">): void {
     const own = this.options.layouts.map(({ endpoints }) => endpoints.filter((endpoint) => this.isOwn(endpoint)));
     const look = async (endpoint: string): Promise<Root> =>
-      await lookAtRoot({ endpoint, path: this.pathOf(endpoint), disk: disk.lane() });
+      await inspectRoot({ endpoint, path: this.pathOf(endpoint), disk: disk.lane() });
     const at = ({ pool, position }: DrivePlace): string => {
       const endpoint = this.options.layouts[pool]?.endpoints[position];
       if (endpoint === undefined || !this.isOwn(endpoint)) throw new Error(`drive ${position + 1} is not of this node`);

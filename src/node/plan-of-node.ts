@@ -8,7 +8,7 @@ import type { NodeEndpoints } from "../config/node-endpoints.ts";
 import type { PlanClasses } from "../config/plan-text.ts";
 import { FormatError } from "../core/format-error.ts";
 import { type FormatReading, judgeFormats, parseFormat } from "../storage/bay/format.ts";
-import { driveFiles, lookAtDrive } from "../sys/drive-facts.ts";
+import { driveFiles, inspectDrive } from "../sys/drive-facts.ts";
 
 const FORMAT = ".minio.sys/format.json";
 
@@ -20,7 +20,7 @@ export function planOfNode(
 ): { readonly text: string; readonly isPossible: boolean } {
   const isOwn = (endpoint: string): boolean => nodes.hostOf(endpoint).name === ownName;
   const stateOf = (endpoint: string): string | null =>
-    isOwn(endpoint) ? lookAtDrive(nodes.pathOf(endpoint)).state : null;
+    isOwn(endpoint) ? inspectDrive(nodes.pathOf(endpoint)).state : null;
   const text = `${clusterPlanText(layouts, classes, nodes, stateOf)}\n`;
   const names = nodes.hosts.map(({ name }) => name);
   if (ownName === null || !names.includes(ownName)) {
@@ -39,7 +39,7 @@ function obstaclesIn(
 ): readonly string[] {
   const readings = endpoints.map((endpoint): FormatReading => {
     if (!isOwn(endpoint)) return { kind: "offline" };
-    const { trouble } = lookAtDrive(pathOf(endpoint));
+    const { trouble } = inspectDrive(pathOf(endpoint));
     return trouble === null ? readFormat(pathOf(endpoint)) : { kind: "corrupt", reason: trouble };
   });
   const reference = readings.find((reading) => reading.kind === "format");

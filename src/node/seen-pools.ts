@@ -4,7 +4,7 @@
  */
 import type { PoolLayout } from "../config/endpoints.ts";
 import { nestedPaths } from "../storage/bay/nested-drives.ts";
-import { lookAtPool, type OpenPoolOptions, type SeenPool, StartError } from "../storage/bay/open-pool.ts";
+import { inspectPool, type OpenPoolOptions, type SeenPool, StartError } from "../storage/bay/open-pool.ts";
 import type { DriveDeps } from "../storage/bay/use-drive.ts";
 import type { SharedDisk } from "../sys/disk.ts";
 
@@ -18,7 +18,7 @@ export interface SeenLayout {
  * Returns the pools in the order of the arguments. Throws StartError if a new pool stands before a formatted one, or if
  * drives of a new pool lie inside of each other. `refusesNew`: also if there is a new pool.
  */
-export async function lookAtPools(
+export async function inspectPools(
   layouts: readonly PoolLayout[],
   by: {
     readonly native: SharedDisk;
@@ -31,7 +31,7 @@ export async function lookAtPools(
   for (const layout of layouts) {
     const { endpoints, setSize } = layout;
     const places = { ...by.deps, endpoints, paths: endpoints.map(by.absolute), setSize, disk: by.native };
-    seen.push({ layout, places, pool: await lookAtPool(places) });
+    seen.push({ layout, places, pool: await inspectPool(places) });
   }
   const isNew = ({ pool }: SeenLayout): boolean => pool.verdict.kind === "fresh";
   const first = seen.find(isNew);

@@ -88,7 +88,7 @@ export interface RunningSherd {
   /** Finishes the requests in flight and stops. Returns whether all of them finished before the drain timeout. */
   stop(): Promise<boolean>;
   /** Looks for renewed certificates at once. */
-  lookAtCertificates(): void;
+  inspectCertificates(): void;
 }
 
 export async function startServer(
@@ -154,7 +154,7 @@ export async function startServer(
       driveTaken(store, log),
       peerNodes?.mistaken ?? asked.promise,
     ]),
-    lookAtCertificates: () => watch?.lookNow(),
+    inspectCertificates: () => watch?.lookNow(),
     async stop() {
       const finished = await http.stop(options.drainTimeoutMs);
       watch?.stop();

@@ -4,8 +4,8 @@
  */
 import { CautiousTime } from "../core/cautious-time.ts";
 import { good } from "../core/fan-out.ts";
-import { hearDrives } from "../erasure/set/ask-drives.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import { pollDrives } from "../erasure/set/query-drives.ts";
 import type { Log } from "../observe/log.ts";
 import type { Drive, DriveOutcome } from "../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../storage/drive/paths.ts";
@@ -71,7 +71,7 @@ export class TimeKeeper {
   }
 
   private async readNotes(set: ErasureSet): Promise<void> {
-    await hearDrives(
+    await pollDrives(
       set,
       (drive) => drive.maintenance.readNote(NOTE),
       (_, note) => {
@@ -82,7 +82,7 @@ export class TimeKeeper {
   }
 
   private async readMinioHeartbeat(set: ErasureSet): Promise<void> {
-    await hearDrives(
+    await pollDrives(
       set,
       (drive) => drive.read(MINIO_HEARTBEAT),
       (_, state) => {
@@ -105,6 +105,6 @@ export class TimeKeeper {
     const bytes = Buffer.from(`${Math.floor(this.time.reachedMs ?? believedMs)}\n`);
     const write = (drive: Drive): Promise<DriveOutcome<void>> =>
       drive.node === undefined ? drive.maintenance.writeNote(NOTE, bytes, false) : Promise.resolve(good(undefined));
-    await Promise.all(this.sets.map((set) => hearDrives(set, write, () => undefined)));
+    await Promise.all(this.sets.map((set) => pollDrives(set, write, () => undefined)));
   }
 }

@@ -26,7 +26,7 @@ export interface FoundDrive {
  * Looks at the folder at an absolute path. If it does not exist, sizes and device are those of the file system on which
  * it would be made.
  */
-export function lookAtDrive(path: string): FoundDrive {
+export function inspectDrive(path: string): FoundDrive {
   let existing = path;
   while (codeOf(() => statSync(existing)) !== null && existing !== "/") existing = dirname(existing);
   const { bsize, blocks, bfree, bavail } = statfsSync(existing);

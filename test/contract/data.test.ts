@@ -1,6 +1,6 @@
 /** Shard files, staging, uploads, directories, buckets and space: what every single drive does with data. */
 import { describe, expect, test } from "bun:test";
-import type { Drive, PartSendings } from "../../src/storage/drive/drive.ts";
+import type { Drive, PartAttempts } from "../../src/storage/drive/drive.ts";
 import { decodePartMeta, encodePartMeta } from "../../src/storage/xl-meta/part-meta.ts";
 import {
   append,
@@ -296,12 +296,12 @@ for (const maker of DRIVE_MAKERS) {
       must(await drive.putPart({ ...where, meta: encodePartMeta(record) }));
     };
     const naming = (ns: bigint) =>
-      put(20n, "object", { dataDir: D1, data: { kind: "upload", path: UPLOAD, keepParts: [1], sendings: [ns] } });
+      put(20n, "object", { dataDir: D1, data: { kind: "upload", path: UPLOAD, keepParts: [1], attempts: [ns] } });
 
     on("all sendings of a part are kept, the newest in place, and a complete takes what it names", async (drive) => {
       await begin(drive);
       for (const ns of [20, 30, 10]) await send(drive, ns);
-      const { inPlace, aside } = must(await drive.readParts(UPLOAD, D1)).get(1) as PartSendings;
+      const { inPlace, aside } = must(await drive.readParts(UPLOAD, D1)).get(1) as PartAttempts;
       expect([inPlace as Uint8Array, ...aside].map((record) => decodePartMeta(record).etag).sort()).toEqual([
         "10",
         "20",

@@ -82,7 +82,7 @@ const names = Object.keys(EVERY_CALL) as PlainCallName[];
 const D1 = "d1111111-1111-4111-8111-111111111111";
 
 const CALLS: readonly Uint8Array[] = [
-  frameOf({ kind: FRAME.question, number: 1 }, (to) => {
+  frameOf({ kind: FRAME.request, number: 1 }, (to) => {
     to.str("n1:9000");
     to.bin(new Uint8Array(20));
   }),

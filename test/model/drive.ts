@@ -79,7 +79,7 @@ function applied(versions: Versions, change: Change): Versions | null {
 }
 
 export class Drive {
-  isAway = false;
+  isOffline = false;
   /** Every commit that arrived. Only the verdict on a run reads it. */
   readonly asked: { readonly stamp: Stamp; readonly change: Change }[] = [];
   private cur: Held = { stamp: 0, versions: [] };

@@ -154,8 +154,8 @@ class Run {
     for (let n = world.pick([0, 0, 1, 3]); n > 0; n--) {
       const drive = world.pick(world.drives);
       const atMs = world.next() * 300;
-      world.after(atMs, () => Object.assign(drive, { isAway: true }));
-      world.after(atMs + world.next() * 400, () => Object.assign(drive, { isAway: false }));
+      world.after(atMs, () => Object.assign(drive, { isOffline: true }));
+      world.after(atMs + world.next() * 400, () => Object.assign(drive, { isOffline: false }));
     }
     // No drive forgets a message before its double arrives: nodes send nothing twice on their own.
     for (let n = world.network.doubling > 0 ? 0 : world.pick([0, 3, 12]); n > 0; n--)

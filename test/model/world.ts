@@ -158,7 +158,7 @@ export class Coordinator {
       if (step === null) continue;
       asked++;
       const arrive = (): void => {
-        if (drive.isAway || this.cutOff.has(position)) {
+        if (drive.isOffline || this.cutOff.has(position)) {
           if (heard !== undefined) world.after(world.travelMs(), () => heard(position, undefined));
           return;
         }

@@ -51,7 +51,7 @@ export function* commitChange(by: Coordinator, plan: Plan): Steps<Ending> {
   }
   for (let tries = 0; tries < TRIES; tries++) {
     const stamp = by.stampAbove(floor);
-    const { votes, answers } = yield* askAll(by, plan, stamp, [...settles]);
+    const { votes, answers } = yield* broadcast(by, plan, stamp, [...settles]);
     const writeOutcome = yield* endOf(by, { plan, stamp, votes });
     if (writeOutcome === "committed") settleAll(by, stamp, plan.removes ?? []);
     if (writeOutcome !== "gone") return writeOutcome;
@@ -75,7 +75,7 @@ function conditionFor(by: Coordinator, { reading }: Plan, position: number): Pic
   return { prior: (isBehind ? (state.prev ?? state) : state).stamp, promised: isKnown ? state.promised : null };
 }
 
-function* askAll(
+function* broadcast(
   by: Coordinator,
   plan: Plan,
   stamp: Stamp,

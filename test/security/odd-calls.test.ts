@@ -83,10 +83,10 @@ class Attacker {
     return await this.send(call, oddity);
   }
 
-  async ask(topic: number, question: Uint8Array): Promise<void> {
+  async ask(topic: number, request: Uint8Array): Promise<void> {
     const lane = await this.lane();
-    this.last = `question ${topic}: ${Buffer.from(question).toString().slice(0, 200)}`;
-    await lane.ask(topic, { question, from: "\0", isQuick: true });
+    this.last = `question ${topic}: ${Buffer.from(request).toString().slice(0, 200)}`;
+    await lane.ask(topic, { request, from: "\0", isQuick: true });
   }
 
   close(): void {
@@ -99,7 +99,7 @@ async function sendOddChanges(attacker: Attacker): Promise<void> {
   const changes: readonly Change[] = [
     put(20n, "tag"),
     put(20n, "tag", { dataDir: D1, data: { kind: "staged", op: "op0" } }),
-    put(20n, "tag", { dataDir: D1, data: { kind: "upload", path: "multipart/p/u", keepParts: [1], sendings: [1n] } }),
+    put(20n, "tag", { dataDir: D1, data: { kind: "upload", path: "multipart/p/u", keepParts: [1], attempts: [1n] } }),
     { kind: "replace", meta: META, op: "op0", dataDirs: [] },
     { kind: "replace", meta: META, op: "op0", dataDirs: [D1] },
     {
@@ -177,8 +177,8 @@ test("no call of a peer ends a node, or touches a file outside of its drives", a
     .log()
     .filter(({ event }) => event === "topic");
   expect(samples.length).toBeGreaterThan(5);
-  for (const { topic, question } of samples)
-    for (const odd of oddJson(question)) await attacker.ask(topic as number, Buffer.from(JSON.stringify(odd)));
+  for (const { topic, request } of samples)
+    for (const odd of oddJson(request)) await attacker.ask(topic as number, Buffer.from(JSON.stringify(odd)));
   for (const topic of Object.values(PEER_TOPIC))
     for (const bytes of [[], [0x92, 0, 0], [0x92, 0x7f, 0x7f], [0x92, 0x92, 0, 0, 0xc4, 1, 0x7b]])
       await attacker.ask(topic, new Uint8Array(bytes));

@@ -10,7 +10,7 @@ import { parseCommandLine } from "../../src/config/command-line.ts";
 import { planAdvice } from "../../src/node/takeover/plan-advice.ts";
 import { closeSystemFolder, hasOpenBuckets } from "../../src/storage/bay/drive-modes.ts";
 import { type DriveDisk, Op } from "../../src/sys/disk.ts";
-import { driveFiles, lookAtDrive } from "../../src/sys/drive-facts.ts";
+import { driveFiles, inspectDrive } from "../../src/sys/drive-facts.ts";
 import { TrustStore } from "../../src/sys/net/trust-store.ts";
 import { shortPaths } from "../../src/sys/open-folders.ts";
 import { realRng } from "../../src/sys/rng.ts";
@@ -59,7 +59,7 @@ test("a start closes what holds keys, tells once of open buckets, and changes no
 test("buckets are open where others can pass through the drive's folder and read them, or replace them", async () => {
   const open = async (name: string, top: number, bucket: number): Promise<boolean[]> => {
     const path = drive(name, top, 0o700, bucket);
-    return [await hasOpenBuckets(pool.lane(), path), lookAtDrive(path).hasOpenBuckets];
+    return [await hasOpenBuckets(pool.lane(), path), inspectDrive(path).hasOpenBuckets];
   };
   expect(await open("as-minio", 0o755, 0o755)).toEqual([true, true]);
   expect(await open("as-sherd", 0o755, 0o700)).toEqual([false, false]);
@@ -88,7 +88,7 @@ test("`sherd plan` says both and changes nothing", async () => {
   const path = drive("planned", 0o755, 0o755, 0o755);
   const command = parseCommandLine(["plan", path], {});
   if (command.name !== "plan") throw new Error(JSON.stringify(command));
-  const looks = { files: driveFiles, look: lookAtDrive, whyNotFormatted: () => Promise.resolve(null) };
+  const looks = { files: driveFiles, look: inspectDrive, whyNotFormatted: () => Promise.resolve(null) };
   const deps = {
     codec,
     rng: realRng(),

@@ -10,7 +10,7 @@ import { Emitter } from "../../core/emitter.ts";
 import { forEachLimit } from "../../core/map-limit.ts";
 import { messageOf } from "../../core/message-of.ts";
 import type { DamageReport, DamageSink } from "../../erasure/set/damage.ts";
-import { ToldCauses } from "../../jobs/told-causes.ts";
+import { LogLimiter } from "../../jobs/log-limiter.ts";
 import type { Log } from "../../observe/log.ts";
 import type { Clock } from "../../sys/clock.ts";
 
@@ -45,7 +45,7 @@ export class HealQueue implements DamageSink {
   private readonly underWay = new Map<string, Job>();
   /** Keys whose last attempt failed, up to GIVEN_UP_MAX. */
   readonly givenUp = new Set<string>();
-  private readonly causes: ToldCauses;
+  private readonly causes: LogLimiter;
   private running: Promise<void> | null = null;
   private timer: { readonly dueMs: number; readonly stop: () => void } | null = null;
   private stopped = false;
@@ -66,7 +66,7 @@ export class HealQueue implements DamageSink {
     private readonly log: Log,
     private readonly bytesMax = BYTES_MAX,
   ) {
-    this.causes = new ToldCauses(clock);
+    this.causes = new LogLimiter(clock);
   }
 
   /** Starts to heal. */

@@ -26,7 +26,7 @@ export interface DriveReport {
   /** The number of the set among all sets, and the drive's position in it. */
   readonly set: number;
   readonly position: number;
-  readonly isAway: boolean;
+  readonly isOffline: boolean;
   /** Keys that the node owes the drive, and the age of the oldest debt. */
   readonly hintCount: number;
   readonly oldestHintMs: number;
@@ -58,10 +58,10 @@ export interface Survey {
   readonly drives: readonly DriveReport[];
 }
 
-const FLAGS = { isAway: false, needsComparison: false, needsRebuild: false, isBusy: false };
+const FLAGS = { isOffline: false, needsComparison: false, needsRebuild: false, isBusy: false };
 const DRIVE: DriveReport = { ...FLAGS, set: 0, position: 0, hintCount: 0, oldestHintMs: 0, work: NO_WORK };
 const REPORT = new JsonTopic<object, NodeReport>(PEER_TOPIC.healReport, {
-  question: {},
+  request: {},
   answer: { isReady: false, drives: [DRIVE], damaged: 0, scanned: 0 },
 });
 
@@ -72,7 +72,7 @@ interface KeysAsked {
   readonly parts: number;
 }
 const KEYS = new JsonTopic<KeysAsked, readonly number[]>(PEER_TOPIC.damagedKeys, {
-  question: { sets: [0], part: 0, parts: 0 },
+  request: { sets: [0], part: 0, parts: 0 },
   answer: [0],
 });
 
@@ -102,7 +102,7 @@ export class HealReports {
   /** Asks all nodes. Callers share a survey that is under way, so that no number of clients can flood the nodes. */
   survey(): Promise<Survey> {
     const { peers, clock } = this.options;
-    this.surveying ??= REPORT.askAll(peers.others, {}, clock).then((reports) => {
+    this.surveying ??= REPORT.broadcast(peers.others, {}, clock).then((reports) => {
       this.surveying = null;
       const own = this.report();
       const others = peers.others.map((peer, i) => ({ peer, report: reports[i] ?? null }));
@@ -123,8 +123,8 @@ export class HealReports {
     const parts = Math.min(PARTS_MAX, Math.ceil(others.reduce((sum, one) => sum + sizeOf(one), 1) / PART_KEYS));
     let count = 0;
     for (let part = 0; part < parts && sets.length > 0; part++) {
-      const question = { sets, part, parts };
-      const answers = await Promise.all([this.hashes(question), ...asked.map((peer) => KEYS.ask(peer, question))]);
+      const request = { sets, part, parts };
+      const answers = await Promise.all([this.hashes(request), ...asked.map((peer) => KEYS.ask(peer, request))]);
       if (answers.includes(null)) return null;
       count += new Set(answers.flat()).size;
     }
@@ -136,7 +136,7 @@ export class HealReports {
     const drives = sets.flatMap((kept, number) => this.drivesOf(kept, number));
     return {
       isReady: isReady(),
-      drives: drives.filter((drive) => drive.isAway || isBehind(drive)),
+      drives: drives.filter((drive) => drive.isOffline || isBehind(drive)),
       damaged: queue.length + queue.givenUp.size,
       scanned: jobs.scanned.objects,
     };
@@ -148,11 +148,11 @@ export class HealReports {
     const isRebuilding = rebuild?.isRunning === true && rebuild.job.repeats === 0;
     return hintStore.facts().map(({ position, keys, oldestMs, isIncomplete }) => {
       const drive = set.drives[position] ?? null;
-      const needsRebuild = bays[position]?.remote === null && bays[position].lacksKeys;
+      const needsRebuild = bays[position]?.remote === null && bays[position].isIncomplete;
       return {
         set: number,
         position,
-        isAway: !isOnline(drive),
+        isOffline: !isOnline(drive),
         hintCount: keys,
         oldestHintMs: oldestMs === null ? 0 : clock.nowMs() - oldestMs,
         needsComparison: isIncomplete,

@@ -43,10 +43,10 @@ export interface SequenceStatus extends SequenceFacts {
 const FACTS: SequenceFacts = { token: "", path: "", client: "", startedMs: 0, settings: {} };
 const TEXTS = { type: "", bucket: "", key: "", versionId: "", detail: "" };
 const ITEM: HealItem = { ...TEXTS, dataShards: 0, sizeBytes: 0, sets: [0], before: [""], after: [""] };
-const RUNNING = new JsonTopic(PEER_TOPIC.runningHeals, { question: {}, answer: [FACTS] });
-const STOP = new JsonTopic(PEER_TOPIC.stopHeal, { question: "", answer: [FACTS] });
+const RUNNING = new JsonTopic(PEER_TOPIC.runningHeals, { request: {}, answer: [FACTS] });
+const STOP = new JsonTopic(PEER_TOPIC.stopHeal, { request: "", answer: [FACTS] });
 const POLL = new JsonTopic<string, SequenceStatus[]>(PEER_TOPIC.pollHeal, {
-  question: "",
+  request: "",
   answer: [{ ...FACTS, summary: "", detail: "", delivered: 0, items: [ITEM] }],
 });
 
@@ -81,14 +81,14 @@ export class HealSequences {
   /** The running sequences of all nodes that answer. */
   async running(): Promise<readonly SequenceFacts[]> {
     const { peers, clock } = this.options;
-    const others = await RUNNING.askAll(peers.others, {}, clock);
+    const others = await RUNNING.broadcast(peers.others, {}, clock);
     return [...this.runningHere().map(({ facts }) => facts), ...others.flatMap((some) => some ?? [])];
   }
 
   /** Stops the sequences of this path on all nodes that answer, and returns them. */
   async stopPath(path: string): Promise<readonly SequenceFacts[]> {
     const { peers, clock } = this.options;
-    const others = await STOP.askAll(peers.others, path, clock);
+    const others = await STOP.broadcast(peers.others, path, clock);
     return [...this.stopHere(path), ...others.flatMap((some) => some ?? [])];
   }
 

@@ -4,9 +4,9 @@
  */
 import { bucketNames, bucketUsage, SUMMED_AT_ONCE, totalUsage } from "../../erasure/list/bucket-usage.ts";
 import type { Pools } from "../../erasure/pools/pools.ts";
-import { hearDrives } from "../../erasure/set/ask-drives.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { isOnline } from "../../erasure/set/health.ts";
+import { pollDrives } from "../../erasure/set/query-drives.ts";
 import { type DriveReport, type HealReports, isBehind } from "./heal-report.ts";
 import { type HealWork, NO_WORK, secondsFor } from "./heal-work.ts";
 
@@ -107,7 +107,7 @@ async function lackingIn(
   if (!set.drives.every(isOnline)) return objects;
   const held = set.drives.map(() => 0);
   for (let at = 0; at < buckets.length; at += SUMMED_AT_ONCE)
-    await hearDrives(
+    await pollDrives(
       set,
       (drive) => drive.usageSum(buckets.slice(at, at + SUMMED_AT_ONCE)),
       (position, usage) => {

@@ -3,7 +3,7 @@
  * of both. The client and the service are made from it. The compiler refuses a call of DRIVE_CALLS or MAINTENANCE_CALLS
  * without a row here, and a row that does not fit its call. Calls that carry data of objects are in data-calls.ts.
  */
-import type { DriveCalls, DriveOutcome, PartSendings } from "../../storage/drive/drive.ts";
+import type { DriveCalls, DriveOutcome, PartAttempts } from "../../storage/drive/drive.ts";
 import type { DriveMaintenance, QuarantinedVersion } from "../../storage/drive/drive-maintenance.ts";
 import type { BucketUsage } from "../../storage/drive/usage.ts";
 import { change, commitAnswer, fenceAnswer, keyState, terms } from "./commit-shapes.ts";
@@ -59,7 +59,7 @@ const usage = record<BucketUsage>({
   versionCounts: mapOf(text, count),
 });
 const partNumbers = record<{ readonly first: number; readonly last: number }>({ first: count, last: count });
-const sendings = record<PartSendings>({ inPlace: nullable(bytes), aside: list(bytes) });
+const attempts = record<PartAttempts>({ inPlace: nullable(bytes), aside: list(bytes) });
 const quarantined = record<QuarantinedVersion>({
   id: name,
   bucket: name,
@@ -128,7 +128,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   look: { number: 33, args: [objectPath], answer: record({ state: keyState, directories: list(text) }) },
   removals: { number: 39, args: [name, nullable(text)], answer: record({ token: text, paths: nullable(list(text)) }) },
 
-  readParts: { number: 40, args: [uploadPath, name, optional(partNumbers)], answer: mapOf(count, sendings) },
+  readParts: { number: 40, args: [uploadPath, name, optional(partNumbers)], answer: mapOf(count, attempts) },
   putPart: {
     number: 41,
     args: [record({ op: name, uploadPath, dataDir: name, part: count, meta: bytes })],

@@ -29,7 +29,7 @@ const userChanges = mapOf(text, nullable(text));
 const systemChanges = mapOf(text, nullable(bytes));
 const directories = list(names.name);
 const versionIds = list(names.versionId);
-const sendings = optional(list(nanoseconds));
+const attempts = optional(list(nanoseconds));
 
 const DATA = { inline: 0, none: 1, staged: 2, upload: 3 } as const;
 const CHANGE = { put: 0, "delete-version": 1, patch: 2, replace: 3, "delete-versions": 4 } as const;
@@ -41,7 +41,7 @@ function writeData(to: MsgpackWriter, data: DataSource): void {
   else if (data.kind === "upload") {
     to.str(data.path);
     partNumbers.write(to, data.keepParts);
-    sendings.write(to, data.sendings);
+    attempts.write(to, data.attempts);
   }
 }
 
@@ -55,8 +55,8 @@ function readData(from: MsgpackReader, bulk: Uint8Array | null): DataSource {
   if (kind === DATA.none) return { kind: "none" };
   if (kind === DATA.staged) return { kind: "staged", op: names.name.read(from) };
   if (kind === DATA.upload) {
-    const [path, keepParts, sent] = [names.uploadPath.read(from), partNumbers.read(from), sendings.read(from)];
-    return { kind: "upload", path, keepParts, ...(sent === undefined ? {} : { sendings: sent }) };
+    const [path, keepParts, sent] = [names.uploadPath.read(from), partNumbers.read(from), attempts.read(from)];
+    return { kind: "upload", path, keepParts, ...(sent === undefined ? {} : { attempts: sent }) };
   }
   throw new FormatError(`data of an unknown kind ${kind}`);
 }
@@ -181,11 +181,11 @@ export const commitAnswer: Shape<CommitAnswer> = shape(
 const metaOrNull = nullable(bytes);
 
 export const keyState: Shape<KeyState> = shape(
-  (to, { meta, stamp, prev, promised, lacksKeys = false, fastQuorum = 0 }) => {
+  (to, { meta, stamp, prev, promised, isIncomplete = false, fastQuorum = 0 }) => {
     metaOrNull.write(to, meta);
     to.int64(stamp);
     to.int64(promised);
-    to.bool(lacksKeys);
+    to.bool(isIncomplete);
     to.bool(prev !== null);
     if (prev === null) return;
     metaOrNull.write(to, prev.meta);
@@ -196,9 +196,9 @@ export const keyState: Shape<KeyState> = shape(
     const meta = metaOrNull.read(from);
     const stamp = from.int64();
     const promised = from.int64();
-    const lacksKeys = from.bool();
+    const isIncomplete = from.bool();
     const prev = from.bool() ? { meta: metaOrNull.read(from), stamp: from.int64() } : null;
-    const state = lacksKeys ? { meta, stamp, prev, promised, lacksKeys } : { meta, stamp, prev, promised };
+    const state = isIncomplete ? { meta, stamp, prev, promised, isIncomplete } : { meta, stamp, prev, promised };
     const fastQuorum = prev === null ? 0 : readFastQuorum(from);
     return fastQuorum === 0 ? state : { ...state, fastQuorum };
   },

@@ -18,7 +18,7 @@ export const FRAME = {
   /** An answer too: the number is that of the error. */
   refusal: 3,
   /** What nodes ask each other beside the calls to drives. The number is that of the topic. */
-  question: 4,
+  request: 4,
   /** The caller does not wait for the call any more; it is answered all the same. */
   cancel: 6,
   ping: 7,

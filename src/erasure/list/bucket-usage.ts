@@ -11,8 +11,8 @@ import type { BucketUsageFacts } from "../../observe/usage-families.ts";
 import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
 import { addUsage, type BucketUsage, countsOf, usageOf } from "../../storage/drive/usage.ts";
 import { NULL_VERSION_ID } from "../../storage/xl-meta/uuid.ts";
-import { askDrives } from "../set/ask-drives.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { queryDrives } from "../set/query-drives.ts";
 import { readQuorum } from "../set/quorum.ts";
 import type { ListedKey, ListPage, Store } from "../store.ts";
 
@@ -73,7 +73,7 @@ async function usageOnSet(
   ask: (drive: Drive) => Promise<DriveOutcome<BucketUsage | null>>,
 ): Promise<{ readonly usage: BucketUsage; readonly isAgreed: boolean } | null> {
   const needed = readQuorum(set.size);
-  const answers = await askDrives(set, {
+  const answers = await queryDrives(set, {
     needed,
     ofAll: true,
     ask,

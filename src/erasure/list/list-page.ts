@@ -15,8 +15,8 @@ import { type IndexedKey, olderVersions, parseIndexed } from "../../storage/inde
 import type { VersionSummary } from "../../storage/xl-meta/version-summary.ts";
 import { listedVersions, locateKey, placeOf } from "../read/locate.ts";
 import { isBeyondReading, isOfDamage, REMAINS } from "../repair/clear-damage.ts";
-import { askDrives, listersOf } from "../set/ask-drives.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { listersOf, queryDrives } from "../set/query-drives.ts";
 import { readQuorum } from "../set/quorum.ts";
 import type { ListedKey, ListPage, ListRequest } from "../store.ts";
 import { type WalkOptions, walkPage } from "./walk-page.ts";
@@ -254,7 +254,7 @@ class SetListing {
   /** Asks the drives for their first entries. Throws NoIndex when too few have an index. */
   static async open(set: ErasureSet, request: IndexListRequest): Promise<SetListing> {
     const needed = readQuorum(set.size);
-    const chosen = await askDrives(set, {
+    const chosen = await queryDrives(set, {
       needed: listersOf(set),
       ofAll: false,
       ask: (drive) => new DriveEntries(drive, request).fill(),

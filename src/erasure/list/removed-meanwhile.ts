@@ -11,8 +11,8 @@ import { groupOf } from "../../storage/drive/index-page.ts";
 import { decodeKey } from "../../storage/drive/key-path.ts";
 import { listedVersions, locateKey, placeOf } from "../read/locate.ts";
 import { isOfDamage } from "../repair/clear-damage.ts";
-import { askDrives } from "../set/ask-drives.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { queryDrives } from "../set/query-drives.ts";
 import { readQuorum } from "../set/quorum.ts";
 import type { ListedKey, ListPage, ListRequest } from "../store.ts";
 import type { WalkOptions } from "./walk-page.ts";
@@ -48,11 +48,11 @@ async function correctedPage(options: WalkOptions, request: ListRequest, make: M
 
 /** The function that it returns names the paths removed since; null = too few drives can tell to meet every removal. */
 async function watchRemovals(set: ErasureSet, bucket: string): Promise<() => Promise<readonly string[] | null>> {
-  const question = { needed: readQuorum(set.size), ofAll: true };
+  const query = { needed: readQuorum(set.size), ofAll: true };
   const tokens = new Map<Drive, string>();
   let hasBegun = false;
-  await askDrives(set, {
-    ...question,
+  await queryDrives(set, {
+    ...query,
     ask: async (drive) => {
       const answer = await drive.removals(bucket, null);
       if (answer.ok && !hasBegun) tokens.set(drive, answer.value.token); // a late token would hide earlier removals
@@ -62,12 +62,12 @@ async function watchRemovals(set: ErasureSet, bucket: string): Promise<() => Pro
   });
   hasBegun = true;
   return async () => {
-    const answers = await askDrives(set, {
-      ...question,
+    const answers = await queryDrives(set, {
+      ...query,
       ask: (drive) => drive.removals(bucket, tokens.get(drive) ?? null),
       told: (outcome) => (outcome.ok ? outcome.value.paths : null),
     });
-    return answers.length < question.needed ? null : answers.flat();
+    return answers.length < query.needed ? null : answers.flat();
   };
 }
 

@@ -5,19 +5,19 @@
  */
 import type { Drive, ObjectPath } from "../../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
-import { askDrives, hearDrives } from "../set/ask-drives.ts";
 import { namesInTime } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { isOnline } from "../set/health.ts";
+import { pollDrives, queryDrives } from "../set/query-drives.ts";
 import { deleteQuorum } from "../set/quorum.ts";
-import { tellDrives } from "../set/tell-drives.ts";
+import { writeToDrives } from "../set/write-to-drives.ts";
 
 const ROWS_AT_ONCE = 256;
 
 /** Corrects the row of a key on every drive that has one. Returns whether any was wrong. */
 export async function recheckRow(set: ErasureSet, bucket: string, key: string): Promise<boolean> {
   let wasWrong = false;
-  await hearDrives(
+  await pollDrives(
     set,
     (drive) => drive.maintenance.recheckRow(bucket, key),
     (_, outcome) => {
@@ -63,7 +63,7 @@ export async function recheckPrefix(
 /** Gives a key that a walk has found a row on every drive that has its xl.meta and no row. */
 export async function addMissingRow(set: ErasureSet, { bucket, path }: ObjectPath): Promise<void> {
   if (bucket === SYSTEM_BUCKET) return;
-  await hearDrives(
+  await pollDrives(
     set,
     (drive) => drive.maintenance.indexMissing(bucket, [path]),
     () => undefined,
@@ -76,7 +76,7 @@ export async function clearAfterDelete(set: ErasureSet, path: ObjectPath, key: s
   await recheckRow(set, bucket, key);
   // A folder with keys below it can have millions of entries. It is left to the scanner.
   const below = { bucket, prefix: `${key}/`, delimiter: "", after: "", inclusive: false, limit: 1, allVersions: true };
-  const [page] = await askDrives(set, {
+  const [page] = await queryDrives(set, {
     needed: 1,
     ofAll: false,
     ask: (drive) => drive.list(below),
@@ -104,7 +104,7 @@ export async function removeLeftoversBelow(set: ErasureSet, bucket: string, dire
  */
 async function removeLeftovers(set: ErasureSet, key: ObjectPath): Promise<boolean> {
   let [voters, folders, isThere] = [0, 0, false];
-  await hearDrives(
+  await pollDrives(
     set,
     (drive) => drive.maintenance.leftovers(key, false),
     (position, outcome) => {
@@ -116,6 +116,6 @@ async function removeLeftovers(set: ErasureSet, key: ObjectPath): Promise<boolea
   );
   if (isThere || voters < deleteQuorum(set.size)) return false;
   const tell = (drive: Drive) => drive.maintenance.leftovers(key, true);
-  if (folders > 0) await tellDrives(set, { positions: set.present(), needed: deleteQuorum(set.size), tell });
+  if (folders > 0) await writeToDrives(set, { positions: set.present(), needed: deleteQuorum(set.size), tell });
   return true;
 }

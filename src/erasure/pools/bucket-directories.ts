@@ -6,9 +6,9 @@
 
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
-import { askDrives } from "../set/ask-drives.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { isOnline } from "../set/health.ts";
+import { queryDrives } from "../set/query-drives.ts";
 import { readQuorum } from "../set/quorum.ts";
 
 /** The buckets, sorted by name. Throws QuorumError if no set has a read quorum. */
@@ -38,7 +38,7 @@ async function askOneSet<T>(
   const needed = readQuorum((sets[0] as ErasureSet).size);
   let most = 0;
   for (const set of [...sets].sort((a, b) => usableDrives(b) - usableDrives(a))) {
-    const answers = await askDrives(set, { needed, ofAll: true, ask, told: (one) => (one.ok ? one : null) });
+    const answers = await queryDrives(set, { needed, ofAll: true, ask, told: (one) => (one.ok ? one : null) });
     if (answers.length >= needed) return { answers: answers.map(({ value }) => value), needed };
     most = Math.max(most, answers.length);
   }

@@ -47,7 +47,7 @@ import { SetChooser } from "../set/placement.ts";
 import { deleteQuorum } from "../set/quorum.ts";
 import { ReadPin } from "../set/read-pin.ts";
 import { parityFor } from "../set/redundancy.ts";
-import { hasTaken, tellDrives, tellEnough } from "../set/tell-drives.ts";
+import { hasTaken, writeToDrives, writeToQuorum } from "../set/write-to-drives.ts";
 import { BLOCK_BYTES, stageShards } from "../shards/write-shards.ts";
 import type {
   CommitRequest,
@@ -146,7 +146,7 @@ export class Pools implements Store {
   async makeBucket(bucket: string, stamp?: Stamp): Promise<void> {
     for (const set of this.allSets) {
       const tell = (drive: Drive): Promise<DriveOutcome<void>> => drive.makeBucket(bucket, stamp);
-      await tellEnough(set, "make bucket", {
+      await writeToQuorum(set, "make bucket", {
         positions: set.present(),
         needed: deleteQuorum(set.size),
         tell,
@@ -162,7 +162,7 @@ export class Pools implements Store {
     for (const set of this.allSets) {
       const needed = deleteQuorum(set.size);
       const tell = (drive: Drive): Promise<DriveOutcome<void>> => drive.removeBucket(bucket, stamp);
-      const outcomes = await tellDrives(set, { positions: set.present(), needed, tell, fine: DONE });
+      const outcomes = await writeToDrives(set, { positions: set.present(), needed, tell, fine: DONE });
       // The others hold nothing committed.
       if (outcomes.filter((outcome) => hasTaken(outcome, DONE)).length >= needed) continue;
       if (outcomes.some((outcome) => !outcome.ok && outcome.error.code === "NotEmpty")) {

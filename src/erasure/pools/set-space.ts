@@ -1,8 +1,8 @@
 /** The free and used space of the drives of a set. A drive that does not answer in time counts as unknown. */
 import type { DriveFacts } from "../../observe/metrics.ts";
 import type { DriveOutcome, DriveSpace } from "../../storage/drive/drive.ts";
-import { hearDrives } from "../set/ask-drives.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { pollDrives } from "../set/query-drives.ts";
 
 /** Space by position; null = no drive, or no answer in time. */
 export async function spacesOf(set: ErasureSet): Promise<readonly (DriveSpace | null)[]> {
@@ -10,7 +10,7 @@ export async function spacesOf(set: ErasureSet): Promise<readonly (DriveSpace | 
   const take = (position: number, outcome: DriveOutcome<DriveSpace>): void => {
     if (outcome.ok) spaces[position] = outcome.value;
   };
-  await hearDrives(set, (drive) => drive.space(), take);
+  await pollDrives(set, (drive) => drive.space(), take);
   return spaces;
 }
 

@@ -20,7 +20,7 @@ import {
 } from "../repair/upload-parts.ts";
 import { writeQuorum } from "../set/quorum.ts";
 import { isAvailable, spareOf } from "../set/redundancy.ts";
-import { tellDrives } from "../set/tell-drives.ts";
+import { writeToDrives } from "../set/write-to-drives.ts";
 import type { UploadPart } from "../store.ts";
 import { type Elsewhere, madeRedundant, StagedShards } from "../write/staged-shards.ts";
 
@@ -40,7 +40,7 @@ export async function stageUpload(place: UploadPlace, parts: readonly UploadPart
   const holders = new Set(others.length > 0 ? answering : await wholeAmong(place, parts, held));
   const byNumber = new Map(parts.map((part) => [part.number, part]));
   // Another node may send a part until the drive takes the upload.
-  const sendings = hasSeveral || set.isShared ? { sendings: parts.map((part) => part.modTimeNs) } : {};
+  const attempts = hasSeveral || set.isShared ? { attempts: parts.map((part) => part.modTimeNs) } : {};
   // Every drive that a part is read from must confirm its sending afterwards, so drives that have dropped out are not
   // read.
   const readFrom = new Map<number, readonly number[]>();
@@ -54,7 +54,7 @@ export async function stageUpload(place: UploadPlace, parts: readonly UploadPart
       return layoutOf(place, part, sources);
     },
     verify: () => verifyUnchanged(place, parts, ({ number }) => readFrom.get(number) ?? []),
-    ...(others.length > 0 ? {} : { source: { kind: "upload", path, keepParts: [...byNumber.keys()], ...sendings } }),
+    ...(others.length > 0 ? {} : { source: { kind: "upload", path, keepParts: [...byNumber.keys()], ...attempts } }),
   };
   return await madeRedundant(
     new StagedShards(set, content, { op: "", dataDir, parity, holders, inline: null }, elsewhere),
@@ -74,7 +74,7 @@ async function readHeld(
   const available = set.present().filter((position) => isAvailable(set, position));
   const positions = available.length >= needed ? available : set.present();
   const tell = (drive: Drive): ReturnType<Drive["readParts"]> => drive.readParts(place.path, place.dataDir, only);
-  const answers = await tellDrives(set, { positions, needed, wanted: place.k + spareOf(set, place.parity), tell });
+  const answers = await writeToDrives(set, { positions, needed, wanted: place.k + spareOf(set, place.parity), tell });
   const held = new Array<Held | null>(set.size).fill(null);
   for (const [i, read] of answers.entries()) held[positions[i] as number] = heldOf(read, wanted);
   const hasSeveral = answers.some((read) => read.ok && [...read.value.values()].some(({ aside }) => aside.length > 0));

@@ -31,12 +31,12 @@ import { findVersion, locateKey, placeOf, storedVersion } from "../read/locate.t
 import { isBeyondReading, isOfDamage } from "../repair/clear-damage.ts";
 import { UPLOAD_ENDED } from "../repair/heal-upload.ts";
 import { agreedParts, layoutOf, type Told, type UploadPlace, verifyUnchanged } from "../repair/upload-parts.ts";
-import { hearDrives } from "../set/ask-drives.ts";
 import { namesInTime } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { pollDrives } from "../set/query-drives.ts";
 import { deleteQuorum, writeQuorum } from "../set/quorum.ts";
 import { parityFor } from "../set/redundancy.ts";
-import { tellEnough } from "../set/tell-drives.ts";
+import { writeToQuorum } from "../set/write-to-drives.ts";
 import type { Committed, Staged, Store, StoredVersion, UploadPart, UploadRef, UploadState } from "../store.ts";
 import { putChanges, quorumsWithoutShards } from "../write/change-version.ts";
 import { isCodingOf, type StagedShards } from "../write/staged-shards.ts";
@@ -354,7 +354,7 @@ export class Uploads {
     const take = (_: number, outcome: DriveOutcome<Told>): void => {
       if (outcome.ok) told.push(outcome.value);
     };
-    const slow = await hearDrives(set, (drive) => drive.readParts(path, dataDir, only), take);
+    const slow = await pollDrives(set, (drive) => drive.readParts(path, dataDir, only), take);
     let parts = agreedParts(place, told);
     if (parts === null) {
       for (const { position, answer } of slow) take(position, await answer);
@@ -426,7 +426,7 @@ export class Uploads {
 
   private async remove(place: UploadPlace): Promise<void> {
     const { set, path } = place;
-    const done = await tellEnough(set, "remove the upload", {
+    const done = await writeToQuorum(set, "remove the upload", {
       positions: set.present(),
       needed: deleteQuorum(set.size),
       tell: (drive) => drive.removeUpload(path),
@@ -448,7 +448,7 @@ async function sendPart(
   const coding = shards.parity === parity ? {} : { parity: shards.parity };
   const { etag, number, sizeBytes, actualBytes, checksums } = part;
   const meta = encodePartMeta({ etag, number, sizeBytes, actualBytes, modTime, index: null, checksums, ...coding });
-  const holders = await tellEnough(set, `part ${number}`, {
+  const holders = await writeToQuorum(set, `part ${number}`, {
     positions: [...shards.holders],
     needed: writeQuorum(k, shards.parity),
     wanted,

@@ -25,7 +25,7 @@ import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet, Unsettled } from "../set/erasure-set.ts";
 import { readQuorum } from "../set/quorum.ts";
 import { ackFloor } from "../set/redundancy.ts";
-import { callDrives } from "../set/tell-drives.ts";
+import { callDrives } from "../set/write-to-drives.ts";
 import {
   CommitRound,
   type CommitVerdict,
@@ -145,7 +145,7 @@ async function attempt(
   const named = fastQuorum > quorum ? fastQuorum : 0;
   const terms: CommitTerms = { stamp, prior: null, settles, overDamage: false, fastQuorum: named };
   const asking = { plan, changes: plan.changesAt(stamp), terms, askedMs: set.isShared ? set.clock.elapsedMs() : 0 };
-  const round = askAll(set, asking, known);
+  const round = broadcast(set, asking, known);
   const first = await round.over;
   const anew = damagedNeeded(plan, first);
   const outcomes = anew.size === 0 ? first : await askAnew(set, asking, anew, first);
@@ -290,7 +290,7 @@ function failureOf(
 }
 
 /** Sends COMMIT to every drive, on the condition that the drive still has what it showed. */
-function askAll(set: ErasureSet, asking: Attempt, known: Unsettled | undefined): CommitRound {
+function broadcast(set: ErasureSet, asking: Attempt, known: Unsettled | undefined): CommitRound {
   const { key, quorum, fastQuorum = quorum, wanted = 0, removes, wantsAll: waitsForAll = false } = asking.plan;
   const enough = Math.max(fastQuorum, wanted);
   const fewest = Math.max(quorum, Math.min(fastQuorum, ackFloor(set, set.standardParity)));

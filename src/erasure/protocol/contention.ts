@@ -7,7 +7,7 @@ import { type DriveOutcome, type KeyState, nameOf, type ObjectPath, type Stamp }
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum } from "../set/quorum.ts";
-import { callDrives, isLeftOut } from "../set/tell-drives.ts";
+import { callDrives, isLeftOut } from "../set/write-to-drives.ts";
 import { decideDoubt } from "./settle-write.ts";
 
 /** Tries against what this node left itself. Another one would meet the same. */

@@ -95,7 +95,7 @@ export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
   if (put.length > 0 && put.every((version) => own.some((held) => isOrFollows(held, version, stamp)))) return "settled";
   const ids = new Set(removed);
   if (hasVersion(settledOf(state), ids) || hasVersion(state.meta, ids)) return "not";
-  if (state.lacksKeys === true) return "untold";
+  if (state.isIncomplete === true) return "untold";
   // A drive that has not promised may still be given the version.
   return removed.length > 0 && state.promised >= stamp ? "absent" : "not";
 }

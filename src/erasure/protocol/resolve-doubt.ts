@@ -19,7 +19,7 @@ import { later } from "../../storage/drive/key-memory.ts";
 import type { Committed } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { readQuorum } from "../set/quorum.ts";
-import { callDrives } from "../set/tell-drives.ts";
+import { callDrives } from "../set/write-to-drives.ts";
 import { doubtCopies, doubtQuorum, evidenceOf, hasRival, mayRollForward, removedBy, roundsOf } from "./doubts.ts";
 import { type RollForward, rollForwardDrives } from "./roll-forward.ts";
 

@@ -12,7 +12,7 @@ import { later } from "../../storage/drive/key-memory.ts";
 import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum, holdersMin, readQuorum } from "../set/quorum.ts";
-import { callDrives } from "../set/tell-drives.ts";
+import { callDrives } from "../set/write-to-drives.ts";
 import type { CommitVote } from "./commit-round.ts";
 import type { Contention } from "./contention.ts";
 import { hasVersion, keepsVersion, mayRollForward, roundsOf, settledOf, versionIdsOf } from "./doubts.ts";
@@ -138,8 +138,8 @@ function isVersionGone(quorum: number, versionIds: ReadonlySet<string>, voters: 
   if (voters.some(hasSettled) && left >= quorum) return true;
   const isRid = ({ has, fenced }: DriveVote): boolean => {
     if (has === true || fenced?.promised !== true) return has === true;
-    const { meta, prev, lacksKeys } = fenced.state;
-    return prev === null && lacksKeys !== true && isReadable(meta) && !hasVersion(meta, versionIds);
+    const { meta, prev, isIncomplete } = fenced.state;
+    return prev === null && isIncomplete !== true && isReadable(meta) && !hasVersion(meta, versionIds);
   };
   return voters.some(isHolder) && count(voters, isRid) >= quorum;
 }
@@ -174,7 +174,7 @@ async function collectVotes(set: ErasureSet, asking: Attempt, votes: readonly Co
     const isShown = fenced?.state.stamp === terms.stamp;
     const told = answer.ok ? answer.value : null;
     // A drive that came back empty may have had the write.
-    const isLost = told === false && fenced?.state.lacksKeys === true && mayHold(votes[i]);
+    const isLost = told === false && fenced?.state.isIncomplete === true && mayHold(votes[i]);
     const has = isLost ? null : told;
     const keeps = fenced !== null && !isShown && keepsVersion(fenced.state, removed, terms.stamp);
     return { vote: votes[i], fenced, has, isInDoubt: isShown && fenced.state.prev !== null, keeps };
@@ -224,7 +224,7 @@ async function isGone(set: ErasureSet, asking: Attempt, { fence, voters }: VoteR
   const isRefuser = ({ vote, has, fenced }: DriveVote, position: number): boolean =>
     vote === "refused" &&
     has === false &&
-    fenced?.state.lacksKeys !== true &&
+    fenced?.state.isIncomplete !== true &&
     (!plan.removes || hadVersion(asking, position));
   return count(voters, (one, i) => one.keeps || (isRecent && isRefuser(one, i))) > set.size - plan.quorum;
 }

@@ -7,7 +7,7 @@
  */
 
 import { HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
-import type { Glance } from "../../codec/glance.ts";
+import type { MetaComparer } from "../../codec/meta-comparer.ts";
 import { FormatError } from "../../core/format-error.ts";
 import { MsgpackReader } from "../../core/formats/msgpack.ts";
 import {
@@ -50,11 +50,11 @@ export function quickRead(
 ): QuickVersion | null | Promise<QuickVersion | null> {
   const [set] = sets;
   if (set === undefined || sets.length > 1) return null;
-  const { glance } = set.resources.codec;
+  const { metaComparer } = set.resources.codec;
   const few = fewOf(set);
-  if (few > glance.slots.length) return null;
+  if (few > metaComparer.slots.length) return null;
   if (set.isShared) return readWithOthers(set, key, versionId, withContent);
-  return takeFiles(set, key, few, glance) ? judged(glance, few, versionId, withContent) : null;
+  return takeFiles(set, key, few, metaComparer) ? judged(metaComparer, few, versionId, withContent) : null;
 }
 
 /**
@@ -62,11 +62,11 @@ export function quickRead(
  * tell. Null: other nodes would be asked in vain.
  */
 function ownFileBytes(set: ErasureSet, key: ObjectPath, withContent: boolean): number | null {
-  const { glance } = set.resources.codec;
-  const bytes = takeFile(set.drives[set.byNode[0] as number], key, glance, 0);
+  const { metaComparer } = set.resources.codec;
+  const bytes = takeFile(set.drives[set.byNode[0] as number], key, metaComparer, 0);
   if (bytes === NOT_IN_MEMORY) return 0;
-  if (bytes <= 0 || !glance.look(1)) return null;
-  const { from, to } = glance.data(0);
+  if (bytes <= 0 || !metaComparer.look(1)) return null;
+  const { from, to } = metaComparer.data(0);
   return !withContent || to > from ? bytes : null;
 }
 
@@ -98,52 +98,62 @@ async function readWithOthers(
   const answers = remote.length === 0 ? [] : await set.readTimeout.wait(remote, asked);
   const own = copying instanceof Promise ? await copying : copying;
   // All reads share the slots, so nothing is awaited from here on.
-  let isComplete = local.length === 0 || fillSlots(codec.glance, order, local, own);
+  let isComplete = local.length === 0 || fillSlots(codec.metaComparer, order, local, own);
   if (own !== null) spare.give(own);
   for (const { positions } of groups) {
     const answer = answers[remote.indexOf(positions[0] as number)];
     using copies = answer?.ok === true ? answer.value : null;
-    isComplete &&= fillSlots(codec.glance, order, positions, copies?.files ?? null);
+    isComplete &&= fillSlots(codec.metaComparer, order, positions, copies?.files ?? null);
   }
-  return isComplete && isWhole(set, key) ? judged(codec.glance, few, versionId, withContent) : null;
+  return isComplete && isWhole(set, key) ? judged(codec.metaComparer, few, versionId, withContent) : null;
 }
 
 /** Puts the files of the drives at `positions` into the slots that `order` gives them. False: there are no files. */
-function fillSlots(glance: Glance, order: readonly number[], positions: readonly number[], files: Copied): boolean {
+function fillSlots(
+  metaComparer: MetaComparer,
+  order: readonly number[],
+  positions: readonly number[],
+  files: Copied,
+): boolean {
   if (files === null) return false;
   const fileBytes = files.length / positions.length;
   for (let i = 0; i < positions.length; i++) {
     const slot = order.indexOf(positions[i] as number);
-    glance.slots[slot]?.set(files.subarray(i * fileBytes, (i + 1) * fileBytes));
-    glance.setSize(slot, fileBytes);
+    metaComparer.slots[slot]?.set(files.subarray(i * fileBytes, (i + 1) * fileBytes));
+    metaComparer.setSize(slot, fileBytes);
   }
   return true;
 }
 
 /** The version that the files in the first `few` slots prove. */
-function judged(glance: Glance, few: number, versionId: string | undefined, withContent: boolean): QuickVersion | null {
-  if (!glance.look(few)) return null;
-  const found = decoded(glance);
-  if (found === null || !isUsual(found, few, glance)) return null;
+function judged(
+  metaComparer: MetaComparer,
+  few: number,
+  versionId: string | undefined,
+  withContent: boolean,
+): QuickVersion | null {
+  if (!metaComparer.look(few)) return null;
+  const found = decoded(metaComparer);
+  if (found === null || !isUsual(found, few, metaComparer)) return null;
   const { header, body } = found;
   if (versionId !== undefined && header.versionId !== versionId) return null;
   if (!withContent || body.type !== 1) return { version: asStored(header, body, SOLE), data: NO_DATA };
-  const content = contentOf(header, body, glance);
+  const content = contentOf(header, body, metaComparer);
   return content === null ? null : { version: asStored(header, body, SOLE), data: new DataInMemory(content) };
 }
 
 /** Copies the xl.meta of the first `few` drives into the slots. False: one of them does not have it in memory. */
-function takeFiles(set: ErasureSet, key: ObjectPath, few: number, glance: Glance): boolean {
+function takeFiles(set: ErasureSet, key: ObjectPath, few: number, metaComparer: MetaComparer): boolean {
   const order = votersOf(set, key, few);
   if (order === null) return false;
-  for (let n = 0; n < few; n++) if (takeFile(set.drives[order[n] as number], key, glance, n) <= 0) return false;
+  for (let n = 0; n < few; n++) if (takeFile(set.drives[order[n] as number], key, metaComparer, n) <= 0) return false;
   return true;
 }
 
 /** Copies the xl.meta of a drive of this process into a slot. Answers as LocalAccess.copyNow. */
-function takeFile(drive: Drive | null | undefined, key: ObjectPath, glance: Glance, slot: number): number {
-  const bytes = drive?.local?.copyNow(key, glance.slots[slot] as Uint8Array) ?? 0;
-  if (bytes > 0) glance.setSize(slot, bytes);
+function takeFile(drive: Drive | null | undefined, key: ObjectPath, metaComparer: MetaComparer, slot: number): number {
+  const bytes = drive?.local?.copyNow(key, metaComparer.slots[slot] as Uint8Array) ?? 0;
+  if (bytes > 0) metaComparer.setSize(slot, bytes);
   return bytes;
 }
 
@@ -153,7 +163,7 @@ interface Decoded {
 }
 
 /** Decodes the version in the first file; null = it cannot be decoded. */
-function decoded({ header, body, lent }: Glance): Decoded | null {
+function decoded({ header, body, lent }: MetaComparer): Decoded | null {
   try {
     return {
       header: readHeader(new MsgpackReader(lent, header.from, header.to), HEADER_VERSION),
@@ -166,28 +176,28 @@ function decoded({ header, body, lent }: Glance): Decoded | null {
 }
 
 /** True if `few` copies prove the version, and clients may see it. */
-function isUsual({ header, body }: Decoded, few: number, glance: Glance): boolean {
+function isUsual({ header, body }: Decoded, few: number, metaComparer: MetaComparer): boolean {
   if (header.isFreeVersion || header.type !== body.type || isPurged(body)) return false;
   if (body.type === 2) return true;
   if (body.type !== 1 || !isReadable(body) || body.dataShards !== header.ecM || body.dataShards > few) return false;
-  return few === 1 || glance.shardNumber(0) === body.erasureIndex;
+  return few === 1 || metaComparer.shardNumber(0) === body.erasureIndex;
 }
 
 /** Joins the inline data shards. Null if they are not all inline, good and in the order of the drives. */
-function contentOf({ flags }: XlHeader, body: ObjectVersion, glance: Glance): Uint8Array | null {
+function contentOf({ flags }: XlHeader, body: ObjectVersion, metaComparer: MetaComparer): Uint8Array | null {
   const { sizeBytes, blockSizeBytes, dataShards: k, versionId } = body;
   if (sizeBytes === 0) return NOTHING;
-  const isInline = (flags & VERSION_FLAG.inlineData) !== 0 && glance.dataKey === versionId;
+  const isInline = (flags & VERSION_FLAG.inlineData) !== 0 && metaComparer.dataKey === versionId;
   if (!isInline || sizeBytes < 0 || sizeBytes > blockSizeBytes || body.erasureIndex !== 1) return null;
   const shardBytes = shardBytesOf(sizeBytes, k);
   const content = new Uint8Array(Buffer.allocUnsafeSlow(sizeBytes).buffer); // the loop fills all of it
   for (let shard = 0; shard * shardBytes < sizeBytes; shard++) {
-    const frame = glance.data(shard);
-    if (shard > 0 && glance.shardNumber(shard) !== shard + 1) return null;
-    if (frame.to - frame.from !== HASH_BYTES + shardBytes || !glance.isGood(frame)) return null;
+    const frame = metaComparer.data(shard);
+    if (shard > 0 && metaComparer.shardNumber(shard) !== shard + 1) return null;
+    if (frame.to - frame.from !== HASH_BYTES + shardBytes || !metaComparer.isGood(frame)) return null;
     const at = shard * shardBytes;
     const from = frame.from + HASH_BYTES;
-    glance.lent.text.copy(content, at, from, from + Math.min(shardBytes, sizeBytes - at));
+    metaComparer.lent.text.copy(content, at, from, from + Math.min(shardBytes, sizeBytes - at));
   }
   return content;
 }

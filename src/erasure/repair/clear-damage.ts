@@ -16,8 +16,8 @@ import { deleteMarkerSummary, type VersionSummary } from "../../storage/xl-meta/
 import { isReadable, XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { copiesMin } from "../protocol/judge-key.ts";
 import { readKey } from "../protocol/read-version.ts";
-import { hearDrives } from "../set/ask-drives.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { pollDrives } from "../set/query-drives.ts";
 import type { Remains } from "../store.ts";
 import { healKey } from "./heal-version.ts";
 import { quarantineId, replaceOn } from "./quarantine-version.ts";
@@ -104,7 +104,7 @@ async function damageOf(set: ErasureSet, key: ObjectPath): Promise<Damage> {
     if (meta !== null && !isReadable(meta)) damaged++;
     if (meta === null || !isReadable(meta)) mayHold--;
   };
-  await hearDrives(set, (drive) => drive.read(key), take);
+  await pollDrives(set, (drive) => drive.read(key), take);
   return { drives: damaged, rests: damaged > 0 && mayHold < copiesMin(set, key) ? rests : [] };
 }
 

@@ -28,7 +28,7 @@ import { isInDoubt, resolveDoubt } from "../protocol/resolve-doubt.ts";
 import { shardSources } from "../protocol/shard-sources.ts";
 import type { HealOutcome, LostVersion } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { callDrives } from "../set/tell-drives.ts";
+import { callDrives } from "../set/write-to-drives.ts";
 import { rebuildFiles, rebuildInline, withoutShards } from "../shards/rebuild-shards.ts";
 import { goneVersions } from "./gone-versions.ts";
 import { healUpload } from "./heal-upload.ts";

@@ -5,7 +5,7 @@
 import { present } from "../../core/assert.ts";
 import { FormatError } from "../../core/format-error.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
-import type { Drive, DriveOutcome, ObjectPath, PartSendings, ShardWriter } from "../../storage/drive/drive.ts";
+import type { Drive, DriveOutcome, ObjectPath, PartAttempts, ShardWriter } from "../../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { decodePartMeta, type PartRecord } from "../../storage/xl-meta/part-meta.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -30,7 +30,7 @@ export interface UploadPlace {
 export type Held = ReadonlyMap<number, { readonly meta: Uint8Array; readonly isInPlace: boolean }>;
 
 /** The parts of an upload on one drive. */
-export type Told = ReadonlyMap<number, PartSendings>;
+export type Told = ReadonlyMap<number, PartAttempts>;
 
 /**
  * The newest sending of each part that enough drives have. `told`: what each drive that answered has. Null: silent
@@ -96,7 +96,7 @@ function readPartRecord(bytes: Uint8Array): PartRecord | null {
 
 /** The wanted sendings that a drive has; null = the drive did not answer. */
 export function heldOf(
-  outcome: DriveOutcome<ReadonlyMap<number, PartSendings>>,
+  outcome: DriveOutcome<ReadonlyMap<number, PartAttempts>>,
   wanted: ReadonlyMap<number, UploadPart>,
 ): Held | null {
   if (!outcome.ok) return null;

@@ -5,8 +5,8 @@
 import { compareKeys } from "../../core/key-order.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { DirectoryEntry, DriveOutcome } from "../../storage/drive/drive.ts";
-import { askDrives, hearDrives, listersOf } from "./ask-drives.ts";
 import type { ErasureSet } from "./erasure-set.ts";
+import { listersOf, pollDrives, queryDrives } from "./query-drives.ts";
 import { readQuorum } from "./quorum.ts";
 
 type Listed = DriveOutcome<readonly DirectoryEntry[]>;
@@ -26,7 +26,7 @@ export async function namesOnAll(set: ErasureSet, bucket: string, path: string):
 /** For listings: asks enough drives to see every committed key. Throws QuorumError when fewer answer. */
 export async function namesOnEnough(set: ErasureSet, bucket: string, path: string): Promise<ReadonlySet<string>> {
   const needed = readQuorum(set.size);
-  const listed = await askDrives(set, {
+  const listed = await queryDrives(set, {
     needed: listersOf(set),
     ofAll: false,
     ask: (drive) => drive.readDirectory(bucket, path),
@@ -44,7 +44,7 @@ export async function namesOnEnough(set: ErasureSet, bucket: string, path: strin
 /** For searches that need not be complete: the names on the drives that answer in time, however few they are. */
 export async function namesInTime(set: ErasureSet, bucket: string, path: string): Promise<ReadonlySet<string>> {
   const listed: DirectoryEntry[] = [];
-  await hearDrives(
+  await pollDrives(
     set,
     (drive) => drive.readDirectory(bucket, path),
     (_, outcome) => {

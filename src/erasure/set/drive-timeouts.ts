@@ -96,9 +96,9 @@ export class DriveTimeouts {
     const unheard = new Set(asked);
     for (const [i, answer] of found.entries()) {
       if (answer === null) continue;
-      const question = waited[i] as PendingAnswer<T>;
-      unheard.delete(question);
-      take(question.position, answer);
+      const query = waited[i] as PendingAnswer<T>;
+      unheard.delete(query);
+      take(query.position, answer);
     }
     return [...unheard];
   }

@@ -212,9 +212,9 @@ export class ErasureSet {
   }
 
   /** Learns from an answer whether the drive of another node lacks keys. Of its own drives this node knows it. */
-  learn(position: number, { lacksKeys }: KeyState): void {
+  learn(position: number, { isIncomplete }: KeyState): void {
     if (this.drives[position]?.local !== null) return;
-    if (lacksKeys === true) this.rebuilding.add(position);
+    if (isIncomplete === true) this.rebuilding.add(position);
     else if (this.rebuilding.size > 0) this.rebuilding.delete(position);
   }
 

@@ -37,14 +37,14 @@ export interface ClusterHealth {
   readonly sets: readonly SetHealth[];
 }
 
-export interface HealthQuestion {
+export interface HealthQuery {
   /** Drives to count as offline, for example those of a node that is about to leave. */
   readonly without?: (driveId: string) => boolean;
   /** Drives that are being rebuilt: they count for writes and not for reads, because they still lack data. */
   readonly isHealing?: (driveId: string) => boolean;
 }
 
-/** A predicate for `HealthQuestion.isHealing`: true for drives that are being rebuilt. */
+/** A predicate for `HealthQuery.isHealing`: true for drives that are being rebuilt. */
 export function rebuildingIn(sets: readonly ErasureSet[]): (driveId: string) => boolean {
   const ids = sets.flatMap((set) => [...set.rebuilding].map((position) => set.drives[position]?.id));
   return (driveId) => ids.includes(driveId);
@@ -55,13 +55,11 @@ export function isOnline(drive: Pick<Drive, "state"> | null): boolean {
   return drive !== null && drive.state !== "faulty";
 }
 
-export function setHealth(set: SetShape, question: HealthQuestion = {}): SetHealth {
+export function setHealth(set: SetShape, query: HealthQuery = {}): SetHealth {
   const drives = set.drives.length;
   const k = drives - set.standardParity;
-  const present = set.drives.filter(
-    (drive) => drive !== null && isOnline(drive) && question.without?.(drive.id) !== true,
-  );
-  const healing = present.filter((drive) => drive !== null && question.isHealing?.(drive.id) === true).length;
+  const present = set.drives.filter((drive) => drive !== null && isOnline(drive) && query.without?.(drive.id) !== true);
+  const healing = present.filter((drive) => drive !== null && query.isHealing?.(drive.id) === true).length;
   const write = Math.max(writeQuorum(k, set.standardParity), readQuorum(drives) + spareMin(drives, set.standardParity));
   const online = present.length;
   return {
@@ -77,8 +75,8 @@ export function setHealth(set: SetShape, question: HealthQuestion = {}): SetHeal
   };
 }
 
-export function clusterHealth(sets: readonly SetShape[], question: HealthQuestion = {}): ClusterHealth {
-  const each = sets.map((set) => setHealth(set, question));
+export function clusterHealth(sets: readonly SetShape[], query: HealthQuery = {}): ClusterHealth {
+  const each = sets.map((set) => setHealth(set, query));
   const sum = (of: (set: SetHealth) => number): number => each.reduce((total, set) => total + of(set), 0);
   const largest = (of: (set: SetHealth) => number): number => each.reduce((most, set) => Math.max(most, of(set)), 0);
   return {

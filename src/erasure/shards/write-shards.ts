@@ -22,7 +22,7 @@ import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { writeQuorum } from "../set/quorum.ts";
 import { ackFloor, spareOf } from "../set/redundancy.ts";
-import { tellDrives } from "../set/tell-drives.ts";
+import { writeToDrives } from "../set/write-to-drives.ts";
 import { BlockInSlots } from "./block-slots.ts";
 
 export const BLOCK_BYTES = 1024 * 1024;
@@ -330,7 +330,7 @@ class ShardFiles {
 
   private async each(work: (drive: Drive, position: number) => Promise<DriveOutcome<unknown>>): Promise<void> {
     const positions = this.positions();
-    const outcomes = await tellDrives(this.set, { positions, needed: this.quorum, wanted: this.wanted, tell: work });
+    const outcomes = await writeToDrives(this.set, { positions, needed: this.quorum, wanted: this.wanted, tell: work });
     for (const [at, outcome] of outcomes.entries()) if (!outcome.ok) this.fail(positions[at] as number, outcome.error);
     this.check();
   }

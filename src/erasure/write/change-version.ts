@@ -21,7 +21,7 @@ import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum, readQuorum, writeQuorum } from "../set/quorum.ts";
 import { ackFloor, ackWanted, countAvailable } from "../set/redundancy.ts";
-import { tellDrives } from "../set/tell-drives.ts";
+import { writeToDrives } from "../set/write-to-drives.ts";
 import { BLOCK_BYTES } from "../shards/write-shards.ts";
 import type { Committed, StoredPart, VersionChange } from "../store.ts";
 import type { StagedShards } from "./staged-shards.ts";
@@ -104,7 +104,12 @@ async function waitForUnread(staged: StagedShards, { key, states }: KeyReading):
   const positions = unread.filter((position) => !set.rebuilding.has(position));
   if (!staged.hasWaitedForReads && positions.length > 0) {
     staged.hasWaitedForReads = true;
-    const answers = await tellDrives(set, { positions, needed: 0, wanted: set.size, tell: (drive) => drive.read(key) });
+    const answers = await writeToDrives(set, {
+      positions,
+      needed: 0,
+      wanted: set.size,
+      tell: (drive) => drive.read(key),
+    });
     if (answers.some(({ ok }) => ok)) throw new Overtaken(key, new QuorumError("WriteQuorum", "drives were slow"));
   }
   staged.exclude(unread);

@@ -55,7 +55,7 @@ export interface Policy {
   needs(keyPrefix: string): boolean;
 }
 
-export interface Question {
+export interface AccessRequest {
   /** For example "s3:GetObject". */
   readonly action: string;
   /** For example "arn:aws:s3:::bucket/key", or "" for actions without a resource. */
@@ -70,7 +70,7 @@ export interface Question {
 
 export type Verdict = "allow" | "deny" | "none";
 
-export function judge(policies: readonly Policy[], question: Question): Verdict {
+export function judge(policies: readonly Policy[], question: AccessRequest): Verdict {
   const action = question.action.toLowerCase();
   let verdict: Verdict = "none";
   for (const { statements } of policies) {
@@ -93,7 +93,7 @@ export function allowsSome({ statements }: Policy, actionNames: readonly string[
   );
 }
 
-function applies(statement: Statement, action: string, question: Question): boolean {
+function applies(statement: Statement, action: string, question: AccessRequest): boolean {
   const { actions, principals, resources, conditions } = statement;
   if (actions.list.some((glob) => glob.matches(action)) === actions.negated) return false;
   const isAdmin = action.startsWith("admin:");

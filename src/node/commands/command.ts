@@ -37,4 +37,4 @@ export function refuseNodes(name: keyof typeof ON_A_NODE, endpoints: readonly st
 }
 
 /** Thread limit of commands that only read drives. */
-export const LOOK_THREADS_MAX = 64;
+export const STAT_THREADS_MAX = 64;

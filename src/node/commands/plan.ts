@@ -10,14 +10,14 @@ import { layoutPools } from "../../config/endpoints.ts";
 import { nodeEndpoints } from "../../config/node-endpoints.ts";
 import { type DriveFacts, ESCAPED_COUNTED_MAX, planText } from "../../config/plan-text.ts";
 import { storageClassesOf } from "../../config/storage-class.ts";
-import { lookAtRoot } from "../../storage/bay/drive-root.ts";
+import { inspectRoot } from "../../storage/bay/drive-root.ts";
 import { whyNotMounted } from "../../storage/bay/fresh-pool.ts";
 import { ESCAPED_KEYS } from "../../storage/drive/key-path.ts";
-import { driveFiles, lookAtDrive } from "../../sys/drive-facts.ts";
+import { driveFiles, inspectDrive } from "../../sys/drive-facts.ts";
 import { countFolders } from "../../sys/folder-count.ts";
 import { planOfNode } from "../plan-of-node.ts";
 import { planAdvice } from "../takeover/plan-advice.ts";
-import { LOOK_THREADS_MAX, type RunCommand } from "./command.ts";
+import { type RunCommand, STAT_THREADS_MAX } from "./command.ts";
 
 export const plan: RunCommand = async ({ options, endpoints }, runtime, say) => {
   const { absolute, cores, rng, progress } = runtime;
@@ -38,7 +38,7 @@ export const plan: RunCommand = async ({ options, endpoints }, runtime, say) => 
   const kind = { ...ESCAPED_KEYS, most: ESCAPED_COUNTED_MAX };
   const factsOf = (endpoint: string): DriveFacts => {
     const path = absolute(endpoint);
-    return { ...lookAtDrive(path), escapedKeys: countFolders(`${path}/.minio.sys/buckets`, kind) };
+    return { ...inspectDrive(path), escapedKeys: countFolders(`${path}/.minio.sys/buckets`, kind) };
   };
   say(`${planText(layouts, classes, factsOf)}\n`);
   const pools = layouts.map(({ argument, endpoints: own, setSize }) => ({
@@ -49,13 +49,13 @@ export const plan: RunCommand = async ({ options, endpoints }, runtime, say) => 
   const codec = loadCodec();
   const whyNotFormatted = async (drives: readonly string[]): Promise<string | null> => {
     if (options.allowRootDrive) return null;
-    const shared = new NativePool(codec, { threads: cores, threadsMax: LOOK_THREADS_MAX });
-    const looks = drives.map((path) => lookAtRoot({ endpoint: path, path, disk: shared.lane() }));
+    const shared = new NativePool(codec, { threads: cores, threadsMax: STAT_THREADS_MAX });
+    const looks = drives.map((path) => inspectRoot({ endpoint: path, path, disk: shared.lane() }));
     return await whyNotMounted(await Promise.all(looks));
   };
   const onProgress = (done: number, total: number): void => progress.show({ done, total, unit: "buckets" });
   const trust = trustStoreOf(options, runtime);
-  const deps = { codec, rng, trust, files: driveFiles, look: lookAtDrive, whyNotFormatted, options, onProgress };
+  const deps = { codec, rng, trust, files: driveFiles, look: inspectDrive, whyNotFormatted, options, onProgress };
   const { text, isPossible } = await planAdvice(pools, deps);
   progress.end();
   say(text);

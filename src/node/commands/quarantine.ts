@@ -9,7 +9,7 @@ import { layoutPools } from "../../config/endpoints.ts";
 import { DriveFiles } from "../../storage/files/drive-files.ts";
 import { readQuarantine } from "../../storage/local/quarantine.ts";
 import { openStore, type Runtime } from "../open-store.ts";
-import { LOOK_THREADS_MAX, type OnDrives, type RunCommand, refuseNodes } from "./command.ts";
+import { type OnDrives, type RunCommand, refuseNodes, STAT_THREADS_MAX } from "./command.ts";
 
 export const quarantine: RunCommand = async (command, runtime, say) => {
   const { options, endpoints } = command;
@@ -28,7 +28,7 @@ export const quarantine: RunCommand = async (command, runtime, say) => {
 };
 
 async function listed({ options, endpoints }: OnDrives, { cores, rng, absolute }: Runtime): Promise<DriveQuarantine[]> {
-  const disk = new NativePool(loadCodec(), { threads: cores, threadsMax: LOOK_THREADS_MAX });
+  const disk = new NativePool(loadCodec(), { threads: cores, threadsMax: STAT_THREADS_MAX });
   const drives = layoutPools(endpoints, options.setDriveCount).flatMap((layout) => layout.endpoints);
   const each = drives.map(async (endpoint) => {
     const files = new DriveFiles(disk, absolute(endpoint), endpoint, rng);

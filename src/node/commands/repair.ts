@@ -11,12 +11,12 @@ import { LOG_DEFAULTS } from "../../storage/commit/drive-log.ts";
 import { RebuildMarkError } from "../../storage/repair/rebuild-mark.ts";
 import { RepairError, repairLog } from "../../storage/repair/repair-log.ts";
 import { repairText } from "../../storage/repair/repair-text.ts";
-import { LOOK_THREADS_MAX, type RunCommand, refuseNodes } from "./command.ts";
+import { type RunCommand, refuseNodes, STAT_THREADS_MAX } from "./command.ts";
 
 export const repair: RunCommand = async ({ options, endpoints }, runtime, say) => {
   refuseNodes("drive repair", endpoints);
   const { clock, rng, cores, owner, driveWaitMs, absolute, progress } = runtime;
-  const disk = new NativePool(loadCodec(), { threads: cores, threadsMax: LOOK_THREADS_MAX });
+  const disk = new NativePool(loadCodec(), { threads: cores, threadsMax: STAT_THREADS_MAX });
   const owners = new DriveOwners({ disk, clock, rng, identity: owner });
   let code = 0;
   for (const argument of endpoints)

@@ -11,7 +11,7 @@
 import type { AccessSettings, Ownership } from "../../bucket/access-settings.ts";
 import { type Acl, allows, type Permission } from "../../bucket/acl.ts";
 import type { Bucket } from "../../bucket/catalog.ts";
-import { allowsSome, judge, type Policy, type Question, type Verdict } from "../../iam/policy/policy.ts";
+import { type AccessRequest, allowsSome, judge, type Policy, type Verdict } from "../../iam/policy/policy.ts";
 import { isPublicPolicy } from "../../iam/policy/public-policy.ts";
 import { type Accounts, isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
 import { ObjectError } from "../../object/context/errors.ts";
@@ -270,7 +270,7 @@ function questionOf(
   action: string,
   wanted: Wanted,
   by: { readonly principal: Principal; readonly values: RequestValues },
-): Question {
+): AccessRequest {
   const path = wanted.key === "" ? wanted.bucket : `${wanted.bucket}/${wanted.key}`;
   return {
     action,

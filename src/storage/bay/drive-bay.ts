@@ -13,7 +13,7 @@ import { SILENT_MS, whileResponsive } from "../files/while-responsive.ts";
 import type { LocalDrive } from "../local/local-drive.ts";
 import { closeDrives, type OpenedDrive } from "./close-drives.ts";
 import { inUse } from "./drive-owners.ts";
-import { lookAtRoot } from "./drive-root.ts";
+import { inspectRoot } from "./drive-root.ts";
 import { type DriveFormat, formatAt, judgeDrive } from "./format.ts";
 import type { OpenedPlace } from "./open-pool.ts";
 import { type DriveDeps, type Used, useDrive } from "./use-drive.ts";
@@ -90,7 +90,7 @@ export class DriveBay implements OpenedDrive {
     this.guard = new GuardedDrive(place.drive, {
       clock,
       onState,
-      lacksKeys: () => this.lacksKeys,
+      isIncomplete: () => this.isIncomplete,
       ...(deadlineMs === undefined ? {} : { deadlineMs }),
       place: { id: driveId, endpoint: place.endpoint },
     });
@@ -101,7 +101,7 @@ export class DriveBay implements OpenedDrive {
   }
 
   /** True if the absence of a key proves nothing: the drive is being rebuilt, or its commit log has lost records. */
-  get lacksKeys(): boolean {
+  get isIncomplete(): boolean {
     return this.isReplaced || this.drive?.hasGap === true;
   }
   get endpoint(): string {
@@ -181,7 +181,7 @@ export class DriveBay implements OpenedDrive {
       this.refuse(inUse(["it"], claim.heldBy));
       return;
     }
-    const root = await lookAtRoot(place);
+    const root = await inspectRoot(place);
     const verdict = judgeDrive(root.reading, format, position);
     const wasEmpty = this.wasEmpty;
     this.wasEmpty = verdict.kind === "heal";

@@ -87,7 +87,7 @@ export function unreadable(place: Place, { isSilent = false, trouble = null as s
   return { ...place, ...nowhere, isSilent, trouble, reading: { kind: "offline" } };
 }
 
-export async function lookAtRoot(place: Place): Promise<Root> {
+export async function inspectRoot(place: Place): Promise<Root> {
   const { path, disk, remote = null } = place;
   if (remote !== null) {
     const reading = await remote.readFormat();

@@ -12,7 +12,7 @@ import { boxed } from "../files/group-syncs.ts";
 import { whileResponsive } from "../files/while-responsive.ts";
 import type { LocalDrive } from "../local/local-drive.ts";
 import { isMarkedForRebuild } from "../repair/rebuild-mark.ts";
-import { lookAtRoot, mountKindOf, type Place, type Root, unreadable, whyNot } from "./drive-root.ts";
+import { inspectRoot, mountKindOf, type Place, type Root, unreadable, whyNot } from "./drive-root.ts";
 import { type DriveFormat, type DriveVerdict, judgeFormats, type PoolVerdict } from "./format.ts";
 import { type Fresh, finishFormats, objectionToFormat, prepareFormats } from "./fresh-pool.ts";
 import { canRebuild, type DriveDeps, open, refusalText, takeFormat, type Used, unused, useDrive } from "./use-drive.ts";
@@ -60,9 +60,9 @@ export interface SeenPool {
  * Reads and validates the drives of a pool. In a cluster, waits until enough of them are online. Throws StartError if
  * they do not form a pool.
  */
-export async function lookAtPool(options: Omit<OpenPoolOptions, "deploymentId">): Promise<SeenPool> {
+export async function inspectPool(options: Omit<OpenPoolOptions, "deploymentId">): Promise<SeenPool> {
   for (;;) {
-    const roots = await lookAtRoots(options);
+    const roots = await inspectRoots(options);
     refuseTwice(roots);
     if (await finishFormats(roots)) continue;
     const readings = roots.map((root) => root.reading);
@@ -81,29 +81,29 @@ export async function lookAtPool(options: Omit<OpenPoolOptions, "deploymentId">)
   }
 }
 
-async function lookAtRoots(options: Omit<OpenPoolOptions, "deploymentId">): Promise<readonly Root[]> {
+async function inspectRoots(options: Omit<OpenPoolOptions, "deploymentId">): Promise<readonly Root[]> {
   return await Promise.all(
     options.paths.map(async (path, i) => {
       const endpoint = options.endpoints[i] as string;
       const remote = options.others?.remote(endpoint) ?? null;
       const place = { endpoint, path, disk: options.disk.lane(), remote };
-      if (remote !== null) return await lookAtRoot(place);
+      if (remote !== null) return await inspectRoot(place);
       const isSilent = options.owners?.isSilent(path) === true;
-      const inspected = isSilent ? null : whileResponsive(place.disk, options.clock, lookAtRoot(place));
+      const inspected = isSilent ? null : whileResponsive(place.disk, options.clock, inspectRoot(place));
       return (await inspected) ?? unreadable(place, { isSilent: true });
     }),
   );
 }
 
-/** `seen`: the result of `lookAtPool`, if the caller has it. */
+/** `seen`: the result of `inspectPool`, if the caller has it. */
 export async function openPool(options: OpenPoolOptions, seen?: SeenPool): Promise<OpenedPool> {
-  let { roots, verdict } = seen ?? (await lookAtPool(options));
+  let { roots, verdict } = seen ?? (await inspectPool(options));
   while (verdict.kind === "fresh") {
     const formatted = await formatPool(options, roots);
     if (typeof formatted !== "string") return formatted;
     if (options.others === undefined) throw new StartError("NoAccess", formatted);
     await options.others.wait(formatted);
-    ({ roots, verdict } = await lookAtPool(options));
+    ({ roots, verdict } = await inspectPool(options));
   }
   const reference = verdict.reference;
   if (options.deploymentId !== null && options.deploymentId !== reference.deploymentId) {
@@ -245,7 +245,7 @@ async function openFresh(options: OpenPoolOptions, { root, format, tmp }: Fresh)
   const opening = (async (): Promise<Used> => {
     const { error } = await root.disk.run(takeFormat(root.path, tmp));
     if (error !== 0) return unused(await whyNot(root, error));
-    const there = root.device < 0 ? await lookAtRoot(root) : root;
+    const there = root.device < 0 ? await inspectRoot(root) : root;
     return there.device < 0 ? unused(there.trouble ?? "it is gone") : await open(options, there, format, false);
   })();
   const opened = await whileResponsive(root.disk, options.clock, opening.then(boxed));

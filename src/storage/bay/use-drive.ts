@@ -16,7 +16,7 @@ import { detachLog } from "../repair/detach-log.ts";
 import { isMarkedForRebuild, markRebuild, RebuildMarkError } from "../repair/rebuild-mark.ts";
 import { closeSystemFolder, hasOpenBuckets } from "./drive-modes.ts";
 import { type DriveOwners, inUse } from "./drive-owners.ts";
-import { lookAtRoot, type RemoteBay, type Root, whyNot } from "./drive-root.ts";
+import { inspectRoot, type RemoteBay, type Root, whyNot } from "./drive-root.ts";
 import { type DriveFormat, type DriveVerdict, serializeFormat } from "./format.ts";
 
 export interface DriveDeps {
@@ -125,7 +125,7 @@ async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat
   if (objection !== null) return unused(objection);
   const isAbsent = found.device < 0;
   if (isAbsent) await found.disk.run([step.mkdirPath(found.path, found.above)]);
-  const root = isAbsent ? await lookAtRoot(found) : found;
+  const root = isAbsent ? await inspectRoot(found) : found;
   if (root.device < 0) return unused(root.trouble ?? "its folder cannot be made");
   try {
     await markRebuild(root.disk, root.path);

@@ -64,7 +64,7 @@ export interface KeyState {
   /** For the in-doubt operation: the `fastQuorum` of its terms, or PRECOMMITTED. Absent: its writer set none. */
   readonly fastQuorum?: number;
   /** True if the absence of a key or version proves nothing: the drive is being rebuilt, or its log has a gap. */
-  readonly lacksKeys?: boolean;
+  readonly isIncomplete?: boolean;
 }
 
 /** In `KeyState.fastQuorum`: the drive has accepted a `precommit` of the operation. */
@@ -77,7 +77,7 @@ export type DataSource =
   /** Shard files that `stage` or `stageWhole` made. */
   | { readonly kind: "staged"; readonly op: string }
   /**
-   * The data directory of an upload, `multipart/<…>/<dataDir>`. Parts not in `keepParts` are removed. `sendings`: the
+   * The data directory of an upload, `multipart/<…>/<dataDir>`. Parts not in `keepParts` are removed. `attempts`: the
    * upload time of the wanted attempt of each part; a drive that lacks one fails with "NotFound". Absent: the current
    * attempts.
    */
@@ -85,7 +85,7 @@ export type DataSource =
       readonly kind: "upload";
       readonly path: string;
       readonly keepParts: readonly number[];
-      readonly sendings?: readonly Stamp[];
+      readonly attempts?: readonly Stamp[];
     };
 
 export interface PutChange {
@@ -225,7 +225,7 @@ export interface PartNumbers {
 }
 
 /** The records (part.N.meta) of all upload attempts of one part. */
-export interface PartSendings {
+export interface PartAttempts {
   /** The attempt that a Complete uses unless it names another; null = none. */
   readonly inPlace: Uint8Array | null;
   readonly aside: readonly Uint8Array[];
@@ -332,7 +332,7 @@ export interface UploadCalls {
     uploadPath: string,
     dataDir: string,
     only?: PartNumbers,
-  ): Promise<DriveOutcome<ReadonlyMap<number, PartSendings>>>;
+  ): Promise<DriveOutcome<ReadonlyMap<number, PartAttempts>>>;
   /**
    * Moves the staged part.1 of `op` into an upload and writes its record. If a part is uploaded several times, the
    * attempt with the newest record is current; the others are kept until the upload ends. Fails with "NotFound" if

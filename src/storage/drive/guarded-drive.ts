@@ -52,7 +52,7 @@ function markIncomplete(outcome: DriveOutcome<unknown>): DriveOutcome<unknown> {
   if (!outcome.ok) return outcome;
   const value = outcome.value as KeyState | { readonly state: KeyState };
   return good(
-    "state" in value ? { ...value, state: { ...value.state, lacksKeys: true } } : { ...value, lacksKeys: true },
+    "state" in value ? { ...value, state: { ...value.state, isIncomplete: true } } : { ...value, isIncomplete: true },
   );
 }
 
@@ -67,7 +67,7 @@ export interface GuardOptions {
   readonly inFlightMax?: number;
   readonly onState: (endpoint: string, state: DriveState) => void;
   /** Whether the drive may be missing keys that it should have. Reported with every key state. */
-  readonly lacksKeys?: () => boolean;
+  readonly isIncomplete?: () => boolean;
   /** The id and endpoint of the drive that belongs here, used while none is attached. */
   readonly place?: { readonly id: string; readonly endpoint: string };
 }
@@ -151,8 +151,8 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     this.become("ok");
   }
 
-  private get lacksKeys(): boolean {
-    return this.options.lacksKeys?.() === true;
+  private get isIncomplete(): boolean {
+    return this.options.isIncomplete?.() === true;
   }
 
   // ---- calls
@@ -186,7 +186,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     const refusal = this.refusal();
     if (refusal !== null) return Promise.resolve(bad(refusal));
     const calls = to as AnyCalls;
-    if (this.lacksKeys && SHOWS_STATE.has(name)) return this.timed(name, calls[name](a, b, c, d).then(markIncomplete));
+    if (this.isIncomplete && SHOWS_STATE.has(name)) return this.timed(name, calls[name](a, b, c, d).then(markIncomplete));
     switch (policy) {
       case "timed":
         return this.timed(name, calls[name](a, b, c, d));
@@ -231,7 +231,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     return this.drive?.local?.hasLargeMeta?.(key) ?? false;
   }
   readNow(key: ObjectPath): KeyState | null {
-    if (this.state !== "ok" || this.lacksKeys) return null;
+    if (this.state !== "ok" || this.isIncomplete) return null;
     const state = this.drive?.local?.readNow(key) ?? null;
     if (state !== null) this.judge(null);
     return state;
@@ -242,14 +242,14 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     return this.refused() ?? this.held(this.run(local.readRun(file, run)));
   }
   copyNow(key: ObjectPath, into: Uint8Array): number {
-    if (this.state !== "ok" || this.lacksKeys) return -1;
+    if (this.state !== "ok" || this.isIncomplete) return -1;
     const bytes = this.drive?.local?.copyNow(key, into) ?? -1;
     if (bytes > 0) this.judge(null);
     return bytes;
   }
   copy(key: ObjectPath, into: Uint8Array): Promise<DriveOutcome<number>> {
     const local = this.drive?.local ?? null;
-    if (local === null || this.state !== "ok" || this.lacksKeys) return Promise.resolve(good(-1));
+    if (local === null || this.state !== "ok" || this.isIncomplete) return Promise.resolve(good(-1));
     return this.refused() ?? this.held(this.run(local.copy(key, into)));
   }
   commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean {

@@ -7,17 +7,17 @@ import { bad } from "../../core/fan-out.ts";
 import { processLocks } from "../../core/process-locks.ts";
 import { type Disk, Errno, Ignore, step } from "../../sys/disk.ts";
 import type { DriveLog } from "../commit/drive-log.ts";
-import type { CommitAnswer, Drive, DriveOutcome, PartNumbers, PartSendings } from "../drive/drive.ts";
+import type { CommitAnswer, Drive, DriveOutcome, PartAttempts, PartNumbers } from "../drive/drive.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { GroupSync } from "../files/group-sync.ts";
-import { asideName, keepAside, placeSendings, readParts, sentNs } from "./upload-parts.ts";
+import { asideName, keepAside, placeAttempts, readParts, sentNs } from "./upload-parts.ts";
 
 /** A commit that takes the data directory of an upload. */
 interface Taking {
   readonly dataDir: string;
   /** Part number -> upload time of the required attempt, in ns since 1970. Null: use the current attempts. */
-  readonly sendings: ReadonlyMap<number, bigint> | null;
+  readonly attempts: ReadonlyMap<number, bigint> | null;
   readonly commit: () => Promise<DriveOutcome<CommitAnswer>>;
   /** Whether the drive has already accepted this commit. */
   readonly isDone: () => Promise<boolean>;
@@ -43,7 +43,7 @@ export class DriveUploads {
     uploadPath: string,
     dataDir: string,
     only?: PartNumbers,
-  ): Promise<DriveOutcome<ReadonlyMap<number, PartSendings>>> {
+  ): Promise<DriveOutcome<ReadonlyMap<number, PartAttempts>>> {
     return readParts(this.parts.files, `${this.directory(uploadPath)}/${dataDir}`, only);
   }
 
@@ -78,11 +78,11 @@ export class DriveUploads {
   private async takeAfter(
     before: readonly Promise<unknown>[],
     path: string,
-    { dataDir, sendings, commit, isDone }: Taking,
+    { dataDir, attempts, commit, isDone }: Taking,
   ): Promise<DriveOutcome<CommitAnswer>> {
     if (before.length > 0) await Promise.all(before);
-    if (sendings !== null && !(await isDone())) {
-      const error = await placeSendings(this.parts, `${this.directory(path)}/${dataDir}`, sendings);
+    if (attempts !== null && !(await isDone())) {
+      const error = await placeAttempts(this.parts, `${this.directory(path)}/${dataDir}`, attempts);
       if (error !== 0) return bad(this.parts.files.error(`find the parts of ${path}`, error));
     }
     return await commit();

@@ -26,8 +26,8 @@ import {
   type LocalAccess,
   nameOf,
   type ObjectPath,
+  type PartAttempts,
   type PartNumbers,
-  type PartSendings,
   type Removals,
   type ShardFile,
   type ShardWriter,
@@ -421,14 +421,14 @@ export class LocalDrive implements Drive {
       return this.commitStaged(op, staged, () => this.log.commits.commit(key, change, terms));
     const commit = (): Promise<DriveOutcome<CommitAnswer>> => this.log.commits.commit(key, change, terms);
     if (change.kind !== "put" || change.data.kind !== "upload") return commit();
-    const { path, keepParts, sendings } = change.data;
+    const { path, keepParts, attempts } = change.data;
     const isDone = async (): Promise<boolean> => {
       const state = await this.log.commits.read(key);
       return state.ok && state.value.stamp === terms.stamp;
     };
     return this.uploads.take(path, {
       dataDir: change.dataDir,
-      sendings: sendings === undefined ? null : new Map(keepParts.map((part, i) => [part, sendings[i] as Stamp])),
+      attempts: attempts === undefined ? null : new Map(keepParts.map((part, i) => [part, attempts[i] as Stamp])),
       commit,
       isDone,
     });
@@ -547,7 +547,7 @@ export class LocalDrive implements Drive {
     uploadPath: string,
     dataDir: string,
     only?: PartNumbers,
-  ): Promise<DriveOutcome<ReadonlyMap<number, PartSendings>>> {
+  ): Promise<DriveOutcome<ReadonlyMap<number, PartAttempts>>> {
     return this.uploads.readParts(uploadPath, dataDir, only);
   }
 

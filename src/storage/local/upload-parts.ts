@@ -6,7 +6,7 @@
 import { good } from "../../core/fan-out.ts";
 import { FormatError } from "../../core/format-error.ts";
 import { type Disk, Errno, Ignore, type Step, step } from "../../sys/disk.ts";
-import type { DriveOutcome, PartNumbers, PartSendings } from "../drive/drive.ts";
+import type { DriveOutcome, PartAttempts, PartNumbers } from "../drive/drive.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { GroupSync } from "../files/group-sync.ts";
 import { decodePartMeta } from "../xl-meta/part-meta.ts";
@@ -35,7 +35,7 @@ interface Named {
 }
 
 /** The attempts that have both a shard and a record. */
-async function sendingsIn(files: DriveFiles, directory: string): Promise<DriveOutcome<Named[]>> {
+async function attemptsIn(files: DriveFiles, directory: string): Promise<DriveOutcome<Named[]>> {
   const entries = await files.readDirectory(directory);
   if (!entries.ok) return entries.error.code === "NotFound" ? good([]) : entries;
   const names = new Set(entries.value.map((e) => e.name));
@@ -52,8 +52,8 @@ export async function readParts(
   files: DriveFiles,
   directory: string,
   only?: PartNumbers,
-): Promise<DriveOutcome<ReadonlyMap<number, PartSendings>>> {
-  const found = await sendingsIn(files, directory);
+): Promise<DriveOutcome<ReadonlyMap<number, PartAttempts>>> {
+  const found = await attemptsIn(files, directory);
   if (!found.ok) return found;
   const wanted = found.value
     .filter(({ number }) => only === undefined || (number >= only.first && number <= only.last))
@@ -86,7 +86,7 @@ export function keepAside(directory: string, number: number, ns: bigint): Step[]
 }
 
 /** Durably makes the wanted attempt of each part the current one. Returns the errno: ENOENT if the drive lacks one. */
-export async function placeSendings(
+export async function placeAttempts(
   { files, disk, groupSync }: { readonly files: DriveFiles; readonly disk: Disk; readonly groupSync: GroupSync },
   directory: string,
   wanted: ReadonlyMap<number, bigint>,

@@ -144,8 +144,8 @@ test("questions of another shape fail, and a flood of claims is bounded", async 
   const request = { name: "n", purpose: "", id: "", node: 0, quorum: 3, ticket: 1, round: 1, isHeld: false };
   const odd = [null, [], { ...request, name: 1 }, { ...request, ticket: 1e300 }].map((one) => JSON.stringify(one));
   for (const text of ["", "{", ...odd])
-    expect((await all.time.finish(peer.ask(PEER_TOPIC.askLock, Buffer.from(text)))).ok).toBe(false);
+    expect((await all.time.finish(peer.ask(PEER_TOPIC.requestLock, Buffer.from(text)))).ok).toBe(false);
   const flood = Array.from({ length: 4_200 }, (_, i) => Buffer.from(JSON.stringify({ ...request, name: `n${i}` })));
-  await all.time.finish(Promise.all(flood.map((question) => peer.ask(PEER_TOPIC.askLock, question))));
+  await all.time.finish(Promise.all(flood.map((question) => peer.ask(PEER_TOPIC.requestLock, question))));
   expect(all.store(2).nodeLocks.size).toBe(4_096);
 });

@@ -11,7 +11,7 @@ import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import { type AssembledStore, assembleStore, type StoreDeps } from "../../../src/node/assemble-store.ts";
 import { Maintenance } from "../../../src/node/maintenance.ts";
 import { createLog } from "../../../src/observe/log.ts";
-import { lookAtRoot, type RemoteBay } from "../../../src/storage/bay/drive-root.ts";
+import { inspectRoot, type RemoteBay } from "../../../src/storage/bay/drive-root.ts";
 import { type DriveFormat, freshFormats } from "../../../src/storage/bay/format.ts";
 import { prepareFormat, takeFormat, tmpFormat } from "../../../src/storage/bay/use-drive.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
@@ -300,7 +300,7 @@ export class SimulatedCluster {
       prepareFormat: () => Promise.resolve("the drives are formatted before"),
       readFormat: async () => {
         const answer = await network.call(from.number, to.number, async () => {
-          const { reading } = await lookAtRoot({ endpoint, path: endpoint, disk: to.disk.lane() });
+          const { reading } = await inspectRoot({ endpoint, path: endpoint, disk: to.disk.lane() });
           return reading;
         });
         return typeof answer === "string" ? { kind: "offline" } : answer;

@@ -190,7 +190,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: blank-counts",
     file: "src/storage/drive/guarded-drive.ts",
-    find: "return this.options.lacksKeys?.() === true;",
+    find: "return this.options.isIncomplete?.() === true;",
     replace: "return false;",
     by: WRITERS,
     test: "came back empty",

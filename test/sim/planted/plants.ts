@@ -370,7 +370,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a drive that hangs is waited for by those who have something for it",
-    file: "src/erasure/set/tell-drives.ts",
+    file: "src/erasure/set/write-to-drives.ts",
     find: "isEnough && !silent.includes(call)",
     replace: "false",
     by: "test/sim/hung-writes.test.ts",

@@ -10,7 +10,7 @@ import { join, resolve } from "node:path";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { parseCommandLine } from "../../../src/config/command-line.ts";
 import { planAdvice } from "../../../src/node/takeover/plan-advice.ts";
-import { driveFiles, lookAtDrive } from "../../../src/sys/drive-facts.ts";
+import { driveFiles, inspectDrive } from "../../../src/sys/drive-facts.ts";
 import { TrustStore } from "../../../src/sys/net/trust-store.ts";
 import { realRng } from "../../../src/sys/rng.ts";
 
@@ -27,7 +27,7 @@ async function plan(
 ) {
   const command = parseCommandLine(["plan", "./d"], env);
   if (command.name !== "plan") throw new Error(JSON.stringify(command));
-  const looks = { files: driveFiles, look: lookAtDrive, whyNotFormatted: () => Promise.resolve(unmounted) };
+  const looks = { files: driveFiles, look: inspectDrive, whyNotFormatted: () => Promise.resolve(unmounted) };
   const deps = {
     codec,
     rng: realRng(),
@@ -107,7 +107,7 @@ test("a drive in file system mode, a file and new drives are told apart", async 
   const format = { version: "1", format: "fs", id: "6e8f0ac0-9d1b-4c3c-8b8a-9b6b8cfb2f11", fs: { version: "2" } };
   writeFileSync(join(folder, ".minio.sys/format.json"), JSON.stringify(format));
   const old = await plan([folder]);
-  expect([old.isPossible, lookAtDrive(folder).state]).toEqual([false, "in file system mode"]);
+  expect([old.isPossible, inspectDrive(folder).state]).toEqual([false, "in file system mode"]);
   expect(old.text).toContain("mc mirror");
   expect((await plan([join(folder, ".minio.sys/format.json")])).text).toContain("it is a file");
   expect(await plan([join(root, "new")])).toEqual({ text: "new drives: a start formats them\n", isPossible: true });

@@ -1,7 +1,7 @@
 /** Heals that nobody follows hold a bounded amount of memory, for a bounded time. */
 import { expect, test } from "bun:test";
 import { HealSequences, type SequenceStatus } from "../../../src/background/heal/heal-sequences.ts";
-import { NO_PEERS, QUESTION_BYTES_MAX } from "../../../src/core/peers.ts";
+import { NO_PEERS, REQUEST_BYTES_MAX } from "../../../src/core/peers.ts";
 import { processLocks } from "../../../src/core/process-locks.ts";
 import { createLog } from "../../../src/observe/log.ts";
 import { NodeClock, SimulatedTime } from "../../sim/cluster/simulated-time.ts";
@@ -21,7 +21,7 @@ test("a heal pauses until its items are fetched, and is dropped when nobody asks
   for (let summary = "running"; summary === "running"; ) {
     await time.pass(240_000);
     const status = (await heals.poll(begun[0]?.token ?? "")) as SequenceStatus;
-    expect(JSON.stringify(status).length).toBeLessThan(QUESTION_BYTES_MAX);
+    expect(JSON.stringify(status).length).toBeLessThan(REQUEST_BYTES_MAX);
     names.push(...status.items.map(({ bucket }) => bucket));
     ({ summary } = status);
   }

@@ -91,8 +91,8 @@ test("nodes find themselves among the hosts, and ask each other", async () => {
   expect(clusters.map(({ place }) => place.number)).toEqual([0, 1, 2]);
   await until(() => clusters.every(({ others }) => others.every(({ isConnected }) => isConnected)));
   const [first, second] = clusters as [Cluster, Cluster];
-  second.answer(PEER_TOPIC.changes, (question, from) =>
-    Promise.resolve(new TextEncoder().encode(`${question.length} of ${from}`)),
+  second.answer(PEER_TOPIC.changes, (request, from) =>
+    Promise.resolve(new TextEncoder().encode(`${request.length} of ${from}`)),
   );
   const answers = await Promise.all(first.others.map((peer) => peer.ask(PEER_TOPIC.changes, new Uint8Array(7))));
   expect(answers.map((answer) => (answer.ok ? new TextDecoder().decode(answer.value) : answer.error.message))).toEqual([

@@ -18,19 +18,19 @@ import { MemoryConnection } from "./memory-connection.ts";
 const KEY = { bucket: "bucket", path: "key" };
 const clock = stillClock();
 
-async function ownDrive(id: string, lacksKeys: () => boolean): Promise<Drive> {
+async function ownDrive(id: string, isIncomplete: () => boolean): Promise<Drive> {
   const disk = simulatedDriveDisk(1).lane();
   const parts = { disk, clock, rng: seededRng(1), groupSync: new GroupSync(disk, "/drive"), warn: () => undefined };
   const log = { segmentBytes: 1024 * 1024, totalBytes: 4 * 1024 * 1024 };
   const drive = must(await LocalDrive.open({ id, root: "/drive", endpoint: id, log, ...parts }));
   must(await drive.makeBucket("bucket"));
-  return new GuardedDrive(drive, { clock, onState: () => undefined, lacksKeys });
+  return new GuardedDrive(drive, { clock, onState: () => undefined, isIncomplete });
 }
 
 /** Two drives of another node. */
 async function scene() {
-  const second = { lacksKeys: false };
-  const own = [await ownDrive("one", () => false), await ownDrive("two", () => second.lacksKeys)];
+  const second = { isIncomplete: false };
+  const own = [await ownDrive("one", () => false), await ownDrive("two", () => second.isIncomplete)];
   const [calls, data] = [MemoryConnection.pair(), MemoryConnection.pair()];
   const room = new SpareBuffers();
   for (const [, accepted] of [calls, data]) new DriveService(accepted, { clock, room, self: { drives: own } });
@@ -77,7 +77,7 @@ test("nothing is copied of a key that is absent, in doubt, or on a drive that la
   expect(await copy(fileBytes)).toBeNull();
   await settle(10n);
   expect(await copy(fileBytes)).not.toBeNull();
-  second.lacksKeys = true;
+  second.isIncomplete = true;
   expect(await copy(fileBytes)).toBeNull();
 });
 

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import type { CallClient } from "../../../src/cluster/call-client.ts";
 import { DriveService } from "../../../src/cluster/drive-service.ts";
 import { type Hello, NO_FACTS } from "../../../src/cluster/hello.ts";
-import { PeerAnswers } from "../../../src/cluster/peer-answers.ts";
+import { PeerHandlers } from "../../../src/cluster/peer-handlers.ts";
 import { RemoteNode } from "../../../src/cluster/remote-node.ts";
 import { PLAIN_CALLS, type PlainCallName } from "../../../src/cluster/wire/call-shapes.ts";
 import { DATA_CALL, WINDOW_BYTES } from "../../../src/cluster/wire/data-calls.ts";
@@ -174,7 +174,7 @@ test("a node that is refused for what it says of itself is not used, also when i
 });
 
 test("a node is asked a question, and every question ends", async () => {
-  const answers = new PeerAnswers();
+  const answers = new PeerHandlers();
   const clock = new TestClock();
   const node = new RemoteNode({ clock, room: new SpareBuffers() });
   const [calls, data] = [MemoryConnection.pair(), MemoryConnection.pair()];
@@ -182,22 +182,22 @@ test("a node is asked a question, and every question ends", async () => {
     new DriveService(accepted, { clock, room: new SpareBuffers(), self: { drives: [], answers } });
   must(await node.attach(calls[0], data[0]));
   const ask = async (text: string): Promise<string> => {
-    const question = new TextEncoder().encode(text);
+    const request = new TextEncoder().encode(text);
     const answer = await (node.calls as CallClient).ask(PEER_TOPIC.changes, {
-      question,
+      request,
       from: "n1:9000",
       isQuick: true,
     });
     return answer.ok ? new TextDecoder().decode(answer.value) : `${answer.error.code}: ${answer.error.message}`;
   };
   expect(await ask("early")).toBe("Faulty: nobody answers about topic 1 yet");
-  answers.set(PEER_TOPIC.changes, async (question, from) => {
-    const text = new TextDecoder().decode(question);
+  answers.set(PEER_TOPIC.changes, async (request, from) => {
+    const text = new TextDecoder().decode(request);
     if (text === "throw") throw new Error("it cannot be read");
     if (text === "hang") await never();
     return new TextEncoder().encode(`${text} of ${from}`);
   });
-  expect(await ask("question")).toBe("question of n1:9000");
+  expect(await ask("request")).toBe("question of n1:9000");
   expect(await ask("throw")).toBe("Faulty: it cannot be read");
   const hanging = Array.from({ length: 64 }, () => ask("hang"));
   expect(await ask("one more")).toBe("Faulty: 64 questions are being answered already");
@@ -396,8 +396,8 @@ test("a stamp that no other one could follow reaches no drive, and the limit mov
 });
 
 test("questions that are answered from memory are not refused, however many come at once", async () => {
-  const answers = new PeerAnswers();
-  answers.set(PEER_TOPIC.askLock, (question) => Promise.resolve(question));
-  const asked = Array.from({ length: 200 }, () => answers.answer(PEER_TOPIC.askLock, new Uint8Array(0), "node"));
+  const answers = new PeerHandlers();
+  answers.set(PEER_TOPIC.requestLock, (request) => Promise.resolve(request));
+  const asked = Array.from({ length: 200 }, () => answers.answer(PEER_TOPIC.requestLock, new Uint8Array(0), "node"));
   expect(new Set((await Promise.all(asked)).map(codeOf))).toEqual(new Set(["ok"]));
 });

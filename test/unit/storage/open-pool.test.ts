@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { closeDrives } from "../../../src/storage/bay/close-drives.ts";
-import { lookAtRoot, type RemoteBay } from "../../../src/storage/bay/drive-root.ts";
+import { inspectRoot, type RemoteBay } from "../../../src/storage/bay/drive-root.ts";
 import { type DriveFormat, type FormatReading, formatAt, freshFormats } from "../../../src/storage/bay/format.ts";
 import { prepare } from "../../../src/storage/bay/fresh-pool.ts";
 import { nestedPaths } from "../../../src/storage/bay/nested-drives.ts";
@@ -369,7 +369,7 @@ test("the node of the first drive formats all, when the others are empty and hav
 test("a drive with a format that was written aside takes it when another drive of the pool is formatted", async () => {
   const disk = SimulatedDisk.create(codec, 1, DRIVES);
   const [first] = freshFormats(seededRng(1).uuid(), 1, 4, () => seededRng(++opened).uuid()) as [DriveFormat];
-  const [root] = await Promise.all([lookAtRoot({ endpoint: "/d4", path: "/d4", disk: disk.lane() })]);
+  const [root] = await Promise.all([inspectRoot({ endpoint: "/d4", path: "/d4", disk: disk.lane() })]);
   expect(
     await prepare(
       { clock: new SimulatedClock() },

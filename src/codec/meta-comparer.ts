@@ -25,7 +25,7 @@ export interface Piece {
   readonly to: number;
 }
 
-export class Glance {
+export class MetaComparer {
   /** The memory of all slots. */
   readonly lent: LentBytes;
   /** The memory for each file. */

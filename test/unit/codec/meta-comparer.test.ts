@@ -1,12 +1,12 @@
 /** The native look at the files of one key, against the reader that takes everything. */
 import { describe, expect, test } from "bun:test";
-import type { Glance } from "../../../src/codec/glance.ts";
+import type { MetaComparer } from "../../../src/codec/meta-comparer.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { MsgpackReader } from "../../../src/core/formats/msgpack.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { type AnyVersion, decodeVersion, readVersion } from "../../../src/storage/xl-meta/xl-meta-version.ts";
 
-const { glance } = loadCodec();
+const { metaComparer } = loadCodec();
 const VERSION_ID = "11111111-1111-4111-8111-111111111111";
 const DATA = Buffer.alloc(300, "shard");
 
@@ -41,39 +41,41 @@ function fileOf(version: AnyVersion, data: Uint8Array | null = DATA): Uint8Array
 }
 function look(...files: Uint8Array[]): boolean {
   for (const [slot, file] of files.entries()) {
-    glance.slots[slot]?.set(file);
-    glance.setSize(slot, file.length);
+    metaComparer.slots[slot]?.set(file);
+    metaComparer.setSize(slot, file.length);
   }
-  return glance.look(files.length);
+  return metaComparer.look(files.length);
 }
-function bytesAt({ from, to }: Glance["body"]): Buffer {
-  return Buffer.from(glance.lent.bytes.slice(from, to));
+function bytesAt({ from, to }: MetaComparer["body"]): Buffer {
+  return Buffer.from(metaComparer.lent.bytes.slice(from, to));
 }
 
 describe("files that are the same but for the shard's number", () => {
   test.each(["null", VERSION_ID])("are taken: version %s", (versionId) => {
     const files = [2, 4, 1].map((index) => fileOf(objectOf(index, versionId), Buffer.alloc(300, `${index}`)));
     expect(look(...files)).toBe(true);
-    expect([0, 1, 2].map((slot) => glance.shardNumber(slot))).toEqual([2, 4, 1]);
-    expect([0, 1, 2].map((slot) => bytesAt(glance.data(slot)).equals(Buffer.alloc(300, `${[2, 4, 1][slot]}`)))).toEqual(
-      [true, true, true],
+    expect([0, 1, 2].map((slot) => metaComparer.shardNumber(slot))).toEqual([2, 4, 1]);
+    expect(
+      [0, 1, 2].map((slot) => bytesAt(metaComparer.data(slot)).equals(Buffer.alloc(300, `${[2, 4, 1][slot]}`))),
+    ).toEqual([true, true, true]);
+    expect(metaComparer.dataKey).toBe(versionId);
+    expect(bytesAt(metaComparer.body)).toEqual(
+      Buffer.from(XlMeta.decode(files[0] as Uint8Array).versions[0]?.body ?? []),
     );
-    expect(glance.dataKey).toBe(versionId);
-    expect(bytesAt(glance.body)).toEqual(Buffer.from(XlMeta.decode(files[0] as Uint8Array).versions[0]?.body ?? []));
-    const { from, to } = glance.body;
-    const read = readVersion(new MsgpackReader(glance.lent, from, to));
-    glance.lent.bytes.fill(0, from, to); // nothing of it is a view
+    const { from, to } = metaComparer.body;
+    const read = readVersion(new MsgpackReader(metaComparer.lent, from, to));
+    metaComparer.lent.bytes.fill(0, from, to); // nothing of it is a view
     expect(read).toEqual(decodeVersion(XlMeta.decode(files[0] as Uint8Array).versions[0]?.body ?? new Uint8Array(0)));
   });
   test("are read without inline data, and alone", () => {
     expect(look(fileOf(objectOf(1), null), fileOf(objectOf(2), null))).toBe(true);
     expect(look(fileOf(objectOf(3)))).toBe(true);
-    expect(glance.shardNumber(0)).toBe(0);
+    expect(metaComparer.shardNumber(0)).toBe(0);
   });
   test("are read for a delete marker", () => {
     const marker = fileOf({ type: 2, versionId: VERSION_ID, modTime: 5n, metaSys: new Map() }, null);
     expect(look(marker, marker)).toBe(true);
-    expect([glance.shardNumber(0), glance.shardNumber(1)]).toEqual([0, 0]);
+    expect([metaComparer.shardNumber(0), metaComparer.shardNumber(1)]).toEqual([0, 0]);
   });
 });
 
@@ -98,7 +100,7 @@ describe("refused", () => {
     for (let bytes = 0; bytes < good.length; bytes++) expect(look(good.subarray(0, bytes))).toBe(bytes === whole);
   });
   test("a file with a wrong bit, unless the bit is one of its data", () => {
-    const { from } = look(good) ? glance.data(0) : { from: 0 };
+    const { from } = look(good) ? metaComparer.data(0) : { from: 0 };
     for (let at = 0; at < from - 3; at++)
       for (let bit = 0; bit < 8; bit++) {
         const damaged = good.slice();

@@ -71,8 +71,8 @@ export class PlaceElsewhere implements RemoteBay {
   }
 
   async prepareFormat(format: DriveFormat): Promise<string | null> {
-    const question = written(given, { place: this.at, format: serializeFormat(format) });
-    const answer = await this.node.ask(PEER_TOPIC.prepareFormat, question, false);
+    const request = written(given, { place: this.at, format: serializeFormat(format) });
+    const answer = await this.node.ask(PEER_TOPIC.prepareFormat, request, false);
     if (!answer.ok) return answer.error.message;
     const why = new TextDecoder().decode(answer.value);
     return why === "" ? null : why;
@@ -86,16 +86,16 @@ export interface OwnPlaces {
 }
 
 export function answerAboutFormats(peers: Peers, own: OwnPlaces): void {
-  peers.answer(PEER_TOPIC.readFormat, async (question) => {
-    const reading = await own.readFormat(readFrom(place, question));
+  peers.answer(PEER_TOPIC.readFormat, async (request) => {
+    const reading = await own.readFormat(readFrom(place, request));
     return written(toldReading, {
       kind: reading.kind,
       format: reading.kind === "format" ? serializeFormat(reading.format) : NOTHING,
       reason: reading.kind === "corrupt" ? reading.reason : "",
     });
   });
-  peers.answer(PEER_TOPIC.prepareFormat, async (question) => {
-    const { place: at, format } = readFrom(given, question);
+  peers.answer(PEER_TOPIC.prepareFormat, async (request) => {
+    const { place: at, format } = readFrom(given, request);
     return new TextEncoder().encode((await own.prepareFormat(at, parseFormat(format).format)) ?? "");
   });
 }

@@ -1,6 +1,6 @@
 /**
- * tellDrives: one step of a write on the drives of a set, which enough of them must take. A drive that hangs is waited
- * for only if the others are not enough. Otherwise it is left out, and is given later what it misses.
+ * writeToDrives: one step of a write on the drives of a set, which enough of them must take. A drive that hangs is
+ * waited for only if the others are not enough. Otherwise it is left out, and is given later what it misses.
  */
 import { bad, isAnswered } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
@@ -10,7 +10,7 @@ import type { PendingAnswer } from "./drive-timeouts.ts";
 import type { ErasureSet } from "./erasure-set.ts";
 import { deleteQuorum } from "./quorum.ts";
 
-export interface Telling<T> {
+export interface WriteStep<T> {
   /** Positions of the drives to tell. Each must have a drive. */
   readonly positions: readonly number[];
   /** The number of drives that must take the step. */
@@ -26,8 +26,8 @@ export interface Telling<T> {
  * The outcomes, in the order of the positions. A drive that is left out answers "Timeout"; `letsGo` of that error
  * resolves when the drive no longer uses the buffers that it was given.
  */
-export async function tellDrives<T>(set: ErasureSet, telling: Telling<T>): Promise<DriveOutcome<T>[]> {
-  const { positions, needed, wanted = needed, tell, fine = [] } = telling;
+export async function writeToDrives<T>(set: ErasureSet, step: WriteStep<T>): Promise<DriveOutcome<T>[]> {
+  const { positions, needed, wanted = needed, tell, fine = [] } = step;
   const outcomes: DriveOutcome<T>[] = [];
   let taken = 0;
   const slow = await set.writeTimeout.hear(
@@ -87,13 +87,13 @@ export function hasTaken(outcome: DriveOutcome<unknown>, fine: readonly DriveErr
 }
 
 /**
- * Calls tellDrives, and returns the positions of the drives that took the step. Throws QuorumError if they are too few.
- * `what` begins the message.
+ * Calls writeToDrives, and returns the positions of the drives that took the step. Throws QuorumError if they are too
+ * few. `what` begins the message.
  */
-export async function tellEnough<T>(set: ErasureSet, what: string, telling: Telling<T>): Promise<readonly number[]> {
-  const { needed, fine = [] } = telling;
-  const outcomes = await tellDrives(set, telling);
-  const taken = telling.positions.filter((_, i) => hasTaken(outcomes[i] as DriveOutcome<T>, fine));
+export async function writeToQuorum<T>(set: ErasureSet, what: string, step: WriteStep<T>): Promise<readonly number[]> {
+  const { needed, fine = [] } = step;
+  const outcomes = await writeToDrives(set, step);
+  const taken = step.positions.filter((_, i) => hasTaken(outcomes[i] as DriveOutcome<T>, fine));
   const done = taken.length;
   if (done >= needed) return taken;
   const reasons = reasonsOf(outcomes.flatMap((outcome) => (outcome.ok ? [] : [outcome.error])));

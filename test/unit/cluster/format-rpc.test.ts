@@ -1,7 +1,7 @@
 /** What a node tells another one about the places of its drives. */
 import { expect, test } from "bun:test";
-import { answerAboutFormats, type DrivePlace, PlaceElsewhere } from "../../../src/cluster/format-questions.ts";
-import { PeerAnswers } from "../../../src/cluster/peer-answers.ts";
+import { answerAboutFormats, type DrivePlace, PlaceElsewhere } from "../../../src/cluster/format-rpc.ts";
+import { PeerHandlers } from "../../../src/cluster/peer-handlers.ts";
 import type { PeerNode } from "../../../src/cluster/peer-node.ts";
 import { NO_PEERS } from "../../../src/core/peers.ts";
 import { type DriveFormat, type FormatReading, freshFormats } from "../../../src/storage/bay/format.ts";
@@ -11,7 +11,7 @@ const rng = seededRng(1);
 const [FORMAT] = freshFormats(rng.uuid(), 1, 4, () => rng.uuid()) as [DriveFormat];
 
 test("each reading arrives as it was made, and so does a format that is to be written", async () => {
-  const answers = new PeerAnswers();
+  const answers = new PeerHandlers();
   const readings: readonly FormatReading[] = [
     { kind: "format", format: FORMAT },
     { kind: "unformatted" },
@@ -30,7 +30,7 @@ test("each reading arrives as it was made, and so does a format that is to be wr
     },
   );
   const node = {
-    ask: (topic: number, question: Uint8Array) => answers.answer(topic, question, "n1:9000"),
+    ask: (topic: number, request: Uint8Array) => answers.answer(topic, request, "n1:9000"),
   } as unknown as PeerNode;
   const places = readings.map((_, position) => new PlaceElsewhere(node, { pool: 2, position, endpoint: "/d" }));
   expect(await Promise.all(places.map((place) => place.readFormat()))).toEqual([...readings]);

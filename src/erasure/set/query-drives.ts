@@ -1,13 +1,13 @@
 /**
- * Reads that ask the drives of one set: hearDrives and askDrives. There are three ways to ask a set; they differ in
+ * Reads that ask the drives of one set: pollDrives and queryDrives. There are three ways to ask a set; they differ in
  * which drives are waited for.
  *
  * - `ErasureSet.each` asks every drive and waits for every answer. Repairs use it.
- * - `hearDrives` and `askDrives` serve reads. A drive that hangs (storage/drive/wait-limits.ts) is waited for only
+ * - `pollDrives` and `queryDrives` serve reads. A drive that hangs (storage/drive/wait-limits.ts) is waited for only
  *   where the others cannot answer in its place.
- * - `tellDrives` (tell-drives.ts) takes one step of a write. A drive that hangs is left out once enough others have
- *   taken the step, and is given later what it misses. `callDrives` does the same for fences and rollbacks. COMMIT has
- *   a form of its own, `CommitRound`, because small writes consist of little else.
+ * - `writeToDrives` (write-to-drives.ts) takes one step of a write. A drive that hangs is left out once enough others
+ *   have taken the step, and is given later what it misses. `callDrives` does the same for fences and rollbacks. COMMIT
+ *   has a form of its own, `CommitRound`, because small writes consist of little else.
  */
 import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
 import type { PendingAnswer } from "./drive-timeouts.ts";
@@ -17,7 +17,7 @@ import { deleteQuorum, readQuorum } from "./quorum.ts";
 type Take<T> = (position: number, outcome: DriveOutcome<T>) => void;
 
 /** Asks every drive, hands over the answers that come in time, and returns the questions that are still open. */
-export function hearDrives<T>(
+export function pollDrives<T>(
   set: ErasureSet,
   ask: (drive: Drive) => Promise<DriveOutcome<T>>,
   take: Take<T>,
@@ -42,7 +42,7 @@ export function listersOf(set: ErasureSet): number {
   return Math.max(readQuorum(set.size), Math.min(healthy, set.dataShards, deleteQuorum(set.size)));
 }
 
-export interface Question<T, R> {
+export interface DriveQuery<T, R> {
   /** The number of good answers that are enough. */
   readonly needed: number;
   /** True: every drive is asked at once, and each answer that comes in time is taken. False: only as many as needed. */
@@ -57,8 +57,8 @@ export interface Question<T, R> {
  * needed when no drive is left to ask. A drive that is being rebuilt is not asked, because what it lacks proves
  * nothing.
  */
-export async function askDrives<T, R>(set: ErasureSet, question: Question<T, R>): Promise<R[]> {
-  const { needed, ofAll, ask } = question;
+export async function queryDrives<T, R>(set: ErasureSet, query: DriveQuery<T, R>): Promise<R[]> {
+  const { needed, ofAll, ask } = query;
   const order = set
     .present()
     .filter((position) => !set.rebuilding.has(position))
@@ -67,7 +67,7 @@ export async function askDrives<T, R>(set: ErasureSet, question: Question<T, R>)
   const slow: PendingAnswer<DriveOutcome<T>>[] = [];
   const take: Take<T> = (position, outcome) => {
     // The position may have got an empty drive since it was asked.
-    const told = set.rebuilding.has(position) ? null : question.told(outcome);
+    const told = set.rebuilding.has(position) ? null : query.told(outcome);
     if (told !== null) found.push(told);
   };
   for (let at = 0; at < order.length && found.length < needed; ) {

@@ -1,5 +1,5 @@
 /**
- * ToldCauses keeps a single cause from filling the log: a drive that takes no writes fails every key with the same
+ * LogLimiter keeps a single cause from filling the log: a drive that takes no writes fails every key with the same
  * message. Only the first TOLD_MAX messages of a cause are logged, and again after AGAIN_MS.
  */
 import type { Clock } from "../sys/clock.ts";
@@ -8,7 +8,7 @@ const TOLD_MAX = 5;
 const AGAIN_MS = 10 * 60_000;
 const CAUSES_MAX = 100;
 
-export class ToldCauses {
+export class LogLimiter {
   private readonly told = new Map<string, { count: number; readonly sinceMs: number }>();
 
   constructor(private readonly clock: Clock) {}
