@@ -57,7 +57,7 @@ fuzz: setup ## SECONDS_EACH=n bounds each target, SEED=n takes another sequence
 fuzz-native: ## the codec's C code with sanitizers: SECONDS_EACH=n bounds each target (60), TARGETS="s2 dare" picks some
 	@SECONDS_EACH=$(SECONDS_EACH) SEED=$(SEED) TARGETS='$(TARGETS)' scripts/fuzz-native.sh
 
-native: ## the codec's C tests: every tier, with sanitizers, and for arm64 under qemu
+native: ## the codec's C tests: every ISA, with sanitizers, and for arm64 under qemu
 	@scripts/codec-native.sh
 
 crash: setup ## kill -9 before every step of every operation, then under load for KILL_SECONDS (default 60)

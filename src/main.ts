@@ -4,7 +4,7 @@
  */
 import { resolve } from "node:path";
 import { ClusterError } from "./cluster/cluster.ts";
-import { loadCodec, TIER_NAMES } from "./codec/native.ts";
+import { ISA_NAMES, loadCodec } from "./codec/native.ts";
 import { measureCodec } from "./codec/speed.ts";
 import { type Command, parseCommandLine } from "./config/command-line.ts";
 import { EndpointsError } from "./config/endpoints.ts";
@@ -196,10 +196,10 @@ function greeting(url: string, options: ServerOptions): string {
 }
 
 function showCodec(options: ServerOptions): void {
-  const tier = { auto: -1, portable: 0, neon: 1, avx2: 3, avx512: 4 }[options.codecTier];
-  const codec = loadCodec({ tier });
+  const isa = { auto: -1, portable: 0, neon: 1, avx2: 3, avx512: 4 }[options.codecIsa];
+  const codec = loadCodec({ isa });
   const clock = realClock();
-  process.stdout.write(`instruction set: ${TIER_NAMES[codec.tier] ?? "?"}, self-test passed\n`);
+  process.stdout.write(`instruction set: ${ISA_NAMES[codec.isa] ?? "?"}, self-test passed\n`);
   for (const { what, gigabytesPerSecond } of measureCodec(codec, () => clock.elapsedMs()))
     process.stdout.write(`${what.padEnd(34)} ${gigabytesPerSecond.toFixed(1).padStart(6)} GB/s\n`);
 }

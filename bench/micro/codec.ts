@@ -1,12 +1,12 @@
 /**
  * Micro benchmark of the codec, one thread: what each byte of a PUT and of a GET costs. Prints mitata's table and,
- * below it, GB/s against the bars for the best tier of this CPU and for those below it. `bun bench/micro/codec.ts`, on
+ * below it, GB/s against the bars for the best ISA of this CPU and for those below it. `bun bench/micro/codec.ts`, on
  * a quiet machine.
  */
 import { bench, do_not_optimize, run } from "mitata";
 import { DIGEST, Digest } from "../../src/codec/checksum.ts";
 import { StreamKey, sealedSize } from "../../src/codec/dare.ts";
-import { type Codec, loadCodec, TIER_NAMES } from "../../src/codec/native.ts";
+import { type Codec, ISA_NAMES, loadCodec } from "../../src/codec/native.ts";
 import { NativePool } from "../../src/codec/pool.ts";
 import { s2Room, step } from "../../src/sys/disk.ts";
 
@@ -145,21 +145,21 @@ function nanoseconds(work: () => unknown): number {
 }
 
 function summarize(codec: Codec, cases: readonly Case[]): void {
-  console.log(`\n${TIER_NAMES[codec.tier] ?? "?"}, one thread${"".padEnd(24)}GB/s   bar`);
+  console.log(`\n${ISA_NAMES[codec.isa] ?? "?"}, one thread${"".padEnd(24)}GB/s   bar`);
   for (const { name, bytes, bars, run: work } of cases) {
     const speed = bytes / nanoseconds(work);
-    const bar = bars === null ? null : bars[codec.tier >= 4 ? 1 : 0];
+    const bar = bars === null ? null : bars[codec.isa >= 4 ? 1 : 0];
     const verdict = bar == null ? "" : `${bar.toFixed(1).padStart(5)} ${speed >= bar ? "met" : "MISSED"}`;
     console.log(`${name.padEnd(40)} ${speed.toFixed(2).padStart(6)} ${verdict}`);
   }
 }
 
-// One library each: a tier is chosen for a whole library.
+// One library each: an ISA is chosen for a whole library.
 const codec = loadCodec();
 const lower = [3, 2, 1]
-  .filter((tier) => tier < codec.tier)
-  .map((tier) => loadCodec({ tier }))
-  .filter(({ tier }, i, all) => tier > 0 && all.findIndex((c) => c.tier === tier) === i);
+  .filter((isa) => isa < codec.isa)
+  .map((isa) => loadCodec({ isa }))
+  .filter(({ isa }, i, all) => isa > 0 && all.findIndex((c) => c.isa === isa) === i);
 const casesOf = (each: Codec): Case[] => [...codingCases(each), ...digestCases(each), ...protectionCases(each)];
 const cases = casesOf(codec);
 for (const { name, run: work } of cases) bench(name, work);

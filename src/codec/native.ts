@@ -16,7 +16,7 @@ import { MetaComparer } from "./meta-comparer.ts";
 const { ptr: P, u64, u64_fast: U, u32, i32, void: VOID } = FFIType;
 const SYMBOLS = {
   sherd_init: { args: [i32], returns: i32 },
-  sherd_tier: { args: [], returns: i32 },
+  sherd_isa: { args: [], returns: i32 },
   sherd_self_test: { args: [], returns: i32 },
   sherd_plan_bytes: { args: [], returns: U },
   sherd_plan_init: { args: [P, u32, u32], returns: i32 },
@@ -67,8 +67,8 @@ const SYMBOLS = {
 type Int = number | bigint;
 /** The functions of codec.h. Pointers are addresses of memory that must not move during the call. */
 export interface CodecSymbols {
-  sherd_init(tier: number): number;
-  sherd_tier(): number;
+  sherd_init(isa: number): number;
+  sherd_isa(): number;
   sherd_self_test(): number;
   sherd_plan_bytes(): Int;
   sherd_plan_init(plan: number, k: number, m: number): number;
@@ -125,7 +125,7 @@ export interface CodecSymbols {
 
 const PAGE_BYTES = 4096;
 const LARGE_PAGE_BYTES = 2 * 1024 * 1024;
-export const TIER_NAMES = ["portable", "NEON", "AVX2", "AVX2+GFNI", "AVX-512+GFNI"] as const;
+export const ISA_NAMES = ["portable", "NEON", "AVX2", "AVX2+GFNI", "AVX-512+GFNI"] as const;
 const SHARDS_MAX = 16;
 
 export class Codec {
@@ -139,8 +139,8 @@ export class Codec {
     readonly library: string,
   ) {}
 
-  get tier(): number {
-    return this.symbols.sherd_tier();
+  get isa(): number {
+    return this.symbols.sherd_isa();
   }
 
   /** The address of a view's first byte, valid while the view lives. An empty view has none. */
@@ -272,21 +272,21 @@ export class Codec {
 }
 
 export interface CodecOptions {
-  /** The highest tier allowed; -1: the best of this CPU. */
-  readonly tier?: number;
+  /** The highest ISA allowed; -1: the best of this CPU. */
+  readonly isa?: number;
   /** The path of another build of the library than the embedded one. */
   readonly library?: string;
 }
 
-/** Loads the library, chooses the tier and runs its self-test. Throws if the library cannot be used. */
+/** Loads the library, chooses the ISA and runs its self-test. Throws if the library cannot be used. */
 export function loadCodec(options: CodecOptions = {}): Codec {
   const library = loadable(options.library ?? embeddedLibrary);
   const symbols = dlopen(library, SYMBOLS).symbols as unknown as CodecSymbols;
-  symbols.sherd_init(options.tier ?? -1);
+  symbols.sherd_init(options.isa ?? -1);
   const wrong = symbols.sherd_self_test();
   if (wrong !== 0)
     throw new Error(
-      `the codec gives a wrong result in self-test ${wrong} (tier ${TIER_NAMES[symbols.sherd_tier()]}); refusing to start`,
+      `the codec gives a wrong result in self-test ${wrong} (isa ${ISA_NAMES[symbols.sherd_isa()]}); refusing to start`,
     );
   return new Codec(symbols, library);
 }

@@ -68,7 +68,7 @@ export const COMMANDS = {
   codec: {
     purpose: "show the instruction set and the speed of this CPU",
     operands: "",
-    flags: ["codec-tier"],
+    flags: ["codec-isa"],
     examples: ["sherd codec"],
     failure: "the codec does not work on this machine",
   },

@@ -229,12 +229,12 @@ const OPTIONS = {
     value: "N",
     help: "threads for hashing and coding; 0 means one per core; waiting for drives takes more threads",
   }),
-  codecTier: row({
-    flag: "codec-tier",
-    env: "CODEC_TIER",
+  codecIsa: row({
+    flag: "codec-isa",
+    env: "CODEC_ISA",
     schema: oneOf(["auto", "portable", "avx2", "avx512", "neon"]),
     fallback: "auto",
-    value: "TIER",
+    value: "ISA",
     help: "highest instruction set that the codec may use: auto, portable, avx2, avx512, neon",
   }),
   metricsAuth: row({

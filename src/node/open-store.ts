@@ -28,7 +28,7 @@ import { TimeKeeper } from "./time-keeper.ts";
 const INLINE_BYTES_DEFAULT = 128 * 1024;
 /** Threads beyond one per core serve calls that wait for drives. One drive may occupy 48 of them (`native/pool.c`). */
 const THREADS_MAX = 256;
-const TIERS = { auto: -1, portable: 0, neon: 1, avx2: 3, avx512: 4 } as const;
+const ISAS = { auto: -1, portable: 0, neon: 1, avx2: 3, avx512: 4 } as const;
 
 export interface Runtime {
   readonly clock: Clock;
@@ -75,8 +75,8 @@ export function startCodec(options: ServerOptions, runtime: Runtime): Pick<Opene
   return { codec, native };
 }
 
-export function codecOf(options: Pick<ServerOptions, "codecTier">): Codec {
-  return loadCodec({ tier: TIERS[options.codecTier] });
+export function codecOf(options: Pick<ServerOptions, "codecIsa">): Codec {
+  return loadCodec({ isa: ISAS[options.codecIsa] });
 }
 
 /**

@@ -13,7 +13,7 @@ import { SECRET } from "./server-process.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-alike-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
-const envelope = new PasswordEnvelope(loadCodec({ tier: -1 }), realRng());
+const envelope = new PasswordEnvelope(loadCodec({ isa: -1 }), realRng());
 
 test("users, buckets and uploads of one node are there on all others at once", async () => {
   await using nodes = await NodeProcesses.create(root);

@@ -1,5 +1,5 @@
-/* coding-test.c — Reed-Solomon and HighwayHash on every tier of this CPU, compared with a byte-wise definition
-   written here and with the portable tier. Lengths are 0..257 and random ones; data begins at odd addresses and ends
+/* coding-test.c — Reed-Solomon and HighwayHash on every ISA of this CPU, compared with a byte-wise definition
+   written here and with the portable isa. Lengths are 0..257 and random ones; data begins at odd addresses and ends
    at a guard page. */
 #include "../../src/codec/native/codec.h"
 #include "../../src/codec/native/cpu.h"
@@ -13,14 +13,14 @@
 #define SHARD_BYTES_MAX 9000
 #define SLOT_BYTES_MAX (SHERD_HASH_BYTES + SHARD_BYTES_MAX)
 
-static int32_t tiers[8];
-static uint32_t tier_count;
+static int32_t isas[8];
+static uint32_t isa_count;
 static uint64_t plan[4096];
 static uint64_t skip_lengths = 1; /* > 1 under emulation */
 
-static void find_tiers(void) {
-    for (int32_t tier = 0; tier <= TIER_AVX512_GFNI; tier++)
-        if (sherd_init(tier) == tier) tiers[tier_count++] = tier;
+static void find_isas(void) {
+    for (int32_t isa = 0; isa <= ISA_AVX512_GFNI; isa++)
+        if (sherd_init(isa) == isa) isas[isa_count++] = isa;
 }
 
 /* ---- the definition ---- */
@@ -52,7 +52,7 @@ static uint8_t parity_coefficient(uint32_t k, uint32_t row, uint32_t column) {
     return multiply(above, reciprocal(below));
 }
 
-/* Encodes by definition. The hashes come from the portable tier, which the self-test compares with published
+/* Encodes by definition. The hashes come from the portable ISA, which the self-test compares with published
    vectors. */
 static void encode_by_definition(uint32_t k, uint32_t m, uint8_t *base, size_t stride, size_t bytes) {
     for (uint32_t r = 0; r < m; r++) {
@@ -65,7 +65,7 @@ static void encode_by_definition(uint32_t k, uint32_t m, uint8_t *base, size_t s
             for (size_t i = 0; i < bytes; i++) out[i] ^= times[in[i]];
         }
     }
-    sherd_init(TIER_PORTABLE);
+    sherd_init(ISA_PORTABLE);
     for (uint32_t i = 0; i < k + m; i++) sherd_hash(base + i * stride + SHERD_HASH_BYTES, bytes, base + i * stride);
 }
 
@@ -79,8 +79,8 @@ static void check_shape(uint32_t k, uint32_t m, size_t bytes, size_t gap) {
     noise_fill(expected, total);
     memcpy(slots, expected, total);
     encode_by_definition(k, m, expected, stride, bytes);
-    for (uint32_t t = 0; t < tier_count; t++) {
-        sherd_init(tiers[t]);
+    for (uint32_t t = 0; t < isa_count; t++) {
+        sherd_init(isas[t]);
         for (uint32_t slot = 0; slot < n; slot++) {
             memset(slots + slot * stride, 0xa5, SHERD_HASH_BYTES);
             if (slot >= k) memset(slots + slot * stride + SHERD_HASH_BYTES, 0xa5, bytes);
@@ -154,8 +154,8 @@ static void encode_whole(uint32_t k, uint32_t m, size_t stride, size_t bytes) {
 }
 
 static void every_loss_of_small_shapes(void) {
-    for (uint32_t t = 0; t < tier_count; t++) {
-        sherd_init(tiers[t]);
+    for (uint32_t t = 0; t < isa_count; t++) {
+        sherd_init(isas[t]);
         EACH_SHAPE(k, m) {
             if (k + m > 8) continue;
             const size_t bytes = 1 + noise_below(130), stride = SHERD_HASH_BYTES + bytes + noise_below(9);
@@ -167,8 +167,8 @@ static void every_loss_of_small_shapes(void) {
 }
 
 static void random_losses_of_large_shapes(void) {
-    for (uint32_t t = 0; t < tier_count; t++) {
-        sherd_init(tiers[t]);
+    for (uint32_t t = 0; t < isa_count; t++) {
+        sherd_init(isas[t]);
         EACH_SHAPE(k, m) {
             const size_t bytes = noise_below(3000), stride = SHERD_HASH_BYTES + bytes + noise_below(70);
             encode_whole(k, m, stride, bytes);
@@ -185,8 +185,8 @@ static void random_losses_of_large_shapes(void) {
 static void shards_apart(void) {
     const uint32_t k = 5, m = 3;
     uint8_t *shards[8];
-    for (uint32_t t = 0; t < tier_count; t++) {
-        sherd_init(tiers[t]);
+    for (uint32_t t = 0; t < isa_count; t++) {
+        sherd_init(isas[t]);
         for (uint32_t round = 0; round < 200; round++) {
             const size_t bytes = noise_below(300), stride = SHERD_HASH_BYTES + bytes;
             encode_whole(k, m, stride, bytes);
@@ -212,10 +212,10 @@ static void hashes_of_all_lengths(void) {
                 hash[SHERD_HASH_BYTES];
         noise_fill(ends, bytes);
         memcpy(begins, ends, bytes);
-        sherd_init(TIER_PORTABLE);
+        sherd_init(ISA_PORTABLE);
         sherd_hash(ends, bytes, expected);
-        for (uint32_t t = 0; t < tier_count; t++) {
-            sherd_init(tiers[t]);
+        for (uint32_t t = 0; t < isa_count; t++) {
+            sherd_init(isas[t]);
             sherd_hash(ends, bytes, hash);
             CHECK(memcmp(hash, expected, sizeof hash) == 0);
             CHECK(sherd_verify(expected, begins, bytes) == 1);
@@ -228,8 +228,8 @@ static void hashes_of_all_lengths(void) {
 
 /* Damages slots of any set: exactly those are reported. */
 static void damage_is_found_where_it_is(void) {
-    for (uint32_t t = 0; t < tier_count; t++) {
-        sherd_init(tiers[t]);
+    for (uint32_t t = 0; t < isa_count; t++) {
+        sherd_init(isas[t]);
         for (uint32_t round = 0; round < 400; round++) {
             const size_t bytes = 1 + noise_below(round % 4 ? 200 : 4000),
                          stride = SHERD_HASH_BYTES + bytes + noise_below(40);
@@ -249,21 +249,21 @@ static void messages_of_any_number(void) {
     const uint8_t *data_at[SHERD_SHARDS_MAX], *hash_at[SHERD_SHARDS_MAX];
     for (uint32_t count = 0; count <= SHERD_SHARDS_MAX; count++)
         for (size_t bytes = 0; bytes < 690; bytes += 1 + noise_below(23)) {
-            sherd_init(TIER_PORTABLE);
+            sherd_init(ISA_PORTABLE);
             for (uint32_t i = 0; i < count; i++) {
                 data_at[i] = data[i] + noise_below(8);
                 hash_at[i] = hashes[i];
                 noise_fill(data[i], sizeof data[i]);
                 sherd_hash(data_at[i], bytes, hashes[i]);
             }
-            for (uint32_t t = 0; t < tier_count; t++) {
-                sherd_init(tiers[t]);
+            for (uint32_t t = 0; t < isa_count; t++) {
+                sherd_init(isas[t]);
                 CHECK(sherd_verify_many(hash_at, data_at, bytes, count) == 0);
                 if (count == 0) continue;
                 const uint32_t bad = noise_below(count);
                 hashes[bad][noise_below(SHERD_HASH_BYTES)] ^= 0x10;
                 CHECK(sherd_verify_many(hash_at, data_at, bytes, count) == 1u << bad);
-                sherd_init(TIER_PORTABLE);
+                sherd_init(ISA_PORTABLE);
                 sherd_hash(data_at[bad], bytes, hashes[bad]);
             }
         }
@@ -272,8 +272,8 @@ static void messages_of_any_number(void) {
 /* ---- the self-test at start ---- */
 
 static void self_test_passes(void) {
-    for (uint32_t t = 0; t < tier_count; t++) {
-        CHECK(sherd_init(tiers[t]) == tiers[t]);
+    for (uint32_t t = 0; t < isa_count; t++) {
+        CHECK(sherd_init(isas[t]) == isas[t]);
         CHECK(sherd_self_test() == 0);
     }
 }
@@ -313,17 +313,17 @@ void __wrap_sherd_digest_final(const void *state, uint8_t *out96) {
 }
 
 static void self_test_finds_wrong_results(void) {
-    for (uint32_t t = 0; t < tier_count; t++) {
-        sherd_init(tiers[t]);
+    for (uint32_t t = 0; t < isa_count; t++) {
+        sherd_init(isas[t]);
         for (planted = WRONG_HASH; planted <= WRONG_DIGEST; planted++) CHECK(sherd_self_test() != 0);
         planted = NO_FAULT;
         CHECK(sherd_self_test() == 0);
     }
 }
 
-/* Changes the product table, as a broken CPU might, on a tier that multiplies by table. */
+/* Changes the product table, as a broken CPU might, on an ISA that multiplies by table. */
 static void self_test_finds_a_wrong_product(void) {
-    sherd_init(TIER_PORTABLE);
+    sherd_init(ISA_PORTABLE);
     for (uint32_t x = 0; x < 256; x++) gf_product[0x1b][x] ^= 4;
     CHECK(sherd_self_test() != 0);
     for (uint32_t x = 0; x < 256; x++) gf_product[0x1b][x] ^= 4;
@@ -332,9 +332,9 @@ static void self_test_finds_a_wrong_product(void) {
 
 int main(void) {
     if (getenv("SHERD_EMULATED")) skip_lengths = 7;
-    find_tiers();
-    run_test("the self-test passes on every tier", self_test_passes);
-    run_test("the self-test finds a wrong hash, code, rebuild, verification and digest on every tier",
+    find_isas();
+    run_test("the self-test passes on every isa", self_test_passes);
+    run_test("the self-test finds a wrong hash, code, rebuild, verification and digest on every isa",
              self_test_finds_wrong_results);
     run_test("the self-test finds a wrong product", self_test_finds_a_wrong_product);
     run_test("every shape and every length from 0 to 257 is coded as defined", every_shape_and_length);
@@ -343,7 +343,7 @@ int main(void) {
     run_test("every loss of small shapes is rebuilt, or refused", every_loss_of_small_shapes);
     run_test("random losses of every shape are rebuilt, or refused", random_losses_of_large_shapes);
     run_test("shards that lie apart are rebuilt to their edges", shards_apart);
-    run_test("hashes of all lengths are those of the portable tier", hashes_of_all_lengths);
+    run_test("hashes of all lengths are those of the portable isa", hashes_of_all_lengths);
     run_test("damage is found in exactly the slots where it is", damage_is_found_where_it_is);
     run_test("any number of messages is verified in lanes", messages_of_any_number);
     return finish_tests();

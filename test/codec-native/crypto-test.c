@@ -1,4 +1,4 @@
-/* crypto-test.c — AES-256-GCM, ChaCha20-Poly1305, DARE and S2 on every tier, compared with the portable tier, which
+/* crypto-test.c — AES-256-GCM, ChaCha20-Poly1305, DARE and S2 on every ISA, compared with the portable ISA, which
    the TypeScript tests compare with published values: all short lengths, at guard pages, in place, and damaged. */
 #include "../../src/codec/native/aead.h"
 #include "../../src/codec/native/codec.h"
@@ -11,13 +11,13 @@
 #define SEALED (PACKAGE + 32)
 #define OUT_MAX (4 * SEALED)
 
-static int32_t tiers[8];
-static uint32_t tier_count;
+static int32_t isas[8];
+static uint32_t isa_count;
 static uint8_t text[3 * PACKAGE + 100], expected[OUT_MAX], out[OUT_MAX];
 
-static void find_tiers(void) {
-    for (int32_t tier = 0; tier <= TIER_AVX512_GFNI; tier++)
-        if (sherd_init(tier) == tier) tiers[tier_count++] = tier;
+static void find_isas(void) {
+    for (int32_t isa = 0; isa <= ISA_AVX512_GFNI; isa++)
+        if (sherd_init(isa) == isa) isas[isa_count++] = isa;
 }
 
 /* src/codec/dare.ts lays out the same fields. */
@@ -37,10 +37,10 @@ static void messages_at_guard_pages(void) {
             uint8_t *plain = before_guard_page(bytes), *sealed = before_guard_page(bytes + 16),
                     *opened = before_guard_page(bytes);
             noise_fill(plain, bytes);
-            sherd_init(TIER_PORTABLE);
+            sherd_init(ISA_PORTABLE);
             sherd_aead_seal(stream, text, beside, plain, bytes, expected);
-            for (uint32_t t = 0; t < tier_count; t++) {
-                sherd_init(tiers[t]);
+            for (uint32_t t = 0; t < isa_count; t++) {
+                sherd_init(isas[t]);
                 sherd_aead_seal(stream, text, beside, plain, bytes, sealed);
                 CHECK(memcmp(sealed, expected, bytes + 16) == 0);
                 CHECK(sherd_aead_open(stream, text, beside, sealed, bytes + 16, opened) == 1);
@@ -59,10 +59,10 @@ static void packages_in_place(void) {
             const size_t bytes = sizes[i], sealed = bytes + (bytes + PACKAGE - 1) / PACKAGE * 32;
             uint64_t stream[7];
             stream_of(stream, cipher);
-            sherd_init(TIER_PORTABLE);
+            sherd_init(ISA_PORTABLE);
             sherd_dare_seal(stream, text, bytes, expected, 0, 1);
-            for (uint32_t t = 0; t < tier_count; t++) {
-                sherd_init(tiers[t]);
+            for (uint32_t t = 0; t < isa_count; t++) {
+                sherd_init(isas[t]);
                 sherd_dare_seal(stream, text, bytes, out, 0, 1);
                 CHECK(memcmp(out, expected, sealed) == 0);
                 uint64_t reader[7];
@@ -160,7 +160,7 @@ static void damaged_blocks_of_s2(void) {
 }
 
 int main(void) {
-    find_tiers();
+    find_isas();
     noise_fill(text, sizeof text);
     run_test("messages of every length, at guard pages", messages_at_guard_pages);
     run_test("packages, opened in place", packages_in_place);

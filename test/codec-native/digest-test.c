@@ -1,4 +1,4 @@
-/* digest-test.c — every digest on every tier, compared with the portable tier, which the self-test and the
+/* digest-test.c — every digest on every ISA, compared with the portable ISA, which the self-test and the
    TypeScript tests compare with published values: all short lengths at guard pages, any chunks, and many streams at
    once. */
 #include "../../src/codec/native/codec.h"
@@ -19,13 +19,13 @@ typedef struct {
     uint64_t words[STATE_BYTES / 8];
 } state_memory;
 
-static int32_t tiers[8];
-static uint32_t tier_count;
+static int32_t isas[8];
+static uint32_t isa_count;
 static uint8_t text[LONG_BYTES];
 
-static void find_tiers(void) {
-    for (int32_t tier = 0; tier <= TIER_AVX512_GFNI; tier++)
-        if (sherd_init(tier) == tier) tiers[tier_count++] = tier;
+static void find_isas(void) {
+    for (int32_t isa = 0; isa <= ISA_AVX512_GFNI; isa++)
+        if (sherd_init(isa) == isa) isas[isa_count++] = isa;
 }
 
 static void final_of(const state_memory *state, uint8_t out[OUT_BYTES]) {
@@ -41,10 +41,10 @@ static void digest_of(const uint8_t *data, size_t bytes, uint32_t flags, uint8_t
 }
 
 static void portable_digest_of(const uint8_t *data, size_t bytes, uint32_t flags, uint8_t out[OUT_BYTES]) {
-    const int32_t tier = sherd_tier();
-    sherd_init(TIER_PORTABLE);
+    const int32_t isa = sherd_isa();
+    sherd_init(ISA_PORTABLE);
     digest_of(data, bytes, flags, out);
-    sherd_init(tier);
+    sherd_init(isa);
 }
 
 static void lengths_at_guard_pages(void) {
@@ -54,8 +54,8 @@ static void lengths_at_guard_pages(void) {
         noise_fill(ends, bytes);
         memcpy(begins, ends, bytes);
         portable_digest_of(ends, bytes, ALL_FLAGS, expected);
-        for (uint32_t t = 0; t < tier_count; t++) {
-            sherd_init(tiers[t]);
+        for (uint32_t t = 0; t < isa_count; t++) {
+            sherd_init(isas[t]);
             digest_of(ends, bytes, ALL_FLAGS, out);
             CHECK(memcmp(out, expected, sizeof out) == 0);
             digest_of(begins, bytes, ALL_FLAGS, out);
@@ -76,8 +76,8 @@ static void every_set_of_digests(void) {
     };
     uint8_t all[OUT_BYTES], expected[OUT_BYTES], out[OUT_BYTES];
     portable_digest_of(text, 777, ALL_FLAGS, all);
-    for (uint32_t t = 0; t < tier_count; t++) {
-        sherd_init(tiers[t]);
+    for (uint32_t t = 0; t < isa_count; t++) {
+        sherd_init(isas[t]);
         for (uint32_t flags = 0; flags <= ALL_FLAGS; flags++) {
             memset(expected, 0, sizeof expected);
             for (uint32_t i = 0; i < sizeof place / sizeof place[0]; i++)
@@ -91,8 +91,8 @@ static void every_set_of_digests(void) {
 static void any_chunks(void) {
     uint8_t expected[OUT_BYTES], out[OUT_BYTES];
     state_memory state;
-    for (uint32_t t = 0; t < tier_count; t++) {
-        sherd_init(tiers[t]);
+    for (uint32_t t = 0; t < isa_count; t++) {
+        sherd_init(isas[t]);
         for (uint32_t round = 0; round < 40; round++) {
             const size_t total = noise_below(LONG_BYTES);
             const uint32_t flags = 1 + noise_below(ALL_FLAGS);
@@ -141,8 +141,8 @@ static void check_many_streams(uint32_t streams, uint32_t rounds) {
 }
 
 static void many_streams(void) {
-    for (uint32_t t = 0; t < tier_count; t++) {
-        sherd_init(tiers[t]);
+    for (uint32_t t = 0; t < isa_count; t++) {
+        sherd_init(isas[t]);
         for (uint32_t streams = 1; streams <= STREAMS_MAX; streams++) check_many_streams(streams, 4);
     }
     sherd_digest_many(NULL, 0);
@@ -152,8 +152,8 @@ static void many_streams(void) {
 static void lanes_stay_inside_their_streams(void) {
     static state_memory states[33];
     uint64_t jobs[3 * 33];
-    for (uint32_t t = 0; t < tier_count; t++) {
-        sherd_init(tiers[t]);
+    for (uint32_t t = 0; t < isa_count; t++) {
+        sherd_init(isas[t]);
         for (uint32_t streams = 1; streams <= 33; streams++) {
             for (uint32_t i = 0; i < streams; i++) {
                 const uint32_t bytes = 1 + noise_below(500);
@@ -202,11 +202,11 @@ static void crcs_are_combined(void) {
 }
 
 int main(void) {
-    find_tiers();
+    find_isas();
     noise_restart(7);
     noise_fill(text, sizeof text);
     CHECK(sherd_digest_bytes() <= STATE_BYTES);
-    run_test("digests of all lengths at guard pages are those of the portable tier", lengths_at_guard_pages);
+    run_test("digests of all lengths at guard pages are those of the portable isa", lengths_at_guard_pages);
     run_test("each set of digests gives its own and zeros", every_set_of_digests);
     run_test("chunks do not change a digest, and asking does not end it", any_chunks);
     run_test("1 to 40 streams in batches digest as if alone", many_streams);

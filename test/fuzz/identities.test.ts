@@ -95,7 +95,7 @@ fuzz("paths of identity documents", {
   },
 });
 
-const codec = loadCodec({ tier: -1 });
+const codec = loadCodec({ isa: -1 });
 const envelope = new PasswordEnvelope(codec, realRng());
 const SECRET = '{"secretKey":"a secret"}';
 const head = new Uint8Array(41).fill(2); // PBKDF2: the others take 64 MiB each

@@ -6,7 +6,7 @@ import { realRng } from "../../src/sys/rng.ts";
 import { type Answer, KEYS, type Options, type S3Server } from "./server.ts";
 import type { Keys } from "./signer.ts";
 
-const envelope = new PasswordEnvelope(loadCodec({ tier: -1 }), realRng());
+const envelope = new PasswordEnvelope(loadCodec({ isa: -1 }), realRng());
 /** The algorithms of `iam/password-envelope.ts`. MinIO's client takes Argon2, or PBKDF2 if it is built for FIPS. */
 const ALGORITHMS = { argon2: 0, pbkdf2: 2 } as const;
 

@@ -19,7 +19,7 @@ import { realRng } from "../../src/sys/rng.ts";
 
 const clock = realClock();
 const rng = realRng();
-const codec = loadCodec({ tier: -1 });
+const codec = loadCodec({ isa: -1 });
 
 /** Of a deployment whose drives keep nothing. */
 async function openIam(): Promise<{ iam: IamStore; warnings: string[] }> {

@@ -1,4 +1,4 @@
-/* aes-portable.c — AES-256 without tables (FIPS 197): the key schedule for every tier, and the counter mode for CPUs
+/* aes-portable.c — AES-256 without tables (FIPS 197): the key schedule for every ISA, and the counter mode for CPUs
    without AES instructions.
    Eight blocks are encrypted at once, in eight planes of 128 bits. Plane i has bit i of every byte of every block:
    byte p of it belongs to byte p of the blocks, with one bit for each block. The S-box inverts in GF(((2^2)^2)^2).

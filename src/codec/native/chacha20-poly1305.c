@@ -1,5 +1,5 @@
 /* chacha20-poly1305.c — ChaCha20-Poly1305 (RFC 8439), with which MinIO encrypts on CPUs without AES instructions.
-   ChaCha20 uses the compiler's vectors, as many blocks at once as the tier's registers hold. Poly1305 uses limbs of
+   ChaCha20 uses the compiler's vectors, as many blocks at once as the isa's registers hold. Poly1305 uses limbs of
    44 bits. */
 #include "aead.h"
 #include "cpu.h"
@@ -29,11 +29,11 @@ static void stream(const uint8_t *key, const uint8_t *nonce, uint32_t counter, c
     memcpy(input + 4, key, AEAD_KEY_BYTES);
     input[12] = counter;
     memcpy(input + 13, nonce, AEAD_NONCE_BYTES);
-    switch (tier_in_use()) {
+    switch (isa_in_use()) {
 #if defined(__x86_64__)
-    case TIER_AVX2:
-    case TIER_AVX2_GFNI: stream_avx2(input, in, out, bytes); break;
-    case TIER_AVX512_GFNI: stream_avx512(input, in, out, bytes); break;
+    case ISA_AVX2:
+    case ISA_AVX2_GFNI: stream_avx2(input, in, out, bytes); break;
+    case ISA_AVX512_GFNI: stream_avx512(input, in, out, bytes); break;
 #endif
     default: stream_portable(input, in, out, bytes);
     }

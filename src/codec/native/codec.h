@@ -11,13 +11,13 @@
 #define SHERD_HASH_BYTES 32
 #define SHERD_API __attribute__((visibility("default")))
 
-/* Tiers, the best last: 0 portable, 1 NEON, 2 AVX2, 3 AVX2+GFNI, 4 AVX-512+GFNI. */
+/* ISAs, the best last: 0 portable, 1 NEON, 2 AVX2, 3 AVX2+GFNI, 4 AVX-512+GFNI. */
 
-/* cpu.c — sets the tier: the best of this CPU if `tier` < 0, else the best that is not above it. Returns the tier in
+/* cpu.c — sets the ISA: the best of this CPU if `isa` < 0, else the best that is not above it. Returns the ISA in
    use. */
-SHERD_API int32_t sherd_init(int32_t tier);
-SHERD_API int32_t sherd_tier(void);
-/* Checks the tier in use against built-in vectors. Returns 0, or the number of the first wrong vector. */
+SHERD_API int32_t sherd_init(int32_t isa);
+SHERD_API int32_t sherd_isa(void);
+/* Checks the ISA in use against built-in vectors. Returns 0, or the number of the first wrong vector. */
 SHERD_API int32_t sherd_self_test(void);
 
 /* reed-solomon.c — MinIO's code over GF(2^8)/0x11D (docs/format.md §3). A plan takes sherd_plan_bytes() bytes. */

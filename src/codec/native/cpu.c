@@ -7,7 +7,7 @@
 
 #define NOT_CHOSEN (-1)
 
-static _Atomic int32_t chosen_tier = NOT_CHOSEN;
+static _Atomic int32_t chosen_isa = NOT_CHOSEN;
 
 #if defined(__x86_64__)
 #include <cpuid.h>
@@ -30,44 +30,44 @@ static uint32_t saved_registers(void) {
     return low;
 }
 
-static enum sherd_tier best_tier(void) {
+static enum sherd_isa best_isa(void) {
     uint32_t eax, ebx, ecx, edx;
-    if (!__get_cpuid(1, &eax, &ebx, &ecx, &edx) || !(ecx & OSXSAVE)) return TIER_PORTABLE;
+    if (!__get_cpuid(1, &eax, &ebx, &ecx, &edx) || !(ecx & OSXSAVE)) return ISA_PORTABLE;
     const uint32_t saved = saved_registers();
-    if (!__get_cpuid_count(7, 0, &eax, &ebx, &ecx, &edx)) return TIER_PORTABLE;
-    if ((saved & XCR0_YMM) != XCR0_YMM || !(ebx & AVX2)) return TIER_PORTABLE;
-    if (!(ecx & GFNI)) return TIER_AVX2;
+    if (!__get_cpuid_count(7, 0, &eax, &ebx, &ecx, &edx)) return ISA_PORTABLE;
+    if ((saved & XCR0_YMM) != XCR0_YMM || !(ebx & AVX2)) return ISA_PORTABLE;
+    if (!(ecx & GFNI)) return ISA_AVX2;
     const uint32_t needed = AVX512_F_DQ_BW_VL | BMI2;
-    if ((saved & XCR0_ZMM) != XCR0_ZMM || (ebx & needed) != needed) return TIER_AVX2_GFNI;
-    return TIER_AVX512_GFNI;
+    if ((saved & XCR0_ZMM) != XCR0_ZMM || (ebx & needed) != needed) return ISA_AVX2_GFNI;
+    return ISA_AVX512_GFNI;
 }
 
 #elif defined(__aarch64__)
 
-static enum sherd_tier best_tier(void) { return TIER_NEON; }
+static enum sherd_isa best_isa(void) { return ISA_NEON; }
 
 #else
 
-static enum sherd_tier best_tier(void) { return TIER_PORTABLE; }
+static enum sherd_isa best_isa(void) { return ISA_PORTABLE; }
 
 #endif
 
-/* Returns the best tier of this architecture that is not above `limit`. */
-static enum sherd_tier tier_at_most(enum sherd_tier best, int32_t limit) {
+/* Returns the best ISA of this architecture that is not above `limit`. */
+static enum sherd_isa isa_at_most(enum sherd_isa best, int32_t limit) {
     if (limit < 0 || limit >= (int32_t)best) return best;
-    if (best > TIER_NEON && limit == TIER_NEON) return TIER_PORTABLE;
-    return (enum sherd_tier)limit;
+    if (best > ISA_NEON && limit == ISA_NEON) return ISA_PORTABLE;
+    return (enum sherd_isa)limit;
 }
 
-int32_t sherd_init(int32_t tier) {
-    const int32_t use = (int32_t)tier_at_most(best_tier(), tier);
-    atomic_store_explicit(&chosen_tier, use, memory_order_relaxed);
+int32_t sherd_init(int32_t isa) {
+    const int32_t use = (int32_t)isa_at_most(best_isa(), isa);
+    atomic_store_explicit(&chosen_isa, use, memory_order_relaxed);
     return use;
 }
 
-enum sherd_tier tier_in_use(void) {
-    const int32_t tier = atomic_load_explicit(&chosen_tier, memory_order_relaxed);
-    return (enum sherd_tier)(tier == NOT_CHOSEN ? sherd_init(NOT_CHOSEN) : tier);
+enum sherd_isa isa_in_use(void) {
+    const int32_t isa = atomic_load_explicit(&chosen_isa, memory_order_relaxed);
+    return (enum sherd_isa)(isa == NOT_CHOSEN ? sherd_init(NOT_CHOSEN) : isa);
 }
 
-int32_t sherd_tier(void) { return (int32_t)tier_in_use(); }
+int32_t sherd_isa(void) { return (int32_t)isa_in_use(); }

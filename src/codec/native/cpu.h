@@ -1,18 +1,18 @@
-/* cpu.h — the instruction tiers, and the macros that compile code for one of them. Internal to the library. */
+/* cpu.h — the instruction ISAs, and the macros that compile code for one of them. Internal to the library. */
 #pragma once
 #include <stdint.h>
 
-/* The tiers, the best last. arm64 has 0 and 1; x86-64 has 0 and 2 to 4. */
-enum sherd_tier {
-    TIER_PORTABLE = 0,
-    TIER_NEON = 1,
-    TIER_AVX2 = 2,
-    TIER_AVX2_GFNI = 3,
-    TIER_AVX512_GFNI = 4,
+/* The ISAs, the best last. arm64 has 0 and 1; x86-64 has 0 and 2 to 4. */
+enum sherd_isa {
+    ISA_PORTABLE = 0,
+    ISA_NEON = 1,
+    ISA_AVX2 = 2,
+    ISA_AVX2_GFNI = 3,
+    ISA_AVX512_GFNI = 4,
 };
 
-/* Returns the tier in use by one relaxed atomic load. cpuid would be too slow here: it traps in virtual machines. */
-enum sherd_tier tier_in_use(void);
+/* Returns the ISA in use by one relaxed atomic load. cpuid would be too slow here: it traps in virtual machines. */
+enum sherd_isa isa_in_use(void);
 
 /* Functions between TARGET_BEGIN("avx2") and TARGET_END may use AVX2. The rest of the library may not. */
 #define TARGET_PRAGMA(text) _Pragma(#text)

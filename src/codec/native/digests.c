@@ -51,9 +51,9 @@ __attribute__((constructor)) void sherd_digests_init(void) {
 }
 
 uint32_t digest_features(void) {
-    const enum sherd_tier tier = tier_in_use();
-    if (tier >= TIER_AVX512_GFNI) return cpu_features;
-    if (tier >= TIER_AVX2) return cpu_features & (FEATURE_SHA | FEATURE_PCLMUL);
+    const enum sherd_isa isa = isa_in_use();
+    if (isa >= ISA_AVX512_GFNI) return cpu_features;
+    if (isa >= ISA_AVX2) return cpu_features & (FEATURE_SHA | FEATURE_PCLMUL);
     return 0;
 }
 

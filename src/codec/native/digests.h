@@ -24,7 +24,7 @@ enum digest_flag {
     DIGEST_XXHASH128 = 512,
 };
 
-/* Instructions that a tier does not imply, queried once. Those for wide registers count only in tiers that have such
+/* Instructions that an ISA does not imply, queried once. Those for wide registers count only in tiers that have such
  * registers, so that sherd_init(0) selects portable code here too. */
 enum cpu_feature {
     FEATURE_SHA = 1,
@@ -34,7 +34,7 @@ enum cpu_feature {
 
 /* Finds the features and fills the CRC tables. The loader calls it; further calls do nothing. */
 void sherd_digests_init(void);
-/* Returns the features that the tier in use may use: a set of enum cpu_feature. */
+/* Returns the features that the ISA in use may use: a set of enum cpu_feature. */
 uint32_t digest_features(void);
 
 /* md5.c */
@@ -43,7 +43,7 @@ extern const uint32_t MD5_START[4];
 void md5_blocks(uint32_t state[4], const uint8_t *data, size_t blocks);
 /* Adds `blocks` blocks to each of `count` (0..MD5_LANES_MAX) streams. */
 void md5_blocks_many(uint32_t *const *states, const uint8_t *const *data, uint32_t count, size_t blocks);
-/* Returns how many streams one call runs at once on the tier in use. */
+/* Returns how many streams one call runs at once on the ISA in use. */
 uint32_t md5_lanes_max(void);
 
 /* sha256.c */

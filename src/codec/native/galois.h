@@ -18,7 +18,7 @@ int gf_invert(uint8_t *matrix, uint32_t n);
 
 /* The coefficients of `outputs` sums over `inputs` shards, each also in the two forms that kernels multiply with.
    The cell of (input, output) is input * outputs + output, so that a kernel reads forwards. Both forms are always
-   filled: a plan stays valid when the tier changes. */
+   filled: a plan stays valid when the isa changes. */
 struct gf_rows {
     uint32_t inputs;
     uint32_t outputs;

@@ -1,5 +1,5 @@
 /* gcm-kernels.c — AES counter mode and GHASH with the instructions that CPUs have for them, in the order of enum
-   sherd_tier, and the choice of a kernel. The tier does not imply AES and carry-less multiplication: some CPUs have
+   sherd_isa, and the choice of a kernel. The isa does not imply AES and carry-less multiplication: some CPUs have
    only one of them. */
 #include "aead.h"
 #include "cpu.h"
@@ -76,9 +76,9 @@ TARGET_END
 
 static const struct gcm_kernel neon = {stream_neon, hash_neon};
 
-static const struct gcm_kernel *choose(enum sherd_tier tier) {
+static const struct gcm_kernel *choose(enum sherd_isa isa) {
     const unsigned long has = getauxval(AT_HWCAP), needed = HWCAP_HAS_AES | HWCAP_HAS_PMULL;
-    return tier == TIER_NEON && (has & needed) == needed ? &neon : &portable;
+    return isa == ISA_NEON && (has & needed) == needed ? &neon : &portable;
 }
 
 #elif defined(__x86_64__)
@@ -284,32 +284,32 @@ static const struct gcm_kernel vaes = {stream_vaes, hash_vpclmul};
 #define HAS_VAES (1u << 9)
 #define HAS_VPCLMUL (1u << 10)
 
-static const struct gcm_kernel *choose(enum sherd_tier tier) {
+static const struct gcm_kernel *choose(enum sherd_isa isa) {
     uint32_t eax, ebx, ecx, edx;
-    if (tier < TIER_AVX2 || !__get_cpuid(1, &eax, &ebx, &ecx, &edx)) return &portable;
+    if (isa < ISA_AVX2 || !__get_cpuid(1, &eax, &ebx, &ecx, &edx)) return &portable;
     if ((ecx & (HAS_AES | HAS_PCLMUL)) != (HAS_AES | HAS_PCLMUL)) return &portable;
     if (!__get_cpuid_count(7, 0, &eax, &ebx, &ecx, &edx)) return &aesni;
     if ((ecx & (HAS_VAES | HAS_VPCLMUL)) != (HAS_VAES | HAS_VPCLMUL)) return &aesni;
-    return tier < TIER_AVX512_GFNI ? &vaes256 : &vaes;
+    return isa < ISA_AVX512_GFNI ? &vaes256 : &vaes;
 }
 
 #else
 
-static const struct gcm_kernel *choose(enum sherd_tier tier) {
-    (void)tier;
+static const struct gcm_kernel *choose(enum sherd_isa isa) {
+    (void)isa;
     return &portable;
 }
 
 #endif
 
-/* The kernel of each tier. The CPU is queried once, because cpuid traps in virtual machines. */
-static const struct gcm_kernel *_Atomic chosen[TIER_AVX512_GFNI + 1];
+/* The kernel of each ISA. The CPU is queried once, because cpuid traps in virtual machines. */
+static const struct gcm_kernel *_Atomic chosen[ISA_AVX512_GFNI + 1];
 
 const struct gcm_kernel *gcm_kernel_in_use(void) {
-    const enum sherd_tier tier = tier_in_use();
-    const struct gcm_kernel *kernel = atomic_load_explicit(&chosen[tier], memory_order_relaxed);
+    const enum sherd_isa isa = isa_in_use();
+    const struct gcm_kernel *kernel = atomic_load_explicit(&chosen[isa], memory_order_relaxed);
     if (kernel) return kernel;
-    kernel = choose(tier);
-    atomic_store_explicit(&chosen[tier], kernel, memory_order_relaxed);
+    kernel = choose(isa);
+    atomic_store_explicit(&chosen[isa], kernel, memory_order_relaxed);
     return kernel;
 }

@@ -16,5 +16,5 @@ struct hash_kernel {
     permute_function *permute_rounds[LANES_MAX + 1];
 };
 
-/* The kernel of the tier in use. */
+/* The kernel of the ISA in use. */
 const struct hash_kernel *hash_kernel_in_use(void);

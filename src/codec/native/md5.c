@@ -241,7 +241,7 @@ struct lanes_kernel {
     void (*run)(uint32_t *const *states, const uint8_t *const *data, size_t blocks);
 };
 
-/* The kernels of each tier, the smallest first. From three streams on, lanes are faster than the pair. */
+/* The kernels of each ISA, the smallest first. From three streams on, lanes are faster than the pair. */
 #if defined(__x86_64__)
 static const struct lanes_kernel KERNELS_AVX512[] = {{2, md5_pair},       {4, md5_avx512_4},   {8, md5_avx512_8},
                                                      {16, md5_avx512_16}, {32, md5_avx512_32}, {0, NULL}};
@@ -249,17 +249,17 @@ static const struct lanes_kernel KERNELS_AVX2[] = {{2, md5_pair}, {8, md5_avx2_8
 #endif
 static const struct lanes_kernel KERNELS_PORTABLE[] = {{2, md5_pair}, {4, md5_portable_4}, {0, NULL}};
 
-static const struct lanes_kernel *kernels_of_tier(void) {
+static const struct lanes_kernel *kernels_of_isa(void) {
 #if defined(__x86_64__)
-    if (tier_in_use() >= TIER_AVX512_GFNI) return KERNELS_AVX512;
-    if (tier_in_use() >= TIER_AVX2) return KERNELS_AVX2;
+    if (isa_in_use() >= ISA_AVX512_GFNI) return KERNELS_AVX512;
+    if (isa_in_use() >= ISA_AVX2) return KERNELS_AVX2;
 #endif
     return KERNELS_PORTABLE;
 }
 
 /* Returns the smallest kernel that takes `count` streams, else the widest. */
 static const struct lanes_kernel *kernel_for(uint32_t count) {
-    const struct lanes_kernel *kernel = kernels_of_tier();
+    const struct lanes_kernel *kernel = kernels_of_isa();
     while (kernel->lanes < count && kernel[1].lanes) kernel++;
     return kernel;
 }

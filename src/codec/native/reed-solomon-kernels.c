@@ -1,12 +1,12 @@
-/* reed-solomon-kernels.c — the product "coefficient matrix times shards" for each tier, in the order of enum
-   sherd_tier.
-   A tier defines how it loads, stores and multiplies, and reed-solomon-kernel.inc makes the loops from that. There
+/* reed-solomon-kernels.c — the product "coefficient matrix times shards" for each ISA, in the order of enum
+   sherd_isa.
+   A isa defines how it loads, stores and multiplies, and reed-solomon-kernel.inc makes the loops from that. There
    are two ways to multiply a register of bytes by a constant:
    - nibbles (NEON, AVX2): multiplication is linear, so the products of the low and of the high four bits are
      looked up in a table and added;
    - affine (GFNI): multiplication by a constant is an 8x8 bit matrix, for which the CPU has an instruction.
 
-   test/codec-native/coding-test.c compares every tier with the portable one. */
+   test/codec-native/coding-test.c compares every isa with the portable one. */
 #include "reed-solomon-kernels.h"
 
 #include "cpu.h"
@@ -54,27 +54,27 @@ static const struct rs_kernel rs_kernel_portable = {
 #if defined(__aarch64__)
 #include <arm_neon.h>
 
-#define TIER(name) JOIN(name, _neon)
+#define ISA(name) JOIN(name, _neon)
 #define VECTOR uint8x16_t
 #define ACCUMULATORS 8
 
-struct TIER(operand) {
+struct ISA(operand) {
     VECTOR low, high;
 };
-struct TIER(factor) {
+struct ISA(factor) {
     VECTOR low, high;
 };
 
-INLINE VECTOR TIER(zero)(void) { return vdupq_n_u8(0); }
-INLINE void TIER(store)(uint8_t *to, VECTOR value) { vst1q_u8(to, value); }
-INLINE struct TIER(operand) TIER(load)(const uint8_t *from) {
+INLINE VECTOR ISA(zero)(void) { return vdupq_n_u8(0); }
+INLINE void ISA(store)(uint8_t *to, VECTOR value) { vst1q_u8(to, value); }
+INLINE struct ISA(operand) ISA(load)(const uint8_t *from) {
     const VECTOR bytes = vld1q_u8(from);
-    return (struct TIER(operand)){vandq_u8(bytes, vdupq_n_u8(15)), vshrq_n_u8(bytes, 4)};
+    return (struct ISA(operand)){vandq_u8(bytes, vdupq_n_u8(15)), vshrq_n_u8(bytes, 4)};
 }
-INLINE struct TIER(factor) TIER(load_factor)(const struct gf_rows *rows, uint32_t cell) {
-    return (struct TIER(factor)){vld1q_u8(rows->nibbles[cell]), vld1q_u8(rows->nibbles[cell] + 16)};
+INLINE struct ISA(factor) ISA(load_factor)(const struct gf_rows *rows, uint32_t cell) {
+    return (struct ISA(factor)){vld1q_u8(rows->nibbles[cell]), vld1q_u8(rows->nibbles[cell] + 16)};
 }
-INLINE VECTOR TIER(add_product)(VECTOR sum, struct TIER(operand) x, struct TIER(factor) f) {
+INLINE VECTOR ISA(add_product)(VECTOR sum, struct ISA(operand) x, struct ISA(factor) f) {
     return veorq_u8(sum, veorq_u8(vqtbl1q_u8(f.low, x.low), vqtbl1q_u8(f.high, x.high)));
 }
 
@@ -87,30 +87,30 @@ INLINE VECTOR TIER(add_product)(VECTOR sum, struct TIER(operand) x, struct TIER(
 /* ---- AVX2: nibbles, 32 bytes a register ---- */
 
 TARGET_BEGIN("avx2")
-#define TIER(name) JOIN(name, _avx2)
+#define ISA(name) JOIN(name, _avx2)
 #define VECTOR __m256i
 #define ACCUMULATORS 4
 
-struct TIER(operand) {
+struct ISA(operand) {
     VECTOR low, high;
 };
-struct TIER(factor) {
+struct ISA(factor) {
     VECTOR low, high;
 };
 
-INLINE VECTOR TIER(zero)(void) { return _mm256_setzero_si256(); }
-INLINE void TIER(store)(uint8_t *to, VECTOR value) { _mm256_storeu_si256((__m256i *)to, value); }
-INLINE struct TIER(operand) TIER(load)(const uint8_t *from) {
+INLINE VECTOR ISA(zero)(void) { return _mm256_setzero_si256(); }
+INLINE void ISA(store)(uint8_t *to, VECTOR value) { _mm256_storeu_si256((__m256i *)to, value); }
+INLINE struct ISA(operand) ISA(load)(const uint8_t *from) {
     const VECTOR bytes = _mm256_loadu_si256((const __m256i *)from), fifteen = _mm256_set1_epi8(15);
-    return (struct TIER(operand)){_mm256_and_si256(bytes, fifteen),
+    return (struct ISA(operand)){_mm256_and_si256(bytes, fifteen),
                                   _mm256_and_si256(_mm256_srli_epi64(bytes, 4), fifteen)};
 }
-INLINE struct TIER(factor) TIER(load_factor)(const struct gf_rows *rows, uint32_t cell) {
+INLINE struct ISA(factor) ISA(load_factor)(const struct gf_rows *rows, uint32_t cell) {
     const __m128i *tables = (const __m128i *)rows->nibbles[cell];
-    return (struct TIER(factor)){_mm256_broadcastsi128_si256(_mm_loadu_si128(tables)),
+    return (struct ISA(factor)){_mm256_broadcastsi128_si256(_mm_loadu_si128(tables)),
                                  _mm256_broadcastsi128_si256(_mm_loadu_si128(tables + 1))};
 }
-INLINE VECTOR TIER(add_product)(VECTOR sum, struct TIER(operand) x, struct TIER(factor) f) {
+INLINE VECTOR ISA(add_product)(VECTOR sum, struct ISA(operand) x, struct ISA(factor) f) {
     return _mm256_xor_si256(sum,
                             _mm256_xor_si256(_mm256_shuffle_epi8(f.low, x.low), _mm256_shuffle_epi8(f.high, x.high)));
 }
@@ -121,26 +121,26 @@ TARGET_END
 /* ---- AVX2 + GFNI: affine, 32 bytes a register ---- */
 
 TARGET_BEGIN("avx2,gfni")
-#define TIER(name) JOIN(name, _avx2_gfni)
+#define ISA(name) JOIN(name, _avx2_gfni)
 #define VECTOR __m256i
 #define ACCUMULATORS 6
 
-struct TIER(operand) {
+struct ISA(operand) {
     VECTOR bytes;
 };
-struct TIER(factor) {
+struct ISA(factor) {
     VECTOR matrix;
 };
 
-INLINE VECTOR TIER(zero)(void) { return _mm256_setzero_si256(); }
-INLINE void TIER(store)(uint8_t *to, VECTOR value) { _mm256_storeu_si256((__m256i *)to, value); }
-INLINE struct TIER(operand) TIER(load)(const uint8_t *from) {
-    return (struct TIER(operand)){_mm256_loadu_si256((const __m256i *)from)};
+INLINE VECTOR ISA(zero)(void) { return _mm256_setzero_si256(); }
+INLINE void ISA(store)(uint8_t *to, VECTOR value) { _mm256_storeu_si256((__m256i *)to, value); }
+INLINE struct ISA(operand) ISA(load)(const uint8_t *from) {
+    return (struct ISA(operand)){_mm256_loadu_si256((const __m256i *)from)};
 }
-INLINE struct TIER(factor) TIER(load_factor)(const struct gf_rows *rows, uint32_t cell) {
-    return (struct TIER(factor)){_mm256_set1_epi64x((long long)rows->affine[cell])};
+INLINE struct ISA(factor) ISA(load_factor)(const struct gf_rows *rows, uint32_t cell) {
+    return (struct ISA(factor)){_mm256_set1_epi64x((long long)rows->affine[cell])};
 }
-INLINE VECTOR TIER(add_product)(VECTOR sum, struct TIER(operand) x, struct TIER(factor) f) {
+INLINE VECTOR ISA(add_product)(VECTOR sum, struct ISA(operand) x, struct ISA(factor) f) {
     return _mm256_xor_si256(sum, _mm256_gf2p8affine_epi64_epi8(x.bytes, f.matrix, 0));
 }
 
@@ -150,35 +150,35 @@ TARGET_END
 /* ---- AVX-512 + GFNI: affine, 64 bytes a register, two products folded into one xor ---- */
 
 TARGET_BEGIN("avx512f,avx512bw,avx512vl,avx512dq,gfni")
-#define TIER(name) JOIN(name, _avx512_gfni)
+#define ISA(name) JOIN(name, _avx512_gfni)
 #define VECTOR __m512i
 #define ACCUMULATORS 16
 #define INPUTS_IN_PAIRS 1
 
-struct TIER(operand) {
+struct ISA(operand) {
     VECTOR bytes;
 };
-struct TIER(factor) {
+struct ISA(factor) {
     VECTOR matrix;
 };
 
-INLINE VECTOR TIER(zero)(void) { return _mm512_setzero_si512(); }
-INLINE void TIER(store)(uint8_t *to, VECTOR value) { _mm512_storeu_si512(to, value); }
-INLINE struct TIER(operand) TIER(load)(const uint8_t *from) { return (struct TIER(operand)){_mm512_loadu_si512(from)}; }
-INLINE struct TIER(factor) TIER(load_factor)(const struct gf_rows *rows, uint32_t cell) {
+INLINE VECTOR ISA(zero)(void) { return _mm512_setzero_si512(); }
+INLINE void ISA(store)(uint8_t *to, VECTOR value) { _mm512_storeu_si512(to, value); }
+INLINE struct ISA(operand) ISA(load)(const uint8_t *from) { return (struct ISA(operand)){_mm512_loadu_si512(from)}; }
+INLINE struct ISA(factor) ISA(load_factor)(const struct gf_rows *rows, uint32_t cell) {
     VECTOR matrix = _mm512_set1_epi64((long long)rows->affine[cell]);
 #if defined(__clang__)
     /* clang 14 encodes a wrong displacement for vgf2p8affineqb with a broadcast memory operand, so the matrix stays
        in a register. */
     __asm__("" : "+v"(matrix));
 #endif
-    return (struct TIER(factor)){matrix};
+    return (struct ISA(factor)){matrix};
 }
-INLINE VECTOR TIER(add_product)(VECTOR sum, struct TIER(operand) x, struct TIER(factor) f) {
+INLINE VECTOR ISA(add_product)(VECTOR sum, struct ISA(operand) x, struct ISA(factor) f) {
     return _mm512_xor_si512(sum, _mm512_gf2p8affine_epi64_epi8(x.bytes, f.matrix, 0));
 }
-INLINE VECTOR TIER(add_products)(VECTOR sum, struct TIER(operand) x, struct TIER(factor) f, struct TIER(operand) y,
-                                 struct TIER(factor) g) {
+INLINE VECTOR ISA(add_products)(VECTOR sum, struct ISA(operand) x, struct ISA(factor) f, struct ISA(operand) y,
+                                 struct ISA(factor) g) {
     const int xor_of_three = 0x96;
     return _mm512_ternarylogic_epi64(sum, _mm512_gf2p8affine_epi64_epi8(x.bytes, f.matrix, 0),
                                      _mm512_gf2p8affine_epi64_epi8(y.bytes, g.matrix, 0), xor_of_three);
@@ -191,13 +191,13 @@ TARGET_END
 /* ---- Choice ---- */
 
 const struct rs_kernel *rs_kernel_in_use(void) {
-    switch (tier_in_use()) {
+    switch (isa_in_use()) {
 #if defined(__aarch64__)
-    case TIER_NEON: return &rs_kernel_neon;
+    case ISA_NEON: return &rs_kernel_neon;
 #elif defined(__x86_64__)
-    case TIER_AVX2: return &rs_kernel_avx2;
-    case TIER_AVX2_GFNI: return &rs_kernel_avx2_gfni;
-    case TIER_AVX512_GFNI: return &rs_kernel_avx512_gfni;
+    case ISA_AVX2: return &rs_kernel_avx2;
+    case ISA_AVX2_GFNI: return &rs_kernel_avx2_gfni;
+    case ISA_AVX512_GFNI: return &rs_kernel_avx512_gfni;
 #endif
     default: return &rs_kernel_portable;
     }

@@ -18,5 +18,5 @@ struct rs_kernel {
     group_function *group[GROUP_MAX + 1]; /* by the number of outputs; [0] is unused */
 };
 
-/* The kernel of the tier in use. */
+/* The kernel of the ISA in use. */
 const struct rs_kernel *rs_kernel_in_use(void);

@@ -1,4 +1,4 @@
-/* self-test.c — checks the tier in use against built-in vectors at every start, so that a CPU or compiler that
+/* self-test.c — checks the ISA in use against built-in vectors at every start, so that a CPU or compiler that
    computes other bytes never writes any. */
 #include "aead.h"
 #include "codec.h"

@@ -1,9 +1,9 @@
-/* shards-fuzz.c — blocks of every shape and size on every tier: the hashes tell the damaged slots, which are rebuilt
+/* shards-fuzz.c — blocks of every shape and size on every ISA: the hashes tell the damaged slots, which are rebuilt
    from the others. Digests do not depend on where a client's bytes are cut. */
 #include "../../../src/codec/native/codec.h"
 #include "fuzz.h"
 
-#define TIERS 5
+#define ISAS 5
 #define PLAN_BYTES 8192
 
 static void digests(const uint8_t *data, size_t bytes, size_t piece) {
@@ -30,7 +30,7 @@ static void digests(const uint8_t *data, size_t bytes, size_t piece) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes) {
     struct input input = {data, bytes};
     _Alignas(64) static uint8_t plan[PLAN_BYTES];
-    sherd_init((int32_t)(take_number(&input, 1) % TIERS));
+    sherd_init((int32_t)(take_number(&input, 1) % ISAS));
     const uint32_t k = (uint32_t)take_number(&input, 1) % 18, m = (uint32_t)take_number(&input, 1) % 18;
     const uint32_t lost = (uint32_t)take_number(&input, 2);
     const size_t gap = take_number(&input, 1) % 64, piece = 1 + take_number(&input, 1);

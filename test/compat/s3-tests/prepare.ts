@@ -14,7 +14,7 @@ const [address, file] = Bun.argv.slice(2) as [string, string];
 const { protocol, hostname, port } = new URL(address);
 const secret = process.env["SHERD_ROOT_PASSWORD"] ?? "";
 const root = new S3Client(address, process.env["SHERD_ROOT_USER"] ?? "", secret);
-const envelope = new PasswordEnvelope(loadCodec({ tier: -1 }), realRng());
+const envelope = new PasswordEnvelope(loadCodec({ isa: -1 }), realRng());
 
 async function admin(method: string, path: string, query: string, content: unknown): Promise<void> {
   const body = await envelope.seal(secret, Buffer.from(JSON.stringify(content)));

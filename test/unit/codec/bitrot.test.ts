@@ -1,4 +1,4 @@
-/** The codec against published vectors, on every tier of this CPU. */
+/** The codec against published vectors, on every ISA of this CPU. */
 import { expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,13 +8,13 @@ import { type Codec, loadCodec } from "../../../src/codec/native.ts";
 const VECTORS = join(process.env["SHERD_FIXTURES"] ?? "../shared/fixtures", "xlmeta/vectors.json");
 const known = existsSync(VECTORS);
 const vectors = known ? JSON.parse(readFileSync(VECTORS, "utf8")) : {};
-const CODECS = [0, 1, 2, 3, 4].map((tier) => loadCodec({ tier })).filter((codec, tier) => codec.tier === tier);
+const CODECS = [0, 1, 2, 3, 4].map((isa) => loadCodec({ isa })).filter((codec, isa) => codec.isa === isa);
 const noise = (bytes: number): Uint8Array => Uint8Array.from({ length: bytes }, (_, i) => (i * 2654435761) >>> 13);
 const SHAPES = Array.from({ length: 16 }, (_, k) => k + 1).flatMap((k) =>
   Array.from({ length: Math.min(k, 16 - k) + 1 }, (_, m) => ({ k, m })),
 );
 
-test.skipIf(!known)("HighwayHash-256 gives the published digests on every tier", () => {
+test.skipIf(!known)("HighwayHash-256 gives the published digests on every isa", () => {
   for (const codec of CODECS) {
     for (const { inputHex, hashHex } of vectors.highwayhash256.cases) {
       if (inputHex === undefined) continue;
@@ -34,7 +34,7 @@ test.skipIf(!known)("shard and file sizes are those of the format", () => {
   }
 });
 
-test("every tier codes every shape to the same bytes, also of short and odd lengths", () => {
+test("every isa codes every shape to the same bytes, also of short and odd lengths", () => {
   const [portable, ...others] = CODECS as [Codec, ...Codec[]];
   for (const { k, m } of SHAPES) {
     for (const size of [1, k, 257, 1031]) {
@@ -43,7 +43,7 @@ test("every tier codes every shape to the same bytes, also of short and odd leng
       const expected = encodeInline(portable, content, coding).map((s) => Buffer.from(s).toString("hex"));
       for (const codec of others) {
         const streams = encodeInline(codec, content, coding).map((s) => Buffer.from(s).toString("hex"));
-        expect({ k, m, size, tier: codec.tier, streams }).toEqual({ k, m, size, tier: codec.tier, streams: expected });
+        expect({ k, m, size, isa: codec.isa, streams }).toEqual({ k, m, size, isa: codec.isa, streams: expected });
       }
     }
   }

@@ -1,21 +1,21 @@
 /**
- * DARE streams and both ciphers on every tier of this CPU, compared with published vectors and with the runtime's AES,
+ * DARE streams and both ciphers on every ISA of this CPU, compared with published vectors and with the runtime's AES,
  * at every size around the limit of a package.
  */
 import { describe, expect, test } from "bun:test";
 import { createCipheriv, createHash } from "node:crypto";
 import { openStream, plainSize, sealedSize, sealStream } from "../../../src/codec/dare.ts";
-import { loadCodec, TIER_NAMES } from "../../../src/codec/native.ts";
+import { ISA_NAMES, loadCodec } from "../../../src/codec/native.ts";
 import { openSmall, sealSmall } from "../../../src/codec/small-aead.ts";
 
 const hex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.replaceAll(" ", ""), "hex"));
 const pattern = (bytes: number): Uint8Array => Uint8Array.from({ length: bytes }, (_, i) => (i * 7 + (i >> 8)) & 0xff);
 const BORDER = 64 * 1024;
-const tiers = [...new Set([0, 1, 2, 3, 4].map((tier) => loadCodec({ tier }).tier))];
+const isas = [...new Set([0, 1, 2, 3, 4].map((isa) => loadCodec({ isa }).isa))];
 
-describe.each(tiers)("on tier %p", (tier) => {
-  const codec = loadCodec({ tier });
-  expect(TIER_NAMES[codec.tier]).toBeDefined();
+describe.each(isas)("on isa %p", (isa) => {
+  const codec = loadCodec({ isa });
+  expect(ISA_NAMES[codec.isa]).toBeDefined();
 
   test("AES-256-GCM gives the runtime's bytes at every length", () => {
     const key = pattern(32);
@@ -50,8 +50,8 @@ describe.each(tiers)("on tier %p", (tier) => {
     expect(openSmall(codec, how, sealed, aad)).toEqual(new Uint8Array(text));
   });
 
-  test("a ChaCha20-Poly1305 message of each length opens, and its bytes do not depend on the tier", () => {
-    const portable = loadCodec({ tier: 0 });
+  test("a ChaCha20-Poly1305 message of each length opens, and its bytes do not depend on the isa", () => {
+    const portable = loadCodec({ isa: 0 });
     for (let bytes = 0; bytes < 3000; bytes += bytes < 200 ? 1 : 61) {
       const how = { cipher: "ChaCha20-Poly1305" as const, key: pattern(32), nonce: pattern(12) };
       const sealed = sealSmall(codec, how, pattern(bytes), pattern(bytes % 19));

@@ -1,11 +1,11 @@
-/** The native digests against node:crypto and known check values, on every tier of this machine. */
+/** The native digests against node:crypto and known check values, on every ISA of this machine. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { combineCrc, DIGEST, Digest } from "../../../src/codec/checksum.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 
 const codec = loadCodec();
-const TIERS = [0, 1, 2, 3, 4].filter((tier) => codec.symbols.sherd_init(tier) === tier);
+const ISAS = [0, 1, 2, 3, 4].filter((isa) => codec.symbols.sherd_init(isa) === isa);
 afterAll(() => {
   codec.symbols.sherd_init(-1);
 });
@@ -48,15 +48,15 @@ function expectAll(digest: Digest, bytes: Uint8Array): void {
   expect(hex(result.crc32)).toBe(Bun.hash.crc32(bytes).toString(16).padStart(8, "0"));
 }
 
-test("the best tier of this machine is among those tested", () => {
-  expect(TIERS).toContain(codec.symbols.sherd_init(-1));
+test("the best isa of this machine is among those tested", () => {
+  expect(ISAS).toContain(codec.symbols.sherd_init(-1));
 });
 
-describe.each(TIERS)("tier %i", (tier) => {
-  const useTier = () => codec.symbols.sherd_init(tier);
+describe.each(ISAS)("isa %i", (isa) => {
+  const useIsa = () => codec.symbols.sherd_init(isa);
 
   test("CRCs of 123456789 are the published check values", () => {
-    useTier();
+    useIsa();
     const digest = new Digest(codec, ALL);
     digest.update(Buffer.from("123456789"));
     const result = digest.final();
@@ -66,7 +66,7 @@ describe.each(TIERS)("tier %i", (tier) => {
   });
 
   test("the empty stream has the published digests", () => {
-    useTier();
+    useIsa();
     const digest = new Digest(codec, ALL);
     digest.update(new Uint8Array(0));
     expectAll(digest, new Uint8Array(0));
@@ -74,7 +74,7 @@ describe.each(TIERS)("tier %i", (tier) => {
   });
 
   test("every length around the block and kernel boundaries agrees with node:crypto", () => {
-    useTier();
+    useIsa();
     const bytes = bytesOf(sequence(1), 5000);
     const lengths = [
       ...Array(200).keys(),
@@ -103,7 +103,7 @@ describe.each(TIERS)("tier %i", (tier) => {
   });
 
   test("the wide CRCs agree with the definition on long input", () => {
-    useTier();
+    useIsa();
     const next = sequence(2);
     for (const length of [127, 128, 200, 511, 512, 1300]) {
       const bytes = bytesOf(next, length);
@@ -115,7 +115,7 @@ describe.each(TIERS)("tier %i", (tier) => {
   });
 
   test("chunking does not change a digest, and final does not end the stream", () => {
-    useTier();
+    useIsa();
     const next = sequence(3);
     const bytes = bytesOf(next, 20_000);
     for (let round = 0; round < 20; round++) {
@@ -131,7 +131,7 @@ describe.each(TIERS)("tier %i", (tier) => {
   });
 
   test("each set of flags gives its digests and zeros for the others", () => {
-    useTier();
+    useIsa();
     const bytes = bytesOf(sequence(4), 777);
     const full = new Digest(codec, ALL);
     full.update(bytes);
@@ -147,7 +147,7 @@ describe.each(TIERS)("tier %i", (tier) => {
   });
 
   test("1 to 33 streams of uneven lengths, some twice in a batch, have the same digests as alone", () => {
-    useTier();
+    useIsa();
     const next = sequence(5);
     for (const count of [...Array(33).keys()].map((i) => i + 1).concat(70)) {
       const streams = Array.from({ length: count }, (_, i) => ({

@@ -24,10 +24,10 @@ const at = (name: string): string => join(folder, name);
 const descriptors = (): number => readdirSync("/proc/self/fd").length;
 
 test("several pools run in one process, each with a library of its own", async () => {
-  const second = loadCodec({ tier: 0 });
+  const second = loadCodec({ isa: 0 });
   const other = new NativePool(second, { threads: 1, threadsMax: 1 });
   expect((await other.run([step.stat("/")])).error).toBe(0);
-  expect([second.tier, codec.tier === 0]).toEqual([0, loadCodec().tier === 0]);
+  expect([second.isa, codec.isa === 0]).toEqual([0, loadCodec().isa === 0]);
   expect(second.symbols.sherd_pool_stop(5000)).toBe(0);
 });
 

@@ -19,7 +19,7 @@ import { BuiltinKms } from "../../../src/kms/builtin-kms.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 import { realRng } from "../../../src/sys/rng.ts";
 
-const codec = loadCodec({ tier: -1 });
+const codec = loadCodec({ isa: -1 });
 const rng = realRng();
 const SILENT = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
 const ALLOW_ALL = { Version: "2012-10-17", Statement: [{ Effect: "Allow", Action: ["s3:*"], Resource: ["*"] }] };

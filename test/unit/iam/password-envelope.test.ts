@@ -5,7 +5,7 @@ import { loadCodec } from "../../../src/codec/native.ts";
 import { PasswordEnvelope, SealError } from "../../../src/iam/password-envelope.ts";
 import { realRng } from "../../../src/sys/rng.ts";
 
-const envelope = new PasswordEnvelope(loadCodec({ tier: -1 }), realRng());
+const envelope = new PasswordEnvelope(loadCodec({ isa: -1 }), realRng());
 const SALT = Uint8Array.from({ length: 32 }, (_, i) => i);
 const NONCE = Uint8Array.from({ length: 8 }, (_, i) => 0xa0 + i);
 const headOf = (algorithm: number): Uint8Array => Uint8Array.of(...SALT, algorithm, ...NONCE);

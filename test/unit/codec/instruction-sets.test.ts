@@ -1,12 +1,12 @@
 /**
- * Every tier of this CPU through FFI, compared with published vectors and with the portable tier, and the checks of
+ * Every ISA of this CPU through FFI, compared with published vectors and with the portable ISA, and the checks of
  * sizes that C trusts. test/codec-native has the exhaustive tests, with sanitizers and on arm64.
  */
 import { describe, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Codec, loadCodec, TIER_NAMES } from "../../../src/codec/native.ts";
+import { type Codec, ISA_NAMES, loadCodec } from "../../../src/codec/native.ts";
 import { AssertionError } from "../../../src/core/assert.ts";
 
 const HASH_BYTES = 32;
@@ -29,8 +29,8 @@ interface Vectors {
 }
 const vectors = hasVectors ? (JSON.parse(readFileSync(VECTORS, "utf8")) as Vectors) : null;
 
-// One library each: a tier is chosen for a whole library.
-const CODECS = [0, 1, 2, 3, 4].map((tier) => loadCodec({ tier })).filter((codec, tier) => codec.tier === tier);
+// One library each: an ISA is chosen for a whole library.
+const CODECS = [0, 1, 2, 3, 4].map((isa) => loadCodec({ isa })).filter((codec, isa) => codec.isa === isa);
 const portable = CODECS[0] as Codec;
 const SHAPES = Array.from({ length: 16 }, (_, k) => k + 1).flatMap((k) =>
   Array.from({ length: Math.min(k, 16 - k) + 1 }, (_, m) => ({ k, m })),
@@ -65,11 +65,11 @@ function noise(bytes: number, seed: number): Uint8Array {
   });
 }
 
-test("the best tier of this CPU is among those tested", () => {
-  expect(CODECS.map((codec) => codec.tier)).toContain(loadCodec().tier);
+test("the best isa of this CPU is among those tested", () => {
+  expect(CODECS.map((codec) => codec.isa)).toContain(loadCodec().isa);
 });
 
-describe.each(CODECS.map((codec) => [TIER_NAMES[codec.tier] as string, codec] as const))("%s", (_, codec) => {
+describe.each(CODECS.map((codec) => [ISA_NAMES[codec.isa] as string, codec] as const))("%s", (_, codec) => {
   test.skipIf(vectors === null)("HighwayHash-256 gives the published hashes", () => {
     const { cases, repeat, iteratedSelfTestHex } = (vectors as Vectors).highwayhash256;
     for (const { inputHex, hashHex: wanted } of cases) {
@@ -124,7 +124,7 @@ describe.each(CODECS.map((codec) => [TIER_NAMES[codec.tier] as string, codec] as
     }
   });
 
-  test("all lengths from 0 to 257 and random ones are coded as by the portable tier, for every shape", () => {
+  test("all lengths from 0 to 257 and random ones are coded as by the portable isa, for every shape", () => {
     for (const shape of SHAPES) {
       const lengths = [...Array(258).keys()].filter((bytes) => (bytes + shape.k + shape.m) % 5 === 0);
       for (const shardBytes of [...lengths, 1000 + shape.k * 37, 4096 + shape.m]) {
