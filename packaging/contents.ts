@@ -1,7 +1,8 @@
 /**
  * Says what is in the executable besides sherd's own sources: Bun, and the npm packages that the bundler takes.
  *   bun packaging/contents.ts licences                 their licence texts
- *   bun packaging/contents.ts spdx ARCH [FOLDER]       an SPDX 2.3 document; FOLDER has control files of Debian packages
+ *   bun packaging/contents.ts spdx ARCH [FOLDER]       an SPDX 2.3 document; FOLDER has control files of Debian
+ *   packages
  * ARCH is amd64 or arm64. SOURCE_DATE_EPOCH, in seconds, is the time in the document.
  */
 import { readdirSync, readFileSync } from "node:fs";

@@ -23,6 +23,7 @@ import type { Log } from "../observe/log.ts";
 import { LongTurns, namedWaits } from "../observe/long-turns.ts";
 import { Metrics } from "../observe/metrics.ts";
 import { judgeIdentityEnvironment } from "../settings/identity-environment.ts";
+import type { Clock } from "../sys/clock.ts";
 import { threadCpuMs } from "../sys/machine.ts";
 import { withSharedTurns } from "../sys/shared-turns.ts";
 import { connectionsMaxOf } from "./descriptors.ts";
@@ -124,13 +125,8 @@ export async function startServer(
   const { derivations } = memoryBudget(given.memoryLimitBytes);
   const identities = await openIdentities({ ...runtime, pools, register, codec, kms, trust, options, derivations });
 
-  const maintenance = new Maintenance({
-    store,
-    settings: options,
-    clock,
-    clockOf: (job) => namedWaits(clock, work, job),
-    log,
-  });
+  const clockOf = (job: string): Clock => namedWaits(clock, work, job);
+  const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log });
   const sources = metricSources(store, maintenance, peerNodes, counted);
   const server = `${reachableHost(options.address)}:${options.address.port}`;
   const metrics = new Metrics({ sources, clock, lag: maintenance.lag, turns, server, version: VERSION });

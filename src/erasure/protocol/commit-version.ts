@@ -195,7 +195,7 @@ async function afterFailure(
   const { key, reading, quorum, giveUpOn } = asking.plan;
   const reasons = new Set(refusalsIn(failed).map(({ reason }) => reason));
   if (reasons.has("doubt") || reasons.has("prior")) set.contended?.note(nameOf(key));
-  if (writeOutcome === "gone" && reading === null) await contention.queue(); // other writes queue before they read again
+  if (writeOutcome === "gone" && reading === null) await contention.queue(); // other writes queue before rereading
   const isCleared = reasons.has("doubt") && (await contention.clear(background));
   const hasUnreadDrive = outcomes.every((o) => o?.ok === true) && hasSlowDrive(set, reading);
   const isConflict = reasons.size > 0;

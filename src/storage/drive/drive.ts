@@ -3,7 +3,7 @@
  * and never throws. A change is durable when its call returns, unless the call's comment says otherwise.
  *
  * Arguments and results are plain data, so that a drive can be remote. Calls that cannot be serialized are in
- * NearDrive. Stamps (the logical timestamps that order a key's operations) and times are ns since 1970, as bigint.
+ * LocalAccess. Stamps (the logical timestamps that order a key's operations) and times are ns since 1970, as bigint.
  */
 
 import { OperatingError } from "../../core/errors.ts";

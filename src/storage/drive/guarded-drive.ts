@@ -186,7 +186,8 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     const refusal = this.refusal();
     if (refusal !== null) return Promise.resolve(bad(refusal));
     const calls = to as AnyCalls;
-    if (this.isIncomplete && SHOWS_STATE.has(name)) return this.timed(name, calls[name](a, b, c, d).then(markIncomplete));
+    if (this.isIncomplete && SHOWS_STATE.has(name))
+      return this.timed(name, calls[name](a, b, c, d).then(markIncomplete));
     switch (policy) {
       case "timed":
         return this.timed(name, calls[name](a, b, c, d));

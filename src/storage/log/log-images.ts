@@ -105,7 +105,8 @@ export class LogImages {
   }
 
   /**
-   * Copies the bytes into the caller's memory if that needs no disk read. Returns the same values as LocalAccess.copyNow.
+   * Copies the bytes into the caller's memory if that needs no disk read. Returns the same values as
+   * LocalAccess.copyNow.
    */
   copyNow(image: Image, into: Uint8Array): number {
     if (image.kind === "file") return -1;
