@@ -11,8 +11,8 @@ import type { StsProviders } from "../iam/sts.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
 import type { Clock } from "../sys/clock.ts";
+import type { Transport } from "../sys/net/transport.ts";
 import type { Rng } from "../sys/rng.ts";
-import type { Transport } from "../sys/transport.ts";
 import type { NodesSeen } from "./server-list.ts";
 
 export interface AdminContext {

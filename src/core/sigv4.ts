@@ -3,7 +3,7 @@
  * and signature. Source: docs/s3.md §2.3 to §2.6.
  */
 import { createHmac } from "node:crypto";
-import { trimBlanks } from "./trim.ts";
+import { trimBlanks } from "./formats/trim.ts";
 
 export const UNSIGNED_PAYLOAD = "UNSIGNED-PAYLOAD";
 export const EMPTY_SHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";

@@ -5,10 +5,9 @@
  * Header names are lower case. Header values have one character for each byte (Latin-1); see `headerValue`.
  */
 import { assert } from "../core/assert.ts";
-import type { ByteSink, ByteSource } from "../core/byte-stream.ts";
 import { FormatError } from "../core/format-error.ts";
+import { parseXmlDocument, textOf, type XmlElement } from "../core/formats/xml.ts";
 import { messageOf } from "../core/message-of.ts";
-import { readWhole } from "../core/read-whole.ts";
 import {
   canonicalQuery,
   canonicalRequestAt,
@@ -21,9 +20,10 @@ import {
   signingKey,
   UNSIGNED_PAYLOAD,
 } from "../core/sigv4.ts";
-import { parseXmlDocument, textOf, type XmlElement } from "../core/xml.ts";
+import type { ByteSink, ByteSource } from "../core/streams/byte-stream.ts";
+import { readWhole } from "../core/streams/read-whole.ts";
 import type { Clock } from "../sys/clock.ts";
-import type { StreamedBody, Transport, TransportResponse } from "../sys/transport.ts";
+import type { StreamedBody, Transport, TransportResponse } from "../sys/net/transport.ts";
 import { RemoteError } from "./errors.ts";
 
 const TIMEOUT_MS = 60_000;

@@ -1,6 +1,6 @@
 /** Finds out what kind of server a replication target is, and whether its bucket and its rights will do. */
-import { formatRfc3339 } from "../core/go-time.ts";
-import { textOf } from "../core/xml.ts";
+import { formatRfc3339 } from "../core/formats/go-time.ts";
+import { textOf } from "../core/formats/xml.ts";
 import type { RemoteClient, RemoteRequest } from "./client.ts";
 import { RemoteError } from "./errors.ts";
 import { AS_REPLICA, SOURCE_DELETE_MARKER, SOURCE_MTIME, type TargetKind } from "./replica.ts";

@@ -4,9 +4,9 @@
  * a failure. On plain S3 a repeated `put` or `putMarker` makes one more version. All methods throw RemoteError.
  */
 import { createHash } from "node:crypto";
-import { formatRfc3339 } from "../core/go-time.ts";
+import { formatRfc3339 } from "../core/formats/go-time.ts";
+import { writeElement, type XmlContent } from "../core/formats/xml.ts";
 import { encodeS3 } from "../core/sigv4.ts";
-import { writeElement, type XmlContent } from "../core/xml.ts";
 import type { RemoteClient, WholeResponse } from "./client.ts";
 import { isMissing, isRefusal, RemoteError } from "./errors.ts";
 import {

@@ -1,8 +1,9 @@
 /** Sends a multipart version with its own part numbers and sizes, and resumes an upload that was interrupted. */
-import type { ByteSink } from "../core/byte-stream.ts";
-import { formatRfc3339 } from "../core/go-time.ts";
+
+import { formatRfc3339 } from "../core/formats/go-time.ts";
+import { allChildren, textOf, writeElement, type XmlContent } from "../core/formats/xml.ts";
 import { forEachLimit } from "../core/map-limit.ts";
-import { allChildren, textOf, writeElement, type XmlContent } from "../core/xml.ts";
+import type { ByteSink } from "../core/streams/byte-stream.ts";
 import type { RemoteClient, WholeResponse } from "./client.ts";
 import { isMissing, RemoteError } from "./errors.ts";
 import {

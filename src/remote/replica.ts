@@ -1,5 +1,5 @@
 /** Replica describes a version that is sent to another deployment, and the headers that carry it there. */
-import { formatRfc3339 } from "../core/go-time.ts";
+import { formatRfc3339 } from "../core/formats/go-time.ts";
 
 /** sherd and MinIO keep the id, time and ETag of a replica. Plain S3 assigns its own. */
 export type TargetKind = "sherd" | "minio" | "s3";

@@ -2,12 +2,12 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createServer, type Socket } from "node:net";
 import { inspect } from "node:util";
-import type { ByteSink } from "../../src/core/byte-stream.ts";
+import type { ByteSink } from "../../src/core/streams/byte-stream.ts";
 import { headerValue, RemoteClient } from "../../src/remote/client.ts";
 import { RemoteError } from "../../src/remote/errors.ts";
 import { realClock } from "../../src/sys/clock.ts";
-import { fetchTransport } from "../../src/sys/transport.ts";
-import { TrustStore } from "../../src/sys/trust-store.ts";
+import { fetchTransport } from "../../src/sys/net/transport.ts";
+import { TrustStore } from "../../src/sys/net/trust-store.ts";
 import { KEYS, type S3Server, startServer } from "./server.ts";
 
 const bucket = "remote";

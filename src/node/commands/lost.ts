@@ -5,7 +5,7 @@ import type { Command } from "../../config/command-line.ts";
 import { OperatingError } from "../../core/errors.ts";
 import { RemoteClient } from "../../remote/client.ts";
 import { RemoteError } from "../../remote/errors.ts";
-import { fetchTransport } from "../../sys/transport.ts";
+import { fetchTransport } from "../../sys/net/transport.ts";
 import type { CommandRuntime } from "./command.ts";
 
 const PATH = "/minio/admin/v3/lost-versions";

@@ -4,8 +4,8 @@
  *
  * Header names are lower case. Header values have one character for each byte (Latin-1), as in the server.
  */
-import type { ByteSink, ByteSource } from "../core/byte-stream.ts";
-import { pipeContent } from "../core/pipe-content.ts";
+import type { ByteSink, ByteSource } from "../../core/streams/byte-stream.ts";
+import { pipeContent } from "../../core/streams/pipe-content.ts";
 import type { TrustStore } from "./trust-store.ts";
 
 export interface StreamedBody {
