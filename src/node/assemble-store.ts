@@ -2,7 +2,6 @@
  * Builds a Store from drive folders: opens the pools in order, resolves operations in doubt, and closes all in reverse.
  * The server, the commands and the simulator build their stores here, each with its own disk, clock and settings.
  */
-
 import { HealQueue } from "../background/heal/heal-queue.ts";
 import { repairKey } from "../background/heal/repair-key.ts";
 import { ManagedSet } from "../background/managed-set.ts";
@@ -19,10 +18,12 @@ import { messageOf } from "../core/message-of.ts";
 import { NO_PEERS, type Peers } from "../core/peers.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import { ChangeRegister, registerPaths } from "../erasure/pools/change-register.ts";
+import { KnownLayout } from "../erasure/pools/layout.ts";
+import { LayoutStore, poolAlone } from "../erasure/pools/layout-store.ts";
 import type { Pool } from "../erasure/pools/pool-layout.ts";
 import { awayPools } from "../erasure/pools/pool-meta.ts";
+import { type Reports, readReports } from "../erasure/pools/pool-report.ts";
 import { Pools } from "../erasure/pools/pools.ts";
-import { knownPools, suspendedPools } from "../erasure/pools/suspended-pools.ts";
 import { resolveAll } from "../erasure/protocol/resolve-doubt.ts";
 import { BackgroundWork } from "../erasure/set/background-work.ts";
 import type { DamageReport, DamageSink } from "../erasure/set/damage.ts";
@@ -32,7 +33,7 @@ import { type NodePlace, Stamps } from "../erasure/set/stamps.ts";
 import type { Log } from "../observe/log.ts";
 import { closeBays, stopBays } from "../storage/bay/drive-bay.ts";
 import { flushDrives } from "../storage/bay/flush-drives.ts";
-import { type OpenedPool, openPool } from "../storage/bay/open-pool.ts";
+import { type OpenedPool, openPool, StartError } from "../storage/bay/open-pool.ts";
 import type { DriveDeps, OtherNodes } from "../storage/bay/use-drive.ts";
 import type { Drive } from "../storage/drive/drive.ts";
 import { GroupSyncs } from "../storage/files/group-syncs.ts";
@@ -103,6 +104,7 @@ export interface AssembledStore {
   readonly returns: Emitter;
   readonly peers: Peers;
   readonly register: ChangeRegister;
+  readonly layoutStore: LayoutStore;
   readonly nodeLocks: QuorumLocks;
   /** The numbers of the nodes that have drives of the set. */
   readonly nodesOf: (set: ErasureSet) => readonly number[];
@@ -136,7 +138,7 @@ export async function assembleStore(
     absolute: deps.absolute,
     refusesNew: deps.refusesNew === true,
   });
-  const { pools, sets } = await openPools(seen, { deps, settings, resources, driveDeps, background, returns });
+  const { pools, sets, reports } = await openPools(seen, { deps, settings, resources, driveDeps, background, returns });
   healQueue.start(healerOf(pools, log));
   const bays = sets.flatMap((one) => one.bays);
   const drives = (): LocalDrive[] => bays.flatMap(({ drive }) => (drive === null ? [] : [drive]));
@@ -147,9 +149,8 @@ export async function assembleStore(
     deps.nodesWith?.(set.drives.flatMap((drive) => drive?.endpoint ?? [])) ??
     Array.from({ length: peers.place.count }, (_, node) => node);
   if (pools.isShared)
-    for (const set of pools.allSets) set.contended = new ContendedKeys(nodeLocks, nodesOf(set), clock);
-  const register = new ChangeRegister({ documents: pools, peers, clock, log, paths: registerPaths(pools) });
-  await register.start();
+    for (const set of pools.everySet) set.contended = new ContendedKeys(nodeLocks, nodesOf(set), clock);
+  const { register, layoutStore } = await startDocuments(pools, reports, deps);
   return {
     pools,
     layouts,
@@ -161,6 +162,7 @@ export async function assembleStore(
     returns,
     peers,
     register,
+    layoutStore,
     nodeLocks,
     nodesOf,
     drives,
@@ -169,6 +171,7 @@ export async function assembleStore(
       return await flushDrives(drives());
     },
     close: async () => {
+      await layoutStore.stop();
       await register.stop();
       nodeLocks.stop();
       const silent = await stopBays(bays);
@@ -183,6 +186,21 @@ export async function assembleStore(
       await tellDoubts(open, log);
     },
   };
+}
+
+/** Opens the layout, and starts to follow what other nodes change. */
+async function startDocuments(
+  pools: Pools,
+  reports: Reports,
+  deps: StoreDeps,
+): Promise<Pick<AssembledStore, "register" | "layoutStore">> {
+  const { peers = NO_PEERS, clock, log } = deps;
+  const register = new ChangeRegister({ documents: pools, peers, clock, log, paths: registerPaths(pools) });
+  const layoutStore = new LayoutStore({ pools, register, clock, log });
+  await whenPossible(() => layoutStore.open(reports), deps.others);
+  await register.start();
+  layoutStore.start();
+  return { register, layoutStore };
 }
 
 /** Keys with a write in doubt stay in the commit log, where only sherd finds them. */
@@ -246,8 +264,8 @@ interface Shared {
 async function openPools(
   seen: readonly SeenLayout[],
   shared: Shared,
-): Promise<{ readonly pools: Pools; readonly sets: readonly ManagedSet[] }> {
-  const { background, resources, deps } = shared;
+): Promise<{ readonly pools: Pools; readonly sets: readonly ManagedSet[]; readonly reports: Reports }> {
+  const { background, deps } = shared;
   const { log, acceptLoss } = deps;
   const opened: Pool[] = [];
   const all: ManagedSet[] = [];
@@ -271,20 +289,34 @@ async function openPools(
       }
       for (const one of kept) one.believeTheRest();
       all.push(...kept);
-      opened.push({ sets, placement: pool.format.distribution, isSuspended: false });
+      const id = pool.format.sets[0]?.[0] ?? "";
+      opened.push({ id, argument: layout.argument, sets, placement: pool.format.distribution });
     }
   };
-  const poolsOf = (some: readonly Pool[]): Pools =>
-    new Pools({ deploymentId: deploymentId ?? "", background, pools: some });
-  const oneByOne = (): Pools[] => opened.map((one) => poolsOf([one]));
   const formatted = seen.filter(({ pool }) => pool.verdict.kind === "ready");
   await open(formatted);
-  const retrying = <T>(work: () => Promise<T>): Promise<T> => whenPossible(work, deps.others);
-  const known = await retrying(() => knownPools(oneByOne(), { isAlone: seen.length === 1, log }));
-  if (acceptLoss !== true) refuseWithout(awayPools(known.pools, argumentsOf(formatted)));
+  const each = opened.map((pool) => poolAlone({ deploymentId: deploymentId ?? "", background }, pool));
+  const reports = await whenPossible(() => reportsAtStart(each, seen.length, log), deps.others);
+  if (acceptLoss !== true) refuseWithout(awayPools(reports.pools, argumentsOf(formatted)));
   await open(seen.slice(formatted.length));
-  const suspended = await retrying(() => suspendedPools(known, oneByOne(), argumentsOf(seen), resources.clock.nowNs()));
-  return { pools: poolsOf(opened.map((one, i) => ({ ...one, isSuspended: suspended.has(i) }))), sets: all };
+  const layout = new KnownLayout(reports.layout ?? undefined);
+  if (opened.every((pool) => layout.stateOf(pool) === "drained"))
+    throw new StartError(
+      "PoolAway",
+      "every pool of the command line is drained: name the pools that took their objects",
+    );
+  const pools = new Pools({ deploymentId: deploymentId ?? "", background, pools: opened, layout });
+  return { pools, sets: all, reports };
+}
+
+/** Throws QuorumError if the command line names several pools, one cannot read pool.bin, and no other has it. */
+async function reportsAtStart(each: readonly Pools[], poolCount: number, log: Log): Promise<Reports> {
+  const reports = await readReports(each);
+  if (reports.failure === null) return reports;
+  // A single pool cannot be drained. Of several, each has a copy, so a lost set of one need not stop the start.
+  if (poolCount > 1 && reports.pools.length === 0) throw reports.failure;
+  log.warn("pool.bin cannot be read", { message: reports.failure.message });
+  return reports;
 }
 
 /** On a cluster, work that lacks drives is tried again until enough of them are there. */

@@ -2,7 +2,6 @@
  * Background work of a running server, started and stopped together: replay of debts, rebuild of empty drives, scanner,
  * scrub, and the watch for drives that come and go. It slows down while clients send requests.
  */
-
 import { ClientLoad } from "../background/client-load.ts";
 import { DoubtSweep } from "../background/doubt-sweep.ts";
 import { DriveWatch } from "../background/drive-watch.ts";
@@ -49,7 +48,7 @@ export class Maintenance {
     const { locks } = pools;
     this.lag = new EventLoopLag(clock);
     this.drives = new DriveWatch({ sets, locks, background, clock, log, rebuild: () => this.jobs.rebuild.wake() });
-    this.leases = new SetLeases({ sets: pools.allSets, nodesOf: store.nodesOf, locks: store.nodeLocks, peers, clock });
+    this.leases = new SetLeases({ sets: pools.everySet, nodesOf: store.nodesOf, locks: store.nodeLocks, peers, clock });
     this.jobs = new MaintenanceJobs({
       sets,
       lease: (set) => this.leases.of(set),
@@ -77,7 +76,7 @@ export class Maintenance {
       jobs.replay.wake("forced");
       background.track(REPLAY_HINTS.broadcast(peers.others, {}, clock).then(() => undefined));
     });
-    const shared = pools.isShared ? pools.allSets : [];
+    const shared = pools.isShared ? pools.everySet : [];
     this.doubts = shared.map((set) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), log }));
   }
 

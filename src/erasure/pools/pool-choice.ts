@@ -8,6 +8,7 @@ import { type DriveSpace, nameOf, type ObjectPath } from "../../storage/drive/dr
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { drawPool, hasRoomFor, type PoolSpace, poolWeights } from "../set/placement.ts";
+import type { PoolState } from "./layout.ts";
 import { spacesOf } from "./set-space.ts";
 
 const FRESH_MS = 5_000;
@@ -30,9 +31,7 @@ export interface NewData {
 export class PoolChooser {
   private readonly measured = new Map<ErasureSet, Measurement>();
 
-  constructor(
-    private readonly pools: readonly { readonly isSuspended: boolean; readonly sets: readonly unknown[] }[],
-  ) {}
+  constructor(private readonly poolOf: (set: ErasureSet) => { readonly state: PoolState; readonly setCount: number }) {}
 
   /** Returns one of `sets`, the key's set in each pool. Throws QuorumError if a new key with data finds no room. */
   async choose(sets: readonly ErasureSet[], key: ObjectPath, wanted: NewData): Promise<ErasureSet> {
@@ -53,8 +52,8 @@ export class PoolChooser {
   }
 
   private async draw(sets: readonly ErasureSet[], key: ObjectPath, { sizeBytes, home }: NewData): Promise<ErasureSet> {
-    const isOpen = (set: ErasureSet): boolean => this.pools[set.poolIndex]?.isSuspended === false;
-    const openHome = home !== undefined && isOpen(home) ? home : undefined;
+    const isOpen = (set: ErasureSet): boolean => this.poolOf(set).state === "open";
+    const openHome = home !== undefined && (isOpen(home) || this.poolOf(home).state === "giving") ? home : undefined;
     if (openHome !== undefined && hasRoomFor(await this.spaceOf(openHome), sizeBytes)) return openHome;
     const spaces = await Promise.all(sets.map((set) => this.spaceOf(set)));
     const chance = Bun.hash.xxHash32(nameOf(key)) / HASH_RANGE;
@@ -75,8 +74,8 @@ export class PoolChooser {
     const { placedBytes } = known;
     if (placedBytes > 0 && drives.some((drive) => drive !== null && drive.freeBytes < 4 * placedBytes))
       drives = await this.measure(set).drives;
-    const pool = this.pools[set.poolIndex];
-    return { drives, setCount: pool?.sets.length ?? 1, isExcluded: pool?.isSuspended === true };
+    const { state, setCount } = this.poolOf(set);
+    return { drives, setCount, isExcluded: state !== "open" };
   }
 
   private measure(set: ErasureSet): Measurement {

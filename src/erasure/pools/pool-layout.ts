@@ -6,15 +6,16 @@ import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { PlacementAlgorithm } from "../set/placement.ts";
 import type { CommitRequest, Committed } from "../store.ts";
+import type { KnownLayout, PoolName } from "./layout.ts";
 
-export interface Pool {
+export interface Pool extends PoolName {
   readonly sets: readonly ErasureSet[];
   readonly placement: PlacementAlgorithm;
-  /** The pool is being drained, or has been, and takes no new objects. */
-  readonly isSuspended: boolean;
 }
 export interface PoolsOptions {
   readonly pools: readonly Pool[];
+  /** Default: all pools are open. */
+  readonly layout?: KnownLayout;
   readonly deploymentId: string;
   readonly background: BackgroundWork;
 }

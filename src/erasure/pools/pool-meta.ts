@@ -40,6 +40,8 @@ export interface PoolStatus {
 
 const FORMAT_BYTES = 4;
 const META_VERSION = 1;
+/** MinIO skips this key, and drops it when it writes the file. */
+const LAYOUT_KEY = "sherd";
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
@@ -152,10 +154,21 @@ function readDecommission(reader: MsgpackReader): Decommission {
   return out;
 }
 
-export function encodePoolMeta(pools: readonly PoolStatus[]): Uint8Array {
+/** The encoded layout in a pool.bin that sherd wrote; null = MinIO wrote it. */
+export function layoutInPoolMeta(bytes: Uint8Array): Uint8Array | null {
+  const reader = new MsgpackReader(bytes, FORMAT_BYTES);
+  for (let left = reader.mapHeader(); left > 0; left--) {
+    if (reader.str() === LAYOUT_KEY) return reader.bin();
+    reader.skip();
+  }
+  return null;
+}
+
+/** `layout`: the encoded layout of which this file is the report. */
+export function encodePoolMeta(pools: readonly PoolStatus[], layout?: Uint8Array): Uint8Array {
   const writer = new MsgpackWriter();
   writer.raw(Uint8Array.of(1, 0, 1, 0));
-  writer.mapHeader(2);
+  writer.mapHeader(layout === undefined ? 2 : 3);
   writer.str("v");
   writer.int(META_VERSION);
   writer.str("pls");
@@ -171,6 +184,10 @@ export function encodePoolMeta(pools: readonly PoolStatus[]): Uint8Array {
     writer.str("dec");
     if (pool.decommission === null) writer.nil();
     else writeDecommission(writer, pool.decommission);
+  }
+  if (layout !== undefined) {
+    writer.str(LAYOUT_KEY);
+    writer.bin(layout);
   }
   return writer.finish();
 }
@@ -189,24 +206,6 @@ function writeDecommission(writer: MsgpackWriter, status: Decommission): void {
       for (const name of names) writer.str(name);
     }
   }
-}
-
-/**
- * The status for these command-line arguments. Known pools keep theirs, and new ones begin at `nowNs`. Null: `known` is
- * right and need not be saved.
- */
-export function reconcilePools(
-  known: readonly PoolStatus[],
-  poolArguments: readonly string[],
-  nowNs: bigint,
-): PoolStatus[] | null {
-  const isSame =
-    known.length === poolArguments.length && known.every(({ argument }, index) => argument === poolArguments[index]);
-  if (isSame) return null;
-  return poolArguments.map((argument, id) => {
-    const old = known.find((pool) => pool.argument === argument);
-    return old === undefined ? { id, argument, lastUpdate: nowNs, decommission: null } : { ...old, id };
-  });
 }
 
 /**

@@ -4,6 +4,7 @@
  * drive of every pool.
  */
 
+import { present } from "../../core/assert.ts";
 import { Emitter } from "../../core/emitter.ts";
 import { OperatingError } from "../../core/errors.ts";
 import { processLocks } from "../../core/process-locks.ts";
@@ -71,9 +72,10 @@ import { changeOld, putDeleteMarker, putVersion, removeVersions, Underreplicated
 import { madeRedundant, StagedShards } from "../write/staged-shards.ts";
 import { bucketDirectoryTime, listBucketDirectories } from "./bucket-directories.ts";
 import { Documents } from "./documents.ts";
+import { isAsked, KnownLayout, type PoolState } from "./layout.ts";
 import { removePlainly } from "./plain-removal.ts";
 import { PoolChooser } from "./pool-choice.ts";
-import type { PoolsOptions } from "./pool-layout.ts";
+import type { Pool, PoolsOptions } from "./pool-layout.ts";
 import { recommit } from "./recommit.ts";
 import { dropShadowed, mayHold } from "./shadowed-copies.ts";
 import { Uploads } from "./uploads.ts";
@@ -104,23 +106,48 @@ const DONE: readonly DriveErrorCode[] = ["Exists", "NotFound"];
 
 export class Pools implements Store {
   readonly locks = processLocks();
-  readonly allSets: readonly ErasureSet[];
+  readonly layout: KnownLayout;
+  /** The sets of all pools of the command line, also of drained ones. */
+  readonly everySet: readonly ErasureSet[];
+  /** The sets that may hold keys: those of the pools that are not drained. It changes with the layout. */
+  allSets: readonly ErasureSet[] = NO_SETS;
   /** Emits when drives refuse to remove a bucket in which no listing shows anything. */
   readonly leftovers = new Emitter();
-  readonly hasSeveralPools: boolean;
+  hasSeveralPools = false;
   readonly chooser: PoolChooser;
   private readonly documents = new Documents(this);
   private readonly uploads: Uploads;
-  private readonly setChoosers: readonly SetChooser[];
+  /** The pools that are not drained. */
+  private asked: readonly { readonly sets: readonly ErasureSet[]; readonly chooser: SetChooser }[] = [];
 
   constructor(readonly options: PoolsOptions) {
-    this.allSets = options.pools.flatMap((pool) => pool.sets);
-    this.hasSeveralPools = options.pools.length > 1;
+    this.layout = options.layout ?? new KnownLayout();
+    this.everySet = options.pools.flatMap((pool) => pool.sets);
     this.uploads = new Uploads(this, options);
-    this.chooser = new PoolChooser(options.pools);
-    this.setChoosers = options.pools.map(
-      (pool) => new SetChooser(pool.placement, options.deploymentId, pool.sets.length),
+    this.chooser = new PoolChooser((set) => ({ state: this.stateOf(set), setCount: this.poolOf(set).sets.length }));
+    this.followLayout();
+    this.layout.changes.listen(() => this.followLayout());
+  }
+
+  /** A drained pool is empty for good, so requests that still read it and those that do not see the same. */
+  private followLayout(): void {
+    const { pools, deploymentId } = this.options;
+    this.asked = pools
+      .filter((pool) => isAsked(this.layout.stateOf(pool)))
+      .map(({ sets, placement }) => ({ sets, chooser: new SetChooser(placement, deploymentId, sets.length) }));
+    this.allSets = this.asked.flatMap(({ sets }) => sets);
+    this.hasSeveralPools = this.asked.length > 1;
+  }
+
+  poolOf(set: ErasureSet): Pool {
+    return present(
+      this.options.pools.find(({ sets }) => sets.includes(set)),
+      "the pool of a set",
     );
+  }
+  /** The state of the set's pool, as far as this node knows. */
+  stateOf(set: ErasureSet): PoolState {
+    return this.layout.stateOf(this.poolOf(set));
   }
 
   get isShared(): boolean {
@@ -136,9 +163,7 @@ export class Pools implements Store {
   }
 
   private chosenFor(path: string): readonly ErasureSet[] {
-    return this.options.pools.map(
-      (pool, i) => pool.sets[(this.setChoosers[i] as SetChooser).choose(path)] as ErasureSet,
-    );
+    return this.asked.map(({ sets, chooser }) => sets[chooser.choose(path)] as ErasureSet);
   }
 
   // ---- buckets
@@ -190,11 +215,11 @@ export class Pools implements Store {
   }
 
   statBucket(bucket: string): Promise<bigint | null> {
-    return bucketDirectoryTime(this.options.pools[0]?.sets ?? NO_SETS, bucket);
+    return bucketDirectoryTime(this.asked[0]?.sets ?? NO_SETS, bucket);
   }
 
   listBuckets(): Promise<readonly { name: string }[]> {
-    return listBucketDirectories(this.options.pools[0]?.sets ?? NO_SETS);
+    return listBucketDirectories(this.asked[0]?.sets ?? NO_SETS);
   }
 
   // ---- system objects: documents.ts

@@ -141,8 +141,6 @@ export class Uploads {
     if (uploadDir === null) return null;
     const path = uploadPath(bucket, key, uploadDir);
     for (const set of this.pools.setsOf(await placeOf(this.pools, bucket, key))) {
-      // Uploads in a drained pool are not continued.
-      if (this.options.pools[set.poolIndex]?.isSuspended === true) continue;
       const state = await this.readUpload(set, { bucket, key, uploadId, path });
       if (state !== null) return state;
     }
@@ -223,7 +221,6 @@ export class Uploads {
     const exact = guess === null ? null : uploadParent(guess.bucket, guess.key);
     const folders: Folder[] = [];
     for (const set of this.pools.allSets) {
-      if (this.options.pools[set.poolIndex]?.isSuspended === true) continue;
       const add = (parent: string, named: Named | null): void => {
         if (named !== null && isWanted(named)) folders.push({ ...named, set, parent });
       };

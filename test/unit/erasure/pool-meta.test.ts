@@ -1,12 +1,6 @@
 import { expect, test } from "bun:test";
 import { FormatError } from "../../../src/core/format-error.ts";
-import {
-  awayPools,
-  decodePoolMeta,
-  encodePoolMeta,
-  type PoolStatus,
-  reconcilePools,
-} from "../../../src/erasure/pools/pool-meta.ts";
+import { awayPools, decodePoolMeta, encodePoolMeta, type PoolStatus } from "../../../src/erasure/pools/pool-meta.ts";
 import { takeoverDocuments } from "../storage/takeover-drives.ts";
 import { hex, onFixtures } from "../storage/xl-meta-fixtures.ts";
 
@@ -31,16 +25,6 @@ onFixtures("a drained pool shows its decommission", () => {
   expect(first.decommission).toMatchObject({ isComplete: true, isFailed: false, queuedBuckets: [] });
   expect(first.decommission?.doneBuckets.slice(0, 2)).toEqual([".minio.sys/config", ".minio.sys/buckets"]);
   expect(second.decommission).toBeNull();
-});
-
-onFixtures("known pools keep their state when the arguments change", () => {
-  const known = decodePoolMeta(poolBin("pools-decom"));
-  const same = known.map(({ argument }) => argument);
-  expect(reconcilePools(known, same, 9n)).toBeNull();
-  const grown = reconcilePools(known, ["/new{1...4}", ...same], 9n) as PoolStatus[];
-  expect(grown.map(({ id }) => id)).toEqual([0, 1, 2]);
-  expect(grown[0]).toEqual({ id: 0, argument: "/new{1...4}", lastUpdate: 9n, decommission: null });
-  expect(grown[1]?.decommission?.isComplete).toBe(true);
 });
 
 onFixtures("every truncation is refused", () => {

@@ -1,0 +1,168 @@
+/**
+ * LayoutStore reads and changes the layout document, and keeps this node's KnownLayout up to date. A change is
+ * announced through the register and reported in the pool.bin of every pool. A node that cannot read the document,
+ * for example because it has not heard that a pool was drained and unplugged, reads those reports.
+ */
+import { FormatError } from "../../core/format-error.ts";
+import { messageOf } from "../../core/message-of.ts";
+import { QuorumError } from "../../core/quorum-error.ts";
+import type { Log } from "../../observe/log.ts";
+import type { Clock } from "../../sys/clock.ts";
+import type { ChangeRegister } from "./change-register.ts";
+import { decodeLayout, encodeLayout, isAsked, isMoving, LAYOUT_PATH, type Layout, withPools } from "./layout.ts";
+import type { Pool } from "./pool-layout.ts";
+import { type Reports, readReports, withMinioReport, writeReport } from "./pool-report.ts";
+import { Pools } from "./pools.ts";
+
+const POLL_MS = 2_000;
+
+export interface LayoutStoreDeps {
+  readonly pools: Pools;
+  readonly register: ChangeRegister;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export class LayoutStore {
+  /** The newest revision that this node has found or put in the reports of all pools that are not drained. */
+  private reported = 0;
+  private polling: Promise<void> = Promise.resolve();
+  private cancelTimer: (() => void) | null = null;
+  private isStopped = false;
+  private readonly alone: ReadonlyMap<Pool, Pools>;
+
+  constructor(private readonly deps: LayoutStoreDeps) {
+    const { options } = deps.pools;
+    this.alone = new Map(options.pools.map((pool) => [pool, poolAlone(options, pool)]));
+    deps.register.listen(async (paths) => {
+      if (paths === null || paths.includes(LAYOUT_PATH)) await this.refresh();
+    });
+  }
+
+  get current(): Layout {
+    return this.deps.pools.layout.current;
+  }
+
+  /**
+   * Brings the layout in line with the command line and with what MinIO has left. `reports`: as they were before any
+   * new pool was formatted. Throws QuorumError if the layout must change and cannot.
+   */
+  async open(reports: Reports): Promise<void> {
+    const { pools, clock } = this.deps;
+    const named = pools.options.pools;
+    // A deployment that has never had a second pool needs no layout.
+    if (named.length === 1 && reports.layout === null && reports.pools.length <= 1) return;
+    const started = (layout: Layout): Layout => {
+      const nowMs = clock.nowMs();
+      return withPools(withMinioReport(withPools(layout, named, nowMs), reports, nowMs), named, nowMs);
+    };
+    await this.refresh();
+    if (!Bun.deepEquals(started(this.current), this.current)) await this.commit(started);
+    await this.publish().catch((error: unknown) => this.logUnreported(error));
+  }
+
+  /** Starts to poll for what the register cannot deliver. */
+  start(): void {
+    if (this.isStopped || this.deps.pools.options.pools.length === 1) return;
+    this.cancelTimer = this.deps.clock.after(POLL_MS, () => {
+      this.polling = this.poll().finally(() => this.start());
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    this.cancelTimer?.();
+    await this.polling;
+  }
+
+  /** A node may die between a change and its announcement, so the layout is polled while keys move. */
+  private async poll(): Promise<void> {
+    const { pools, register } = this.deps;
+    const isBusy = this.current.pools.some(({ state }) => isMoving(state));
+    if (pools.isShared && (isBusy || !register.isGood)) await this.refresh();
+    await this.publish().catch(ignoreUnavailable);
+  }
+
+  /** Adopts the newest layout that can be read now. */
+  async refresh(): Promise<void> {
+    const { pools } = this.deps;
+    try {
+      const bytes = await pools.readDocument(LAYOUT_PATH);
+      if (bytes !== null) pools.layout.adopt(decodeLayout(bytes));
+    } catch (error) {
+      if (!(error instanceof QuorumError || error instanceof FormatError)) throw error;
+      const { layout } = await readReports(this.askedPools());
+      if (layout !== null) pools.layout.adopt(layout);
+    }
+  }
+
+  /**
+   * Changes the layout, tells the other nodes, and writes the reports. `change` may be called several times, and may
+   * throw. If it returns an equal layout, nothing is written. Throws QuorumError if the document cannot be changed.
+   */
+  async change(change: (current: Layout) => Layout): Promise<Layout> {
+    const { isChanged, layout } = await this.commit(change);
+    if (!isChanged) return layout;
+    // The change is made. The register retries its announcement, and `poll` the reports.
+    await this.deps.register.announce([LAYOUT_PATH]).catch(ignoreUnavailable);
+    await this.publish().catch((error: unknown) => this.logUnreported(error));
+    return layout;
+  }
+
+  private async commit(change: (current: Layout) => Layout): Promise<{ layout: Layout; isChanged: boolean }> {
+    const { pools } = this.deps;
+    let layout = this.current;
+    const committed = await pools.changeDocument(LAYOUT_PATH, (bytes) => {
+      // If the document is damaged, or MinIO's mover has put an older copy in its place, the known layout is newer.
+      const stored = storedLayout(bytes);
+      if (stored !== null) pools.layout.adopt(stored);
+      const base = this.current;
+      const next = change(base);
+      layout = Bun.deepEquals(next, base) ? base : { ...next, revision: base.revision + 1 };
+      return layout === base ? bytes : encodeLayout(layout);
+    });
+    pools.layout.adopt(layout);
+    return { layout, isChanged: committed !== null };
+  }
+
+  /** Makes sure that every pool that is not drained has a report of the current layout. Throws QuorumError. */
+  async publish(): Promise<void> {
+    const layout = this.current;
+    if (layout.revision <= this.reported) return;
+    // MinIO reads the report of the first pool, also of a drained one. Its nodes may be gone, so nobody waits for it.
+    for (const [pool, alone] of this.alone)
+      if (this.deps.pools.layout.stateOf(pool) === "drained")
+        this.deps.pools.background.track(writeReport(alone, layout).catch(ignoreUnavailable));
+    for (const outcome of await Promise.allSettled(this.askedPools().map((pool) => writeReport(pool, layout))))
+      if (outcome.status === "rejected") throw outcome.reason;
+    this.reported = Math.max(this.reported, layout.revision);
+  }
+
+  private askedPools(): Pools[] {
+    const { layout } = this.deps.pools;
+    return [...this.alone].flatMap(([pool, alone]) => (isAsked(layout.stateOf(pool)) ? [alone] : []));
+  }
+
+  private logUnreported(error: unknown): void {
+    ignoreUnavailable(error);
+    this.deps.log.warn("pool.bin cannot be written", { message: messageOf(error) });
+  }
+}
+
+/** A store of one pool alone, for the documents of which every pool has its own copy. */
+export function poolAlone({ deploymentId, background }: Omit<Pools["options"], "pools">, pool: Pool): Pools {
+  return new Pools({ deploymentId, background, pools: [pool] });
+}
+
+function storedLayout(bytes: Uint8Array | null): Layout | null {
+  try {
+    return bytes === null ? null : decodeLayout(bytes);
+  } catch (error) {
+    if (error instanceof FormatError) return null;
+    throw error;
+  }
+}
+
+function ignoreUnavailable(error: unknown): void {
+  if (!(error instanceof QuorumError)) throw error;
+}

@@ -1,0 +1,167 @@
+/**
+ * The layout: the state of every pool of a deployment (docs/protocol.md §3.8). It is a document with a revision, and
+ * every node keeps the newest one that it has seen. No safety rests on how fast a node hears of a change: a node that
+ * is late puts keys where the mover finds them again, and the drives of a sealed pool refuse them.
+ */
+import { z } from "zod";
+import { Emitter } from "../../core/emitter.ts";
+import { FormatError } from "../../core/format-error.ts";
+
+/**
+ * - joining: not every node reads the pool yet, so nothing is written to it.
+ * - open: it takes new keys.
+ * - giving: a rebalance moves keys out. The keys that it has are still overwritten in place.
+ * - closed: MinIO had begun to decommission it. It takes no new data, and nothing moves.
+ * - draining: it takes no new data, and its keys are moved out.
+ * - sealed: as draining, and its drives refuse new data for good.
+ * - drained: it is proved to be empty, and nobody reads it.
+ */
+const POOL_STATE = z.enum(["joining", "open", "giving", "closed", "draining", "sealed", "drained"]);
+
+const MOVED = z.looseObject({ versions: z.number(), bytes: z.number() });
+
+/** The last drain of a pool. Times are ms since 1970. Sizes are usable bytes, without parity. */
+const DRAIN = z.looseObject({
+  /** Ties the movers' status records to this drain. "" = it was MinIO's. */
+  id: z.string(),
+  startedMs: z.number(),
+  /** When it was completed or canceled. */
+  endedMs: z.number().nullable(),
+  startFreeBytes: z.number(),
+  totalBytes: z.number(),
+  /** Filled in at the end, because the status records go away with the pool. */
+  moved: MOVED,
+  /** MinIO called it complete. That proves nothing, but the operator may leave the pool out, as with MinIO. */
+  isCompleteInMinio: z.boolean().default(false),
+});
+
+const POOL_ENTRY = z.looseObject({
+  /** The UUID of the pool's first drive in format.json. It survives a new argument and a replaced drive. */
+  id: z.string(),
+  /** The command-line argument, verbatim. */
+  argument: z.string(),
+  state: POOL_STATE,
+  /** When the state last changed, in ms since 1970. */
+  changedMs: z.number(),
+  drain: DRAIN.nullable(),
+});
+
+/** The last rebalance. Times are ms since 1970. */
+const REBALANCE = z.looseObject({
+  id: z.string(),
+  startedMs: z.number(),
+  stoppedMs: z.number().nullable(),
+  /** The used fraction of all open pools together at the start. Givers move keys out until they are down to it. */
+  level: z.number(),
+  /** `endedMs`: when the pool reached the level; null = it has not. */
+  givers: z.array(z.looseObject({ id: z.string(), bytesToGive: z.number(), endedMs: z.number().nullable() })),
+});
+
+// Objects are loose, so that a node keeps the fields of a newer release when it changes the document.
+const LAYOUT = z.looseObject({
+  /** Grows with every change. 0 = there is no document, and all pools of the command line are open. */
+  revision: z.number().int(),
+  /** Grows when MinIO may have written to the drives, which voids what sherd has noted in versions about the pools. */
+  era: z.number().int(),
+  pools: z.array(POOL_ENTRY),
+  rebalance: REBALANCE.nullable(),
+  /** Bytes per second that the mover of one set may copy. 0 = no limit; null = as each node is configured. */
+  bandwidth: z.number().nullable(),
+  /** A hash of the last pool.bin of MinIO that was imported, so that no node imports it twice. */
+  imported: z.string(),
+});
+
+/** "unlisted": a pool of the command line that the layout does not name yet. It is empty, and nobody reads it. */
+export type PoolState = z.infer<typeof POOL_STATE> | "unlisted";
+export type Drain = z.infer<typeof DRAIN>;
+export type PoolEntry = z.infer<typeof POOL_ENTRY>;
+export type Rebalance = z.infer<typeof REBALANCE>;
+export type Layout = z.infer<typeof LAYOUT>;
+
+/** A pool of the command line. */
+export type PoolName = Pick<PoolEntry, "id" | "argument">;
+
+export const LAYOUT_PATH = "config/.sherd-pools";
+export const NO_LAYOUT: Layout = { revision: 0, era: 0, pools: [], rebalance: null, bandwidth: null, imported: "" };
+
+/** Throws FormatError. */
+export function decodeLayout(bytes: Uint8Array): Layout {
+  try {
+    return LAYOUT.parse(JSON.parse(new TextDecoder().decode(bytes)));
+  } catch (error) {
+    if (!(error instanceof SyntaxError || error instanceof z.ZodError)) throw error;
+    throw new FormatError(`${LAYOUT_PATH} is not a valid pool layout`);
+  }
+}
+
+export function encodeLayout(layout: Layout): Uint8Array {
+  return new TextEncoder().encode(JSON.stringify(layout));
+}
+
+export function entryOf({ pools }: Layout, pool: Pick<PoolName, "id">): PoolEntry | undefined {
+  return pools.find(({ id }) => id === pool.id);
+}
+
+/** True if a pool in this state may hold keys, so that requests must read it. */
+export function isAsked(state: PoolState): boolean {
+  return state !== "drained" && state !== "unlisted";
+}
+
+/** True if the mover takes keys out of a pool in this state. */
+export function isMoving(state: PoolState): boolean {
+  return state === "giving" || state === "draining" || state === "sealed";
+}
+
+/** Returns the layout with these fields of one pool changed. */
+export function withEntry(layout: Layout, id: string, fields: Partial<PoolEntry>): Layout {
+  return { ...layout, pools: layout.pools.map((entry) => (entry.id === id ? { ...entry, ...fields } : entry)) };
+}
+
+/**
+ * Returns the layout for a start with these pools. New pools are open. Pools that are missing are forgotten, unless
+ * they are drained: the caller has checked that they may be missing.
+ */
+export function withPools(layout: Layout, named: readonly PoolName[], nowMs: number): Layout {
+  const isReplaced = ({ id, argument }: PoolEntry): boolean =>
+    named.some((pool) => pool.argument === argument && pool.id !== id);
+  const kept = layout.pools.flatMap((entry) => {
+    const pool = named.find(({ id }) => id === entry.id);
+    if (pool !== undefined) return [{ ...entry, argument: pool.argument }];
+    return entry.state === "drained" && !isReplaced(entry) ? [entry] : [];
+  });
+  const added = named
+    .filter((pool) => entryOf(layout, pool) === undefined)
+    .map(({ id, argument }): PoolEntry => ({ id, argument, state: "open", changedMs: nowMs, drain: null }));
+  return withOneOpen({ ...layout, pools: [...kept, ...added] }, nowMs);
+}
+
+/** If the open pools were given up as lost, the others must take new keys again. */
+function withOneOpen(layout: Layout, nowMs: number): Layout {
+  if (layout.pools.some(({ state }) => state === "open")) return layout;
+  const canOpen = ({ state }: PoolEntry): boolean => state !== "sealed" && state !== "drained";
+  const opened = { state: "open", changedMs: nowMs, drain: null } as const;
+  return { ...layout, pools: layout.pools.map((entry) => (canOpen(entry) ? { ...entry, ...opened } : entry)) };
+}
+
+/** The newest layout that this node has seen. */
+export class KnownLayout {
+  /** Emits after a newer layout was adopted. */
+  readonly changes = new Emitter();
+
+  constructor(private newest: Layout = NO_LAYOUT) {}
+
+  get current(): Layout {
+    return this.newest;
+  }
+
+  /** Ignores a layout that is not newer, because readings may arrive out of order. */
+  adopt(layout: Layout): void {
+    if (layout.revision <= this.newest.revision) return;
+    this.newest = layout;
+    this.changes.emit();
+  }
+
+  stateOf(pool: Pick<PoolName, "id">): PoolState {
+    return entryOf(this.newest, pool)?.state ?? (this.newest.revision === 0 ? "open" : "unlisted");
+  }
+}
