@@ -144,18 +144,17 @@ async function serve(command: OnDrives): Promise<void> {
   if (options.json) process.stdout.write(`${JSON.stringify({ event: "listening", address: server.url })}\n`);
   else if (!options.quiet) process.stdout.write(greeting(server.url, options));
   if (options.rootIsDefault && (options.json || options.quiet))
-    runtime.log.warn("the published default credentials open this server: set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD");
+    runtime.log.warn("default credentials in use: set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD");
   if (options.ignoredEnvironment.length > 0)
-    runtime.log.info("environment without effect", { names: options.ignoredEnvironment.join(" ") });
-  if (options.ignoredFlags.length > 0)
-    runtime.log.info("flags without effect", { names: options.ignoredFlags.join(" ") });
+    runtime.log.info("ignored environment variables", { names: options.ignoredEnvironment.join(" ") });
+  if (options.ignoredFlags.length > 0) runtime.log.info("ignored flags", { names: options.ignoredFlags.join(" ") });
   const why = await Promise.race([stopAsked, server.asked]);
   runtime.log.info("stopping", { signal: why });
   if (why !== "restart") supervisor?.stopping();
   const finished = await server.stop();
-  if (!finished) runtime.log.warn("some requests did not finish in time");
+  if (!finished) runtime.log.warn("shutdown timeout: requests aborted");
   if (why === "restart") startAgain(process);
-  exitFlushed(why === "drive taken" ? 1 : 0);
+  exitFlushed(why === "drive lock lost" ? 1 : 0);
 }
 
 /** A node that took itself for the wrong host has opened nothing that is worth keeping. */
@@ -170,7 +169,7 @@ function supervisorOf(socket: string, log: Log): Supervisor | null {
   const codec = loadCodec();
   return new Supervisor((state) => {
     const error = -codec.notify(socket, state);
-    if (error !== 0) log.warn("the supervisor cannot be notified", { socket, errno: error });
+    if (error !== 0) log.warn("sd_notify failed", { socket, errno: error });
   });
 }
 

@@ -1,5 +1,5 @@
-# Five alerts for Prometheus that say whether data is safe: rule_files: [alerts.yaml]. The job is called sherd, as in
-# monitoring.md, which also says what to do.
+# Prometheus alerts for data safety. Load them with rule_files: [alerts.yaml]. They assume that the scrape job is
+# named sherd, as in monitoring.md, which also describes how to respond to each.
 groups:
   - name: sherd
     rules:
@@ -8,14 +8,14 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} does not answer, or cannot take writes"
+          summary: "{{ $labels.instance }} is down or cannot accept writes"
 
-      - alert: SherdDriveAway
+      - alert: SherdDriveOffline
         expr: minio_cluster_drive_offline_total > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} drives of {{ $labels.instance }} are away: bring them back before another one fails"
+          summary: "{{ $value }} drives of {{ $labels.instance }} are offline: bring them back before another one fails"
 
       - alert: SherdObjectsAtRisk
         expr: sherd_objects_below_full_redundancy > 0
@@ -35,4 +35,4 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "less than a tenth of the room on {{ $labels.instance }} is free"
+          summary: "less than 10% of the capacity of {{ $labels.instance }} is free"

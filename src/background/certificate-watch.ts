@@ -2,7 +2,6 @@
  * CertificateWatch puts renewed certificates into use without a restart. It checks the files every few seconds, and at
  * once on SIGHUP. Each change is logged, and so is each certificate that cannot be used. Times are in milliseconds.
  */
-
 import { CertificateError, CertificateFolder, type CertificatePair } from "../http/tls.ts";
 import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
@@ -45,10 +44,10 @@ export class CertificateWatch {
           log.info("certificate renewed", described(pair));
           tellExpired(pair, this.options);
         }
-        for (const message of refused) log.error("certificate not renewed, the old one stays in use", { message });
+        for (const message of refused) log.error("certificate reload failed, keeping the old one", { message });
         if (renewed.length > 0 || hasNewAuthorities) this.options.renewed();
       },
-      (error: unknown) => log.error("the folder of certificates cannot be read", { message: String(error) }),
+      (error: unknown) => log.error("cannot read certificates directory", { message: String(error) }),
     );
   }
 }
@@ -134,7 +133,7 @@ async function openCertificates(
     );
   if (opened === null) return null;
   for (const message of opened.refused) deps.log.error("certificate not used", { message });
-  deps.log.info("certificate", described(opened.folder.main));
+  deps.log.info("certificate loaded", described(opened.folder.main));
   tellExpired(opened.folder.main, deps);
   return opened.folder;
 }

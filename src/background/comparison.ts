@@ -60,7 +60,7 @@ export class ComparisonJob implements Job {
   }
 
   async begin(): Promise<void> {
-    this.deps.log.info("comparing the drives of a set", { pool: this.set.poolIndex, set: this.set.setIndex });
+    this.deps.log.info("drive comparison started", { pool: this.set.poolIndex, set: this.set.setIndex });
     await this.hintStore.flush(); // frees the space of dropped notes for new ones
     this.hintStore.comparisonBegins();
     this.positions = this.online();
@@ -112,7 +112,7 @@ export class ComparisonJob implements Job {
     deps.left?.compared(set);
     await hintStore.flush();
     await hintStore.unmarkForeign();
-    deps.log.info("drives of a set compared", {
+    deps.log.info("drive comparison finished", {
       pool: set.poolIndex,
       set: set.setIndex,
       ranges: this.ranges?.ranges ?? 0,

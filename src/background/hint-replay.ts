@@ -156,7 +156,7 @@ export class ReplayJob implements Job {
     }
     this.resting.delete(drive);
     const ms = Math.round(nowMs - startedMs);
-    this.deps.log.info("drive given what it missed", { endpoint: drive.endpoint, before, settled, left, ms });
+    this.deps.log.info("missed writes replayed", { endpoint: drive.endpoint, before, settled, left, ms });
   }
 
   /**

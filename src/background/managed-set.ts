@@ -81,16 +81,16 @@ export class ManagedSet implements SetOfBay {
   }
 
   /**
-   * Lets drives vote before they are rebuilt, if more than half of the set is to be rebuilt. The other drives are too
-   * few to decide what exists, and nothing can bring back what is lost. What the drives hold together then counts as
-   * the state of the set. Without this the set would answer no request, and its rebuild could not begin.
+   * Lets drives counted in quorum before rebuild, if more than half of the set is to be rebuilt. The other drives are
+   * too few to decide what exists, and nothing can bring back what is lost. What the drives hold together then counts
+   * as the state of the set. Without this the set would answer no request, and its rebuild could not begin.
    */
   believeTheRest(): void {
     const { set, bays } = this;
     const marked = [...bays.keys()].filter((position) => bays[position]?.isReplaced === true);
     if (marked.length <= Math.floor(set.size / 2) || marked.every((position) => !set.rebuilding.has(position))) return;
     const message = `${marked.length} of ${set.size} drives of a set need a rebuild: what none has counts as deleted`;
-    this.log.warn("drives vote before they are rebuilt", { message });
+    this.log.warn("drives counted in quorum before rebuild", { message });
     for (const position of marked) if (bays[position]?.drive?.hasGap !== true) set.rebuilding.delete(position);
   }
 }

@@ -125,10 +125,9 @@ export class Readiness {
       log.info("node ready", { message: "its drives have caught up, but for any that take no writes", seconds });
     else if (!isTakeover && 2 * (ready + awaited) <= others.length)
       log.info("node ready", { message: "fewer than half of the nodes are ready, so this one does not wait", seconds });
-    else if (nowMs - this.progressMs > STALLED_MS)
-      log.warn("node ready with drives that are behind", { hintCount, seconds });
+    else if (nowMs - this.progressMs > STALLED_MS) log.warn("node ready with lagging drives", { hintCount, seconds });
     else {
-      if (!this.isTold && lagging.length > 0) log.info("the drives of this node catch up", { hintCount });
+      if (!this.isTold && lagging.length > 0) log.info("local drives catching up", { hintCount });
       this.isTold ||= lagging.length > 0;
       return false;
     }

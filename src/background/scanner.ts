@@ -94,7 +94,7 @@ export class ScanJob implements Job {
         });
     this.totals.damaged += keysHealed;
     if (keysHealed > 0)
-      deps.log.info("drives differed and were made equal", { set: set.setIndex, ranges: ranges.different, keysHealed });
+      deps.log.info("inconsistent keys healed", { set: set.setIndex, ranges: ranges.different, keysHealed });
   }
 
   entries(pass: Pass): AsyncIterable<Entry> {
@@ -144,7 +144,7 @@ export class ScanJob implements Job {
     status.found += staged + uploads + damaged;
     const { round, keys, found, startedMs } = status;
     const seconds = Math.round((set.clock.nowMs() - startedMs) / 1000);
-    deps.log.info("scan round done", { pool: set.poolIndex, set: set.setIndex, round, keys, found, seconds });
+    deps.log.info("scan finished", { pool: set.poolIndex, set: set.setIndex, round, keys, found, seconds });
   }
 
   /** Nobody could add a part while the server was down, so after a start clients get time to resume their uploads. */
@@ -174,8 +174,7 @@ export class ScanJob implements Job {
       const moved = await quarantineVersions(this.set, key, ripe, locks);
       this.totals.quarantined += moved;
       for (const version of ripe) doubtful.delete(quarantineId(key, version));
-      if (moved > 0)
-        log.warn("moved to quarantine: too few drives have it", { bucket: key.bucket, key: key.path, parts: moved });
+      if (moved > 0) log.warn("dangling version quarantined", { bucket: key.bucket, key: key.path, parts: moved });
     }
     status.firstSeen = [...doubtful].slice(-DOUBTFUL_MAX);
   }
@@ -202,7 +201,7 @@ export class ScanJob implements Job {
     const rows = added?.ok === true ? added.value : 0;
     this.totals.indexRows += rows;
     status.found += rows;
-    if (rows > 0) this.deps.log.warn("the key index lacked rows", { bucket, rows, position });
+    if (rows > 0) this.deps.log.warn("missing key index rows added", { bucket, rows, position });
   }
 
   private async endOfBucket(bucket: string, pass: Pass): Promise<void> {
@@ -220,7 +219,7 @@ export class ScanJob implements Job {
     }
     this.totals.indexRows += rows;
     pass.status.found += rows;
-    if (rows > 0) this.deps.log.warn("rows of the key index were wrong", { bucket, rows });
+    if (rows > 0) this.deps.log.warn("stale key index rows corrected", { bucket, rows });
   }
 
   private nsAgo(ms: number): bigint {

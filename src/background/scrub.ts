@@ -75,6 +75,6 @@ export class ScrubJob implements Job {
     const { poolIndex: pool, setIndex: set, clock } = this.set;
     this.totals.rounds++;
     const hours = Math.round((clock.nowMs() - startedMs) / 36_000) / 100;
-    this.deps.log.info("scrub round done", { pool, set, round, keys, bytes, damaged: found, hours });
+    this.deps.log.info("scrub finished", { pool, set, round, keys, bytes, damaged: found, hours });
   }
 }

@@ -122,7 +122,7 @@ export class Cluster implements Peers {
     this.number = this.nodes.indexOf(this.found[0] as PeerNode);
     this.self.facts = { ...this.self.facts, hosts: this.found.map((node) => this.nodes.indexOf(node)) };
     this.listener.greet();
-    log.info("this node", { names: this.found.map(({ name }) => name).join(" ") });
+    log.info("local node identified", { names: this.found.map(({ name }) => name).join(" ") });
   }
 
   stop(): void {
@@ -210,7 +210,7 @@ export class Cluster implements Peers {
     for (const name of reached.filter((one) => !this.isSelf(one) && !this.furtherNames.has(one))) {
       this.furtherNames.add(name);
       const message = `${name} leads to this node too: if that is meant, its drives are used after a restart`;
-      this.options.log.error("node", { message });
+      this.options.log.error("invalid node address", { message });
     }
   }
 
@@ -218,7 +218,7 @@ export class Cluster implements Peers {
     const found = differences(this.self.facts, facts);
     const text = found.map(({ setting, own, other }) => `${setting}: ${own} here, ${other} there`).join("; ");
     if (text !== "" && text !== this.reported.get(name))
-      this.options.log.warn("node with other settings", { node: name, message: text });
+      this.options.log.warn("node configuration mismatch", { node: name, message: text });
     this.reported.set(name, text);
   }
   /** Why this node must not write now; null = it may. */

@@ -152,7 +152,7 @@ export class PeerNode implements Peer {
     const halfWayMs = (clock.elapsedMs() - askedMs) / 2;
     if (!this.clock.look(Math.round(nowMs + halfWayMs - clock.nowMs()))) return;
     const message = "set the clocks of both nodes: what is written later may count as older";
-    log.warn("clocks differ", { node: this.name, aheadMs: this.clock.aheadMs, message });
+    log.warn("clock skew detected", { node: this.name, aheadMs: this.clock.aheadMs, message });
   }
 }
 

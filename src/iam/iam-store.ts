@@ -256,7 +256,7 @@ export class IamStore implements Identities, IamWriter {
       await this.options.documents.write(FORMAT_PATH, new TextEncoder().encode('{"version":1}'));
     } catch (error) {
       if (!(error instanceof QuorumError)) throw error;
-      this.options.log.warn("identities have no format yet", { message: error.message });
+      this.options.log.warn("cannot write IAM format file", { message: error.message });
     }
   }
 
@@ -328,7 +328,7 @@ export class IamStore implements Identities, IamWriter {
     if (this.trimmed.has(user)) return;
     this.trimmed.add(user);
     const message = "it has too many temporary keys: the oldest ones end before their time";
-    this.options.log.warn("temporary keys end early", { user, message });
+    this.options.log.warn("temporary credentials evicted", { user, message });
   }
 
   /** Removes expired temporary keys. That needs no lock, because their documents are never written again. */
@@ -344,7 +344,7 @@ export class IamStore implements Identities, IamWriter {
     } catch (error) {
       const message = messageOf(error);
       // Nobody can use expired keys. The next reload tries again.
-      this.options.log.warn("expired keys stay on the drives", { message });
+      this.options.log.warn("cannot delete expired credentials", { message });
     }
   }
 }

@@ -167,7 +167,7 @@ export class SetLoop<J extends Job> {
     } catch (error) {
       if (signal.aborted) return;
       const message = messageOf(error);
-      if (message !== this.error) this.deps.log.warn("a background job is suspended", { ...this.place, message });
+      if (message !== this.error) this.deps.log.warn("background job suspended", { ...this.place, message });
       this.error = message;
       this.errors++;
     }
@@ -184,7 +184,7 @@ export class SetLoop<J extends Job> {
   private failed({ bucket, path }: ObjectPath, error: unknown): void {
     // Messages name their key, so all failures count as one cause: a full drive fails every key.
     if (!this.causes.isNews("")) return;
-    this.deps.log.warn("a background job failed on a key", {
+    this.deps.log.warn("background job failed on a key", {
       ...this.place,
       bucket,
       key: path,

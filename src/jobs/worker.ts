@@ -49,7 +49,7 @@ export class RoundWorker {
       } catch (error) {
         if (!signal.aborted) {
           const { log, name } = this.options;
-          log.warn("a round of background work failed", { what: name, message: messageOf(error) });
+          log.warn("background task failed", { what: name, message: messageOf(error) });
         }
       }
       if (!signal.aborted && !this.isWoken) await this.rest();

@@ -230,7 +230,7 @@ function resourcesOf(
     senders: new SlowSenders([blocks], {
       after: (ms, run) => clock.after(ms, run),
       gatheringBytes: settings.gatheringBytes,
-      gaveUp: (client, message) => log.warn("slow client cut off", { ...client, message }),
+      gaveUp: (client, message) => log.warn("slow client disconnected", { ...client, message }),
     }),
     spare,
     copier: new MetaCopier(spare, clock),
@@ -285,7 +285,8 @@ async function openPools(
       for (const one of kept) await one.hintStore.open();
       for (const set of sets) {
         const { decided, waiting } = await resolveAll(set);
-        if (decided > 0 || waiting.length > 0) log.info("operations in doubt", { decided, waiting: waiting.length });
+        if (decided > 0 || waiting.length > 0)
+          log.info("in-doubt writes recovered", { decided, waiting: waiting.length });
       }
       for (const one of kept) one.believeTheRest();
       all.push(...kept);

@@ -19,7 +19,7 @@ export function connectionsMaxOf({ connectionsMax }: Limit, log: Log): number {
   const descriptors = descriptorsMax();
   const possible = possibleConnections(descriptors);
   if (possible < Math.min(connectionsMax, RESERVED))
-    log.warn("few file descriptors", { descriptors, connections: possible });
+    log.warn("file descriptor limit is low", { descriptors, connections: possible });
   return Math.min(possible, connectionsMax);
 }
 

@@ -79,7 +79,7 @@ export async function openIdentities(parts: IdentitiesOptions): Promise<OpenedId
   const wantsRestart = new Promise<"restart">((resolve, reject) => {
     const check = async (): Promise<void> => {
       if (hasNone(await openProviders(config, parts))) return;
-      log.info("restarting for the identity providers");
+      log.info("restarting to load identity providers");
       resolve("restart");
     };
     if (hasNone(providers)) iam.firstRead?.then(check).catch(reject);
@@ -118,7 +118,7 @@ async function openProviders(config: ConfigStore, { clock, log, trust }: Identit
     };
   } catch (error) {
     const message = messageOf(error);
-    log.error("identity providers are off until a restart", { message });
+    log.error("identity providers disabled until restart", { message });
     return { openId: new OpenIdProviders([], fetcher, clock), ldap: null, certificates: false };
   }
 }

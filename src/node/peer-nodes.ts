@@ -45,7 +45,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   constructor(private readonly options: PeerNodesOptions) {
     this.cluster = new Cluster(options);
     this.mistaken = this.cluster.mistaken.then((message) => {
-      options.log.warn("node restarts under another name", { message });
+      options.log.warn("restarting after node address mismatch", { message });
       this.mistake = message;
       return "restart";
     });
@@ -183,7 +183,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     this.waitsFor = why;
     if (why === this.told || clock.elapsedMs() - this.sinceMs < TOLD_MS) return;
     this.told = why;
-    log.info("the start waits", { message: why });
+    log.info("waiting for peers", { message: why });
   }
 
   private async unlessStopped(work: Promise<void>): Promise<void> {

@@ -85,7 +85,7 @@ export interface RunningSherd {
    * Resolves when an administrator asks for a restart or a stop, when the node took itself for the wrong host, or when
    * another process has taken a drive in spite of its lock.
    */
-  readonly asked: Promise<"restart" | "stop" | "drive taken">;
+  readonly asked: Promise<"restart" | "stop" | "drive lock lost">;
   /** Finishes the requests in flight and stops. Returns whether all of them finished before the drain timeout. */
   stop(): Promise<boolean>;
   /** Looks for renewed certificates at once. */
@@ -164,9 +164,9 @@ export async function startServer(
   };
 }
 
-async function driveTaken({ owners }: OpenedStore, log: Log): Promise<"drive taken"> {
-  log.error("drive taken", { message: await owners.lost });
-  return "drive taken";
+async function driveTaken({ owners }: OpenedStore, log: Log): Promise<"drive lock lost"> {
+  log.error("drive lock lost", { message: await owners.lost });
+  return "drive lock lost";
 }
 
 function listen(
@@ -194,7 +194,7 @@ function listen(
     trustedProxies: options.trustedProxies,
     proxyHeader: options.proxyHeader,
     slowClients: by.slowClients,
-    cutOff: ({ user, address }, message) => by.log.warn("slow client cut off", { user, address, message }),
+    cutOff: ({ user, address }, message) => by.log.warn("slow client disconnected", { user, address, message }),
     handlerAt: by.handlerAt,
     upgrade: by.upgrade,
     work: by.work,

@@ -97,7 +97,7 @@ export class TimeKeeper {
     const { clock, log } = this.deps;
     const believedMs = this.time.nowMs();
     if (clock.nowMs() - believedMs > LAG_MS_MIN)
-      log.error("the clock has jumped far ahead", {
+      log.error("clock jumped forward", {
         believed: new Date(believedMs).toISOString(),
         message:
           "expiry, retention and cleanup do not follow it. Correct it, or restart with --accept-clock if it is right",

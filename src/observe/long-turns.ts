@@ -62,7 +62,7 @@ export class LongTurns {
     turns.untold++;
     // A machine that has its cores for others is seen in the metrics. No operation of ours can be mended for it.
     if (operation === MACHINE || now - turns.toldMs < TOLD_EVERY_MS) return;
-    this.log.warn("long turn", { operation, ms: Math.round(ms), turns: turns.untold });
+    this.log.warn("event loop blocked", { operation, ms: Math.round(ms), turns: turns.untold });
     turns.toldMs = now;
     turns.untold = 0;
   }

@@ -121,7 +121,7 @@ test("a request that never ends does not hold the stop longer than --shutdown-ti
   const started = performance.now();
   expect(await server.stop()).toBe(0);
   expect(performance.now() - started).toBeLessThan(5000);
-  expect(await server.until((line) => line.event === "some requests did not finish in time")).not.toBeNull();
+  expect(await server.until((line) => line.event === "shutdown timeout: requests aborted")).not.toBeNull();
   await stuck.until(() => false);
   await using again = await ServerProcess.start({ cwd: root });
   expect((await again.client.get("/drain/stuck")).status).toBe(404);

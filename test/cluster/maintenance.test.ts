@@ -78,7 +78,7 @@ test("a running server repairs a flipped bit, a lost data directory and a lost k
       key,
       null,
     ]);
-  expect(await server.until((line) => line.event === "scan round done")).toMatchObject({ set: 0 });
+  expect(await server.until((line) => line.event === "scan finished")).toMatchObject({ set: 0 });
   expect(await metric(server, "sherd_scrub_damaged_total")).toBeGreaterThan(0);
   // A key that was reported again while it was healed counts until it has rested and was looked at.
   expect(await metric(server, "sherd_objects_below_full_redundancy")).toBeLessThanOrEqual(2);
@@ -102,7 +102,7 @@ test("old orphans and leftovers in tmp are removed, and young ones and all other
   utimesSync(staged, LONG_AGO, LONG_AGO);
   const told = await server.until((line) => line.event === "orphaned data removed");
   expect(told).toMatchObject({ bucket: "bucket", key: "big", directories: 1 });
-  const rounds = (): number => server.log().filter((line) => line.event === "scan round done").length;
+  const rounds = (): number => server.log().filter((line) => line.event === "scan finished").length;
   const now = rounds();
   expect(await server.until(() => rounds() >= now + 2)).not.toBeNull();
   expect({ orphan: existsSync(orphan), staged: existsSync(staged), young: existsSync(young) }).toEqual({
@@ -129,7 +129,7 @@ test("a version on a single drive is quarantined, listed, put back, and dropped 
   expect(sherd(cwd, [])).toEqual({ text: "nothing is in quarantine\n", code: 0 });
   {
     await using server = await ServerProcess.start({ cwd, env: EAGER });
-    const told = await server.until((line) => line.event.startsWith("moved to quarantine"));
+    const told = await server.until((line) => line.event.startsWith("dangling version quarantined"));
     expect(told).toMatchObject({ bucket: "bucket", key: "dir/big" });
     expect(await metric(server, "sherd_quarantine_versions")).toBe(1);
     expect((await server.client.get("/bucket/dir/big")).status).toBe(404);
@@ -143,7 +143,7 @@ test("a version on a single drive is quarantined, listed, put back, and dropped 
   expect(readFileSync(partOf(cwd, "d1", "dir/big")).equals(shard)).toBe(true);
   {
     await using server = await ServerProcess.start({ cwd, env: EAGER });
-    expect(await server.until((line) => line.event.startsWith("moved to quarantine"))).not.toBeNull();
+    expect(await server.until((line) => line.event.startsWith("dangling version quarantined"))).not.toBeNull();
     expect(await server.stop()).toBe(0);
   }
   expect(sherd(cwd, ["--drop", id])).toEqual({ text: "dropped on 1 drives\n", code: 0 });
@@ -161,7 +161,7 @@ test("a lost object is logged, counted, and listed by sherd lost until it is del
     const [out, error] = await Promise.all([child.stdout.text(), child.stderr.text()]);
     return [await child.exited, out + error];
   };
-  expect(await server.until((line) => line.event === "a version is lost")).toMatchObject({ key: "dir/big" });
+  expect(await server.until((line) => line.event === "object version lost")).toMatchObject({ key: "dir/big" });
   expect(await metric(server, "sherd_lost_versions")).toBe(1);
   expect(await lost()).toEqual([1, expect.stringMatching(/^"bucket\/dir\/big" {2}version null {2}written .*\n$/)]);
   expect(await lost("not-the-secret")).toEqual([1, expect.stringContaining("answers 403")]);

@@ -53,7 +53,7 @@ async function judgeWithoutOthers(cwd: string): Promise<void> {
   expect((await again.client.get("/bucket/new")).status).toBe(200);
 }
 
-const isGiven = (line: LogLine): boolean => line.event === "drive given what it missed" && line["left"] === 0;
+const isGiven = (line: LogLine): boolean => line.event === "missed writes replayed" && line["left"] === 0;
 
 test("a returning drive becomes whole without a read, a walk or a restart, and then the others may fail", async () => {
   const cwd = join(root, "returns");
@@ -85,7 +85,7 @@ test("a drive absent at the start gets every missed write from a later process",
   await using server = await ServerProcess.start({ cwd });
   expect(await server.until(isGiven)).not.toBeNull();
   // One that is busy at the first try is given at the next.
-  const given = server.log().filter((line) => line.event === "drive given what it missed");
+  const given = server.log().filter((line) => line.event === "missed writes replayed");
   expect(given[0]).toMatchObject({ before: 17 });
   expect(given.reduce((sum, line) => sum + Number(line["settled"]), 0)).toBe(17);
   expect(await server.stop()).toBe(0);

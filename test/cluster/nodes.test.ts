@@ -62,7 +62,7 @@ test("four nodes: one dies and returns, all stop and start, one has another secr
 
   await nodes.start(3);
   expect((await nodes.client(3).get("/bucket/missed")).text).toBe("missed");
-  expect(await nodes.said(1, "drive given what it missed", "/d3")).not.toBeNull();
+  expect(await nodes.said(1, "missed writes replayed", "/d3")).not.toBeNull();
 
   // One request stops all. Half of them are too few to write, more than half serve.
   const stop = { query: "action=stop&type=2", headers: SIGNED_BODY };

@@ -47,7 +47,7 @@ test("absent, damaged, misplaced, replaced and returning drives are used again w
   expect((await server.client.put("/bucket/without-d3", "x")).status).toBe(200);
   writeFileSync(format, bytes);
   await says(server, "./d3 is used again");
-  await says(server, "drive given what it missed");
+  await says(server, "missed writes replayed");
 
   // Two drives change their places.
   for (const [from, to] of [
@@ -82,7 +82,7 @@ test("absent, damaged, misplaced, replaced and returning drives are used again w
   await says(server, "./d4 is used again");
   // 503 if one of the other three is slow.
   expect([404, 503]).toContain((await server.client.get("/bucket/old")).status);
-  await says(server, "drives of a set compared");
+  await says(server, "drive comparison finished");
   // This drive and one other are enough for everything.
   for (const drive of ["d1", "d2"]) move(drive, `${drive}-away`);
   await says(server, "./d1 is not used: there is no folder");

@@ -137,11 +137,12 @@ test("a renewed pair is found without a signal", async () => {
 test("a broken new pair is logged once, and the old one is served until a good one comes", async () => {
   const { server, certs } = await serverWithCertificates("broken");
   await using _ = server;
-  const refusals = (): number => server.log().filter((line) => line.event.startsWith("certificate not renewed")).length;
+  const refusals = (): number =>
+    server.log().filter((line) => line.event.startsWith("certificate reload failed")).length;
   makePair(join(root, "other"), "other", "DNS:other.test");
   cpSync(join(root, "other/public.crt"), join(certs, "public.crt")); // the new certificate with the old key
   server.signal("SIGHUP");
-  expect(await server.until((line) => line.event.startsWith("certificate not renewed"))).toMatchObject({
+  expect(await server.until((line) => line.event.startsWith("certificate reload failed"))).toMatchObject({
     level: "error",
   });
   expect(await nameServed(server.url)).toBe("main-1");

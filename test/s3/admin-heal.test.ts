@@ -16,7 +16,7 @@ let root: AdminClient;
 beforeAll(async () => {
   s3 = await startServer();
   root = new AdminClient(s3);
-  await s3.logged(/scrub round done/); // its next round is days away, so it does not heal what a test damages
+  await s3.logged(/scrub finished/); // its next round is days away, so it does not heal what a test damages
   for (const bucket of ["damaged", "names"]) await s3.call("PUT", `/${bucket}`);
 });
 afterAll(() => s3.stop());

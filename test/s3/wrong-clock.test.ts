@@ -32,7 +32,7 @@ test("a clock that is ten years ahead is not followed", async () => {
     const upload = { query: `uploadId=${await beginUpload(s3, "/plain/open")}` };
 
     await restart(3650);
-    await s3.logged(/scan round done/);
+    await s3.logged(/scan finished/);
     expect((await call("GET", "/plain/old")).status).toBe(200);
     expect(texts((await call("GET", "/plain")).text, "Key")).toEqual(["old"]);
     expect((await call("GET", "/plain/open", upload)).status).toBe(200);

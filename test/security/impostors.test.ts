@@ -64,7 +64,7 @@ afterAll(async () => {
 
 test("T18: a node that starts tells strangers nothing of hosts and folders", async () => {
   nodes.spawn(1);
-  await nodes.said(1, "the start waits", "");
+  await nodes.said(1, "waiting for peers", "");
   const answer = await fetch(nodes.urlOf(1));
   expect(answer.status).toBe(503);
   expect(await answer.text()).not.toMatch(/127\.|cwd/);
@@ -122,7 +122,7 @@ test("nodes that start under each other's names find themselves when the names a
   point(3, 4);
   point(4, 3);
   for (const number of [3, 4]) nodes.spawn(number);
-  expect(await nodes.said(3, "this node", hostOf(4))).not.toBeNull();
+  expect(await nodes.said(3, "local node identified", hostOf(4))).not.toBeNull();
   for (const number of [3, 4]) expect(await nodes.said(number, "drive", "in the place of another")).not.toBeNull();
   point(3, 3);
   point(4, 4);
@@ -134,7 +134,7 @@ test("a node that is also reached under the name of a stopped one waits until th
   await Promise.all([nodes.node(3).kill(), nodes.node(4).kill()]);
   point(4, 3);
   nodes.spawn(3);
-  expect(await nodes.said(3, "the start waits", "name the same folder")).not.toBeNull();
+  expect(await nodes.said(3, "waiting for peers", "name the same folder")).not.toBeNull();
   point(4, 4);
   nodes.spawn(4);
   await untilWhole();

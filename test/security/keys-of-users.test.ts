@@ -91,7 +91,7 @@ test("a user with too many temporary keys gets one more, and loses its oldest", 
   expect(iam.state.countOf("sts", "mallory")).toBe(KEYS_OF_USER_MAX.sts);
   expect([4, 5].map((i) => iam.state.identities.sts.has(`mallory-${i}`))).toEqual([false, true]);
   expect(iam.state.countOf("sts", "anna")).toBe(3);
-  expect(warnings).toEqual(["temporary keys end early"]);
+  expect(warnings).toEqual(["temporary credentials evicted"]);
 });
 
 test("when all temporary keys are taken, root and others get theirs from who has the most", async () => {

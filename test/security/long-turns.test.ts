@@ -40,7 +40,7 @@ test.each([
   ],
 ])("a long turn of %s has its name in the metrics and in the log", async (operation, ask) => {
   await ask();
-  const { ms } = JSON.parse(await s3.logged(new RegExp(`"event":"long turn","operation":"${operation}"`))) as {
+  const { ms } = JSON.parse(await s3.logged(new RegExp(`"event":"event loop blocked","operation":"${operation}"`))) as {
     ms: number;
   };
   expect(ms).toBeGreaterThanOrEqual(150);

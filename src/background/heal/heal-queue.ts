@@ -119,8 +119,7 @@ export class HealQueue implements DamageSink {
   private put(name: string, job: Job): void {
     const bytes = ENTRY_BYTES + 2 * name.length;
     if (this.bytes + bytes > this.bytesMax) {
-      if (this.dropped++ === 0)
-        this.log.warn("the heal queue is full: the scanner will find the other damaged keys", {});
+      if (this.dropped++ === 0) this.log.warn("heal queue full: the scanner will find the remaining damaged keys", {});
       this.overflows.emit();
       return;
     }

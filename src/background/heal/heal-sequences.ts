@@ -193,7 +193,7 @@ class Sequence {
       this.stop(messageOf(error));
     }
     this.isOver = true;
-    log.info("heal by an administrator ended", {
+    log.info("admin heal finished", {
       path: this.facts.path,
       ...counts,
       message: this.detail || "finished",

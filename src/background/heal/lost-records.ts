@@ -57,7 +57,7 @@ export async function recordLost(
       await Promise.all(needy.map(async (drive) => await drive?.maintenance.writeNote(pathOf(name), bytes, true)));
     }
     const place = { bucket, key: fresh.key, version: versionId, pool: set.poolIndex, set: set.setIndex };
-    if (record === null) log.error("a version is lost", { ...place, message: reason });
+    if (record === null) log.error("object version lost", { ...place, message: reason });
   }
 }
 
@@ -65,8 +65,7 @@ export async function recordLost(
 export async function forgetLost(set: ErasureSet, key: ObjectPath, log: Log): Promise<void> {
   const names = await recordsOfKey(set, key);
   for (const name of names) await removeRecord(set, name);
-  if (names.length > 0)
-    log.info("a key has no lost version any more", { bucket: key.bucket, key: decodeKey(key.path) });
+  if (names.length > 0) log.info("lost version recovered", { bucket: key.bucket, key: decodeKey(key.path) });
 }
 
 async function recordsOfKey(set: ErasureSet, key: ObjectPath): Promise<readonly string[]> {

@@ -134,7 +134,7 @@ export class ChangeRegister {
 
   /** Once, until a look succeeds. */
   private tell(error: unknown): void {
-    if (!this.isTold) this.options.log.warn("changes of other nodes cannot be read", { message: messageOf(error) });
+    if (!this.isTold) this.options.log.warn("cannot read metadata changes from peers", { message: messageOf(error) });
     this.isTold = true;
   }
 

@@ -63,7 +63,7 @@ export class AccessFacts {
   listIgnored(bucket: string, canned: string): void {
     if (this.isTold) return;
     this.isTold = true;
-    this.log.warn("x-amz-acl has no effect: access control lists are off, and policies decide who may read", {
+    this.log.warn("x-amz-acl ignored: ACLs are disabled for this bucket", {
       bucket,
       acl: canned,
       hint: "a bucket policy opens a bucket to everybody; ownership controls of a bucket turn its lists on. Told once.",

@@ -89,7 +89,7 @@ test.each(ENDS)("one node cares for a set, and another one within 3 s when it is
       (n) => all.node(n).process?.maintenance?.leases.of(all.store(n).pools.allSets[0] as ErasureSet) != null,
     );
   const scanners = (): Set<string> =>
-    new Set(all.log.splice(0).flatMap((line) => (line.includes("scan round done") ? [line.slice(0, 6)] : [])));
+    new Set(all.log.splice(0).flatMap((line) => (line.includes("scan finished") ? [line.slice(0, 6)] : [])));
   await all.time.pass(2_000);
   expect([caring(NODES), scanners()]).toEqual([[1], new Set(["node 1"])]);
   end(all);

@@ -116,9 +116,9 @@ test("the log has one line a minute for each operation, which counts those witho
   clock.hold(60_000);
   watch.enter("b");
   expect(lines).toEqual([
-    "WARN long turn operation=a ms=80 turns=1",
-    "WARN long turn operation=b ms=80 turns=1",
-    "WARN long turn operation=other ms=80 turns=1",
-    "WARN long turn operation=a ms=60000 turns=3",
+    "WARN event loop blocked operation=a ms=80 turns=1",
+    "WARN event loop blocked operation=b ms=80 turns=1",
+    "WARN event loop blocked operation=other ms=80 turns=1",
+    "WARN event loop blocked operation=a ms=60000 turns=3",
   ]);
 });

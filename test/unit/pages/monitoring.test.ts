@@ -23,7 +23,7 @@ test("alerts and dashboard name metrics that exist", () => {
 const CASES = [
   ['up{job="sherd"}', "1x5 0x200", "SherdUnavailable"],
   ["minio_cluster_health_status", "1x5 0x200", "SherdUnavailable"],
-  ["minio_cluster_drive_offline_total", "0x5 1x200", "SherdDriveAway"],
+  ["minio_cluster_drive_offline_total", "0x5 1x200", "SherdDriveOffline"],
   ["sherd_objects_below_full_redundancy", "0x5 7x200", "SherdObjectsAtRisk"],
   ["sherd_lost_versions", "0x5 1x200", "SherdObjectsLost"],
   ["sherd_quarantine_versions", "0x5 1x200", "SherdObjectsLost"],

@@ -16,7 +16,7 @@ const sources = filesOf("src/**/*.ts");
 const pages = [...filesOf("*.md"), ...filesOf("docs/**/*.md")];
 /** Pages for those who run sherd, not for those who change it. */
 const forUsers = pages.filter(({ path }) =>
-  /^README|^docs\/(?:run|care)\/|^docs\/(?:first-steps|migrate|compat|durab|encr|ident|secur)/.test(path),
+  /^README|^docs\/(?:run|operations)\/|^docs\/(?:first-steps|migrate|compat|durab|encr|ident|secur)/.test(path),
 );
 
 test.each([...(await referencePages())])("%s is what `make reference` makes from the sources", (path, text) => {
@@ -25,8 +25,8 @@ test.each([...(await referencePages())])("%s is what `make reference` makes from
 
 describe("docs/operations/troubleshooting.md", () => {
   const page = readFileSync(join(ROOT, "docs/operations/troubleshooting.md"), "utf8");
-  const [, afterStart = ""] = page.split("## Lines that need you");
-  const [needed = "", calm = ""] = afterStart.split("## Lines that need nobody");
+  const [, afterStart = ""] = page.split("## Warnings and errors");
+  const [needed = "", calm = ""] = afterStart.split("## Informational messages");
   const named = (part: string): string[] =>
     [...part.matchAll(/^\| (`.*?`) \|/gm)].flatMap(([, cell = ""]) => cell.split(/`(?:, `)?/).filter(Boolean)).sort();
   const events = [...logEventsOf(sources)];
@@ -50,7 +50,7 @@ const spoken = sources
 test("messages that tables of the pages explain are in the sources", () => {
   const missing: string[] = [];
   for (const { path, text } of forUsers)
-    for (const [table] of text.matchAll(/^\| (?:the log says|it says) \|.*\n(?:\|.*\n)+/gim))
+    for (const [table] of text.matchAll(/^\| (?:log message|error message) \|.*\n(?:\|.*\n)+/gim))
       for (const [, cell = ""] of table.matchAll(/^\| (`.*?) \| /gm))
         for (const [, message = ""] of cell.matchAll(/`([^`]+)`/g))
           for (const part of message.split("…").map((word) => word.trim()))
