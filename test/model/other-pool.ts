@@ -47,7 +47,12 @@ export class FencedSet {
     const reading = yield* readKey(by, false);
     if (reading === null) return;
     const stamp = by.stampAbove(highestOf(reading.states));
-    if (yield* keepUnchanged(by, reading, stamp)) this.fences.push({ ...reading, stamp });
+    if (!(yield* keepUnchanged(by, reading, stamp))) return;
+    yield* by.pause(by.world.pick([1, 100]));
+    const { otherPool } = by.world;
+    if (stamp <= otherPool.promised) return;
+    otherPool.newest = Math.max(otherPool.newest, stamp);
+    this.fences.push({ ...reading, stamp });
   }
 
   /** Reads the key. Each version must be as every fence found it, unless a change above that fence names it. */

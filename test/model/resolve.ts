@@ -73,10 +73,8 @@ function* decide(by: Coordinator, doubt: State, fence: Stamp): Steps<Stamp | "op
   }
   // Drives that lack the version are no holders to help from: the writer may have taken its removal back.
   const isHeld = promised.includes("taken") || world.plant === "help-without-holder";
-  // A write to another pool has fenced a majority. What only the remaining drives have must not be finished after it.
-  const mayBeFencedOut = world.shape.hasOtherPools === true && world.plant !== "few-are-helped";
-  const needed = Math.max(doubtCopies(world, doubt), mayBeFencedOut ? half(answers.length) : 1);
-  if (!isCommitted && isHeld && holders >= needed) {
+  const mayFinish = !isCommitted && isHeld && holders >= doubtCopies(world, doubt);
+  if (mayFinish && (holders >= half(answers.length) || isNewestOfAllPools(by, fence, doubt.stamp))) {
     const able = without.filter((position) => takers.some((holder) => mayRollForward(by, answers[position], holder)));
     const changeFor = (position: number): Change | null =>
       derivedChange(by, doubt, (answers[position] as Fenced).state);
@@ -87,6 +85,16 @@ function* decide(by: Coordinator, doubt: State, fence: Stamp): Steps<Stamp | "op
   if (!isCommitted) return "blocked";
   settleAll(by, doubt.stamp, changeOf(doubt).removed);
   return doubt.stamp;
+}
+
+/**
+ * A write to another pool may have fenced a majority of this set without seeing an operation that few drives have, and
+ * rests on its absence. True: no such write has been committed, and the fence stops those that are in flight.
+ */
+function isNewestOfAllPools({ world }: Coordinator, fence: Stamp, stamp: Stamp): boolean {
+  const { otherPool, plant } = world;
+  if (plant !== "few-without-fence") otherPool.promised = Math.max(otherPool.promised, fence);
+  return otherPool.newest < stamp || plant === "few-are-helped";
 }
 
 /** The second round of a write that missed its fast quorum. True: W drives have taken it, so the write is committed. */

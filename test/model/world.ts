@@ -34,6 +34,8 @@ export class World {
   network: { readonly loss: number; readonly doubling: number; readonly delay: number };
   /** Removals that were acknowledged or settled: what the debts of drives can name. */
   readonly removals: { readonly id: string; readonly stamp: Stamp }[] = [];
+  /** The key in another pool, as one register: the highest fence, and the stamp of the newest change. */
+  readonly otherPool = { promised: 0, newest: 0 };
   /** An answer that takes longer is not waited for. The message may still arrive. */
   readonly timeoutMs: number;
   readonly next: () => number;
