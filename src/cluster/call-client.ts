@@ -30,8 +30,8 @@ const FIELDS_KEPT = 1024 * 1024;
 
 /** Between two looks at whether the other side is heard, while calls wait and without any. */
 const LOOK_MS = { busy: 100, idle: 1_000 } as const;
-/** Looks without a byte, after which its drives hang, and after which it is away. */
-const SILENT = { hanging: 2, away: 20 } as const;
+/** Looks without a byte, after which its drives hang, after which a relay is tried, and after which it is away. */
+const SILENT = { hanging: 2, stalled: 5, away: 20 } as const;
 
 export interface Request<T> {
   /** Default: a call to a drive. */
@@ -57,6 +57,8 @@ export interface ClientOptions extends LinkOptions {
   readonly judge?: (told: Hello) => string | null;
   /** `askedMs`: when the pulse was asked for, by the monotonic clock. */
   readonly felt?: (pulse: Pulse, askedMs: number) => void;
+  /** The other side has been silent for so long that another route is worth trying. */
+  readonly stalled?: () => void;
   readonly ended?: (reason: string) => void;
 }
 
@@ -238,6 +240,7 @@ export class CallClient implements LinkUser {
         this.link.close("the other side is silent");
         return;
       }
+      if (this.silentLooks === SILENT.stalled) this.options.stalled?.();
       const isRecent = !this.isIdle && clock.elapsedMs() - this.pingedMs < LOOK_MS.idle;
       this.hasAnsweredAll = isHeard && isRecent && this.calls.size === 0;
       if (this.hasAnsweredAll) this.asked = 0;

@@ -4,15 +4,16 @@
  * it asks again until its drives confirm that (ADR 0069).
  */
 import { OperatingError } from "../core/errors.ts";
-import type { Peer, Peers } from "../core/peers.ts";
+import { PEER_TOPIC, type Peer, type Peers } from "../core/peers.ts";
 import type { Log } from "../observe/log.ts";
 import type { OtherNodeFacts } from "../observe/node-families.ts";
 import type { Drive } from "../storage/drive/drive.ts";
+import type { Connection } from "../sys/connection.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import { CommonTime } from "./clock-difference.ts";
 import { DialBack } from "./dial-back.ts";
 import { type Hello, NO_FACTS, type NodeFacts } from "./hello.ts";
-import { NodeListener, type PeerOptions } from "./node-connections.ts";
+import { dialHost, NodeListener, type PeerOptions } from "./node-connections.ts";
 import { differences, refusalOf } from "./node-facts.ts";
 import { PeerHandlers } from "./peer-handlers.ts";
 import { type Judgement, PeerNode } from "./peer-node.ts";
@@ -20,6 +21,8 @@ import { RefusalLog } from "./refusal-log.ts";
 
 /** After this node has met itself, the hosts that do not answer are waited for so long: they may be its names too. */
 const NAMES_MS = 1_000;
+/** How many nodes are asked for a relay at a time. Each host that is down causes these questions every second. */
+const RELAYS_ASKED = 3;
 
 export class ClusterError extends OperatingError<"NoSuchNode" | "WrongHost"> {}
 
@@ -74,7 +77,15 @@ export class Cluster implements Peers {
     const dialBack = new DialBack(options.processKey.id, clock, () => {
       for (const node of this.nodes) node.dialNow();
     });
-    this.listener = new NodeListener(this.self, { ...options, refused, isHost: (id) => dialBack.isHost(id) });
+    this.listener = new NodeListener(this.self, {
+      ...options,
+      refused,
+      isHost: (id) => dialBack.isHost(id),
+      openHost: (name) => this.openHost(name),
+    });
+    this.answers.set(PEER_TOPIC.reaches, (name) =>
+      Promise.resolve(Uint8Array.of(this.directLinkTo(new TextDecoder().decode(name)) === undefined ? 0 : 1)),
+    );
     this.time = new CommonTime(options.clock);
     this.nodes = hosts.map(
       ({ name, host, port }) =>
@@ -88,6 +99,7 @@ export class Cluster implements Peers {
           reached: (id) => dialBack.reached(name, id),
           judge: (told) => this.judge(told, name),
           isInDoubt: () => !this.isConfirmed(name),
+          findRelay: () => this.findRelay(name),
           dialled: () => this.reconsider(),
         }),
     );
@@ -174,6 +186,32 @@ export class Cluster implements Peers {
   }
   answer(...[topic, answerer]: Parameters<Peers["answer"]>): void {
     this.answers.set(topic, answerer);
+  }
+
+  // ---- relays
+
+  private directLinkTo(name: string): PeerNode | undefined {
+    return this.nodes.find((node) => node.name === name && node.isDirect);
+  }
+
+  private async openHost(name: string): Promise<Connection | null> {
+    const node = this.directLinkTo(name);
+    const socket = node === undefined ? null : await dialHost(node.target, this.options);
+    return socket?.ok === true ? socket.value : null;
+  }
+
+  /** The candidates are drawn at random, so that repeated tries reach all nodes. */
+  private async findRelay(name: string): Promise<PeerNode | null> {
+    if (this.number < 0 || this.isSelf(name)) return null;
+    const linked = this.nodes.filter((node) => node.name !== name && node.isDirect);
+    const from = Math.floor(this.options.rng.next() * linked.length);
+    const asked = [...linked.slice(from), ...linked.slice(0, from)].slice(0, RELAYS_ASKED);
+    const { promise, resolve } = Promise.withResolvers<PeerNode | null>();
+    const questions = asked.map(async (node) => {
+      const answer = await node.ask(PEER_TOPIC.reaches, new TextEncoder().encode(name));
+      if (answer.ok && answer.value[0] === 1) resolve(node);
+    });
+    return await Promise.race([promise, Promise.all(questions).then(() => null)]);
   }
 
   private judge({ facts }: Hello, name: string): Judgement {

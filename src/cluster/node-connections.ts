@@ -2,13 +2,15 @@
  * The connections between nodes on the port that clients use: two to each other node, one for small calls and one for
  * data. Whoever dials asks, whoever accepts answers; two nodes dial each other.
  */
-import { bad, type Outcome } from "../core/fan-out.ts";
+import { bad, good, type Outcome } from "../core/fan-out.ts";
 import type { SocketConnection } from "../http/socket-connection.ts";
 import { dialUpgrade, type Upgrade, type UpgradeTarget } from "../http/upgrade.ts";
 import { DriveError } from "../storage/drive/drive.ts";
+import type { Connection } from "../sys/connection.ts";
 import type { Rng } from "../sys/rng.ts";
 import { DriveService, type ServedSelf } from "./drive-service.ts";
-import { type Credentials, FIRST_BYTE, type ProvedPeer, proved } from "./proof.ts";
+import { type Credentials, FIRST_BYTE, type ProvedPeer, proved, type Route } from "./proof.ts";
+import { type OpenHost, Tunnel, tunnelRequest } from "./relay.ts";
 import type { RemoteNode } from "./remote-node.ts";
 import type { LinkOptions } from "./wire/frame-link.ts";
 
@@ -27,12 +29,15 @@ export interface PeerOptions extends LinkOptions, Credentials {
 export interface ListenerOptions extends PeerOptions {
   /** Resolves to whether the process with this key answers at a host of the drives. */
   readonly isHost: (id: string) => Promise<boolean>;
+  /** Absent: this node relays nothing. */
+  readonly openHost?: OpenHost;
 }
 
 /** What the server of a node takes connections of other nodes with. */
 export class NodeListener implements Upgrade {
   readonly firstByte = FIRST_BYTE;
   private readonly services = new Set<DriveService>();
+  private readonly tunnels = new Set<Tunnel>();
 
   constructor(
     private readonly self: ServedSelf,
@@ -46,11 +51,22 @@ export class NodeListener implements Upgrade {
         return;
       }
       exempt();
+      if (peer.value.route === "tunnel") {
+        this.relay(peer.value.connection);
+        return;
+      }
       const ended = (): unknown => this.services.delete(service);
       const badFrame = (why: string): void => this.options.refused(socket.remoteAddress, `a wrong call: ${why}`);
       const service = new DriveService(peer.value.connection, { ...this.options, self: this.self, ended, badFrame });
       this.services.add(service);
     }, broken);
+  }
+
+  private relay(origin: Connection): void {
+    const { openHost = () => Promise.resolve(null), clock } = this.options;
+    const tunnel = new Tunnel(origin, openHost, clock);
+    this.tunnels.add(tunnel);
+    tunnel.ended.then(() => this.tunnels.delete(tunnel), broken);
   }
 
   /** Root's password alone makes nobody a node: a node can remove locked versions, and root must not. */
@@ -72,6 +88,7 @@ export class NodeListener implements Upgrade {
   }
   close(): void {
     for (const service of this.services) service.close();
+    for (const tunnel of this.tunnels) tunnel.close();
   }
 }
 
@@ -80,30 +97,69 @@ export interface DialOptions extends PeerOptions {
   readonly reached?: (id: string) => void;
 }
 
+/** The two connections to a node, after their handshakes. */
+export type ConnectionPair = readonly [calls: Connection, data: Connection];
+
 /** Connects a node that has no connection now. */
 export async function dialNode(node: RemoteNode, target: UpgradeTarget, options: DialOptions): Promise<Outcome<void>> {
-  const [calls, data] = await Promise.all([dialProved(target, options), dialProved(target, options)]);
-  if (calls.ok && data.ok) return await node.attach(calls.value.connection, data.value.connection);
-  for (const dialled of [calls, data]) if (dialled.ok) dialled.value.connection.close();
-  return calls.ok ? (data as Outcome<void>) : calls;
+  const pair = await dialPair(target, options);
+  return pair.ok ? await node.attach(...pair.value) : pair;
 }
 
-async function dialProved(target: UpgradeTarget, options: DialOptions): Promise<Outcome<ProvedPeer>> {
-  const socket = await dialUpgrade(target, (giveUp) => options.clock.after(DIAL_MS, giveUp));
+/** Opens both connections to the node at `target`, or through that node to the host named `beyond`. */
+export async function dialPair(
+  target: UpgradeTarget,
+  options: DialOptions,
+  beyond: string | null = null,
+): Promise<Outcome<ConnectionPair>> {
+  const dial = (): Promise<Outcome<ProvedPeer>> =>
+    beyond === null ? dialProved(target, "direct", options) : dialThrough(target, beyond, options);
+  const dialOne = async (): Promise<Outcome<Connection>> => {
+    const peer = await dial();
+    if (peer.ok) options.reached?.(peer.value.id);
+    return peer.ok ? good(peer.value.connection) : peer;
+  };
+  const [calls, data] = await Promise.all([dialOne(), dialOne()]);
+  if (calls.ok && data.ok) return good([calls.value, data.value]);
+  for (const dialled of [calls, data]) if (dialled.ok) dialled.value.close();
+  return (calls.ok ? data : calls) as Outcome<never>;
+}
+
+/** Connects to a host without a handshake. */
+export function dialHost(target: UpgradeTarget, { clock }: LinkOptions): Promise<Outcome<SocketConnection>> {
+  return dialUpgrade(target, (giveUp) => clock.after(DIAL_MS, giveUp));
+}
+
+async function dialProved(target: UpgradeTarget, route: Route, options: PeerOptions): Promise<Outcome<ProvedPeer>> {
+  const socket = await dialHost(target, options);
   if (!socket.ok) return socket;
-  const peer = await handshake(socket.value, "dialler", options);
-  if (!peer.ok) return bad(new DriveError("Denied", `${target.host}:${target.port}: ${peer.error.message}`));
-  options.reached?.(peer.value.id);
-  return peer;
+  const peer = await handshake(socket.value, "dialler", options, route);
+  return peer.ok ? peer : bad(new DriveError("Denied", `${target.host}:${target.port}: ${peer.error.message}`));
+}
+
+async function dialThrough(relay: UpgradeTarget, name: string, options: PeerOptions): Promise<Outcome<ProvedPeer>> {
+  const tunnel = await dialProved(relay, "tunnel", options);
+  if (!tunnel.ok) return tunnel;
+  const { connection } = tunnel.value;
+  connection.write(tunnelRequest(name));
+  const forged = (): void => options.refused(relay.host, FORGED);
+  return await proved(connection, {
+    ...options,
+    role: "dialler",
+    route: "relayed",
+    binding: new Uint8Array(0),
+    forged,
+  });
 }
 
 function handshake(
   socket: SocketConnection,
   role: "dialler" | "acceptor",
   options: PeerOptions,
+  route: Route = "direct",
 ): Promise<Outcome<ProvedPeer>> {
   const forged = (): void => options.refused(socket.remoteAddress, FORGED);
-  return proved(socket, { ...options, role, binding: socket.binding, forged });
+  return proved(socket, { ...options, role, route, binding: socket.binding, forged });
 }
 
 function broken(error: unknown): never {

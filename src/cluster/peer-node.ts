@@ -1,20 +1,31 @@
 /**
  * PeerNode: a host of the arguments. It is dialled until it answers, and again whenever the connection is lost. A host
- * that turns out to be this node is dialled again as long as that is in doubt: its name may have been stale.
+ * that turns out to be this node is dialled again as long as that is in doubt: its name may have been stale. While the
+ * direct link is down, the host is reached through another node, if one reaches it (ADR 0074).
  */
-import { bad, type Outcome } from "../core/fan-out.ts";
+import { bad, good, type Outcome } from "../core/fan-out.ts";
 import type { Peer, PeerTopic } from "../core/peers.ts";
 import type { UpgradeTarget } from "../http/upgrade.ts";
 import type { Log } from "../observe/log.ts";
 import { DriveError } from "../storage/drive/drive.ts";
 import { ClockDifference, type CommonTime } from "./clock-difference.ts";
 import type { Hello, Pulse } from "./hello.ts";
-import { type DialOptions, dialNode } from "./node-connections.ts";
+import { type ConnectionPair, type DialOptions, dialPair } from "./node-connections.ts";
 import { RemoteNode } from "./remote-node.ts";
 
 /** The pause is doubled after each attempt that fails. */
 const REDIAL_MS = { min: 200, max: 1_000 } as const;
 const RECHECK_MS = 2_000;
+/** The head start of a direct dial before a relay is tried too. */
+const HEAD_START_MS = 200;
+/** Between two tries of the direct link while a relay is in use. A change of the route fails the calls in flight. */
+const DIRECT_RETRY_MS = 2_000;
+
+/** Connections to the host. `via`: the name of the node that relays them; null = they are direct. */
+interface Path {
+  readonly pair: ConnectionPair;
+  readonly via: string | null;
+}
 
 /** What a node thinks of another one that answers. */
 export interface Judgement {
@@ -35,6 +46,8 @@ export interface PeerNodeOptions extends DialOptions {
   readonly judge: (told: Hello, name: string) => Judgement;
   /** Whether a host that led to this node has to be dialled again. */
   readonly isInDoubt: () => boolean;
+  /** Finds a node that has a working direct link to this host; null = there is none. */
+  readonly findRelay: () => Promise<Pick<PeerNode, "name" | "target"> | null>;
   /** Called after each attempt to dial. */
   readonly dialled: () => void;
   /** The node is there, or has drives now that it did not have before. */
@@ -51,6 +64,9 @@ export class PeerNode implements Peer {
   private isStopped = false;
   private wake: () => void = () => undefined;
   private reported = "";
+  /** The node that relays the present connections; null = they are direct. */
+  private via: string | null = null;
+  private onStall: () => void = () => undefined;
   private pauseMs: number = REDIAL_MS.min;
 
   constructor(private readonly options: PeerNodeOptions) {
@@ -62,7 +78,7 @@ export class PeerNode implements Peer {
       return isSelf ? "it is this node" : refusal;
     };
     const felt = (pulse: Pulse, askedMs: number): void => this.compareClocks(pulse, askedMs);
-    this.remote = new RemoteNode({ ...options, judge, felt });
+    this.remote = new RemoteNode({ ...options, judge, felt, stalled: () => this.onStall() });
   }
 
   get name(): string {
@@ -70,6 +86,13 @@ export class PeerNode implements Peer {
   }
   get isConnected(): boolean {
     return this.remote.calls?.isOpen === true;
+  }
+  get target(): UpgradeTarget {
+    return this.options.target;
+  }
+  /** Whether the host answers over a direct link. */
+  get isDirect(): boolean {
+    return this.via === null && this.remote.calls?.isSilent === false;
   }
   /** Resolves when the host was dialled once. */
   get tried(): Promise<void> {
@@ -97,11 +120,11 @@ export class PeerNode implements Peer {
   }
 
   private async keepConnected(): Promise<void> {
-    const { target, log, connected } = this.options;
+    const { connected } = this.options;
     while (!this.isStopped) {
       this.metSelf = false;
-      const dialled = await dialNode(this.remote, target, this.options);
-      if (this.isStopped) this.remote.close();
+      const path = await this.dial();
+      const dialled = path.ok ? await this.use(path.value) : path;
       this.isSelf = this.metSelf;
       this.first.resolve();
       if (this.isStopped) return;
@@ -112,11 +135,10 @@ export class PeerNode implements Peer {
         continue;
       }
       if (dialled.ok) {
-        log.info("node connected", { node: this.name });
         this.reported = "";
         this.pauseMs = REDIAL_MS.min;
         connected();
-        const reason = await this.remote.loss;
+        const reason = await this.followRoutes();
         this.remote.close(reason); // the other connection, too
         this.clock.forget();
         this.options.time.forget(this.name);
@@ -125,6 +147,82 @@ export class PeerNode implements Peer {
       await this.pause(this.pauseMs);
       this.pauseMs = Math.min(REDIAL_MS.max, 2 * this.pauseMs);
     }
+  }
+
+  /** Dials directly, and through a relay too if that fails or is slow. The first to succeed is taken. */
+  private async dial(): Promise<Outcome<Path>> {
+    const direct = this.dialDirectly();
+    const headStart = Promise.withResolvers<null>();
+    const cancel = this.options.clock.after(HEAD_START_MS, () => headStart.resolve(null));
+    const early = await Promise.race([direct, headStart.promise]);
+    cancel();
+    if (early?.ok === true) return early;
+    const relayed = this.dialRelayed();
+    const first = await Promise.race([direct, relayed]);
+    const chosen = first.ok ? first : ((await Promise.all([direct, relayed])).find(({ ok }) => ok) ?? (await direct));
+    for (const dialling of [direct, relayed]) dialling.then((path) => path === chosen || discard(path), broken);
+    return chosen;
+  }
+
+  private async dialDirectly(): Promise<Outcome<Path>> {
+    const pair = await dialPair(this.target, this.options);
+    return pair.ok ? good({ pair: pair.value, via: null }) : pair;
+  }
+
+  private async dialRelayed(): Promise<Outcome<Path>> {
+    const relay = this.isStopped ? null : await this.options.findRelay();
+    if (relay === null) return bad(new DriveError("Faulty", `no other node reaches ${this.name}`));
+    const pair = await dialPair(relay.target, this.options, this.name);
+    return pair.ok ? good({ pair: pair.value, via: relay.name }) : pair;
+  }
+
+  /** Replaces the present connections, if the host is accepted on the new ones. */
+  private async use({ pair, via }: Path): Promise<Outcome<void>> {
+    const attached = await this.remote.attach(...pair);
+    if (this.isStopped) this.remote.close();
+    if (!attached.ok || this.isStopped) return attached;
+    this.via = via;
+    if (via === null) this.options.log.info("node connected", { node: this.name });
+    else this.options.log.warn("node reached through a relay", { node: this.name, relay: via });
+    return attached;
+  }
+
+  /**
+   * Changes to a relay when the direct link stalls, and back when it works again. Resolves with the reason when the
+   * connections in use are lost.
+   */
+  private async followRoutes(): Promise<string> {
+    for (;;) {
+      const loss = this.remote.loss;
+      let isLost = false;
+      const lost = loss.then(() => {
+        isLost = true;
+      });
+      const dialling = this.dialOtherRoute(() => isLost);
+      const path = await Promise.race([dialling, lost]);
+      if (path == null || isLost) {
+        this.wake();
+        this.onStall();
+        dialling.then((late) => late === null || discard(good(late)), broken);
+        return await loss;
+      }
+      if ((await this.use(path)).ok) this.options.connected();
+    }
+  }
+
+  /** Null: the connections in use were lost before a better route was found. */
+  private async dialOtherRoute(isLost: () => boolean): Promise<Path | null> {
+    const isRelayed = this.via !== null;
+    while (!isLost() && !this.isStopped) {
+      if (isRelayed) await this.pause(DIRECT_RETRY_MS);
+      else await new Promise<void>((resolve) => (this.onStall = resolve));
+      if (isLost() || this.isStopped) break;
+      const path = await (isRelayed ? this.dialDirectly() : this.dialRelayed());
+      // A host that only paused answers on the direct link again before a new handshake is through.
+      if (path.ok && (isRelayed || !this.isDirect)) return path.value;
+      discard(path);
+    }
+    return null;
   }
 
   private pause(ms: number): Promise<void> {
@@ -154,6 +252,10 @@ export class PeerNode implements Peer {
     const message = "set the clocks of both nodes: what is written later may count as older";
     log.warn("clock skew detected", { node: this.name, aheadMs: this.clock.aheadMs, message });
   }
+}
+
+function discard(path: Outcome<Path>): void {
+  if (path.ok) for (const connection of path.value.pair) connection.close();
 }
 
 function broken(error: unknown): never {

@@ -17,8 +17,14 @@ import { type RecordCiphers, SealedConnection } from "./sealed-connection.ts";
 
 /** No HTTP request begins with this byte, so no HTTP proxy passes a handshake on. */
 export const FIRST_BYTE = 0xf5;
-/** Its last byte is the version of the handshake. */
-const GREETING = new Uint8Array([FIRST_BYTE, ...new TextEncoder().encode("sherd\0\x02")]);
+/**
+ * What a connection is for. "tunnel": the acceptor is to forward its bytes (relay.ts). "relayed": it runs through such
+ * a tunnel, so its ends share no TLS session.
+ */
+export type Route = (typeof ROUTES)[number];
+const ROUTES = ["direct", "tunnel", "relayed"] as const;
+const HANDSHAKE_VERSION = 2;
+const GREETING = greetingOf("direct");
 const BYTES = 32;
 /** A compressed point of P-256, and one byte that says whether AES is fast there. */
 const OFFER_BYTES = 33 + 1;
@@ -79,6 +85,8 @@ export interface Credentials {
 
 export interface ProofOptions extends Credentials {
   readonly role: "dialler" | "acceptor";
+  /** Chosen by the dialler. Default: "direct". */
+  readonly route?: Route;
   /** Known to both ends of this connection alone; empty without TLS. */
   readonly binding: Uint8Array;
   readonly clock: Clock;
@@ -94,6 +102,15 @@ export interface ProvedPeer {
   readonly id: string;
   /** The secret that both know. */
   readonly key: ClusterKey;
+  readonly route: Route;
+}
+
+function greetingOf(route: Route): Uint8Array {
+  return new Uint8Array([FIRST_BYTE, ...new TextEncoder().encode("sherd"), ROUTES.indexOf(route), HANDSHAKE_VERSION]);
+}
+
+function bindingOf(route: Route, { binding }: ProofOptions): Uint8Array {
+  return route === "relayed" ? new Uint8Array(0) : binding;
 }
 
 /** Runs the handshake. If it fails, the connection is closed, and the error says what is wrong with the peer. */
@@ -107,10 +124,13 @@ export async function proved(connection: Connection, options: ProofOptions): Pro
     return bad(new Error(agreed));
   }
   const id = Buffer.from(publicKeyIn(agreed.offer)).toString("hex");
-  return good({ connection: options.binding.length > 0 ? wire : sealed(wire, agreed, options), id, key: agreed.key });
+  const { key, route } = agreed;
+  const hasTls = bindingOf(route, options).length > 0;
+  return good({ connection: hasTls ? wire : sealed(wire, agreed, options), id, key, route });
 }
 
 interface Agreement {
+  readonly route: Route;
   readonly key: ClusterKey;
   /** What the peer offered. */
   readonly offer: Uint8Array;
@@ -122,8 +142,9 @@ interface Agreement {
 
 /** Returns why it failed as text. */
 async function dial(wire: HandshakeWire, options: ProofOptions): Promise<Agreement | string> {
-  const nonce = options.rng.fill(new Uint8Array(BYTES));
-  wire.write(Buffer.concat([GREETING, nonce]));
+  const { route = "direct" } = options;
+  const opening = Buffer.concat([greetingOf(route), options.rng.fill(new Uint8Array(BYTES))]);
+  wire.write(opening);
   const greeting = await wire.read(GREETING.length);
   if (greeting === null) return "it does not answer";
   const answer = isSame(greeting, GREETING) ? await wire.read(BYTES + OFFER_BYTES) : null;
@@ -133,20 +154,20 @@ async function dial(wire: HandshakeWire, options: ProofOptions): Promise<Agreeme
   if (shared === null) return OTHER_PROTOCOL;
 
   const own = offerOf(options);
-  const transcript = Buffer.concat([GREETING, nonce, answer, own, options.binding]);
+  const transcript = Buffer.concat([opening, answer, own, bindingOf(route, options)]);
   const [first, second = first] = options.keys;
   const proofs = [first.bytes, second.bytes, shared].map((key) => mac(key, "dialler", transcript));
   wire.write(Buffer.concat([own, ...proofs]));
   const proof = await wire.read(BYTES);
   const key = [first, second].find(({ bytes }) => isSame(proof, mac(bytes, "acceptor", transcript, shared)));
-  return key === undefined ? OTHER_SECRET : { key, offer, transcript, shared };
+  return key === undefined ? OTHER_SECRET : { route, key, offer, transcript, shared };
 }
 
 /** Returns why it failed as text. */
 async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agreement | string> {
   const opening = await wire.read(GREETING.length + BYTES);
-  if (opening === null || wire.hasMore || !isSame(opening.subarray(0, GREETING.length), GREETING))
-    return OTHER_PROTOCOL;
+  const route = ROUTES.find((one) => isSame(opening?.subarray(0, GREETING.length) ?? null, greetingOf(one)));
+  if (opening === null || wire.hasMore || route === undefined) return OTHER_PROTOCOL;
   const answer = Buffer.concat([options.rng.fill(new Uint8Array(BYTES)), offerOf(options)]);
   wire.write(Buffer.concat([GREETING, answer]));
   const message = await wire.read(OFFER_BYTES + (SECRETS_MAX + 1) * BYTES);
@@ -154,7 +175,7 @@ async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agree
 
   const offer = message.subarray(0, OFFER_BYTES);
   const proofAt = (i: number): Uint8Array => message.subarray(OFFER_BYTES + i * BYTES, OFFER_BYTES + (i + 1) * BYTES);
-  const transcript = Buffer.concat([opening, answer, offer, options.binding]);
+  const transcript = Buffer.concat([opening, answer, offer, bindingOf(route, options)]);
   // The dialler's order decides, as it does on the dialler's side.
   const [key] = [proofAt(0), proofAt(1)].flatMap((proof) =>
     options.keys.filter((known) => known !== undefined && isSame(proof, mac(known.bytes, "dialler", transcript))),
@@ -165,7 +186,7 @@ async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agree
   if (shared === null || !isSame(proofAt(SECRETS_MAX), mac(shared, "dialler", transcript)))
     return "it shows the public key of another process";
   wire.write(mac(key.bytes, "acceptor", transcript, shared));
-  return { key, offer, transcript, shared };
+  return { route, key, offer, transcript, shared };
 }
 
 function sealed(wire: Connection, { key, offer, transcript, shared }: Agreement, options: ProofOptions): Connection {
@@ -200,7 +221,7 @@ function isSame(a: Uint8Array | null, b: Uint8Array): boolean {
  * Reads the messages of a handshake, and is an ordinary Connection afterwards. While nobody reads, the connection is
  * paused, which bounds what a stranger can make this node keep.
  */
-class HandshakeWire implements Connection, ConnectionEnd {
+export class HandshakeWire implements Connection, ConnectionEnd {
   private end: ConnectionEnd | null = null;
   private isClosed = false;
   private gathered: Uint8Array = new Uint8Array(0);

@@ -30,6 +30,8 @@ export const PEER_TOPIC = {
   replayHints: 13,
   /** An administrator wants all nodes to restart or to stop. */
   service: 14,
+  /** Does the node have a working direct link to the named host? */
+  reaches: 40,
 } as const;
 export type PeerTopic = (typeof PEER_TOPIC)[keyof typeof PEER_TOPIC];
 

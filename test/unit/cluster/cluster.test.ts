@@ -1,5 +1,6 @@
 /** Nodes that know each other by the hosts of their arguments, over real sockets of one process. */
 import { expect, test } from "bun:test";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { Cluster, type ClusterHost, type ClusterOptions } from "../../../src/cluster/cluster.ts";
 import type { PeerNode } from "../../../src/cluster/peer-node.ts";
 import { clusterKey, FIRST_BYTE } from "../../../src/cluster/proof.ts";
@@ -168,5 +169,49 @@ test("a node that cannot reach itself is told which host it is", async () => {
   await cluster.start();
   expect([cluster.name, cluster.others.length]).toEqual([hosts[0]?.name as string, 1]);
   cluster.stop();
+  await leave(nodes);
+});
+
+/** A link to a port that drops all bytes while it is cut. */
+async function linkTo(port: number): Promise<{ port: number; isCut: boolean } & Disposable> {
+  const server = createServer((near) => {
+    const far = connect(port, "127.0.0.1");
+    for (const [from, to] of [
+      [near, far],
+      [far, near],
+    ] as const) {
+      from.on("data", (bytes) => link.isCut || to.write(bytes));
+      from.on("close", () => to.destroy()).on("error", () => to.destroy());
+    }
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const link = {
+    port: (server.address() as AddressInfo).port,
+    isCut: false,
+    [Symbol.dispose]: () => void server.close(),
+  };
+  return link;
+}
+
+test("a node behind a cut link is reached through a third one, until the link is back", async () => {
+  const nodes = [await listening(), await listening(), await listening()] as const;
+  const hosts = nodes.map(({ host }) => host);
+  using link = await linkTo(nodes[1].host.port);
+  const first = join(nodes[0], hosts.with(1, { ...nodes[1].host, port: link.port }));
+  const [second, third] = [join(nodes[1], hosts), join(nodes[2], hosts)];
+  await Promise.all([first, second, third].map((cluster) => cluster.start()));
+  await until(() => [first, third].every(({ others }) => others.every(({ isDirect }) => isDirect)));
+  second.answer(PEER_TOPIC.changes, (question) => Promise.resolve(question.slice()));
+  const peer = first.node(nodes[1].host.name);
+  const large = new Uint8Array(900_000).map((_, i) => i % 251);
+  const echo = () => peer.ask(PEER_TOPIC.changes, large);
+  link.isCut = true;
+  expect((await echo()).ok).toBe(false);
+  const echoes = await Promise.all([echo(), echo(), echo()]);
+  expect(echoes.map((answer) => answer.ok && Buffer.from(answer.value).equals(large))).toEqual([true, true, true]);
+  expect(nodes[0].lines.at(-1)).toStartWith("node reached through a relay");
+  link.isCut = false;
+  await until(() => peer.isDirect);
+  expect((await echo()).ok).toBe(true);
   await leave(nodes);
 });
