@@ -29,7 +29,11 @@ export interface StoredPart {
 export interface StoredVersion {
   readonly versionId: string;
   readonly modTimeNs: bigint;
+  /** The stamp of the commit that wrote it. Unlike the time, it differs between any two writes of one id. */
+  readonly born: Stamp;
   readonly isDeleteMarker: boolean;
+  /** A tombstone: the version was deleted, and its entry stays for replication. Clients never see it. */
+  readonly isPurged: boolean;
   readonly isLatest: boolean;
   readonly sizeBytes: number;
   readonly parts: readonly StoredPart[];
@@ -99,22 +103,27 @@ export interface StageRequest {
   readonly upload?: UploadRef;
 }
 
+/** A new version or delete marker. It replaces whatever has its id; `decide` must check if that is wanted. */
+interface NewEntry {
+  /** "null" or a UUID. */
+  readonly versionId: string;
+  /**
+   * The modification time of its source, for replicas and moved versions. Default: the stamp of the commit. A time
+   * ahead of the clock pushes the key's later stamps ahead too, so callers must bound it.
+   */
+  readonly modTimeNs?: bigint | undefined;
+}
+
 /** What a commit does to one key. */
 export type VersionChange =
-  | {
+  | (NewEntry & {
       readonly kind: "put";
-      /** "null" or a new UUID. */
-      readonly versionId: string;
       readonly staged: Staged;
       readonly metaUsr: ReadonlyMap<string, string>;
       readonly metaSys: ReadonlyMap<string, Uint8Array>;
-      /**
-       * The modification time of the version's source, for replicas and moved objects. Default: the stamp of the
-       * commit.
-       */
-      readonly modTimeNs?: bigint | undefined;
-    }
-  | { readonly kind: "delete-marker"; readonly versionId: string }
+    })
+  | (NewEntry & { readonly kind: "delete-marker"; readonly metaSys?: ReadonlyMap<string, Uint8Array> })
+  /** Also removes a tombstone. */
   | { readonly kind: "delete-version"; readonly versionId: string }
   /**
    * All of these versions must exist. One commit removes one at least, and usually all: `Committed.removed` says which.
@@ -131,14 +140,17 @@ export type VersionChange =
 export interface Committed {
   readonly versionId: string;
   readonly modTimeNs: bigint;
+  /** The stamp of the commit. It orders the changes of a key across all nodes. 0 if there was nothing to change. */
+  readonly stamp: Stamp;
   /** For "delete-versions": the ids that this commit removed. */
   readonly removed?: readonly string[];
 }
 
 /**
- * Looks up another version of the key, as it was read under the key's lock. Null: no such version, or nothing was read.
+ * Looks up a version of the key, as it was read under the key's lock. Null: no such version, or nothing was read.
+ * `withPurged`: a tombstone is returned too.
  */
-export type VersionLookup = (versionId: string) => StoredVersion | null;
+export type VersionLookup = (versionId: string, withPurged?: boolean) => StoredVersion | null;
 
 export interface CommitRequest {
   readonly bucket: string;
@@ -161,6 +173,15 @@ export interface CommitRequest {
    */
   readonly isPlainRemoval?: boolean;
   readonly signal: Cancellation;
+}
+
+export interface CompleteRequest extends Pick<CommitRequest, "reads" | "signal"> {
+  readonly ref: UploadRef;
+  /** The id of the version that `decide` puts. */
+  readonly versionId: string;
+  readonly parts: readonly UploadPart[];
+  /** Like CommitRequest.decide. It returns a put of `staged`, or throws and leaves the upload open. */
+  decide(current: StoredVersion | null, versionOf: VersionLookup, staged: Staged): VersionChange | null;
 }
 
 /** A version as a listing shows it. Sizes are those that the client sent. */
@@ -283,6 +304,8 @@ export interface Store {
   // ---- versions
   /** The version with this id, or the latest one without an id, delete markers included; null = there is none. */
   readVersion(bucket: string, key: string, versionId?: string): Promise<StoredVersion | null>;
+  /** All versions of a key, with delete markers and tombstones, newest first. */
+  readAllVersions(bucket: string, key: string): Promise<readonly StoredVersion[]>;
   /** Finds a version like `readVersion`, and opens it. A delete marker opens without content. */
   openVersion(bucket: string, key: string, versionId?: string): Promise<VersionReader | null>;
   stage(request: StageRequest): Promise<Staged>;
@@ -329,21 +352,8 @@ export interface Store {
   putPart(ref: UploadRef, staged: Staged, part: Omit<UploadPart, "modTimeNs">): Promise<UploadPart>;
   /** Parts in ascending order: all, or only those with these numbers. */
   listParts(ref: UploadRef, only?: PartNumbers): Promise<readonly UploadPart[]>;
-  /** Makes a version of the listed parts. */
-  completeUpload(request: {
-    readonly ref: UploadRef;
-    readonly versionId: string;
-    readonly parts: readonly UploadPart[];
-    readonly metaUsr: ReadonlyMap<string, string>;
-    readonly metaSys: ReadonlyMap<string, Uint8Array>;
-    /**
-     * Called under the key's lock before the commit, with the latest version if `readsLatest`. It may throw, and then
-     * nothing changes.
-     */
-    check(current: StoredVersion | null, versionOf: VersionLookup): void;
-    readonly readsLatest: boolean;
-    readonly signal: Cancellation;
-  }): Promise<Committed>;
+  /** Commits a put whose data are the listed parts, and then removes the upload. */
+  completeUpload(request: CompleteRequest): Promise<Committed>;
   abortUpload(ref: UploadRef): Promise<void>;
   /**
    * Aborts the uploads of a bucket that `isDoomed` picks. Every upload of the store is read for that, so it goes on in

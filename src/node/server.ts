@@ -16,6 +16,7 @@ import { withCache } from "../kms/cached-kms.ts";
 import { CountedKms } from "../kms/counted-kms.ts";
 import type { Kms } from "../kms/kms.ts";
 import { openKms } from "../kms/open-kms.ts";
+import { CommitHooks } from "../object/context/commit-hooks.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { QuotaLedger } from "../object/context/quota.ts";
 import { newTransforms } from "../object/context/transforms.ts";
@@ -63,6 +64,7 @@ async function objectContext(
     region: options.region,
     ending: processLocks(),
     hasTiers: await hasTiers(store.pools),
+    hooks: new CommitHooks(),
     quotas: new QuotaLedger(),
     defaultChecksum: options.defaultChecksum ? "CRC64NVME" : null,
     transforms: newTransforms(deps, options, [resources.readBlocks], budget.transforms),

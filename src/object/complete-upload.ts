@@ -141,13 +141,12 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
     ref: state.ref,
     versionId: state.versionId,
     parts,
-    metaUsr,
-    metaSys,
-    check(current, versionOf) {
+    reads: readsForWrite(bucket, state.versionId, request.conditions),
+    decide(current, versionOf, staged) {
       demandConditions(request.conditions, current, etagOf);
       demandReplaceable(ctx, state.versionId, versionOf);
+      return { kind: "put", versionId: state.versionId, staged, metaUsr, metaSys };
     },
-    readsLatest: readsForWrite(bucket, state.versionId, request.conditions) !== "none",
   });
   const checksum: Checksum | null =
     record === null

@@ -165,9 +165,9 @@ class Batch implements Permit {
 
   /** Makes one commit at most, and ends one request at least. */
   async commitSome(): Promise<void> {
-    const { bucket, key, by, versionId } = this.pending.keys().next().value as VersionDeletion;
+    const { bucket, key, by, origin, versionId } = this.pending.keys().next().value as VersionDeletion;
     checkKey(key);
-    const target = { bucket, key, by: { accessKey: by.accessKey, signal: by.signal, permit: this } };
+    const target = { bucket, key, origin, by: { accessKey: by.accessKey, signal: by.signal, permit: this } };
     const write = new VersionWrite(this.ctx, await bucketOf(this.ctx, bucket), target);
     // The key may be read several times. Only the verdicts on the last reading count.
     let allowed = new Map<VersionDeletion, StoredVersion>();

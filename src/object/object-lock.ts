@@ -19,6 +19,7 @@ import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { ObjectError } from "./context/errors.ts";
 import { checkKey } from "./context/names.ts";
 import { hasWriteConditions } from "./context/precondition.ts";
+import { changeTimeEntry } from "./context/replication-meta.ts";
 import type { Conditions, LockChange, TaggingRequest, VersionInfo } from "./context/types.ts";
 import { patchVersion } from "./patch-version.ts";
 import { getTagging } from "./tagging.ts";
@@ -110,6 +111,7 @@ async function patch(
   await lockBucket(ctx, request);
   return await patchVersion(ctx, request, (current) => {
     demand(current);
-    return { metaUsr };
+    const setting = metaUsr.has(LOCK_HOLD_KEY) ? "legalHold" : "retention";
+    return { metaUsr, metaSys: changeTimeEntry(current, setting, ctx.clock.nowNs()) };
   });
 }

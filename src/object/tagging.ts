@@ -5,6 +5,7 @@ import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { notFound } from "./context/errors.ts";
 import { demandAlive, expiryOfVersion } from "./context/expiry.ts";
 import { checkKey } from "./context/names.ts";
+import { changeTimeEntry } from "./context/replication-meta.ts";
 import type { TaggingRequest, VersionInfo } from "./context/types.ts";
 import { versionInfo } from "./context/version-info.ts";
 import { demandVisible } from "./get-object.ts";
@@ -29,5 +30,8 @@ export async function putTagging(
   request: TaggingRequest & { readonly tagging: string },
 ): Promise<{ readonly versionId: string }> {
   const metaUsr = new Map([[TAGGING_KEY, request.tagging === "" ? null : request.tagging]]);
-  return await patchVersion(ctx, request, () => ({ metaUsr }));
+  return await patchVersion(ctx, request, (current) => ({
+    metaUsr,
+    metaSys: changeTimeEntry(current, "tags", ctx.clock.nowNs()),
+  }));
 }

@@ -1,35 +1,41 @@
 /**
- * VersionWrite is the only way to create, change or remove a version. It enforces the bucket's quota and the
- * caller's present rights for all operations. It returns a VersionChange for whoever must know about the change.
+ * VersionWrite is the only way to create, change or remove a version. It enforces the bucket's quota and the caller's
+ * current rights for all operations, and calls the commit hooks.
  */
 import type { Bucket } from "../bucket/catalog.ts";
+import { present } from "../core/assert.ts";
 import { QuorumError } from "../core/quorum-error.ts";
-import type { CommitRequest, Committed, Remains, Store, StoredVersion, VersionLookup } from "../erasure/store.ts";
+import type {
+  CommitRequest,
+  Committed,
+  CompleteRequest,
+  Remains,
+  Staged,
+  StoredVersion,
+  VersionChange,
+  VersionLookup,
+} from "../erasure/store.ts";
+import type { CommittedChange } from "./context/commit-hooks.ts";
 import { noSuchBucket, type ObjectContext } from "./context/context.ts";
 import { expiryOfVersion, isExpired } from "./context/expiry.ts";
 import { NO_ROOM, type Room, takeRoom } from "./context/quota.ts";
-import type { Caller, ObjectTarget, Permit } from "./context/types.ts";
+import { isTombstone } from "./context/replication-meta.ts";
+import type { ObjectTarget, Permit } from "./context/types.ts";
 import { refuseIfInTier } from "./context/version-info.ts";
-
-/** A change of one version of a key. */
-export interface VersionChange {
-  readonly bucket: Bucket;
-  readonly key: string;
-  readonly by: Caller;
-  readonly kind: "put" | "patch" | "delete-marker" | "delete-version" | "delete-versions";
-  /**
-   * The version that was read to decide on the change: the named or the latest one. null if there was none, undefined
-   * if none was read.
-   */
-  readonly before: StoredVersion | null | undefined;
-  /** The version that was created, changed or removed. */
-  readonly after: Committed;
-}
 
 /** A removal of the bucket, or a change of rights, may be in the way of a write so often. */
 const ATTEMPTS = 3;
 
-type Upload = Omit<Parameters<Store["completeUpload"]>[0], "signal">;
+/** Sends a request to the store. `decide` runs under the key's lock and passes on what the store gives it. */
+type Send<Extra extends readonly unknown[]> = (
+  reads: CommitRequest["reads"],
+  decide: Decide<Extra>,
+) => Promise<Committed | null>;
+type Decide<Extra extends readonly unknown[]> = (
+  current: StoredVersion | null,
+  versionOf: VersionLookup,
+  ...extra: Extra
+) => VersionChange | null;
 
 /**
  * Reserves room in the bucket's quota for a new version. `sizeBytes` may be an upper bound. Call it before the body is
@@ -75,7 +81,7 @@ function withPermit<T>(permit: Permit | undefined, commit: (guard?: () => void) 
 export class VersionWrite implements Disposable {
   constructor(
     private readonly ctx: ObjectContext,
-    private readonly bucket: Bucket,
+    private bucket: Bucket,
     private readonly target: ObjectTarget,
     private readonly room: Room = NO_ROOM,
   ) {}
@@ -84,60 +90,83 @@ export class VersionWrite implements Disposable {
    * Commits what `decide` returns. Returns null if that is null; then nothing has changed. CommitRequest explains the
    * arguments.
    */
-  async commit(
+  commit(
     reads: CommitRequest["reads"],
     decide: CommitRequest["decide"],
     isPlainRemoval = false,
-  ): Promise<VersionChange | null> {
+  ): Promise<CommittedChange | null> {
     const { bucket, key, by } = this.target;
-    let kind: VersionChange["kind"] = "put";
-    let before: VersionChange["before"];
-    this.room.committing();
-    const commit = (guard?: () => void): Promise<Committed | null> =>
-      this.ctx.store.commit({
+    const { store, hooks } = this.ctx;
+    return this.run<[]>(reads, decide, (asked, decideLocked) =>
+      store.commit({
         bucket,
         key,
-        reads: reads === "none" && this.ctx.hasTiers ? "latest" : reads,
-        isPlainRemoval,
+        reads: asked,
+        isPlainRemoval: isPlainRemoval && !hooks.rewritesRemovals(this.currentBucket(), key),
         signal: by.signal,
-        decide: (current, versionOf) => {
-          guard?.();
-          if (reads !== "none") before = current;
-          const change = decide(reads === "latest" ? this.unlessExpired(current) : (before ?? null), versionOf);
-          if (change === null) return null;
-          kind = change.kind;
-          if (change.kind === "delete-versions")
-            for (const id of change.versionIds) this.protectTier(id, current, versionOf);
-          else if (kind !== "patch") this.protectTier(change.versionId, current, versionOf);
-          return change;
-        },
-      });
-    const permitted = withPermit(by.permit, commit);
-    const after = await permitted().catch((error: unknown) => this.again(error, permitted));
-    if (after === null && before === null) await this.ctx.store.clearAbsent(bucket, key); // a delete of nothing
-    return after === null ? null : { bucket: this.bucket, key, by, kind, before, after };
+        decide: decideLocked,
+      }),
+    );
   }
 
-  /** Creates a version of the parts of an upload. */
-  async complete(upload: Upload): Promise<VersionChange> {
-    const { key, by } = this.target;
-    let before: VersionChange["before"];
+  /** Commits the put that `decide` makes of the parts of an upload. */
+  async complete({ reads, decide, ...upload }: Omit<CompleteRequest, "signal">): Promise<CommittedChange> {
+    const { signal } = this.target.by;
+    const change = await this.run<[Staged]>(reads, decide, (asked, decideLocked) =>
+      this.ctx.store.completeUpload({ ...upload, reads: asked, signal, decide: decideLocked }),
+    );
+    return present(change, "a completed upload");
+  }
+
+  /** The one path of every change: rights, the operation's decision, the hooks, and retries. */
+  private async run<Extra extends readonly unknown[]>(
+    reads: CommitRequest["reads"],
+    decide: Decide<Extra>,
+    send: Send<Extra>,
+  ): Promise<CommittedChange | null> {
+    const { key, by, origin = "client" } = this.target;
+    const { buckets, hooks, hasTiers, store } = this.ctx;
+    let kind: VersionChange["kind"] = "put";
+    let before: CommittedChange["before"];
+    // An upload can take hours, and hooks must see the settings that the bucket has now.
+    if (!hooks.isEmpty)
+      this.bucket = buckets.known(this.bucket.name) ?? (await buckets.get(this.bucket.name)) ?? this.bucket;
     this.room.committing();
-    const commit = (guard?: () => void): Promise<Committed> =>
-      this.ctx.store.completeUpload({
-        ...upload,
-        signal: by.signal,
-        readsLatest: upload.readsLatest || this.ctx.hasTiers,
-        check: (current, versionOf) => {
-          guard?.();
-          if (upload.readsLatest) before = current;
-          upload.check(this.unlessExpired(before ?? null), versionOf);
-          this.protectTier(upload.versionId, current, versionOf);
-        },
+    const commit = (guard?: () => void): Promise<Committed | null> =>
+      send(reads === "none" && hasTiers ? "latest" : reads, (current, versionOf, ...extra) => {
+        guard?.();
+        if (reads !== "none") before = current;
+        const change = decide(reads === "latest" ? this.unlessExpired(current) : (before ?? null), versionOf, ...extra);
+        if (change === null) return null;
+        kind = isTombstone(change) ? "delete-version" : change.kind;
+        if (change.kind === "delete-versions")
+          for (const id of change.versionIds) this.protectTier(id, current, versionOf);
+        else if (kind !== "patch") this.protectTier(change.versionId, current, versionOf);
+        return hooks.isEmpty ? change : this.beforeCommit(change, versionOf);
       });
     const permitted = withPermit(by.permit, commit);
-    const after = await permitted().catch((error: unknown) => this.again(error, permitted));
-    return { bucket: this.bucket, key, by, kind: "put", before, after };
+    const committed = await permitted().catch((error: unknown) => this.again(error, permitted));
+    if (committed === null) {
+      if (before === null) await store.clearAbsent(this.target.bucket, key); // a delete of nothing
+      return null;
+    }
+    const change = { bucket: this.currentBucket(), key, by, origin, kind, before, after: reported(kind, committed) };
+    if (!hooks.isEmpty) await hooks.afterCommit(change);
+    return change;
+  }
+
+  private beforeCommit(decided: VersionChange, versionOf: VersionLookup): VersionChange {
+    const { key, by, origin = "client" } = this.target;
+    const bucket = this.currentBucket();
+    const change: VersionChange =
+      decided.kind === "delete-versions" && this.ctx.hooks.rewritesRemovals(bucket, key)
+        ? { kind: "delete-version", versionId: present(decided.versionIds[0], "a version to remove") }
+        : decided;
+    return this.ctx.hooks.beforeCommit({ bucket, key, by, origin, change, versionOf });
+  }
+
+  private currentBucket(): Bucket {
+    return this.ctx.hooks.isEmpty ? this.bucket : (this.ctx.buckets.known(this.target.bucket) ?? this.bucket);
   }
 
   /** A version that readers no longer see does not exist for conditions and changes of metadata either. */
@@ -182,4 +211,9 @@ export class VersionWrite implements Disposable {
   [Symbol.dispose](): void {
     this.room[Symbol.dispose]();
   }
+}
+
+/** A batch that was cut to one version for a hook still reports which versions it has removed. */
+function reported(kind: VersionChange["kind"], committed: Committed): Committed {
+  return kind === "delete-versions" ? { removed: [committed.versionId], ...committed } : committed;
 }

@@ -17,6 +17,8 @@ export interface Version extends Labels {
   readonly id: string;
   /** The stamp of the put. */
   readonly born: Stamp;
+  /** The modification time, which orders different ids. It equals `born` unless the version was given a time. */
+  readonly time: Stamp;
   /** The stamp of the last change of metadata, or that of the put. */
   readonly changed: Stamp;
   /** 0 = a delete marker. */

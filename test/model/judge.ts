@@ -152,7 +152,7 @@ export function agreeing(states: Answers<State>, few: number): Reading | null {
   if (first === undefined || known.length < few || first.versions.some(({ k }) => k > few)) return null;
   if (known.some(({ prev, versions }) => prev !== null || !areSame(versions, first.versions))) return null;
   const views = states.map((state) => state?.versions);
-  const versions = first.versions.toSorted((a, b) => b.born - a.born);
+  const versions = first.versions.toSorted((a, b) => b.time - a.time);
   return { states, views, rolledBack: new Set(), versions, undecided: [], hasTraces: false };
 }
 
@@ -185,7 +185,7 @@ export function judgeKey(setting: Setting, states: Answers<State>): Reading | "d
     } else if (version.born > (counted.get(version.id)?.born ?? 0)) counted.set(version.id, version);
   }
   if (counted.size === 0 && silent >= (setting.plant === "read-no-quorum" ? size : half(size))) return "too few";
-  const versions = [...counted.values()].sort((a, b) => b.born - a.born);
+  const versions = [...counted.values()].sort((a, b) => b.time - a.time);
   const hasTraces = dropped.some(({ id, born }) => born > (counted.get(id)?.born ?? 0));
   return { states, views, rolledBack, versions, undecided, hasTraces };
 }
@@ -194,7 +194,9 @@ export function judgeKey(setting: Setting, states: Answers<State>): Reading | "d
 export function pickVersion({ versions, undecided }: Reading, id: string | null): Version | undefined | "undecided" {
   const isAsked = (version: Version): boolean => id === null || version.id === id;
   const found = versions.find(isAsked);
-  return undecided.some((version) => isAsked(version) && version.born > (found?.born ?? 0)) ? "undecided" : found;
+  const hides = (version: Version): boolean =>
+    found === undefined || (version.id === found.id ? version.born > found.born : version.time > found.time);
+  return undecided.some((version) => isAsked(version) && hides(version)) ? "undecided" : found;
 }
 
 export function hasCopy(view: Versions | undefined, version: Version): boolean {

@@ -39,6 +39,7 @@ export const CAUGHT_BY = {
   "retry-unclean": 16_706,
   "rival-is-evidence": 943,
   "settled-once": 68,
+  "time-for-stamp": 4_000_027,
   "undo-not-fenced": 221,
   "unread-is-asked": 10_465,
   "write-overtakes-removal": 17_665,

@@ -69,7 +69,7 @@ function* removePlainly(by: Coordinator, action: Extract<Action, { kind: "remove
 
 /** Null: the condition does not hold, or there is nothing to change. */
 function planOf(by: Coordinator, action: Write, reading: Reading | null, current: Version | undefined): Plan | null {
-  const { size, classes, spare = 0 } = by.world.shape;
+  const { size, classes } = by.world.shape;
   const usual = { quorum: majority(size), fastQuorum: majority(size), removes: null, isPlain: false, reading };
   if (action.kind === "remove") {
     const { id, also = [], isPlain } = action;
@@ -88,8 +88,27 @@ function planOf(by: Coordinator, action: Write, reading: Reading | null, current
   }
   if (action.kind === "put" && action.over !== null && action.over !== (current?.content ?? 0)) return null;
   const [content, k] = action.kind === "put" ? [action.content, by.world.pick(classes)] : [0, 0];
-  const versionAt = (born: Stamp): Version => ({ id: action.id, born, changed: born, content, k, tag: 0, note: 0 });
-  const quorum = quorumOf({ k }, size);
-  const fastQuorum = Math.max(quorum, Math.min(size, copiesOf(versionAt(0), size) + spare));
-  return { ...usual, quorum, fastQuorum, changeAt: (stamp) => ({ kind: "put", version: versionAt(stamp) }) };
+  const version = { id: action.id, born: 0, changed: 0, time: 0, content, k, tag: 0, note: 0 };
+  return putPlan(by, reading, version, action.age === undefined ? undefined : -action.age);
+}
+
+/** `time`: the time that the version is given. Without one it takes the stamp. */
+function putPlan(by: Coordinator, reading: Reading | null, version: Version, time: Stamp | undefined): Plan {
+  const { size, spare = 0 } = by.world.shape;
+  const quorum = quorumOf(version, size);
+  const fastQuorum = Math.max(quorum, Math.min(size, copiesOf(version, size) + spare));
+  const changeAt: Plan["changeAt"] = (stamp) => {
+    const born = by.world.plant === "time-for-stamp" ? Math.abs(time ?? stamp) : stamp;
+    return { kind: "put", version: { ...version, born, changed: born, time: time ?? stamp } };
+  };
+  return { quorum, fastQuorum, removes: null, isPlain: false, reading, changeAt };
+}
+
+/** Writes a version again with its id, time and metadata, as the mover of a pool does. No client may notice. */
+export function* rewrite(by: Coordinator): Steps<void> {
+  const reading = yield* readKey(by, false);
+  if (reading === null || reading.versions.length === 0) return;
+  const version = pickVersion(reading, by.world.pick(reading.versions).id);
+  if (version === undefined || version === "undecided" || !hasShards(reading, version)) return;
+  yield* commitChange(by, putPlan(by, reading, version, version.time));
 }

@@ -1,10 +1,10 @@
 /** One run of the model by its seed: clients, healers and faults, and the verdict on what the clients were told. */
-import { type Action, canBe, describe, type KeyOperation } from "../sim/cluster/key-history.ts";
+import { type Action, type Aged, canBe, describe, type KeyOperation } from "../sim/cluster/key-history.ts";
 import { heal } from "./heal.ts";
 import { count } from "./judge.ts";
 import { FencedSet } from "./other-pool.ts";
 import type { Plant } from "./plants.ts";
-import { perform } from "./requests.ts";
+import { perform, rewrite } from "./requests.ts";
 import { Coordinator, type Shape, type Steps, World } from "./world.ts";
 
 const SHAPES: readonly Shape[] = [
@@ -29,9 +29,9 @@ const SPARE_SHAPES: readonly Shape[] = [
   { size: 5, classes: [3, 4], spare: 2 },
 ];
 const KINDS = ["get", "get", "put", "put on a condition", "tag", "remove", "remove plainly", "mark", "heal"] as const;
-type Kind = (typeof KINDS)[number] | "fence";
-/** Runs from these seeds on have several pools, removals of several versions, and spare shards. */
-export const FIRST_SEED = { pools: 1_000_001, batches: 2_000_001, spare: 3_000_001 } as const;
+type Kind = (typeof KINDS)[number] | "fence" | "rewrite";
+/** Runs from these seeds on have several pools, removals of several versions, spare shards, and given times. */
+export const FIRST_SEED = { pools: 1_000_001, batches: 2_000_001, spare: 3_000_001, times: 4_000_001 } as const;
 /** Writes whose outcome is not known. With more, the search for an order can take minutes. */
 const OPEN_WRITES_MAX = 5;
 
@@ -63,6 +63,7 @@ class Run {
       this.kinds = ["put", "put", "remove", "remove", ...this.kinds.slice(0, 3)];
       this.versioning = 1;
     }
+    if (world.shape.hasGivenTimes === true) this.kinds = [world.pick(["rewrite", "put"] as const), ...this.kinds];
     const [death, cut, lag] = [world.pick([0, 0, 0.2]), world.pick([0, 0.2, 0.5]), world.pick([0.1, 0.3, 0.5])];
     this.faults = { death, cut, lag, skewMs: world.pick([0, 20, 500]) };
   }
@@ -77,7 +78,13 @@ class Run {
     return this.world.pick(this.world.drives).read().versions[0] ?? { id: "null", content: 0 };
   }
 
-  private actionOf(kind: Exclude<Kind, "heal" | "fence">): Action {
+  /** The null version is often given the same time again. Different ids never share one. */
+  private aged(id: string): Aged {
+    if (this.world.shape.hasGivenTimes !== true || this.world.chance(0.25)) return {};
+    return { age: 1000 * this.world.pick([1, 1, 1, 2, 3]) + this.ids.indexOf(id) };
+  }
+
+  private actionOf(kind: Exclude<Kind, "heal" | "fence" | "rewrite">): Action {
     const { world } = this;
     switch (kind) {
       case "get":
@@ -85,7 +92,8 @@ class Run {
       case "put":
       case "put on a condition": {
         const id = world.chance(this.versioning) ? this.newId() : "null";
-        return { kind: "put", id, content: ++this.numbers, over: kind === "put" ? null : this.someVersion().content };
+        const over = kind === "put" ? null : this.someVersion().content;
+        return { kind: "put", id, content: ++this.numbers, over, ...this.aged(id) };
       }
       case "tag":
         return { kind, name: world.pick(["tag", "note"] as const), value: ++this.numbers };
@@ -105,8 +113,13 @@ class Run {
       }
       case "remove plainly":
         return { kind: "remove", id: "null", isPlain: true, over: null };
-      case "mark":
-        return this.versioning === 0 ? { kind: "get", id: null } : { kind, id: this.newId() };
+      case "mark": {
+        if (this.versioning === 0) return { kind: "get", id: null };
+        // With given times a marker may replace a version, as a tombstone does.
+        const replaces = world.shape.hasGivenTimes === true && world.chance(0.4);
+        const id = replaces ? world.pick(this.ids) : this.newId();
+        return { kind, id, ...this.aged(id) };
+      }
     }
   }
 
@@ -145,6 +158,7 @@ class Run {
     };
     if (world.chance(this.faults.death)) world.after(world.next() * world.pick([10, 100]), goOn);
     if (kind === "fence") by.start(then(this.fenced.fence(by), goOn));
+    else if (kind === "rewrite") by.start(then(rewrite(by), goOn));
     else by.start(then(kind === "heal" ? heal(by) : this.request(by, this.actionOf(kind)), goOn));
   }
 
@@ -194,8 +208,9 @@ function* then(steps: Steps<void>, next: () => void): Steps<void> {
 export function runModel(seed: number, plant: Plant | null = null, isTold = false): Verdict {
   const hasBatches = seed >= FIRST_SEED.batches && seed < FIRST_SEED.spare;
   const hasOtherPools = seed >= FIRST_SEED.batches ? seed % 4 === 0 : seed >= FIRST_SEED.pools;
-  const shapes = seed < FIRST_SEED.spare ? SHAPES : SPARE_SHAPES;
-  const shape = { ...(shapes[seed % shapes.length] as Shape), hasOtherPools, hasBatches };
+  const hasGivenTimes = seed >= FIRST_SEED.times;
+  const shapes = seed < FIRST_SEED.spare || (hasGivenTimes && seed % 5 < 3) ? SHAPES : SPARE_SHAPES;
+  const shape = { ...(shapes[seed % shapes.length] as Shape), hasOtherPools, hasBatches, hasGivenTimes };
   const world = new World(seed, shape, plant, isTold);
   const run = new Run(world);
   const gapMs = world.pick([2, 20, 100]);

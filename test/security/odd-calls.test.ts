@@ -105,7 +105,7 @@ async function sendOddChanges(attacker: Attacker): Promise<void> {
     {
       kind: "patch",
       versionId: "null",
-      modTimeNs: 20n,
+      born: 20n,
       metaUsr: new Map([["a", "b"]]),
       metaSys: new Map([["a", META]]),
     },

@@ -11,6 +11,7 @@ import { clientTokenOf, isSignedBy, signToken } from "../../src/iam/session-toke
 import { addSession, removeSessions, sessionsOf } from "../../src/iam/sessions.ts";
 import { assumeRole, type StsDeps } from "../../src/iam/sts.ts";
 import { putUser, removeUser, setUserStatus } from "../../src/iam/users.ts";
+import { CommitHooks } from "../../src/object/context/commit-hooks.ts";
 import type { ObjectContext } from "../../src/object/context/context.ts";
 import { VersionWrite } from "../../src/object/write-version.ts";
 import { wholeBody } from "../../src/s3/auth/signed-call.ts";
@@ -218,7 +219,7 @@ test.each([
       renew: () =>
         isAllowed ? Promise.resolve(void answers.shift()) : Promise.reject(new IamError("ActionNotAllowed", "")),
     };
-    const ctx = { store: store.pools, buckets: catalog } as unknown as ObjectContext;
+    const ctx = { store: store.pools, buckets: catalog, hooks: new CommitHooks() } as unknown as ObjectContext;
     const target = { ...place, by: { accessKey: "anna", signal: NO_SIGNAL, permit } };
     const put = { kind: "put", versionId: "null", staged, metaUsr: new Map(), metaSys: new Map() } as const;
     const writing = new VersionWrite(ctx, (await catalog.get(place.bucket)) as Bucket, target).commit(

@@ -15,6 +15,7 @@ import { realClock } from "../../src/sys/clock.ts";
 import { realRng } from "../../src/sys/rng.ts";
 import { seededRng } from "./seeded.ts";
 import { type SimulatedStore, simulatedStore } from "./simulated-store.ts";
+import { putOfUpload } from "./upload-steps.ts";
 
 const codec = loadCodec();
 const disk = new NativePool(codec, { threads: 2, threadsMax: 32 });
@@ -317,8 +318,7 @@ async function uploaded(store: Pools, key: string, parts: readonly Uint8Array[])
     await store.putPart(ref, staged, part);
   }
   const listed = await store.listParts(ref);
-  const check = (): void => undefined;
-  await store.completeUpload({ ...common, ref, parts: listed, check, readsLatest: false, signal });
+  await store.completeUpload({ ...putOfUpload(common), ref, parts: listed });
   await store.background.idle();
 }
 

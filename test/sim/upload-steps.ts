@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { sourceOf } from "../../src/core/streams/byte-stream.ts";
 import type { Pools } from "../../src/erasure/pools/pools.ts";
+import type { CompleteRequest, UploadState } from "../../src/erasure/store.ts";
 import { NO_SIGNAL } from "./simulated-store.ts";
 
 /** Its upload id. */
@@ -49,6 +50,7 @@ export async function sendPart(
 export async function completeUpload(
   pools: Pools,
   upload: { readonly key: string; readonly id: string },
+  modTimeNs?: bigint,
 ): Promise<boolean> {
   const state = await pools.openUpload("bucket", upload.key, upload.id);
   if (state === null) return false;
@@ -56,13 +58,21 @@ export async function completeUpload(
   if (parts.length !== 2) throw new Error(`${parts.length} of 2 parts are listed`);
   await pools.completeUpload({
     ref: state.ref,
-    versionId: state.versionId,
     parts,
-    metaUsr: state.metaUsr,
-    metaSys: state.metaSys,
-    check: () => undefined,
-    readsLatest: false,
-    signal: NO_SIGNAL,
+    ...putOfUpload(state, modTimeNs),
   });
   return true;
+}
+
+/** The part of a CompleteRequest that puts the upload as it was begun. */
+export function putOfUpload(
+  { versionId, metaUsr, metaSys }: Pick<UploadState, "versionId" | "metaUsr" | "metaSys">,
+  modTimeNs?: bigint,
+): Omit<CompleteRequest, "ref" | "parts"> {
+  return {
+    versionId,
+    reads: "none",
+    signal: NO_SIGNAL,
+    decide: (_current, _versionOf, staged) => ({ kind: "put", versionId, staged, metaUsr, metaSys, modTimeNs }),
+  };
 }

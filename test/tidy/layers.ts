@@ -4,7 +4,7 @@
  */
 import { posix } from "node:path";
 
-export const FOLDER_FILES_MAX = 16;
+export const FOLDER_FILES_MAX = 25;
 
 export const LAYERS: Readonly<Record<string, readonly string[]>> = {
   "src/storage": ["xl-meta", "drive", "files", "log", "commit", "index", "local", "repair", "bay"],

@@ -89,7 +89,7 @@ export const change: Shape<Change> = shape(
       writeData(to, value.data);
       to.bin(value.body);
     } else if (value.kind === "patch") {
-      to.int64(value.modTimeNs);
+      to.int64(value.born);
       userChanges.write(to, value.metaUsr);
       systemChanges.write(to, value.metaSys);
     }
@@ -104,11 +104,11 @@ export function readChange(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8A
   if (kind === CHANGE["delete-versions"]) return { kind: "delete-versions", versionIds: versionIds.read(from) };
   if (kind === CHANGE.patch) {
     const versionId = names.versionId.read(from);
-    const modTimeNs = from.int64();
+    const born = from.int64();
     return {
       kind: "patch",
       versionId,
-      modTimeNs,
+      born,
       metaUsr: userChanges.read(from),
       metaSys: systemChanges.read(from),
     };

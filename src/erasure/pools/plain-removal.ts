@@ -9,7 +9,7 @@ import { type KeyState, nameOf, type ObjectPath } from "../../storage/drive/driv
 import { agreeing, type KeyReading } from "../protocol/judge-key.ts";
 import { isWhole } from "../protocol/read-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import type { CommitRequest, Committed } from "../store.ts";
+import type { CommitRequest, Committed, StoredVersion } from "../store.ts";
 
 /** The two ways to commit a request. The caller holds the key's lock. */
 export interface RemovalWays {
@@ -33,7 +33,7 @@ export async function removePlainly(
     if (removed !== null) return removed;
   } catch (error) {
     if (!(error instanceof OperatingError)) throw error;
-    const version = { versionId: only.header.versionId, modTimeNs: only.header.modTime };
+    const version = { versionId: only.header.versionId, modTimeNs: only.header.modTime, born: only.header.born };
     if (error instanceof QuorumError && error.code === "OutcomeUnknown")
       return await finish(request, version, error, ways);
   }
@@ -54,16 +54,16 @@ function guessKey(set: ErasureSet, key: ObjectPath): KeyReading | null {
  */
 async function finish(
   request: CommitRequest,
-  version: Committed,
+  { born, ...version }: Pick<StoredVersion, "versionId" | "modTimeNs" | "born">,
   unknown: QuorumError,
   ways: RemovalWays,
 ): Promise<Committed> {
   const decide: CommitRequest["decide"] = (current, versionOf) => {
-    if (current !== null && current.modTimeNs !== version.modTimeNs) throw unknown;
+    if (current !== null && current.born !== born) throw unknown;
     return request.decide(current, versionOf);
   };
   try {
-    return (await ways.onReading({ ...request, decide })) ?? version;
+    return (await ways.onReading({ ...request, decide })) ?? { ...version, stamp: born + 1n };
   } catch (error) {
     throw error instanceof OperatingError ? unknown : error;
   }

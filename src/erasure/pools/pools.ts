@@ -27,6 +27,8 @@ import { Overtaken, writeOnRead } from "../protocol/commit-version.ts";
 import { readLocked, whenDecided } from "../protocol/when-decided.ts";
 import {
   combine,
+  entriesIn,
+  entryIn,
   findVersion,
   highestOf,
   isSameReading,
@@ -53,6 +55,7 @@ import { BLOCK_BYTES, stageShards } from "../shards/write-shards.ts";
 import type {
   CommitRequest,
   Committed,
+  CompleteRequest,
   DocumentChange,
   ListPage,
   ListRequest,
@@ -269,6 +272,10 @@ export class Pools implements Store {
     return version;
   }
 
+  async readAllVersions(bucket: string, key: string): Promise<readonly StoredVersion[]> {
+    return entriesIn(await this.locate(await placeOf(this, bucket, key)));
+  }
+
   openVersion(bucket: string, key: string, versionId?: string): Promise<VersionReader | null> {
     return this.open({ bucket, key, versionId }, 0);
   }
@@ -403,7 +410,7 @@ export class Pools implements Store {
       const sets = this.setsOf(path);
       const wanted = { sizeBytes: 0, home: located?.versions[0]?.set };
       const set = hasSeveralPools ? await this.chooser.choose(sets, path, wanted) : (sets[0] as ErasureSet);
-      const committed = await putDeleteMarker(at, set, change.versionId);
+      const committed = await putDeleteMarker(at, set, change);
       if (hasSeveralPools) this.dropLater(path, located, set, change.versionId);
       return committed;
     }
@@ -492,7 +499,7 @@ export class Pools implements Store {
   listParts(ref: UploadRef, only?: PartNumbers): Promise<readonly UploadPart[]> {
     return this.uploads.listParts(ref, only);
   }
-  completeUpload(request: Parameters<Store["completeUpload"]>[0]): Promise<Committed> {
+  completeUpload(request: CompleteRequest): Promise<Committed> {
     return this.uploads.complete(request);
   }
   abortUpload(ref: UploadRef): Promise<void> {
@@ -522,7 +529,9 @@ interface VersionAsked {
 
 function decisionOf(request: CommitRequest, located: LocatedKey | null): VersionChange | null {
   const named = typeof request.reads === "string" ? undefined : request.reads.versionId;
-  return request.decide(versionIn(located, named), (versionId) => versionIn(located, versionId));
+  return request.decide(versionIn(located, named), (versionId, withPurged) =>
+    withPurged === true ? entryIn(located, versionId) : versionIn(located, versionId),
+  );
 }
 
 /** Makes `writeOnRead` begin again. */

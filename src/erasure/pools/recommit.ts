@@ -4,6 +4,7 @@
  * they could notice but the time: it applies only while the first is still the key's latest version, and unchanged.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
+import { later } from "../../storage/drive/key-memory.ts";
 import { STAMP_KEY } from "../../storage/xl-meta/version-stamp.ts";
 import type { CommitRequest, Committed } from "../store.ts";
 import { Underreplicated } from "../write/change-version.ts";
@@ -23,10 +24,12 @@ export async function recommit(
   const { committed, put } = first;
   const decide: CommitRequest["decide"] = (latest, versionOf) => {
     const own = versionOf(committed.versionId);
-    if (own?.modTimeNs !== committed.modTimeNs) return null; // replaced or removed: nothing is left to protect
-    if (latest?.versionId !== own.versionId || patchStamp(own) !== patchStamp(put)) throw first;
-    // Drives tell the copies of a version apart by its time.
-    return put.modTimeNs === undefined ? put : { ...put, modTimeNs: put.modTimeNs + 1n };
+    // Replaced or removed: nothing is left to protect.
+    if (own?.born !== later(committed.stamp, committed.modTimeNs)) return null;
+    // A put without a given time takes a new one, and must not overtake a later version with it.
+    const wouldOvertake = put.modTimeNs === undefined && latest?.versionId !== own.versionId;
+    if (wouldOvertake || patchStamp(own) !== patchStamp(put)) throw first;
+    return put;
   };
   try {
     await (put.staged as StagedShards).makeRedundant();

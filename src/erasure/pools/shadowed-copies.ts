@@ -5,7 +5,7 @@
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import type { PoolReading } from "../protocol/read-version.ts";
-import type { LocatedKey } from "../read/locate.ts";
+import { type LocatedKey, placedEntries } from "../read/locate.ts";
 import { type LockedKey, removeIn } from "../write/change-version.ts";
 
 interface Hidden {
@@ -37,13 +37,13 @@ export async function dropShadowed(at: LockedKey, versionIds: readonly string[])
   return true;
 }
 
-function firstHidden({ pools, versions }: LocatedKey, ids: ReadonlySet<string>): Hidden | null {
-  const shown = new Map(versions.map((version) => [version.merged.header.versionId, version]));
-  for (const pool of pools) {
+function firstHidden(located: LocatedKey, ids: ReadonlySet<string>): Hidden | null {
+  const shown = new Map(placedEntries(located).map((version) => [version.merged.header.versionId, version]));
+  for (const pool of located.pools) {
     // An undecided copy that is newer than the shown one may be an acknowledged write.
-    const isHidden = ({ versionId, modTime }: XlHeader): boolean => {
+    const isHidden = ({ versionId, born }: XlHeader): boolean => {
       const other = ids.has(versionId) ? shown.get(versionId) : undefined;
-      return other !== undefined && other.set !== pool.set && modTime <= other.merged.header.modTime;
+      return other !== undefined && other.set !== pool.set && born <= other.merged.header.born;
     };
     const { versions: held, undecided } = pool.reading.merged;
     const shadowed = held.filter((version) => isHidden(version.header));

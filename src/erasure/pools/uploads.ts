@@ -37,7 +37,16 @@ import { pollDrives } from "../set/query-drives.ts";
 import { deleteQuorum, writeQuorum } from "../set/quorum.ts";
 import { parityFor } from "../set/redundancy.ts";
 import { writeToQuorum } from "../set/write-to-drives.ts";
-import type { Committed, Staged, Store, StoredVersion, UploadPart, UploadRef, UploadState } from "../store.ts";
+import type {
+  Committed,
+  CompleteRequest,
+  Staged,
+  Store,
+  StoredVersion,
+  UploadPart,
+  UploadRef,
+  UploadState,
+} from "../store.ts";
 import { putChanges, quorumsWithoutShards } from "../write/change-version.ts";
 import { isCodingOf, type StagedShards } from "../write/staged-shards.ts";
 import type { PoolsOptions, UploadHost } from "./pool-layout.ts";
@@ -111,7 +120,6 @@ export class Uploads {
       parts: [],
       metaUsr: request.metaUsr,
       metaSys,
-      modTimeNs: initiatedNs,
     };
     const changesAt = putChanges(version, () => ({ kind: "inline", bytes: new Uint8Array(0) }));
     await commitChange(
@@ -366,7 +374,7 @@ export class Uploads {
    * Makes the object and removes the upload. The upload is gone for every client before this resolves, because a part
    * that came later would be acknowledged and lost.
    */
-  async complete(request: Parameters<Store["completeUpload"]>[0]): Promise<Committed> {
+  async complete(request: CompleteRequest): Promise<Committed> {
     const place = request.ref.handle as UploadPlace;
     using _ = await this.pools.locks.acquire(`${SYSTEM_BUCKET}/${place.path}`);
     this.demandOpen(place);
@@ -393,23 +401,18 @@ export class Uploads {
   }
 
   /** A Complete is a put whose data are an upload. Null: it is completed already. Called under the upload's lock. */
-  private async commitParts(
-    request: Parameters<Store["completeUpload"]>[0],
-    place: UploadPlace,
-  ): Promise<Committed | null> {
-    const { ref, versionId, metaUsr, metaSys, signal } = request;
+  private async commitParts(request: CompleteRequest, place: UploadPlace): Promise<Committed | null> {
+    const { ref, versionId, reads, signal } = request;
     await using staged = await stageUpload(place, request.parts);
     return await this.pools.commit({
       bucket: ref.bucket,
       key: ref.key,
-      reads: "latest",
+      reads: reads === "none" ? "latest" : reads,
       signal,
       decide(current, versionOf) {
         // Parts that were coded again stay in the upload, so the drives do not stop a second Complete on another node.
         if (isCodingOf(versionOf(versionId)?.dataDir ?? "", place.dataDir)) return null;
-        if (request.readsLatest) request.check(current, versionOf);
-        else request.check(null, () => null);
-        return { kind: "put", versionId, staged, metaUsr, metaSys };
+        return request.decide(reads === "none" ? null : current, versionOf, staged);
       },
     });
   }

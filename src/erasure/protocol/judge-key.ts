@@ -219,9 +219,14 @@ export function pickVersion<V extends { readonly merged: { readonly header: XlHe
   for (const { reading } of pools)
     for (const header of reading.merged.undecided) {
       const isAsked = versionId === undefined || header.versionId === versionId;
-      if (isAsked && (found === undefined || header.modTime > found.merged.header.modTime)) return "undecided";
+      if (isAsked && (found === undefined || supersedes(header, found.merged.header))) return "undecided";
     }
   return found;
+}
+
+/** Whether `one` would be returned instead of `other` if it were committed. */
+function supersedes(one: XlHeader, other: XlHeader): boolean {
+  return one.versionId === other.versionId ? one.born > other.born : one.modTime > other.modTime;
 }
 
 function withId<V extends { readonly merged: { readonly header: XlHeader } }>(

@@ -23,7 +23,7 @@ interface Vote {
 }
 
 export function versionName(header: XlHeader): string {
-  return `${header.versionId} ${header.type} ${header.modTime}`;
+  return `${header.versionId} ${header.type} ${header.born}`;
 }
 
 export interface MergedVersion {
@@ -85,13 +85,13 @@ export function mergeVersions(views: readonly View[], drives: number, defaultDat
       continue;
     }
     const other = accepted.get(header.versionId);
-    if (other === undefined || other.header.modTime < header.modTime)
+    if (other === undefined || other.header.born < header.born)
       accepted.set(header.versionId, { header, holders, copies: votes.map((vote) => vote.drive) });
   }
   const versions = [...accepted.values()].sort((a, b) => compareHeaders(a.header, b.header));
   const differing = views.filter((view) => !holdsExactly(view, versions)).map((view) => view.drive);
   const hasTraces =
-    dropped.some((header) => (accepted.get(header.versionId)?.header.modTime ?? -1n) < header.modTime) ||
+    dropped.some((header) => (accepted.get(header.versionId)?.header.born ?? -1n) < header.born) ||
     // Drives that answered before a write reached them must not make its version look lost.
     versions.some(({ header, copies }) => copies.length < versionQuorum(header, drives, defaultData));
   return { versions, undecided, differing, hasTraces };
@@ -109,7 +109,7 @@ function isLeftByLoss(
 ): boolean {
   const [{ version }] = votes as readonly [Vote];
   if (views.length + replaced < drives || votes.length + replaced <= needed || !hasShards(version)) return false;
-  return views.every(({ drive, stamp }) => holds(votes, drive) || stamp < version.header.modTime);
+  return views.every(({ drive, stamp }) => holds(votes, drive) || stamp < version.header.born);
 }
 
 /** A version without shards would be readable from one copy, so a leftover of it must never be taken for lost. */

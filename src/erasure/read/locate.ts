@@ -9,7 +9,7 @@ import type { ObjectPath, Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { formerPath, pathOf } from "../../storage/drive/key-path.ts";
 import { changedAt } from "../../storage/xl-meta/version-stamp.ts";
-import { isHidden } from "../../storage/xl-meta/version-state.ts";
+import { isHidden, isPurged } from "../../storage/xl-meta/version-state.ts";
 import { summarize, type VersionSummary } from "../../storage/xl-meta/version-summary.ts";
 import { decodedVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { compareHeaders, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
@@ -32,7 +32,10 @@ export interface LocatedKey {
   readonly pools: readonly PoolReading[];
   /** The versions that clients may see, newest first, one for each id. */
   readonly versions: readonly PlacedVersion[];
+  /** Tombstones, which no client sees. No id is both here and in `versions`. */
+  readonly purged: readonly PlacedVersion[];
 }
+const NO_VERSIONS: readonly PlacedVersion[] = [];
 
 /**
  * Reads a key in its set of each pool. The result held at one instant during the call. Throws Restless if the key
@@ -89,34 +92,37 @@ export function combine(sets: readonly ErasureSet[], readings: readonly KeyReadi
 /** The short way for one pool that has at most one version. */
 function located(set: ErasureSet, reading: KeyReading): LocatedKey {
   const [merged] = reading.merged.versions;
-  if (merged === undefined || hiddenIds(reading).has(merged.header.versionId))
-    return { pools: [{ set, reading }], versions: [] };
+  if (merged === undefined) return { pools: [{ set, reading }], versions: NO_VERSIONS, purged: NO_VERSIONS };
+  if (hiddenIds(reading).size > 0) return combineAll([set], [reading]);
   const placed = { set, reading, merged };
-  return { pools: [placed], versions: [placed] };
+  return { pools: [placed], versions: [placed], purged: NO_VERSIONS };
 }
 
 function combineAll(sets: readonly ErasureSet[], readings: readonly KeyReading[]): LocatedKey {
   const pools = sets.map((set, i) => ({ set, reading: readings[i] as KeyReading }));
   const byId = new Map<string, PlacedVersion>();
-  const hiddenCopies: XlHeader[] = [];
+  const hiddenById = new Map<string, PlacedVersion>();
   for (const pool of pools) {
     const hidden = hiddenIds(pool.reading);
     for (const merged of pool.reading.merged.versions) {
-      if (hidden.has(merged.header.versionId)) {
-        hiddenCopies.push(merged.header);
-        continue;
-      }
-      const other = byId.get(merged.header.versionId);
-      if (other === undefined || outranks({ ...pool, merged }, other))
-        byId.set(merged.header.versionId, { ...pool, merged });
+      const { versionId } = merged.header;
+      const best = hidden.has(versionId) ? hiddenById : byId;
+      const other = best.get(versionId);
+      if (other === undefined || outranks({ ...pool, merged }, other)) best.set(versionId, { ...pool, merged });
     }
   }
-  // An unfinished decommission leaves a version in two pools, and MinIO marks its purge in only one of them.
-  for (const { versionId, modTime } of hiddenCopies)
-    if ((byId.get(versionId)?.merged.header.modTime ?? modTime) <= modTime) byId.delete(versionId);
+  const purged: PlacedVersion[] = [];
+  // A tombstone also wins a tie: an unfinished decommission leaves a version in two pools, and MinIO marks its purge in
+  // only one of them.
+  for (const [versionId, hidden] of hiddenById) {
+    const { born, isFreeVersion } = hidden.merged.header;
+    if ((byId.get(versionId)?.merged.header.born ?? born) > born) continue;
+    byId.delete(versionId);
+    if (!isFreeVersion) purged.push(hidden);
+  }
   const versions = [...byId.values()];
   if (pools.length > 1) versions.sort((a, b) => compareHeaders(a.merged.header, b.merged.header));
-  return { pools, versions };
+  return { pools, versions, purged };
 }
 
 const NO_IDS: ReadonlySet<string> = new Set();
@@ -137,7 +143,7 @@ function hiddenIds({ merged, metas }: KeyReading): ReadonlySet<string> {
 
 /** Of two copies of one version id, the later write is shown, then the later change of metadata. */
 function outranks(one: PlacedVersion, other: PlacedVersion): boolean {
-  const [time, otherTime] = [one.merged.header.modTime, other.merged.header.modTime];
+  const [time, otherTime] = [one.merged.header.born, other.merged.header.born];
   const changed = ({ reading, merged }: PlacedVersion): Stamp =>
     changedAt(versionOn(reading, merged, merged.holders[0] as number));
   return time === otherTime ? changed(one) > changed(other) : time > otherTime;
@@ -207,6 +213,28 @@ export function versionIn(located: LocatedKey | null, versionId: string | undefi
   return found === undefined ? null : storedIn(located, found);
 }
 
+/** Like `versionIn` for one id, but also finds a tombstone. */
+export function entryIn(located: LocatedKey | null, versionId: string): StoredVersion | null {
+  const purged = located?.purged.find(({ merged }) => merged.header.versionId === versionId);
+  if (located === null || purged === undefined) return versionIn(located, versionId);
+  findVersion({ ...located, versions: [purged] }, versionId); // throws if a later write of the id may be committed
+  return storedIn(located, { ...purged, isLatest: false });
+}
+
+/** All versions and tombstones, newest first. Throws QuorumError if too few drives answer to tell of any of them. */
+export function entriesIn(located: LocatedKey): readonly StoredVersion[] {
+  const all = placedEntries(located).toSorted((a, b) => compareHeaders(a.merged.header, b.merged.header));
+  for (const pool of located.pools)
+    for (const header of pool.reading.merged.undecided)
+      if (mayBeReadable(pool, header)) entryIn(located, header.versionId);
+  return all.map((placed) => storedIn(located, { ...placed, isLatest: placed === located.versions[0] }));
+}
+
+/** The visible versions, followed by the tombstones. */
+export function placedEntries({ versions, purged }: LocatedKey): readonly PlacedVersion[] {
+  return purged.length === 0 ? versions : [...versions, ...purged];
+}
+
 export function storedIn(located: LocatedKey, { reading, merged, isLatest }: Found): StoredVersion {
   return storedVersion(reading, merged, { isLatest, versionCount: located.versions.length });
 }
@@ -221,6 +249,8 @@ export function asStored(header: XlHeader, body: AnyVersion, place: VersionPlace
   return {
     versionId: header.versionId,
     modTimeNs: header.modTime,
+    born: header.of(body).born,
+    isPurged: isPurged(body),
     isLatest: place.isLatest,
     versionCount: place.versionCount,
     isDeleteMarker: !hasData,
@@ -237,7 +267,7 @@ export function asStored(header: XlHeader, body: AnyVersion, place: VersionPlace
 
 /** False if all drives answer, and too few of them have the version. */
 function mayBeReadable({ set, reading }: PoolReading, header: XlHeader): boolean {
-  const copies = reading.metas.filter((meta) => meta?.find(header.versionId)?.header.modTime === header.modTime);
+  const copies = reading.metas.filter((meta) => meta?.find(header.versionId)?.header.born === header.born);
   return reading.states.includes(undefined) || copies.length >= versionQuorum(header, set.size, set.dataShards);
 }
 

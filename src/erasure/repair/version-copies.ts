@@ -59,9 +59,7 @@ function strayVersions({ merged, metas }: KeyReading): MergedVersion[] {
   for (const { header } of metas.flatMap((meta) => meta?.versions ?? [])) {
     if (seen.has(header.versionId)) continue;
     seen.add(header.versionId);
-    const holders = [...metas.keys()].filter(
-      (i) => metas[i]?.find(header.versionId)?.header.modTime === header.modTime,
-    );
+    const holders = [...metas.keys()].filter((i) => metas[i]?.find(header.versionId)?.header.born === header.born);
     stray.push({ header, holders, copies: holders });
   }
   return stray;

@@ -8,7 +8,8 @@ import { present } from "../../core/assert.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { Change, DataSource, ObjectPath, Stamp } from "../../storage/drive/drive.ts";
 import { PutTemplate } from "../../storage/drive/put-template.ts";
-import { headerOf, INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
+import { stampEntry } from "../../storage/xl-meta/version-stamp.ts";
+import { BORN_KEY, headerOf, INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { encodeDeleteMarker, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import { commitChange, Overtaken } from "../protocol/commit-version.ts";
 import type { KeyReading } from "../protocol/judge-key.ts";
@@ -16,7 +17,7 @@ import { otherPools } from "../protocol/other-pools.ts";
 import { patchChanges } from "../protocol/patch-changes.ts";
 import type { PoolReading } from "../protocol/read-version.ts";
 import type { CommitPlan } from "../protocol/settle-write.ts";
-import type { LocatedKey, PlacedVersion } from "../read/locate.ts";
+import { type LocatedKey, type PlacedVersion, placedEntries } from "../read/locate.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum, readQuorum, writeQuorum } from "../set/quorum.ts";
@@ -39,6 +40,7 @@ export interface LockedKey {
 }
 
 export type Put = Extract<VersionChange, { kind: "put" }>;
+type Marker = Extract<VersionChange, { kind: "delete-marker" }>;
 
 /** The version is committed, but on too few drives to be acknowledged. `Pools.commit` codes it again. */
 export class Underreplicated extends QuorumError {
@@ -69,7 +71,7 @@ export async function putVersion({ key, located, above, background }: LockedKey,
     wantsAll: staged.isUpload,
     changesAt: putStaged(staged, change),
     reading,
-    above,
+    above: aboveTime(above, change),
     elsewhere: otherPools(located, set),
     takenByAll: staged.shards.recycle,
     giveUpOn: (positions, mayPass) => staged.exclude(mayPass ? staged.noteRefusals(positions) : positions),
@@ -78,7 +80,7 @@ export async function putVersion({ key, located, above, background }: LockedKey,
     },
   };
   const stamp = await commitChange(set, plan, background);
-  const committed = { versionId: change.versionId, modTimeNs: change.modTimeNs ?? stamp };
+  const committed = { versionId: change.versionId, modTimeNs: change.modTimeNs ?? stamp, stamp };
   if (missed === null || isEnoughWithout(staged, plan, missed)) return committed;
   const layout = staged.layoutIn(key);
   staged.movedTo({ layoutOf: (part) => ({ ...layout, parts: [part] }) });
@@ -118,18 +120,33 @@ async function waitForUnread(staged: StagedShards, { key, states }: KeyReading):
 export async function putDeleteMarker(
   { key, located, above, background }: LockedKey,
   set: ErasureSet,
-  versionId: string,
+  marker: Marker,
 ): Promise<Committed> {
   const plan: CommitPlan = {
     key,
     ...quorumsWithoutShards(set, deleteQuorum(set.size)),
     removes: false,
-    changesAt: deleteMarkerChanges(versionId, set.size),
+    changesAt: deleteMarkerChanges(marker, set.size),
     reading: readingOf(located, set),
-    above,
+    above: aboveTime(above, marker),
     elsewhere: otherPools(located, set),
   };
-  return { versionId, modTimeNs: await commitChange(set, plan, background) };
+  const stamp = await commitChange(set, plan, background);
+  return { versionId: marker.versionId, modTimeNs: marker.modTimeNs ?? stamp, stamp };
+}
+
+/** The stamp must exceed a given time, or a client's next write of the key would sort below this version. */
+function aboveTime(above: Stamp, { modTimeNs }: Put | Marker): Stamp {
+  return modTimeNs !== undefined && modTimeNs > above ? modTimeNs : above;
+}
+
+/** The time and MetaSys of a new version. One that is given its time records the stamp in MetaSys. */
+function timed(
+  { metaSys = new Map(), modTimeNs }: Partial<Pick<NewVersion, "metaSys" | "modTimeNs">>,
+  stamp: Stamp,
+): Pick<ObjectVersion, "modTime" | "metaSys"> {
+  if (modTimeNs === undefined) return { modTime: stamp, metaSys };
+  return { modTime: modTimeNs, metaSys: new Map(metaSys).set(BORN_KEY, stampEntry(stamp)) };
 }
 
 /**
@@ -157,17 +174,16 @@ export async function changeOld(
 ): Promise<Committed> {
   const { key, located, above, background } = at;
   const { versionId } = change;
-  const shown = located?.versions.find(({ merged }) => merged.header.versionId === versionId);
-  if (shown === undefined) return { versionId, modTimeNs: 0n };
+  const shown = located && placedEntries(located).find(({ merged }) => merged.header.versionId === versionId);
+  if (shown == null) return { versionId, modTimeNs: 0n, stamp: 0n };
   const { set, reading, merged } = shown;
-  if (change.kind === "delete-version") await removeIn(at, shown, [versionId], isPlainRemoval);
-  else {
-    const changesAt = patchChanges(change, merged, reading);
-    const elsewhere = otherPools(located, set);
-    const plan = { key, quorum: deleteQuorum(set.size), removes: false, changesAt, reading, above, elsewhere };
-    await commitChange(set, plan, background);
-  }
-  return { versionId, modTimeNs: merged.header.modTime };
+  const version = { versionId, modTimeNs: merged.header.modTime };
+  if (change.kind === "delete-version")
+    return { ...version, stamp: await removeIn(at, shown, [versionId], isPlainRemoval) };
+  const changesAt = patchChanges(change, merged, reading);
+  const elsewhere = otherPools(located, set);
+  const plan = { key, quorum: deleteQuorum(set.size), removes: false, changesAt, reading, above, elsewhere };
+  return { ...version, stamp: await commitChange(set, plan, background) };
 }
 
 /**
@@ -176,13 +192,14 @@ export async function changeOld(
  */
 export async function removeVersions(at: LockedKey, versionIds: readonly string[]): Promise<Committed> {
   const named = new Set(versionIds);
-  const shown = at.located?.versions.filter(({ merged }) => named.has(merged.header.versionId)) ?? [];
+  const all = at.located === null ? [] : placedEntries(at.located);
+  const shown = all.filter(({ merged }) => named.has(merged.header.versionId));
   const first = present(shown[0], "a version to remove");
   const holders = first.merged.copies.join();
   const isAlike = ({ set, merged }: PlacedVersion): boolean => set === first.set && merged.copies.join() === holders;
   const removed = shown.filter(isAlike).map(({ merged }) => merged.header.versionId);
-  await removeIn(at, first, removed, false);
-  return { versionId: first.merged.header.versionId, modTimeNs: first.merged.header.modTime, removed };
+  const stamp = await removeIn(at, first, removed, false);
+  return { versionId: first.merged.header.versionId, modTimeNs: first.merged.header.modTime, stamp, removed };
 }
 
 /** Commits the removal of versions in one pool. */
@@ -235,7 +252,7 @@ type ChangesAt = CommitPlan["changesAt"];
 /** The change that puts `version`, by position. `dataFor`: the data of the drive; null = the drive has none. */
 export function putChanges(version: NewVersion, dataFor: (position: number) => DataSource | null): ChangesAt {
   return (stamp) => {
-    const template = new PutTemplate(objectVersion(version, version.modTimeNs ?? stamp));
+    const template = new PutTemplate(objectVersion(version, stamp));
     return version.dist.map((shard, position) => {
       const data = dataFor(position);
       return data === null ? null : template.changeFor(shard, data);
@@ -243,7 +260,8 @@ export function putChanges(version: NewVersion, dataFor: (position: number) => D
   };
 }
 
-function objectVersion(version: NewVersion, modTime: bigint): ObjectVersion {
+function objectVersion(version: NewVersion, stamp: Stamp): ObjectVersion {
+  const { modTime, metaSys } = timed(version, stamp);
   return {
     type: 1,
     versionId: version.versionId,
@@ -260,7 +278,7 @@ function objectVersion(version: NewVersion, modTime: bigint): ObjectVersion {
     partIndices: null,
     sizeBytes: version.sizeBytes,
     modTime,
-    metaSys: version.metaSys,
+    metaSys,
     metaUsr: version.metaUsr,
   };
 }
@@ -284,9 +302,10 @@ function putStaged(staged: StagedShards, version: Put): ChangesAt {
   return putChanges(object, (position) => staged.dataFor(position));
 }
 
-function deleteMarkerChanges(versionId: string, drives: number): ChangesAt {
+function deleteMarkerChanges(change: Marker, drives: number): ChangesAt {
+  const { versionId } = change;
   return (stamp) => {
-    const marker = { type: 2 as const, versionId, modTime: stamp, metaSys: new Map<string, Uint8Array>() };
+    const marker = { type: 2 as const, versionId, ...timed(change, stamp) };
     const body = encodeDeleteMarker(marker);
     const put = {
       kind: "put",

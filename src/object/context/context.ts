@@ -7,6 +7,7 @@ import type { Locks } from "../../core/locks.ts";
 import type { Store } from "../../erasure/store.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { Rng } from "../../sys/rng.ts";
+import type { CommitHooks } from "./commit-hooks.ts";
 import { ObjectError } from "./errors.ts";
 import { checkBucketName } from "./names.ts";
 import type { QuotaLedger } from "./quota.ts";
@@ -28,6 +29,7 @@ export interface ObjectContext {
   readonly ending: Locks;
   /** MinIO had remote tiers, or that is not known yet. Every overwrite then reads what it replaces. */
   hasTiers: boolean;
+  readonly hooks: CommitHooks;
   readonly quotas: QuotaLedger;
   /** The checksum algorithm for uploads without a checksum. null if they get none. */
   readonly defaultChecksum: ChecksumName | null;

@@ -148,10 +148,15 @@ export interface Permit {
   renew(): Promise<void>;
 }
 
+/** Where a change comes from: a client's request, another site's replication, or the server's own housekeeping. */
+export type Origin = "client" | "replica" | "server";
+
 export interface ObjectTarget {
   readonly bucket: string;
   readonly key: string;
   readonly by: Caller;
+  /** Default: "client". */
+  readonly origin?: Origin | undefined;
 }
 
 /** What is known of a write once it has passed its checks, before its data are written. */

@@ -122,8 +122,8 @@ export type Change =
   | {
       readonly kind: "patch";
       readonly versionId: string;
-      /** The version's modification time. A drive with a different version under this id refuses the change. */
-      readonly modTimeNs: bigint;
+      /** `XlHeader.born` of the version. A drive that has another write of this id refuses the change. */
+      readonly born: Stamp;
       readonly metaUsr: ReadonlyMap<string, string | null>;
       readonly metaSys: ReadonlyMap<string, Uint8Array | null>;
     }

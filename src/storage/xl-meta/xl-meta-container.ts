@@ -125,7 +125,8 @@ function readIndexed(reader: MsgpackReader): XlVersion[] {
   const versions: XlVersion[] = [];
   for (let index = 0; index < count; index++) {
     const header = readHeader(reader.binReader(), headerVersion);
-    const version: XlVersion = { header, body: reader.bin(), decoded: null };
+    const body = reader.bin();
+    const version: XlVersion = { header: header.of(body), body, decoded: null };
     versions.push(metaVersion < META_VERSION ? corrected(version, metaVersion) : version);
   }
   return versions;

@@ -20,6 +20,9 @@ export const VERSION_FLAG = { freeVersion: 1, usesDataDir: 2, inlineData: 4 } as
 
 export const INLINE_DATA_KEY = "x-minio-internal-inline-data";
 export const FREE_VERSION_KEY = "x-minio-internal-free-version";
+/** In a version that was given its modTime: the stamp of the commit that wrote it, in decimal digits. */
+export const BORN_KEY = "x-minio-internal-sherd-born";
+const BORN_MARK = Buffer.from(BORN_KEY);
 export const TRANSITION_STATUS_KEY = "x-minio-internal-transition-status";
 const RESTORED = /^ongoing-request="false", expiry-date="([^"]*)"$/;
 
@@ -28,6 +31,8 @@ const HEADER_LENGTHS = [0, 4, 5, 7];
 
 export class XlHeader {
   #versionId: string | null = null;
+  /** The stamp once it is known, or the encoded version to take it from. */
+  #born: bigint | Uint8Array | null = null;
 
   constructor(
     /** 16 raw bytes; all zero = the null version. */
@@ -49,6 +54,23 @@ export class XlHeader {
   get versionId(): string {
     this.#versionId ??= versionIdText(this.id);
     return this.#versionId;
+  }
+
+  /** Links the header to its version, from which `born` is read. Returns the header. */
+  of(version: Uint8Array | AnyVersion): this {
+    this.#born = version instanceof Uint8Array ? version : bornOf(version, this.modTime);
+    return this;
+  }
+
+  /**
+   * The stamp of the commit that wrote this version. It tells two writes of one id apart and orders them, which modTime
+   * cannot do: a replica or a moved version keeps the modTime of its source (ADR 0077).
+   */
+  get born(): bigint {
+    const from = this.#born ?? this.modTime;
+    if (typeof from === "bigint") return from;
+    this.#born = bornIn(from, this.modTime);
+    return this.#born;
   }
 
   get isFreeVersion(): boolean {
@@ -77,7 +99,26 @@ export function headerOf(v: AnyVersion, nowNs?: bigint): XlHeader {
   const data = v.type === 1 ? v.dataShards : 0;
   // A legacy version may have any year, or Go's zero time. The stored field has 64 bits and wraps, as in Go.
   const modTime = BigInt.asIntN(64, v.modTime);
-  return new XlHeader(versionIdBytes(v.versionId), modTime, signatureOf(v), v.type, flagsOf(v, nowNs), parity, data);
+  const id = versionIdBytes(v.versionId);
+  return new XlHeader(id, modTime, signatureOf(v), v.type, flagsOf(v, nowNs), parity, data).of(v);
+}
+
+/** An entry below modTime is left over from an earlier version: MinIO copies MetaSys along with an object. */
+function bornOf(version: AnyVersion, modTime: bigint): bigint {
+  const entry = version.type === 3 ? undefined : version.metaSys.get(BORN_KEY);
+  const text = entry === undefined ? "" : Buffer.from(entry).toString("latin1");
+  return /^\d{1,19}$/.test(text) && BigInt(text) > modTime ? BigInt(text) : modTime;
+}
+
+/** Decodes only bodies that mention the entry. */
+function bornIn(body: Uint8Array, modTime: bigint): bigint {
+  if (!Buffer.prototype.includes.call(body, BORN_MARK)) return modTime;
+  try {
+    return bornOf(decodeVersion(body), modTime);
+  } catch (error) {
+    if (error instanceof FormatError) return modTime; // reported when the version itself is read
+    throw error;
+  }
 }
 
 export function flagsOf(v: AnyVersion, nowNs?: bigint): number {

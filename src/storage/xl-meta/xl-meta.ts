@@ -265,10 +265,13 @@ export function isReadable(bytes: Uint8Array | null): boolean {
 }
 
 /**
- * The newest modTime in the file. It is the stamp of a state without a known one, left by MinIO or an earlier run. 0 =
+ * The newest `born` in the file. It is the stamp of a state without a known one, left by MinIO or an earlier run. 0 =
  * absent, 1 = empty or unreadable.
  */
 export function stampOf(bytes: Uint8Array | null): bigint {
   if (bytes === null) return 0n;
-  return versionsIn(bytes)?.versions[0]?.header.modTime ?? 1n;
+  let newest: bigint | null = null;
+  for (const { header } of versionsIn(bytes)?.versions ?? [])
+    if (newest === null || header.born > newest) newest = header.born;
+  return newest ?? 1n;
 }

@@ -8,6 +8,7 @@ import type { Bucket } from "../../../src/bucket/catalog.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
+import { CommitHooks } from "../../../src/object/context/commit-hooks.ts";
 import type { ObjectContext } from "../../../src/object/context/context.ts";
 import { ObjectError } from "../../../src/object/context/errors.ts";
 import { VersionWrite } from "../../../src/object/write-version.ts";
@@ -109,7 +110,7 @@ class Run {
       inline: "unversioned",
       signal: NO_SIGNAL,
     });
-    const ctx = { store: store.pools, buckets: catalog } as unknown as ObjectContext;
+    const ctx = { store: store.pools, buckets: catalog, hooks: new CommitHooks() } as unknown as ObjectContext;
     const target = { bucket: name, key, by: { accessKey: "root", signal: NO_SIGNAL } };
     const put = { kind: "put", versionId: "null", staged, metaUsr: new Map(), metaSys: new Map() } as const;
     await new VersionWrite(ctx, bucket, target).commit("none", () => put);

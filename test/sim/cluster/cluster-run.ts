@@ -27,6 +27,8 @@ export interface RunPlan {
   readonly areRivals?: boolean;
   /** Multiplies the drives of every node. Such runs also remove two versions at once. Default: one pool of one set. */
   readonly layout?: Layout;
+  /** Puts, Completes and delete markers carry times of their own, and removals may leave tombstones. */
+  readonly givesTimes?: boolean;
 }
 export interface Layout {
   readonly pools: number;
@@ -50,6 +52,7 @@ class Run {
     private readonly plan: RunPlan,
   ) {
     this.clients = new KeyClients(cluster);
+    this.clients.givesTimes = plan.givesTimes === true;
     this.gapMs = this.pick(plan.faults.length === 0 ? [2, 10, 40] : [10, 100, 1_500]);
   }
 
@@ -126,6 +129,7 @@ class Run {
   private removeVersions(at: Doing): Promise<void> {
     const ids = [...this.clients.idsOf(at.key), "null"];
     const id = this.pick(ids);
+    if (this.plan.givesTimes === true && this.cluster.rng.next() < 0.6) return this.clients.purge(at, id);
     const other = this.plan.layout === undefined ? id : this.pick(ids);
     return other === id ? this.clients.remove(at, id) : this.clients.removeBoth(at, [id, other]);
   }

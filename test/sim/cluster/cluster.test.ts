@@ -1,7 +1,8 @@
 /**
  * Several nodes write and read over all their drives, under every fault. What clients see of every key is linearizable,
  * and afterwards the drives are alike. `make sim-cluster` runs more: SEED=n replays one run, SEEDS=n sets how many
- * there are, FAULTS=cut,kill picks from cluster/faults.ts, LAYOUT=2x1 picks the number of pools and of sets in each.
+ * there are, FAULTS=cut,kill picks from cluster/faults.ts, LAYOUT=2x1 picks the number of pools and of sets in each,
+ * TIMES=given gives versions times of their own.
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
@@ -53,7 +54,7 @@ if (env("SIM") === "all") {
     if (!isChosen(name)) continue;
     const share = layout === undefined || env("LAYOUT") !== "" ? 1 : LAYOUTS.length;
     const seeds = only > 0 ? [only] : upTo(Math.ceil(count / share));
-    const where = layout === undefined ? {} : { layout };
+    const where = { givesTimes: env("TIMES") === "given", ...(layout === undefined ? {} : { layout }) };
 
     test(`${name}: what rivals for one key see is linearizable, in whatever order their calls arrive`, async () => {
       expect(await firstFailure(seeds, { ...RIVALS, ...where })).toBe("");
@@ -76,6 +77,13 @@ if (env("SIM") === "all") {
 
   test("under every fault: linearizable, and afterwards the drives are alike", async () => {
     expect(await firstFailure(upTo(8), { faults: FAULT_NAMES, clients: 5, operationsEach: 14 })).toBe("");
+  });
+
+  test("versions that are given their times, and tombstones, are linearizable too", async () => {
+    expect(await firstFailure(upTo(3), { ...RIVALS, givesTimes: true })).toBe("");
+    const plan = { faults: FAULT_NAMES, clients: 5, operationsEach: 10, givesTimes: true };
+    expect(await firstFailure([2], plan)).toBe("");
+    expect(await firstFailure([1], { ...plan, layout: { pools: 2, sets: 1 } })).toBe("");
   });
 
   test.each(LAYOUTS.map((layout, i) => ({ ...layout, seed: i + 1 })))(

@@ -2,11 +2,11 @@
  * What clients do to keys through any node of a simulated cluster: each operation goes into the history of its key,
  * with what the client was told.
  */
-
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
 import type { Pools } from "../../../src/erasure/pools/pools.ts";
 import type { CommitRequest, Committed, Staged, StoredVersion, VersionChange } from "../../../src/erasure/store.ts";
+import { tombstoneOf } from "../../../src/object/context/replication-meta.ts";
 import { NO_SIGNAL } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 import { type Action, type Content, type KeyOperation, NOBODYS, NOTHING, type Seen } from "./key-history.ts";
@@ -16,6 +16,7 @@ import type { SimulatedCluster } from "./simulated-cluster.ts";
 const BUCKET: Content = 1_000_000;
 /** A client that was not answered for so long gives up. */
 const TIMEOUT_MS = 90_000;
+const PAST_NS = 1_000_000_000_000_000_000n;
 const ENTRIES = { tag: "X-Amz-Tagging", note: "X-Amz-Meta-Note" } as const;
 
 class Refused extends Error {}
@@ -53,6 +54,8 @@ export class KeyClients {
   readonly problems: string[] = [];
   private readonly contents = new Contents();
   private versions = 0;
+  /** Whether puts, Completes and delete markers carry a time of their own, as replicas do. */
+  givesTimes = false;
 
   constructor(private readonly cluster: SimulatedCluster) {}
 
@@ -87,7 +90,8 @@ export class KeyClients {
   /** `over`: If-Match on that content, 0 = If-None-Match; absent = whatever is there. */
   async put(at: Doing, size: number, { isVersioned = false, over = null as Content | null } = {}): Promise<Content> {
     const { content, bytes } = this.contents.make(size);
-    await this.write(at, { kind: "put", id: this.newId(isVersioned), content, over }, bytes);
+    const id = this.newId(isVersioned);
+    await this.write(at, { kind: "put", id, content, over, age: this.ageFor(id) }, bytes);
     return content;
   }
 
@@ -101,7 +105,8 @@ export class KeyClients {
 
   async upload(at: Doing, completedBy: number, sizes: readonly [number, number]): Promise<void> {
     const { content, bytes } = this.contents.make(sizes[0] + sizes[1]);
-    const action: Action = { kind: "put", id: "null", content, over: null };
+    const age = this.ageFor("null");
+    const action: Action = { kind: "put", id: "null", content, over: null, age };
     await this.perform(at, action, async (pools) => {
       const upload = { key: at.key, id: "" };
       try {
@@ -113,7 +118,7 @@ export class KeyClients {
         throw error;
       }
       const other = this.cluster.node(completedBy).process?.store.pools ?? pools;
-      if (!(await completeUpload(other, upload))) throw new Error("an upload is gone");
+      if (!(await completeUpload(other, upload, this.timeOf(at, age)))) throw new Error("an upload is gone");
     });
   }
 
@@ -126,7 +131,15 @@ export class KeyClients {
   }
   async mark(at: Doing): Promise<void> {
     const id = this.newId(true);
-    await this.change(at, { kind: "mark", id }, "latest", () => ({ kind: "delete-marker", versionId: id }));
+    const age = this.ageFor(id);
+    const marker = { kind: "delete-marker", versionId: id, modTimeNs: this.timeOf(at, age) } as const;
+    await this.change(at, { kind: "mark", id, age }, "latest", () => marker);
+  }
+  /** Replaces a version by a tombstone with its id and time, as a replicated purge does. To clients it is a removal. */
+  async purge(at: Doing, id: string): Promise<void> {
+    await this.change(at, { kind: "remove", id, over: null, isPlain: false }, { versionId: id }, (current) =>
+      current === null ? null : tombstoneOf({ ...current, holdTimeNs: null, statuses: new Map(), nowNs: 1n }),
+    );
   }
   /** `isPlain`: the store may remove the version without reading it first. */
   async remove(at: Doing, id = "null", isPlain = id === "null"): Promise<void> {
@@ -189,6 +202,20 @@ export class KeyClients {
 
   // ---- how they are done
 
+  /** The null version is often given the same time again. Different ids never share one. */
+  private ageFor(id: string): number | undefined {
+    if (!this.givesTimes || this.cluster.rng.next() < 0.25) return undefined;
+    return (this.cluster.rng.next() < 0.6 ? 10_000 : 20_000) + (id === "null" ? 0 : this.versions);
+  }
+
+  /** A key that only ever has the null version may also be given a time ahead of the clock: no order depends on it. */
+  private timeOf({ node, key }: Doing, age: number | undefined): bigint | undefined {
+    if (age === undefined) return undefined;
+    const { rng } = this.cluster;
+    if (!key.startsWith("plain/") || rng.next() < 0.7) return PAST_NS - BigInt(age);
+    return this.cluster.node(node).clock.nowNs() + BigInt(Math.floor(rng.next() * 3e9));
+  }
+
   private newId(isVersioned: boolean): string {
     if (!isVersioned) return "null";
     return `00000000-0000-4000-8000-${String(++this.versions).padStart(12, "0")}`;
@@ -196,6 +223,7 @@ export class KeyClients {
 
   private async write(at: Doing, action: Extract<Action, { kind: "put" }>, bytes: Buffer): Promise<void> {
     const { id, over } = action;
+    const modTimeNs = this.timeOf(at, action.age);
     await this.perform(at, action, async (pools) => {
       await using staged = await stage(pools, at.key, bytes, id !== "null");
       await pools.commit({
@@ -205,7 +233,14 @@ export class KeyClients {
         signal: NO_SIGNAL,
         decide: (current) => {
           if (over !== null && this.contentOf(current) !== over) throw new Refused();
-          return { kind: "put", versionId: id, staged, metaUsr: contentAs(action.content), metaSys: new Map() };
+          return {
+            kind: "put",
+            versionId: id,
+            staged,
+            metaUsr: contentAs(action.content),
+            metaSys: new Map(),
+            modTimeNs,
+          };
         },
       });
     });

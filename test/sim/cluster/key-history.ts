@@ -18,14 +18,19 @@ export interface Seen {
 }
 export const NOTHING: Seen = { content: 0, tag: 0, note: 0 };
 
+/** A version that is given a past time sorts below all versions without one. The greater `age` is the older time. */
+export interface Aged {
+  readonly age?: number | undefined;
+}
+
 export type Action =
   /** Of the latest version, or of one. */
   | { readonly kind: "get"; readonly id: string | null }
   /** `over`: only over that content (If-Match, appends; 0 = If-None-Match). null = whatever is there. */
-  | { readonly kind: "put"; readonly id: string; readonly content: Content; readonly over: Content | null }
+  | ({ readonly kind: "put"; readonly id: string; readonly content: Content; readonly over: Content | null } & Aged)
   /** Metadata of the latest version. */
   | { readonly kind: "tag"; readonly name: "tag" | "note"; readonly value: number }
-  | { readonly kind: "mark"; readonly id: string }
+  | ({ readonly kind: "mark"; readonly id: string } & Aged)
   /**
    * `over`: only if the version has that content. `isPlain`: a DELETE without conditions in a bucket without versions.
    * S3 answers it alike whether the version was there or not. Every other removal tells that it took the version.
@@ -51,8 +56,14 @@ export interface KeyOperation {
   words: string;
 }
 
-interface Version extends Seen {
+interface Version extends Seen, Aged {
   readonly id: string;
+}
+
+/** Adds a version, or replaces the one with its id. */
+function withVersion(versions: readonly Version[], added: Version): readonly Version[] {
+  const others = versions.filter(({ id }) => id !== added.id);
+  return [added, ...others].sort((a, b) => (a.age ?? 0) - (b.age ?? 0));
 }
 
 /** A state as text: versions, newest first. */
@@ -69,17 +80,17 @@ function after({ action, outcome, seen }: KeyOperation, state: State): State | n
       return found.content === seen?.content && found.tag === seen.tag && found.note === seen.note ? state : null;
     }
     case "put": {
-      const { id, content, over } = action;
+      const { id, content, over, age } = action;
       if (over !== null && (latest.content === over) !== isOk) return null;
       if (!isOk) return state;
-      return becomes([{ ...NOTHING, id, content }, ...versions.filter((version) => version.id !== id)]);
+      return becomes(withVersion(versions, { ...NOTHING, id, content, age }));
     }
     case "tag":
       if ((latest.content !== 0) !== isOk) return null;
       if (!isOk) return state;
       return becomes([{ ...(versions[0] as Version), [action.name]: action.value }, ...versions.slice(1)]);
     case "mark":
-      return becomes([{ ...NOTHING, id: action.id }, ...versions]);
+      return becomes(withVersion(versions, { ...NOTHING, id: action.id, age: action.age }));
     case "remove": {
       const found = versions.find(({ id }) => id === action.id);
       const { also = [] } = action;

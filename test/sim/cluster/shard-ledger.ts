@@ -4,6 +4,7 @@
  */
 import type { Change, Drive, LocalAccess, ObjectPath } from "../../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
+import { headerOf } from "../../../src/storage/xl-meta/xl-meta-header.ts";
 import { decodeVersion } from "../../../src/storage/xl-meta/xl-meta-version.ts";
 import type { Content } from "./key-history.ts";
 
@@ -16,7 +17,7 @@ interface Coding {
 }
 
 export class ShardLedger {
-  /** By key, and by the time of the version. */
+  /** By key, and by the stamp of the put. */
   private readonly codings = new Map<string, Map<bigint, Coding>>();
   /** By key: the highest stamp of a client's change that any drive has accepted. */
   private readonly newest = new Map<string, bigint>();
@@ -55,24 +56,25 @@ export class ShardLedger {
     for (const { body } of change.kind === "put" ? [change] : healed) {
       const version = decodeVersion(body);
       if (version.type !== 1) continue;
-      const { dataShards, parityShards, modTime, metaUsr } = version;
+      const { dataShards, parityShards, metaUsr } = version;
+      const { born } = headerOf(version);
       const ofKey = this.codings.get(path) ?? new Map<bigint, Coding>();
-      const coding = ofKey.get(modTime) ?? {
+      const coding = ofKey.get(born) ?? {
         content: Number(metaUsr.get("content")),
         dataShards,
         drives: dataShards + parityShards,
         holders: new Set(),
       };
       coding.holders.add(endpoint);
-      this.codings.set(path, ofKey.set(modTime, coding));
+      this.codings.set(path, ofKey.set(born, coding));
     }
   }
 
   /** Called when a put is acknowledged. Returns what is wrong with its redundancy; null = nothing. */
   shortage(key: string, content: Content): string | null {
     const own = [...(this.codings.get(key) ?? [])].filter(([, coding]) => coding.content === content);
-    const [modTime, last] = own.reduce((a, b) => (a[0] > b[0] ? a : b));
-    const isReplaced = (this.newest.get(key) ?? 0n) > modTime;
+    const [born, last] = own.reduce((a, b) => (a[0] > b[0] ? a : b));
+    const isReplaced = (this.newest.get(key) ?? 0n) > born;
     if (isReplaced || last.drives < 4 || last.holders.size > last.dataShards) return null;
     return `content ${content} of ${key} was acknowledged with ${last.holders.size} shards, and needs ${last.dataShards}`;
   }

@@ -12,8 +12,8 @@ import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { UploadState } from "../../../src/erasure/store.ts";
 import { type Drive, DriveError, type ObjectPath } from "../../../src/storage/drive/drive.ts";
 import { Errno } from "../../../src/sys/disk.ts";
-import { deleteKey, getBytes, listRequest, NO_SIGNAL, putBytes } from "../simulated-store.ts";
-import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
+import { deleteKey, getBytes, listRequest, putBytes } from "../simulated-store.ts";
+import { beginUpload, completeUpload, putOfUpload, sendPart } from "../upload-steps.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const SHAPE = { nodes: 4, drivesEach: 2, parity: 2, inlineBytesMax: 4096, hasCare: false, tellsSilence: true };
@@ -126,7 +126,7 @@ test("of two Completes with different parts while a node is dead, one makes the 
     const { pools } = all.store(node);
     const { ref, ...state } = (await pools.openUpload("bucket", key, upload.id)) as UploadState;
     const parts = (await pools.listParts(ref)).filter(({ number }) => number === 1 || number === node + 1);
-    await pools.completeUpload({ ...state, ref, parts, check: () => undefined, readsLatest: false, signal: NO_SIGNAL });
+    await pools.completeUpload({ ...putOfUpload(state), ref, parts });
     return Buffer.concat([LARGE, bodies[node] as Buffer]);
   };
   const results = await all.time.finish(Promise.allSettled([1, 2].map(complete)));

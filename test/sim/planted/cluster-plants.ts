@@ -29,7 +29,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: one removal takes two versions",
     file: "src/erasure/pools/plain-removal.ts",
-    find: "if (current !== null && current.modTimeNs !== version.modTimeNs) throw unknown;",
+    find: "if (current !== null && current.born !== born) throw unknown;",
     replace: "",
     by: RACES,
     test: "does not go on to remove a newer version",
@@ -134,7 +134,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: help brings only the last change of metadata",
     file: "src/erasure/protocol/roll-forward.ts",
-    find: "held?.header.modTime === modTime ? held : before",
+    find: "held?.header.born === born ? held : before",
     replace: "before",
     by: METADATA,
     test: "get the earlier one",

@@ -64,7 +64,7 @@ describe("evidenceOf", () => {
   const patch = (stamp: bigint, of = 10n): Change => ({
     kind: "patch",
     versionId: "null",
-    modTimeNs: of,
+    born: of,
     metaUsr: new Map([["tag", `${stamp}`]]),
     metaSys: new Map([[STAMP_KEY, stampEntry(stamp)]]),
   });
@@ -119,7 +119,7 @@ describe("doubtQuorum", () => {
   const patch = {
     kind: "patch",
     versionId: "null",
-    modTimeNs: 10n,
+    born: 10n,
     metaUsr: new Map([["a", "b"]]),
     metaSys: new Map(),
   } as const;

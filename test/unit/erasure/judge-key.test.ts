@@ -107,7 +107,10 @@ function headersOf(text: string): XlHeader[] {
   return text
     .split(" ")
     .filter(Boolean)
-    .map((name) => ({ versionId: name.slice(0, 1), modTime: BigInt(name.slice(1)) }) as XlHeader);
+    .map(
+      (name) =>
+        ({ versionId: name.slice(0, 1), modTime: BigInt(name.slice(1)), born: BigInt(name.slice(1)) }) as XlHeader,
+    );
 }
 const poolOf = (undecided: string) => ({ reading: { merged: { undecided: headersOf(undecided) } } });
 

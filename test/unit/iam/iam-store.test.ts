@@ -43,7 +43,7 @@ const store: SystemDocuments = {
     if (next === current) return null;
     if (next === null) drives.delete(path);
     else drives.set(path, next);
-    return { versionId: "null", modTimeNs: 5n };
+    return { versionId: "null", modTimeNs: 5n, stamp: 5n };
   },
   removeDocument: (path) => Promise.resolve(void drives.delete(path)),
   listDocuments: (prefix) =>

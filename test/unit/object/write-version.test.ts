@@ -2,7 +2,8 @@
 import { expect, test } from "bun:test";
 import type { Bucket } from "../../../src/bucket/catalog.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
-import type { CommitRequest, Committed, StoredVersion } from "../../../src/erasure/store.ts";
+import type { CommitRequest, Committed, StoredVersion, VersionChange } from "../../../src/erasure/store.ts";
+import { type CommitHook, CommitHooks, type CommittedChange } from "../../../src/object/context/commit-hooks.ts";
 import type { ObjectContext } from "../../../src/object/context/context.ts";
 import { VersionWrite } from "../../../src/object/write-version.ts";
 
@@ -12,14 +13,21 @@ const there = { versionId: "v1", modTimeNs: 1n, metaSys: new Map() } as unknown 
 const REMOVAL = { kind: "delete-version", versionId: "v1" } as const;
 
 /** A store in which `there` is the only version. */
-function write(): VersionWrite {
+function write(hook?: CommitHook, sent: VersionChange[] = []): VersionWrite {
   const commit = ({ decide, reads }: CommitRequest): Promise<Committed | null> => {
     const change = decide(reads === "none" ? null : there, () => null);
+    if (change !== null) sent.push(change);
     return Promise.resolve(
-      change === null ? null : { versionId: "versionId" in change ? change.versionId : "", modTimeNs: 2n },
+      change === null ? null : { versionId: "versionId" in change ? change.versionId : "", modTimeNs: 2n, stamp: 2n },
     );
   };
-  return new VersionWrite({ store: { commit } } as unknown as ObjectContext, bucket, { bucket: "b", key: "k", by });
+  const hooks = new CommitHooks();
+  if (hook !== undefined) hooks.add(hook);
+  return new VersionWrite(
+    { store: { commit }, hooks, buckets: { known: () => bucket } } as unknown as ObjectContext,
+    bucket,
+    { bucket: "b", key: "k", by },
+  );
 }
 
 test("a change names the event, the object and the caller", async () => {
@@ -27,9 +35,10 @@ test("a change names the event, the object and the caller", async () => {
     bucket,
     key: "k",
     by,
+    origin: "client",
     kind: "delete-version",
     before: there,
-    after: { versionId: "v1", modTimeNs: 2n },
+    after: { versionId: "v1", modTimeNs: 2n, stamp: 2n },
   });
 });
 
@@ -49,10 +58,24 @@ test.each([
   let isOnDrives = false;
   const commit = (): Promise<Committed> =>
     isOnDrives
-      ? Promise.resolve({ versionId: "v1", modTimeNs: 2n })
+      ? Promise.resolve({ versionId: "v1", modTimeNs: 2n, stamp: 2n })
       : Promise.reject(new QuorumError("WriteQuorum", "0 of 3 needed drives", { lacksBucket: true }));
   const keep = (): Promise<boolean> => Promise.resolve((isOnDrives = isThere));
-  const ctx = { store: { commit }, buckets: { keep } } as unknown as ObjectContext;
+  const ctx = { store: { commit }, buckets: { keep }, hooks: new CommitHooks() } as unknown as ObjectContext;
   const change = new VersionWrite(ctx, bucket, { bucket: "b", key: "k", by }).commit("latest", () => REMOVAL);
   expect(await change.catch((error: unknown) => error)).toMatchObject(told);
+});
+
+test("a hook can replace one removal of a batch, and the listener sees what was committed", async () => {
+  const [sent, seen]: [VersionChange[], CommittedChange[]] = [[], []];
+  const marker = { kind: "delete-marker", versionId: "v1" } as const;
+  const hook: CommitHook = {
+    rewritesRemovals: () => true,
+    beforeCommit: ({ change }) => (change.kind === "delete-version" ? marker : change),
+    afterCommit: (change) => void seen.push(change),
+  };
+  await write(hook, sent).commit("latest", () => ({ kind: "delete-versions", versionIds: ["v1", "v0"] }));
+  await write(hook, sent).commit("latest", () => null);
+  expect(sent).toEqual([marker]);
+  expect(seen).toMatchObject([{ key: "k", by, kind: "delete-versions", after: { removed: ["v1"], stamp: 2n } }]);
 });

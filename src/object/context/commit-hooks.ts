@@ -1,0 +1,86 @@
+/**
+ * Hooks around the commit of a version. VersionWrite calls them for every change, so replication, events and the like
+ * attach here and touch no operation (ADR 0077).
+ */
+import type { Bucket } from "../../bucket/catalog.ts";
+import type { Committed, VersionChange as StoreChange, StoredVersion, VersionLookup } from "../../erasure/store.ts";
+import type { Caller, Origin } from "./types.ts";
+
+interface ChangedKey {
+  /** The bucket with its settings at the time of the commit. */
+  readonly bucket: Bucket;
+  readonly key: string;
+  readonly by: Caller;
+  readonly origin: Origin;
+}
+
+/** A change that an operation has decided on, and that is not committed yet. */
+export interface ProposedChange extends ChangedKey {
+  readonly change: StoreChange;
+  /** Finds nothing if the key was not read, which only happens for a put. */
+  readonly versionOf: VersionLookup;
+}
+
+/** A committed change of one key. */
+export interface CommittedChange extends ChangedKey {
+  /** What clients see. A version that was replaced by a tombstone counts as "delete-version". */
+  readonly kind: StoreChange["kind"];
+  /**
+   * The version that was read to decide on the change: the named or the latest one. null if there was none, undefined
+   * if none was read.
+   */
+  readonly before: StoredVersion | null | undefined;
+  /** The version that was created, changed or removed, and the stamp of the commit. */
+  readonly after: Committed;
+}
+
+export interface CommitHook {
+  /**
+   * True if `beforeCommit` may replace a removal of a version of this key. Removals then read the key first, and a
+   * batch is committed one version at a time, as "delete-version".
+   */
+  rewritesRemovals?(bucket: Bucket, key: string): boolean;
+  /**
+   * Returns the change to commit: the proposed one, the same with more metadata, or a tombstone in place of a removal.
+   * It runs under the key's lock, again for every retry, and must have no side effects. If it throws, nothing changes.
+   */
+  beforeCommit?(proposed: ProposedChange): StoreChange;
+  /**
+   * Runs once after the commit, outside of the key's lock and before the response. If it throws, the request fails
+   * although the change is committed.
+   */
+  afterCommit?(change: CommittedChange): Promise<void> | void;
+}
+
+/** The hooks of one node, called in the order in which they were added. */
+export class CommitHooks {
+  private readonly hooks: CommitHook[] = [];
+
+  add(hook: CommitHook): void {
+    this.hooks.push(hook);
+  }
+
+  get isEmpty(): boolean {
+    return this.hooks.length === 0;
+  }
+
+  rewritesRemovals(bucket: Bucket, key: string): boolean {
+    return this.hooks.some((hook) => hook.rewritesRemovals?.(bucket, key) === true);
+  }
+
+  beforeCommit(proposed: ProposedChange): StoreChange {
+    let current = proposed;
+    for (const hook of this.hooks) {
+      const change = hook.beforeCommit?.(current) ?? current.change;
+      if (change !== current.change) current = { ...current, change };
+    }
+    return current.change;
+  }
+
+  async afterCommit(change: CommittedChange): Promise<void> {
+    for (const hook of this.hooks) {
+      const pending = hook.afterCommit?.(change);
+      if (pending !== undefined) await pending;
+    }
+  }
+}
