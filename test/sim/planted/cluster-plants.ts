@@ -422,7 +422,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: ready before the hints are replayed",
     file: "src/background/readiness.ts",
-    find: " || (one.owed > 0 && one.oldestHintMs >= backMs)",
+    find: " || (one.hintCount > 0 && one.oldestHintMs >= backMs)",
     replace: "",
     by: HEALING,
     test: "with its drive",
