@@ -1,6 +1,7 @@
 /** Admin API: restart and stop of all nodes. Source: docs/admin.md §3.1. */
-import { JsonTopic } from "../core/json-topic.ts";
+import { z } from "zod";
 import { PEER_TOPIC, type Peers } from "../core/peers.ts";
+import { RpcTopic } from "../core/rpc-topic.ts";
 import type { Clock } from "../sys/clock.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
 import type { AdminContext } from "./context.ts";
@@ -9,12 +10,14 @@ import { AdminError } from "./errors.ts";
 const ACTIONS = { restart: "ServiceRestart", stop: "ServiceStop" } as const;
 /** A stop closes the connections at once, so it waits so many ms for the answer to leave. */
 const ANSWER_MS = 100;
-const SERVICE = new JsonTopic(PEER_TOPIC.service, { request: { action: "", dryRun: false }, answer: {} });
+const SERVICE = new RpcTopic(PEER_TOPIC.service, {
+  request: z.object({ action: z.enum(["restart", "stop"]), dryRun: z.boolean() }),
+  response: z.object({}),
+});
 
 /** Lets this node restart or stop when an administrator has asked another one. */
 export function answerService(peers: Peers, clock: Clock, control: AdminContext["control"]): void {
-  SERVICE.answer(peers, ({ action, dryRun }) => {
-    if (action !== "restart" && action !== "stop") throw new Error(`there is no service action ${action}`);
+  SERVICE.handle(peers, ({ action, dryRun }) => {
     if (!dryRun) clock.after(ANSWER_MS, () => control(action));
     return {};
   });
@@ -29,7 +32,7 @@ export async function service(call: AdminCall): Promise<AdminReply> {
   call.demand(ACTIONS[action]);
   const dryRun = call.optional("dry-run") === "true";
   const { peers, control, server } = call.context;
-  const answers = await Promise.all(peers.others.map((peer) => SERVICE.ask(peer, { action, dryRun })));
+  const answers = await Promise.all(peers.others.map((peer) => SERVICE.call(peer, { action, dryRun })));
   if (!dryRun) control(action);
   if (call.optional("type") !== "2") return emptyReply();
   const others = peers.others.map(({ name }, i) =>

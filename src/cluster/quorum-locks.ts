@@ -3,9 +3,10 @@
  * round of its requests. It counts the lease by its own monotonic clock, from before it asked. A voter that restarts
  * forgets its grants, so two nodes may hold a lock for a moment. No data depend on a lock.
  */
-import { JsonTopic } from "../core/json-topic.ts";
+import { z } from "zod";
 import { type GrantedLock, LEASE_MS, type LockClaim, type LockWish, type NodeLocks } from "../core/locks.ts";
 import { PEER_TOPIC, type Peers, peerAt } from "../core/peers.ts";
+import { RpcTopic } from "../core/rpc-topic.ts";
 import { type Clock, untilBeat } from "../sys/clock.ts";
 import type { Rng } from "../sys/rng.ts";
 import { type LockRequest, LockTable } from "./lock-table.ts";
@@ -16,17 +17,21 @@ const EARLY_MS = 300;
 /** Grants that one node lists. */
 const LISTED_MAX = 500;
 
-const CLAIM = { name: "", purpose: "", id: "", node: 0, quorum: 0 };
-const ASK = new JsonTopic(PEER_TOPIC.requestLock, {
-  request: { ...CLAIM, ticket: 0, round: 0, isHeld: false },
-  answer: { isGranted: false, ticket: 0 },
+const NONE = z.object({});
+const CLAIM = z.object({ name: z.string(), purpose: z.string(), id: z.string(), node: z.int(), quorum: z.int() });
+const ACQUIRE = new RpcTopic(PEER_TOPIC.requestLock, {
+  request: CLAIM.extend({ ticket: z.int(), round: z.int(), isHeld: z.boolean() }),
+  response: z.object({ isGranted: z.boolean(), ticket: z.int() }),
 });
-const CALL = new JsonTopic(PEER_TOPIC.lockTurn, {
-  request: { id: "", round: 0, voter: 0, isGranted: false },
-  answer: {},
+const NOTIFY = new RpcTopic(PEER_TOPIC.lockTurn, {
+  request: z.object({ id: z.string(), round: z.int(), voter: z.int(), isGranted: z.boolean() }),
+  response: NONE,
 });
-const RELEASE = new JsonTopic(PEER_TOPIC.releaseLock, { request: { name: "", id: "" }, answer: {} });
-const LIST = new JsonTopic(PEER_TOPIC.listLocks, { request: {}, answer: [{ ...CLAIM, ageMs: 0 }] });
+const RELEASE = new RpcTopic(PEER_TOPIC.releaseLock, { request: CLAIM.pick({ name: true, id: true }), response: NONE });
+const LIST = new RpcTopic(PEER_TOPIC.listLocks, {
+  request: NONE,
+  response: z.array(CLAIM.extend({ ageMs: z.number() })),
+});
 
 export class QuorumLocks implements NodeLocks {
   private readonly table: LockTable;
@@ -41,16 +46,16 @@ export class QuorumLocks implements NodeLocks {
     private readonly rng: Rng,
   ) {
     this.table = new LockTable(clock, (request, isGranted) => this.call(request, isGranted));
-    ASK.answer(peers, (request) => this.vote(request));
-    CALL.answer(peers, ({ id, round, voter, isGranted }) => {
+    ACQUIRE.handle(peers, (request) => this.vote(request));
+    NOTIFY.handle(peers, ({ id, round, voter, isGranted }) => {
       this.claims.get(id)?.called(voter, round, isGranted);
       return {};
     });
-    RELEASE.answer(peers, ({ name, id }) => {
+    RELEASE.handle(peers, ({ name, id }) => {
       this.table.release(name, id);
       return {};
     });
-    LIST.answer(peers, () => this.table.grants().slice(0, LISTED_MAX));
+    LIST.handle(peers, () => this.table.grants().slice(0, LISTED_MAX));
   }
 
   /** Claims that this node has made or votes on. */
@@ -71,7 +76,7 @@ export class QuorumLocks implements NodeLocks {
         this.table.release(name, id);
         for (const voter of voters) {
           const peer = peerAt(this.peers, voter);
-          if (peer !== null) RELEASE.ask(peer, { name, id }).catch(broken);
+          if (peer !== null) RELEASE.call(peer, { name, id }).catch(broken);
         }
       },
     });
@@ -103,7 +108,7 @@ export class QuorumLocks implements NodeLocks {
 
   private async ask(voter: number, request: LockRequest): Promise<boolean> {
     const peer = peerAt(this.peers, voter);
-    const answer = peer === null ? this.vote(request) : await ASK.ask(peer, request);
+    const answer = peer === null ? this.vote(request) : await ACQUIRE.call(peer, request);
     this.ticket = Math.max(this.ticket, answer?.ticket ?? 0);
     return answer?.isGranted === true;
   }
@@ -118,7 +123,7 @@ export class QuorumLocks implements NodeLocks {
     const voter = this.peers.place.number;
     const peer = peerAt(this.peers, node);
     if (peer === null) queueMicrotask(() => this.claims.get(id)?.called(voter, round, isGranted));
-    else CALL.ask(peer, { id, round, voter, isGranted }).catch(broken);
+    else NOTIFY.call(peer, { id, round, voter, isGranted }).catch(broken);
   }
 }
 

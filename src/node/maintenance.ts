@@ -2,6 +2,8 @@
  * Background work of a running server, started and stopped together: replay of debts, rebuild of empty drives, scanner,
  * scrub, and the watch for drives that come and go. It slows down while clients send requests.
  */
+
+import { z } from "zod";
 import { ClientLoad } from "../background/client-load.ts";
 import { DoubtSweep } from "../background/doubt-sweep.ts";
 import { DriveWatch } from "../background/drive-watch.ts";
@@ -11,15 +13,15 @@ import { MaintenanceJobs, type MaintenanceSettings } from "../background/mainten
 import { OrphanedHints } from "../background/orphaned-hints.ts";
 import { Readiness } from "../background/readiness.ts";
 import { SetLeases } from "../background/set-leases.ts";
-import { JsonTopic } from "../core/json-topic.ts";
 import { PEER_TOPIC } from "../core/peers.ts";
+import { RpcTopic } from "../core/rpc-topic.ts";
 import { EventLoopLag } from "../observe/event-loop-lag.ts";
 import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { AssembledStore } from "./assemble-store.ts";
 
 /** A drive that missed a removal cannot remove its bucket. Only the node that removed the version has the proof. */
-const REPLAY_HINTS = new JsonTopic(PEER_TOPIC.replayHints, { request: {}, answer: {} });
+const REPLAY_HINTS = new RpcTopic(PEER_TOPIC.replayHints, { request: z.object({}), response: z.object({}) });
 
 export interface MaintenanceOptions {
   readonly store: AssembledStore;
@@ -68,7 +70,7 @@ export class Maintenance {
     this.leases.gains.listen(() => jobs.leaseGained());
     queue.overflows.listen(() => jobs.scanner.wake("forced"));
     returns.listen(() => jobs.driveReturned());
-    REPLAY_HINTS.answer(peers, () => {
+    REPLAY_HINTS.handle(peers, () => {
       jobs.replay.wake("forced");
       return {};
     });

@@ -12,6 +12,7 @@ import { clusterKey } from "../../src/cluster/proof.ts";
 import { RemoteNode } from "../../src/cluster/remote-node.ts";
 import type { PlainCallName } from "../../src/cluster/wire/call-shapes.ts";
 import { PEER_TOPIC } from "../../src/core/peers.ts";
+import { encodeMessage } from "../../src/core/rpc-topic.ts";
 import type { Change } from "../../src/storage/drive/drive.ts";
 import { NodeProcesses } from "../cluster/node-processes.ts";
 import { put, remove, terms } from "../contract/changes.ts";
@@ -178,7 +179,7 @@ test("no call of a peer ends a node, or touches a file outside of its drives", a
     .filter(({ event }) => event === "topic");
   expect(samples.length).toBeGreaterThan(5);
   for (const { topic, request } of samples)
-    for (const odd of oddJson(request)) await attacker.ask(topic as number, Buffer.from(JSON.stringify(odd)));
+    for (const odd of oddJson(request)) await attacker.ask(topic as number, encodeMessage(odd));
   for (const topic of Object.values(PEER_TOPIC))
     for (const bytes of [[], [0x92, 0, 0], [0x92, 0x7f, 0x7f], [0x92, 0x92, 0, 0, 0xc4, 1, 0x7b]])
       await attacker.ask(topic, new Uint8Array(bytes));

@@ -3,8 +3,9 @@
  * missed, the damage that it has met, and the rebuilds of its own drives. Only all reports together tell the state of
  * the store (ADR 0050).
  */
-import { JsonTopic } from "../../core/json-topic.ts";
+import { z } from "zod";
 import { PEER_TOPIC, type Peer, type Peers } from "../../core/peers.ts";
+import { RpcTopic } from "../../core/rpc-topic.ts";
 import type { Pools } from "../../erasure/pools/pools.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { isOnline } from "../../erasure/set/health.ts";
@@ -58,11 +59,29 @@ export interface Survey {
   readonly drives: readonly DriveReport[];
 }
 
-const FLAGS = { isOffline: false, needsComparison: false, needsRebuild: false, isBusy: false };
-const DRIVE: DriveReport = { ...FLAGS, set: 0, position: 0, hintCount: 0, oldestHintMs: 0, work: NO_WORK };
-const REPORT = new JsonTopic<object, NodeReport>(PEER_TOPIC.healReport, {
-  request: {},
-  answer: { isReady: false, drives: [DRIVE], damaged: 0, scanned: 0 },
+const COUNT = z.number().nonnegative().max(Number.MAX_SAFE_INTEGER);
+const DRIVE = z.object({
+  set: z.int(),
+  position: z.int(),
+  isOffline: z.boolean(),
+  hintCount: COUNT,
+  oldestHintMs: z.number(),
+  needsComparison: z.boolean(),
+  needsRebuild: z.boolean(),
+  isBusy: z.boolean(),
+  work: z.object({
+    ms: z.number(),
+    done: COUNT,
+    failed: COUNT,
+    bytes: COUNT,
+    retries: COUNT,
+    bucket: z.string(),
+    key: z.string(),
+  }),
+});
+const REPORT = new RpcTopic<object, NodeReport>(PEER_TOPIC.healReport, {
+  request: z.object({}),
+  response: z.object({ isReady: z.boolean(), drives: z.array(DRIVE), damaged: COUNT, scanned: COUNT }),
 });
 
 /** Asks for the keys of these sets whose hash leaves the remainder `part` when it is divided by `parts`. */
@@ -71,9 +90,9 @@ interface KeysAsked {
   readonly part: number;
   readonly parts: number;
 }
-const KEYS = new JsonTopic<KeysAsked, readonly number[]>(PEER_TOPIC.damagedKeys, {
-  request: { sets: [0], part: 0, parts: 0 },
-  answer: [0],
+const KEYS = new RpcTopic<KeysAsked, readonly number[]>(PEER_TOPIC.damagedKeys, {
+  request: z.object({ sets: z.array(z.int()), part: z.int(), parts: z.int() }),
+  response: z.array(z.number()),
 });
 
 export interface HealReportsOptions {
@@ -95,8 +114,8 @@ export class HealReports {
   private hashed: { readonly of: string; readonly hashes: Promise<Float64Array> } | null = null;
 
   constructor(private readonly options: HealReportsOptions) {
-    REPORT.answer(options.peers, () => this.report());
-    KEYS.answer(options.peers, (asked) => this.hashes(asked));
+    REPORT.handle(options.peers, () => this.report());
+    KEYS.handle(options.peers, (asked) => this.hashes(asked));
   }
 
   /** Asks all nodes. Callers share a survey that is under way, so that no number of clients can flood the nodes. */
@@ -124,7 +143,7 @@ export class HealReports {
     let count = 0;
     for (let part = 0; part < parts && sets.length > 0; part++) {
       const request = { sets, part, parts };
-      const answers = await Promise.all([this.hashes(request), ...asked.map((peer) => KEYS.ask(peer, request))]);
+      const answers = await Promise.all([this.hashes(request), ...asked.map((peer) => KEYS.call(peer, request))]);
       if (answers.includes(null)) return null;
       count += new Set(answers.flat()).size;
     }

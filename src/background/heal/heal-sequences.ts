@@ -3,9 +3,10 @@
  * number of that node, so that any node can pass a question on. Each item is delivered once. A sequence pauses while
  * its items are not fetched, and is dropped when nobody has asked for ten minutes. Source: docs/admin.md §3.6.
  */
-import { JsonTopic } from "../../core/json-topic.ts";
+import { z } from "zod";
 import { messageOf } from "../../core/message-of.ts";
 import { PEER_TOPIC, type Peers, peerAt } from "../../core/peers.ts";
+import { RpcTopic } from "../../core/rpc-topic.ts";
 import type { Log } from "../../observe/log.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { Rng } from "../../sys/rng.ts";
@@ -40,14 +41,35 @@ export interface SequenceStatus extends SequenceFacts {
   readonly items: readonly HealItem[];
 }
 
-const FACTS: SequenceFacts = { token: "", path: "", client: "", startedMs: 0, settings: {} };
-const TEXTS = { type: "", bucket: "", key: "", versionId: "", detail: "" };
-const ITEM: HealItem = { ...TEXTS, dataShards: 0, sizeBytes: 0, sets: [0], before: [""], after: [""] };
-const RUNNING = new JsonTopic(PEER_TOPIC.runningHeals, { request: {}, answer: [FACTS] });
-const STOP = new JsonTopic(PEER_TOPIC.stopHeal, { request: "", answer: [FACTS] });
-const POLL = new JsonTopic<string, SequenceStatus[]>(PEER_TOPIC.pollHeal, {
-  request: "",
-  answer: [{ ...FACTS, summary: "", detail: "", delivered: 0, items: [ITEM] }],
+const TEXT = z.string();
+const FACTS = z.object({
+  token: TEXT,
+  path: TEXT,
+  client: TEXT,
+  startedMs: z.number(),
+  settings: z.record(TEXT, z.union([z.boolean(), z.number(), z.null()])),
+});
+const ITEM = z.object({
+  type: TEXT,
+  bucket: TEXT,
+  key: TEXT,
+  versionId: TEXT,
+  detail: TEXT,
+  dataShards: z.int(),
+  sizeBytes: z.number(),
+  sets: z.array(z.int()),
+  before: z.array(TEXT),
+  after: z.array(TEXT),
+});
+type Sequences = readonly SequenceFacts[];
+const RUNNING = new RpcTopic<object, Sequences>(PEER_TOPIC.runningHeals, {
+  request: z.object({}),
+  response: z.array(FACTS),
+});
+const STOP = new RpcTopic<string, Sequences>(PEER_TOPIC.stopHeal, { request: TEXT, response: z.array(FACTS) });
+const POLL = new RpcTopic<string, SequenceStatus[]>(PEER_TOPIC.pollHeal, {
+  request: TEXT,
+  response: z.array(FACTS.extend({ summary: TEXT, detail: TEXT, delivered: z.int(), items: z.array(ITEM) })),
 });
 
 export interface HealSequencesOptions {
@@ -63,9 +85,9 @@ export class HealSequences {
   private readonly sequences = new Map<string, Sequence>();
 
   constructor(private readonly options: HealSequencesOptions) {
-    RUNNING.answer(options.peers, () => this.runningHere().map(({ facts }) => facts));
-    STOP.answer(options.peers, (path) => this.stopHere(path));
-    POLL.answer(options.peers, (token) => this.pollHere(token));
+    RUNNING.handle(options.peers, () => this.runningHere().map(({ facts }) => facts));
+    STOP.handle(options.peers, (path) => this.stopHere(path));
+    POLL.handle(options.peers, (token) => this.pollHere(token));
   }
 
   /** Starts a sequence on this node. Null: too many are running. */
@@ -100,7 +122,7 @@ export class HealSequences {
     const node = TOKEN.exec(token)?.[1];
     if (node === undefined) return "foreign";
     const peer = peerAt(this.options.peers, Number(node));
-    const found = peer === null ? this.pollHere(token) : await POLL.ask(peer, token);
+    const found = peer === null ? this.pollHere(token) : await POLL.call(peer, token);
     return found === null ? "silent" : (found[0] ?? "forgotten");
   }
 

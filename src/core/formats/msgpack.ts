@@ -504,6 +504,15 @@ export class MsgpackReader {
     return this.#piece(start, this.offset);
   }
 
+  /** Skips one value. Throws FormatError if it is truncated or contains an extension type. */
+  skipPlain(): void {
+    for (let left = 1; left > 0; left--) {
+      const tag = this.bytes[this.offset] ?? 0;
+      if ((tag >= 0xc7 && tag <= 0xc9) || (tag >= 0xd4 && tag <= 0xd8)) throw new FormatError("msgpack: extension");
+      left += this.#skipOne();
+    }
+  }
+
   /** Skips one header or scalar. Returns how many values follow inside of it. */
   #skipOne(): number {
     const tag = this.#u8();

@@ -3,6 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { LEASE_MS, type LockClaim } from "../../../src/core/locks.ts";
 import { PEER_TOPIC, type Peer } from "../../../src/core/peers.ts";
+import { encodeMessage } from "../../../src/core/rpc-topic.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import { Trouble } from "./faults.ts";
 import { KeyClients } from "./key-clients.ts";
@@ -138,14 +139,16 @@ test("writes go on without a lock that its holder does not release, and only the
   expect(clients.histories.get(key)?.map(({ outcome }) => outcome)).toEqual(["ok", "ok", "ok", "ok"]);
 });
 
-test("questions of another shape fail, and a flood of claims is bounded", async () => {
+test("requests of another shape fail, and a flood of claims is bounded", async () => {
   const all = await SimulatedCluster.start(codec, 1, FOUR);
   const peer = all.store(1).peers.others[0] as Peer;
   const request = { name: "n", purpose: "", id: "", node: 0, quorum: 3, ticket: 1, round: 1, isHeld: false };
-  const odd = [null, [], { ...request, name: 1 }, { ...request, ticket: 1e300 }].map((one) => JSON.stringify(one));
-  for (const text of ["", "{", ...odd])
-    expect((await all.time.finish(peer.ask(PEER_TOPIC.requestLock, Buffer.from(text)))).ok).toBe(false);
-  const flood = Array.from({ length: 4_200 }, (_, i) => Buffer.from(JSON.stringify({ ...request, name: `n${i}` })));
+  const odd = [null, [], { ...request, name: 1 }, { ...request, ticket: 1e300 }].map(encodeMessage);
+  // Empty, truncated, an array that claims four billion entries, and a record extension.
+  const malformed = ["", "81", "ddffffffff", "d4724090"].map((hex) => Buffer.from(hex, "hex"));
+  for (const bytes of [...malformed, ...odd])
+    expect((await all.time.finish(peer.ask(PEER_TOPIC.requestLock, bytes))).ok).toBe(false);
+  const flood = Array.from({ length: 4_200 }, (_, i) => encodeMessage({ ...request, name: `n${i}` }));
   await all.time.finish(Promise.all(flood.map((question) => peer.ask(PEER_TOPIC.requestLock, question))));
   expect(all.store(2).nodeLocks.size).toBe(4_096);
 });
