@@ -34,7 +34,12 @@ export interface AdminRequest {
 export interface AdminReply {
   readonly status: number;
   readonly headers: HeaderList;
-  readonly body: Uint8Array | string;
+  /**
+   * An iterable is streamed: each piece is flushed before the next is requested, and an empty piece is skipped. The
+   * headers leave with the first piece, so an error before it is still an error response. A producer that waits must
+   * end when `request.signal` is cancelled.
+   */
+  readonly body: Uint8Array | string | AsyncIterable<Uint8Array | string>;
 }
 
 export class AdminCall {

@@ -57,7 +57,13 @@ class AdminSurface implements Surface {
   async answer(): Promise<number> {
     const { response } = this.served.exchange;
     const { status, headers, body } = await run(this.served, this.options);
-    await response.send(status, [...headers, ...this.headers], body);
+    const allHeaders = [...headers, ...this.headers];
+    if (typeof body === "string" || body instanceof Uint8Array) await response.send(status, allHeaders, body);
+    else {
+      const sink = response.start(status, allHeaders, null);
+      for await (const piece of body) await sink.write(typeof piece === "string" ? Buffer.from(piece) : piece);
+      await response.end();
+    }
     return status;
   }
 

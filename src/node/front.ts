@@ -1,6 +1,5 @@
 /** Builds the HTTP handler of a server: S3, STS, the admin API, metrics and health checks. */
-import type { AdminOptions } from "../admin/serve.ts";
-import { serveAside } from "../admin/serve-aside.ts";
+import { type AdminOptions, isAdminPath, serveAdmin } from "../admin/serve.ts";
 import { answerService } from "../admin/service-operations.ts";
 import { reachableHost } from "../config/option-values.ts";
 import type { ServerOptions } from "../config/options.ts";
@@ -19,6 +18,7 @@ import { signedCall } from "../s3/auth/signed-call.ts";
 import { SigningKeys } from "../s3/auth/sigv4.ts";
 import { globalCors } from "../s3/operations/cors.ts";
 import { createS3Handler } from "../s3/pipeline.ts";
+import { isStsRequest, serveSts } from "../s3/sts.ts";
 import { errorCodeOf, errorMessageOf, errorStatusOf } from "../s3/wire/error-reply.ts";
 import { fetchTransport } from "../sys/net/transport.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
@@ -26,6 +26,8 @@ import type { Maintenance } from "./maintenance.ts";
 import type { OpenedIdentities } from "./open-identities.ts";
 import type { OpenedStore, Runtime } from "./open-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
+import { healthRoute, metricsRoute } from "./probe-routes.ts";
+import { type Route, routerOf } from "./router.ts";
 
 export interface FrontOptions {
   readonly options: ServerOptions;
@@ -57,7 +59,7 @@ export function frontOf(parts: FrontOptions, port: number): HttpHandler {
   const serving = { log, newRequestId: requestIds(rng), elapsedMs: () => clock.elapsedMs() };
   const shared: Shared = { ...parts, auth, hostId, serving };
   answerService(store.peers, clock, parts.asked);
-  return s3Handler(shared, adminOptions(shared, port));
+  return routerOf(routesOf(shared, port), s3Handler(shared));
 }
 
 interface Shared extends FrontOptions {
@@ -66,9 +68,29 @@ interface Shared extends FrontOptions {
   readonly serving: Omit<ServingDeps, "counts">;
 }
 
-function s3Handler(shared: Shared, admin: AdminOptions): HttpHandler {
-  const { options, store, objects, auth, hostId, serving, metrics, identities } = shared;
-  const { clock, log } = shared.runtime;
+/** The APIs that share the port with S3. */
+function routesOf(shared: Shared, port: number): Route[] {
+  const { options, store, objects, auth, serving, metrics, identities, maintenance } = shared;
+  const { clock } = shared.runtime;
+  const admin = adminOptions(shared, port);
+  const brake = new LoginBrake(() => clock.elapsedMs());
+  const sts = { ...identities, ...serving, counts: metrics.adminRequests, brake, auth };
+  return [
+    healthRoute({ pools: store.pools, readiness: maintenance.readiness, kms: objects.transforms.kms }),
+    metricsRoute({
+      metrics,
+      isPublic: options.metricsAuth === "public",
+      secretOf: identities.metricsSecretOf,
+      nowMs: () => clock.nowMs(),
+    }),
+    { matches: ({ rawPath }) => isAdminPath(rawPath), handle: (exchange) => serveAdmin(exchange, admin) },
+    { matches: isStsRequest, handle: (exchange) => serveSts(exchange, sts) },
+  ];
+}
+
+function s3Handler(shared: Shared): HttpHandler {
+  const { options, store, objects, auth, hostId, serving, metrics } = shared;
+  const { log } = shared.runtime;
   return createS3Handler({
     ...serving,
     counts: metrics.requests,
@@ -76,30 +98,12 @@ function s3Handler(shared: Shared, admin: AdminOptions): HttpHandler {
     codec: objects.codec,
     auth,
     access: new AccessFacts(objects, auth.identities, options, log),
-    sts: {
-      ...identities,
-      ...serving,
-      counts: metrics.adminRequests,
-      brake: new LoginBrake(() => clock.elapsedMs()),
-      auth,
-    },
     dropsLeadingSlashes: options.leadingSlashes === "drop",
     usableSpace: () => usableSpaceOf(store.pools.allSets),
     domains: options.domains,
     websiteDomains: options.websiteDomains,
     cors: globalCors(options.corsOrigins),
     hostId,
-    aside: (exchange) =>
-      serveAside(exchange, {
-        pools: store.pools,
-        readiness: shared.maintenance.readiness,
-        metrics,
-        kms: objects.transforms.kms,
-        isPublic: options.metricsAuth === "public",
-        secretOf: identities.metricsSecretOf,
-        nowMs: () => clock.nowMs(),
-        admin,
-      }),
   });
 }
 

@@ -1,58 +1,62 @@
-/**
- * Serves the paths below /minio/ that are not S3: health, metrics and the admin API. Source: docs/s3.md §6,
- * docs/admin.md §1.
- */
+/** The routes for monitoring: health checks and Prometheus metrics. Source: docs/s3.md §6. */
 
 import type { Readiness } from "../background/readiness.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import { clusterHealth, rebuildingIn } from "../erasure/set/health.ts";
-import type { HttpExchange, HttpRequest } from "../http/server.ts";
+import type { HttpRequest } from "../http/server.ts";
 import type { Kms } from "../kms/kms.ts";
 import { type Metrics, metricsKindOf } from "../observe/metrics.ts";
 import { selectV3, V3_PATH } from "../observe/metrics-v3.ts";
 import { bearerIsValid } from "../observe/prometheus-auth.ts";
-import { type AdminOptions, isAdminPath, serveAdmin } from "./serve.ts";
+import type { Route } from "./router.ts";
 
-export interface Aside {
+const HEALTH_PREFIX = "/minio/health/";
+const HEALTH_PATHS: ReadonlySet<string> = new Set(["live", "ready", "cluster", "cluster/read"]);
+
+export interface HealthDeps {
   readonly pools: Pools;
   readonly readiness: Readiness;
-  readonly metrics: Metrics;
   readonly kms: Kms | null;
+}
+
+export interface MetricsDeps {
+  readonly metrics: Metrics;
+  /** True: no bearer token is required. */
   readonly isPublic: boolean;
   readonly secretOf: (accessKey: string) => string | undefined;
   readonly nowMs: () => number;
-  readonly admin: AdminOptions;
 }
 
-/** Answers a request if its path is one of these. Returns false if the request is for S3. */
-export async function serveAside(exchange: HttpExchange, aside: Aside): Promise<boolean> {
-  const { rawPath, rawQuery, method } = exchange.request;
-  if (metricsKindOf(rawPath) !== null || `${rawPath}/`.startsWith(`${V3_PATH}/`)) {
-    const { status, type, body } = await metricsAnswer(exchange.request, aside);
-    await exchange.response.send(status, [["Content-Type", type]], body);
-    return true;
-  }
-  if (!rawPath.startsWith("/minio/health/") || (method !== "GET" && method !== "HEAD")) {
-    if (isAdminPath(rawPath)) {
-      await serveAdmin(exchange, aside.admin);
-      return true;
-    }
-    return false;
-  }
-  const what = rawPath.slice("/minio/health/".length);
-  if (what === "ready" && aside.kms !== null && !(await aside.kms.status()).endpoints.some((e) => e.online)) {
-    await exchange.response.send(503, [], "");
-    return true;
-  }
-  const answer = await health(what, rawQuery.split("&").includes("maintenance=true"), aside);
-  if (answer === null) return false;
-  await exchange.response.send(answer.status, answer.headers, "");
-  return true;
+/** Serves the liveness, readiness and cluster probes. They need no authentication, and their bodies are empty. */
+export function healthRoute(deps: HealthDeps): Route {
+  return {
+    matches: ({ method, rawPath }) =>
+      rawPath.startsWith(HEALTH_PREFIX) &&
+      (method === "GET" || method === "HEAD") &&
+      HEALTH_PATHS.has(rawPath.slice(HEALTH_PREFIX.length)),
+    async handle({ request, response }) {
+      const isLeaving = request.rawQuery.split("&").includes("maintenance=true");
+      const { status, headers } = await health(request.rawPath.slice(HEALTH_PREFIX.length), isLeaving, deps);
+      await response.send(status, headers, "");
+    },
+  };
+}
+
+/** Serves MinIO's metrics paths, versions 2 and 3. */
+export function metricsRoute(deps: MetricsDeps): Route {
+  return {
+    matches: ({ rawPath }) =>
+      rawPath.startsWith("/minio/") && (metricsKindOf(rawPath) !== null || `${rawPath}/`.startsWith(`${V3_PATH}/`)),
+    async handle({ request, response }) {
+      const { status, type, body } = await metricsAnswer(request, deps);
+      await response.send(status, [["Content-Type", type]], body);
+    },
+  };
 }
 
 async function metricsAnswer(
   { rawPath, rawQuery, headers }: HttpRequest,
-  { metrics, isPublic, secretOf, nowMs }: Aside,
+  { metrics, isPublic, secretOf, nowMs }: MetricsDeps,
 ): Promise<{ status: number; type: string; body: string }> {
   const text = (status: number, body: string) => ({ status, type: "text/plain; version=0.0.4; charset=utf-8", body });
   if (!isPublic && !bearerIsValid(headers.get("authorization"), secretOf, nowMs()))
@@ -73,14 +77,15 @@ async function metricsAnswer(
 async function health(
   what: string,
   isLeaving: boolean,
-  { pools, readiness }: Aside,
-): Promise<{ status: number; headers: [string, string][] } | null> {
+  { pools, readiness, kms }: HealthDeps,
+): Promise<{ status: number; headers: [string, string][] }> {
+  if (what === "ready" && kms !== null && !(await kms.status()).endpoints.some(({ online }) => online))
+    return { status: 503, headers: [] };
   if (what === "ready" && !readiness.isReady)
     return { status: 503, headers: [["x-minio-server-status", "catching-up"]] };
   if (what === "ready" && (await readiness.isCutOff()))
     return { status: 503, headers: [["x-minio-server-status", "no-quorum"]] };
   if (what === "live" || what === "ready") return { status: 200, headers: [] };
-  if (what !== "cluster" && what !== "cluster/read") return null;
   const now = clusterHealth(pools.allSets, { isHealing: rebuildingIn(pools.allSets) });
   const { writable, readable } = isLeaving ? await readiness.withoutThisNode() : now;
   const good = what === "cluster" ? writable : readable;

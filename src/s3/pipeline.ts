@@ -23,7 +23,6 @@ import { validatorHeaders } from "./operations/object-operations.ts";
 import { asPut } from "./operations/post-object.ts";
 import { findOperation } from "./operations.ts";
 import { authorize, isAuthorized, missingKeySeenBy } from "./rights/authorize.ts";
-import { isStsRequest, type StsOptions, serveSts } from "./sts.ts";
 import { serveWebsite, siteOf, type Visit } from "./website.ts";
 import { errorCodeOf, errorDocument, errorMessageOf, errorStatusOf } from "./wire/error-reply.ts";
 import { S3_ERRORS, type S3Code } from "./wire/errors.ts";
@@ -54,10 +53,6 @@ export interface S3Options extends CallDeps, ServingDeps {
   /** CORS rules for buckets without rules of their own. */
   readonly cors: readonly CorsRule[];
   readonly hostId: string;
-  /** Serves requests below `/minio/` that are not S3, such as health and metrics. Returns false if it did not. */
-  readonly aside: (exchange: HttpExchange) => Promise<boolean>;
-  /** The security token service, whose requests are sent to `/`. */
-  readonly sts: StsOptions;
 }
 
 interface Place {
@@ -80,12 +75,7 @@ interface Serving extends S3Options {
 export function createS3Handler(options: S3Options): (exchange: HttpExchange) => Promise<void> {
   const fixedHeaders = { plain: fixedHeadersOf(options, false), tls: fixedHeadersOf(options, true) };
   const serving: Serving = { ...options, fixedHeaders, authAnywhere: forAnyRegion(options.auth) };
-  const serve = (exchange: HttpExchange): Promise<void> =>
-    isStsRequest(exchange.request) ? serveSts(exchange, options.sts) : serveS3(serving, exchange);
-  const serveOrAside = async (exchange: HttpExchange): Promise<void> => {
-    if (!(await options.aside(exchange))) await serve(exchange);
-  };
-  return (exchange) => (exchange.request.rawPath.startsWith("/minio/") ? serveOrAside(exchange) : serve(exchange));
+  return (exchange) => serveS3(serving, exchange);
 }
 
 type Pairs = ReturnType<typeof parseQuery>;

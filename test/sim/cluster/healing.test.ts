@@ -4,7 +4,6 @@ import { AdminCall, type AdminRequest } from "../../../src/admin/call.ts";
 import type { AdminContext } from "../../../src/admin/context.ts";
 import type { AdminError } from "../../../src/admin/errors.ts";
 import { heal } from "../../../src/admin/heal-operations.ts";
-import { type Aside, serveAside } from "../../../src/admin/serve-aside.ts";
 import type { ComparisonJob } from "../../../src/background/comparison.ts";
 import { type HealStatus, healStatus } from "../../../src/background/heal/heal-status.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
@@ -12,6 +11,7 @@ import { bad } from "../../../src/core/fan-out.ts";
 import { PEER_TOPIC } from "../../../src/core/peers.ts";
 import type { HttpExchange } from "../../../src/http/server.ts";
 import type { Maintenance } from "../../../src/node/maintenance.ts";
+import { healthRoute } from "../../../src/node/probe-routes.ts";
 import { DriveError } from "../../../src/storage/drive/drive.ts";
 import { FOREIGN_NOTE } from "../../../src/storage/local/foreign-mark.ts";
 import { Errno, step } from "../../../src/sys/disk.ts";
@@ -57,8 +57,8 @@ class Scene {
   async health(node: number, what: string, rawQuery = ""): Promise<number> {
     const { promise, resolve: send } = Promise.withResolvers<number>();
     const exchange = { request: { method: "GET", rawPath: `/minio/health/${what}`, rawQuery }, response: { send } };
-    const aside = { pools: this.all.store(node).pools, readiness: this.maintenance(node).readiness, kms: null };
-    await this.all.time.finish(serveAside(exchange as unknown as HttpExchange, aside as Aside));
+    const deps = { pools: this.all.store(node).pools, readiness: this.maintenance(node).readiness, kms: null };
+    await this.all.time.finish(healthRoute(deps).handle(exchange as unknown as HttpExchange));
     return await promise;
   }
   /** The answer's JSON, or `{ code }`. */
