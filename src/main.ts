@@ -1,6 +1,6 @@
 /**
- * Entry point: parses arguments and environment, and runs the command. Signals stop the server in order. A bug ends the
- * process with an error message.
+ * Entry point: parses the arguments and environment, and runs the command. A signal triggers a graceful shutdown. An
+ * unexpected exception ends the process with an error message.
  */
 import { resolve } from "node:path";
 import { ClusterError } from "./cluster/cluster.ts";
@@ -41,10 +41,10 @@ async function main(): Promise<void> {
   const command = parseCommandLine(process.argv.slice(2), process.env, readSettingFile);
   switch (command.name) {
     case "text":
-      say(command.text);
+      print(command.text);
       return;
     case "version":
-      say(`sherd version ${VERSION}\n`);
+      print(`sherd version ${VERSION}\n`);
       return;
     case "error":
       refuse(command.message);
@@ -58,7 +58,7 @@ async function main(): Promise<void> {
       return;
     case "lost":
       holdProcess();
-      exitFlushed(await lost(command, runtimeOf(command), say));
+      exitFlushed(await lost(command, runtimeOf(command), print));
       return;
     case "plan":
     case "heal":
@@ -66,11 +66,11 @@ async function main(): Promise<void> {
     case "drive flush":
     case "drive repair":
       holdProcess();
-      exitFlushed(await COMMANDS[command.name](command, runtimeOf(command), say));
+      exitFlushed(await COMMANDS[command.name](command, runtimeOf(command), print));
   }
 }
 
-function say(text: string): void {
+function print(text: string): void {
   process.stdout.write(text);
 }
 
@@ -81,8 +81,8 @@ function refuse(message: string): void {
 }
 
 /**
- * Returns how long a command waits for drives that another process uses. A server waits for its predecessor to end.
- * `drive repair` waits for a running server that tries to open the damaged drive every second. Other commands do not
+ * Returns how long a command waits for drives locked by another process. A server waits for its predecessor to exit.
+ * `drive repair` waits out a running server, which tries to open the damaged drive every second. Other commands do not
  * wait.
  */
 function driveWaitMs(name: Command["name"], drainTimeoutMs: number): number {
@@ -90,7 +90,7 @@ function driveWaitMs(name: Command["name"], drainTimeoutMs: number): number {
   return name === "drive repair" ? 5_000 : 0;
 }
 
-/** In bytes; Infinity = there is none. As in MinIO, an option of 0 means none. */
+/** Returns the memory limit in bytes, or Infinity. As in MinIO, an option value of 0 means no limit. */
 function memoryLimitOf({ memoryLimitBytes }: ServerOptions): number {
   return Math.min(memoryLimitBytes || Number.POSITIVE_INFINITY, cgroupMemoryLimit());
 }
@@ -128,12 +128,12 @@ async function serve(command: OnDrives): Promise<void> {
   withEngineOptions(process, memoryLimitOf(options));
   holdProcess();
   const runtime = runtimeOf(command);
-  const { promise: stopAsked, resolve: askToStop } = Promise.withResolvers<string>();
-  // The handlers are set before the start, so that a signal during the start also stops the server in order.
+  const { promise: stopRequested, resolve: requestStop } = Promise.withResolvers<string>();
+  // Install the handlers first, so that a signal during startup also causes a graceful shutdown.
   const waiting = new AbortController(); // ends the wait for drives that another process uses
   for (const signal of ["SIGTERM", "SIGINT"] as const)
     process.on(signal, () => {
-      askToStop(signal);
+      requestStop(signal);
       waiting.abort();
     });
   const supervisor = supervisorOf(process.env["NOTIFY_SOCKET"] ?? "", runtime.log);
@@ -148,7 +148,7 @@ async function serve(command: OnDrives): Promise<void> {
   if (options.ignoredEnvironment.length > 0)
     runtime.log.info("ignored environment variables", { names: options.ignoredEnvironment.join(" ") });
   if (options.ignoredFlags.length > 0) runtime.log.info("ignored flags", { names: options.ignoredFlags.join(" ") });
-  const why = await Promise.race([stopAsked, server.asked]);
+  const why = await Promise.race([stopRequested, server.asked]);
   runtime.log.info("stopping", { signal: why });
   if (why !== "restart") supervisor?.stopping();
   const finished = await server.stop();
@@ -157,7 +157,7 @@ async function serve(command: OnDrives): Promise<void> {
   exitFlushed(why === "drive lock lost" ? 1 : 0);
 }
 
-/** A node that took itself for the wrong host has opened nothing that is worth keeping. */
+/** Restarts a node that mistook itself for another host. It has opened nothing worth keeping. */
 function restartIfMistaken(error: unknown): never {
   if (error instanceof ClusterError && error.code === "WrongHost") startAgain(process);
   throw error;
@@ -183,7 +183,9 @@ function greeting(url: string, options: ServerOptions): string {
     `Access key:  ${options.rootUser}`,
     `Secret key:  ${secret}`,
     ...(options.rootIsDefault
-      ? ["These credentials are published defaults: set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD before you store data."]
+      ? [
+          "These are the well-known default credentials: set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD before you store data.",
+        ]
       : []),
     "",
     "First steps:",
@@ -214,10 +216,10 @@ function fail(error: unknown): void {
   process.exit(exitCodeOf(error));
 }
 
-/** Returns the exit code, as `config/commands.ts` explains them. */
+/** Returns the exit code for an error. See EXIT_CODES in `config/commands.ts`. */
 function exitCodeOf(error: unknown): number {
   if (error instanceof OwnerError) return { Stopped: 0, InUse: 3, SameDriveTwice: 2 }[error.code];
-  // Nothing asks a KMS before the server runs, so that an error of it is about its settings.
+  // The KMS is not contacted before the server is running, so a KmsError here is a configuration error.
   const ofSettings = [EndpointsError, StorageClassError, IdentitySettingError, KmsError];
   return ofSettings.some((kind) => error instanceof kind) ? 2 : 1;
 }

@@ -1,4 +1,4 @@
-/** Options for a store on several nodes. They are part of the table in `options.ts`. */
+/** Cluster options. They are part of the table in `options.ts`. */
 import { z } from "zod";
 import { row } from "./option-row.ts";
 import { optionalText } from "./option-values.ts";
@@ -22,7 +22,7 @@ export const CLUSTER_OPTIONS = {
     schema: optionalText,
     fallback: "",
     value: "HOST:PORT",
-    help: "which host of the drives this node is, if it cannot reach itself there",
+    help: "which of the hosts in the arguments is this node; needed only if it cannot reach itself there",
   }),
   clusterSecret: row({
     flag: null,
@@ -31,7 +31,7 @@ export const CLUSTER_OPTIONS = {
     schema: secrets,
     fallback: "",
     value: "NEW[,OLD]",
-    help: "what the nodes of a store know each other by; the default is made of the root credentials",
+    help: "shared secret with which nodes authenticate each other; derived from the root credentials by default",
     secret: true,
   }),
 } as const;

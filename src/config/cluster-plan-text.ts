@@ -1,9 +1,9 @@
-/** Prints what `sherd plan` shows of drives that several nodes have: sets, parity, and how many nodes may be away. */
+/** Formats the output of `sherd plan` for a cluster: sets, parity, and how many nodes may be offline. */
 import type { PoolLayout } from "./endpoints.ts";
 import type { NodeEndpoints } from "./node-endpoints.ts";
 import { type PlanClasses, protectionLines, spareForWrites } from "./plan-text.ts";
 
-/** `stateOf`: what was found at a drive of this node; null = the drive is not known to be one. */
+/** Returns the plan as text. `stateOf` returns the state of a local drive, or null if it is not known to be local. */
 export function clusterPlanText(
   layouts: readonly PoolLayout[],
   classes: PlanClasses,
@@ -26,8 +26,8 @@ function poolLines(
   const nodes = new Set(endpoints.map((endpoint) => hostOf(endpoint).name)).size;
   const parity = classes.standardParity;
   const spare = spareForWrites(setSize, parity);
-  /** How many nodes may be away, whichever they are, so that no set lacks more drives than that. */
-  const awayMax = (drives: number): number => Math.min(...sets.map((set) => nodesWithin(drives, set, hostOf)));
+  /** The most nodes that may be offline, in the worst case, without any set losing more than `drives` drives. */
+  const offlineMax = (drives: number): number => Math.min(...sets.map((set) => nodesWithin(drives, set, hostOf)));
   const named = (endpoint: string): string => {
     const state = stateOf(endpoint);
     return state === null ? endpoint : `${endpoint} (${state})`;
@@ -36,7 +36,7 @@ function poolLines(
     `pool ${index + 1}: ${layout.argument}`,
     `  ${endpoints.length} drives on ${counted(nodes, "node")}, ${counted(setCount, "erasure set")} of ${setSize}`,
     ...protectionLines(layout, classes),
-    `  any ${counted(awayMax(parity), "node")} may be away for reads, ${awayMax(spare)} for writes`,
+    `  any ${counted(offlineMax(parity), "node")} may be offline for reads, ${offlineMax(spare)} for writes`,
     ...sets.map((set, s) => `  set ${s + 1}: ${set.map(named).join(" ")}`),
     "",
   ];

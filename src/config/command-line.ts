@@ -1,4 +1,4 @@
-/** Reads the command line: which command it means, its flags and its drives. Mistakes are returned as a Command. */
+/** Parses the command line into a command, its flags and its drives. Usage errors are returned as a Command. */
 import { COMMANDS, type CommandName } from "./commands.ts";
 import { completionFor, SHELLS } from "./completion.ts";
 import { endpointsOf, otherDrives, refuseQuotedVariables } from "./endpoint-arguments.ts";
@@ -21,7 +21,7 @@ export type Command =
   | ({ readonly name: "plan" | "heal" | "quarantine" | "drive flush" | "drive repair" } & OnDrives)
   | { readonly name: "lost"; readonly options: ServerOptions; readonly url: URL }
   | { readonly name: "codec"; readonly options: ServerOptions }
-  /** A text for the standard output. */
+  /** Text to print on standard output. */
   | { readonly name: "text"; readonly text: string }
   | { readonly name: "version" }
   | { readonly name: "error"; readonly message: string };
@@ -85,7 +85,7 @@ function readArguments(argv: readonly string[]): Arguments {
 
 const ROWS = OPTION_ROWS.map(([, option]) => option);
 
-/** Returns the help of the command that is named, as in `sherd heal --help` and `sherd help heal`, or the short one. */
+/** Returns the help for the named command (`sherd heal --help`, `sherd help heal`), or the short help. */
 function helpFor(positional: readonly string[]): string {
   const [first, second] = positional[0] === "help" ? positional.slice(1) : positional;
   const name = [`${first} ${second}`, first].find((typed) => typed !== undefined && Object.hasOwn(COMMANDS, typed));
@@ -141,7 +141,7 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
   }
 }
 
-/** Parses the arguments (without the program's name) and the environment. Mistakes are returned as a Command. */
+/** Parses the arguments (without the program name) and the environment. Usage errors are returned as a Command. */
 export function parseCommandLine(
   argv: readonly string[],
   env: Environment,

@@ -1,13 +1,13 @@
-/** All commands of the program in one table. The help, the completions and the reference are made from it. */
+/** The table of all commands. The help texts, shell completions and reference pages are generated from it. */
 
 export interface CommandRow {
   readonly purpose: string;
-  /** What follows the name, as the help shows it. Empty if nothing does. */
+  /** The operands as shown in the usage line. Empty if the command takes none. */
   readonly operands: string;
-  /** Flags that a person at a terminal gives this command. The server takes all. */
+  /** The flags shown in this command's help. `server` shows all flags. */
   readonly flags: readonly string[];
   readonly examples: readonly string[];
-  /** What its exit code 1 means. */
+  /** What exit code 1 means for this command. */
   readonly failure: string;
 }
 
@@ -24,56 +24,56 @@ export const COMMANDS = {
     failure: "the server could not start, or lost its drives to another process",
   },
   plan: {
-    purpose: "say whether these drives can be served or taken over from MinIO; writes nothing",
+    purpose: "check whether these drives can be served or taken over from MinIO; writes nothing",
     operands: "ENDPOINT…",
     flags: ["allow-root-drive", "node"],
     examples: ["sherd plan /mnt/disk{1...4}", "sherd plan --node node1:9000 http://node{1...4}:9000/mnt/disk{1...4}"],
-    failure: "the drives cannot be served as they are; the last lines say why",
+    failure: "the drives cannot be served in their current state; the last lines give the reason",
   },
   heal: {
-    purpose: "rebuild what is missing or damaged on these drives, with the server stopped",
+    purpose: "rebuild missing or corrupt data on these drives while the server is stopped",
     operands: "ENDPOINT…",
     flags: ["drive-wait"],
     examples: ["sherd heal /mnt/disk{1...4}"],
     failure: "some objects could not be healed; the log names them",
   },
   lost: {
-    purpose: "list the versions that have too few shards to be read, by asking a running server",
+    purpose: "ask a running server for the versions that have too few shards to be read",
     operands: "URL",
     flags: ["json", "certs-dir"],
     examples: ["sherd lost http://127.0.0.1:9000", "sherd lost --json https://node1:9000"],
-    failure: "versions are lost, or the server or one of its sets could not tell",
+    failure: "versions are lost, or the server or one of its sets could not be queried",
   },
   quarantine: {
-    purpose: "show, restore or remove versions that were set aside because too few drives have them",
+    purpose: "list, restore or remove versions that were quarantined because too few drives have them",
     operands: "ENDPOINT…",
     flags: ["restore", "drop", "drive-wait"],
     examples: ["sherd quarantine /mnt/disk{1...4}", "sherd quarantine --restore ID /mnt/disk{1...4}"],
     failure: "a drive could not be read, or the version was not restored or removed",
   },
   "drive flush": {
-    purpose: "bring what the commit logs hold into MinIO's layout, for example after a crash, without serving",
+    purpose: "apply the commit logs to MinIO's layout without serving, for example after a crash",
     operands: "ENDPOINT…",
     flags: ["drive-wait"],
     examples: ["sherd drive flush /mnt/disk{1...4}"],
     failure: "a commit log could not be applied; the log names the drive",
   },
   "drive repair": {
-    purpose: "make a damaged commit log of these drives usable, also while the server runs",
+    purpose: "repair a corrupt commit log on these drives; safe while the server is running",
     operands: "DRIVE…",
     flags: ["dry-run", "drive-wait"],
     examples: ["sherd drive repair --dry-run /mnt/disk3", "sherd drive repair /mnt/disk3"],
-    failure: "a damaged log is left",
+    failure: "a commit log is still corrupt",
   },
   codec: {
-    purpose: "show the instruction set and the speed of this CPU",
+    purpose: "show the instruction set in use and benchmark the codec on this CPU",
     operands: "",
     flags: ["codec-isa"],
     examples: ["sherd codec"],
     failure: "the codec does not work on this machine",
   },
   completion: {
-    purpose: "print the completions for a shell",
+    purpose: "print a shell completion script",
     operands: "bash|zsh|fish",
     flags: [],
     examples: ["sherd completion bash > ~/.local/share/bash-completion/completions/sherd"],
@@ -85,8 +85,8 @@ export type CommandName = keyof typeof COMMANDS;
 
 /** Exit codes of all commands. */
 export const EXIT_CODES = {
-  0: "done",
-  1: "failed, or something needs a person: the output says what",
-  2: "wrong arguments or settings: the same command fails again",
-  3: "another process uses the drives: try again when it has ended",
+  0: "success",
+  1: "failure, or something needs attention: see the output",
+  2: "invalid arguments or settings: retrying will not help",
+  3: "another process is using the drives: retry when it has exited",
 } as const;

@@ -1,4 +1,4 @@
-/** Completions for bash, zsh and fish, made from the tables of options and commands. */
+/** Shell completions for bash, zsh and fish, generated from the option and command tables. */
 import { COMMANDS, type CommandRow } from "./commands.ts";
 import type { OptionRow } from "./option-row.ts";
 
@@ -10,11 +10,11 @@ interface Completed {
   readonly name: string;
   readonly purpose: string;
   readonly flags: readonly { readonly flag: string; readonly help: string; readonly hasValue: boolean }[];
-  /** Words that may follow the command. Null if folders do. */
+  /** Words that may follow the command, or null if it takes directories. */
   readonly words: readonly string[] | null;
 }
 
-/** Returns a script for the shell. `rows` are the options of the server, which takes all of them. */
+/** Returns the completion script for `shell`. `rows` is the full option table. */
 export function completionFor(shell: Shell, rows: readonly OptionRow[]): string {
   const flags = rows.flatMap(({ flag, help, value }) =>
     flag === null ? [] : [{ flag, help, hasValue: value !== null }],
@@ -103,7 +103,7 @@ ${cases.join("\n")}
   else _files -/
   fi
 }
-# zsh runs this file at the first completion, if it is in a folder of $fpath; else a person has sourced it.
+# zsh runs this file at the first completion, if it is in a directory of $fpath; otherwise it was sourced.
 if [[ $funcstack[1] = _sherd ]]; then _sherd "$@"; else compdef _sherd sherd; fi
 `;
 }

@@ -1,17 +1,17 @@
 /**
- * Finds the drives that the program should use: in the arguments, or in an environment variable. Names with quotes,
- * variables or wildcards are refused, because they would become folders of those names.
+ * Determines the drives from the arguments or an environment variable. Paths that contain quotes, variables or
+ * wildcards are rejected, because the server would create directories with those literal names.
  */
 import type { Environment } from "./environment-files.ts";
 import { UsageError } from "./usage-error.ts";
 
-/** MinIO's variables for the drives, in MinIO's order. The first that is set counts. */
+/** MinIO's variables for the drives, in order of precedence. */
 const OF_MINIO = ["MINIO_ARGS", "MINIO_VOLUMES", "MINIO_ENDPOINTS"] as const;
 const QUOTES = /^["'“”‘’`]|["'“”‘’`]$/;
 
 /**
- * Returns the endpoints of the command line. If it has none, returns those of an environment variable, separated by
- * blanks.
+ * Returns the endpoints on the command line or, if there are none, the space-separated ones in an environment variable.
+ * Throws UsageError if there are none at all or one is malformed.
  */
 export function endpointsOf(command: string, positional: readonly string[], env: Environment): readonly string[] {
   const [name, endpoints] = positional.length > 0 ? ["", positional] : ofVariable(["SHERD_VOLUMES", ...OF_MINIO], env);
@@ -21,7 +21,7 @@ export function endpointsOf(command: string, positional: readonly string[], env:
   for (const endpoint of endpoints) {
     if (QUOTES.test(endpoint))
       throw new UsageError(
-        `${source}the quotes in ${endpoint} would be part of the folder's name: remove them; ` +
+        `${source}the quotes in ${endpoint} would be part of the directory name: remove them; ` +
           "values in files for docker's --env-file are written without quotes",
       );
     const reason = notExpanded(endpoint);
@@ -35,21 +35,21 @@ export function endpointsOf(command: string, positional: readonly string[], env:
 }
 
 /**
- * Returns what only a shell would replace in the endpoint, or null. Without this check the server would make a folder
- * of that name and start a new, empty deployment there.
+ * Returns why the endpoint looks like unexpanded shell syntax, or null. Without this check the server would create a
+ * directory with that name and start a new, empty deployment in it.
  */
 function notExpanded(endpoint: string): string | null {
-  if (endpoint.trim() === "") return "is not the name of a folder: was a variable in it empty?";
+  if (endpoint.trim() === "") return "is not a directory name: was a variable in it empty?";
   if (/\p{Cc}/u.test(endpoint)) return "contains a control character, such as a Windows line ending";
-  if (/[$]/.test(endpoint)) return "contains a variable that was not replaced: write the path itself";
-  if (/^~(?:[/]|$)/.test(endpoint)) return "begins with ~, which only a shell replaces: write the path itself";
+  if (/[$]/.test(endpoint)) return "contains an unexpanded variable: write the full path";
+  if (/^~(?:[/]|$)/.test(endpoint)) return "begins with ~, which only a shell expands: write the full path";
   if (/[*?]/.test(endpoint)) return "contains a wildcard: name the drives, for example /mnt/disk{1...4}";
-  return /,\.{0,2}[/]/.test(endpoint) ? "contains commas: separate the drives by blanks" : null;
+  return /,\.{0,2}[/]/.test(endpoint) ? "contains commas: separate the drives with spaces" : null;
 }
 
 /**
- * Refuses values in quotes. Shells and systemd remove quotes, docker's --env-file keeps them. A variable is refused
- * even if it has no effect now, because its author means other drives or flags than it says.
+ * Throws UsageError for a quoted value. Shells and systemd strip quotes, but docker's --env-file keeps them. The
+ * variable is rejected even if it is unused, because its author evidently meant a different value.
  */
 export function refuseQuotedVariables(env: Environment): void {
   for (const name of ["SHERD_VOLUMES", ...OF_MINIO, "MINIO_OPTS"]) {

@@ -9,8 +9,8 @@ export class EndpointsError extends OperatingError<"BadEndpoints"> {}
 
 export interface PoolLayout {
   /**
-   * The argument as it was written, which is the pool's name in pool.bin. Arguments without ellipses form one pool and
-   * are joined by blanks.
+   * The argument as written, which is the pool's name in pool.bin. Arguments without ellipses form one pool and are
+   * joined with spaces.
    */
   readonly argument: string;
   /** All drives in order. Set i has the endpoints from i * setSize to (i + 1) * setSize. */
@@ -21,7 +21,7 @@ export interface PoolLayout {
 
 const SET_SIZE_MIN = 2;
 const SET_SIZE_MAX = 16;
-/** Limit that keeps a typing error from filling the memory. */
+/** Keeps a typo from exhausting memory. */
 const ENDPOINT_COUNT_MAX = 65_536;
 const ELLIPSIS = /\{([^{}]*?)\.\.\.([^{}]*?)\}/g;
 
@@ -88,7 +88,7 @@ export function expandArgument(argument: string): Expansion {
   }
   literals.push(argument.slice(from));
   if (ranges.length === 0 || literals.some((text) => /[{}]|\.\.\./.test(text))) {
-    fail(`${argument}: an ellipsis is written {1...4}`);
+    fail(`${argument}: an ellipsis must have the form {1...4}`);
   }
   const total = ranges.reduce((product, range) => product * range.length, 1);
   if (total > ENDPOINT_COUNT_MAX) fail(`${argument}: ${total} endpoints are more than ${ENDPOINT_COUNT_MAX}`);
@@ -155,7 +155,9 @@ export function setSizeOf(
   }
   if (setDriveCount > 0) {
     if (!candidates.includes(setDriveCount)) {
-      fail(`${argument}: ${total} drives do not make sets of ${setDriveCount}; possible are ${candidates.join(", ")}`);
+      fail(
+        `${argument}: ${total} drives do not make sets of ${setDriveCount}; possible sizes are ${candidates.join(", ")}`,
+      );
     }
     return setDriveCount;
   }

@@ -1,11 +1,11 @@
 /**
- * Reads settings from files. `…_FILE` variables name files with a secret. `CONFIG_ENV_FILE` names a file with
- * variables, which take precedence over those of the process. Each name with `MINIO_` is also accepted with `SHERD_`.
+ * Reads settings from files. A `…_FILE` variable names a file that holds a secret. `CONFIG_ENV_FILE` names a file of
+ * variables, which override the process environment. Every `MINIO_` name is also accepted with `SHERD_`.
  *
- * A named file that cannot be read or is empty leads to a UsageError, because the server would otherwise run with the
- * published password. Only the names that MinIO's images set by themselves may point to missing files.
+ * An unreadable or empty file is a UsageError, because the server would otherwise run with the default password. The
+ * only files that may be missing are those that MinIO's images name by default.
  *
- * Files are read through the argument `read`.
+ * All file access goes through the `read` argument.
  */
 import { UsageError } from "./usage-error.ts";
 
@@ -23,7 +23,8 @@ const PREFIXES = ["MINIO_", "SHERD_"] as const;
 const CONFIG_FILE = "CONFIG_ENV_FILE";
 
 /**
- * Variable that names a file → variable that gets its content. If two set the same one, the later counts, as in MinIO.
+ * Variable that names a file → variable that receives its content. If two have the same target, the later one wins, as
+ * in MinIO.
  */
 const SECRET_FILES = {
   ACCESS_KEY_FILE: "ROOT_USER",
@@ -91,8 +92,8 @@ function withSecrets(env: Environment, read: ReadSettingFile): Environment {
 }
 
 /**
- * Returns the content of a secret's file. Null if the file is missing and only MinIO's image named it. A relative path
- * is first looked for in the container's folder of secrets.
+ * Returns the content of a secret file, or null if it is missing and was only named by MinIO's image. A relative path
+ * is tried in the container's secrets directory first.
  */
 function textOf(name: string, path: string, read: ReadSettingFile): string | null {
   for (const candidate of path.startsWith("/") ? [path] : [SECRETS_FOLDER + path, path]) {
@@ -121,7 +122,7 @@ export function parseEnvironmentFile(text: string, where: string): Environment {
     const name = assignment.slice(0, Math.max(equals, 0));
     if (equals < 0) throw fail("expected KEY=value");
     if (/\s$/.test(name) || /^\s/.test(assignment.slice(equals + 1)))
-      throw fail(`${name.trim().split(/\s/)[0]}: no blanks belong around the equals sign`);
+      throw fail(`${name.trim().split(/\s/)[0]}: spaces are not allowed around the equals sign`);
     if (!/^[A-Za-z_][A-Za-z0-9_.-]*$/.test(name)) throw fail("the text before the equals sign is not a variable name");
     const value = unquoted(assignment.slice(equals + 1));
     if (value === null) throw fail(`${name}: there is text after the closing quote`);

@@ -1,7 +1,7 @@
 /**
- * Checks environment variables that no option reads. Unknown `MINIO_*` variables are ignored with a line in the log.
- * Those whose names suggest credentials, keys, certificates or identities stop the start instead, because without them
- * the server might be open.
+ * Checks environment variables that no option reads. Unknown `MINIO_*` variables are logged and ignored. Those whose
+ * names suggest credentials, keys, certificates or identities abort startup instead, because ignoring them could leave
+ * the server unprotected.
  */
 import { type Environment, FILE_VARIABLES, isSetByImage } from "./environment-files.ts";
 import { nearestOrHelp } from "./nearest-name.ts";
@@ -34,7 +34,7 @@ const NOT_OPTIONS: readonly string[] = [
 /** Variables that Kubernetes sets if a service is called "sherd". */
 const OWN_SERVICE = /^SHERD_(?:SERVICE|PORT)(?:_|$)/;
 
-/** Variables for MinIO's console, updates and images. Ignoring them does no harm. */
+/** Variables for MinIO's console, updates and images, which are safe to ignore. */
 const HARMLESS: ReadonlySet<string> = new Set([
   "MINIO_BROWSER",
   "MINIO_BROWSER_REDIRECT",
@@ -47,15 +47,15 @@ const HARMLESS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Prefixes of features that sherd does not have. Their secrets are for servers that MinIO calls, and do not protect
- * MinIO itself.
+ * Prefixes of features that sherd does not have. Their secrets are for servers that MinIO connects to, and do not
+ * protect MinIO itself.
  */
 const OTHER_SERVERS = new RegExp(
   "^MINIO_(?:NOTIFY|AUDIT|LOGGER|LAMBDA|SUBNET|CALLHOME|PROMETHEUS|LOG|ETCD|BROWSER|CONSOLE|DNS|CLIENT|APACHE|" +
     "OPERATOR)_",
 );
 
-/** Variables that sound like secrets but protect nothing. Images and operators set them besides the real ones. */
+/** Variables that look like secrets but protect nothing. Images and operators set them alongside the real ones. */
 const PROTECTING_NOTHING: ReadonlySet<string> = new Set([
   "MINIO_CONN_USER_TIMEOUT",
   "MINIO_USERNAME", // user account in MinIO's image
@@ -72,7 +72,7 @@ const PROTECTING_NOTHING: ReadonlySet<string> = new Set([
   "MINIO_KMS_REPLICATE_KEYID",
 ]);
 
-/** Names with one of these words are about access rights or keys. */
+/** A name with one of these words is security-related. */
 const PROTECTING = new RegExp(
   "(?:^|_)(?:ROOT|ADMIN|USER|USERNAME|LOGIN|PW|PWD|PASS|KEYS?|ACCESS|AUTH|KMS|KES|SSE|ENCRYPT|ENCRYPTION|" +
     "TLS|SSL|HTTPS|CA|CAS|CAPATH|IDENTITY|IDP|IAM|LDAP|OPENID|OIDC|SSO|POLICY|OPA|STS_TOKEN)(?:_|$)|" +
@@ -86,15 +86,15 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /^MINIO_(?:POLICY|IAM)_(?:PLUGIN|OPA)_/,
-    "policies of another server are not supported, and without them more would be allowed",
+    "external policy engines are not supported, and ignoring them would allow more access",
   ],
   [/^MINIO_IDENTITY_PLUGIN_/, "identity plug-ins are not supported; OpenID, LDAP and client certificates are"],
   [/^MINIO_IDENTITY_.*_FILE$/, "this variable cannot be read from a file"],
 ];
 
 /**
- * Returns the `MINIO_*` variables that are set and have no effect, sorted. `known` are the names that options read.
- * Throws UsageError for a variable that would protect something.
+ * Returns the sorted `MINIO_*` variables that are set but have no effect. `known` lists the names that options read.
+ * Throws UsageError for an unknown security-related variable.
  */
 export function ignoredEnvironment(env: Environment, known: readonly string[]): string[] {
   const read = new Set([...known, ...FILE_VARIABLES.map((name) => `MINIO_${name}`)]);
@@ -110,7 +110,7 @@ export function ignoredEnvironment(env: Environment, known: readonly string[]): 
       continue;
     if (name === "MINIO_CONFIG")
       throw new UsageError(
-        "MINIO_CONFIG: a configuration in YAML is not read; give its settings as flags and variables",
+        "MINIO_CONFIG: YAML configuration is not supported; pass its settings as flags and variables",
       );
     if (name === "MINIO_API_ROOT_ACCESS" && /^(?:off|false|f|0|disabled?)$/i.test(value))
       throw new UsageError("MINIO_API_ROOT_ACCESS: sherd cannot turn root off, so root would stay usable");
@@ -122,12 +122,13 @@ export function ignoredEnvironment(env: Environment, known: readonly string[]): 
 }
 
 /**
- * Refuses `minio_root_password` and the like. Nothing reads such a variable, and its author would believe that the
- * server is protected.
+ * Rejects wrong-case names such as `minio_root_password`, whose author would wrongly believe the server to be
+ * protected.
  */
 function refuseOtherCase(name: string, known: ReadonlySet<string>): void {
   const upper = name.toUpperCase();
-  if (known.has(upper) && name !== upper) throw new UsageError(`${name}: names of settings are in capitals: ${upper}`);
+  if (known.has(upper) && name !== upper)
+    throw new UsageError(`${name}: environment variable names are upper case: ${upper}`);
 }
 
 function isProtecting(name: string): boolean {

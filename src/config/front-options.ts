@@ -1,7 +1,4 @@
-/**
- * Options for starting and reaching the server that MinIO's units, images and charts set. They are part of the table in
- * `options.ts`.
- */
+/** Startup options that MinIO's systemd units, images and charts set. They are part of the table in `options.ts`. */
 import { row } from "./option-row.ts";
 import { bucketList, onOff, optionalText } from "./option-values.ts";
 
@@ -13,7 +10,7 @@ export const FRONT_OPTIONS = {
     schema: optionalText,
     fallback: "",
     value: "DIR",
-    help: "accepted for MinIO's command lines; its sub-folder certs is the default of --certs-dir",
+    help: "accepted for compatibility with MinIO; its subdirectory certs is the default for --certs-dir",
   }),
   certPassword: row({
     flag: null,
@@ -21,7 +18,7 @@ export const FRONT_OPTIONS = {
     schema: optionalText,
     fallback: "",
     value: "SECRET",
-    help: "password of encrypted private keys in --certs-dir",
+    help: "passphrase for encrypted private keys in --certs-dir",
     secret: true,
   }),
   initialBuckets: row({
@@ -32,7 +29,7 @@ export const FRONT_OPTIONS = {
     schema: bucketList,
     fallback: "",
     value: "NAME[:ACCESS],…",
-    help: "buckets to make at the start; :download, :upload or :public gives everybody access",
+    help: "buckets to create at startup; :download, :upload or :public allows anonymous access",
   }),
   acceptClock: row({
     flag: "accept-clock",
@@ -40,7 +37,7 @@ export const FRONT_OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "believe the clock at this start, although it is more than 72 hours ahead of the last run",
+    help: "trust the clock at this startup, even if it is more than 72 hours ahead of the last run",
   }),
   acceptLoss: row({
     flag: "accept-loss",
@@ -48,6 +45,6 @@ export const FRONT_OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "start although drives are lost for good, and give up the data that only they had",
+    help: "start even though drives are permanently lost, and give up the data that only they had",
   }),
 } as const;

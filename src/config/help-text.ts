@@ -1,31 +1,31 @@
-/** The texts of `sherd`, `sherd --help` and `sherd COMMAND --help`, made from the tables of options and commands. */
+/** The output of `sherd`, `sherd --help` and `sherd COMMAND --help`, generated from the option and command tables. */
 import { COMMANDS, type CommandName, type CommandRow, EXIT_CODES } from "./commands.ts";
 import type { OptionRow } from "./option-row.ts";
 import { VERSION } from "./version.ts";
 
-/** Variables that are no options, with what they mean. */
+/** Environment variables that are not options, with their help texts. */
 export const OTHER_VARIABLES = [
-  ["SHERD_VOLUMES", "endpoints, separated by blanks, when the command line has none"],
-  ["SHERD_…_FILE", "a file that contains the value, for the credentials, keys and passwords above"],
-  ["SHERD_CONFIG_ENV_FILE", "a file with lines KEY=value, which take precedence over the environment"],
-  ["NO_COLOR", "no colours on a terminal"],
+  ["SHERD_VOLUMES", "space-separated endpoints, used if the command line has none"],
+  ["SHERD_…_FILE", "a file that contains the value; works for the credentials, keys and passwords above"],
+  ["SHERD_CONFIG_ENV_FILE", "a file of KEY=value lines, which override the environment"],
+  ["NO_COLOR", "disable coloured output"],
 ] as const;
 
 const ENDPOINTS =
-  "An endpoint is the folder of a drive; {1...4} stands for 1 2 3 4. With ellipses each argument is a pool.";
+  "An endpoint is a drive's directory; {1...4} expands to 1 2 3 4. With ellipses, each argument is a pool.";
 
-/** Returns the text that fits one screen. */
+/** Returns the one-screen overview. */
 export function shortHelp(): string {
   return [
     `sherd ${VERSION}: S3-compatible, erasure-coded object storage on MinIO's drive format`,
     "",
-    "  sherd server ./data{1...4}          a server on four folders, to try it",
-    "  sherd plan /mnt/disk{1...4}         can these drives of MinIO be taken over? Writes nothing",
+    "  sherd server ./data{1...4}          run a test server on four directories",
+    "  sherd plan /mnt/disk{1...4}         check whether MinIO's drives can be taken over; writes nothing",
     "",
     "Commands:",
     table(Object.entries(COMMANDS).map(([name, { purpose }]) => [name, purpose])),
     "",
-    "sherd COMMAND --help shows its flags, sherd server --help every setting.",
+    "Run sherd COMMAND --help for a command's flags, or sherd server --help for all settings.",
     "",
     "Exit codes:",
     exitCodes(),
@@ -37,7 +37,7 @@ export function commandHelp(name: CommandName, rows: readonly OptionRow[]): stri
   const command: CommandRow = COMMANDS[name];
   const { purpose, operands, examples, failure } = command;
   const own = name === "server" ? rows : rows.filter(({ flag }) => flag !== null && command.flags.includes(flag));
-  const flags: [string, string][] = [...flagRows(own), ["--help", "this text"]];
+  const flags: [string, string][] = [...flagRows(own), ["--help", "show this help"]];
   return [
     `sherd ${name}: ${purpose}`,
     "",
@@ -52,7 +52,7 @@ export function commandHelp(name: CommandName, rows: readonly OptionRow[]): stri
     "",
     ...(name === "server" ? environmentLines(rows) : []),
     ...(/ENDPOINT|DRIVE/.test(operands) && name !== "server"
-      ? ["Give it the server's environment and flags, too, so that it finds what the server finds.", ""]
+      ? ["Run it with the same environment and flags as the server.", ""]
       : []),
     "Exit codes:",
     exitCodes({ 1: failure }),
@@ -63,10 +63,10 @@ export function commandHelp(name: CommandName, rows: readonly OptionRow[]): stri
 function environmentLines(rows: readonly OptionRow[]): string[] {
   const names = rows.map((option): [string, string] => [
     `SHERD_${option.env}`,
-    option.flag === null ? `${option.help}${defaultOf(option)}` : `as --${option.flag}`,
+    option.flag === null ? `${option.help}${defaultOf(option)}` : `same as --${option.flag}`,
   ]);
   return [
-    "Environment (each SHERD_ name also as MINIO_; flags win, then SHERD_, then MINIO_):",
+    "Environment (every SHERD_ name also works as MINIO_; precedence is flags, then SHERD_, then MINIO_):",
     table([...names, ...OTHER_VARIABLES]),
     "",
   ];

@@ -9,7 +9,7 @@ export const MAINTENANCE_OPTIONS = {
     schema: oneOf(["fastest", "fast", "default", "slow", "slowest"]),
     fallback: "default",
     value: "SPEED",
-    help: "speed of the scanner: fastest, fast, default, slow, slowest; a tenth of it while clients are served",
+    help: "scanner speed: fastest, fast, default, slow, slowest; throttled to a tenth under client load",
   }),
   scanIntervalMs: row({
     flag: "scanner-interval",
@@ -17,7 +17,7 @@ export const MAINTENANCE_OPTIONS = {
     schema: durationMs,
     fallback: "1h",
     value: "DURATION",
-    help: "pause between two rounds of the scanner",
+    help: "interval between scanner passes",
   }),
   scanGraceMs: row({
     flag: "scanner-grace",
@@ -33,7 +33,7 @@ export const MAINTENANCE_OPTIONS = {
     schema: integerBetween(0, 3650),
     fallback: "30",
     value: "N",
-    help: "days in which the scrub reads and verifies every shard once; 0 turns it off",
+    help: "scrub period: every shard is read and verified once in this many days; 0 disables the scrub",
   }),
   scrubBytesPerSecond: row({
     flag: "scrub-bandwidth",
@@ -41,7 +41,7 @@ export const MAINTENANCE_OPTIONS = {
     schema: optionalSizeBytes,
     fallback: "",
     value: "SIZE",
-    help: "limit for the bytes that the scrub reads from a set per second; default: what --scrub-days needs",
+    help: "maximum bytes per second that the scrub reads from a set; default: the rate that --scrub-days needs",
   }),
   staleUploadMs: row({
     flag: null,
@@ -49,6 +49,6 @@ export const MAINTENANCE_OPTIONS = {
     schema: durationMs,
     fallback: "24h",
     value: "DURATION",
-    help: "multipart uploads are removed after so long without a new part",
+    help: "multipart uploads are removed after this long without a new part",
   }),
 } as const;

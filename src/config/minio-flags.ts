@@ -1,6 +1,6 @@
 /**
- * Flags of `minio server` that sherd does not have. Most are accepted and named in the log, so that a command line
- * needs no change. A flag is refused if somebody may rely on what it does.
+ * Flags of `minio server` that sherd does not implement. Most are accepted and logged, so that command lines need no
+ * change. A flag is rejected if users may depend on its effect.
  */
 import { UsageError } from "./usage-error.ts";
 
@@ -25,7 +25,7 @@ const WITHOUT_EFFECT: Readonly<Record<string, boolean>> = {
 const REFUSED: Readonly<Record<string, string>> = {
   ftp: "there is no FTP server; clients use S3, for example rclone or s3fs",
   sftp: "there is no SFTP server; clients use S3, for example rclone, which can serve SFTP itself",
-  config: "a configuration in YAML is not read; give its settings as flags and variables",
+  config: "YAML configuration is not supported; pass its settings as flags and variables",
 };
 
 /**

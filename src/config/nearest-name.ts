@@ -1,7 +1,4 @@
-/**
- * Returns the known name that a mistyped one most likely meant: the one with the smallest edit distance. Null if no
- * name is like it.
- */
+/** Returns the known name with the smallest edit distance from `typed`, or null if none is similar. */
 export function nearestName(typed: string, known: readonly string[]): string | null {
   let best: string | null = null;
   let bestDistance = Math.max(3, Math.ceil(typed.length / 2)) + 1;
@@ -15,10 +12,10 @@ export function nearestName(typed: string, known: readonly string[]): string | n
   return best;
 }
 
-/** Returns, for example, "the nearest one is --address". If no name is like the typed one, says which help has all. */
+/** Returns a suggestion such as "the closest match is --address", or a pointer to the help if no name is similar. */
 export function nearestOrHelp(typed: string, known: readonly string[], help = "sherd server --help"): string {
   const nearest = nearestName(typed, known);
-  return nearest === null ? `${help} has all` : `the nearest one is ${nearest}`;
+  return nearest === null ? `see ${help}` : `the closest match is ${nearest}`;
 }
 
 /** Returns the Levenshtein distance of two texts. Only their first 100 characters are compared. */

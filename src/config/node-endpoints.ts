@@ -1,6 +1,6 @@
 /**
- * Endpoints of several nodes: `http://HOST:PORT/FOLDER`. The hosts are those of the arguments, in their order. A host
- * without a port has that of this server.
+ * Cluster endpoints: `http://HOST:PORT/PATH`. Hosts keep the order of the arguments. A host without a port uses this
+ * server's port.
  */
 import { EndpointsError } from "./endpoints.ts";
 
@@ -14,10 +14,10 @@ export interface NodeHost {
 
 export interface NodeEndpoints {
   readonly isTls: boolean;
-  /** Each once, in the order in which the endpoints name them. */
+  /** The distinct hosts, in order of first appearance. */
   readonly hosts: readonly NodeHost[];
   readonly hostOf: (endpoint: string) => NodeHost;
-  /** The folder at its node. */
+  /** The drive's directory on its node. */
   readonly pathOf: (endpoint: string) => string;
 }
 
@@ -37,7 +37,7 @@ export function isUrl(endpoint: string): boolean {
   return /^[a-z][a-z0-9+.-]*:\/\//i.test(endpoint);
 }
 
-/** Returns null if all endpoints are folders of this machine. Throws EndpointsError. */
+/** Parses cluster endpoints. Returns null if all endpoints are local paths. Throws EndpointsError. */
 export function nodeEndpoints(endpoints: readonly string[], ownPort: number): NodeEndpoints | null {
   const urls = endpoints.filter(isUrl);
   if (urls.length === 0) return null;
@@ -72,16 +72,16 @@ function parse(endpoint: string, ownPort: number): Parsed {
     .split("/")
     .filter((part) => part !== "" && part !== ".")
     .join("/")}`;
-  if (path === "/") fail(endpoint, "name the drive's folder, too: the top folder of a machine is no drive");
-  if (path.split("/").includes("..")) fail(endpoint, "the folder must not contain ..");
+  if (path === "/") fail(endpoint, "the drive's path is missing: the root directory cannot be a drive");
+  if (path.split("/").includes("..")) fail(endpoint, "the path must not contain ..");
   return { isTls, name: `${v6 === undefined ? host : `[${host}]`}:${port}`, host, port, path };
 }
-const FORM = "an endpoint of several nodes is written http://HOST:PORT/FOLDER";
+const FORM = "a cluster endpoint must have the form http://HOST:PORT/PATH";
 
 function decoded(endpoint: string, path: string): string {
   try {
     return decodeURIComponent(path);
   } catch {
-    return fail(endpoint, "a % in the folder's name is written %25");
+    return fail(endpoint, "a % in the path must be written as %25");
   }
 }

@@ -2,13 +2,13 @@
 import type { z } from "zod";
 
 export interface OptionRow<Schema extends z.ZodType = z.ZodType> {
-  /** Name without dashes. Null if there is no flag: secrets must not appear in the list of processes. */
+  /** Name without dashes, or null if there is no flag. Secrets have none, so that they stay out of the process list. */
   readonly flag: string | null;
   /** Name without `SHERD_`. The variable is also read with `MINIO_` in its place, unless `isOurs` is set. */
   readonly env: string;
   /** Other `MINIO_*` variables with the same meaning. */
   readonly aliases?: readonly string[];
-  /** MinIO has no variable of this name, or one with another meaning. */
+  /** MinIO has no variable with this name, or uses it for something else. */
   readonly isOurs?: boolean;
   readonly schema: Schema;
   /** The default, as text that `schema` parses. */

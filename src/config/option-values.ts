@@ -86,7 +86,7 @@ export function credentialOfLength(min: number) {
   return z
     .string()
     .min(min, `expected at least ${min} characters`)
-    .refine((text) => text.trim() !== "", "expected more than blanks")
+    .refine((text) => text.trim() !== "", "expected more than whitespace")
     .refine((text) => !/\p{Cc}/u.test(text), "expected no control characters, such as a line ending");
 }
 
@@ -175,8 +175,8 @@ export const domainList = parsedAs<readonly string[]>(
 const ACCESS = ["private", "download", "upload", "public"] as const;
 
 /**
- * Names of buckets, each optionally with its access: "one,two:download". Bitnami's image separates them by semicolons
- * or blanks; both are accepted.
+ * Bucket names, each with an optional access level: "one,two:download". Semicolons and spaces are also accepted as
+ * separators, as in Bitnami's image.
  */
 export const bucketList = parsedAs<readonly { readonly name: string; readonly access: (typeof ACCESS)[number] }[]>(
   `names of buckets separated by commas, each alone or with :${ACCESS.join(", :")}`,

@@ -1,7 +1,7 @@
 /**
- * All options of the program in one table. Flags take precedence over `SHERD_*` variables, these over their `MINIO_*`
- * aliases, these over the default. An empty variable counts as not set. Unknown flags and `SHERD_*` variables are
- * errors. Unknown `MINIO_*` variables are reported, or refused if they protect something (`environment.ts`).
+ * The table of all options. Precedence is: flag, `SHERD_*` variable, its `MINIO_*` alias, default. An empty variable
+ * counts as unset. Unknown flags and `SHERD_*` variables are errors. Unknown `MINIO_*` variables are logged, or
+ * rejected if they are security-related (`environment.ts`).
  */
 import { z } from "zod";
 import { CLUSTER_OPTIONS } from "./cluster-options.ts";
@@ -38,7 +38,7 @@ const OPTIONS = {
     schema: listenAddress,
     fallback: ":9000",
     value: "HOST:PORT",
-    help: "where S3, health and metrics are served",
+    help: "listen address for S3, health checks and metrics",
   }),
   consoleAddress: row({
     flag: "console-address",
@@ -46,7 +46,7 @@ const OPTIONS = {
     schema: optionalListenAddress,
     fallback: "",
     value: "HOST:PORT",
-    help: "accepted for MinIO's command lines; there is no console yet",
+    help: "accepted for compatibility with MinIO; there is no console yet",
   }),
   certsDir: row({
     flag: "certs-dir",
@@ -54,7 +54,7 @@ const OPTIONS = {
     schema: optionalText,
     fallback: "",
     value: "DIR",
-    help: "TLS certificates as MinIO lays them out: public.crt and private.key, one folder for each further name",
+    help: "TLS certificates in MinIO's layout: public.crt, private.key, and a subdirectory for each additional host name",
   }),
   json: row({
     flag: "json",
@@ -62,7 +62,7 @@ const OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "log lines as JSON",
+    help: "log in JSON format",
   }),
   quiet: row({
     flag: "quiet",
@@ -70,7 +70,7 @@ const OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "no start-up text",
+    help: "suppress the startup banner and informational log lines",
   }),
   debug: row({
     flag: "debug",
@@ -87,7 +87,7 @@ const OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "also format folders on the root file system, which otherwise count as drives that are not mounted",
+    help: "allow formatting directories on the root file system, which are otherwise treated as unmounted drives",
   }),
   rootUser: row({
     flag: null,
@@ -114,7 +114,7 @@ const OPTIONS = {
     schema: domainList,
     fallback: "",
     value: "NAME,…",
-    help: "domains whose sub-domains name buckets (virtual-host style)",
+    help: "domains for virtual-host-style requests (BUCKET.DOMAIN)",
   }),
   websiteDomains: row({
     flag: null,
@@ -122,7 +122,7 @@ const OPTIONS = {
     schema: domainList,
     fallback: "",
     value: "NAME,…",
-    help: "domains whose sub-domains show buckets as websites",
+    help: "domains under which buckets are served as static websites (BUCKET.DOMAIN)",
   }),
   region: row({
     flag: null,
@@ -139,7 +139,7 @@ const OPTIONS = {
     schema: oneOf(["BucketOwnerEnforced", "BucketOwnerPreferred", "ObjectWriter"]),
     fallback: "BucketOwnerEnforced",
     value: "RULE",
-    help: "BucketOwnerEnforced: no access control lists; ObjectWriter: lists, each user an account",
+    help: "BucketOwnerEnforced: no ACLs; ObjectWriter: ACLs, and each user is a separate account",
   }),
   versionActions: row({
     flag: null,
@@ -147,7 +147,7 @@ const OPTIONS = {
     schema: oneOf(["either", "aws"]),
     fallback: "either",
     value: "RULE",
-    help: "aws: naming a version needs s3:GetObjectVersion and the like; either: the plain action suffices, too",
+    help: "aws: a version id requires s3:GetObjectVersion and similar; either: the plain action is also enough",
   }),
   leadingSlashes: row({
     flag: null,
@@ -179,7 +179,7 @@ const OPTIONS = {
     schema: originList,
     fallback: "*",
     value: "ORIGIN,…",
-    help: "origins whose pages may use buckets without CORS rules of their own; each may have one *",
+    help: "origins allowed for buckets without their own CORS rules; each may contain one *",
   }),
   standardClass: row({
     flag: null,
@@ -187,7 +187,7 @@ const OPTIONS = {
     schema: storageClassText,
     fallback: "",
     value: "EC:N",
-    help: "parity of new objects; default by set size",
+    help: "parity of new objects; the default depends on the set size",
   }),
   reducedClass: row({
     flag: null,
@@ -203,7 +203,7 @@ const OPTIONS = {
     schema: oneOf(["availability", "capacity"]),
     fallback: "availability",
     value: "availability|capacity",
-    help: "extra parity: one for each offline drive, or the least",
+    help: "extra parity: one shard per offline drive, or the minimum",
   }),
   inlineBlockBytes: row({
     flag: null,
@@ -211,7 +211,7 @@ const OPTIONS = {
     schema: optionalSizeBytes,
     fallback: "",
     value: "SIZE",
-    help: "largest shard that is kept inside xl.meta; default 128KiB",
+    help: "largest shard that is stored inline in xl.meta; default 128KiB",
   }),
   setDriveCount: row({
     flag: null,
@@ -227,7 +227,7 @@ const OPTIONS = {
     schema: integerBetween(0, 256),
     fallback: "0",
     value: "N",
-    help: "threads for hashing and coding; 0 means one per core; waiting for drives takes more threads",
+    help: "threads for hashing and erasure coding; 0 means one per core; drive I/O uses additional threads",
   }),
   codecIsa: row({
     flag: "codec-isa",
@@ -262,7 +262,7 @@ const OPTIONS = {
     schema: optionalText,
     fallback: "",
     value: "ID",
-    help: "for `sherd quarantine`: remove this version for good",
+    help: "for `sherd quarantine`: delete this version permanently",
   }),
   ...PROTECTION_OPTIONS,
   connectionsMax: row({
@@ -271,7 +271,7 @@ const OPTIONS = {
     schema: integerBetween(1, 1_000_000),
     fallback: "16384",
     value: "N",
-    help: "connections open at once, if file descriptors allow; beyond it those without a request are closed",
+    help: "maximum open connections, if file descriptors allow; above it, idle connections are closed",
   }),
   trustedProxies: row({
     flag: "trusted-proxies",
@@ -279,7 +279,7 @@ const OPTIONS = {
     schema: addressList,
     fallback: "",
     value: "ADDRESS,…",
-    help: "addresses and networks of trusted proxies, whose headers name the client",
+    help: "addresses and networks of proxies whose forwarding headers are trusted",
   }),
   proxyHeader: row({
     flag: "proxy-header",
@@ -291,7 +291,7 @@ const OPTIONS = {
       .pipe(oneOf(["x-forwarded-for", "x-real-ip", "forwarded"])),
     fallback: "x-forwarded-for",
     value: "NAME",
-    help: "the one header in which trusted proxies name the client: x-forwarded-for, x-real-ip or forwarded",
+    help: "header that carries the client address from trusted proxies: x-forwarded-for, x-real-ip or forwarded",
   }),
   headerMs: row({
     flag: "read-header-timeout",
@@ -299,7 +299,7 @@ const OPTIONS = {
     schema: durationMs,
     fallback: "30s",
     value: "DURATION",
-    help: "how long the headers of a request may take",
+    help: "timeout for receiving the request headers",
   }),
   idleMs: row({
     flag: "idle-timeout",
@@ -307,7 +307,7 @@ const OPTIONS = {
     schema: durationMs,
     fallback: "75s",
     value: "DURATION",
-    help: "how long a connection may wait for its next request",
+    help: "timeout for an idle keep-alive connection",
   }),
   bodyIdleMs: row({
     flag: null,
@@ -315,7 +315,7 @@ const OPTIONS = {
     schema: durationMs,
     fallback: "60s",
     value: "DURATION",
-    help: "how long a request's body may pause; a client may pause reading a response five times as long",
+    help: "timeout for a stalled request body; a stalled response gets five times as long",
   }),
   drainTimeoutMs: row({
     flag: "shutdown-timeout",
@@ -331,7 +331,7 @@ const OPTIONS = {
     schema: optionalDurationMs,
     fallback: "",
     value: "DURATION",
-    help: "how long to wait for drives that another process uses (default: server --shutdown-timeout + 30s, drive repair 5s, others 0s)",
+    help: "how long to wait for drives locked by another process (default: server --shutdown-timeout + 30s, drive repair 5s, others 0s)",
   }),
   logSizeBytes: row({
     flag: "log-size",
@@ -340,7 +340,7 @@ const OPTIONS = {
     schema: sizeBetween("48MiB", "4GiB"),
     fallback: "128MiB",
     value: "SIZE",
-    help: "size of each drive's commit log, less on drives below 4 GiB; more needs more memory and a longer start",
+    help: "commit log size per drive (less on drives below 4 GiB); a larger log needs more memory and startup time",
   }),
   memoryLimitBytes: row({
     flag: "memlimit",
@@ -348,7 +348,7 @@ const OPTIONS = {
     schema: optionalSizeBytes,
     fallback: "",
     value: "SIZE",
-    help: "memory that the server stays within, from 256MiB; a smaller limit of its cgroup counts too",
+    help: "memory limit, at least 256MiB; a lower cgroup limit also applies",
   }),
   applyAfterMs: row({
     flag: "apply-after",
@@ -356,7 +356,7 @@ const OPTIONS = {
     schema: durationMs,
     fallback: "1m",
     value: "DURATION",
-    help: "how long a small write stays in the commit log only; if it is deleted or replaced before, it needs no file",
+    help: "how long a small write stays only in the commit log; if it is deleted or overwritten sooner, no file is created",
   }),
   dryRun: row({
     flag: "dry-run",
@@ -373,7 +373,7 @@ export type OptionName = keyof typeof OPTIONS;
 export type ServerOptions = {
   readonly [Name in OptionName]: z.output<(typeof OPTIONS)[Name]["schema"]>;
 } & {
-  /** Whether the published root credentials are in use, by default or by choice. */
+  /** Whether the well-known default root credentials are in use, implicitly or explicitly. */
   readonly rootIsDefault: boolean;
   /** `MINIO_*` variables that are set and have no effect, sorted. */
   readonly ignoredEnvironment: readonly string[];
@@ -385,14 +385,14 @@ export type ServerOptions = {
 
 export const OPTION_ROWS = Object.entries(OPTIONS) as readonly [OptionName, OptionRow][];
 
-/** What the command line says of options. */
+/** The options given on the command line. */
 export interface GivenFlags {
   readonly flags: ReadonlyMap<OptionName, { readonly flag: string; readonly text: string }>;
   /** Flags of MinIO that were given and have no effect. */
   readonly ignored: readonly string[];
 }
 
-/** Returns the variables of an option. The first that is set counts. */
+/** Returns an option's environment variables, in order of precedence. */
 export const namesOf = (option: OptionRow): readonly string[] => [
   `SHERD_${option.env}`,
   ...(option.isOurs === true ? [] : [`MINIO_${option.env}`]),
@@ -414,7 +414,7 @@ function sourceOf(
     : { from: variable, text: env[variable] ?? "" };
 }
 
-/** Returns the values of all options. Throws UsageError for the first mistake. */
+/** Returns the values of all options. Throws UsageError for the first invalid one. */
 export function readOptions(given: GivenFlags, environment: Environment): ServerOptions {
   const names = OPTION_ROWS.flatMap(([, option]) => namesOf(option));
   refuseUnknownVariables(environment, names);
@@ -448,14 +448,16 @@ export function readOptions(given: GivenFlags, environment: Environment): Server
   values["identityEnvironment"] = new Map(
     Object.entries(env).filter(([name, value]) => IDENTITY_VARIABLE.test(name) && (value ?? "") !== ""),
   );
-  // Each value was parsed by the schema of its row, which is what the mapped type says.
+  // Each value was parsed by its row's schema, so it matches the mapped type.
   return values as ServerOptions;
 }
 
 const ROOT_VARIABLE = /^(?:SHERD|MINIO)_ROOT_(?:USER|PASSWORD)$/;
 const OLD_ROOT_VARIABLE = /^(?:SHERD|MINIO)_(?:ACCESS|SECRET)_KEY$/;
 
-/** Removes the old names of the root credentials if a new one is set. As in MinIO, halves are not mixed. */
+/**
+ * Drops the legacy root credential variables if a current one is set. As in MinIO, old and new names are never mixed.
+ */
 function withoutOldCredentials(env: Environment): Environment {
   const set = Object.entries(env).filter(([, value]) => (value ?? "") !== "");
   if (!set.some(([name]) => ROOT_VARIABLE.test(name))) return env;
@@ -468,5 +470,5 @@ function refuseEmptyCredentials(env: Environment): void {
     (name) => env[name] === "" && (ROOT_VARIABLE.test(name) || OLD_ROOT_VARIABLE.test(name)),
   );
   if (empty !== undefined)
-    throw new UsageError(`${empty} is set and empty: the server would be open with the published default password`);
+    throw new UsageError(`${empty} is set and empty: the server would run with the well-known default password`);
 }

@@ -1,6 +1,6 @@
 /**
- * Prints what `sherd plan` shows of each pool: sets, parity, usable bytes, and how many drives may fail. Facts about
- * the drives are an argument, so that nothing here can write. Sizes are in bytes.
+ * Formats the output of `sherd plan` for each pool: sets, parity, usable capacity, and how many drives may fail.
+ * Information about the drives is passed in, so nothing here can write. Sizes are in bytes.
  */
 import type { PoolLayout } from "./endpoints.ts";
 
@@ -8,9 +8,7 @@ import type { PoolLayout } from "./endpoints.ts";
 export interface DriveFacts {
   /** Such as "formatted" or "empty". */
   readonly state: string;
-  /**
-   * Device number of the file system. If the folder does not exist, that of the file system on which it would be made.
-   */
+  /** Device number of the file system that contains the directory, or would contain it if it were created. */
   readonly device: number;
   readonly totalBytes: number;
   readonly freeBytes: number;
@@ -78,7 +76,7 @@ function poolLines(
   ];
 }
 
-/** What the parity is, and what it is good for. */
+/** Returns the lines that describe the parity and the failures that it tolerates. */
 export function protectionLines({ setSize }: Pick<PoolLayout, "setSize">, classes: PlanClasses): readonly string[] {
   const parity = classes.standardParity;
   const data = setSize - parity;
@@ -105,7 +103,9 @@ export function bytesText(bytes: number): string {
   return `${value.toFixed(unit === 0 || value >= 100 ? 0 : 1)} ${UNITS[unit]}`;
 }
 
-/** How many drives of a set may be offline while it takes writes. A write needs a majority, and a shard to spare. */
+/**
+ * How many drives of a set may be offline while it still accepts writes. A write needs a majority and a spare shard.
+ */
 export function spareForWrites(setSize: number, parity: number): number {
   const fewest = setSize >= 4 ? Math.ceil(setSize / 2) + 1 : Math.floor(setSize / 2) + 1;
   return Math.min(parity, setSize - fewest);

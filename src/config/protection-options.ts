@@ -21,7 +21,7 @@ export const PROTECTION_OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: "on|off",
-    help: "encrypt new objects with SSE-S3 unless the request names an encryption",
+    help: "encrypt new objects with SSE-S3 unless the request specifies its own encryption",
   }),
   compressionEnable: row({
     flag: null,
@@ -59,8 +59,8 @@ export const PROTECTION_OPTIONS = {
     value: "on|off",
     help: "also compress encrypted objects; their size then reveals something about their content",
   }),
-  kesEndpoint: text("KMS_KES_ENDPOINT", "URL,…", "KES servers that keep the master keys"),
-  kesKeyName: text("KMS_KES_KEY_NAME", "NAME", "default master key at KES"),
+  kesEndpoint: text("KMS_KES_ENDPOINT", "URL,…", "KES servers that hold the master keys"),
+  kesKeyName: text("KMS_KES_KEY_NAME", "NAME", "name of the default master key in KES"),
   kesApiKey: row({
     flag: null,
     env: "KMS_KES_API_KEY",
@@ -78,7 +78,7 @@ export const PROTECTION_OPTIONS = {
     schema: optionalText,
     fallback: "",
     value: "SECRET",
-    help: "password of that private key, if it is encrypted",
+    help: "passphrase for the KES client's private key, if it is encrypted",
     secret: true,
   }),
   kesCaPath: row({
@@ -88,7 +88,7 @@ export const PROTECTION_OPTIONS = {
     schema: optionalText,
     fallback: "",
     value: "FILE",
-    help: "authorities for the certificates of KES servers, beside the system's and `certs/CAs`",
+    help: "CA certificates for KES servers, in addition to the system's and `certs/CAs`",
   }),
   vaultEndpoint: text("KMS_VAULT_ENDPOINT", "URL", "HashiCorp Vault whose Transit engine keeps the master keys"),
   vaultToken: row({
@@ -100,7 +100,7 @@ export const PROTECTION_OPTIONS = {
     help: "token for Vault",
     secret: true,
   }),
-  vaultKeyName: text("KMS_VAULT_KEY_NAME", "NAME", "default master key at Vault"),
+  vaultKeyName: text("KMS_VAULT_KEY_NAME", "NAME", "name of the default master key in Vault"),
   vaultMount: row({
     flag: null,
     env: "KMS_VAULT_MOUNT",
@@ -112,6 +112,6 @@ export const PROTECTION_OPTIONS = {
   vaultCaPath: text(
     "KMS_VAULT_CAPATH",
     "FILE",
-    "authorities for Vault's certificate, beside the system's and `certs/CAs`",
+    "CA certificates for Vault, in addition to the system's and `certs/CAs`",
   ),
 } as const;

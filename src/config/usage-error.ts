@@ -1,5 +1,2 @@
-/**
- * UsageError: wrong input from the person who starts the program. The message is for that person and contains no
- * secrets.
- */
+/** Invalid command-line arguments or settings. The message is shown to the user and contains no secrets. */
 export class UsageError extends Error {}

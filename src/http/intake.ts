@@ -121,7 +121,7 @@ export class Inbox {
 
   /** Names the user whose share the inbox counts against. "" is the client's address. */
   signedBy(user: string): void {
-    this.hintStore(0);
+    this.account(0);
     this.lentBytes = 0;
     this.user = user;
     this.count();
@@ -129,7 +129,7 @@ export class Inbox {
 
   /** Names the client of a proxy whose turns and unsigned share the inbox uses. "" is the proxy itself. */
   forwardedFor(network: string): void {
-    this.hintStore(0);
+    this.account(0);
     this.forwarded = network;
     this.count();
   }
@@ -137,10 +137,10 @@ export class Inbox {
   /** A piece keeps all of its memory until its last byte is read. */
   private count(): void {
     const bytes = this.bytes + (this.first?.byteOffset ?? 0) + this.headBytes + this.keptBytes + this.lentBytes;
-    this.hintStore(bytes < COUNTED_BYTES_MIN ? 0 : bytes);
+    this.account(bytes < COUNTED_BYTES_MIN ? 0 : bytes);
   }
 
-  private hintStore(bytes: number): void {
+  private account(bytes: number): void {
     if (bytes === this.countedBytes) return;
     this.countedBytes = bytes;
     if (this.user === "") this.intake.unsigned.set(this.forwarded || this.network, this.holder, bytes);

@@ -1,6 +1,6 @@
 /**
- * Builds a Store from drive folders: opens the pools in order, resolves operations in doubt, and closes all in reverse.
- * The server, the commands and the simulator build their stores here, each with its own disk, clock and settings.
+ * Builds a Store from drive directories: opens the pools in order, resolves in-doubt writes, and closes everything in
+ * reverse order. The server, the commands and the simulator all use it, each with its own disk, clock and settings.
  */
 import { HealQueue } from "../background/heal/heal-queue.ts";
 import { repairKey } from "../background/heal/repair-key.ts";
@@ -43,34 +43,34 @@ import type { Clock } from "../sys/clock.ts";
 import type { SharedDisk } from "../sys/disk.ts";
 import { inspectPools, refuseWithout, type SeenLayout } from "./seen-pools.ts";
 
-/** What the store is built on. */
+/** The store's dependencies. */
 export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
   readonly codec: Codec;
   /** Reads and writes the drives' files, and runs the codec's jobs. */
   readonly disk: SharedDisk;
   readonly log: Log;
-  /** A view of `clock` whose long turns are reported under the name of the job. Without it every job uses `clock`. */
+  /** Returns a view of `clock` that attributes event loop stalls to `job`. Default: every job uses `clock`. */
   readonly clockOf?: (job: string) => Clock;
-  /** Waits for a later turn of the event loop before new memory is used. Without it nothing waits. */
+  /** Yields to the event loop before newly allocated memory is used. Default: no yield. */
   readonly nextTurn?: () => Promise<void>;
-  /** This node among those that write to the same drives. Without it the node is the only one. */
+  /** This node's position in the cluster. Default: a single node. */
   readonly node?: NodePlace;
   /** Keeps stamps and cleanup from following a clock that is far ahead. Default: they follow it. */
   readonly time?: CautiousTime;
-  /** The other nodes. Default: there are none. */
+  /** The other nodes. Default: none. */
   readonly peers?: Peers;
   /** The numbers of the nodes that have these drives. Default: all nodes. */
   readonly nodesWith?: (endpoints: readonly string[]) => readonly number[];
   /**
-   * Called with the sets of a pool before anything is read from them. Lets other nodes use the drives of this one, and
-   * resolves when enough of theirs are there.
+   * Called with a pool's sets before anything is read from them. Exposes the local drives to peers, and resolves when
+   * enough remote drives are online.
    */
   readonly meet?: (deploymentId: string, sets: readonly ErasureSet[], own: readonly Drive[]) => Promise<void>;
   /** Whether to refuse drives without a deployment, instead of formatting them. Default: no. */
   readonly refusesNew?: boolean;
   /** Makes the path of an endpoint absolute. */
   readonly absolute: (endpoint: string) => string;
-  /** Takes the damage reports. The default is the heal queue. */
+  /** Receives damage reports. Default: the heal queue. */
   readonly damage?: DamageSink;
   /** Wraps the drive at a position of its set. Simulations inject faults here. */
   readonly seenAs?: (drive: Drive, position: number) => Drive | null;
@@ -100,7 +100,7 @@ export interface AssembledStore {
   readonly syncs: GroupSyncs;
   readonly background: BackgroundWork;
   readonly healQueue: HealQueue;
-  /** Emits when a drive answers again after a failure. */
+  /** Emits when a failed drive is back online. */
   readonly returns: Emitter;
   readonly peers: Peers;
   readonly register: ChangeRegister;
@@ -181,9 +181,9 @@ export async function assembleStore(
       const open = drives();
       for (const endpoint of await closeBays(bays, silent, syncs, clock))
         log.warn("drive", {
-          message: `${endpoint} does not answer and was not closed: its commit log will be replayed at the next start`,
+          message: `${endpoint} is unresponsive and was not closed: its commit log will be replayed at the next startup`,
         });
-      await tellDoubts(open, log);
+      await warnAboutDoubts(open, log);
     },
   };
 }
@@ -203,17 +203,17 @@ async function startDocuments(
   return { register, layoutStore };
 }
 
-/** Keys with a write in doubt stay in the commit log, where only sherd finds them. */
-async function tellDoubts(closed: readonly LocalDrive[], log: Log): Promise<void> {
+/** Warns about in-doubt writes. They stay in the commit log, where MinIO would not see them. */
+async function warnAboutDoubts(closed: readonly LocalDrive[], log: Log): Promise<void> {
   for (const drive of closed) {
     const doubts = await drive.doubts(null);
     if (!doubts.ok || doubts.value.length === 0) continue;
-    const message = `${drive.endpoint}: the next start decides writes in doubt. Do not start MinIO on it before that`;
+    const message = `${drive.endpoint}: in-doubt writes will be resolved at the next startup. Do not start MinIO on it before that`;
     log.warn("not flushed", { keys: doubts.value.length, message });
   }
 }
 
-/** What all erasure sets share. */
+/** Builds the resources shared by all erasure sets. */
 function resourcesOf(
   deps: StoreDeps,
   settings: StoreSettings,
@@ -320,7 +320,7 @@ async function reportsAtStart(each: readonly Pools[], poolCount: number, log: Lo
   return reports;
 }
 
-/** On a cluster, work that lacks drives is tried again until enough of them are there. */
+/** In a cluster, retries `work` until it no longer fails for lack of a quorum. */
 async function whenPossible<T>(work: () => Promise<T>, others: OtherNodes | undefined): Promise<T> {
   for (;;) {
     try {

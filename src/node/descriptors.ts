@@ -1,12 +1,12 @@
 /**
- * Divides the file descriptors of the process. What connections and kept shard files leave is for the tasks of the
- * drives, the other nodes and TLS handshakes.
+ * Budgets the process's file descriptors. Whatever connections and cached shard files leave over is for drive I/O,
+ * peers and TLS handshakes.
  */
 import type { ServerOptions } from "../config/options.ts";
 import type { Log } from "../observe/log.ts";
 import { descriptorsMax } from "../sys/machine.ts";
 
-/** Connections leave so many descriptors, or half of all if that is less. */
+/** Descriptors that connections may not use, capped at half of the limit. */
 const RESERVED = 8_192;
 
 type Limit = Pick<ServerOptions, "connectionsMax">;
@@ -15,6 +15,7 @@ function possibleConnections(descriptors: number): number {
   return descriptors - Math.min(Math.ceil(descriptors / 2), RESERVED);
 }
 
+/** Returns the connection limit, reduced to fit the file descriptor limit. Warns if that limit is low. */
 export function connectionsMaxOf({ connectionsMax }: Limit, log: Log): number {
   const descriptors = descriptorsMax();
   const possible = possibleConnections(descriptors);
@@ -23,7 +24,7 @@ export function connectionsMaxOf({ connectionsMax }: Limit, log: Log): number {
   return Math.min(possible, connectionsMax);
 }
 
-/** How many shard files uploads and downloads may keep open: a quarter of what connections leave. */
+/** Returns how many shard files transfers may keep open: a quarter of the descriptors not used for connections. */
 export function keptFilesMaxOf({ connectionsMax }: Limit): number {
   const descriptors = descriptorsMax();
   return Math.ceil((descriptors - Math.min(possibleConnections(descriptors), connectionsMax)) / 4);

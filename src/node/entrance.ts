@@ -1,6 +1,6 @@
 /**
- * Entrance: when the server begins to listen. A node that is alone does when its store is open. Nodes of a cluster find
- * each other on the same port, and so listen before.
+ * Decides when the server starts listening. A single node listens once its store is open. Cluster nodes connect to each
+ * other on the same port, so they listen earlier.
  */
 import type { Codec } from "../codec/native.ts";
 import type { ServerOptions } from "../config/options.ts";
@@ -20,14 +20,14 @@ export interface EntranceDeps extends Runtime {
   readonly trust: TrustStore;
   readonly codec: Codec;
   readonly listen: (by: Listening) => RunningServer;
-  /** Emits when drives of other nodes may answer again. */
+  /** Emits when remote drives may be reachable again. */
   readonly returns: Emitter;
 }
 
 export interface Entrance {
-  /** Null = all drives are folders of this machine. */
+  /** Null if all drives are local. */
   readonly peerNodes: PeerNodes | null;
-  /** Serves clients from now on. `knowsCertificates`: those of clients are of use. */
+  /** Starts serving clients. `knowsCertificates`: whether to request TLS client certificates. */
   open(handlerAt: (port: number) => HttpHandler, knowsCertificates: boolean): RunningServer;
 }
 

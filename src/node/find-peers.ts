@@ -1,4 +1,4 @@
-/** Builds the Neighbours of a node from its options. */
+/** Builds a node's view of its peers from the options. */
 
 import type { NodeFacts } from "../cluster/hello.ts";
 import { type ClusterKeys, clusterKey, ProcessKey } from "../cluster/proof.ts";
@@ -19,11 +19,11 @@ export interface PeerNodesDeps extends Runtime {
   readonly certificates: CertificateFolder | null;
   readonly trust: TrustStore;
   readonly codec: Codec;
-  /** Another node is there, or has drives now that it did not have before. */
+  /** Called when a peer connects or starts serving more drives. */
   readonly connected: () => void;
 }
 
-/** Returns null if all drives are folders of this machine. */
+/** Returns null if all drives are local. Throws EndpointsError if the URL scheme does not match the TLS setup. */
 export async function peerNodesOf(
   options: ServerOptions,
   endpoints: readonly string[],
@@ -40,8 +40,8 @@ export async function peerNodesOf(
     throw new EndpointsError(
       "BadEndpoints",
       nodes.isTls
-        ? "the drives are named by https, and this node has no certificate: see --certs-dir"
-        : "the drives are named by http, and this node has a certificate: write https, or remove it from --certs-dir",
+        ? "the endpoints use https, but this node has no certificate: see --certs-dir"
+        : "the endpoints use http, but this node has a certificate: use https, or remove it from --certs-dir",
     );
   return new PeerNodes({
     ...deps,
@@ -83,7 +83,7 @@ function factsOf(
       ["storage classes", `EC:${standardParity}, reduced EC:${reducedParity}`],
       ["region", options.region],
       ["master key", masterKey],
-      // Their values may be secrets.
+      // Only the names: the values may be secrets.
       ["identity providers", [...options.identityEnvironment.keys()].sort().join(" ") || "none"],
     ]),
   };

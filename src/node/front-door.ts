@@ -1,17 +1,17 @@
 /**
- * FrontDoor: what a node of a cluster answers to clients. It listens before its store is there, because the nodes find
- * each other on the same port. Until then every request gets 503, and so do writes while the node must not take any.
+ * The outermost request handler of a cluster node. The node listens before its store is open, because peers connect on
+ * the same port. Until then every request gets 503. Later, writes get 503 while the node must not accept them.
  */
 import type { HttpExchange, HttpHandler } from "../http/server.ts";
 
 const READS: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS"]);
-/** Anybody gets this answer, so it names no hosts and no drives. */
-const STARTING = "the node is starting: its log says what it waits for";
+/** This response needs no authentication, so it names no hosts or drives. */
+const STARTING = "the node is starting: see its log for details";
 
 export class FrontDoor {
   private handler: HttpHandler | null = null;
 
-  /** `refusesWrites`: why the node takes no writes now; null = it does. */
+  /** `refusesWrites` returns the reason why the node currently rejects writes, or null if it accepts them. */
   constructor(private readonly refusesWrites: () => string | null) {}
 
   open(handler: HttpHandler): void {

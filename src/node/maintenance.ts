@@ -1,8 +1,7 @@
 /**
- * Background work of a running server, started and stopped together: replay of debts, rebuild of empty drives, scanner,
- * scrub, and the watch for drives that come and go. It slows down while clients send requests.
+ * The background maintenance of a running server, started and stopped as a unit: hinted handoff, rebuild of empty
+ * drives, scanner, scrub, and drive monitoring. It is throttled under client load.
  */
-
 import { z } from "zod";
 import { ClientLoad } from "../background/client-load.ts";
 import { DoubtSweep } from "../background/doubt-sweep.ts";
@@ -20,20 +19,23 @@ import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { AssembledStore } from "./assemble-store.ts";
 
-/** A drive that missed a removal cannot remove its bucket. Only the node that removed the version has the proof. */
+/**
+ * Asks peers to replay their hints. A drive that missed a delete cannot remove the bucket, and only the node that
+ * deleted the version has the hint for it.
+ */
 const REPLAY_HINTS = new RpcTopic(PEER_TOPIC.replayHints, { request: z.object({}), response: z.object({}) });
 
 export interface MaintenanceOptions {
   readonly store: AssembledStore;
   readonly settings: MaintenanceSettings;
   readonly clock: Clock;
-  /** A view of `clock` whose long turns are reported under the name of the job. */
+  /** Returns a view of `clock` that attributes event loop stalls to `job`. */
   readonly clockOf: (job: string) => Clock;
   readonly log: Log;
 }
 
 export class Maintenance {
-  /** Counts the clients' requests, so that background work can give way to them. */
+  /** Counts client requests, so that background work can yield to them. */
   readonly load = new ClientLoad();
   readonly lag: EventLoopLag;
   readonly jobs: MaintenanceJobs;

@@ -1,13 +1,16 @@
 /**
- * Divides a memory limit among the pools and caches of a node (ADR 0071). Each gets a share of the limit, up to the
- * size that it has without one. Work that finds its pool empty waits.
+ * Divides a memory limit among a node's buffer pools and caches (ADR 0071). Each gets a fraction of the limit, capped
+ * at its default size. Work waits when its pool is exhausted.
  */
 import type { Log } from "../observe/log.ts";
 
 const MIB = 1024 * 1024;
-/** The least limit: for a node with up to four drives, for each further drive, and for a node of a cluster on top. */
+/**
+ * The minimum limit: a base for up to four drives, plus an amount per additional drive, plus an amount for a cluster
+ * node.
+ */
 const LEAST = { node: 256 * MIB, drives: 4, furtherDrive: 8 * MIB, cluster: 128 * MIB };
-/** What a key costs on one drive while the commit log has it, with its share of the garbage collector's headroom. */
+/** Memory per key and drive while the key is in the commit log, including garbage collector headroom. */
 const KEY_BYTES = 2048;
 const KEYS_MIN = 1024;
 
@@ -52,7 +55,7 @@ export function loggedKeysOfDrive({ loggedKeys }: MemoryBudget, drives: number):
   return Math.max(KEYS_MIN, Math.floor(loggedKeys / drives));
 }
 
-/** Warns if the limit is below what a node with so many drives of its own needs. */
+/** Warns if the limit is below the minimum for a node with this many local drives. */
 export function checkMemoryLimit(limitBytes: number, node: { drives: number; isClustered: boolean }, log: Log): void {
   const further = Math.max(0, node.drives - LEAST.drives) * LEAST.furtherDrive;
   const leastBytes = LEAST.node + further + (node.isClustered ? LEAST.cluster : 0);

@@ -35,15 +35,15 @@ export interface Runtime {
   readonly rng: Rng;
   readonly log: Log;
   readonly cores: number;
-  /** Default: there is none. */
+  /** Default: no limit. */
   readonly memoryLimitBytes?: number;
   /** Makes a path argument absolute. */
   readonly absolute: (path: string) => string;
-  /** Home directory of the user who runs the process. Certificates are looked for there if no option names a folder. */
+  /** The process user's home directory. Certificates are loaded from there if no option names a directory. */
   readonly homeFolder?: string;
-  /** Where the environment says that the authorities of the system are. Default: the usual places. */
+  /** The location of the system trust store according to the environment. Default: the usual paths. */
   readonly systemTrust?: SystemTrust;
-  /** Written into the drives' lock files, so that a process that waits for the drives can say who has them. */
+  /** Written to the drives' lock files, so that a waiting process can report who holds them. */
   readonly owner: OwnerIdentity;
   /** How long to wait for drives that another process has locked. */
   readonly driveWaitMs: number;
@@ -51,7 +51,7 @@ export interface Runtime {
   readonly refusesNew: boolean;
   /** Ends the wait for locked drives. */
   readonly stop?: AbortSignal;
-  /** Measures the turns of the JavaScript thread. Only the server has it. */
+  /** Measures event loop stalls. Set only in the server. */
   readonly work?: TurnWatch | undefined;
 }
 
@@ -80,8 +80,8 @@ export function codecOf(options: Pick<ServerOptions, "codecIsa">): Codec {
 }
 
 /**
- * Throws OwnerError if another process keeps a drive locked, StartError if the drives cannot be opened. `peerNodes`:
- * the other nodes, if some drives are theirs.
+ * Locks and opens the drives. Throws OwnerError if another process keeps a drive locked, and StartError if the drives
+ * cannot be opened.
  */
 export async function openStore(
   options: ServerOptions,

@@ -1,6 +1,6 @@
 /**
- * PeerNodes: the other nodes of a store, as its assembly sees them. It says which drives are folders of this machine,
- * passes on questions about the formats of the others, and waits until enough of them are there.
+ * The other nodes of a cluster, as seen during startup. Determines which drives are local, forwards requests about the
+ * formats of remote drives, and waits until enough of them are online.
  */
 import type { NodesSeen } from "../admin/server-list.ts";
 import { Cluster, ClusterError, type ClusterOptions } from "../cluster/cluster.ts";
@@ -16,28 +16,31 @@ import { type DriveDeps, type OtherNodes, tmpFormat } from "../storage/bay/use-d
 import type { Drive } from "../storage/drive/drive.ts";
 import type { SharedDisk } from "../sys/disk.ts";
 
-/** Between two looks at what the other nodes have, and at whether enough drives are there. */
-const LOOK_MS = { format: 250, drives: 50 } as const;
-/** Who waits no longer has nothing to tell the operator. */
-const TOLD_MS = 2_000;
-/** Nodes that are there and still start are waited for so long when a read quorum is there without them. */
+/** Poll intervals for the formats of remote drives, and for the number of drives online. */
+const POLL_MS = { format: 250, drives: 50 } as const;
+/** A wait at startup is logged only after this many ms. */
+const LOG_AFTER_MS = 2_000;
+/** Once there is a read quorum, how long to keep waiting for connected peers that are still starting. */
 const GRACE_MS = 5_000;
-/** A set without a read quorum is waited for so long if another set of its pool has one (ADR 0070). */
+/** How long to wait for a set without a read quorum if another set of its pool has one (ADR 0070). */
 const LOST_SET_MS = 30_000;
 
 export interface PeerNodesOptions extends ClusterOptions {
   readonly layouts: readonly PoolLayout[];
   readonly endpoints: NodeEndpoints;
-  /** Ends all waiting. */
+  /** Aborts all waits. */
   readonly stop?: AbortSignal;
 }
 
 export class PeerNodes implements OtherNodes, NodesSeen {
   readonly cluster: Cluster;
-  /** Resolves when this node turns out to be another host than it thought. A start under way throws ClusterError. */
+  /**
+   * Resolves if this node turns out to be a different host than it assumed. A startup in progress then throws
+   * ClusterError.
+   */
   readonly mistaken: Promise<"restart">;
   private readonly places: ReadonlyMap<string, DrivePlace>;
-  private told = "";
+  private logged = "";
   private waitsFor = "";
   private sinceMs = 0;
   private mistake: string | null = null;
@@ -56,26 +59,26 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     );
   }
 
-  /** Resolves when it is known which drives are folders of this machine. */
+  /** Resolves once this node knows which drives are local. */
   async find(): Promise<void> {
     let isFound = false;
-    let why = "no host of the drives is this node. If it cannot reach itself there, --node says which one it is";
+    let why = "none of the hosts in the arguments is this node. If it cannot reach itself by name, pass --node";
     const canBeOneNode = (names: readonly string[]): boolean => {
-      const twice = this.folderTwice(names);
-      if (twice !== null) why = `${names.join(" and ")} lead to this node, and name the same folder ${twice}`;
+      const twice = this.duplicatePath(names);
+      if (twice !== null) why = `${names.join(" and ")} both resolve to this node and use the same directory ${twice}`;
       return twice === null;
     };
     const finding = this.cluster.start(canBeOneNode).then(() => {
       isFound = true;
     });
     while (!isFound) {
-      this.tell(why);
-      await this.unlessStopped(Promise.race([finding, this.options.clock.sleep(LOOK_MS.format)]));
+      this.logWait(why);
+      await this.unlessStopped(Promise.race([finding, this.options.clock.sleep(POLL_MS.format)]));
     }
   }
 
-  /** Returns a folder that several of these hosts name, or null. */
-  private folderTwice(names: readonly string[]): string | null {
+  /** Returns a path that more than one of these hosts uses, or null. */
+  private duplicatePath(names: readonly string[]): string | null {
     const { hostOf, pathOf } = this.options.endpoints;
     const paths = [...this.places.keys()].filter((endpoint) => names.includes(hostOf(endpoint).name)).map(pathOf);
     return paths.find((path, i) => paths.indexOf(path) !== i) ?? null;
@@ -89,7 +92,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     return this.options.endpoints.pathOf(endpoint);
   }
 
-  /** The number of the node behind each host of these drives. A node with several names comes once for each. */
+  /** Returns the node number of each host of these drives. A node with several host names appears once per name. */
   nodesWith(drives: readonly string[]): readonly number[] {
     const { cluster, options } = this;
     const names = new Set(drives.map((endpoint) => options.endpoints.hostOf(endpoint).name));
@@ -117,18 +120,18 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   }
 
   async wait(why: string): Promise<void> {
-    this.tell(why);
-    await this.unlessStopped(this.options.clock.sleep(LOOK_MS.format));
+    this.logWait(why);
+    await this.unlessStopped(this.options.clock.sleep(POLL_MS.format));
   }
 
-  /** Answers what other nodes ask about the places of this node's drives. */
+  /** Registers handlers for peers' requests to read or prepare the format of a local drive. */
   answer(disk: SharedDisk, deps: Pick<DriveDeps, "allowRootDrive" | "clock" | "rng">): void {
     const own = this.options.layouts.map(({ endpoints }) => endpoints.filter((endpoint) => this.isOwn(endpoint)));
     const look = async (endpoint: string): Promise<Root> =>
       await inspectRoot({ endpoint, path: this.pathOf(endpoint), disk: disk.lane() });
     const at = ({ pool, position }: DrivePlace): string => {
       const endpoint = this.options.layouts[pool]?.endpoints[position];
-      if (endpoint === undefined || !this.isOwn(endpoint)) throw new Error(`drive ${position + 1} is not of this node`);
+      if (endpoint === undefined || !this.isOwn(endpoint)) throw new Error(`drive ${position + 1} is not on this node`);
       return endpoint;
     };
     answerAboutFormats(this.cluster, {
@@ -146,8 +149,8 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   }
 
   /**
-   * Lets the others use drives of this node, and waits until enough of theirs are there for reading. Nodes that still
-   * start, and drives that a write would need, are waited for a moment longer (ADR 0065).
+   * Exposes the local drives to peers, and waits for a read quorum. Then waits briefly for peers that are still
+   * starting and for a write quorum (ADR 0065).
    */
   async meet(deploymentId: string, sets: readonly ErasureSet[], own: readonly Drive[]): Promise<void> {
     const { clock } = this.options;
@@ -161,28 +164,28 @@ export class PeerNodes implements OtherNodes, NodesSeen {
         readableMs ??= clock.elapsedMs();
         const isWhole = sets.every((set) => set.drives.every(isOnline));
         const knowsTime = this.cluster.time.isKnown || !this.cluster.others.some(({ isConnected }) => isConnected);
-        const isEnough = isWhole || (sets.every((set) => setHealth(set).writable) && !this.someStart());
+        const isEnough = isWhole || (sets.every((set) => setHealth(set).writable) && !this.isPeerStarting());
         if ((knowsTime && isEnough) || clock.elapsedMs() - readableMs > GRACE_MS) return;
       } else {
-        this.tell(whatIsAway(lacking));
+        this.logWait(describeOffline(lacking));
         if (sets.some((set) => setHealth(set).readable)) partlyReadableMs ??= clock.elapsedMs();
         if (partlyReadableMs !== null && clock.elapsedMs() - partlyReadableMs > LOST_SET_MS) return;
       }
-      await this.unlessStopped(clock.sleep(LOOK_MS.drives));
+      await this.unlessStopped(clock.sleep(POLL_MS.drives));
     }
   }
 
-  /** True if a node is there that does not serve its drives yet. */
-  private someStart(): boolean {
+  /** True if a connected peer does not serve its drives yet. */
+  private isPeerStarting(): boolean {
     return this.cluster.others.some(({ remote, isConnected }) => isConnected && remote.drives.length === 0);
   }
 
-  private tell(why: string): void {
+  private logWait(why: string): void {
     const { clock, log } = this.options;
     if (why !== this.waitsFor) this.sinceMs = clock.elapsedMs();
     this.waitsFor = why;
-    if (why === this.told || clock.elapsedMs() - this.sinceMs < TOLD_MS) return;
-    this.told = why;
+    if (why === this.logged || clock.elapsedMs() - this.sinceMs < LOG_AFTER_MS) return;
+    this.logged = why;
     log.info("waiting for peers", { message: why });
   }
 
@@ -201,7 +204,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   }
 }
 
-function whatIsAway(set: ErasureSet): string {
-  const away = set.drives.flatMap((drive) => (drive === null || isOnline(drive) ? [] : [drive.endpoint]));
-  return `too few drives are there to read: ${away.join(", ")} ${away.length === 1 ? "is" : "are"} away`;
+function describeOffline(set: ErasureSet): string {
+  const offline = set.drives.flatMap((drive) => (drive === null || isOnline(drive) ? [] : [drive.endpoint]));
+  return `no read quorum: ${offline.join(", ")} ${offline.length === 1 ? "is" : "are"} offline`;
 }

@@ -1,6 +1,6 @@
 /**
- * The plan of a store on several nodes. Other nodes cannot be asked before they run, so only the drives of the node
- * that `--node` names are looked at: whether they can be used, and whether each is in its place.
+ * `sherd plan` for a cluster. Peers cannot be queried before they run, so only the drives of the node named by `--node`
+ * are checked: whether each is usable and in the right position.
  */
 import { clusterPlanText } from "../config/cluster-plan-text.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
@@ -24,7 +24,7 @@ export function planOfNode(
   const text = `${clusterPlanText(layouts, classes, nodes, stateOf)}\n`;
   const names = nodes.hosts.map(({ name }) => name);
   if (ownName === null || !names.includes(ownName)) {
-    const advice = `Nothing was looked at. --node HOST:PORT looks at the drives of one node: ${names.join(", ")}`;
+    const advice = `No drives were checked. Pass --node HOST:PORT to check the drives of one node: ${names.join(", ")}`;
     return { text: `${text}${advice}\n`, isPossible: ownName === null };
   }
   const obstacles = layouts.flatMap((layout) => obstaclesIn(layout, nodes, isOwn));
@@ -43,7 +43,7 @@ function obstaclesIn(
     return trouble === null ? readFormat(pathOf(endpoint)) : { kind: "corrupt", reason: trouble };
   });
   const reference = readings.find((reading) => reading.kind === "format");
-  // As if all other nodes had the formats that fit.
+  // Assume that all remote drives have matching formats.
   const judged = judgeFormats(
     readings.map((reading) => (reading.kind === "offline" && reference !== undefined ? reference : reading)),
     setSize,

@@ -1,6 +1,6 @@
 /**
- * Looks at all pools of the command line before it writes to any. The empty mount points of a pool that is not mounted
- * look like a new pool. Formatting them, or starting without the pool, would hide the pool's objects.
+ * Inspects all pools on the command line before writing to any. The empty mount points of an unmounted pool look like a
+ * new pool. Formatting them, or starting without the pool, would hide the pool's objects.
  */
 import type { PoolLayout } from "../config/endpoints.ts";
 import { nestedPaths } from "../storage/bay/nested-drives.ts";
@@ -15,8 +15,8 @@ export interface SeenLayout {
 }
 
 /**
- * Returns the pools in the order of the arguments. Throws StartError if a new pool stands before a formatted one, or if
- * drives of a new pool lie inside of each other. `refusesNew`: also if there is a new pool.
+ * Returns the pools in argument order. Throws StartError if a new pool precedes a formatted one, or if one drive of a
+ * new pool is nested in another. With `refusesNew`, any new pool is an error.
  */
 export async function inspectPools(
   layouts: readonly PoolLayout[],
@@ -62,14 +62,14 @@ function ownPaths({ places: { paths, endpoints, others } }: SeenLayout): readonl
   return paths.filter((_, i) => (others?.remote(endpoints[i] as string) ?? null) === null);
 }
 
-/** Throws StartError if there is a pool in `away`: the arguments of pools that have objects and were not found. */
+/** Throws StartError if any pool that holds objects is missing. Takes the arguments of those pools. */
 export function refuseWithout(away: readonly string[]): void {
   if (away.length === 0) return;
   throw new StartError(
     "PoolAway",
     `this deployment also has objects in ${away.join(" and ")}, which the command line does not name or where ` +
       "no drive is formatted. Nothing was written. Mount the drives and name every pool. " +
-      "If a pool is lost for good, start once " +
+      "If a pool is permanently lost, start once " +
       "with --accept-loss",
   );
 }

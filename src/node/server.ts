@@ -1,4 +1,4 @@
-/** Starts a server: opens what it needs, serves, and stops in reverse. */
+/** Starts a server: opens its components, serves requests, and stops them in reverse order. */
 
 import { CertificateWatch, certificatesOf, trustStoreOf } from "../background/certificate-watch.ts";
 import { BucketCatalog } from "../bucket/catalog.ts";
@@ -84,13 +84,13 @@ async function masterKeysOf(
 export interface RunningSherd {
   readonly url: string;
   /**
-   * Resolves when an administrator asks for a restart or a stop, when the node took itself for the wrong host, or when
-   * another process has taken a drive in spite of its lock.
+   * Resolves when an administrator requests a restart or stop, when the node mistook itself for another host, or when
+   * another process has taken a drive despite its lock.
    */
   readonly asked: Promise<"restart" | "stop" | "drive lock lost">;
   /** Finishes the requests in flight and stops. Returns whether all of them finished before the drain timeout. */
   stop(): Promise<boolean>;
-  /** Looks for renewed certificates at once. */
+  /** Checks for renewed certificates immediately. */
   inspectCertificates(): void;
 }
 

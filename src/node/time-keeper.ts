@@ -1,6 +1,6 @@
 /**
- * TimeKeeper carries CautiousTime across restarts and between nodes, in a note on every drive. Notes need no quorum and
- * no stamp, so the time is known before the start makes its first write (ADR 0064).
+ * TimeKeeper persists CautiousTime across restarts and shares it between nodes, in a small file ("note") on every
+ * drive. Notes need no quorum and no stamp, so the time is known before the first write at startup (ADR 0064).
  */
 import { CautiousTime } from "../core/cautious-time.ts";
 import { good } from "../core/fan-out.ts";
@@ -16,13 +16,13 @@ const NOTE = "time";
 const SYNC_MS = 10 * 60_000;
 /** MinIO's scanner rewrites this document in each cycle, so its date tells when MinIO last ran. */
 const MINIO_HEARTBEAT = { bucket: SYSTEM_BUCKET, path: "buckets/.bloomcycle.bin" };
-/** Two readings of the same clock may differ by so much. */
+/** Tolerance between two readings of the same clock. */
 const LAG_MS_MIN = 60_000;
 
 export interface TimeKeeperDeps {
   readonly clock: Clock;
   readonly log: Log;
-  /** The operator says that the clock is right at this start. */
+  /** The operator has confirmed that the clock is correct (`--accept-clock`). */
   readonly acceptClock: boolean;
 }
 
@@ -38,13 +38,16 @@ export class TimeKeeper {
     if (deps.acceptClock) this.time.witness(deps.clock.nowMs());
   }
 
-  /** Learns from the drives of a pool how far time has come. Called before anything is written to them. */
+  /** Reads the last recorded time from a pool's drives. Must be called before anything is written to them. */
   async load(sets: readonly ErasureSet[]): Promise<void> {
     this.sets.push(...sets);
     await Promise.all(sets.flatMap((set) => [this.readNotes(set), this.readMinioHeartbeat(set)]));
   }
 
-  /** Saves the time now, and then regularly until `stop`. Drives that know no time are new: the clock is believed. */
+  /**
+   * Saves the time now, and then periodically until `stop`. If no drive has a recorded time, the drives are new and the
+   * clock is trusted.
+   */
   async start(): Promise<void> {
     if (this.time.reachedMs === null) this.time.witness(this.deps.clock.nowMs());
     await this.save();
@@ -92,7 +95,7 @@ export class TimeKeeper {
     );
   }
 
-  /** Each node writes to its own drives. One that fails costs nothing: any other one has the note. */
+  /** Each node writes to its local drives. Failures are ignored, because any other drive's copy is enough. */
   private async save(): Promise<void> {
     const { clock, log } = this.deps;
     const believedMs = this.time.nowMs();
@@ -100,7 +103,7 @@ export class TimeKeeper {
       log.error("clock jumped forward", {
         believed: new Date(believedMs).toISOString(),
         message:
-          "expiry, retention and cleanup do not follow it. Correct it, or restart with --accept-clock if it is right",
+          "expiry, retention and cleanup ignore the jump. Correct the clock, or restart with --accept-clock if it is right",
       });
     const bytes = Buffer.from(`${Math.floor(this.time.reachedMs ?? believedMs)}\n`);
     const write = (drive: Drive): Promise<DriveOutcome<void>> =>

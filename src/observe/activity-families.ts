@@ -1,16 +1,16 @@
-/** Metrics of the calls to drives and to the KMS, and of how long ago background work was done, under MinIO's names. */
+/** Metrics for drive operations, KMS requests and the last background activity, under MinIO's names. */
 import type { Families, Row } from "./metrics.ts";
 
 export interface DriveCallFacts {
   readonly endpoint: string;
-  /** Calls under way. */
+  /** Operations in flight. */
   readonly waiting: number;
-  /** Calls that were refused because the drive was out of use. */
+  /** Operations rejected because the drive was offline. */
   readonly refused: number;
   readonly timeouts: number;
-  /** Calls that ended with an error of the disk. */
+  /** Operations that failed with an I/O error. */
   readonly ioErrors: number;
-  /** Mean time of the last minute in ms, by the name of the call. */
+  /** Mean latency over the last minute in ms, by operation. */
   readonly deps: ReadonlyMap<string, number>;
 }
 
@@ -27,27 +27,27 @@ export function driveCallFamilies({ gauge, counter }: Families, drives: readonly
   const NAME = "minio_node_drive";
   counter(
     `${NAME}_errors_availability`,
-    "Calls that were refused because the drive was out of use",
+    "Operations rejected because the drive was offline",
     each((d) => d.refused),
   );
   counter(
     `${NAME}_errors_timeout`,
-    "Calls that the drive did not answer in time",
+    "Drive operations that timed out",
     each((d) => d.timeouts),
   );
   counter(
     `${NAME}_errors_ioerror`,
-    "Calls that ended with an error of the disk",
+    "Drive operations that failed with an I/O error",
     each((d) => d.ioErrors),
   );
   gauge(
     `${NAME}_io_waiting`,
-    "Calls of the drive under way",
+    "Drive operations in flight",
     each((d) => d.waiting),
   );
   gauge(
     `${NAME}_latency_us`,
-    "Mean time of a call in the last minute, in microseconds",
+    "Mean latency of drive operations over the last minute, in microseconds",
     drives.flatMap(({ endpoint, deps }) =>
       [...deps].map(([call, ms]): Row => [{ drive: endpoint, api: `storage.${call}` }, Math.round(ms * 1000)]),
     ),
@@ -56,19 +56,19 @@ export function driveCallFamilies({ gauge, counter }: Families, drives: readonly
 
 export function kmsFamilies({ gauge, counter }: Families, kms: KmsFacts): void {
   const NAME = "minio_cluster_kms";
-  gauge(`${NAME}_online`, "1 = the KMS is reached", [[{}, kms.online ? 1 : 0]]);
-  counter(`${NAME}_request_success`, "Requests that the KMS carried out", [[{}, kms.succeeded]]);
-  counter(`${NAME}_request_error`, "Requests that the KMS refused", [[{}, kms.refused]]);
-  counter(`${NAME}_request_failure`, "Requests that the KMS did not answer", [[{}, kms.failed]]);
+  gauge(`${NAME}_online`, "1 if the KMS is reachable", [[{}, kms.online ? 1 : 0]]);
+  counter(`${NAME}_request_success`, "KMS requests that succeeded", [[{}, kms.succeeded]]);
+  counter(`${NAME}_request_error`, "KMS requests that were rejected", [[{}, kms.refused]]);
+  counter(`${NAME}_request_failure`, "KMS requests that got no response", [[{}, kms.failed]]);
 }
 
-/** Times are in ms since 1970. Null = not since the start. */
+/** Times are in ms since the Unix epoch, or null if there has been no activity since startup. */
 export function lastActivityFamilies(
   { gauge }: Families,
   { scannedMs, healedMs }: { readonly scannedMs: number | null; readonly healedMs: number | null },
   nowMs: number,
 ): void {
   const since = (ms: number | null): Row[] => [[{}, ms === null ? null : Math.max(0, nowMs - ms) * 1_000_000]];
-  gauge("minio_usage_last_activity_nano_seconds", "Time since the scanner finished a round", since(scannedMs));
-  gauge("minio_heal_time_last_activity_nano_seconds", "Time since an object was repaired", since(healedMs));
+  gauge("minio_usage_last_activity_nano_seconds", "Time since the scanner last finished a pass", since(scannedMs));
+  gauge("minio_heal_time_last_activity_nano_seconds", "Time since an object was last healed", since(healedMs));
 }

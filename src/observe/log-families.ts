@@ -28,7 +28,7 @@ export function logFamilies({ gauge, counter }: Families, logs: readonly LogFact
   );
   gauge(
     `${NAME}_size_bytes`,
-    "Bytes that the commit log may use",
+    "Capacity of the commit log in bytes",
     each((log) => log.totalBytes),
   );
   counter(
@@ -38,12 +38,12 @@ export function logFamilies({ gauge, counter }: Families, logs: readonly LogFact
   );
   counter(
     `${NAME}_syncs_total`,
-    "Syncs of the commit log",
+    "Fsyncs of the commit log",
     each((log) => log.syncs),
   );
   counter(
     `${NAME}_applied_keys_total`,
-    "Keys brought from the commit log into the drive's tree",
+    "Keys applied from the commit log to the drive's files",
     each((log) => log.applied),
   );
   gauge(
@@ -58,12 +58,12 @@ export function logFamilies({ gauge, counter }: Families, logs: readonly LogFact
   );
   counter(
     `${NAME}_failures_total`,
-    "How often the commit log stopped taking writes",
+    "Times that the commit log stopped accepting writes",
     each((log) => log.failures),
   );
   gauge(
     `${NAME}_writable`,
-    "1 = the commit log takes writes",
+    "1 if the commit log accepts writes",
     each((log) => (log.isWritable ? 1 : 0)),
   );
 }

@@ -1,13 +1,13 @@
 /**
- * LongTurns counts turns of the event loop that took over 50 ms, by the operation that caused them. During such a turn
- * no other request is answered. It feeds the metrics and logs each operation at most once a minute.
+ * LongTurns counts event loop iterations ("turns") that took over 50 ms, by the operation that caused them. No other
+ * request is served during such a stall. It feeds the metrics, and logs each operation at most once a minute.
  */
 import { MACHINE, TurnWatch } from "../core/turn-watch.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Log } from "./log.ts";
 import type { Families, Row } from "./metrics.ts";
 
-const TOLD_EVERY_MS = 60_000;
+const LOG_EVERY_MS = 60_000;
 /** Turns without a named operation, such as background storage work and garbage collection. */
 const UNNAMED = "other";
 
@@ -15,9 +15,9 @@ interface Turns {
   count: number;
   seconds: number;
   /** When the operation was last logged. */
-  toldMs: number;
+  loggedMs: number;
   /** Long turns since then. */
-  untold: number;
+  unlogged: number;
 }
 
 export class LongTurns {
@@ -40,12 +40,12 @@ export class LongTurns {
       [...this.byOperation].map(([operation, turns]) => [{ operation }, of(turns)]);
     counter(
       "sherd_event_loop_long_turns_total",
-      "Turns of the event loop over 50 ms, by the operation that caused them",
+      "Event loop stalls over 50 ms, by the operation that caused them",
       each(({ count }) => count),
     );
     counter(
       "sherd_event_loop_long_turns_seconds_total",
-      "Seconds that turns of the event loop over 50 ms lasted, by the operation that caused them",
+      "Total duration of event loop stalls over 50 ms, by the operation that caused them",
       each(({ seconds }) => seconds),
     );
   }
@@ -54,23 +54,23 @@ export class LongTurns {
     const now = this.clock.elapsedMs();
     let turns = this.byOperation.get(operation);
     if (turns === undefined) {
-      turns = { count: 0, seconds: 0, toldMs: Number.NEGATIVE_INFINITY, untold: 0 };
+      turns = { count: 0, seconds: 0, loggedMs: Number.NEGATIVE_INFINITY, unlogged: 0 };
       this.byOperation.set(operation, turns);
     }
     turns.count++;
     turns.seconds += ms / 1000;
-    turns.untold++;
-    // A machine that has its cores for others is seen in the metrics. No operation of ours can be mended for it.
-    if (operation === MACHINE || now - turns.toldMs < TOLD_EVERY_MS) return;
-    this.log.warn("event loop blocked", { operation, ms: Math.round(ms), turns: turns.untold });
-    turns.toldMs = now;
-    turns.untold = 0;
+    turns.unlogged++;
+    // Stalls caused by CPU contention on the host appear only in the metrics, because no operation of ours is at fault.
+    if (operation === MACHINE || now - turns.loggedMs < LOG_EVERY_MS) return;
+    this.log.warn("event loop blocked", { operation, ms: Math.round(ms), turns: turns.unlogged });
+    turns.loggedMs = now;
+    turns.unlogged = 0;
   }
 }
 
 /**
- * Returns a view of `clock`. When work resumes after waiting on it, the watch books the work to `job`, or to the
- * operation from before the wait.
+ * Returns a view of `clock`. Work that resumes after waiting on it is attributed to `job`, or else to the operation
+ * that was running before the wait.
  */
 export function namedWaits(clock: Clock, watch: TurnWatch, job?: string): Clock {
   const named = async (wait: Promise<void>): Promise<void> => {

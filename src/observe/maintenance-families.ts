@@ -10,9 +10,9 @@ export interface RoundFacts {
   readonly round: number | null;
   readonly keys: number | null;
   readonly startedMs: number | null;
-  /** End of the last complete round. */
+  /** End of the last complete pass. */
   readonly endedMs: number | null;
-  /** Estimated end of the current round. */
+  /** Estimated end of the current pass. */
   readonly doneMs: number | null;
 }
 /** One background job on one set, as this node runs it. */
@@ -32,12 +32,12 @@ export interface MaintenanceFacts {
     readonly keys: number;
     readonly oldestMs: number | null;
     readonly isIncomplete: boolean;
-    /** Memory that holds acknowledged writes for the drive until it answers. */
+    /** Memory held for acknowledged writes that this drive has not confirmed yet. */
     readonly lateBytes: number;
   }[];
   /** Keys with less than full redundancy. Null if a drive has yet to be compared. */
   readonly belowFull: number | null;
-  /** Until all drives are up to date. Null if a drive is away or the speed is not known. */
+  /** Estimated time until all drives are up to date. Null if a drive is offline or the rate is unknown. */
   readonly secondsLeft: number | null;
   readonly replay: { readonly settled: number; readonly failed: number; readonly comparisons: number };
   readonly scan: {
@@ -51,7 +51,7 @@ export interface MaintenanceFacts {
     readonly quarantined: number;
     readonly indexRows: number;
     readonly rounds: number;
-    /** Buckets that were gone through, once for each set. */
+    /** Buckets scanned, counted once per set. */
     readonly buckets: number;
     readonly sets: readonly RoundFacts[];
   };
@@ -73,7 +73,7 @@ export function maintenanceFamilies({ gauge, counter }: Families, facts: Mainten
     facts.hints.map((hints) => [{ drive: hints.endpoint }, of(hints)]);
   gauge(
     "sherd_drive_hint_bytes",
-    "Bytes of notes about writes that the drive missed",
+    "Size of the hints for writes that the drive missed",
     hints((d) => d.bytes),
   );
   gauge(
@@ -88,22 +88,22 @@ export function maintenanceFamilies({ gauge, counter }: Families, facts: Mainten
   );
   gauge(
     "sherd_drive_hints_incomplete",
-    "1 = a comparison has to find out what the drive missed",
+    "1 if the hints are incomplete, so that the drive must be compared with the others",
     hints((d) => (d.isIncomplete ? 1 : 0)),
   );
   gauge(
     "sherd_drive_late_bytes",
-    "Kept in memory for acknowledged writes that the drive has not answered yet",
+    "Memory held for acknowledged writes that the drive has not confirmed yet",
     hints((d) => d.lateBytes),
   );
   gauge(
     "sherd_objects_below_full_redundancy",
-    "Keys that a drive of any node lacks, all of a set while a drive is away; absent while a drive is yet to be compared",
+    "Keys missing from at least one drive in the cluster (all keys of a set with an offline drive); absent until all drives are compared",
     [[{}, facts.belowFull]],
   );
   gauge(
     "sherd_heal_remaining_seconds",
-    "Estimated time until all drives are up to date; absent while a drive is away or the speed is not known",
+    "Estimated time until all drives are up to date; absent while a drive is offline or the rate is unknown",
     [[{}, facts.secondsLeft]],
   );
   counter("sherd_hints_replayed_total", "Keys that were brought up to date on drives after a missed write", [
@@ -116,7 +116,9 @@ export function maintenanceFamilies({ gauge, counter }: Families, facts: Mainten
     [{}, facts.replay.comparisons],
   ]);
   gauge("sherd_lost_versions", "Versions of the whole store with too few shards to be read", [[{}, facts.lost]]);
-  gauge("sherd_quarantine_versions", "Versions that too few drives have, set aside", [[{}, facts.quarantined]]);
+  gauge("sherd_quarantine_versions", "Versions quarantined because too few drives have them", [
+    [{}, facts.quarantined],
+  ]);
   jobFamilies(gauge, facts.jobs);
   scanFamilies({ gauge, counter }, facts.scan);
   if (facts.scrub !== null) scrubFamilies({ gauge, counter }, facts.scrub);
@@ -127,12 +129,12 @@ function jobFamilies(gauge: Families["gauge"], jobs: readonly JobFacts[]): void 
     jobs.map((one) => [{ name: one.job, pool: String(one.pool), set: String(one.set) }, Number(of(one))]);
   gauge(
     "sherd_job_running",
-    "1 = this node makes a pass of the background job over the set",
+    "1 if this node is running the background job on the set",
     each((j) => j.isRunning),
   );
   gauge(
     "sherd_job_suspended",
-    "1 = the job cannot go on, mostly for lack of a quorum",
+    "1 if the job is suspended, usually for lack of a quorum",
     each((j) => j.isSuspended),
   );
   gauge(
@@ -143,17 +145,17 @@ function jobFamilies(gauge: Families["gauge"], jobs: readonly JobFacts[]): void 
 }
 
 function scanFamilies({ gauge, counter }: Families, scan: MaintenanceFacts["scan"]): void {
-  counter("minio_node_scanner_objects_scanned", "Objects that the scanner looked at", [[{}, scan.objects]]);
-  counter("minio_node_scanner_versions_scanned", "Versions that the scanner looked at", [[{}, scan.versions]]);
-  counter("minio_node_scanner_directories_scanned", "Directories that the scanner looked at", [[{}, scan.directories]]);
+  counter("minio_node_scanner_objects_scanned", "Objects scanned", [[{}, scan.objects]]);
+  counter("minio_node_scanner_versions_scanned", "Versions scanned", [[{}, scan.versions]]);
+  counter("minio_node_scanner_directories_scanned", "Directories scanned", [[{}, scan.directories]]);
   for (const what of ["started", "finished"])
-    counter(`minio_node_scanner_bucket_scans_${what}`, "Buckets that the scanner went through, once for each set", [
-      [{}, scan.buckets],
-    ]);
-  counter("sherd_scanner_rounds_total", "Rounds of the scanner that ended", [[{}, scan.rounds]]);
-  counter("sherd_scanner_damaged_total", "Objects that the scanner gave to repair", [[{}, scan.damaged]]);
-  counter("sherd_scanner_index_rows_corrected_total", "Rows of key indexes that were wrong", [[{}, scan.indexRows]]);
-  counter("sherd_scanner_removed_total", "What nothing referred to, removed", [
+    counter(`minio_node_scanner_bucket_scans_${what}`, "Buckets scanned, counted once per set", [[{}, scan.buckets]]);
+  counter("sherd_scanner_rounds_total", "Completed scanner passes", [[{}, scan.rounds]]);
+  counter("sherd_scanner_damaged_total", "Damaged objects that the scanner queued for healing", [[{}, scan.damaged]]);
+  counter("sherd_scanner_index_rows_corrected_total", "Incorrect key index rows that the scanner corrected", [
+    [{}, scan.indexRows],
+  ]);
+  counter("sherd_scanner_removed_total", "Orphaned data, abandoned uploads and staging files removed", [
     [{ what: "data" }, scan.orphans],
     [{ what: "upload" }, scan.uploads],
     [{ what: "staging" }, scan.staged],
@@ -168,8 +170,10 @@ function scrubFamilies(
 ): void {
   counter("sherd_scrub_objects_total", "Objects whose shards were read and verified", [[{}, scrub.objects]]);
   counter("sherd_scrub_bytes_total", "Bytes of shards read and verified", [[{}, scrub.bytes]]);
-  counter("sherd_scrub_damaged_total", "Objects with shards that were not as written", [[{}, scrub.damaged]]);
-  counter("sherd_scrub_rounds_total", "Rounds of the scrub that ended", [[{}, scrub.rounds]]);
+  counter("sherd_scrub_damaged_total", "Objects in which the scrub found corrupt or missing shards", [
+    [{}, scrub.damaged],
+  ]);
+  counter("sherd_scrub_rounds_total", "Completed scrub passes", [[{}, scrub.rounds]]);
   roundFamilies(gauge, "sherd_scrub", scrub.sets);
 }
 
@@ -179,27 +183,27 @@ function roundFamilies(gauge: Families["gauge"], name: string, sets: readonly Ro
   const seconds = (ms: number | null): number | null => (ms === null ? null : ms / 1000);
   gauge(
     `${name}_round`,
-    "Number of the round under way",
+    "Number of the current pass",
     each((s) => s.round),
   );
   gauge(
     `${name}_round_objects`,
-    "Objects seen in the round under way",
+    "Objects visited in the current pass",
     each((s) => s.keys),
   );
   gauge(
     `${name}_round_started_seconds`,
-    "Start of the round under way",
+    "Start of the current pass, as a Unix timestamp",
     each((s) => seconds(s.startedMs)),
   );
   gauge(
     `${name}_last_round_ended_seconds`,
-    "End of the last full round",
+    "End of the last complete pass, as a Unix timestamp",
     each((s) => seconds(s.endedMs)),
   );
   gauge(
     `${name}_round_done_seconds`,
-    "When the round under way will be done",
+    "Estimated end of the current pass, as a Unix timestamp",
     each((s) => seconds(s.doneMs)),
   );
 }

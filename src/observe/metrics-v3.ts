@@ -1,6 +1,6 @@
 /**
- * Version 3 of MinIO's metrics (docs/s3.md §6.2) shows the same figures as version 2, in groups that a path selects and
- * under other names. This file has the table from one to the other. Figures that sherd does not have are left out.
+ * Version 3 of MinIO's metrics (docs/s3.md §6.2) exposes the same values as version 2, under different names and in
+ * groups selected by path. This file maps one to the other. Metrics that sherd does not have are omitted.
  */
 import type { Families, Family, Labels, MetricsKind } from "./metrics.ts";
 
@@ -133,7 +133,10 @@ export interface V3Selection {
   readonly bucket: string;
 }
 
-/** Returns what a path below V3_PATH selects: "missing" if only MinIO has such groups, "unknown" if nobody has. */
+/**
+ * Returns the groups selected by a path under V3_PATH: "missing" if only MinIO has them, "unknown" if they do not exist
+ * at all.
+ */
 export function selectV3(path: string): V3Selection | "missing" | "unknown" {
   const folder = path.endsWith("/") ? path : `${path}/`;
   const [, group, bucket = ""] = /^(\/bucket\/[a-z]+\/)([^/]+)\/$/.exec(folder) ?? [];

@@ -1,7 +1,7 @@
 /**
- * Metrics renders request counters and the facts of all sources in Prometheus' text format. Names are those that
- * MinIO's dashboards use (docs/s3.md §6.2, v2 names), and `sherd_*` for facts that MinIO does not have. Each scrape
- * gets its own registry. Unknown values are left out.
+ * Metrics renders the request counters and all metric sources in Prometheus' text format. It uses the names that
+ * MinIO's dashboards expect (docs/s3.md §6.2, v2 names), and `sherd_*` for metrics that MinIO does not have. Each
+ * scrape gets its own registry. Unknown values are omitted.
  */
 import type { Counter, Gauge, Registry } from "prom-client";
 import type { Clock } from "../sys/clock.ts";
@@ -39,9 +39,9 @@ export interface DriveFacts {
   readonly setIndex: number;
   readonly driveIndex: number;
   readonly online: boolean;
-  /** True if another node has the drive. */
+  /** True if the drive is on another node. */
   readonly isRemote?: boolean;
-  /** Null if the drive does not answer. */
+  /** Null if the drive is offline. */
   readonly space: {
     readonly totalBytes: number;
     readonly freeBytes: number;
@@ -80,10 +80,10 @@ export interface MetricSources {
   bucketUsage(): Promise<readonly BucketUsageFacts[]>;
   /** The number of buckets and their contents together. Each is null if it is not known now. */
   contents(): Promise<{ readonly buckets: number; readonly usage: UsageFacts | null } | null>;
-  /** Progress of the rebuild of empty drives. Null if none is under way. */
+  /** Progress of the current drive rebuild, or null if none is running. */
   rebuild?(): { readonly keys: number; readonly healed: number; readonly bytes: number } | null;
   heal(): { readonly waiting: number; readonly healed: number; readonly failed: number; readonly dropped: number };
-  /** When an object was repaired last, in ms since 1970. Null if none was. */
+  /** Time of the last repair, in ms since the Unix epoch, or null if there was none. */
   healedMs(): number | null;
   /** Null if no KMS is configured. */
   kms(): Promise<KmsFacts | null>;
@@ -190,7 +190,7 @@ export class Metrics {
     const NAME = "minio_s3_requests";
     counter(
       `${NAME}_total`,
-      "S3 requests that have ended",
+      "Completed S3 requests",
       each((c) => c.total),
     );
     counter(
@@ -215,14 +215,14 @@ export class Metrics {
     );
     gauge(
       `${NAME}_inflight_total`,
-      "S3 requests being worked on",
+      "S3 requests in flight",
       each((c) => c.inflight),
     );
     for (const reason of ["auth", "header", "timestamp", "invalid"] as const)
-      counter(`${NAME}_rejected_${reason}_total`, `Requests turned away: ${reason}`, [[{}, rejected[reason]]]);
+      counter(`${NAME}_rejected_${reason}_total`, `Requests rejected, reason: ${reason}`, [[{}, rejected[reason]]]);
     gauge(
       `${NAME}_ttfb_seconds_distribution`,
-      "Requests by the time to the first byte of the answer, cumulative",
+      "Cumulative distribution of the time to first byte",
       distribution(apis, {}),
     );
     counter("minio_s3_traffic_received_bytes", "Bytes of request bodies", [[{}, bytesIn]]);
@@ -235,7 +235,7 @@ export class Metrics {
       [...apis].map(([api, c]) => [{ api: labelOf(api) }, of(c)] as const);
     counter(
       "sherd_admin_requests_total",
-      "Requests to the admin API and STS that have ended",
+      "Completed admin API and STS requests",
       each((c) => c.total),
     );
     counter(
@@ -245,7 +245,7 @@ export class Metrics {
     );
     gauge(
       "sherd_admin_requests_ttfb_seconds_distribution",
-      "Requests to the admin API and STS by the time to the first byte of the answer, cumulative",
+      "Cumulative distribution of the time to first byte of admin API and STS requests",
       distribution(apis, {}),
     );
   }
@@ -259,12 +259,12 @@ export class Metrics {
     const NAME = "minio_bucket_requests";
     counter(
       `${NAME}_total`,
-      "S3 requests of the bucket that have ended",
+      "Completed S3 requests for the bucket",
       each((c) => c.total),
     );
     gauge(
       `${NAME}_inflight_total`,
-      "S3 requests of the bucket being worked on",
+      "S3 requests in flight for the bucket",
       each((c) => c.inflight),
     );
     counter(
@@ -284,7 +284,7 @@ export class Metrics {
     );
     gauge(
       `${NAME}_ttfb_seconds_distribution`,
-      "Requests of the bucket by the time to the first byte, cumulative",
+      "Cumulative distribution of the time to first byte for the bucket",
       buckets.flatMap(([bucket, { apis }]) => distribution(apis, { bucket })),
     );
     counter(
@@ -299,7 +299,7 @@ export class Metrics {
     );
     counter(
       "sherd_bucket_requests_uncounted_total",
-      "Requests of buckets beyond those that have counters of their own",
+      "Requests not counted per bucket, because the limit on tracked buckets was reached",
       [[{}, this.requests.bucketsLeftOut]],
     );
   }
@@ -310,23 +310,27 @@ export class Metrics {
     ]);
     gauge("minio_node_process_resident_memory_bytes", "Resident memory", [[{}, usage.residentBytes]]);
     gauge("minio_node_process_virtual_memory_bytes", "Virtual memory", [[{}, usage.virtualBytes]]);
-    gauge("minio_node_process_starttime_seconds", "Start time in seconds since 1970", [[{}, this.startedMs / 1000]]);
-    gauge("minio_node_process_uptime_seconds", "Seconds since the start", [
+    gauge("minio_node_process_starttime_seconds", "Process start time, as a Unix timestamp", [
+      [{}, this.startedMs / 1000],
+    ]);
+    gauge("minio_node_process_uptime_seconds", "Process uptime in seconds", [
       [{}, (this.options.clock.nowMs() - this.startedMs) / 1000],
     ]);
     gauge("minio_node_file_descriptor_open_total", "Open files", [[{}, usage.openFiles]]);
-    gauge("minio_node_file_descriptor_limit_total", "Most files that may be open", [[{}, usage.openFilesMax]]);
+    gauge("minio_node_file_descriptor_limit_total", "Limit on open file descriptors", [[{}, usage.openFilesMax]]);
     counter("minio_node_syscall_read_total", "Read system calls", [[{}, usage.io.get("syscr")]]);
     counter("minio_node_syscall_write_total", "Write system calls", [[{}, usage.io.get("syscw")]]);
     counter("minio_node_io_rchar_bytes", "Bytes read, cache included", [[{}, usage.io.get("rchar")]]);
     counter("minio_node_io_wchar_bytes", "Bytes written, cache included", [[{}, usage.io.get("wchar")]]);
     counter("minio_node_io_read_bytes", "Bytes read from storage", [[{}, usage.io.get("read_bytes")]]);
     counter("minio_node_io_write_bytes", "Bytes written to storage", [[{}, usage.io.get("write_bytes")]]);
-    gauge("sherd_process_resident_memory_peak_bytes", "Greatest resident memory since the start", [
+    gauge("sherd_process_resident_memory_peak_bytes", "Peak resident memory since startup", [
       [{}, usage.residentPeakBytes],
     ]);
     gauge("sherd_process_threads", "Threads of the process", [[{}, usage.threads]]);
-    gauge("minio_node_go_routine_total", "Threads of the process, for dashboards of MinIO", [[{}, usage.threads]]);
+    gauge("minio_node_go_routine_total", "Threads of the process, under the name that MinIO's dashboards use", [
+      [{}, usage.threads],
+    ]);
     gauge("minio_software_version_info", "Version of the server", [[{ version: this.options.version }, 1]]);
   }
 
@@ -334,40 +338,38 @@ export class Metrics {
     const { gauge, counter } = families;
     const { sources, lag, turns } = this.options;
     const heal = sources.heal();
-    counter("minio_heal_objects_total", "Objects that a repair looked at", [[{}, heal.healed + heal.failed]]);
+    counter("minio_heal_objects_total", "Objects for which a heal was attempted", [[{}, heal.healed + heal.failed]]);
     counter("minio_heal_objects_heal_total", "Objects repaired", [[{}, heal.healed]]);
     counter("minio_heal_objects_errors_total", "Objects whose repair failed", [[{}, heal.failed]]);
     const rebuild = sources.rebuild?.() ?? { keys: 0, healed: 0, bytes: 0 };
-    gauge("sherd_rebuild_objects", "Objects that the rebuild of drives has examined; 0 = no rebuild", [
+    gauge("sherd_rebuild_objects", "Objects examined by the current drive rebuild; 0 if none is running", [
       [{}, rebuild.keys],
     ]);
-    gauge("sherd_rebuild_objects_given", "Objects that the rebuild has written to drives", [[{}, rebuild.healed]]);
+    gauge("sherd_rebuild_objects_written", "Objects that the rebuild has written to drives", [[{}, rebuild.healed]]);
     gauge("sherd_rebuild_bytes", "Bytes that the rebuild has written to drives", [[{}, rebuild.bytes]]);
-    gauge("sherd_heal_queue_length", "Damaged keys that wait for repair", [[{}, heal.waiting]]);
-    counter("sherd_heal_dropped_total", "Reports of damage that found the queue full", [[{}, heal.dropped]]);
-    gauge("sherd_event_loop_lag_seconds", "How late the last probe of the JavaScript thread ran", [
-      [{}, lag.lastSeconds],
-    ]);
-    gauge("sherd_event_loop_lag_max_seconds", "The greatest lag of the last minute", [[{}, lag.maxSeconds]]);
+    gauge("sherd_heal_queue_length", "Damaged keys waiting to be healed", [[{}, heal.waiting]]);
+    counter("sherd_heal_dropped_total", "Damage reports dropped because the heal queue was full", [[{}, heal.dropped]]);
+    gauge("sherd_event_loop_lag_seconds", "Most recent event loop lag", [[{}, lag.lastSeconds]]);
+    gauge("sherd_event_loop_lag_max_seconds", "Maximum event loop lag over the last minute", [[{}, lag.maxSeconds]]);
     turns.families(families);
     const pool = sources.nativePool();
     gauge("sherd_native_pool_threads", "Threads of the native pool", [
       [{ state: "busy" }, pool.threads - pool.idle],
       [{ state: "idle" }, pool.idle],
     ]);
-    gauge("sherd_native_pool_waiting", "Tasks that wait for a thread", [[{}, pool.waiting]]);
+    gauge("sherd_native_pool_waiting", "Tasks waiting for a thread", [[{}, pool.waiting]]);
     counter("sherd_native_pool_tasks_total", "Tasks done by the native pool", [[{}, pool.completed]]);
     const blocks = sources.blocks();
     const each = (of: keyof BlockMemory): Row[] => [
       [{ pool: "writes" }, blocks.writes[of]],
       [{ pool: "reads" }, blocks.reads[of]],
     ];
-    gauge("sherd_block_pool_lent_bytes", "Block memory in use", each("lentBytes"));
-    gauge("sherd_block_pool_stray_bytes", "Block memory that only hanging drives hold", each("strayBytes"));
-    gauge("sherd_block_pool_capacity_bytes", "Block memory that may be in use", each("capacityBytes"));
+    gauge("sherd_block_pool_used_bytes", "Block buffer memory in use", each("lentBytes"));
+    gauge("sherd_block_pool_stuck_bytes", "Block buffer memory held only by hung drives", each("strayBytes"));
+    gauge("sherd_block_pool_capacity_bytes", "Limit on block buffer memory", each("capacityBytes"));
     const syncs = sources.groupSyncs();
-    counter("sherd_group_syncs_total", "Syncs of file systems", [[{}, syncs.syncs]]);
-    counter("sherd_group_sync_callers_total", "Callers that these syncs served", [[{}, syncs.served]]);
+    counter("sherd_group_syncs_total", "File system syncs issued by group commit", [[{}, syncs.syncs]]);
+    counter("sherd_group_sync_callers_total", "Callers served by group commit syncs", [[{}, syncs.served]]);
   }
 }
 
@@ -393,14 +395,14 @@ function familiesOf(registry: Registry, types: { Gauge: typeof Gauge; Counter: t
   });
   return {
     gauge(name, help, rows) {
-      const told = known(rows);
-      const metric = told.length === 0 ? null : new types.Gauge<string>(settings(name, help, told));
-      for (const [labels, value] of told) metric?.set(labels, value);
+      const present = known(rows);
+      const metric = present.length === 0 ? null : new types.Gauge<string>(settings(name, help, present));
+      for (const [labels, value] of present) metric?.set(labels, value);
     },
     counter(name, help, rows) {
-      const told = known(rows);
-      const metric = told.length === 0 ? null : new types.Counter<string>(settings(name, help, told));
-      for (const [labels, value] of told) metric?.inc(labels, value);
+      const present = known(rows);
+      const metric = present.length === 0 ? null : new types.Counter<string>(settings(name, help, present));
+      for (const [labels, value] of present) metric?.inc(labels, value);
     },
   };
 }
@@ -422,15 +424,15 @@ function distribution(apis: ReadonlyMap<string, ApiCounter>, labels: Labels): Ro
   });
 }
 
-/** The metrics of the cluster show the space of all drives, because they may be the only ones that are collected. */
+/** The cluster metrics include the capacity of every drive, because they may be the only ones that are scraped. */
 function driveFamilies({ gauge }: Families, all: readonly DriveFacts[], kind: MetricsKind): void {
   const drives = all.filter((d) => d.isRemote !== true);
   const online = drives.filter((d) => d.online).length;
   const each = (of: (space: NonNullable<DriveFacts["space"]>) => number): Row[] =>
     (kind === "cluster" ? all : drives).map((d) => [driveLabels(d), d.space === null ? null : of(d.space)]);
   gauge("minio_node_drive_total", "Drives of this node", [[{}, drives.length]]);
-  gauge("minio_node_drive_online_total", "Drives of this node that answer", [[{}, online]]);
-  gauge("minio_node_drive_offline_total", "Drives of this node that do not answer", [[{}, drives.length - online]]);
+  gauge("minio_node_drive_online_total", "Online drives on this node", [[{}, online]]);
+  gauge("minio_node_drive_offline_total", "Offline drives on this node", [[{}, drives.length - online]]);
   gauge(
     "minio_node_drive_total_bytes",
     "Size of the drive",
@@ -438,12 +440,12 @@ function driveFamilies({ gauge }: Families, all: readonly DriveFacts[], kind: Me
   );
   gauge(
     "minio_node_drive_used_bytes",
-    "Used on the drive",
+    "Used bytes on the drive",
     each((s) => s.usedBytes),
   );
   gauge(
     "minio_node_drive_free_bytes",
-    "Free on the drive",
+    "Free bytes on the drive",
     each((s) => s.freeBytes),
   );
   gauge(
@@ -478,41 +480,41 @@ function clusterFamilies(
   ];
   gauge(
     "minio_cluster_capacity_raw_total_bytes",
-    "Size of all drives",
+    "Raw capacity of all drives",
     sum((d) => d.space?.totalBytes ?? 0),
   );
   gauge(
     "minio_cluster_capacity_raw_free_bytes",
-    "Free on all drives",
+    "Raw free bytes on all drives",
     sum((d) => d.space?.freeBytes ?? 0),
   );
   gauge(
     "minio_cluster_capacity_usable_total_bytes",
-    "Size of all drives without parity",
+    "Usable capacity of all drives, excluding parity",
     sum((d) => (d.space?.totalBytes ?? 0) * share(d)),
   );
   gauge(
     "minio_cluster_capacity_usable_free_bytes",
-    "Free on all drives without parity",
+    "Usable free bytes on all drives, excluding parity",
     sum((d) => (d.space?.freeBytes ?? 0) * share(d)),
   );
   gauge("minio_cluster_drive_total", "Drives of the cluster", [[{}, drives.length]]);
-  gauge("minio_cluster_drive_online_total", "Drives that answer", [[{}, online]]);
-  gauge("minio_cluster_drive_offline_total", "Drives that do not answer", [[{}, drives.length - online]]);
+  gauge("minio_cluster_drive_online_total", "Online drives", [[{}, online]]);
+  gauge("minio_cluster_drive_offline_total", "Offline drives", [[{}, drives.length - online]]);
   gauge("minio_cluster_bucket_total", "Buckets", [[{}, facts.buckets]]);
-  gauge("minio_cluster_health_status", "1 = every erasure set can be written", [[{}, health.writable ? 1 : 0]]);
-  gauge("minio_cluster_write_quorum", "Drives that a write needs, the most of any set", [[{}, health.writeQuorum]]);
+  gauge("minio_cluster_health_status", "1 if every erasure set has a write quorum", [[{}, health.writable ? 1 : 0]]);
+  gauge("minio_cluster_write_quorum", "Largest write quorum of any set", [[{}, health.writeQuorum]]);
   const sets = (of: (s: SetFacts) => number): Row[] =>
     health.sets.map((s) => [{ pool: String(s.poolIndex), set: String(s.setIndex) }, of(s)]);
   const NAME = "minio_cluster_health_erasure_set";
   gauge(
     `${NAME}_status`,
-    "1 = the set can be written",
+    "1 if the set has a write quorum",
     sets((s) => (s.writable ? 1 : 0)),
   );
   gauge(
     `${NAME}_online_drives`,
-    "Drives of the set that answer",
+    "Online drives in the set",
     sets((s) => s.online),
   );
   gauge(
@@ -522,12 +524,12 @@ function clusterFamilies(
   );
   gauge(
     `${NAME}_read_quorum`,
-    "Drives that a read needs",
+    "Read quorum of the set",
     sets((s) => s.readQuorum),
   );
   gauge(
     `${NAME}_write_quorum`,
-    "Drives that a write needs",
+    "Write quorum of the set",
     sets((s) => s.writeQuorum),
   );
 }
@@ -546,5 +548,5 @@ function machineFamilies({ gauge }: Families, usage: ProcessUsage): void {
     gauge("minio_node_mem_used_perc", "Memory used in percent", [[{}, (100 * (total - available)) / total]]);
   }
   for (const [i, minutes] of [1, 5, 15].entries())
-    gauge(`minio_node_cpu_avg_load${minutes}`, `Load of the last ${minutes} min`, [[{}, usage.load[i]]]);
+    gauge(`minio_node_cpu_avg_load${minutes}`, `Load average over the last ${minutes} min`, [[{}, usage.load[i]]]);
 }

@@ -1,4 +1,4 @@
-/** Metrics about the other nodes of a store: MinIO's two counts, and `sherd_node_*` for each node. */
+/** Metrics about peers: MinIO's two node counts, and `sherd_node_*` for each peer. */
 import type { Families, Row } from "./metrics.ts";
 
 export interface OtherNodeFacts {
@@ -7,34 +7,34 @@ export interface OtherNodeFacts {
   readonly isConnected: boolean;
   /** Null = not known. */
   readonly clockAheadMs: number | null;
-  /** Its settings differ from those of this node, as the log says. */
+  /** The peer's settings differ from this node's. The log has the details. */
   readonly isUnlike: boolean;
 }
 
 export function nodeFamilies({ gauge, counter }: Families, others: readonly OtherNodeFacts[], refused: number): void {
   const online = others.filter(({ isConnected }) => isConnected).length;
-  gauge("minio_cluster_nodes_online_total", "Nodes that answer", [[{}, 1 + online]]);
-  gauge("minio_cluster_nodes_offline_total", "Nodes that do not answer", [[{}, others.length - online]]);
+  gauge("minio_cluster_nodes_online_total", "Online nodes", [[{}, 1 + online]]);
+  gauge("minio_cluster_nodes_offline_total", "Offline nodes", [[{}, others.length - online]]);
   const each = (of: (node: OtherNodeFacts) => number | null): Row[] =>
     others.map((node) => [{ node: node.name }, of(node)]);
   gauge(
     "sherd_node_connected",
-    "1 = this node reaches the other one",
+    "1 if this node is connected to the peer",
     each(({ isConnected }) => Number(isConnected)),
   );
   gauge(
     "sherd_node_clock_ahead_seconds",
-    "How far the clock of the other node is ahead of this one's",
+    "How far the peer's clock is ahead of this node's",
     each(({ clockAheadMs }) => (clockAheadMs === null ? null : clockAheadMs / 1000)),
   );
   gauge(
     "sherd_node_settings_differ",
-    "1 = the other node has other settings, which the log names",
+    "1 if the peer's settings differ from this node's; the log has the details",
     each(({ isUnlike }) => Number(isUnlike)),
   );
   counter(
     "sherd_node_connections_refused_total",
-    "Connections that did not prove to be of a node, or that carried changed bytes or a wrong call",
+    "Peer connections rejected for failed authentication, tampering or a malformed RPC",
     [[{}, refused]],
   );
 }

@@ -1,6 +1,6 @@
 /**
- * Progress shows how far a command is. On a terminal it is one line that is drawn anew, with a bar, the rate and the
- * time left. Elsewhere it is a line each ten seconds.
+ * Progress reports how far a command has got. On a terminal it redraws one line with a bar, the rate and the time left.
+ * Otherwise it prints a line every ten seconds.
  */
 import type { Clock } from "../sys/clock.ts";
 
@@ -20,25 +20,25 @@ export interface Step {
 }
 
 const DRAW_MS = 200;
-const SAY_MS = 10_000;
-/** A rate over less time says little. */
+const PRINT_MS = 10_000;
+/** The rate is not meaningful over a shorter time. */
 const RATE_MS = 1_000;
 const BAR_COLUMNS = 24;
 
 export class Progress {
   private startedMs: number;
-  private toldMs: number;
+  private shownMs: number;
   private drawn = "";
 
   constructor(private readonly options: ProgressOptions) {
-    this.startedMs = this.toldMs = options.clock.elapsedMs();
+    this.startedMs = this.shownMs = options.clock.elapsedMs();
   }
 
   show(step: Step): void {
     const { clock, columns, write } = this.options;
     const nowMs = clock.elapsedMs();
-    if (nowMs - this.toldMs < (columns === null ? SAY_MS : DRAW_MS)) return;
-    this.toldMs = nowMs;
+    if (nowMs - this.shownMs < (columns === null ? PRINT_MS : DRAW_MS)) return;
+    this.shownMs = nowMs;
     const text = progressText(step, nowMs - this.startedMs);
     if (columns === null) {
       write(`${text}\n`);
@@ -50,12 +50,12 @@ export class Progress {
     write(`\r${line}\u001b[K`);
   }
 
-  /** Begins another count, with a rate of its own. */
+  /** Starts a new count with its own rate. */
   restart(): void {
     this.startedMs = this.options.clock.elapsedMs();
   }
 
-  /** Writes something else to the terminal. The line of the progress stays the last one. */
+  /** Prints other output while keeping the progress line at the bottom. */
   aside(print: () => void): void {
     const { drawn } = this;
     if (drawn !== "") this.options.write("\r\u001b[K");

@@ -1,7 +1,7 @@
 /**
- * ServedRequest accompanies a request to S3, the admin API or STS from its first byte to the last byte of the response.
- * It sends the response or the error, logs errors that are the server's fault, and updates the counters. No other code
- * logs or answers a request's error.
+ * ServedRequest tracks an S3, admin or STS request from its first byte to the last byte of the response. It sends the
+ * response or the error, logs server errors, and updates the counters. No other code logs a request's error or sends it
+ * to the client.
  */
 import { AssertionError } from "../core/assert.ts";
 import { messageOf } from "../core/message-of.ts";
@@ -27,7 +27,7 @@ export interface Refusal {
   readonly code: string;
   readonly headers: HeaderList;
   readonly body: string;
-  /** Puts the error into a response whose head has left. Without it such a response is broken off. */
+  /** Reports the error inside a response whose headers are already sent. Without it, such a response is aborted. */
   readonly sendLate?: () => Promise<void>;
   /** The error to be logged, if it is not the one that was thrown. */
   readonly error?: unknown;
@@ -47,7 +47,7 @@ export class ServedRequest {
   bucket = "";
   private readonly startedMs: number;
   private isBegun = false;
-  /** The counter of the bucket that has the request as in flight. */
+  /** The bucket counter in which this request is counted as in flight. */
   private ofBucket: ApiCounter | null = null;
 
   /** `api` is the operation under which the request is counted until `named` is called. */

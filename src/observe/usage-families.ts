@@ -1,7 +1,7 @@
 /** Metrics about the contents of buckets, under MinIO's names (docs/s3.md §6.2). */
 import type { Families, Row } from "./metrics.ts";
 
-/** With more buckets their distributions are left out: at 17 series each, they would be most of a scrape. */
+/** Per-bucket distributions are omitted above this many buckets: at 17 series each, they would dominate a scrape. */
 const DISTRIBUTIONS_MAX = 1000;
 
 export interface BucketUsageFacts extends UsageFacts {

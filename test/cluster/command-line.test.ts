@@ -36,9 +36,9 @@ test("plan shows usable bytes and tolerated failures for absent and existing dri
 
 test("an unknown flag, command and SHERD_ variable are errors that name the nearest", () => {
   for (const [args, env, words] of [
-    [["server", "--adress", ":1", "./d"], {}, "unknown flag --adress; the nearest one is --address"],
-    [["sever", "./d"], {}, 'unknown command "sever"; the nearest one is "server"'],
-    [["server", "./d"], { SHERD_ROOT_PASWORD: "x" }, "SHERD_ROOT_PASWORD; the nearest one is SHERD_ROOT_PASSWORD"],
+    [["server", "--adress", ":1", "./d"], {}, "unknown flag --adress; the closest match is --address"],
+    [["sever", "./d"], {}, 'unknown command "sever"; the closest match is "server"'],
+    [["server", "./d"], { SHERD_ROOT_PASWORD: "x" }, "SHERD_ROOT_PASWORD; the closest match is SHERD_ROOT_PASSWORD"],
   ] as const) {
     const { code, error } = run(args, env);
     expect({ code, error }).toEqual({ code: 2, error: expect.stringContaining(words) });
@@ -62,7 +62,7 @@ test("exit code 2 says that the arguments are wrong", () => {
   expect([badKey.code, badKey.error]).toEqual([2, expect.stringContaining("must be NAME:KEY")]);
   for (const [args, words] of [
     [["./data{1...4}"], "name a command before the drives: sherd server ./data{1...4}"],
-    [["frobnicate"], "sherd --help has all"],
+    [["frobnicate"], "see sherd --help"],
     [["help", "frobnicate"], "unknown command"],
     [["plan", "./d{1...4}", "./e"], "every argument is a pool"],
   ] as const) {

@@ -56,7 +56,7 @@ test("a body that stops is given up, and nothing is stored", async () => {
 /** Bytes of blocks that answers hold. */
 async function heldByReaders(): Promise<number> {
   const { text } = await s3.call("GET", "/minio/v2/metrics/node", { anonymous: true });
-  const lent = [...text.matchAll(/^sherd_block_pool_lent_bytes\{[^}]*reads?"[^}]*\} (\d+)/gm)];
+  const lent = [...text.matchAll(/^sherd_block_pool_used_bytes\{[^}]*reads?"[^}]*\} (\d+)/gm)];
   expect(lent.length).toBe(1);
   return Number(lent[0]?.[1]);
 }

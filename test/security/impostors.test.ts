@@ -134,7 +134,7 @@ test("a node that is also reached under the name of a stopped one waits until th
   await Promise.all([nodes.node(3).kill(), nodes.node(4).kill()]);
   point(4, 3);
   nodes.spawn(3);
-  expect(await nodes.said(3, "waiting for peers", "name the same folder")).not.toBeNull();
+  expect(await nodes.said(3, "waiting for peers", "use the same directory")).not.toBeNull();
   point(4, 4);
   nodes.spawn(4);
   await untilWhole();

@@ -1,4 +1,4 @@
-/** What the commands that work on drives share. */
+/** Types and helpers shared by the commands that operate on drives. */
 
 import type { Command } from "../../config/command-line.ts";
 import { EndpointsError } from "../../config/endpoints.ts";
@@ -18,12 +18,12 @@ export interface CommandRuntime extends Runtime {
 /** `say` writes to the standard output. Returns the exit code of the process. */
 export type RunCommand = (command: OnDrives, runtime: CommandRuntime, say: (text: string) => void) => Promise<number>;
 
-/** What to do on a node of a cluster, where a command could reach the drives of one node only. */
+/** Advice for cluster users, since these commands can reach only local drives. */
 const ON_A_NODE = {
   heal: "the nodes heal all drives while they run",
-  quarantine: "name the folders of this machine to see what is in quarantine there",
-  "drive flush": "a node does that when SIGTERM stops it: start it, and stop it",
-  "drive repair": "name the damaged drive by its folder on this machine",
+  quarantine: "pass this machine's directories to list its quarantine",
+  "drive flush": "a node flushes on SIGTERM, so start it and stop it again",
+  "drive repair": "pass the damaged drive's local directory",
 } as const;
 
 /** Throws EndpointsError if the command line names drives of several nodes. */
@@ -32,7 +32,7 @@ export function refuseNodes(name: keyof typeof ON_A_NODE, endpoints: readonly st
   if (url === undefined) return;
   throw new EndpointsError(
     "BadEndpoints",
-    `sherd ${name} works on folders of one machine, not on ${url}: ${ON_A_NODE[name]}`,
+    `sherd ${name} works on local directories, not on ${url}: ${ON_A_NODE[name]}`,
   );
 }
 

@@ -1,6 +1,6 @@
 /**
- * `sherd heal`: gives the drives the writes that they missed, then verifies and heals every key. Exits with 1 if a key
- * could not be healed.
+ * `sherd heal`: replays the writes that drives missed, then verifies and heals every key. Exits with 1 if a key could
+ * not be healed.
  */
 import { type HealProgress, healDrives, RebuildLog } from "../../background/heal/drive-healer.ts";
 import { MaintenanceJobs } from "../../background/maintenance-jobs.ts";
@@ -18,7 +18,7 @@ export const heal: RunCommand = async ({ options, endpoints }, runtime) => {
   const { replay, comparison } = new MaintenanceJobs({ ...alone, sets, locks: pools.locks, log, settings: options });
   // A set that fails here fails in the walk below too, which reports it.
   for (const runner of [replay, comparison]) await Promise.allSettled([runner.round(signal)]);
-  // The indexes of the drives know how many objects there are, if they are complete.
+  // Complete key indexes give the object count for the progress bar.
   const usage = await usageOfBuckets(pools);
   const isCounted = usage.length > 0 && usage.length === (await pools.listBuckets()).length;
   const total = isCounted ? usage.reduce((sum, { objects }) => sum + objects, 0) : null;

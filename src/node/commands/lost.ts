@@ -32,8 +32,9 @@ export async function lost(
   const warnings = new Set<string>();
   let count = 0;
   for await (const { pool, set, readable, overflowed, versions } of pages(command, runtime)) {
-    if (!readable) warnings.add(`pool ${pool}, set ${set} has no read quorum: what it has lost is not known`);
-    if (overflowed) warnings.add(`pool ${pool}, set ${set} has lost more than can be listed: the log names all`);
+    if (!readable) warnings.add(`pool ${pool}, set ${set} has no read quorum: its lost versions are unknown`);
+    if (overflowed)
+      warnings.add(`pool ${pool}, set ${set} has more lost versions than can be listed: see the log for the rest`);
     count += versions.length;
     for (const version of versions) say(`${json ? JSON.stringify({ ...version, pool, set }) : lineOf(version)}\n`);
   }
@@ -59,7 +60,7 @@ async function* pages({ url, options }: LostCommand, runtime: CommandRuntime): A
     const { body } = await client.call({ method: "GET", path: PATH, query: { marker } }).catch((error: unknown) => {
       if (!(error instanceof RemoteError) || error.code !== "Refused") throw error;
       const advice = error.status === 403 ? ": set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD as for the server" : "";
-      throw new LostError("Refused", `${url.origin} answers ${error.status}${advice}`);
+      throw new LostError("Refused", `${url.origin} returned ${error.status}${advice}`);
     });
     const page = PAGE.parse(JSON.parse(body.toString()));
     yield page;

@@ -1,6 +1,6 @@
 /**
- * `sherd drive repair`: repairs damaged commit logs, drive after drive. A failure on one drive does not keep the others
- * from being repaired. Exits with 1 if a damaged log is left, and with 3 if another process uses a drive.
+ * `sherd drive repair`: repairs corrupt commit logs, one drive at a time. A failure on one drive does not stop the
+ * others. Exits with 1 if a log is still corrupt, and with 3 if another process has locked a drive.
  */
 
 import { loadCodec } from "../../codec/native.ts";
@@ -26,7 +26,7 @@ export const repair: RunCommand = async ({ options, endpoints }, runtime, say) =
         progress.restart();
         const onProgress = (done: number, total: number): void => progress.show({ done, total, unit: "records" });
         const deps = { disk, clock, rng, root, size: LOG_DEFAULTS, onProgress };
-        // Whoever asks about a drive that is well is told so, also while a server uses it.
+        // Check without the lock first, so that a healthy drive is reported as such even while a server uses it.
         let report = await repairLog({ ...deps, dryRun: true });
         if (report.damage !== null && !options.dryRun) {
           await owners.takeAll([root], driveWaitMs, (message) => say(`${message}\n`));

@@ -16,7 +16,7 @@ async function ask(door: FrontDoor, method: string, rawPath: string): Promise<st
 test("a node says that it starts, and takes no writes while its clock is wrong", async () => {
   let why: string | null = null;
   const door = new FrontDoor(() => why);
-  const starting = "503 the node is starting: its log says what it waits for";
+  const starting = "503 the node is starting: see its log for details";
   expect([
     await ask(door, "GET", "/bucket/key"),
     await ask(door, "HEAD", "/bucket/key"),

@@ -15,7 +15,7 @@ describe("set sizes", () => {
   test("the operator's set size is used if it divides the number of drives", () => {
     expect(layoutPools(["data{1...64}"], 8)[0]).toMatchObject({ setSize: 8, setCount: 8 });
     expect(layoutPools(["h{1...8}/d{1...3}"], 12)[0]?.setSize).toBe(12);
-    expect(() => layoutPools(["data{1...64}"], 7)).toThrow(/possible are 2, 4, 8, 16/);
+    expect(() => layoutPools(["data{1...64}"], 7)).toThrow(/possible sizes are 2, 4, 8, 16/);
   });
 });
 

@@ -130,8 +130,8 @@ describe("a file of variables", () => {
 
   test.each([
     ["MINIO_ROOT_USER", "expected KEY=value"],
-    ["MINIO_ROOT_USER = anna", "MINIO_ROOT_USER: no blanks"],
-    ["MINIO_ROOT_USER= anna", "MINIO_ROOT_USER: no blanks"],
+    ["MINIO_ROOT_USER = anna", "MINIO_ROOT_USER: spaces are not allowed"],
+    ["MINIO_ROOT_USER= anna", "MINIO_ROOT_USER: spaces are not allowed"],
     ["set MINIO_ROOT_USER=anna", "not a variable name"],
     ['MINIO_ROOT_PASSWORD="anna-secret" # mine', "text after the closing quote"],
   ])("%s is refused by its line, without the value", (line, words) => {
@@ -150,8 +150,8 @@ describe("credentials in variables", () => {
   });
 
   test("a name in small letters and a blank password are refused", () => {
-    expect(refusal({ minio_root_password: "anna-secret" })).toContain("in capitals: MINIO_ROOT_PASSWORD");
-    expect(refusal({ MINIO_ROOT_USER: "anna", MINIO_ROOT_PASSWORD: " ".repeat(9) })).toContain("more than blanks");
+    expect(refusal({ minio_root_password: "anna-secret" })).toContain("upper case: MINIO_ROOT_PASSWORD");
+    expect(refusal({ MINIO_ROOT_USER: "anna", MINIO_ROOT_PASSWORD: " ".repeat(9) })).toContain("more than whitespace");
   });
 
   test("an empty password does not select the default one", () => {

@@ -39,11 +39,11 @@ test.each([
   [["http://a/d", "/e"], "/e: name its node too"],
   [["http://a/d", "https://b/d"], "https://b/d: either all endpoints are https, or none"],
   [["http://a/d", "http://a:9000/d/"], "http://a:9000/d/: is the same drive as http://a/d"],
-  [["http://a/d", "http://b"], "http://b: name the drive's folder, too"],
+  [["http://a/d", "http://b"], "http://b: the drive's path is missing"],
   [["http://a/d", "http://b/../d"], "must not contain .."],
   [["http://a/d", "http://me:secret@b/d"], "an endpoint with a @: credentials do not belong there"],
-  [["http://a/d", "http://b/d?x"], "is written http://HOST:PORT/FOLDER"],
-  [["http://a/d", "ftp://b/d"], "is written http://HOST:PORT/FOLDER"],
+  [["http://a/d", "http://b/d?x"], "must have the form http://HOST:PORT/PATH"],
+  [["http://a/d", "ftp://b/d"], "must have the form http://HOST:PORT/PATH"],
   [["http://a/d", "http://b:0/d"], "a port is a number from 1 to 65535"],
 ])("%p is refused", (args, message) => {
   expect(() => nodes(args as string[])).toThrow(message as string);

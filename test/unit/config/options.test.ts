@@ -112,7 +112,7 @@ describe("commands", () => {
   });
 
   test("an unknown command names the nearest one", () => {
-    expect(refusal(["sever", "./d1"])).toBe('unknown command "sever"; the nearest one is "server"');
+    expect(refusal(["sever", "./d1"])).toBe('unknown command "sever"; the closest match is "server"');
   });
 });
 
@@ -318,12 +318,12 @@ describe("values", () => {
 
 describe("refusals", () => {
   test("an unknown flag names the nearest one", () => {
-    expect(refusal(["server", "--adress", ":1", "./d1"])).toBe("unknown flag --adress; the nearest one is --address");
+    expect(refusal(["server", "--adress", ":1", "./d1"])).toBe("unknown flag --adress; the closest match is --address");
   });
 
   test("an unknown SHERD_ variable names the nearest one", () => {
     expect(refusal(["server", "./d1"], { SHERD_ROOT_PASWORD: "x" })).toBe(
-      "unknown environment variable SHERD_ROOT_PASWORD; the nearest one is SHERD_ROOT_PASSWORD",
+      "unknown environment variable SHERD_ROOT_PASWORD; the closest match is SHERD_ROOT_PASSWORD",
     );
   });
 

@@ -14,7 +14,7 @@ import { setUp } from "../observe/metric-samples.ts";
 
 export const ROOT = join(import.meta.dir, "../../..");
 
-const MADE = "<!-- Made from the sources by `make reference`: change it there. -->";
+const MADE = "<!-- Generated from the sources by `make reference`. Do not edit. -->";
 
 /** Returns the texts of the pages by their paths from the repository's root. */
 export async function referencePages(): Promise<Map<string, string>> {
@@ -48,7 +48,7 @@ function commandsPage(): string {
     "",
     MADE,
     "",
-    "`sherd COMMAND --help` prints the same. Flags may stand anywhere, with one dash or two, as `--name value` or",
+    "`sherd COMMAND --help` prints the same text. Flags may appear anywhere, with one dash or two, as `--name value` or",
     "`--name=value`.",
     "",
     "| exit code | |",
@@ -57,7 +57,7 @@ function commandsPage(): string {
     "",
     "## sherd server",
     "",
-    `${COMMANDS.server.purpose[0]?.toUpperCase()}${COMMANDS.server.purpose.slice(1)}: \`sherd server [FLAGS] ${COMMANDS.server.operands}\`. It takes every flag of [settings](settings.md).`,
+    `${COMMANDS.server.purpose[0]?.toUpperCase()}${COMMANDS.server.purpose.slice(1)}: \`sherd server [FLAGS] ${COMMANDS.server.operands}\`. It accepts every flag in [settings](settings.md).`,
     "",
     ...others.flatMap((name) => [`## sherd ${name}`, "", "```text", help(name), "```", ""]),
   ].join("\n");
@@ -70,8 +70,8 @@ function settingsPage(): string {
     "",
     MADE,
     "",
-    "A flag wins over its variable with `SHERD_`, that over the same name with `MINIO_`, that over the default. An empty",
-    "variable counts as not set. An unknown flag or `SHERD_` variable ends the start, with the nearest name.",
+    "The order of precedence is: flag, `SHERD_` variable, the same name with `MINIO_`, default. An empty",
+    "variable counts as unset. An unknown flag or `SHERD_` variable aborts startup and suggests the closest match.",
     "",
     "Durations are `90s`, `5m`, `1h30m`; sizes are `64KiB`, `1GiB`; switches are `on` and `off`.",
     "",
@@ -125,8 +125,8 @@ async function metricsPage(): Promise<string> {
     "",
     MADE,
     "",
-    "Prometheus reads them at `/minio/v2/metrics/` and the name of a section: [how](../operations/monitoring.md#prometheus).",
-    "Names that begin with `minio_` are those of MinIO, so that its dashboards work. Each has the label `server`.",
+    "Each section below is served at `/minio/v2/metrics/SECTION`. See [monitoring](../operations/monitoring.md#prometheus).",
+    "Names that begin with `minio_` match MinIO's, so that its dashboards work. Every metric has the label `server`.",
     "",
     ...sections,
   ].join("\n");
