@@ -1,28 +1,30 @@
 /**
- * CautiousTime: the time of day for everything that hides or removes data (ADR 0064). It follows the system clock,
- * except across a jump ahead of more than 72 hours. After such a jump it runs at twice the real speed until it meets
- * the clock. A wrong clock and a long standstill look the same from here, so this errs on the side of keeping data.
+ * CautiousTime is the wall-clock time used by everything that hides or deletes data (ADR 0064). It follows the system
+ * clock, except across a forward jump of more than 72 hours. After such a jump it runs at twice real speed until it
+ * catches up. A wrong clock is indistinguishable from a long shutdown, so this errs on the side of keeping data.
  */
 const HOUR_MS = 3_600_000;
 const JUMP_MS_MAX = 72 * HOUR_MS;
-/** A store rarely stands still for longer. Below this gap new objects get the clock's date, which is probably right. */
+/**
+ * A store is rarely shut down for longer. Below this gap, new objects get the clock's date, which is probably right.
+ */
 const STAMP_GAP_MS_MAX = 180 * 24 * HOUR_MS;
-/** An earlier time comes from a clock that was not set yet, and says nothing against the next one. */
+/** An earlier time comes from a clock that had not been set, so a jump from it is not suspicious. */
 const EARLIEST_MS = Date.UTC(2020, 0);
 const NS_PER_MS = 1_000_000n;
 
 export class CautiousTime {
-  /** The highest time that was believed, in ms since 1970. It never goes back. Null: nothing is known yet. */
+  /** The latest trusted time, in ms since the Unix epoch. It never decreases. Null if no time is known yet. */
   reachedMs: number | null = null;
   private lastElapsedMs: number;
-  /** Saves most stamps a look at the clocks. */
+  /** Stamps up to this value need no check, which saves most of them a clock read. */
   private stampLimitNs = 0n;
 
   constructor(private readonly clock: { nowMs(): number; elapsedMs(): number }) {
     this.lastElapsedMs = clock.elapsedMs();
   }
 
-  /** Takes a time, in ms since 1970, that is known to have passed. */
+  /** Records a time, in ms since the Unix epoch, that is known to have passed. */
   witness(ms: number): void {
     this.nowMs();
     if (this.reachedMs === null) this.stampLimitNs = 0n;
@@ -41,8 +43,8 @@ export class CautiousTime {
   }
 
   /**
-   * The time for a stamp, from the clock's `wallNs`; both in ns since 1970. Stamps never go back, so a single one from
-   * a clock that is years ahead would date every later object in those years.
+   * Returns the time for a stamp, given the clock's `wallNs`; both are ns since the Unix epoch. Stamps never decrease,
+   * so a single stamp from a clock that is years ahead would misdate every later object.
    */
   stampNs(wallNs: bigint): bigint {
     if (wallNs <= this.stampLimitNs) return wallNs;

@@ -1,6 +1,6 @@
 /**
- * ClientQueue is a fair queue for a scarce resource: round robin over users, then over the addresses of a user, and
- * first come, first served within an address. A client with a thousand connections gets no more than a client with one.
+ * ClientQueue is a fair queue for a scarce resource: round-robin across users, then across a user's addresses, and FIFO
+ * within an address. A client with a thousand connections gets no more than a client with one.
  */
 
 /** The client on whose behalf something is done. */
@@ -15,7 +15,7 @@ const NOBODY: Client = { user: "", address: "" };
 type Queue<T> = Map<string, T[]>;
 
 export class ClientQueue<T> {
-  /** User → address → items. Both maps are ordered by turn: the next one comes first. */
+  /** User → address → items. Both maps are in round-robin order, with the next to be served first. */
   private readonly users = new Map<string, Queue<T>>();
   private count = 0;
 

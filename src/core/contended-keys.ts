@@ -1,7 +1,7 @@
 /**
- * ContendedKeys: the keys of a set at which writes of this node have lately met writes of other nodes. Writes of such a
- * key queue for its lock between nodes, instead of refusing each other (ADR 0049). A write that does not get the lock
- * soon goes on without it.
+ * ContendedKeys tracks the keys of a set on which this node's writes have recently conflicted with other nodes' writes.
+ * Writes to such a key queue for its distributed lock instead of aborting each other (ADR 0049). A write that does not
+ * get the lock quickly proceeds without it.
  */
 import { Generations } from "./generations.ts";
 import { LEASE_MS, type NodeLocks } from "./locks.ts";
@@ -19,7 +19,7 @@ const KEYS_MAX = 1_024;
 const CLAIMS_MAX = 64;
 
 export class ContendedKeys {
-  /** By name: the time in which writes take the lock. */
+  /** Key name → the interval during which writes take the lock. */
   private readonly keys = new Generations<{ readonly fromMs: number; readonly untilMs: number }>(KEYS_MAX);
   private readonly claimed = new Set<string>();
 
@@ -30,14 +30,14 @@ export class ContendedKeys {
     private readonly clock: Clock,
   ) {}
 
-  /** Called when a write of the key was refused because of another one. */
+  /** Records that a write to the key was rejected because of a conflicting write. */
   note(name: string): void {
     this.keys.set(name, { fromMs: this.keys.peek(name)?.fromMs ?? 0, untilMs: this.clock.elapsedMs() + CONTENDED_MS });
   }
 
   /**
-   * True if a write of the key should take the lock, and this node has not claimed it yet. A node that writes without a
-   * pause is never refused, so it also takes the lock when it sees that others claim it.
+   * True if a write to the key should take the lock and this node has not claimed it yet. A node that writes
+   * continuously never loses a conflict, so it also takes the lock when it sees other nodes claim it.
    */
   wantsLock(name: string): boolean {
     const known = this.keys.peek(name);
@@ -47,7 +47,7 @@ export class ContendedKeys {
     return known === undefined || (known.fromMs <= nowMs && (isClaimed || nowMs < known.untilMs));
   }
 
-  /** Waits for the lock. Null: it was not granted in time. */
+  /** Waits for the lock. Returns null on timeout. */
   async lock(name: string): Promise<Disposable | null> {
     const claim = this.locks.claim({ name, purpose: "contended key", voters: this.voters });
     this.claimed.add(name);
@@ -56,7 +56,7 @@ export class ContendedKeys {
     const isGranted = await claim.granted;
     stop();
     if (isGranted) return claim;
-    // The holder may be dead. The writes that wait behind this one shall not each wait for it, too.
+    // The holder may be dead. Skip the lock for one lease period, so that the queued writes do not each wait for it.
     const nowMs = this.clock.elapsedMs();
     this.keys.set(name, { fromMs: nowMs + LEASE_MS, untilMs: nowMs + CONTENDED_MS });
     return null;

@@ -1,6 +1,6 @@
 /**
- * DeadlineWatch watches many calls with the same deadline by a single timer. A timer for each call would cost as much
- * as reading a small object. `late` runs between 1 and 1.25 deadlines after the call began.
+ * DeadlineWatch times out many calls that have the same timeout, using a single timer. One timer per call would cost as
+ * much as reading a small object. `late` runs between 1 and 1.25 timeouts after the call began.
  */
 const TICKS = 4;
 

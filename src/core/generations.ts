@@ -1,10 +1,10 @@
 /**
- * Generations is a cache of the keys used last, with constant cost per access. It holds between `max / 2` and `max`
- * keys in two maps. A key moves into the young map when it is used. When the young map is full, the old one is dropped
- * and the young one takes its place.
+ * Generations is an approximate LRU cache with constant cost per access. It holds between `max / 2` and `max` keys in
+ * two maps. A key moves to the young map when it is used. When the young map is full, the old one is dropped and the
+ * young one takes its place.
  *
- * Evicting the oldest entries of a single Map one by one is slower: each search for the oldest steps over the entries
- * deleted before.
+ * Evicting the oldest entries of a single Map one by one is slower, because each search for the oldest has to skip the
+ * entries deleted before.
  */
 export class Generations<V> {
   private young = new Map<string, V>();

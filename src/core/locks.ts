@@ -17,20 +17,20 @@ export interface Lease extends Disposable {
   readonly lost: AbortSignal;
 }
 
-/** A lock between nodes ends so long after its holder renewed it last, in ms. */
+/** A distributed lock expires this many ms after its holder last renewed it. */
 export const LEASE_MS = 2_000;
 
 export interface LockWish {
   readonly name: string;
-  /** What the lock is for, in words for an operator. */
+  /** What the lock is for, as shown to operators. */
   readonly purpose: string;
-  /** Numbers of the nodes that grant the lock. Every node names the same ones for a name. */
+  /** Numbers of the nodes that grant the lock. All nodes must use the same voters for a given name. */
   readonly voters: readonly number[];
 }
 
-/** A place in the queue of a lock, and then the lock. Disposing gives up either. */
+/** A position in a lock's queue and, once granted, the lock itself. Disposing it releases either. */
 export interface LockClaim extends Lease {
-  /** True when the lock is held. False if the claim was disposed before. */
+  /** Resolves to true when the lock is granted, or to false if the claim was disposed first. */
   readonly granted: Promise<boolean>;
 }
 
@@ -41,16 +41,16 @@ export interface GrantedLock {
   /** Number of the node that claims it. */
   readonly node: number;
   readonly ageMs: number;
-  /** How many nodes must grant it, and the numbers of those that do. */
+  /** How many nodes must grant the lock. `grantedBy` lists those that have. */
   readonly quorum: number;
   readonly grantedBy: readonly number[];
 }
 
-/** Locks between the nodes of a store (ADR 0049). */
+/** Distributed locks across the nodes of a cluster (ADR 0049). */
 export interface NodeLocks {
   claim(wish: LockWish): LockClaim;
-  /** Numbers of the nodes that hold the lock or wait for it. Known only to its voters, and costs no message. */
+  /** Numbers of the nodes that hold or wait for the lock. Only its voters know this. Sends no RPC. */
   claimants(name: string): readonly number[];
-  /** What the nodes that answer have granted, the oldest first. */
+  /** Lists the locks granted by all reachable nodes, oldest first. */
   list(): Promise<readonly GrantedLock[]>;
 }

@@ -1,34 +1,34 @@
 /**
- * Peers: the other nodes of the store, and what nodes ask each other beside the calls to their drives. Answers save
- * time or keep memories alike. No data depend on them, so every caller gets along without an answer.
+ * Peers are the other nodes of the cluster, and the RPCs between nodes other than drive operations. These RPCs save
+ * time or keep caches consistent. Durability never depends on them, so every caller must cope with a missing response.
  */
 import type { Outcome } from "./fan-out.ts";
 
-/** Numbers are never given anew: nodes of two versions talk to each other during an update. */
+/** RPC topic numbers. Never reuse one: nodes of different versions talk to each other during a rolling update. */
 export const PEER_TOPIC = {
-  /** Documents have changed: read the register now. */
+  /** Metadata has changed: reread the change register now. */
   changes: 1,
-  /** What is at the place of a drive? */
+  /** Reads the format of the drive at a position. */
   readFormat: 2,
-  /** A first format is to be written aside on a drive. */
+  /** Stages the initial format on a drive. */
   prepareFormat: 3,
   /** A lock is claimed or renewed. */
   requestLock: 4,
-  /** A claim is granted now, or is to give way. */
+  /** Tells a claimant that its lock is granted, or that it must yield. */
   lockTurn: 5,
   releaseLock: 6,
   listLocks: 7,
-  /** Which drives are behind, as far as the node knows? */
+  /** Reports which drives are behind, as far as the node knows. */
   healReport: 8,
-  /** Which keys do they lack? */
+  /** Lists the keys that those drives are missing. */
   damagedKeys: 9,
-  /** The heals that operators have started on the node. */
+  /** Lists the admin heals running on the node. */
   runningHeals: 10,
   stopHeal: 11,
   pollHeal: 12,
-  /** What drives have missed is in somebody's way: give it to them now. */
+  /** Missed writes are blocking an operation: replay the hints now. */
   replayHints: 13,
-  /** An administrator wants all nodes to restart or to stop. */
+  /** An administrator has requested that all nodes restart or stop. */
   service: 14,
   /** Does the node have a working direct link to the named host? */
   reaches: 40,
@@ -41,18 +41,18 @@ export interface Peer {
   /** The host and port by which the operator named the node. */
   readonly name: string;
   readonly isConnected: boolean;
-  /** Fails when the connection is lost, when the node does not know the topic, and when it takes too long. */
+  /** Sends a request. Fails if the connection is lost, the peer does not know the topic, or the request times out. */
   ask(topic: PeerTopic, request: Uint8Array): Promise<Outcome<Uint8Array>>;
 }
 
 export interface Peers {
-  /** This node among all: its number counts from 0. The others are in the same order. */
+  /** This node's number, from 0, and the cluster size. `others` is in node order. */
   readonly place: { readonly number: number; readonly count: number };
-  /** All nodes but this one, also those that do not answer. */
+  /** All other nodes, including offline ones. */
   readonly others: readonly Peer[];
-  /** The time for stamps, which is never far ahead of most other nodes. Default: the clock of this node. */
+  /** The time source for stamps, which is never far ahead of the majority of nodes. Default: this node's clock. */
   readonly time?: { nowNs(): bigint; nowMs(): number };
-  /** Answers what other nodes ask about a topic. A topic has one answerer. If it throws, its question fails. */
+  /** Registers the handler for a topic. Each topic has one handler. If it throws, the request fails. */
   answer(topic: PeerTopic, answerer: (request: Uint8Array, from: string) => Promise<Uint8Array>): void;
 }
 
@@ -61,5 +61,5 @@ export function peerAt({ place, others }: Peers, node: number): Peer | null {
   return node === place.number ? null : (others[node < place.number ? node : node - 1] ?? null);
 }
 
-/** For a node that is alone. */
+/** The peers of a single node. */
 export const NO_PEERS: Peers = { place: { number: 0, count: 1 }, others: [], answer: () => undefined };

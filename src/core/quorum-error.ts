@@ -2,7 +2,7 @@
 import { OperatingError } from "./errors.ts";
 
 export type QuorumErrorCode =
-  /** Too few drives answered to decide on a key, or to supply the shards of a version. */
+  /** Too few drives responded to determine a key's state, or to supply the shards of a version. */
   | "ReadQuorum"
   /** A committed version has too few shards left to decode it, and no offline drive could supply enough. */
   | "ShardsLost"
@@ -15,7 +15,7 @@ export type QuorumErrorCode =
 
 export class QuorumError extends OperatingError<QuorumErrorCode> {}
 
-/** Returns what each drive answered, for the log. The message of the error goes to clients and names no drives. */
+/** Returns each drive's response, for the log. The error's message goes to clients and names no drives. */
 export function drivesOf(error: unknown): string | undefined {
   const drives = error instanceof QuorumError ? error.detail["drives"] : undefined;
   return typeof drives === "string" ? drives : undefined;

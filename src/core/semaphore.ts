@@ -1,6 +1,6 @@
 /**
- * Semaphore limits the units (bytes or slots) in use. Waiting clients are served in turns. One user gets at most SHARE
- * of the capacity, so that others always find something. The server's own work is not limited by a share.
+ * Semaphore limits the units (bytes or slots) in use. Waiting clients are served round-robin. One user gets at most
+ * SHARE of the capacity, so that some is always left for others. The server's own work has no such limit.
  */
 import { assert } from "./assert.ts";
 import { type Client, ClientQueue } from "./client-queue.ts";
@@ -21,7 +21,7 @@ export class Semaphore {
 
   constructor(readonly capacity: number) {}
 
-  /** Waits for `units`. `client` is undefined if the server works for itself. */
+  /** Waits for `units`. `client` is undefined for the server's own work. */
   async acquire(units: number, client?: Client): Promise<void> {
     if (this.tryAcquire(units, client)) return;
     const { promise, resolve } = Promise.withResolvers<void>();

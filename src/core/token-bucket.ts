@@ -1,6 +1,6 @@
 /**
- * TokenBucket limits a rate. It saves up to `capacity` tokens. A caller may overdraw the bucket, and waits until the
- * debt is paid. Times are in milliseconds and passed as arguments.
+ * TokenBucket is a rate limiter that accumulates up to `capacity` tokens. A caller may overdraw the bucket, and then
+ * waits until the balance is positive again. Times are in milliseconds and are passed as arguments.
  */
 export class TokenBucket {
   private tokens: number;

@@ -1,13 +1,13 @@
 /**
- * TurnWatch finds the work that blocks the JavaScript thread. Work calls `enter` with its name when it starts and when
- * it resumes after a wait. A timer beats while any work is named. If two of these events are more than LONG_MS apart,
- * one turn of the event loop took that long, and the work named at the first event is its cause. If the thread had the
- * processor for less than half of the time and less than LONG_MS, the cause is the machine instead.
+ * TurnWatch finds the work that blocks the event loop. Work calls `enter` with its name when it starts and when it
+ * resumes after a wait. A timer ticks while any work is named. If two of these events are more than LONG_MS apart, one
+ * event loop iteration ("turn") took that long, and it is attributed to the work named at the first event. If the
+ * thread was on the CPU for less than half of that time and less than LONG_MS, it is attributed to the machine instead.
  * Times are in milliseconds.
  */
 
 export const LONG_MS = 50;
-/** Interval of the beat. A turn may appear longer than it was by as much. */
+/** Tick interval. A turn may be overestimated by this much. */
 const BEAT_MS = 10;
 /** The timer stops after this many beats without work, so that an idle server sleeps. */
 const QUIET_BEATS = 2;
@@ -32,15 +32,15 @@ export class TurnWatch {
   private quietBeats = 0;
   private stopTimer: (() => void) | null = null;
 
-  /** `told` is called for each long turn. */
+  /** `report` is called for each long turn. */
   constructor(
     private readonly deps: WatchDeps,
-    private readonly told: (operation: string, ms: number) => void,
+    private readonly report: (operation: string, ms: number) => void,
   ) {}
 
   /** Names the work that the thread does from now on. */
   enter(operation: string): void {
-    this.heard();
+    this.recordEvent();
     this.working = operation;
     this.quietBeats = 0;
     if (this.stopTimer === null) this.beatLater();
@@ -52,13 +52,13 @@ export class TurnWatch {
     this.lastMs = Number.NaN;
   }
 
-  private heard(): void {
+  private recordEvent(): void {
     const now = this.deps.elapsedMs();
     const ms = now - this.lastMs;
     this.lastMs = now;
     if (!(ms > LONG_MS)) return;
     const ranMs = this.deps.cpuMs() - this.lastCpuMs;
-    this.told(ranMs < Math.min(ms / 2, LONG_MS) ? MACHINE : this.working, ms);
+    this.report(ranMs < Math.min(ms / 2, LONG_MS) ? MACHINE : this.working, ms);
   }
 
   private beatLater(): void {
@@ -67,7 +67,7 @@ export class TurnWatch {
   }
 
   private readonly beat = (): void => {
-    this.heard();
+    this.recordEvent();
     this.working = "";
     this.quietBeats++;
     if (this.quietBeats < QUIET_BEATS) this.beatLater();

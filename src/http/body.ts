@@ -14,7 +14,7 @@ import { freeReceived } from "./socket.ts";
 import type { TurnQueue } from "./turn-queue.ts";
 
 const SMALL_BODY_BYTES = 16 * 1024;
-/** Limits for draining an unwanted body: its cost for the intake, and its time in deadlines of `unwantedIdle`. */
+/** Limits for draining an unwanted body: its intake cost, and its duration in multiples of `unwantedIdle`. */
 const UNWANTED = { costMax: 256 * 1024 * 1024, pausesMax: 6 };
 
 export interface BodyRules {
@@ -39,14 +39,14 @@ export class RequestBody implements ByteSource {
   operation = "request";
   private readonly framing: Framing;
   private readonly isSmall: boolean;
-  private waitsToBeAsked: boolean;
-  /** Why no more can be read. */
+  private awaitsContinue: boolean;
+  /** The reason why no more can be read. */
   private error: HttpError | null = null;
   /** The reader's last piece. Its bytes are valid until the next read. */
   private lent: Uint8Array | null = null;
-  /** Cost of the last piece, which is paid before the next one is read. */
-  private owed = 0;
-  /** Is called when bytes or an error have come. */
+  /** Cost of the last piece, charged to the intake budget before the next one is read. */
+  private unpaidCost = 0;
+  /** Called when bytes arrive or an error occurs. */
   private wake: (() => void) | null = null;
   private isUnwanted = false;
 
@@ -58,7 +58,7 @@ export class RequestBody implements ByteSource {
     const { bodyBytes } = head;
     this.framing = bodyBytes === null ? new ChunkedFraming() : new LengthFraming(bodyBytes);
     this.isSmall = bodyBytes !== null && bodyBytes <= SMALL_BODY_BYTES;
-    this.waitsToBeAsked = head.expectsContinue;
+    this.awaitsContinue = head.expectsContinue;
   }
 
   /** Bytes that were not read yet. Infinity for a body in chunks. */
@@ -75,13 +75,13 @@ export class RequestBody implements ByteSource {
    * waits for `100 Continue` and may or may not send it.
    */
   get endsConnection(): boolean {
-    return !this.isComplete && (this.restBytes > SMALL_BODY_BYTES || this.waitsToBeAsked || this.error !== null);
+    return !this.isComplete && (this.restBytes > SMALL_BODY_BYTES || this.awaitsContinue || this.error !== null);
   }
 
   /** Throws HttpError: ClientGone, BodyTimeout or MalformedBody. */
   async next(): Promise<Uint8Array | null> {
-    if (this.waitsToBeAsked) this.carrier.sendContinue();
-    this.waitsToBeAsked = false;
+    if (this.awaitsContinue) this.carrier.sendContinue();
+    this.awaitsContinue = false;
     if (this.lent !== null) freeReceived(this.lent);
     this.lent = null;
     if (!this.isSmall) this.carrier.inbox.lend(0);
@@ -100,12 +100,13 @@ export class RequestBody implements ByteSource {
   }
 
   /**
-   * Reads and discards the rest of the body, within limits (ADR 0030). Closing the connection while the client sends
-   * would reset it, and the client would not see the response. `isComplete` then tells whether all of it came.
+   * Reads and discards the rest of the body, within limits (ADR 0030). Closing the connection while the client is still
+   * sending would reset it, and the client would not see the response. Afterwards `isComplete` says whether the whole
+   * body arrived.
    */
   async drain(): Promise<void> {
     this.isUnwanted = true;
-    this.waitsToBeAsked = false;
+    this.awaitsContinue = false;
     this.notify();
     const { unwantedIdle } = this.rules;
     let [seen, pauses] = [this.receivedBytes, 0];
@@ -123,12 +124,12 @@ export class RequestBody implements ByteSource {
       }
       const piece = this.take();
       if (piece !== null) freeReceived(piece);
-      cost += this.owed;
+      cost += this.unpaidCost;
     }
     unwantedIdle.end(watched);
   }
 
-  /** Tells a waiting reader that the inbox has bytes. Returns whether there was one that takes them at once. */
+  /** Wakes a waiting reader because the inbox has bytes. Returns whether one consumed them synchronously. */
   notify(): boolean {
     const { wake } = this;
     this.wake = null;
@@ -151,12 +152,12 @@ export class RequestBody implements ByteSource {
     this.notify();
   }
 
-  /** Pays for the last piece. Returns null if the next one may be read in this turn. */
+  /** Charges the last piece to the budget. Returns null if the next one may be read in this turn. */
   private pay(kind: "body" | "unwanted body"): Promise<void> | null {
-    if (this.owed === 0) return null;
+    if (this.unpaidCost === 0) return null;
     const { inbox } = this.carrier;
-    const turn = inbox.spend(kind === "body" ? this.owed : this.owed * COST.unwanted, kind);
-    this.owed = 0;
+    const turn = inbox.spend(kind === "body" ? this.unpaidCost : this.unpaidCost * COST.unwanted, kind);
+    this.unpaidCost = 0;
     if (turn !== null) inbox.pause();
     return turn;
   }
@@ -189,7 +190,7 @@ export class RequestBody implements ByteSource {
     this.receivedBytes += data.length;
     inbox.regulate(this.restBytes);
     const frameBytes = framing.usedBytes - data.length;
-    this.owed = Math.max(COST.piece, data.length) + frameBytes * COST.parsedByte;
+    this.unpaidCost = Math.max(COST.piece, data.length) + frameBytes * COST.parsedByte;
     return data.length === 0 ? null : data;
   }
 }

@@ -1,9 +1,9 @@
 /**
- * ConnectionShares decides which connections are closed when the limit is exceeded. The address with the most
- * connections loses its oldest idle one. If it has none that is idle, it loses its oldest one, provided that it has
- * more than twice as many as the address of the new connection. Otherwise the new connection is refused.
+ * ConnectionShares decides which connection to close when the limit is exceeded. The address with the most connections
+ * loses its oldest idle one. If it has no idle one, it loses its oldest, provided that it has more than twice as many
+ * connections as the new connection's address. Otherwise the new connection is refused.
  *
- * While a connection of a trusted proxy carries a request, it counts for the client that the proxy names.
+ * While a trusted proxy's connection carries a request, it is accounted to the forwarded client.
  */
 
 /** Connections beyond the limit that get a response (503) before they are closed. */
@@ -12,9 +12,9 @@ const REFUSED_MAX = 64;
 export interface SharedConnection {
   /** The client's address, or its network if it has many. */
   readonly network: string;
-  /** Whether it comes from a trusted proxy, so that only its requests say whose it is. */
+  /** Whether it comes from a trusted proxy, in which case the client is known only per request. */
   readonly isOfProxy?: boolean;
-  /** Whether a request is under way. */
+  /** Whether a request is in flight. */
   readonly isBusy: boolean;
   close(): void;
 }
@@ -22,7 +22,7 @@ export interface SharedConnection {
 export class ConnectionShares {
   /** Address → its connections, oldest first. */
   private readonly byAddress = new Map<string, Set<SharedConnection>>();
-  /** The clients for which connections of proxies count now. */
+  /** Proxy connection → the client to which it is currently accounted. */
   private readonly lentTo = new WeakMap<SharedConnection, string>();
   private readonly refused = new WeakSet<SharedConnection>();
   private open = 0;
@@ -46,7 +46,9 @@ export class ConnectionShares {
     else this.refused.add(connection);
   }
 
-  /** A request of this client begins on a connection of a proxy. One that was refused so far may be served now. */
+  /**
+   * Accounts a proxy's connection to `client` for one request. A connection that was refused so far may now be served.
+   */
   lend(connection: SharedConnection, client: string): void {
     if (!this.remove(connection)) return;
     this.lentTo.set(connection, client);
@@ -63,8 +65,8 @@ export class ConnectionShares {
   }
 
   /**
-   * The connection counts no more, and is not closed for another one. Must be called when a connection closes. Returns
-   * whether it counted.
+   * Stops counting the connection, which exempts it from eviction. Must be called when a connection closes. Returns
+   * whether it was counted.
    */
   remove(connection: SharedConnection): boolean {
     const address = this.addressOf(connection);
@@ -79,7 +81,7 @@ export class ConnectionShares {
     return this.lentTo.get(connection) ?? connection.network;
   }
 
-  /** Returns all connections of its address. */
+  /** Adds the connection, and returns all connections of its address. */
   private file(connection: SharedConnection): ReadonlySet<SharedConnection> {
     const address = this.addressOf(connection);
     const siblings = this.byAddress.get(address) ?? new Set();
@@ -104,7 +106,10 @@ export class ConnectionShares {
     return idle !== undefined;
   }
 
-  /** Such a connection has taken nobody's place. Closing it would let a flood through the proxy cut off its others. */
+  /**
+   * Such a connection has displaced no other. Closing it would let one client's flood through the proxy cut off the
+   * proxy's other clients.
+   */
   private awaitsClient(connection: SharedConnection): boolean {
     return (
       connection.isOfProxy === true && this.refused.has(connection) && this.open <= this.connectionsMax + REFUSED_MAX

@@ -1,6 +1,6 @@
 /**
- * HttpConnection serves the requests of one socket, one at a time (ADR 0047). The next request is not parsed before the
- * response to the last one has left, so a client that sends without reading only fills its own buffers.
+ * HttpConnection serves the requests on one socket, one at a time (ADR 0047). The next request is not parsed until the
+ * previous response has been sent, so a client that sends without reading only fills its own buffers.
  */
 import type { Client } from "../core/client-queue.ts";
 import type { DeadlineWatch, Watched } from "../core/deadline-watch.ts";
@@ -17,7 +17,7 @@ const HEAD_STEP_BYTES = 4096;
 const USUAL_HEAD_BYTES = 8 * 1024;
 /** A path and a query cost more than headers, because they are split, decoded and sorted. */
 const USUAL_TARGET_BYTES = 1024;
-/** Bytes that are discarded behind the last response before the socket is closed. */
+/** Bytes that are read and discarded after the last response, before the socket is closed. */
 const LINGER_BYTES_MAX = 256 * 1024;
 const CONTINUE = Buffer.from(`${statusLine(100)}\r\n`);
 const UNAVAILABLE = Buffer.from(`${statusLine(503)}Retry-After: 1\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`);
@@ -37,11 +37,11 @@ export interface ConnectionRules extends BodyRules {
 }
 
 export interface ConnectionOwner {
-  /** A request has come. The connection waits for its `finish`. */
+  /** A request has arrived. The connection waits for `finish` to be called. */
   requested(connection: HttpConnection, head: RequestHead, body: RequestBody | null): void;
-  /** The response has left, or the connection was closed before. */
+  /** The response has been sent, or the connection was closed first. */
   answered(connection: HttpConnection): void;
-  /** The connection has proved to be that of another node. */
+  /** The connection has authenticated as a peer node. */
   exempted(connection: HttpConnection): void;
   closed(connection: HttpConnection): void;
 }
@@ -77,7 +77,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
     return this.inbox.network;
   }
 
-  /** Whether a request is under way. */
+  /** Whether a request is in flight. */
   get isBusy(): boolean {
     return this.state === "serving";
   }
@@ -111,7 +111,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
     this.owner.closed(this);
   }
 
-  /** A request that has no response yet gets status 503, as far as the socket takes it at once. */
+  /** Closes the connection. A request without a response gets a best-effort 503. */
   close(): void {
     if (this.owesStatusLine) this.socket.write(UNAVAILABLE);
     this.socket.close();
@@ -134,7 +134,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
     else body.drain().then(() => this.flush(), this.rules.failed);
   }
 
-  /** Waits until the response has left, and goes on to the next request. */
+  /** Waits until the response has been sent, then continues with the next request. */
   private flush(): void {
     if (this.isClosed) return;
     if (this.socket.unsentBytes > 0) {
@@ -157,12 +157,12 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
     this.readHead();
   }
 
-  /** Bounds the bytes that nobody reads now. */
+  /** Applies back pressure to received bytes that have no reader yet. */
   private holdRest(): void {
     if (this.inbox.first !== undefined) this.inbox.regulate(this.body?.restBytes ?? 0);
   }
 
-  /** Parses what has come of a head, as far as this turn allows. */
+  /** Parses the received part of a request head, as far as this turn's budget allows. */
   private readHead(): void {
     const { inbox } = this;
     while (this.state === "reading") {
@@ -212,7 +212,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
     else this.serve(head);
   }
 
-  /** Serves a request with a long target in a turn that has room for it. */
+  /** Serves a request with a long target in a turn that has the budget for it. */
   private serveInTurn(head: RequestHead): void {
     const { target } = head;
     const cost = (target.length - USUAL_TARGET_BYTES) * COST.parsedByte + target.split("&").length * COST.parameter;
@@ -239,7 +239,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
     // No body is to be sent, but botocore needs the interim response. Without it, botocore takes the final response for
     // that of its next request, too, and hangs.
     else if (head.expectsContinue && head.headers.has("content-length")) this.sendContinue();
-    if (this.inbox.first === undefined) this.inbox.resume(); // a paused socket misses that its client left
+    if (this.inbox.first === undefined) this.inbox.resume(); // a paused socket does not notice a disconnect
     this.owner.requested(this, head, this.body);
   }
 
@@ -285,7 +285,8 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
   }
 
   private late(): void {
-    if (this.deadline === this.rules.idle && this.state === "reading") this.owesStatusLine = false; // nothing was asked
+    // no request was started
+    if (this.deadline === this.rules.idle && this.state === "reading") this.owesStatusLine = false;
     if (this.deadline === this.rules.headTime) this.refuse(408);
     else this.close();
   }

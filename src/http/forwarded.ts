@@ -1,6 +1,7 @@
 /**
- * Finds the client's address and scheme behind reverse proxies. Anyone can write these headers, and a proxy passes on
- * those that it does not set. So only the one header that the operator names counts, and only from trusted proxies.
+ * Determines the client's address and scheme behind reverse proxies. Anyone can forge these headers, and a proxy passes
+ * through those that it does not set. Only the one header configured by the operator is used, and only from trusted
+ * proxies.
  */
 import { type IpRange, isIpAddress } from "../core/formats/ip-range.ts";
 

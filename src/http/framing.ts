@@ -31,11 +31,11 @@ export class LengthFraming implements Framing {
 }
 
 const [CR, LF, TAB, BLANK, DELETE] = [13, 10, 9, 32, 127];
-/** Bytes between the data that one `decode` looks at. */
+/** Framing bytes that one `decode` call examines. */
 const FRAME_BYTES_AT_ONCE = 1024;
 /** Limit for the line before a chunk, and for all trailers together. */
 const LINES_BYTES_MAX = 16 * 1024;
-/** Smaller chunks are moved together, so that the reader gets few pieces. Larger ones stay where they are. */
+/** Smaller chunks are compacted, so that the reader gets few pieces. Larger ones stay in place. */
 const MOVED_BYTES_MAX = 8 * 1024;
 const SIZE_LINE = /^[0-9a-fA-F]{1,16}(?:;|$)/;
 const TRAILER_LINE = /^(?!content-length:|transfer-encoding:)[\w!#$%&'*+.^`|~-]+:/i;

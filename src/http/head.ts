@@ -1,13 +1,13 @@
 /**
- * HeadParser reads the request line and the headers of one request after the other, and decides where the body ends
- * (RFC 9112 §6). The syntax is checked by llhttp in its strict mode. A request whose end a proxy could see elsewhere is
- * refused.
+ * HeadParser parses the request line and headers of successive requests, and determines where the body ends (RFC 9112
+ * §6). llhttp checks the syntax in strict mode. A request whose length a proxy could interpret differently (request
+ * smuggling) is rejected.
  */
 import { HTTPParser, methods } from "node:_http_common";
 import { absoluteTarget, hostOf } from "./request-target.ts";
 
 const HEADERS_MAX = 500;
-/** What a callback returns to make llhttp stop behind the headers. */
+/** The callback return value that makes llhttp stop after the headers. */
 const STOP = 2;
 
 export interface RequestHead {
@@ -16,7 +16,7 @@ export interface RequestHead {
   readonly target: string;
   /** Lower-case name → value, with one character for each byte. The values of repeated headers are joined with ",". */
   readonly headers: ReadonlyMap<string, string>;
-  /** Length of the body in bytes, or null if it comes in chunks. */
+  /** Length of the body in bytes, or null if it is chunked. */
   readonly bodyBytes: number | null;
   readonly isHttp10: boolean;
   /** Whether another request may follow on the connection. */
@@ -41,7 +41,7 @@ type Completion = [
 ];
 
 export class HeadParser {
-  /** How many bytes the last `push` has used. The others lie behind the head. */
+  /** Bytes consumed by the last `push`. The remainder follows the head. */
   usedBytes = 0;
   /** Bytes of an incomplete head that were read. */
   headBytes = 0;

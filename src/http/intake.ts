@@ -1,6 +1,6 @@
 /**
- * The intake bounds what the server reads from all clients in one turn of the event loop (ADR 0047). A connection
- * that has to wait keeps what it has received in its Inbox, and the rest stays with the kernel. Sizes are in bytes.
+ * The intake bounds how much the server reads from all clients in one event loop turn (ADR 0047). A connection that has
+ * to wait keeps what it has already received in its Inbox, and leaves the rest in the kernel. Sizes are in bytes.
  */
 import { networkOf } from "../core/formats/network-of.ts";
 import type { Holder, MemoryShares } from "./memory-shares.ts";
@@ -23,12 +23,15 @@ export const COST = {
   /** A body that is only discarded costs this many times as much. */
   unwanted: 4,
 };
-/** A socket is paused when its inbox holds so much. */
+/** A socket is paused when its inbox reaches one of these limits. */
 const INBOX = { bytesMax: 32 * 1024, restBytesMax: 512 * 1024, piecesMax: 64 };
-/** An inbox with less is not counted in the shares. The limit for connections bounds those. */
+/** Smaller inboxes are not accounted in the shares. The connection limit bounds their total. */
 const COUNTED_BYTES_MIN = 8 * 1024;
 
-/** Addresses take turns, and so do these kinds of input of one address. A flood of one kind delays only that kind. */
+/**
+ * Addresses are served round-robin, and so are these kinds of input within one address. A flood of one kind delays only
+ * that kind.
+ */
 export type InputKind =
   | "first request"
   | "next request"
@@ -43,11 +46,11 @@ export interface Intake {
   readonly budget: TurnBudget;
   /** Bounds the inboxes of requests that a user has signed. */
   readonly signed: MemoryShares;
-  /** Bounds all other inboxes, so that a client without credentials takes no room from uploads. */
+  /** Bounds all other inboxes, so that unauthenticated clients cannot take memory from uploads. */
   readonly unsigned: MemoryShares;
 }
 
-/** The bytes that a connection has received and nobody has read yet. */
+/** The bytes that a connection has received but that have not been consumed yet. */
 export class Inbox {
   readonly network: string;
   /** Whether nothing more is read. */
@@ -58,12 +61,12 @@ export class Inbox {
   private headBytes = 0;
   /** Bytes of the request that are kept elsewhere. */
   private keptBytes = 0;
-  /** Bytes of the piece that the reader of the body has. It keeps them while it waits for a block. */
+  /** Size of the piece that the body's reader holds, which it keeps while waiting for a block. */
   private lentBytes = 0;
   private countedBytes = 0;
-  /** Who signed the request that is under way, or "". */
+  /** The user who signed the current request, or "". */
   private user = "";
-  /** The network of the client for whom a proxy has sent the request that is under way, or "". */
+  /** The network of the client on whose behalf a proxy sent the current request, or "". */
   private forwarded = "";
   private isPaused = false;
   private kind: InputKind = "first request";
@@ -148,8 +151,8 @@ export class Inbox {
   }
 
   /**
-   * Pauses the socket if the inbox is full, and else resumes it. A paused socket misses that its client has left. So
-   * the `restBytes` that a body still has are all received if they are few.
+   * Pauses the socket if the inbox is full, and resumes it otherwise. A paused socket does not notice a disconnect, so
+   * if only a few `restBytes` of the body remain, they are all received.
    */
   regulate(restBytes: number): void {
     const bytesMax = INBOX.bytesMax + (restBytes <= INBOX.restBytesMax ? restBytes : 0);
@@ -165,13 +168,13 @@ export class Inbox {
     this.isPaused = false;
   }
 
-  /** Returns null if this turn has room for work of that cost, or a promise for the turn that has. */
+  /** Returns null if this turn has the budget for `cost`, or a promise for a later turn that does. */
   spend(cost: number, kind: InputKind): Promise<void> | null {
     this.kind = kind;
     return this.intake.budget.spend(cost, this);
   }
 
-  /** The place of the connection in the queue of the budget. */
+  /** The connection's identity in the budget's fair queue. */
   get client(): { readonly user: string; readonly address: string } {
     return { user: this.forwarded || this.network, address: this.kind };
   }

@@ -14,7 +14,7 @@ import { tcpAcceptor } from "./tcp-socket.ts";
 import type { CertificateFolder } from "./tls.ts";
 import { TlsAcceptor } from "./tls-acceptor.ts";
 
-/** Connections that may wait in the kernel's queue. A client beyond them has to try again after a second. */
+/** Length of the kernel's accept queue. Clients beyond it retry after a second. */
 const BACKLOG = 4_096;
 
 export interface ListenerOptions {
@@ -22,7 +22,7 @@ export interface ListenerOptions {
   readonly host: string;
   readonly port: number;
   readonly tls: CertificateFolder | null;
-  /** Whether clients are asked for a certificate. The authorities of `tls` judge it. Default: no. */
+  /** Whether to request client certificates, which are verified against the CAs of `tls`. Default: no. */
   readonly asksForCertificates?: boolean | undefined;
   /** Limit for open connections. See ConnectionShares for what happens beyond it. */
   readonly connectionsMax: number;

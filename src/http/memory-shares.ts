@@ -1,6 +1,6 @@
 /**
- * MemoryShares bounds memory that connections hold and that only closing them frees. Beyond the limit, the client that
- * holds the most loses the connection that has held its bytes for longest. Sizes are in bytes.
+ * MemoryShares bounds memory that connections hold and that only closing them can free. Above the limit, the client
+ * that holds the most loses the connection that has held its bytes the longest. Sizes are in bytes.
  */
 
 export interface Holder {
@@ -20,7 +20,10 @@ export class MemoryShares {
 
   constructor(private readonly bytesMax: number) {}
 
-  /** Notes what `holder` has now, and drops others if that needs room. It is never dropped by its own call. */
+  /**
+   * Records what `holder` currently holds, and drops other holders if necessary. A holder is never dropped by its own
+   * call.
+   */
   set(client: string, holder: Holder, bytes: number): void {
     this.remove(client, holder);
     if (bytes === 0) return;

@@ -1,7 +1,7 @@
 /**
  * The response to an HTTP request. Bodies are sent with back pressure. While memory is scarce, a slow client holds only
- * SLOW.pieceBytes besides the kernel's buffers, and gives way to requests that wait for memory. Sizes are in bytes,
- * times in milliseconds.
+ * SLOW.pieceBytes in addition to the kernel's buffers, and its response releases ("gives way") the rest to waiting
+ * requests. Sizes are in bytes, times in milliseconds.
  */
 import { STATUS_CODES } from "node:http";
 import type { Client } from "../core/client-queue.ts";
@@ -19,9 +19,9 @@ import type { TurnQueue } from "./turn-queue.ts";
 /** A client may take this many times `bodyIdleMs` to read a block. A reader of a few KB/s is slow, not gone. */
 export const STALLED = 5;
 /**
- * The kernel takes 4 MiB for a client that reads nothing, and the server would read, verify and copy all of them. So a
- * long response begins with a small limit, which is lifted when the client has read enough. A lasting limit would cost
- * fast downloads a third of their rate.
+ * The kernel buffers 4 MiB for a client that reads nothing, and the server would read, verify and copy all of it. A
+ * long response therefore starts with a small send buffer, and the limit is lifted once the client has read enough. A
+ * permanent limit would cost fast downloads a third of their throughput.
  */
 const PROBATION = { fromBodyBytes: 2 * 1024 * 1024, unsentBytes: 128 * 1024, untilBytes: 1024 * 1024 };
 const SLOW = {
@@ -30,16 +30,16 @@ const SLOW = {
   /** A client that needs longer for a piece gives way. */
   timeoutMs: 20,
   /**
-   * A client that cannot give way is disconnected after it has read nothing for so long, if nobody else got memory in
-   * that time.
+   * A client that cannot give way is disconnected after reading nothing for this long, if no other request got memory
+   * meanwhile.
    */
   cutMs: 5_000,
   /** A response that has sent this much in one go gives way to others. */
   turnBytes: 16 * 1024 * 1024,
 };
-/** A part of a body up to this size is copied behind the head: a write of its own costs more. */
+/** A body part up to this size is copied into the same buffer as the head, which is cheaper than a separate write. */
 const JOINED_BYTES_MAX = 32 * 1024;
-/** Bytes that are written to a socket that the BulkSender found full. The socket then tells when it has room. */
+/** Bytes written to a socket that the BulkSender found full, so that the socket reports when it is writable again. */
 const PROBE_BYTES = 64 * 1024;
 const SENT = Promise.resolve();
 const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
@@ -78,9 +78,9 @@ export interface AnswerCarrier {
   readonly isClosed: boolean;
   /** True until the first byte of the response is written to the socket. */
   owesStatusLine: boolean;
-  /** Is called once, when all that was written has left or the connection is closed. */
+  /** Called once, when all written bytes have been sent or the connection is closed. */
   onDrain: (() => void) | null;
-  /** Says that the whole response was written. */
+  /** Signals that the whole response has been written. */
   finish(): void;
   close(): void;
 }
@@ -89,7 +89,7 @@ export interface AnswerCarrier {
 export interface Asked {
   readonly head: RequestHead;
   readonly client: Client;
-  /** Whether what is left of the request's body keeps the connection from serving another request. */
+  /** Whether the unread rest of the request body prevents reuse of the connection. */
   readonly endsConnection: boolean;
 }
 
@@ -97,7 +97,7 @@ export function statusLine(status: number): string {
   return `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? "Unknown"}\r\n`;
 }
 
-/** The lines with which the head of every response ends. */
+/** The headers that end every response head. */
 export class StandardHeaders {
   private second = 0;
   private date = "";
@@ -121,12 +121,12 @@ export class Responder implements HttpResponder, ByteSink {
   bytesSent = 0;
   firstByteMs = Number.NaN;
   private isOnProbation = false;
-  /** The head, until it leaves with the first bytes of the body. */
+  /** The response head, held back until it is sent with the first bytes of the body. */
   private unsentHead = "";
   /** Length of the body that follows the head, or null if the head names none. */
   private bodyBytes: number | null = null;
   private isChunked = false;
-  /** The last value of `clientLeft`, once the response is complete or was broken by the server. */
+  /** The final value of `clientLeft`, set once the response is complete or the server has aborted it. */
   private leftBefore: boolean | null = null;
   /** Value of `bytesSent` when `stream` last called its sender. Null for a body that is not streamed. */
   private turnStart: number | null = null;
@@ -141,7 +141,7 @@ export class Responder implements HttpResponder, ByteSink {
     private readonly rules: AnswerRules,
   ) {}
 
-  /** Whether the response is complete or was broken by the server. */
+  /** Whether the response is complete or the server has aborted it. */
   get isOver(): boolean {
     return this.leftBefore !== null;
   }
@@ -155,17 +155,17 @@ export class Responder implements HttpResponder, ByteSink {
     return SENT;
   }
 
-  /** Sends a whole body from where it lies. */
+  /** Sends a whole body without copying it. */
   private async sendLarge(bytes: Uint8Array): Promise<void> {
     if (!this.give(bytes)) {
       const { client, rules } = this;
       const drop = (): void => {
-        rules.cutOff(client, "it does not read its answers, and others need their memory");
+        rules.cutOff(client, "it is not reading its responses, and other requests need the memory");
         this.carrier.close();
       };
       const unread = { drop };
       rules.unread.set(client.user, unread, bytes.buffer.byteLength);
-      await this.taken(false).then(ignored, ignored); // `clientLeft` tells a failure
+      await this.taken(false).then(ignored, ignored); // a failure shows in `clientLeft`
       rules.unread.remove(client.user, unread);
     }
     await this.end();
@@ -216,7 +216,7 @@ export class Responder implements HttpResponder, ByteSink {
     return SENT;
   }
 
-  /** Completes the response. A response of one piece leaves together with the others of its turn (ADR 0025). */
+  /** Completes the response. A single-piece response is flushed together with the others of its turn (ADR 0025). */
   private endWith(body: Uint8Array | null): void {
     if (this.isOver) return;
     const { carrier } = this;
@@ -253,7 +253,7 @@ export class Responder implements HttpResponder, ByteSink {
       this.carrier.close();
       return;
     }
-    // Load balancers take a connection that closes without a status line for a dead node.
+    // Load balancers treat a connection that closes without a status line as a dead node.
     this.start(500, [], 0);
     this.endWith(null);
   }

@@ -1,7 +1,7 @@
 /**
  * The HTTP/1.1 server (ADR 0047). It keeps the raw URL for signatures, sends exact Content-Lengths, applies back
  * pressure in both directions, and sends `100 Continue` only when a body is first read. A response that cannot be
- * completed breaks its connection, but no request ends without a status line. Sizes are in bytes, times in
+ * completed aborts its connection, but no request ends without a status line. Sizes are in bytes, times in
  * milliseconds.
  */
 
@@ -39,18 +39,21 @@ const SENDING: Adaptation = {
   elapsedMs: () => performance.now(),
 };
 /**
- * What all connections together may hold: received bytes that were not read yet or that a handler keeps, of signed
- * requests and of others, and whole responses that their clients have not read.
+ * Memory limits across all connections: unconsumed or handler-held request bytes (signed and unsigned separately), and
+ * buffered responses that clients have not read.
  */
 export const HELD_BYTES_MAX = { signed: 2048 * 1024 * 1024, unsigned: 256 * 1024 * 1024, unread: 256 * 1024 * 1024 };
-/** A client whose body was refused may pause for so long before its connection is closed. */
+/** Idle timeout for a client that is still sending a rejected body. */
 const UNWANTED_IDLE_MS = 5_000;
 /**
  * When several clients are active, requests wait up to `turns` turns of the event loop for others, and up to
  * `atOnceMax` are served in a row.
  */
 const ARRIVALS = { turns: 4, atOnceMax: 32 };
-/** The responses of a turn leave together at its end, because each single one would wake its client (ADR 0025). */
+/**
+ * The responses of a turn are flushed together at its end, because each separate write would wake its client (ADR
+ * 0025).
+ */
 const ANSWERS = { turns: 1, atOnceMax: Number.POSITIVE_INFINITY };
 
 export interface HttpRequest {
@@ -80,9 +83,9 @@ export interface HttpResponder {
    */
   send(status: number, headers: HeaderList, body: Uint8Array | string): Promise<void>;
   /**
-   * Sets status and headers. The body is written to the returned sink, followed by `end`. `length` is its exact size,
-   * or null if it is unknown. The head leaves with the first bytes of the body; until then another response can replace
-   * it. Headers with invalid names are left out, and values that are not Latin-1 text are sent as UTF-8.
+   * Sets the status and headers. Write the body to the returned sink, then call `end`. `length` is its exact size, or
+   * null if unknown. The head is sent with the first bytes of the body; until then another response can replace it.
+   * Headers with invalid names are omitted, and values that are not Latin-1 are sent as UTF-8.
    */
   start(status: number, headers: HeaderList, length: number | null): ByteSink;
   /**
@@ -91,9 +94,9 @@ export interface HttpResponder {
    */
   stream(send: (sink: ByteSink, from: number) => Promise<void>): Promise<void>;
   end(): Promise<void>;
-  /** Gives up the response: breaks the connection if the head has left, and sends status 500 otherwise. */
+  /** Aborts the response: closes the connection if the head has been sent, and sends status 500 otherwise. */
   destroy(): void;
-  /** Whether the head has left, so that the status can no longer change. */
+  /** Whether the head has been sent, so that the status can no longer change. */
   readonly headSent: boolean;
   /** Bytes of the body that were written. */
   readonly bytesSent: number;
@@ -120,13 +123,13 @@ export interface HttpServerOptions extends ListenerOptions {
   /** Limit for the size of all headers together. */
   readonly headerBytesMax: number;
   /**
-   * A request body that sends nothing for so long is given up (the timer may add a quarter). A response is given up
-   * when its client reads nothing for five times as long.
+   * Idle timeout for a request body (the timer may fire up to a quarter later). A response times out when its client
+   * reads nothing for five times as long.
    */
   readonly bodyIdleMs: number;
   /** Limit from the first byte of a request to the end of its headers. Slower requests get status 408. */
   readonly headerMs: number;
-  /** A connection without a request is closed after so long. */
+  /** Idle timeout for a connection without a request. */
   readonly idleMs: number;
   /** Lowers HELD_BYTES_MAX. */
   readonly heldBytesMax?: Partial<typeof HELD_BYTES_MAX>;
@@ -135,13 +138,13 @@ export interface HttpServerOptions extends ListenerOptions {
   /** Default: x-forwarded-for. */
   readonly proxyHeader?: ProxyHeader;
   readonly elapsedMs?: () => number;
-  /** Is told when work for a request begins or resumes. */
+  /** Notified when work for a request starts or resumes. */
   readonly work?: TurnWatch | undefined;
   /** Shares memory among the responses of slow clients. */
   readonly slowClients?: SlowClients | undefined;
   /** Sends large parts of responses. Default: the JavaScript thread does. */
   readonly sendBulk?: BulkSender | undefined;
-  /** Called when a client is disconnected because others need what it holds. */
+  /** Called when a client is disconnected to free resources for others. */
   readonly cutOff?: (client: Client, why: string) => void;
   /** Takes connections that speak another protocol. Default: none do. */
   readonly upgrade?: Upgrade | undefined;
@@ -222,9 +225,9 @@ class HttpServer implements ConnectionOwner {
   private readonly connections = new Set<HttpConnection>();
   private readonly shares: ConnectionShares;
   private runningHandlers = 0;
-  /** Requests whose response has not left yet. */
+  /** Requests whose response has not been sent yet. */
   private unanswered = 0;
-  /** Is called when no request is under way any more. Null until the server stops. */
+  /** Called when no request is in flight any more. Null until shutdown begins. */
   private whenIdle: (() => void) | null = null;
 
   constructor(private readonly options: ServingOptions) {
@@ -300,7 +303,7 @@ class HttpServer implements ConnectionOwner {
   }
 }
 
-/** The handler of a server that stops or has too many connections. */
+/** The handler used while the server is shutting down or has too many connections. */
 function unavailable({ response }: HttpExchange): Promise<void> {
   return response.send(503, [["Retry-After", "1"]], "");
 }
@@ -317,7 +320,7 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, Asked {
   readonly rawQuery: string;
   readonly headers: ReadonlyMap<string, string>;
   readonly body: ByteSource;
-  /** Who signed the request. "" until that is known, and for unsigned requests. */
+  /** The user who signed the request. "" until that is known, and for unsigned requests. */
   private user = "";
   private knownClient: Client | null = null;
 

@@ -37,7 +37,7 @@ export class SocketConnection implements Connection {
     return this.socket.remoteAddress;
   }
 
-  /** A secret of the two ends of a TLS connection. Empty without TLS. */
+  /** A secret shared by the two ends of a TLS connection, for channel binding. Empty without TLS. */
   get binding(): Uint8Array {
     return this.socket.tls?.keyingMaterial(BINDING_BYTES, BINDING_LABEL) ?? new Uint8Array(0);
   }

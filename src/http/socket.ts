@@ -3,7 +3,7 @@
 export interface Socket {
   /** Gets the events of the socket. It is replaced when the connection changes to another protocol. */
   events: SocketEvents;
-  /** "" if the other side left before it was known. */
+  /** "" if the peer disconnected before its address was read. */
   readonly remoteAddress: string;
   /** Null without TLS. */
   readonly tls: TlsSession | null;
@@ -11,14 +11,14 @@ export interface Socket {
   readonly descriptor: number | null;
   /** The descriptor for options of the socket, also with TLS. Null once it is closed. */
   readonly rawDescriptor: number | null;
-  /** Takes all of the bytes, in order. They must not change until `unsentBytes` is 0. */
+  /** Queues all of the bytes, in order. They must not change until `unsentBytes` is 0. */
   write(bytes: Uint8Array): void;
   /** Bytes that were written and that the kernel has not taken yet. `drained` follows if there are any. */
   readonly unsentBytes: number;
   /** Stops receiving. The other side has to wait when the kernel's buffers are full. */
   pause(): void;
   resume(): void;
-  /** Tells the other side that nothing more is sent. Receiving goes on. `unsentBytes` must be 0. */
+  /** Half-closes the connection. Receiving continues. `unsentBytes` must be 0. */
   shutdown(): void;
   /** Closes both directions and drops unsent bytes. */
   close(): void;
@@ -29,7 +29,7 @@ export interface SocketEvents {
   received(bytes: Uint8Array): void;
   /** `unsentBytes` has become 0. */
   drained(): void;
-  /** Called once, whoever closed the socket, and never from within `close`. */
+  /** Called once, whichever side closed the socket, and never from within `close`. */
   closed(): void;
 }
 
@@ -43,15 +43,15 @@ export interface TlsSession {
 export interface ClientCertificate {
   readonly commonName: string;
   readonly expiresMs: number;
-  /** Whether a trusted authority issued it for client authentication. */
+  /** Whether a trusted CA issued it for client authentication. */
   readonly isTrusted: boolean;
 }
 
-/** Makes Sockets of the connections that come to a listening socket. */
+/** Turns the connections that arrive on a listening socket into Sockets. */
 export interface Acceptor {
   /** How many connections are accepted in one turn of the event loop. They take a few milliseconds. */
   readonly acceptedMax: number;
-  /** Takes over the descriptor. Returns what closes it, which leaves accepted connections open. */
+  /** Takes ownership of the descriptor. Returns a function that closes it, leaving accepted connections open. */
   acceptFrom(descriptor: number): () => void;
   certificatesRenewed?(): void;
   /** Closes the connections that are not ready yet. */
@@ -71,11 +71,11 @@ export interface SocketCalls {
   duplicate(descriptor: number): number;
   /** Sets how many connections may wait to be accepted. The kernel may allow fewer. */
   setBacklog(descriptor: number, connections: number): void;
-  /** Sets how many bytes the kernel takes that it cannot send yet. 0 is its default of some MiB. */
+  /** Limits the unsent bytes that the kernel buffers (TCP_NOTSENT_LOWAT). 0 restores the default of a few MiB. */
   limitUnsent(descriptor: number, bytes: number): void;
 }
 
-/** The events of a socket that has no user yet. */
+/** No-op event handlers for a socket that has no owner yet. */
 export const UNHEARD: SocketEvents = { received: ignored, drained: ignored, closed: ignored };
 
 /** Received bytes up to this size are left to the garbage collector, which costs less than freeing them. */

@@ -60,7 +60,7 @@ export class StreamSocket implements Socket {
     this.isPaused = false;
     this.regulate();
   }
-  /** While it is braked, the socket does not read, whatever its user asks for. */
+  /** While the brake is on, the socket does not read, even if its owner resumes it. */
   brake(isOn: boolean): void {
     this.isBraked = isOn;
     this.regulate();

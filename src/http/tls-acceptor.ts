@@ -18,14 +18,14 @@ import type { CertificateFolder, CertificatePair } from "./tls.ts";
 import { TlsBrake } from "./tls-brake.ts";
 
 const HANDSHAKE_MS = 30_000;
-/** Handshakes under way. For one more, the address that has the most loses its oldest. */
+/** Limit on concurrent handshakes. Above it, the address with the most loses its oldest. */
 const HANDSHAKES_MAX = 4_096;
 const LINGER_BYTES_MAX = 256 * 1024;
 
 export class TlsAcceptor implements Acceptor {
   readonly acceptedMax = 32;
   private readonly server: Server;
-  /** Both ends of a connection → its handshake that is under way. */
+  /** Local and remote address → the handshake in progress on that connection. */
   private readonly handshakes = new Map<string, SharedConnection & { readonly wire: Stream }>();
   private contexts = new WeakMap<CertificatePair, SecureContext>();
   private readonly brake = new TlsBrake();
@@ -59,13 +59,13 @@ export class TlsAcceptor implements Acceptor {
     return () => plain.close();
   }
 
-  /** Makes new handshakes use the folder's current certificates and authorities. */
+  /** Makes new handshakes use the directory's current certificates and CAs. */
   certificatesRenewed(): void {
     this.contexts = new WeakMap();
     this.server.setSecureContext(this.optionsOf(this.certificates.main));
   }
 
-  /** Ends the handshakes that are under way. */
+  /** Aborts the handshakes in progress. */
   close(): void {
     for (const handshake of this.handshakes.values()) handshake.close();
   }
@@ -76,7 +76,7 @@ export class TlsAcceptor implements Acceptor {
     return context;
   }
 
-  /** Every context names the authorities of clients. One without them would trust those of the system. */
+  /** Every context must list the client CAs. A context without them would trust the system's. */
   private optionsOf({ cert, key }: CertificatePair): SecureContextOptions {
     const authorities = this.asksForCertificates ? this.certificates.authorities : null;
     return { cert, key, minVersion: "TLSv1.2", ...(authorities === null ? {} : { ca: [...authorities] }) };
@@ -84,7 +84,7 @@ export class TlsAcceptor implements Acceptor {
 
   private shakeHands(stream: Stream): void {
     if (!stream.remoteAddress) {
-      stream.destroy(); // the client has left already
+      stream.destroy(); // the client has already disconnected
       return;
     }
     const ends = endsOf(stream);
@@ -116,7 +116,7 @@ export class TlsAcceptor implements Acceptor {
     const ends = endsOf(stream);
     const handshake = this.handshakes.get(ends);
     if (handshake === undefined) {
-      stream.destroy(); // the client has left already
+      stream.destroy(); // the client has already disconnected
       return;
     }
     this.forget(ends);
@@ -141,14 +141,16 @@ export class TlsAcceptor implements Acceptor {
   }
 }
 
-/** A method begins with a capital letter, and no record of TLS does. */
+/** An HTTP method starts with a capital letter, and a TLS record never does. */
 function isPlainHttp([first = 0]: Buffer): boolean {
   return first >= 0x41 && first <= 0x5a;
 }
 
-/** Reads on for a while: a socket that is closed with unread bytes is reset, and its client may lose the answer. */
+/**
+ * Keeps reading for a while, because closing a socket with unread bytes resets it and the client may lose the response.
+ */
 function refusePlainHttp(stream: Stream): void {
-  const text = "This port speaks TLS: write https:// in the address.\n";
+  const text = "This port requires TLS: use https:// in the address.\n";
   const headers = `Connection: close\r\nContent-Type: text/plain\r\nContent-Length: ${text.length}`;
   stream.on("data", () => {
     if (stream.bytesRead > LINGER_BYTES_MAX) stream.destroy();

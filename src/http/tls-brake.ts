@@ -1,8 +1,8 @@
 /**
- * TlsBrake bounds the TLS records that one turn of the event loop decrypts (ADR 0047). A record of one byte costs as
- * much as one of a kilobyte, and Bun decrypts all that has come before anybody sees a byte. The overhead on the wire
- * tells how many records there were. When a turn has had too many, all connections of that address stop reading, and go
- * on a few in each turn.
+ * TlsBrake bounds the TLS records decrypted in one event loop turn (ADR 0047). A one-byte record costs as much as a
+ * one-kilobyte record, and Bun decrypts everything received before delivering any of it. The number of records is
+ * estimated from the overhead on the wire. When a turn exceeds the limit, all connections from that address stop
+ * reading, and are resumed a few per turn.
  */
 
 /** About 10,000 records. */
@@ -16,12 +16,12 @@ export interface Braked {
 export class TlsBrake {
   /** Address → its connections that read. */
   private readonly reading = new Map<string, Set<Braked>>();
-  /** Connection that was stopped → its address. The first one goes on first. */
+  /** Stopped connection → its address, in the order in which they resume. */
   private readonly stopped = new Map<Braked, string>();
   private overheadBytes = 0;
   private isArmed = false;
 
-  /** Notes that a connection of the address has received so many bytes beside its data. */
+  /** Records that a connection from this address received `overheadBytes` of TLS framing. */
   charge(network: string, overheadBytes: number): void {
     this.overheadBytes += overheadBytes;
     this.arm();

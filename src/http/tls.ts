@@ -1,12 +1,12 @@
 /**
- * Reads TLS certificates from a folder laid out as MinIO's: `public.crt` and `private.key` in the folder itself, and
- * further pairs in sub-folders. The sub-folder `CAs` holds authorities. The names inside of the certificates, including
- * wildcards, decide which pair is used for a server name.
+ * Loads TLS certificates from a directory with MinIO's layout: `public.crt` and `private.key` at the top, and further
+ * pairs in subdirectories. The subdirectory `CAs` holds CA certificates. The names in the certificates, including
+ * wildcards, decide which pair serves an SNI name.
  *
- * `refresh` picks up renewed pairs and authorities. A broken pair is reported once, and the old one stays in use.
+ * `refresh` picks up renewed pairs and CAs. A broken pair is reported once, and the old one stays in use.
  *
- * Without any certificate the server speaks plain HTTP. If there are signs of a certificate but no usable pair, opening
- * the folder throws CertificateError.
+ * Without any certificate the server uses plain HTTP. If there are signs of a certificate but no usable pair, `open`
+ * throws CertificateError.
  */
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
@@ -50,7 +50,7 @@ const OTHER_KEY = /^(?!client).*(?:\.key|key\.pem|\.pfx|\.p12)$/i;
 
 export class CertificateFolder {
   private readonly known = new Map<string, Known>();
-  private authoritiesTrouble = "";
+  private authoritiesError = "";
   private refreshing: Promise<CertificateNews> | null = null;
 
   private constructor(
@@ -59,8 +59,8 @@ export class CertificateFolder {
   ) {}
 
   /**
-   * Authorities in `CAs` as PEM text, for the certificates of clients. Null if there are none; then the public
-   * authorities apply.
+   * The CA certificates in `CAs` as PEM, for verifying clients. Null if there are none, in which case the public CAs
+   * apply.
    */
   authorities: readonly string[] | null = null;
 
@@ -73,7 +73,7 @@ export class CertificateFolder {
     password: string | null = null,
   ): Promise<{ readonly folder: CertificateFolder; readonly refused: readonly string[] } | null> {
     const folder = new CertificateFolder(directory, password);
-    const { refused } = await folder.lookAtPairs();
+    const { refused } = await folder.scanPairs();
     folder.authorities = await authoritiesOf(join(directory, "CAs"));
     if (folder.known.get(directory)?.pair instanceof Object) return { folder, refused };
     const why = refused[0] ?? (await whyIncomplete(directory, folder.known.size > 0));
@@ -101,26 +101,27 @@ export class CertificateFolder {
 
   /** Reads the files that have changed. Concurrent calls share one run. */
   refresh(): Promise<CertificateNews> {
-    this.refreshing ??= this.look().finally(() => {
+    this.refreshing ??= this.rescan().finally(() => {
       this.refreshing = null;
     });
     return this.refreshing;
   }
 
-  private async look(): Promise<CertificateNews> {
-    const { renewed, refused } = await this.lookAtPairs();
+  private async rescan(): Promise<CertificateNews> {
+    const { renewed, refused } = await this.scanPairs();
     const before = this.authorities;
     const found = await authoritiesOf(join(this.directory, "CAs")).catch(messageOf);
-    // The old ones stay if none is left. Otherwise removing the last one would let in clients of public authorities.
+    // Keep the old CAs if none is left. Otherwise, removing the last one would admit any client with a certificate from
+    // a public CA.
     const emptied = before === null ? "" : `${this.directory}/CAs is empty`;
     const trouble = typeof found === "string" ? found : found === null ? emptied : "";
-    if (trouble !== "" && trouble !== this.authoritiesTrouble) refused.push(trouble);
-    this.authoritiesTrouble = trouble;
+    if (trouble !== "" && trouble !== this.authoritiesError) refused.push(trouble);
+    this.authoritiesError = trouble;
     if (typeof found !== "string" && found !== null) this.authorities = found;
     return { renewed, refused, hasNewAuthorities: this.authorities?.join() !== before?.join() };
   }
 
-  private async lookAtPairs(): Promise<{ readonly renewed: CertificatePair[]; readonly refused: string[] }> {
+  private async scanPairs(): Promise<{ readonly renewed: CertificatePair[]; readonly refused: string[] }> {
     const renewed: CertificatePair[] = [];
     const refused: string[] = [];
     const folders = await this.folders();
@@ -185,8 +186,8 @@ async function whyIncomplete(directory: string, hasOthers: boolean): Promise<str
 }
 
 /**
- * Throws if a file has no certificate or cannot be read. Otherwise the system's authorities would apply, and let in
- * other clients.
+ * Throws if a file is unreadable or contains no certificate. Otherwise the system's CAs would apply and admit other
+ * clients.
  */
 async function authoritiesOf(folder: string): Promise<readonly string[] | null> {
   const found: string[] = [];

@@ -1,30 +1,29 @@
 /**
- * TurnBudget limits the bytes that are written to connections, or read from them, in one turn of the event loop. 1 MiB
- * takes 0.2 to 2 ms. Work beyond the budget waits for later turns and is taken from the clients in rotation, so that no
- * client delays the others.
+ * TurnBudget limits the bytes written to or read from connections in one event loop turn. 1 MiB takes 0.2 to 2 ms. Work
+ * beyond the budget waits for later turns, and clients are served round-robin so that none delays the others.
  *
- * Memory that the machine uses for the first time can be ten times as dear. So a budget with an Adaptation begins
- * small, and follows the processor time of the turns that use it up.
+ * Touching memory for the first time can cost ten times as much. A budget with an Adaptation therefore starts small,
+ * and adjusts to the CPU time of the turns that exhaust it.
  */
 import { type Client, ClientQueue } from "../core/client-queue.ts";
 
 export interface Spender {
   readonly client: Client;
-  /** Whether its work was given up. Such work costs nothing when its turn comes. */
+  /** Whether the work was cancelled. Cancelled work costs nothing when its turn comes. */
   readonly isGone?: boolean;
 }
 
 export interface Adaptation {
   /** Processor time that a turn may take, in ms. */
   readonly turnMs: number;
-  /** The budget of the first turn after a pause, and the least one. */
+  /** The minimum budget, which is also used for the first turn after a pause. */
   readonly bytesMin: number;
   /** Processor time of this thread so far, in ms. */
   cpuMs(): number;
   elapsedMs(): number;
 }
 
-/** After so long without a turn that used it up, a budget with an Adaptation begins small again. */
+/** An adaptive budget resets to its minimum after this long without being exhausted. */
 const PAUSE_MS = 200;
 
 export class TurnBudget {

@@ -1,6 +1,6 @@
 /**
- * TurnQueue collects work that arrives in one turn of the event loop and runs it back to back at the end (ADR 0027).
- * From the second piece on, the code is in the processor's caches. If work arrives singly, it runs at once.
+ * TurnQueue batches the work that arrives in one event loop turn and runs it back to back at the end (ADR 0027), so
+ * that the code stays in the CPU caches. When work arrives one item at a time, it runs immediately.
  */
 type Work = () => void;
 
@@ -8,8 +8,7 @@ export interface TurnRules {
   /** How many turns to collect when several pieces of work arrive. */
   readonly turns: number;
   /**
-   * Number of pieces that ends the collecting. As many run in a row; the rest follows one turn later, while what the
-   * first ones started goes on.
+   * The maximum batch size. Items beyond it run one turn later, while the work that the first ones started continues.
    */
   readonly atOnceMax: number;
 }

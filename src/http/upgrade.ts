@@ -1,6 +1,6 @@
 /**
- * Connections on the server's port that speak another protocol than HTTP from their first byte. A request with an
- * `Upgrade` header would pass through proxies, and these must not (ADR 0068).
+ * Connections on the server's port that use a protocol other than HTTP from their first byte. An `Upgrade` header is
+ * not used, because it would pass through proxies, which these connections must not (ADR 0068).
  */
 import { isIP } from "node:net";
 import { connect as connectTls } from "node:tls";
@@ -16,18 +16,18 @@ import { dialTcp } from "./tcp-socket.ts";
 export interface Upgrade {
   /** The byte that the protocol begins with. No HTTP request may begin with it. */
   readonly firstByte: number;
-  /** `exempt`: the connection counts no more among those of clients. */
+  /** Takes over the connection. Calling `exempt` removes it from the client connection limit. */
   accept(connection: SocketConnection, exempt: () => void): void;
 }
 
 export interface UpgradeTarget {
   readonly host: string;
   readonly port: number;
-  /** Judges its certificate; null = it does not speak TLS. */
+  /** Verifies the server's certificate. Null for a connection without TLS. */
   readonly trust: TrustStore | null;
 }
 
-/** Dials a server; `after` gives it up when the other side is silent. */
+/** Connects to a server. `after` starts the connect timeout and returns a function that cancels it. */
 export function dialUpgrade(
   target: UpgradeTarget,
   after: (giveUp: () => void) => () => void,
@@ -49,7 +49,7 @@ export function dialUpgrade(
   return promise.finally(stop);
 }
 
-/** Connects and verifies the server's certificate. `ending` gives up a handshake that is under way. */
+/** Connects and verifies the server's certificate. `ending` aborts a handshake in progress. */
 async function dialTls({ host, port }: UpgradeTarget, trust: TrustStore, ending: AbortSignal): Promise<Socket> {
   const { context: secureContext } = await trust.current();
   ending.throwIfAborted();

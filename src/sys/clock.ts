@@ -16,8 +16,8 @@ export interface Clock {
 }
 
 /**
- * The time until the next multiple of `periodMs` since 1970, from a tenth of a period on. Periodic work that waits so
- * wakes the process together with other such work, and with that of other nodes.
+ * Returns the ms until the next multiple of `periodMs` on the wall clock that is at least a tenth of a period away.
+ * Aligning periodic work in this way coalesces wakeups within the process and across nodes.
  */
 export function untilBeat(clock: Pick<Clock, "nowMs">, periodMs: number): number {
   const leftMs = periodMs - (clock.nowMs() % periodMs);

@@ -1,28 +1,28 @@
 /**
- * Connection: bytes in both directions between two nodes, over whatever carries them: a socket, memory, a simulated
- * network. Who uses it does not know which.
+ * Connection is a bidirectional byte stream between two nodes. The transport (a socket, memory or a simulated network)
+ * is hidden from its users.
  */
 export interface Connection {
-  /** Nothing is received before. */
+  /** Starts delivering events to `end`. Nothing is received before this call. */
   start(end: ConnectionEnd): void;
-  /** Takes all of them, in order. They are not to change until `unsentBytes` is 0. */
+  /** Queues all of the bytes, in order. They must not change until `unsentBytes` is 0. */
   write(bytes: Uint8Array): void;
-  /** Written, and still read from where they lie. */
+  /** Bytes that were written but not sent yet. The connection still references the caller's buffers. */
   readonly unsentBytes: number;
-  /** Nothing should be written before `drained`. */
+  /** Whether the caller should stop writing until `drained`. */
   readonly isFull: boolean;
-  /** The other side has to wait with what it sends. */
+  /** Stops receiving, which applies back pressure to the other side. */
   pause(): void;
   resume(): void;
-  /** At once, in both directions. Memory that was written is read no more. */
+  /** Closes both directions immediately. Buffers passed to `write` are no longer referenced. */
   close(): void;
 }
 
 export interface ConnectionEnd {
-  /** The bytes are the connection's again when this returns. */
+  /** The bytes are valid only until this returns. */
   received(bytes: Uint8Array): void;
-  /** All that was written has left. */
+  /** All written bytes have been sent. */
   drained(): void;
-  /** Once, whoever ended it; not from within `start`. */
+  /** Called once, whichever side closed the connection, and never from within `start`. */
   closed(): void;
 }

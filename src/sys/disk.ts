@@ -112,8 +112,8 @@ export interface Disk {
   /** Reads `bytes` bytes of an open file from the page cache. Returns all of them, or -EAGAIN. */
   preadCached?(descriptor: number, into: Uint8Array, offset: number, bytes: number): number;
   /**
-   * Counts the files of all drives that stay open while a client is waited for. A file that gets no place is opened for
-   * each task, so that slow clients never take all descriptors. Undefined: there is no limit.
+   * Limits the files, across all drives, that stay open while waiting for a client. A file that gets no slot is
+   * reopened for each task, so that slow clients cannot exhaust the descriptors. Undefined means no limit.
    */
   readonly keptFiles?: Pick<Semaphore, "tryAcquire" | "release">;
 }
@@ -184,7 +184,7 @@ export const step = {
     flags: r,
     a: [bytes, bytes.length, offset],
   }),
-  /** Gives a socket as many of the bytes as it takes without waiting. Their number is the result. */
+  /** Sends as many bytes as the socket accepts without blocking. The result is their number. */
   send: (bytes: Uint8Array, r = 0): Step => ({ op: Op.send, flags: r, a: [bytes, bytes.length] }),
   fdatasync: (r = 0): Step => ({ op: Op.fdatasync, flags: r, a: [] }),
   fsync: (r = 0): Step => ({ op: Op.fsync, flags: r, a: [] }),
@@ -234,8 +234,8 @@ export const step = {
     a: [roomy(hash, 32), shard, shard.length, offset],
   }),
   /**
-   * Reads `count` frames that lie behind each other from `offset` on. Their hashes come to `hashes`, 32 bytes each,
-   * their shards to `shards`, each `stride` after the last. Fails with EBADMSG if one of them is not as it was written.
+   * Reads `count` consecutive frames starting at `offset`. Their hashes go to `hashes`, 32 bytes each, and their shards
+   * to `shards`, `stride` bytes apart. Fails with EBADMSG on a checksum mismatch.
    */
   readFrames: (
     hashes: Uint8Array,
@@ -384,7 +384,7 @@ export const step = {
   }),
 } as const;
 
-/** Returns the room that compressing so many bytes can need. Equals `sherd_s2_room` in `native/s2.c`. */
+/** Returns the worst-case output size for compressing this many bytes. Equals `sherd_s2_room` in `native/s2.c`. */
 export function s2Room(plainBytes: number): number {
   return plainBytes + Math.floor(plainBytes / 6) + 76;
 }

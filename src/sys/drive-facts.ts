@@ -1,19 +1,19 @@
 /**
- * Looks at the folder of a drive and changes nothing: for `sherd plan`, and for messages that say why a drive is not
- * used. Sizes are in bytes.
+ * Inspects a drive's directory without changing anything: for `sherd plan`, and for messages that explain why a drive
+ * is not used. Sizes are in bytes.
  */
 import { accessSync, constants, readdirSync, readFileSync, statfsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { ownerInWords } from "./file-errors.ts";
-import { BUCKETS_LOOKED_AT, isChangedByOthers, isOpenToAny, isOpenToOthers } from "./open-folders.ts";
+import { BUCKETS_CHECKED, isChangedByOthers, isOpenToAny, isOpenToOthers } from "./open-folders.ts";
 
 export interface FoundDrive {
   readonly state: "formatted" | "empty" | "not there" | "in file system mode" | "not accessible";
-  /** Why the folder cannot be used as a drive, and what to do about it. Null if nothing speaks against it. */
+  /** Why the directory cannot be used as a drive and how to fix it, or null if it is usable. */
   readonly trouble: string | null;
   /** "UID:GID" of the folder, or null if it does not exist. */
   readonly owner: string | null;
-  /** Whether other users of the machine can read `.minio.sys`. A start removes their rights. */
+  /** Whether other local users can read `.minio.sys`. Startup revokes their access. */
   readonly hasOpenKeys: boolean;
   /** Whether other users of the machine can read or replace buckets. */
   readonly hasOpenBuckets: boolean;
@@ -23,8 +23,8 @@ export interface FoundDrive {
 }
 
 /**
- * Looks at the folder at an absolute path. If it does not exist, sizes and device are those of the file system on which
- * it would be made.
+ * Inspects the directory at an absolute path. If it does not exist, the sizes and device are those of the file system
+ * on which it would be created.
  */
 export function inspectDrive(path: string): FoundDrive {
   let existing = path;
@@ -66,12 +66,12 @@ function hasOpenBuckets(path: string): boolean {
   const mode = modeOf(path);
   if (!isOpenToOthers(mode) || isChangedByOthers(mode)) return isOpenToOthers(mode);
   const buckets = driveFiles.names(path).filter((name) => !name.startsWith("."));
-  return buckets.slice(0, BUCKETS_LOOKED_AT).some((name) => isOpenToOthers(modeOf(join(path, name))));
+  return buckets.slice(0, BUCKETS_CHECKED).some((name) => isOpenToOthers(modeOf(join(path, name))));
 }
 
 const FORMAT = ".minio.sys/format.json";
 
-/** Returns why this process cannot use the folder as a drive, or null if nothing speaks against it. */
+/** Returns why this process cannot use the directory as a drive, or null if it can. */
 export function driveTrouble(path: string): string | null {
   const isFolder = codeOf(() => {
     if (!statSync(path).isDirectory()) throw Object.assign(new Error("a file"), { code: "ENOTDIR" });

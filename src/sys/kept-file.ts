@@ -1,6 +1,6 @@
 /**
- * KeptFile keeps a shard file open from one read of a download to the next. The kernel remembers for each open file how
- * it is read. Only then does it read ahead in large pages, which cost a third less to copy (ADR 0048).
+ * KeptFile keeps a shard file open between the reads of a download. The kernel tracks the access pattern per open file,
+ * and only then reads ahead in large pages, which are a third cheaper to copy (ADR 0048).
  */
 import { type Disk, type Step, step } from "./disk.ts";
 
@@ -38,7 +38,7 @@ export class KeptFile {
     this.open = null;
     open?.disk.keptFiles?.release(1);
     open?.disk.run([step.use(open.descriptor, true)], true).catch((error: unknown) => {
-      throw error; // a disk answers with a value
+      throw error; // Disk.run returns errors as values, so this is a bug
     });
   }
 }

@@ -7,7 +7,7 @@ export function coreCount(): number {
   return availableParallelism();
 }
 
-/** How many files and sockets the process may have open. Infinity if the system does not tell. */
+/** Returns the process's file descriptor limit, or Infinity if it is unknown. */
 export function descriptorsMax(): number {
   const limits = existsSync("/proc/self/limits") ? readFileSync("/proc/self/limits", "latin1") : "";
   return Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Number.POSITIVE_INFINITY);

@@ -1,6 +1,6 @@
 /**
- * Tells which users the mode of a drive's folder lets in. sherd makes folders that only its own user can enter. MinIO
- * and sherd 0.1 left the mode to the umask, which by default lets all users read.
+ * Checks which users can access a drive's directories. sherd creates directories that only its own user can enter.
+ * MinIO and sherd 0.1 left the mode to the umask, which by default makes them world-readable.
  */
 
 /**
@@ -25,20 +25,18 @@ export function isChangedByOthers(mode: number): boolean {
 }
 
 /** How many buckets of a drive are checked. MinIO gives all of them the same mode. */
-export const BUCKETS_LOOKED_AT = 100;
+export const BUCKETS_CHECKED = 100;
 
 /**
- * Warns of drives whose buckets other users can read or replace. The modes are left to the operator, who owns the top
- * folders.
+ * Returns the warning for drives whose buckets other users can read or replace. The modes are not changed, because the
+ * top directories belong to the operator.
  */
 export function openDrivesText(drives: readonly string[]): string {
   const named = shortPaths(drives);
-  return `other users of this machine can get at the buckets on ${named}: chmod o-rwx ${named}`;
+  return `other users of this machine can access the buckets on ${named}: chmod o-rwx ${named}`;
 }
 
-/**
- * Returns the paths with blanks between them. Numbered ones become one word, as a shell writes it: "/mnt/disk{1..4}".
- */
+/** Joins the paths with spaces. A numbered sequence is abbreviated in shell syntax: "/mnt/disk{1..4}". */
 export function shortPaths(paths: readonly string[]): string {
   const parts = paths.map((path) => /^(.*?)([1-9]\d*)(\D*)$/.exec(path));
   const [first] = parts;

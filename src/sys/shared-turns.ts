@@ -1,6 +1,6 @@
 /**
- * Long work yields between its slices. If all that yielded went on in the next turn of the event loop, a turn would
- * last as long as a slice of each. With shared turns they go on in order, until the time of the turn is used up.
+ * Long-running work yields between slices. If everything that yielded resumed in the next event loop turn, that turn
+ * would run one slice of each. With shared turns, slices resume in order until the turn's time budget is used up.
  */
 import type { Clock } from "./clock.ts";
 

@@ -22,7 +22,7 @@ const WORKER = new URL(
   import.meta.url,
 );
 const CACHE_KIB = 4096;
-/** After this many attempts a read may wait for the drive. A drive that has answered so often does not hang. */
+/** After this many attempts, a read may block on the drive. A drive that has responded this often is not hung. */
 const TRIES_MAX = 1_000;
 
 /** Makes SQLite on this thread read from the page cache only (`codec/cached-reads.ts`). */

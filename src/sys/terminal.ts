@@ -7,7 +7,7 @@ interface Program {
 }
 
 export interface Terminal {
-  /** Columns of the terminal behind the standard error. Null if it is no terminal, or cannot draw a line anew. */
+  /** Width of the terminal on standard error. Null if it is not a terminal or cannot redraw a line. */
   readonly columns: number | null;
   /** Whether the standard output shows colours, which NO_COLOR turns off (no-color.org). */
   readonly hasColours: boolean;
@@ -16,7 +16,7 @@ export interface Terminal {
 export function terminalOf({ stdout, stderr, env }: Program): Terminal {
   const canDraw = (env["TERM"] ?? "dumb") !== "dumb";
   return {
-    // A terminal that does not know its width says 0.
+    // A terminal of unknown width reports 0.
     columns: canDraw && stderr.isTTY === true ? stderr.columns || 80 : null,
     hasColours: canDraw && stdout.isTTY === true && (env["NO_COLOR"] ?? "") === "",
   };

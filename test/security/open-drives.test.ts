@@ -52,7 +52,7 @@ test("a start closes what holds keys, tells once of open buckets, and changes no
   expect(drives.map(permissions)).toEqual([0o755, 0o755, 0o755, 0o755]);
   const told = second.log().filter(({ message }) => String(message).includes("other users"));
   expect(told.map(({ message }) => message)).toEqual([
-    `other users of this machine can get at the buckets on ${shortPaths(drives)}: chmod o-rwx ${shortPaths(drives)}`,
+    `other users of this machine can access the buckets on ${shortPaths(drives)}: chmod o-rwx ${shortPaths(drives)}`,
   ]);
 });
 

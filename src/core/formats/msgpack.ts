@@ -45,7 +45,7 @@ export class MsgpackWriter {
     target.set(this.#bytes.subarray(0, this.#length), at);
   }
 
-  /** Starts anew in the same buffer. Views that were returned before are overwritten. */
+  /** Resets the writer, reusing its buffer. Views returned earlier will be overwritten. */
   clear(): void {
     this.#length = 0;
   }
@@ -227,8 +227,8 @@ export class MsgpackWriter {
 }
 
 /**
- * A buffer that the reader may use only for a while, so it returns copies of it. The text and DataView views are made
- * once and shared by all readers of the buffer.
+ * A borrowed buffer: the reader may use it only temporarily, so it returns copies. The text and DataView views are
+ * created once and shared by all readers of the buffer.
  */
 export class LentBytes {
   readonly text: Buffer;
@@ -240,7 +240,9 @@ export class LentBytes {
   }
 }
 
-/** Reads msgpack from `offset` to `end` of `bytes`. Every method moves `offset` behind the value that it read. */
+/**
+ * Reads msgpack from `bytes`, between `offset` and `end`. Every method advances `offset` past the value that it read.
+ */
 export class MsgpackReader {
   readonly bytes: Uint8Array;
   offset: number;

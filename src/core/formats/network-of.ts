@@ -1,8 +1,8 @@
 /** Groups the addresses that one client can have. */
 
 /**
- * Returns an IPv4 address as it is, also if it is written as an IPv6 address, and the first 64 bits of others: a single
- * client has all addresses with such a prefix.
+ * Returns the client's network: an IPv4 address unchanged (even if IPv4-mapped), or the /64 prefix of an IPv6 address,
+ * because a single client controls the whole prefix.
  */
 export function networkOf(address: string): string {
   if (address.startsWith("::ffff:") && address.includes(".")) return address.slice("::ffff:".length);

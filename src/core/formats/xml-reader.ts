@@ -19,9 +19,9 @@ const DEPTH_MAX = 32;
  */
 const MARKUP_MAX = 60_000;
 const NAME_MAX = 256;
-/** Limit for consecutive blanks inside of a tag. */
+/** Limit on consecutive whitespace inside a tag. */
 const BLANKS_MAX = 1024;
-/** Characters that are parsed between two pauses. */
+/** Characters parsed between two yields to the event loop. */
 const PIECE = 32 * 1024;
 const NO_CHILDREN: readonly XmlElement[] = [];
 const [BLANK, BANG, QUOTE, AMPERSAND, APOSTROPHE, SLASH, EQUALS, GREATER, QUESTION] = [

@@ -1,17 +1,18 @@
 /**
- * BlockPool lends large buffers and bounds the memory of reads and writes. The sum of all lent blocks stays within
- * `capacityBytes`; a request larger than that is granted when nothing else is lent. Blocks are reused last-in
- * first-out, so that they stay in the processor's cache.
+ * BlockPool lends out large buffers and bounds the memory used by reads and writes. The total size of lent blocks stays
+ * within `capacityBytes`; a larger request is granted when nothing else is lent. Blocks are reused in LIFO order, to
+ * keep them in the CPU cache.
  *
- * A stray block is one that only hanging drives hold. Stray blocks do not count against the capacity, up to half of it.
- * More of them make the pool smaller, down to a quarter. So hanging drives stop no request that can do without them.
+ * A block that is held only by hung drives is called a stray. Strays up to half of the capacity do not count against
+ * it. Beyond that they shrink the pool, down to a quarter. Hung drives therefore never block a request that does not
+ * need them.
  */
 import { assert } from "../assert.ts";
 import type { Client } from "../client-queue.ts";
 import { Semaphore } from "../semaphore.ts";
 
 const GRAIN = 64 * 1024;
-/** Memory that an unused pool keeps for the next requests. */
+/** Memory that an idle pool retains for future requests. */
 const IDLE_BYTES = 64 * 1024 * 1024;
 /** Stray blocks count against the capacity beyond this fraction of it. */
 const STRAYS_FREE = 0.5;
@@ -22,7 +23,7 @@ const SCARCE = 0.5;
 
 export class Block implements Disposable {
   private holders = 1;
-  /** How many of the holders are hanging drives. */
+  /** How many of the holders are hung drives. */
   private strays = 0;
 
   constructor(
@@ -32,7 +33,7 @@ export class Block implements Disposable {
     private readonly lender: Lender,
   ) {}
 
-  /** Adds a hanging drive as a holder until `done` resolves. `done` must not reject. */
+  /** Adds a hung drive as a holder until `done` resolves. `done` must not reject. */
   holdUntil(done: Promise<void>): void {
     this.hold();
     this.strays++;
@@ -64,7 +65,7 @@ export class Block implements Disposable {
 /** What a block needs from its pool. */
 interface Lender {
   takeBack(block: Block): void;
-  /** Called when only hanging drives still hold the block. */
+  /** Called when only hung drives still hold the block. */
   writeOff(block: Block): void;
 }
 
@@ -75,7 +76,7 @@ export class BlockPool implements Lender {
   private readonly strays = new Set<Block>();
   private bytesOfStrays = 0;
   private awaited: () => void = nobodyListens;
-  /** How many blocks were lent since the start. */
+  /** Number of blocks lent since startup. */
   lendings = 0;
   private lastFresh: Promise<void> = Promise.resolve();
 
@@ -84,18 +85,15 @@ export class BlockPool implements Lender {
     /** Allocates a buffer of the given size in bytes. */
     private readonly make: (bytes: number) => Uint8Array = (bytes) => new Uint8Array(new ArrayBuffer(bytes)),
     /**
-     * Waits for a later turn of the event loop. The first write to new memory can take milliseconds, so `acquire` makes
-     * one new block in a turn. Null: it does not wait.
+     * Yields to the event loop. The first write to new memory can take milliseconds, so `acquire` allocates at most one
+     * new block per turn. Null disables this.
      */
     private readonly nextTurn: (() => Promise<void>) | null = null,
   ) {
     this.budget = new Semaphore(capacityBytes);
   }
 
-  /**
-   * Lends a block of at least `bytes`. Waits for the client's turn while the pool is exhausted. The contents of the
-   * block are undefined.
-   */
+  /** Lends a block of at least `bytes`, with undefined contents. While the pool is exhausted, waits in a fair queue. */
   async acquire(bytes: number, client?: Client): Promise<Block> {
     const size = Math.ceil(bytes / GRAIN) * GRAIN;
     const there = this.budget.acquire(size, client);
@@ -108,7 +106,7 @@ export class BlockPool implements Lender {
     return this.lend(size, client);
   }
 
-  /** Whether more than half of the pool is lent. New holders of a block must not wait for a client while this is so. */
+  /** Whether more than half of the pool is lent. While it is, new holders of a block must not wait for a client. */
   get isScarce(): boolean {
     return this.lentBytes > this.capacityBytes * SCARCE;
   }
@@ -130,8 +128,8 @@ export class BlockPool implements Lender {
   }
 
   /**
-   * Replaces a block that hanging drives hold, so that the request can go on. It never waits: requests that wait with a
-   * block in their hands may wait for each other.
+   * Replaces a block held by hung drives, so that the request can continue. It never waits, because requests that wait
+   * while holding a block could deadlock.
    */
   replace(block: Block): Block {
     this.countOut(block);
@@ -165,14 +163,14 @@ export class BlockPool implements Lender {
     if (this.lentBytes === 0) this.freeKept(() => this.keptBytes > IDLE_BYTES);
   }
 
-  /** Called by Block when only hanging drives still hold it. */
+  /** Called by Block when only hung drives still hold it. */
   writeOff(block: Block): void {
     if (this.strays.has(block)) return;
     this.countOut(block);
     this.budget.release(block.bytes.length, block.client);
   }
 
-  /** Makes the block a stray. The caller then has its units of the budget. */
+  /** Marks the block as a stray. Its units of the budget pass to the caller. */
   private countOut(block: Block): void {
     assert(!this.strays.has(block), "a block becomes a stray once");
     this.strays.add(block);
@@ -204,7 +202,7 @@ export class BlockPool implements Lender {
     return this.budget.inUse;
   }
 
-  /** Bytes of stray blocks beside `lentBytes`. */
+  /** Bytes of stray blocks that are not included in `lentBytes`. */
   get strayBytes(): number {
     return this.bytesOfStrays - this.countedBytes;
   }

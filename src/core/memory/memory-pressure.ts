@@ -1,4 +1,4 @@
-/** MemoryPressure tells whether requests have to wait for memory of some pools. */
+/** MemoryPressure reports whether requests are waiting for memory from a group of pools. */
 
 import type { Client } from "../client-queue.ts";
 import type { BlockPool } from "./block-pool.ts";
@@ -17,7 +17,7 @@ export class MemoryPressure {
     return this.pools.some((pool) => pool.isScarce);
   }
 
-  /** How many blocks the pools have lent since the start. */
+  /** Number of blocks that the pools have lent since startup. */
   get lendings(): number {
     return this.pools.reduce((sum, pool) => sum + pool.lendings, 0);
   }

@@ -1,7 +1,7 @@
 /**
- * SlowClients takes memory back from responses whose clients do not read, when other requests need it. The response
- * that has waited longest gives way first. The next one is asked only after the last one has released its memory and a
- * request still waits.
+ * SlowClients reclaims memory from responses whose clients are not reading, when other requests need it. The response
+ * that has waited longest yields its memory ("gives way") first. The next one is asked only if a request is still
+ * waiting after that.
  */
 
 import type { Client } from "../client-queue.ts";
@@ -18,15 +18,15 @@ export class SlowClients extends MemoryPressure {
     this.share(pools);
   }
 
-  /** Further pools that the responses take their memory from. */
+  /** Adds pools from which the responses take their memory. */
   share(pools: readonly BlockPool[]): void {
     this.pools.push(...pools);
     for (const pool of pools) pool.whenAwaited(() => this.askNext());
   }
 
   /**
-   * Registers a response that waits for its client. `giveWay` is called at most once, at once or later, until `end` is
-   * called.
+   * Registers a response that is waiting for its client. `giveWay` is called at most once, possibly synchronously, and
+   * never after `end`.
    */
   begin(giveWay: () => void, client: Client): void {
     this.waiting.set(giveWay, client);

@@ -1,7 +1,7 @@
 /**
- * SlowSenders bounds the memory that request bodies hold while their clients send slowly. While the write pools are
- * scarce, a body is first collected in a separate pool, and takes a block of the write pools only when a whole block
- * has arrived. When requests wait and no pool lends anything, bodies that send nothing are given up.
+ * SlowSenders bounds the memory held by request bodies that arrive slowly. While the write pools are scarce, a body is
+ * first buffered in a separate pool, and takes a write block only once a whole block has arrived. If requests are
+ * waiting and no pool makes progress, stalled bodies are aborted.
  */
 
 import type { Client } from "../client-queue.ts";
@@ -20,7 +20,7 @@ export interface SlowSendersDeps {
   readonly after: (ms: number, run: () => void) => unknown;
   /** Memory for collecting bodies. Default: GATHERING_BYTES. */
   readonly gatheringBytes?: number | undefined;
-  /** Called for each body that is given up. */
+  /** Called for each aborted body. */
   readonly gaveUp: (client: Client | undefined, why: string) => void;
 }
 

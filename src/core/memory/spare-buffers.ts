@@ -1,11 +1,11 @@
 /**
- * SpareBuffers keeps buffers to be used again, because fresh pages cost more than the bytes that are copied into them.
- * Unlike a BlockPool it never makes anybody wait, and a buffer that is not given back is left to the garbage collector.
+ * SpareBuffers is a free list of buffers, because faulting in fresh pages costs more than copying into them. Unlike a
+ * BlockPool it never blocks, and a buffer that is not returned is simply garbage-collected.
  */
 const GRAIN = 128 * 1024;
 /** The smallest buffer. */
 const SMALL_BYTES = 4 * 1024;
-/** Larger memory is not kept. */
+/** Larger buffers are not kept. */
 const KEPT_MAX = 2 * 1024 * 1024;
 const KEPT_BYTES = 32 * 1024 * 1024;
 
@@ -15,7 +15,7 @@ export class SpareBuffers {
 
   constructor(private readonly keptBytesMax = KEPT_BYTES) {}
 
-  /** Its contents are whatever was there. */
+  /** Returns a buffer of `bytes` with undefined contents. */
   take(bytes: number): Uint8Array {
     const size = sizeFor(bytes);
     const kept = this.free.get(size)?.pop();
@@ -23,7 +23,7 @@ export class SpareBuffers {
     return new Uint8Array(kept ?? new ArrayBuffer(size), 0, bytes);
   }
 
-  /** Nobody reads or writes it any more. */
+  /** Returns a buffer to the free list. The caller must not use it afterwards. */
   give(region: Uint8Array): void {
     const buffer = region.buffer as ArrayBuffer;
     const size = buffer.byteLength;

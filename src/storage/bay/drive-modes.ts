@@ -4,7 +4,7 @@
  * it runs as the same user.
  */
 import { type DriveDisk, step } from "../../sys/disk.ts";
-import { BUCKETS_LOOKED_AT, isChangedByOthers, isOpenToAny, isOpenToOthers } from "../../sys/open-folders.ts";
+import { BUCKETS_CHECKED, isChangedByOthers, isOpenToAny, isOpenToOthers } from "../../sys/open-folders.ts";
 import { isBucketDirectory, SYSTEM_BUCKET } from "../drive/paths.ts";
 import { namesIn } from "./drive-root.ts";
 
@@ -35,7 +35,7 @@ export async function hasOpenBuckets(disk: DriveDisk, root: string): Promise<boo
   if (!isOpenToOthers(mode)) return false;
   if (isChangedByOthers(mode)) return true;
   const names = (await namesIn(disk, root, NAMES_BYTES_MAX)) ?? [];
-  for (const name of names.filter(isBucketDirectory).slice(0, BUCKETS_LOOKED_AT))
+  for (const name of names.filter(isBucketDirectory).slice(0, BUCKETS_CHECKED))
     if (isOpenToOthers(await modeOf(disk, `${root}/${name}`))) return true;
   return false;
 }

@@ -25,7 +25,7 @@ export interface ClientFiles {
   readonly keyFile: string | null;
   /** Password of the key file if it is encrypted. */
   readonly keyPassword?: string | null;
-  /** A file or a folder with authorities beside those of the TrustStore. */
+  /** A file or directory of CA certificates, in addition to those of the TrustStore. */
   readonly caFile: string | null;
 }
 

@@ -57,7 +57,7 @@ export function ldapDirectory(options: LdapOptions, trust: TrustStore): LdapDire
   };
 }
 
-/** After StartTLS the library does not say whom it has dialled, so the host is named here. */
+/** After StartTLS the library does not pass the host name on, so it is set here. */
 async function tlsOptionsOf(
   { server, verifiesCertificate }: LdapOptions,
   trust: TrustStore,

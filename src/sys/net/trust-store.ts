@@ -1,7 +1,7 @@
 /**
- * TrustStore answers whom this server trusts when it opens a TLS connection: the authorities of the system, found as a
- * Go program finds them, and those in further files and folders, such as `certs/CAs` (ADR 0006). The files are read at
- * the first use, and again when they have changed.
+ * TrustStore holds the CAs that this server trusts for outgoing TLS connections: the system's, located as a Go program
+ * would locate them, and those in additional files and directories such as `certs/CAs` (ADR 0006). The files are read
+ * on first use, and again when they change.
  */
 import { X509Certificate } from "node:crypto";
 import { readdir, readFile, stat } from "node:fs/promises";
@@ -23,13 +23,16 @@ const SYSTEM_FOLDERS = ["/etc/ssl/certs", "/etc/pki/tls/certs"];
 const FRESH_MS = 1_000;
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-/** The variables SSL_CERT_FILE and SSL_CERT_DIR (folders, separated by colons). Each replaces its usual places. */
+/**
+ * The environment variables SSL_CERT_FILE and SSL_CERT_DIR (a colon-separated list). Each overrides its default
+ * locations.
+ */
 export interface SystemTrust {
   readonly file?: string | undefined;
   readonly folders?: string | undefined;
 }
 
-/** The authorities at one time. */
+/** A snapshot of the trusted CAs. */
 export class Authorities {
   private made: SecureContext | null = null;
 
@@ -54,7 +57,7 @@ export class TrustStore {
   private latest: Promise<Authorities> | null = null;
   private checkedMs = 0;
 
-  /** `paths`: files and folders with further authorities in PEM form. They need not exist. */
+  /** `paths` lists files and directories with additional CA certificates in PEM format. They need not exist. */
   constructor(
     private readonly clock: Pick<Clock, "elapsedMs">,
     private readonly system: SystemTrust,
