@@ -240,9 +240,7 @@ export class LentBytes {
   }
 }
 
-/**
- * Reads msgpack from `bytes`, between `offset` and `end`. Every method advances `offset` past the value that it read.
- */
+/** Reads msgpack from `bytes`, between `offset` and `end`. Every method advances `offset` past what it read. */
 export class MsgpackReader {
   readonly bytes: Uint8Array;
   offset: number;
