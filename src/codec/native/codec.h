@@ -60,9 +60,8 @@ SHERD_API void sherd_digest_final_more(const void *state, uint8_t *out96);
 /* Updates many states, with MD5 of different streams in SIMD lanes. `jobs` holds `count` times {uint64 state, uint64
    data, uint64 bytes}. Jobs of one state are done in their order. */
 SHERD_API void sherd_digest_many(const uint64_t *jobs, uint32_t count);
-/* Returns the CRC of A
-
-   B from crc(A), crc(B) and the length of B. width_flag is the flag of the CRC: 4, 8 or 16. */
+/* Returns the CRC of A followed by B from crc(A), crc(B) and the length of B. width_flag is the flag of the CRC: 4,
+ * 8 or 16. */
 SHERD_API uint64_t sherd_crc_combine(uint32_t width_flag, uint64_t crc_a, uint64_t crc_b, uint64_t bytes_b);
 
 /* dare.c — authenticated encryption, in a time that depends on no key. A stream takes SHERD_STREAM_BYTES: cipher,

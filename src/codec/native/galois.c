@@ -54,8 +54,7 @@ static void swap_rows(uint8_t *a, uint8_t *b, uint32_t bytes) {
     memcpy(b, held, bytes);
 }
 
-/* Gauss-Jordan elimination on [matrix
-    identity]. */
+/* Gauss-Jordan elimination on [matrix | identity]. */
 int gf_invert(uint8_t *matrix, uint32_t n) {
     uint8_t work[MATRIX_ORDER_MAX][2 * MATRIX_ORDER_MAX] = {{0}};
     for (uint32_t row = 0; row < n; row++) {

@@ -52,8 +52,7 @@ INLINE uint32_t md5_rotate(uint32_t x, int n) { return (x << n) | (x >> (32 - n)
 #define MD5_SCALAR_F(a, b, c, d) \
     MD5_KEEP_ORDER(a);           \
     a += ((c ^ d) & b) ^ d;
-/* G is (b & d)
-    (c & ~d). Its halves have no common bit, so they can be added one by one; only b is late. */
+/* G is (b & d) | (c & ~d). Its halves have no common bit, so they can be added one by one; only b is late. */
 #define MD5_SCALAR_G(a, b, c, d) \
     a += ~d & c;                 \
     MD5_KEEP_ORDER(a);           \

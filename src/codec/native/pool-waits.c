@@ -36,19 +36,19 @@ static uint64_t awake_ns(pid_t thread) {
 }
 
 struct waits waits_of(const pid_t *threads, uint32_t count) {
-    struct sample look = {.at = now_ns(), .count = count < WORKERS_MAX ? count : WORKERS_MAX};
-    struct waits waits = {.passed_ns = look.at - last.at};
-    for (uint32_t i = 0; i < look.count; i++) {
-        look.seen[i].thread = threads[i];
-        look.seen[i].awake = awake_ns(threads[i]);
+    struct sample now = {.at = now_ns(), .count = count < WORKERS_MAX ? count : WORKERS_MAX};
+    struct waits waits = {.passed_ns = now.at - last.at};
+    for (uint32_t i = 0; i < now.count; i++) {
+        now.seen[i].thread = threads[i];
+        now.seen[i].awake = awake_ns(threads[i]);
         for (uint32_t j = 0; j < last.count; j++) {
-            if (last.seen[j].thread != threads[i] || !last.seen[j].awake || !look.seen[i].awake) continue;
-            const uint64_t awake = look.seen[i].awake - last.seen[j].awake;
+            if (last.seen[j].thread != threads[i] || !last.seen[j].awake || !now.seen[i].awake) continue;
+            const uint64_t awake = now.seen[i].awake - last.seen[j].awake;
             waits.known++;
             waits.awake_ns += awake;
             if (!awake) waits.sleepers++;
         }
     }
-    last = look;
+    last = now;
     return waits;
 }
