@@ -12,7 +12,7 @@ import type { HintStore } from "../erasure/repair/hint-store.ts";
 import type { Dangling } from "../erasure/repair/inspect-key.ts";
 import { removeOrphans, removeStaleUploads } from "../erasure/repair/orphans.ts";
 import { quarantineId, quarantineVersions } from "../erasure/repair/quarantine-version.ts";
-import { lookAt, type Visit } from "../erasure/repair/walk-set.ts";
+import { readViews, type Visit } from "../erasure/repair/walk-set.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Entry, Job, Pass } from "../jobs/job.ts";
 import type { JobKind } from "../jobs/runner.ts";
@@ -104,15 +104,15 @@ export class ScanJob implements Job {
   async visit(entry: Entry, { status }: Pass): Promise<void> {
     const { set, totals, deps } = this;
     const { key } = entry;
-    const looks = entry.looks ?? (await lookAt(set, key));
-    const isObject = looks.some((look) => look?.hasMeta === true);
+    const views = entry.views ?? (await readViews(set, key));
+    const isObject = views.some((view) => view?.hasMeta === true);
     if (isUploadKey(key)) {
       if (isObject && (await repairKey(set, key, deps, { deep: false })).healed.length > 0) status.found++;
       return;
     }
     totals[isObject ? "objects" : "directories"]++;
     const untouchedSinceNs = this.nsAgo(this.settings.scanGraceMs);
-    const orphans = await removeOrphans(set, key, looks, { locks: deps.locks, untouchedSinceNs });
+    const orphans = await removeOrphans(set, key, views, { locks: deps.locks, untouchedSinceNs });
     totals.orphans += orphans;
     status.found += orphans;
     if (orphans > 0)
@@ -122,7 +122,7 @@ export class ScanJob implements Job {
     if (condition === null) return;
     const { lacking, dangling, versions } = condition;
     totals.versions += versions;
-    if (key.bucket !== SYSTEM_BUCKET) await this.indexSeen({ key, looks }, status);
+    if (key.bucket !== SYSTEM_BUCKET) await this.indexSeen({ key, views }, status);
     if (lacking.length > 0) {
       totals.damaged++;
       status.found++;
@@ -180,11 +180,11 @@ export class ScanJob implements Job {
   }
 
   /** Collects the objects in the drives' trees, to check that the drives' indexes have them. */
-  private async indexSeen({ key, looks }: Pick<Visit, "key" | "looks">, status: JobStatus): Promise<void> {
+  private async indexSeen({ key, views }: Pick<Visit, "key" | "views">, status: JobStatus): Promise<void> {
     if (key.bucket !== this.uncheckedBucket) await this.checkAll(status); // a retry may be of another bucket
     this.uncheckedBucket = key.bucket;
     for (const [position, paths] of this.unchecked.entries()) {
-      if (looks[position]?.hasMeta === true) paths.push(key.path);
+      if (views[position]?.hasMeta === true) paths.push(key.path);
       if (paths.length >= BATCH_KEYS) await this.check(position, status);
     }
   }

@@ -55,8 +55,8 @@ export interface ClientOptions extends LinkOptions {
   readonly deadlineMs?: number;
   /** The other side has said what it is, at first or anew. Returns why it is refused; null = it is not. */
   readonly judge?: (told: Hello) => string | null;
-  /** `askedMs`: when the pulse was asked for, by the monotonic clock. */
-  readonly felt?: (pulse: Pulse, askedMs: number) => void;
+  /** `sentMs`: when the pulse was asked for, by the monotonic clock. */
+  readonly felt?: (pulse: Pulse, sentMs: number) => void;
   /** The other side has been silent for so long that another route is worth trying. */
   readonly stalled?: () => void;
   readonly ended?: (reason: string) => void;

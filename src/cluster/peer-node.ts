@@ -77,7 +77,7 @@ export class PeerNode implements Peer {
       if (!isSelf && refusal === null && this.isConnected && hasMoreDrives) queueMicrotask(options.connected);
       return isSelf ? "it is this node" : refusal;
     };
-    const felt = (pulse: Pulse, askedMs: number): void => this.compareClocks(pulse, askedMs);
+    const felt = (pulse: Pulse, sentMs: number): void => this.compareClocks(pulse, sentMs);
     this.remote = new RemoteNode({ ...options, judge, felt, stalled: () => this.onStall() });
   }
 
@@ -244,10 +244,10 @@ export class PeerNode implements Peer {
   }
 
   /** The other clock was read between the question and now. */
-  private compareClocks({ nowMs }: Pulse, askedMs: number): void {
+  private compareClocks({ nowMs }: Pulse, sentMs: number): void {
     const { clock, log, time } = this.options;
     if (this.isConnected) time.look(this.name, nowMs);
-    const halfWayMs = (clock.elapsedMs() - askedMs) / 2;
+    const halfWayMs = (clock.elapsedMs() - sentMs) / 2;
     if (!this.clock.look(Math.round(nowMs + halfWayMs - clock.nowMs()))) return;
     const message = "set the clocks of both nodes: what is written later may count as older";
     log.warn("clock skew detected", { node: this.name, aheadMs: this.clock.aheadMs, message });

@@ -140,7 +140,7 @@ class Claim implements LockClaim {
   readonly granted = this.outcome.promise;
   readonly lost = this.ending.signal;
   private round = 0;
-  private askedMs = 0;
+  private sentMs = 0;
   /** The voters that have granted this round. */
   private readonly grants = new Set<number>();
   private stopRenewal: (() => void) | null = null;
@@ -155,7 +155,7 @@ class Claim implements LockClaim {
   /** Begins a round. Grants of earlier rounds do not count any more. */
   ask(): void {
     const round = ++this.round;
-    this.askedMs = this.clock.elapsedMs();
+    this.sentMs = this.clock.elapsedMs();
     this.grants.clear();
     this.stopRenewal?.();
     this.stopRenewal = this.clock.after(this.stopLease === null ? RENEW_MS : untilBeat(this.clock, RENEW_MS), () =>
@@ -177,7 +177,7 @@ class Claim implements LockClaim {
   private count(voter: number): void {
     const { voters, quorum } = this.voting;
     this.grants.add(voter);
-    const leftMs = this.askedMs + LEASE_MS - EARLY_MS - this.clock.elapsedMs();
+    const leftMs = this.sentMs + LEASE_MS - EARLY_MS - this.clock.elapsedMs();
     if (leftMs <= 0 || voters.filter((one) => this.grants.has(one)).length < quorum) return;
     this.stopLease?.();
     this.stopLease = this.clock.after(leftMs, () => this[Symbol.dispose]());

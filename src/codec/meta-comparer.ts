@@ -51,13 +51,13 @@ export class MetaComparer {
    * Examines the first `count` slots. Returns true if each file has one version and they differ only in the shard's
    * number. Then the members below describe them.
    */
-  look(count: number): boolean {
+  compare(count: number): boolean {
     assert(count <= SLOTS, "no more files than slots");
     const { slots, sizes, found } = this.pointers;
     return this.codec.symbols.sherd_glance(slots, SLOT_BYTES, sizes, count, found) === 1;
   }
 
-  // ---- after `look` returned true
+  // ---- after `compare` returned true
 
   get header(): Piece {
     return this.piece(HEADER);

@@ -1,9 +1,9 @@
 /**
  * Store: the interface through which the object and bucket layers use all drives as one. Below it are pools, sets,
- * quorums and shards. Above it is the meaning of S3: versioning, conditions, names and documents.
+ * quorums and shards. Above it are the S3 semantics: versioning, conditions, names and documents.
  *
  * A key is what the client wrote. A version id is "null" or a UUID as text. Times are ns since 1970. A method returns a
- * value for "not there", and throws QuorumError when too few drives can answer or can keep a change.
+ * value for "not found", and throws QuorumError if too few drives respond or can store a change.
  */
 
 import type { DigestResult } from "../codec/checksum.ts";
@@ -94,8 +94,8 @@ export interface StageRequest {
   /** "STANDARD" or "REDUCED_REDUNDANCY": decides parity. */
   readonly storageClass: string;
   /**
-   * Whether data may go into xl.meta: "never" for a part of an upload. "versioned" halves the size limit, as MinIO does
-   * (docs/format.md §5.9).
+   * Whether data may go into xl.meta: "never" for a part of an upload. "versioned" divides the size limit by 8, as
+   * MinIO does (docs/format.md §5.9).
    */
   readonly inline: "never" | "unversioned" | "versioned";
   readonly signal: Cancellation;
@@ -167,9 +167,9 @@ export interface CommitRequest {
    */
   readonly reads: "none" | "latest" | { readonly versionId: string };
   /**
-   * True: the request removes the version that `reads` names if it is there, and the answer to the client does not
-   * depend on what it was. `decide` may then see an older state of that version first, and `commit` may
-   * report a removal that another request has made.
+   * True: the request removes the version that `reads` names if it exists, and the response does not depend on its
+   * state. `decide` may then first see an older state of that version, and `commit` may report a removal made by
+   * another request.
    */
   readonly isPlainRemoval?: boolean;
   readonly signal: Cancellation;
@@ -196,7 +196,7 @@ export interface ListPage {
   readonly entries: readonly ListedKey[];
   readonly commonPrefixes: readonly string[];
   readonly isTruncated: boolean;
-  /** The last key or common prefix that was looked at. The next page starts strictly after it. */
+  /** The last key or common prefix that was examined. The next page starts strictly after it. */
   readonly next: string;
 }
 export interface ListRequest {
@@ -249,8 +249,8 @@ export interface UploadPart {
 }
 
 /**
- * Gets a document and the time when it was written, in ns since 1970. Returns what becomes of it; null = it is not
- * there. If it returns what it got, nothing changes. It may be called several times, and may throw.
+ * Receives a document and its modification time in ns since 1970, and returns the new content; null = absent. Returning
+ * the same buffer changes nothing. It may be called several times, and may throw.
  */
 export type DocumentChange = (
   current: Uint8Array | null,
@@ -285,13 +285,13 @@ export interface Store {
   writeDocument(path: string, bytes: Uint8Array): Promise<void>;
   removeDocument(path: string): Promise<void>;
   /**
-   * Looks at a document that may be damaged, and returns a function that removes it unless it was written since. What
-   * cannot be decoded goes into the quarantine.
+   * Reads a possibly corrupt document, and returns a function that removes it unless it has been written since. What
+   * cannot be decoded is quarantined.
    */
   prepareDiscard(path: string): Promise<() => Promise<void>>;
   /**
-   * Changes a document, unless another change of it came first: then `change` is called again with what that one left.
-   * Any number of nodes may change a document at once. Returns null if `change` changed nothing.
+   * Compare-and-swap of a document: if another change came first, `change` is called again with its result. Any number
+   * of nodes may change a document concurrently. Returns null if `change` changed nothing.
    */
   changeDocument(path: string, change: DocumentChange): Promise<Committed | null>;
   /**
@@ -310,8 +310,8 @@ export interface Store {
   openVersion(bucket: string, key: string, versionId?: string): Promise<VersionReader | null>;
   stage(request: StageRequest): Promise<Staged>;
   /**
-   * Called after a delete that drives refused: repairs or removes the damage that keeps them from taking it. Returns
-   * true if the delete may be tried again.
+   * Called after a delete that drives refused: repairs or removes the damage that blocks it. Returns true if the delete
+   * may be retried.
    */
   clearDamage(bucket: string, key: string, remains: Remains): Promise<boolean>;
   /**
@@ -339,8 +339,8 @@ export interface Store {
   /** Null: the bucket and key have no such upload. */
   openUpload(bucket: string, key: string, uploadId: string): Promise<UploadState | null>;
   /**
-   * All uploads whose key starts with `prefix`, sorted by key. One that lies in two pools comes twice. `skips` is asked
-   * just before the uploads of a key are read. `pause` is called between reads, and may throw to end the listing. The
+   * All uploads whose key starts with `prefix`, sorted by key. One that is in two pools appears twice. `skips` is
+   * called just before a key's uploads are read. `pause` is called between reads, and may throw to end the listing. The
    * first listing after a start reads one upload of every key to learn its name.
    */
   listUploads(

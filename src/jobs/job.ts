@@ -2,7 +2,7 @@
  * What a background job supplies to the runner (ADR 0060). A Job object works on one erasure set. It says when a pass
  * is due and what to do with a key; the runner does the rest.
  */
-import type { DriveLook } from "../erasure/repair/walk-set.ts";
+import type { DriveView } from "../erasure/repair/walk-set.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
 import type { JobStatus } from "./status.ts";
@@ -14,7 +14,7 @@ export interface Entry {
   /** False: a bucket or a directory without an object. */
   readonly isObject?: boolean;
   /** What the walk saw on each drive, by position. */
-  readonly looks?: readonly (DriveLook | null)[];
+  readonly views?: readonly (DriveView | null)[];
 }
 
 /** What the runner gives a job while it works. */

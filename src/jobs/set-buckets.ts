@@ -18,8 +18,8 @@ export async function bucketsOfSet(set: ErasureSet): Promise<readonly SetBucket[
   const listed = await queryDrives(set, {
     needed,
     ofAll: true,
-    ask: (drive) => drive.listBuckets(),
-    told: (outcome) => (outcome.ok ? outcome.value : null),
+    call: (drive) => drive.listBuckets(),
+    extract: (outcome) => (outcome.ok ? outcome.value : null),
   });
   const answers = listed.length;
   if (answers < needed)

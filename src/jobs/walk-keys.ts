@@ -51,7 +51,7 @@ export async function* walkBucket(
     directory: "",
     after,
     pace: () => pass.pace(1),
-    looksAtOnce: readAhead,
+    readsAtOnce: readAhead,
     enters: (path) => bucket !== SYSTEM_BUCKET || SYSTEM_ROOTS.includes(path.split("/", 1)[0] as string),
     // A directory that no drive can list must not keep the pass from the ones behind it.
     onUnlisted: () => {

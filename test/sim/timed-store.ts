@@ -1,6 +1,6 @@
 /** A store of one node on simulated drives and virtual time, which a test can restart with some drives emptied. */
 import type { PoolLayout } from "../../src/config/endpoints.ts";
-import { lookAt } from "../../src/erasure/repair/walk-set.ts";
+import { readViews } from "../../src/erasure/repair/walk-set.ts";
 import type { ErasureSet } from "../../src/erasure/set/erasure-set.ts";
 import { step } from "../../src/sys/disk.ts";
 import { NodeClock, SimulatedTime } from "./cluster/simulated-time.ts";
@@ -69,12 +69,12 @@ export class TimedStore {
   async removeShards(path: string, drives: readonly string[]): Promise<void> {
     await this.flush();
     for (const set of this.store.sets)
-      for (const dataDir of (await this.run(lookAt(set, { bucket: "bucket", path })))[0]?.named ?? [])
+      for (const dataDir of (await this.run(readViews(set, { bucket: "bucket", path })))[0]?.named ?? [])
         for (const drive of drives) await this.disk.run([step.unlink(`${drive}/bucket/${path}/${dataDir}/part.1`)]);
   }
 
   async keysIn(set: ErasureSet, keys: readonly string[]): Promise<readonly string[]> {
-    const looks = await this.run(Promise.all(keys.map((path) => lookAt(set, { bucket: "bucket", path }))));
+    const looks = await this.run(Promise.all(keys.map((path) => readViews(set, { bucket: "bucket", path }))));
     return keys.filter((_, i) => looks[i]?.some((look) => look?.hasMeta === true));
   }
 

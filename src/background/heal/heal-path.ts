@@ -6,7 +6,7 @@ import { messageOf } from "../../core/message-of.ts";
 import { addMissingRow, recheckPrefix } from "../../erasure/list/stale-rows.ts";
 import { POOL_META_PATH } from "../../erasure/pools/pool-meta.ts";
 import { type CopyState, type VersionCopies, versionCopies } from "../../erasure/repair/version-copies.ts";
-import { lookAt, walkSet } from "../../erasure/repair/walk-set.ts";
+import { readViews, walkSet } from "../../erasure/repair/walk-set.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import type { Entry } from "../../jobs/job.ts";
 import { runOnce } from "../../jobs/job-run.ts";
@@ -143,7 +143,7 @@ class PathHeal {
       key.startsWith(prefix) && (isRecursive || !key.slice(prefix.length, -1).includes("/"));
     // The key `a/` lies beside the directory `a`, where no walk of that directory meets it.
     const own = pathOf(bucket, prefix);
-    if (prefix !== "" && (await lookAt(set, own)).some((look) => look?.hasMeta === true)) yield { key: own };
+    if (prefix !== "" && (await readViews(set, own)).some((view) => view?.hasMeta === true)) yield { key: own };
     const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
     // A folder such as `../` is no path on a drive. All keys in it are escaped.
     const directories = isEscaped(encodeKey(`${folder}x`)) ? [] : [folder.slice(0, -1)];
@@ -151,7 +151,7 @@ class PathHeal {
     for (const directory of directories) {
       const enters = (path: string): boolean =>
         directory === ESCAPED || (!isEscaped(keptAs({ bucket, path }).path) && isWanted(path));
-      const walk = { bucket, directory, after: "", pace: this.pace, looksAtOnce: KEYS_AT_ONCE, enters };
+      const walk = { bucket, directory, after: "", pace: this.pace, readsAtOnce: KEYS_AT_ONCE, enters };
       for await (const { key, isObject } of walkSet(set, walk))
         if (isObject && key.path !== own.path && isWanted(decodeKey(key.path))) yield { key };
     }

@@ -1,8 +1,7 @@
 /**
- * bucketUsage: the number and size of the objects in a bucket over all sets, from the drives' key indexes. The sums of
- * a drive are exact for what that drive holds. The drives of a set differ while a write is under way or one of them
- * missed a write. Then a small bucket is counted key by key. For a larger one each number is the one that the most
- * drives give, until the drives are healed.
+ * The number and size of a bucket's objects over all sets, from the drives' key indexes. Each drive's sums are exact
+ * for what it holds, but the drives of a set differ while a write is in flight or after one has missed a write. A small
+ * bucket is then counted key by key. For a larger one, each number is decided by plurality until the drives are healed.
  */
 
 import { Pace } from "../../core/pace.ts";
@@ -21,11 +20,11 @@ type FirstPage = () => Promise<ListPage>;
 
 /** The most versions that are counted one by one: a page, because writes to a bucket with a quota wait for it. */
 const COUNTED_MAX = 1000;
-/** Buckets that one call to a drive sums up. That blocks its thread for a millisecond or two. */
+/** Buckets summed per drive call. A call blocks the drive's thread for a millisecond or two. */
 export const SUMMED_AT_ONCE = 250;
-/** Up to so many buckets are asked one by one for a total, which is exact also while drives differ. */
+/** Up to this many buckets are queried individually for a total, which stays exact while drives differ. */
 const SINGLY_MAX = 32;
-const ASKED_AT_ONCE = 16;
+const QUERIED_AT_ONCE = 16;
 
 type Usages = Pick<Store, "usage"> & { readonly allSets: readonly ErasureSet[] };
 
@@ -41,14 +40,14 @@ export async function bucketUsage(
   const parts = await Promise.all(sets.map((set) => usageOnSet(set, (drive) => drive.usage(bucket))));
   const known = parts.filter((part) => part !== null);
   if (known.length < parts.length) return null;
-  const said = addUsage(known.map(({ usage }) => usage));
-  const isSure = known.every(({ isAgreed }) => isAgreed);
-  if (isSure || page === null || said.versions + said.deleteMarkers > COUNTED_MAX) return said;
+  const reported = addUsage(known.map(({ usage }) => usage));
+  const isExact = known.every(({ isAgreed }) => isAgreed);
+  if (isExact || page === null || reported.versions + reported.deleteMarkers > COUNTED_MAX) return reported;
   try {
     const { entries, isTruncated } = await page();
-    return isTruncated ? said : countKeys(entries);
+    return isTruncated ? reported : countKeys(entries);
   } catch (error) {
-    if (error instanceof QuorumError) return said;
+    if (error instanceof QuorumError) return reported;
     throw error;
   }
 }
@@ -65,24 +64,22 @@ function countKeys(entries: readonly ListedKey[]): BucketUsage {
   return usageOf(sums);
 }
 
-/**
- * The usage on one set. `isAgreed`: all drives that answer say the same. Null: too few drives have a complete index.
- */
+/** The usage on one set. `isAgreed`: all responding drives agree. Null: too few drives have a complete index. */
 async function usageOnSet(
   set: ErasureSet,
-  ask: (drive: Drive) => Promise<DriveOutcome<BucketUsage | null>>,
+  call: (drive: Drive) => Promise<DriveOutcome<BucketUsage | null>>,
 ): Promise<{ readonly usage: BucketUsage; readonly isAgreed: boolean } | null> {
   const needed = readQuorum(set.size);
-  const answers = await queryDrives(set, {
+  const responses = await queryDrives(set, {
     needed,
     ofAll: true,
-    ask,
-    told: (outcome) => (outcome.ok ? outcome.value : null),
+    call,
+    extract: (outcome) => (outcome.ok ? outcome.value : null),
   });
-  const [first] = answers;
-  if (first === undefined || answers.length < needed) return null;
-  if (answers.every((usage) => isSame(usage, first))) return { usage: first, isAgreed: true };
-  const agreed = (of: (usage: BucketUsage) => number): number => mostSaid(answers.map(of));
+  const [first] = responses;
+  if (first === undefined || responses.length < needed) return null;
+  if (responses.every((usage) => isSame(usage, first))) return { usage: first, isAgreed: true };
+  const agreed = (of: (usage: BucketUsage) => number): number => plurality(responses.map(of));
   const each = (of: (usage: BucketUsage) => ReadonlyMap<string, number>): ReadonlyMap<string, number> =>
     new Map([...of(first).keys()].map((name) => [name, agreed((usage) => of(usage).get(name) ?? 0)]));
   const usage = {
@@ -102,8 +99,8 @@ function isSame(a: BucketUsage, b: BucketUsage): boolean {
   return text(a) === text(b);
 }
 
-/** The most frequent number; of equally frequent ones the largest, because k copies make a version count. */
-function mostSaid(numbers: readonly number[]): number {
+/** The most frequent number. Ties go to the largest, because k copies make a version count. */
+function plurality(numbers: readonly number[]): number {
   const votes = new Map<number, number>();
   for (const number of numbers) votes.set(number, (votes.get(number) ?? 0) + 1);
   let best = numbers[0] ?? 0;
@@ -135,7 +132,7 @@ export async function usageOfEach(
   names: readonly string[],
 ): Promise<TotalUsage & { readonly buckets: BucketUsageFacts[] }> {
   const buckets: BucketUsageFacts[] = [];
-  for await (const some of batchesOf(pools, names, ASKED_AT_ONCE))
+  for await (const some of batchesOf(pools, names, QUERIED_AT_ONCE))
     for (const [i, usage] of (await Promise.all(some.map((name) => pools.usage(name)))).entries())
       if (usage !== null) buckets.push({ bucket: some[i] as string, ...usage });
   return { buckets, total: addUsage(buckets), isComplete: buckets.length === names.length };

@@ -1,10 +1,10 @@
 /**
- * listPage: one page of a listing from the key indexes of drives. Keys are grouped by the delimiter and counted, and
- * the page ends at the limit. While too few drives have an index, walk-page.ts makes the page. Source: docs/s3.md §4.3.
+ * One page of a listing from the drives' key indexes. Keys are grouped by the delimiter and counted up to the limit.
+ * While too few drives have an index, walk-page.ts builds the page instead. Source: docs/s3.md §4.3.
  *
- * Each set asks as many drives as see every committed key, and merges their entries in order. An entry on which they
- * all agree, with nothing in doubt, is true, because any later committed write has a holder among them
- * (docs/protocol.md §3). Every other entry is doubtful, and its key is read from the set.
+ * Each set queries enough drives to overlap every write quorum, and merges their entries in order. An entry on which
+ * they all agree, with nothing in doubt, is current, because any later committed write would be on one of them
+ * (docs/protocol.md §3). For any other ("doubtful") entry, the key is read from the set.
  */
 
 import { good } from "../../core/fan-out.ts";
@@ -23,8 +23,8 @@ import { type WalkOptions, walkPage } from "./walk-page.ts";
 
 /** The most keys that are read at the same time because their drives differ. */
 const READS_AT_ONCE = 32;
-/** The most attempts for a page if one drive after the other hangs. */
-const TRIES_MAX = 4;
+/** Maximum attempts per page if one drive after another hangs. */
+const ATTEMPTS_MAX = 4;
 const GROWN_PAGE_MAX = 1000;
 
 interface SetItem {
@@ -33,23 +33,23 @@ interface SetItem {
   readonly isGroup: boolean;
   /** The key, or the first key below the common prefix. */
   readonly key: string;
-  /** The entry on which all drives that were asked agree; null = doubtful. */
+  /** The entry on which all queried drives agree; null = doubtful. */
   readonly agreed: IndexedKey | null;
   readonly extra: string | null;
 }
 
 /** Thrown when too few drives of a set have an index. The directories are walked instead. */
 class NoIndex extends Error {}
-/** Thrown when a drive hangs. The listing begins again, and asks that drive last. */
+/** Thrown when a drive hangs. The listing restarts, and queries that drive last. */
 class SlowIndex extends Error {}
 
 export async function listPage(options: WalkOptions, request: ListRequest): Promise<ListPage> {
   if (request.limit <= 0) return { entries: [], commonPrefixes: [], isTruncated: false, next: request.after };
-  for (let tries = 1; ; tries++) {
+  for (let attempt = 1; ; attempt++) {
     try {
       return await new IndexedPage(options, request).make();
     } catch (error) {
-      if (error instanceof SlowIndex && tries < TRIES_MAX) continue;
+      if (error instanceof SlowIndex && attempt < ATTEMPTS_MAX) continue;
       if (!(error instanceof NoIndex || error instanceof SlowIndex)) throw error;
       return await walkPage(options, request);
     }
@@ -87,8 +87,8 @@ class IndexedPage {
       const room = limit - this.entries.length - this.commonPrefixes.length;
       const candidates = await this.gather(keys, room + 1);
       if (candidates.length === 0) return this.page(false);
-      const sure = await this.resolve(candidates);
-      for (const candidate of sure) {
+      const resolved = await this.resolve(candidates);
+      for (const candidate of resolved) {
         if (candidate === null) continue;
         if (this.entries.length + this.commonPrefixes.length >= limit) return this.page(true);
         this.add(candidate);
@@ -148,7 +148,7 @@ class IndexedPage {
   /** The candidate for an item; null = there is nothing to show. */
   private candidate(first: SetItem, items: readonly SetItem[]): Candidate | null {
     if (first.isGroup) {
-      // In one pool a key lies in one set. With several pools, another pool may hide what this one shows.
+      // Within a pool a key is in exactly one set. With several pools, another pool may hide what this one shows.
       if (!this.hasSeveralPools && items.some((item) => item.agreed !== null))
         return { kind: "group", group: first.sort };
       return { kind: "doubtful", item: first };
@@ -216,14 +216,14 @@ class IndexedKeys {
     return new IndexedKeys(await Promise.all(sets.map((set) => SetListing.open(set, request))));
   }
 
-  /** The items of all sets at the next place in the order; empty = the end. */
+  /** The items of all sets at the next position in the order; empty = the end. */
   async next(): Promise<readonly SetItem[]> {
-    for (const set of this.sets) if (set.isDry) await set.fill();
+    for (const set of this.sets) if (set.needsFill) await set.fill();
     return this.take();
   }
   /** Like `next`, without waiting. Null: a page must be read, so call `next`. */
   nextNow(): readonly SetItem[] | null {
-    for (const set of this.sets) if (set.isDry) return null;
+    for (const set of this.sets) if (set.needsFill) return null;
     return this.take();
   }
 
@@ -244,21 +244,21 @@ class IndexedKeys {
   }
 }
 
-/** Merges the entries of the drives that one set asks, and judges whether they agree. */
+/** Merges the entries of one set's queried drives, and checks whether they agree. */
 class SetListing {
   private constructor(
     private readonly set: ErasureSet,
     private readonly drives: readonly DriveEntries[],
   ) {}
 
-  /** Asks the drives for their first entries. Throws NoIndex when too few have an index. */
+  /** Fetches the drives' first entries. Throws NoIndex if too few have an index. */
   static async open(set: ErasureSet, request: IndexListRequest): Promise<SetListing> {
     const needed = readQuorum(set.size);
     const chosen = await queryDrives(set, {
       needed: listersOf(set),
       ofAll: false,
-      ask: (drive) => new DriveEntries(drive, request).fill(),
-      told: (outcome) => (outcome.ok ? outcome.value : null),
+      call: (drive) => new DriveEntries(drive, request).fill(),
+      extract: (outcome) => (outcome.ok ? outcome.value : null),
     });
     if (chosen.length < needed) throw new NoIndex(`${chosen.length} of ${needed} needed drives have a key index`);
     return new SetListing(set, chosen);
@@ -266,23 +266,23 @@ class SetListing {
 
   /** Reads the pages that `head` needs. Throws NoIndex if a drive no longer has its index, SlowIndex if one hangs. */
   async fill(): Promise<void> {
-    const dry = this.drives.filter(({ isDry }) => isDry);
-    const positions = dry.map(({ drive }) => this.set.drives.indexOf(drive));
-    const answers = await this.set.readTimeout.wait(
+    const exhausted = this.drives.filter(({ needsFill }) => needsFill);
+    const positions = exhausted.map(({ drive }) => this.set.drives.indexOf(drive));
+    const responses = await this.set.readTimeout.wait(
       positions,
-      dry.map((entries) => entries.fill()),
+      exhausted.map((entries) => entries.fill()),
     );
-    for (const answer of answers) {
-      if (answer === null) throw new SlowIndex("a drive takes its time to list");
-      if (!answer.ok || answer.value === null) throw new NoIndex("a drive lost its key index");
+    for (const response of responses) {
+      if (response === null) throw new SlowIndex("a drive takes its time to list");
+      if (!response.ok || response.value === null) throw new NoIndex("a drive lost its key index");
     }
   }
-  get isDry(): boolean {
-    for (const drive of this.drives) if (drive.isDry) return true;
+  get needsFill(): boolean {
+    for (const drive of this.drives) if (drive.needsFill) return true;
     return false;
   }
 
-  /** Removes and returns the next item; null = the end. Must not be called while `isDry`. */
+  /** Removes and returns the next item; null = the end. Must not be called while `needsFill`. */
   take(): SetItem | null {
     const item = this.head();
     if (item === null) return null;
@@ -345,7 +345,7 @@ class DriveEntries {
     return this.entries[this.at];
   }
   /** True if the next page must be read before `head` is known. */
-  get isDry(): boolean {
+  get needsFill(): boolean {
     return this.at >= this.entries.length && this.next !== null;
   }
   step(): void {
@@ -357,14 +357,14 @@ class DriveEntries {
    * end.
    */
   async fill(): Promise<DriveOutcome<DriveEntries | null>> {
-    while (this.isDry && this.next !== null) {
+    while (this.needsFill && this.next !== null) {
       const { bucket, prefix, delimiter, allVersions } = this.request;
       // Further pages mean that entries are hidden, such as deleted keys. Small pages would cross them slowly.
       const limit = Math.max(this.request.limit, Math.min(this.request.limit * 4 ** this.pages++, GROWN_PAGE_MAX));
-      const answer = await this.drive.list({ bucket, prefix, delimiter, limit, allVersions, ...this.next });
-      if (!answer.ok) return answer;
-      if (answer.value === null) return good(null);
-      this.take(answer.value);
+      const response = await this.drive.list({ bucket, prefix, delimiter, limit, allVersions, ...this.next });
+      if (!response.ok) return response;
+      if (response.value === null) return good(null);
+      this.take(response.value);
     }
     return good(this);
   }

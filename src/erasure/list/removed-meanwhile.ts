@@ -1,7 +1,7 @@
 /**
- * A page of a listing reads the pools at different instants. A key that is overwritten into a pool that was read
- * already, and dropped from one that was not, would be missing although it existed all the time. So keys that lose a
- * version while the page is made are read again (docs/protocol.md §3.7).
+ * A listing page reads the pools at different instants. A key that is overwritten into a pool already read, and dropped
+ * from one not yet read, would be missing although it existed throughout. Keys that lose a version while the page is
+ * built are therefore reread (docs/protocol.md §3.7).
  */
 import { compareKeys } from "../../core/key-order.ts";
 import { mapLimit } from "../../core/map-limit.ts";
@@ -46,28 +46,30 @@ async function correctedPage(options: WalkOptions, request: ListRequest, make: M
   );
 }
 
-/** The function that it returns names the paths removed since; null = too few drives can tell to meet every removal. */
+/**
+ * Returns a function that lists the paths removed since this call; null = too few drives know to cover every removal.
+ */
 async function watchRemovals(set: ErasureSet, bucket: string): Promise<() => Promise<readonly string[] | null>> {
   const query = { needed: readQuorum(set.size), ofAll: true };
   const tokens = new Map<Drive, string>();
   let hasBegun = false;
   await queryDrives(set, {
     ...query,
-    ask: async (drive) => {
-      const answer = await drive.removals(bucket, null);
-      if (answer.ok && !hasBegun) tokens.set(drive, answer.value.token); // a late token would hide earlier removals
-      return answer;
+    call: async (drive) => {
+      const response = await drive.removals(bucket, null);
+      if (response.ok && !hasBegun) tokens.set(drive, response.value.token); // a late token would hide earlier removals
+      return response;
     },
-    told: (outcome) => (outcome.ok ? outcome.value : null),
+    extract: (outcome) => (outcome.ok ? outcome.value : null),
   });
   hasBegun = true;
   return async () => {
-    const answers = await queryDrives(set, {
+    const responses = await queryDrives(set, {
       ...query,
-      ask: (drive) => drive.removals(bucket, tokens.get(drive) ?? null),
-      told: (outcome) => (outcome.ok ? outcome.value.paths : null),
+      call: (drive) => drive.removals(bucket, tokens.get(drive) ?? null),
+      extract: (outcome) => (outcome.ok ? outcome.value.paths : null),
     });
-    return answers.length < query.needed ? null : answers.flat();
+    return responses.length < query.needed ? null : responses.flat();
   };
 }
 

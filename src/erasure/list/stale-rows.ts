@@ -1,7 +1,7 @@
 /**
- * Makes the key indexes agree with the drives after files were changed behind the server's back, and removes the data
- * folders that a key without xl.meta leaves. The index is a cache: the tree of each drive decides what its rows are.
- * Drives that fail or hang are left to the scanner (ADR 0007).
+ * Reconciles the key indexes with the drives after files were changed outside of the server, and removes the data
+ * directories left by a key without an xl.meta. The index is a cache; each drive's tree is authoritative. Drives that
+ * fail or hang are left to the scanner (ADR 0007).
  */
 import type { Drive, ObjectPath } from "../../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
@@ -28,8 +28,8 @@ export async function recheckRow(set: ErasureSet, bucket: string, key: string): 
 }
 
 /**
- * Called when a read found no such key. That is common, so only one drive looks into its index, if possible one of this
- * node. A listing shows a stale row only if the drives agree on it.
+ * Called when a read found no such key. That is common, so only one drive, preferably a local one, checks its index. A
+ * listing shows a stale row only if the drives agree on it.
  */
 export async function recheckAfterMiss(sets: readonly ErasureSet[], bucket: string, key: string): Promise<void> {
   if (bucket === SYSTEM_BUCKET) return;
@@ -60,7 +60,7 @@ export async function recheckPrefix(
   await Promise.all(set.drives.map(verify));
 }
 
-/** Gives a key that a walk has found a row on every drive that has its xl.meta and no row. */
+/** Adds a key found by a walk to the index of every drive that has its xl.meta but no row. */
 export async function addMissingRow(set: ErasureSet, { bucket, path }: ObjectPath): Promise<void> {
   if (bucket === SYSTEM_BUCKET) return;
   await pollDrives(
@@ -79,8 +79,8 @@ export async function clearAfterDelete(set: ErasureSet, path: ObjectPath, key: s
   const [page] = await queryDrives(set, {
     needed: 1,
     ofAll: false,
-    ask: (drive) => drive.list(below),
-    told: (outcome) => (outcome.ok ? outcome.value : null),
+    call: (drive) => drive.list(below),
+    extract: (outcome) => (outcome.ok ? outcome.value : null),
   });
   if (page?.entries.length === 0) await removeLeftovers(set, path);
 }
@@ -99,8 +99,8 @@ export async function removeLeftoversBelow(set: ErasureSet, bucket: string, dire
 }
 
 /**
- * Removes the data folders of a key if most drives say that it has no xl.meta, and none says otherwise: a drive that
- * lost only its own xl.meta still holds shards that a heal needs. Returns whether the key is absent.
+ * Removes a key's data directories if a majority of drives report no xl.meta and none reports one: a drive that lost
+ * only its own xl.meta still holds shards that a heal needs. Returns whether the key is absent.
  */
 async function removeLeftovers(set: ErasureSet, key: ObjectPath): Promise<boolean> {
   let [voters, folders, isThere] = [0, 0, false];
@@ -115,7 +115,7 @@ async function removeLeftovers(set: ErasureSet, key: ObjectPath): Promise<boolea
     },
   );
   if (isThere || voters < deleteQuorum(set.size)) return false;
-  const tell = (drive: Drive) => drive.maintenance.leftovers(key, true);
-  if (folders > 0) await writeToDrives(set, { positions: set.present(), needed: deleteQuorum(set.size), tell });
+  const call = (drive: Drive) => drive.maintenance.leftovers(key, true);
+  if (folders > 0) await writeToDrives(set, { positions: set.present(), needed: deleteQuorum(set.size), call });
   return true;
 }

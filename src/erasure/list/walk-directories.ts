@@ -1,6 +1,6 @@
 /**
- * Finds where keys may lie below a folder, by listing directories only. It reads no `xl.meta`, so it suits a caller
- * that reads every key anyway, and keys that are being written do not disturb it. Throws QuorumError.
+ * Finds candidate keys below a directory by listing directories only. It reads no `xl.meta`, so it suits a caller that
+ * reads every key anyway, and concurrent writes do not disturb it. Throws QuorumError.
  */
 import { decodeKey } from "../../storage/drive/key-path.ts";
 import { namesOnEnough } from "../set/directory-names.ts";
@@ -10,8 +10,8 @@ import { escapedKeys, type WalkOptions } from "./walk-page.ts";
 const LISTINGS_AT_ONCE = 32;
 
 /**
- * Returns all committed keys below `options.prefix`, which ends with a slash, and names that are no keys. The order is
- * arbitrary. Nothing below a name is looked at if `isLeaf` is true for it.
+ * Returns, in arbitrary order, all committed keys below `options.prefix` (which ends with a slash), plus some names
+ * that are not keys. Does not descend below a name for which `isLeaf` is true.
  */
 export async function candidateKeys(options: WalkOptions, isLeaf: (key: string) => boolean): Promise<string[]> {
   const found = new Set(await escapedKeys(options));

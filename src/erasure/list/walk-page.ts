@@ -1,10 +1,10 @@
 /**
- * walkPage: one page of a listing from a walk over the directories of all sets, in the byte order of keys. It serves
- * while too few drives have a key index, and for system documents, which no index contains.
+ * One page of a listing from a walk over the directories of all sets, in the byte order of keys. Used while too few
+ * drives have a key index, and for system documents, which no index contains.
  *
- * A directory with an xl.meta is an object, and further keys may lie below it. Escaped keys have a folder of their own
- * (storage/drive/key-path.ts), which is walked beside the tree. Each set asks enough drives to see every committed key.
- * Nothing is kept between pages, so a page is correct however old its marker is.
+ * A directory with an xl.meta is an object, and may have further keys below it. Escaped keys have their own directory
+ * (storage/drive/key-path.ts), which is walked alongside the tree. Each set queries enough drives to see every
+ * committed key. There is no state between pages, so a page is correct however old its marker is.
  */
 
 import type { Cancellation } from "../../core/cancellation.ts";
@@ -30,14 +30,14 @@ import type { ErasureSet } from "../set/erasure-set.ts";
 import type { ListedKey, ListPage, ListRequest } from "../store.ts";
 
 const READS_AT_ONCE = 32;
-const LOOK_AHEAD = 64;
+const READ_AHEAD = 64;
 /** Appended to a prefix, it sorts after every key with that prefix. */
 const AFTER_ALL = "\u{10FFFF}";
 
 interface WalkedKey {
   readonly key: string;
   readonly place: ObjectPath;
-  /** One reading for each pool; empty = the key is damaged beyond reading. */
+  /** One reading per pool; empty = the key is unreadable. */
   readonly readings: readonly KeyReading[];
 }
 interface WalkCursor {
@@ -128,9 +128,9 @@ function comesBefore(a: WalkedKey, b: WalkedKey): boolean {
 
 // ---- the tree
 
-interface Look {
+interface DirectoryRead {
   readonly place: ObjectPath;
-  /** One reading for each pool; empty = the key is damaged beyond reading. */
+  /** One reading per pool; empty = the key is unreadable. */
   readonly readings: readonly KeyReading[];
   readonly directories: ReadonlySet<string>;
 }
@@ -143,8 +143,8 @@ async function* walkTree(options: WalkOptions, cursor: WalkCursor): AsyncGenerat
   // The key "a/" is the directory "a__XLDIR__" in the parent. With the prefix "a/" it belongs to the listing too.
   const own = options.prefix === `${directory}/` ? encodeKey(options.prefix) : ESCAPED;
   if (!isEscaped(own)) {
-    const look = await lookAt(options, own);
-    if (wanted(cursor, options.prefix) && holdsVersions(look)) yield walked(options.prefix, look);
+    const read = await readDirectory(options, own);
+    if (wanted(cursor, options.prefix) && holdsVersions(read)) yield walked(options.prefix, read);
   }
   yield* walkNames(options, cursor, directory === "" ? "" : `${directory}/`, names);
 }
@@ -154,12 +154,12 @@ function wanted(cursor: WalkCursor, key: string): boolean {
   return order > 0 || (order === 0 && cursor.inclusive);
 }
 
-function walked(key: string, { place, readings }: Look): WalkedKey {
+function walked(key: string, { place, readings }: DirectoryRead): WalkedKey {
   return { key, place, readings };
 }
 
-function holdsVersions(look: Look): boolean {
-  return look.readings.length === 0 || look.readings.some(mayHaveVersions);
+function holdsVersions(read: DirectoryRead): boolean {
+  return read.readings.length === 0 || read.readings.some(mayHaveVersions);
 }
 
 function mayHaveVersions({ merged }: KeyReading): boolean {
@@ -187,16 +187,16 @@ async function* walkNames(
     item.below ? overlaps(item.sort, options.prefix) : item.sort.startsWith(options.prefix),
   );
   visible.sort((a, b) => compareKeys(a.sort, b.sort) || Number(a.below) - Number(b.below));
-  const looks = new LookAhead(options, base, visible, cursor);
+  const reads = new ReadAhead(options, base, visible, cursor);
   for (const [i, item] of visible.entries()) {
     options.signal.throwIfAborted();
     if (cursor.after === base + AFTER_ALL) return;
     if (skips(cursor, item)) continue;
-    const look = await looks.get(i);
+    const read = await reads.get(i);
     if (!item.below) {
-      if (holdsVersions(look) && wanted(cursor, item.sort)) yield walked(item.sort, look);
-    } else if (look.directories.size > 0) yield* walkNames(options, cursor, item.sort, look.directories);
-    if (item.below) looks.drop(item.name);
+      if (holdsVersions(read) && wanted(cursor, item.sort)) yield walked(item.sort, read);
+    } else if (read.directories.size > 0) yield* walkNames(options, cursor, item.sort, read.directories);
+    if (item.below) reads.drop(item.name);
   }
 }
 
@@ -211,9 +211,9 @@ function skips(cursor: WalkCursor, item: Item): boolean {
   return compareKeys(item.sort, cursor.after) <= 0 && !cursor.after.startsWith(item.sort);
 }
 
-/** Reads the next names of a directory before they are needed, a bounded number at a time. */
-class LookAhead {
-  private readonly looks = new Map<string, Promise<Look>>();
+/** Prefetches the next names of a directory, a bounded number at a time. */
+class ReadAhead {
+  private readonly reads = new Map<string, Promise<DirectoryRead>>();
   private reach = 0;
 
   constructor(
@@ -223,46 +223,46 @@ class LookAhead {
     private readonly cursor: WalkCursor,
   ) {}
 
-  async get(index: number): Promise<Look> {
+  async get(index: number): Promise<DirectoryRead> {
     this.reach = Math.max(this.reach, index);
-    while (this.reach < this.items.length && this.looks.size < LOOK_AHEAD) {
+    while (this.reach < this.items.length && this.reads.size < READ_AHEAD) {
       const item = this.items[this.reach++] as Item;
-      if (!skips(this.cursor, item)) this.looks.set(item.name, this.start(item.name));
+      if (!skips(this.cursor, item)) this.reads.set(item.name, this.start(item.name));
     }
     return await this.start((this.items[index] as Item).name);
   }
 
   drop(name: string): void {
-    this.looks.delete(name);
+    this.reads.delete(name);
   }
 
-  private start(name: string): Promise<Look> {
-    let look = this.looks.get(name);
-    if (look === undefined) {
+  private start(name: string): Promise<DirectoryRead> {
+    let read = this.reads.get(name);
+    if (read === undefined) {
       // The oldest entry is behind the walk. If it is a directory that is still to be entered, it is read again.
-      if (this.looks.size >= LOOK_AHEAD * 2) this.looks.delete(this.looks.keys().next().value as string);
-      look = lookAt(this.options, this.base + name);
-      look.then(nothing, nothing); // marks a failure as handled: the promise is awaited when its turn comes
-      this.looks.set(name, look);
+      if (this.reads.size >= READ_AHEAD * 2) this.reads.delete(this.reads.keys().next().value as string);
+      read = readDirectory(this.options, this.base + name);
+      read.then(nothing, nothing); // marks a rejection as handled: the promise is awaited later
+      this.reads.set(name, read);
     }
-    return look;
+    return read;
   }
 }
 function nothing(): void {
   /* deliberately nothing */
 }
 
-async function lookAt(options: WalkOptions, path: string): Promise<Look> {
+async function readDirectory(options: WalkOptions, path: string): Promise<DirectoryRead> {
   const directories = new Set<string>();
   const key: ObjectPath = { bucket: options.bucket, path };
   const own = options.setsOf(key);
   const reading = Promise.all(
     own.map((set) =>
       readKey(set, key, false, async (drive): Promise<DriveOutcome<KeyState>> => {
-        const answer = await drive.look(key);
-        if (!answer.ok) return answer;
-        for (const name of answer.value.directories) directories.add(name);
-        return { ok: true, value: answer.value.state };
+        const response = await drive.look(key);
+        if (!response.ok) return response;
+        for (const name of response.value.directories) directories.add(name);
+        return { ok: true, value: response.value.state };
       }),
     ),
   );

@@ -1,7 +1,6 @@
 /**
- * Finds the directories of buckets. Every bucket has one on every set, so any set with a read quorum can answer, and a
- * lost set hides no bucket. Callers pass the sets of the first pool: a pool that was added later gets the directories
- * only over time.
+ * Finds bucket directories. Every bucket has one on every set, so any set with a read quorum suffices and a lost set
+ * hides no bucket. Callers pass the sets of the first pool: a pool added later gets the directories only gradually.
  */
 
 import { QuorumError } from "../../core/quorum-error.ts";
@@ -13,7 +12,7 @@ import { readQuorum } from "../set/quorum.ts";
 
 /** The buckets, sorted by name. Throws QuorumError if no set has a read quorum. */
 export async function listBucketDirectories(sets: readonly ErasureSet[]): Promise<readonly { name: string }[]> {
-  const { answers, needed } = await askOneSet(sets, (drive) => drive.listBuckets());
+  const { answers, needed } = await queryOneSet(sets, (drive) => drive.listBuckets());
   const votes = new Map<string, number>();
   for (const buckets of answers) for (const { name } of buckets) votes.set(name, (votes.get(name) ?? 0) + 1);
   const names = [...votes.keys()].filter((name) => (votes.get(name) as number) >= needed);
@@ -25,20 +24,20 @@ export async function listBucketDirectories(sets: readonly ErasureSet[]): Promis
  * QuorumError if no set has a read quorum.
  */
 export async function bucketDirectoryTime(sets: readonly ErasureSet[], bucket: string): Promise<bigint | null> {
-  const { answers, needed } = await askOneSet(sets, (drive) => drive.statBucket(bucket));
+  const { answers, needed } = await queryOneSet(sets, (drive) => drive.statBucket(bucket));
   const times = answers.filter((time) => time !== null);
   return times.length < needed ? null : (times.sort((a, b) => Number(a - b))[0] ?? null);
 }
 
-/** Asks the healthiest set, and the next one while fewer than half of a set's drives answer. */
-async function askOneSet<T>(
+/** Queries the healthiest set, falling back to the next while fewer than half of a set's drives respond. */
+async function queryOneSet<T>(
   sets: readonly ErasureSet[],
-  ask: (drive: Drive) => Promise<DriveOutcome<T>>,
+  call: (drive: Drive) => Promise<DriveOutcome<T>>,
 ): Promise<{ readonly answers: readonly T[]; readonly needed: number }> {
   const needed = readQuorum((sets[0] as ErasureSet).size);
   let most = 0;
   for (const set of [...sets].sort((a, b) => usableDrives(b) - usableDrives(a))) {
-    const answers = await queryDrives(set, { needed, ofAll: true, ask, told: (one) => (one.ok ? one : null) });
+    const answers = await queryDrives(set, { needed, ofAll: true, call, extract: (one) => (one.ok ? one : null) });
     if (answers.length >= needed) return { answers: answers.map(({ value }) => value), needed };
     most = Math.max(most, answers.length);
   }

@@ -1,13 +1,13 @@
 /**
- * ChangeRegister: how all nodes learn that documents have changed. The document `config/.sherd-changes` has the number
- * of changes so far, and the paths of the last PATHS_MAX documents that changed. A node that changes documents notes
- * them there and asks the others to look, before it answers its client. Every node also looks by itself each LOOK_MS.
+ * ChangeRegister: cluster-wide cache invalidation for documents. The document `config/.sherd-changes` holds the number
+ * of changes so far and the paths of the last PATHS_MAX changed documents. A node that changes documents records them
+ * there and asks its peers to poll, before it responds to its client. Every node also polls on its own every POLL_MS.
  *
- * What a node remembers of documents is good for GOOD_MS, counted from the beginning of its last look that succeeded.
- * So a node that is cut off knows it by itself. A node without peers does none of this.
+ * A node's document caches are valid for LEASE_MS from the start of its last successful poll, so a partitioned node
+ * detects that by itself. A node without peers does none of this.
  *
- * With several sets the register has up to COPIES_MAX copies, each on another set and with its own count. A change is
- * written to a majority and a node reads at least half, so the two meet and a lost set stops neither (ADR 0070).
+ * With several sets the register has up to COPIES_MAX copies, each on a different set and with its own count. A change
+ * is written to a majority and a node reads at least half, so the two overlap and a lost set blocks neither (ADR 0070).
  */
 import { messageOf } from "../../core/message-of.ts";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
@@ -20,20 +20,20 @@ import type { Pools } from "./pools.ts";
 const PATH = "config/.sherd-changes";
 const COPIES_MAX = 3;
 const PATHS_MAX = 500;
-const LOOK_MS = 2_000;
-const GOOD_MS = 5_000;
+const POLL_MS = 2_000;
+const LEASE_MS = 5_000;
 const NOTHING = new Uint8Array(0);
 
 interface Changes {
-  /** How many there have been. */
+  /** The total number of changes so far. */
   readonly count: number;
-  /** Of the last ones, the newest last. */
+  /** The paths of the most recent changes, newest last. */
   readonly paths: readonly string[];
 }
 
 const NO_CHANGES: Changes = { count: 0, paths: [] };
 
-/** Brings a memory up to date with these documents. Null: any document may have changed. */
+/** Refreshes a cache for these documents. Null: any document may have changed. */
 export type ChangeReader = (paths: readonly string[] | null) => Promise<void> | void;
 
 export interface RegisterOptions {
@@ -45,7 +45,7 @@ export interface RegisterOptions {
   readonly paths?: readonly string[];
 }
 
-/** Paths for the copies of the register, such that no two lie on the same set of a pool that has several. */
+/** Paths for the register's copies, chosen so that no two share a set in a pool that has several. */
 export function registerPaths(pools: Pick<Pools, "options" | "setsOf">): readonly string[] {
   const setCounts = pools.options.pools.map(({ sets }) => sets.length);
   const several = setCounts.filter((count) => count > 1);
@@ -61,13 +61,13 @@ export function registerPaths(pools: Pick<Pools, "options" | "setsOf">): readonl
 
 interface Copy {
   readonly path: string;
-  /** Changes that this node has taken in. Null: it has not looked yet. */
+  /** The count of changes that this node has applied. Null: it has not polled yet. */
   taken: number | null;
-  /** Changed documents that are not in this copy yet. */
+  /** Changed documents that are not yet recorded in this copy. */
   readonly unnoted: Set<string>;
 }
 
-/** What one look did with one copy. */
+/** The result of one poll for one copy. */
 interface Visit {
   /** Null: the copy could not be read. */
   readonly found: Changes | null;
@@ -80,13 +80,13 @@ export class ChangeRegister {
   private readonly readers: ChangeReader[] = [];
   private readonly copies: readonly Copy[];
   private goodUntilMs = 0;
-  /** Until then, a node that has not confirmed a revocation of this node may still serve from its memory. */
+  /** Until this time, a peer that has not confirmed a revocation by this node may still serve from its cache. */
   private revokedFromMs = 0;
-  private readonly looks = new SharedRuns(() => this.lookNow());
-  private lookingByItself: Promise<void> = Promise.resolve();
+  private readonly polls = new SharedRuns(() => this.pollNow());
+  private periodicPoll: Promise<void> = Promise.resolve();
   private cancelTimer: (() => void) | null = null;
   private isStopped = false;
-  private isTold = false;
+  private isLogged = false;
   private readonly isAlone: boolean;
 
   constructor(private readonly options: RegisterOptions) {
@@ -94,59 +94,59 @@ export class ChangeRegister {
     this.copies = (options.paths ?? [PATH]).map((path) => ({ path, taken: null, unnoted: new Set() }));
   }
 
-  /** False: others may have changed documents, and this node cannot know. */
+  /** False: the cache lease has expired, so peers may have changed documents unnoticed. */
   get isGood(): boolean {
     return this.isAlone || this.options.clock.elapsedMs() < this.goodUntilMs;
   }
 
-  /** `reader` is called with what others change, from the next look on. */
+  /** `reader` is called with the changes of peers, from the next poll on. */
   listen(reader: ChangeReader): void {
     this.readers.push(reader);
   }
 
-  /** Begins to look. Resolves after the first look, whether it succeeded or not. */
+  /** Starts polling. Resolves after the first poll, whether or not it succeeded. */
   async start(): Promise<void> {
     if (this.isAlone) return;
     this.options.peers.answer(PEER_TOPIC.changes, async () => {
-      const { takenIn } = await this.looks.join();
+      const { takenIn } = await this.polls.join();
       return Uint8Array.from(takenIn, Number);
     });
-    await this.lookByItself();
+    await this.pollPeriodically();
   }
 
   async stop(): Promise<void> {
     this.isStopped = true;
     this.cancelTimer?.();
-    await this.lookingByItself;
+    await this.periodicPoll;
   }
 
-  private async lookByItself(): Promise<void> {
+  private async pollPeriodically(): Promise<void> {
     try {
       await this.look();
     } catch (error) {
-      this.tell(error);
+      this.logFailure(error);
     }
     if (this.isStopped) return;
-    this.cancelTimer = this.options.clock.after(untilBeat(this.options.clock, LOOK_MS), () => {
-      this.lookingByItself = this.lookByItself();
+    this.cancelTimer = this.options.clock.after(untilBeat(this.options.clock, POLL_MS), () => {
+      this.periodicPoll = this.pollPeriodically();
     });
   }
 
-  /** Once, until a look succeeds. */
-  private tell(error: unknown): void {
-    if (!this.isTold) this.options.log.warn("cannot read metadata changes from peers", { message: messageOf(error) });
-    this.isTold = true;
+  /** Logs once until a poll succeeds. */
+  private logFailure(error: unknown): void {
+    if (!this.isLogged) this.options.log.warn("cannot read metadata changes from peers", { message: messageOf(error) });
+    this.isLogged = true;
   }
 
-  /** Brings all memories of this node up to date. Throws QuorumError if too few drives answer. */
+  /** Refreshes this node's caches of buckets and identities. Throws QuorumError if too few drives respond. */
   async look(): Promise<void> {
-    if (!this.isAlone) await this.looks.join();
+    if (!this.isAlone) await this.polls.join();
   }
 
   /**
-   * Notes documents that this node has changed, and lets the other nodes take them in. The memories of this node must
-   * know them already. Throws QuorumError if they cannot be noted. That is tried again with each look.
-   * `revokes`: somebody may have lost a right, so the client's answer has to wait for `awaitRevocations`.
+   * Records documents that this node has changed, and has the peers apply them. This node's caches must already be up
+   * to date. Throws QuorumError if they cannot be recorded; every poll retries that. `revokes`: a permission may have
+   * been revoked, so the response to the client must wait for `awaitRevocations`.
    */
   async announce(paths: Iterable<string>, revokes = false): Promise<void> {
     if (this.isAlone) return;
@@ -154,22 +154,22 @@ export class ChangeRegister {
     if (changed.length === 0) return;
     // More than PATHS_MAX changes make every node read all documents again, so the rest need not be remembered.
     for (const { unnoted } of this.copies) for (const path of changed) if (unnoted.size <= PATHS_MAX) unnoted.add(path);
-    const { visits } = await this.looks.join();
+    const { visits } = await this.polls.join();
     const written = [...visits.keys()].filter((copy) => visits[copy]?.added !== null);
     const failure = visits.find(({ added }) => added === null)?.error;
     if (written.length === 0) throw failure;
     const notedMs = this.options.clock.elapsedMs();
-    // A node that does not answer learns it when it looks by itself, if a majority of the copies has it.
+    // A peer that does not respond finds the change at its next poll, if a majority of the copies has it.
     const answers = await Promise.all(this.options.peers.others.map((peer) => peer.ask(PEER_TOPIC.changes, NOTHING)));
-    const allKnow = answers.every((answer) => answer.ok && written.some((copy) => answer.value[copy] === 1));
+    const allKnow = answers.every((response) => response.ok && written.some((copy) => response.value[copy] === 1));
     if (2 * written.length <= visits.length && !allKnow) throw failure;
-    if (revokes && !allKnow) this.revokedFromMs = Math.max(this.revokedFromMs, notedMs + GOOD_MS);
+    if (revokes && !allKnow) this.revokedFromMs = Math.max(this.revokedFromMs, notedMs + LEASE_MS);
   }
 
   /**
-   * Resolves when the revocations announced so far hold on every node. A node that did not confirm one may be frozen or
-   * cut off from this one only. Its last look that missed the change began before the change was noted, so GOOD_MS
-   * later it has either read the change or stopped serving from memory.
+   * Resolves when the revocations announced so far are in effect on every node. A peer that did not confirm one may be
+   * frozen, or partitioned from this node only. Its last poll that missed the change began before the change was
+   * recorded, so LEASE_MS later it has either read the change or stopped serving from its cache.
    */
   async awaitRevocations(): Promise<void> {
     const { clock } = this.options;
@@ -178,14 +178,14 @@ export class ChangeRegister {
   }
 
   /**
-   * Reads the register, notes there what is not noted yet, and takes in what others have changed. `takenIn`: for each
-   * copy, whether this node now knows all that it records.
+   * Reads the register, records pending changes in it, and applies the changes of peers. `takenIn`: for each copy,
+   * whether this node has now applied all that it records.
    */
-  private async lookNow(): Promise<{ readonly visits: readonly Visit[]; readonly takenIn: readonly boolean[] }> {
+  private async pollNow(): Promise<{ readonly visits: readonly Visit[]; readonly takenIn: readonly boolean[] }> {
     const beganMs = this.options.clock.elapsedMs();
     const visits = await Promise.all(this.copies.map((copy) => this.visit(copy)));
     const missed = this.copies.map((copy, i) => missedIn(visits[i]?.found ?? null, copy.taken));
-    // From now on memories are filled. What a copy records when it is first read may be newer than they are.
+    // Caches are filled from now on. What a copy records when it is first read may be newer than they are.
     for (const copy of this.copies) copy.taken ??= 0;
     const read = visits.filter(({ found }) => found !== null).length;
     if (2 * read < visits.length) throw visits.find(({ found }) => found === null)?.error;
@@ -193,8 +193,8 @@ export class ChangeRegister {
     if (changed?.length !== 0 && !(await this.takeIn(changed))) return { visits, takenIn: [] };
     for (const [i, { found, added }] of visits.entries())
       if (found !== null) (this.copies[i] as Copy).taken = found.count + (added ?? 0);
-    this.goodUntilMs = beganMs + GOOD_MS;
-    this.isTold = false;
+    this.goodUntilMs = beganMs + LEASE_MS;
+    this.isLogged = false;
     return { visits, takenIn: visits.map(({ found }) => found !== null) };
   }
 
@@ -215,13 +215,13 @@ export class ChangeRegister {
     }
   }
 
-  /** False: a memory is out of date, for example because a document is damaged. The next look tries again. */
+  /** False: a cache is stale, for example because a document is corrupt. The next poll retries. */
   private async takeIn(changed: readonly string[] | null): Promise<boolean> {
     try {
       for (const reader of this.readers) await reader(changed);
       return true;
     } catch (error) {
-      this.tell(error);
+      this.logFailure(error);
       return false;
     }
   }
@@ -235,7 +235,7 @@ function missedIn(found: Changes | null, taken: number | null): readonly string[
   return missed < 0 || missed > found.paths.length ? null : found.paths.slice(found.paths.length - missed);
 }
 
-/** Runs the same work again and again, one run after the other. Who comes before a run begins shares it. */
+/** Runs the same work repeatedly, one run at a time. All callers that arrive before a run starts share it. */
 class SharedRuns<T> {
   private last: Promise<unknown> = Promise.resolve();
   private next: Promise<T> | null = null;
@@ -254,7 +254,7 @@ class SharedRuns<T> {
   }
 }
 
-/** What cannot be read counts as empty: everybody reads all documents again then. */
+/** An unreadable register counts as empty, which makes every node reload all documents. */
 function decoded(bytes: Uint8Array | null): Changes {
   try {
     const { count, paths } = JSON.parse(new TextDecoder().decode(bytes ?? NOTHING)) as Partial<Changes>;

@@ -29,7 +29,7 @@ import type {
 const NO_SIGNAL = new AbortController().signal;
 const MD5 = 1;
 const DOCUMENTS_A_PAGE = 1000;
-/** Other nodes may change a document so often while it is changed here. */
+/** Maximum attempts when other nodes keep changing the same document. */
 const TRIES = 50;
 
 interface DocumentHost extends Pick<Store, "openVersion" | "readVersion" | "stage" | "commit" | "clearDamage"> {
@@ -50,7 +50,7 @@ const NOTHING: Found = { bytes: null, dataDir: null, modTimeNs: 0n };
 class Changed extends QuorumError {}
 
 export class Documents {
-  /** Saves requests of this process from overtaking each other. */
+  /** Serializes this process's changes of a document, which would otherwise conflict. */
   private readonly changing = processLocks();
 
   constructor(private readonly host: DocumentHost) {}
@@ -81,7 +81,7 @@ export class Documents {
     const key = { bucket: SYSTEM_BUCKET, path };
     const readings = await Promise.all(this.host.setsOf(key).map((set) => readKeyInTime(set, key)));
     if (readings.some(({ merged }) => merged.versions.length > 0)) return false;
-    // A copy in doubt does not count: it may be of a first write that is under way, or has failed.
+    // An in-doubt copy does not count: it may belong to a first write that is in flight or has failed.
     return readings.some(({ states }) => states.some((state) => state?.prev === null && state.meta !== null));
   }
 

@@ -1,7 +1,7 @@
 /**
- * removePlainly: removes a version among several nodes without a round of reads. What one drive of this node has of the
- * key is taken as a guess of what all have. The commit names the guessed stamp as `prior`, so a drive that has anything
- * else refuses it. If the guess is wrong, the key is read (docs/protocol.md §3.6, ADR 0054).
+ * Removes a version in a cluster without a read round. One local drive's state of the key serves as a guess for all
+ * drives. The commit names the guessed stamp as `prior`, so a drive with any other state refuses it. If the guess is
+ * wrong, the key is read (docs/protocol.md §3.6, ADR 0054).
  */
 import { OperatingError } from "../../core/errors.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
@@ -40,7 +40,7 @@ export async function removePlainly(
   return await ways.onReading(request);
 }
 
-/** Null if the key is contended, a drive of the set is hindered, or this node's drive cannot answer at once. */
+/** Null if the key is contended, a drive of the set is impaired, or the local drive has no cached state. */
 function guessKey(set: ErasureSet, key: ObjectPath): KeyReading | null {
   if (set.contended?.wantsLock(nameOf(key)) === true || !isWhole(set, key)) return null;
   const state = set.drives[set.byNode[0] as number]?.local?.readNow(key) ?? null;
@@ -49,8 +49,8 @@ function guessKey(set: ErasureSet, key: ObjectPath): KeyReading | null {
 }
 
 /**
- * Goes on after a try whose outcome is unknown. Only the guessed version may be removed now: the first try may have
- * had its effect, and one request must not remove two versions. Throws `unknown` if that does not succeed.
+ * Continues after an attempt with an unknown outcome. Only the guessed version may be removed now: the first attempt
+ * may have taken effect, and one request must not remove two versions. Throws `unknown` if that fails.
  */
 async function finish(
   request: CommitRequest,

@@ -1,7 +1,7 @@
 /**
- * PoolChooser: chooses the pool that takes a new version (docs/protocol.md §3.7). No safety rests on the choice. A key
+ * PoolChooser: chooses the pool for a new version (docs/protocol.md §3.7). Safety does not depend on the choice. A key
  * stays in the pool of its newest version while that has room. Otherwise pools are weighted by free space
- * (docs/format.md §2.5), and a hash of the key draws one, so that two first writers mostly agree.
+ * (docs/format.md §2.5) and a hash of the key picks one, so that two concurrent first writers usually agree.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type DriveSpace, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
@@ -41,7 +41,7 @@ export class PoolChooser {
     return set;
   }
 
-  /** Passes on the outcome of a write to `set`. If the set was full, the client's retry finds it measured anew. */
+  /** Passes on the result of a write to `set`. If the set was full, it is measured again for the client's retry. */
   async watch<T>(set: ErasureSet, write: Promise<T>): Promise<T> {
     try {
       return await write;

@@ -1,7 +1,7 @@
 /**
- * Pools: the Store over pools of erasure sets. It finds the sets of a key, serialises the writes of a key within this
- * process, and joins the reading, writing, listing and repairing code of this layer. A bucket is a directory on every
- * drive of every pool.
+ * Pools: the Store over pools of erasure sets. It finds a key's sets, serializes a key's writes within this process,
+ * and ties together this layer's read, write, list and repair code. A bucket is a directory on every drive of every
+ * pool.
  */
 
 import { present } from "../../core/assert.ts";
@@ -50,7 +50,7 @@ import { SetChooser } from "../set/placement.ts";
 import { deleteQuorum } from "../set/quorum.ts";
 import { ReadPin } from "../set/read-pin.ts";
 import { parityFor } from "../set/redundancy.ts";
-import { hasTaken, writeToDrives, writeToQuorum } from "../set/write-to-drives.ts";
+import { hasSucceeded, writeToDrives, writeToQuorum } from "../set/write-to-drives.ts";
 import { BLOCK_BYTES, stageShards } from "../shards/write-shards.ts";
 import type {
   CommitRequest,
@@ -93,17 +93,14 @@ const NOTHING_TO_KEEP: Disposable = {
     /* deliberately nothing */
   },
 };
-/**
- * How often a read begins again because the version was replaced. After that the data are read as far as they are
- * there.
- */
+/** Maximum restarts of a read because the version was replaced. After that, whatever data remains is read. */
 const REPLACED_MAX = 20;
-/** After so many of them, a read among several nodes takes the locks of the key. */
+/** After this many restarts, a read in a cluster takes the key's locks. */
 const REPLACED_UNLOCKED = 4;
 const USAGE_KEYS_MAX = 1000;
 /**
- * Errors that count as success when a bucket is made or removed: the drive has done it already, or does not any more
- * because of a newer step.
+ * Errors that count as success when a bucket is created or removed: the drive has already done it, or a newer request
+ * has superseded it.
  */
 const DONE: readonly DriveErrorCode[] = ["Exists", "NotFound"];
 
@@ -173,11 +170,11 @@ export class Pools implements Store {
 
   async makeBucket(bucket: string, stamp?: Stamp): Promise<void> {
     for (const set of this.allSets) {
-      const tell = (drive: Drive): Promise<DriveOutcome<void>> => drive.makeBucket(bucket, stamp);
+      const call = (drive: Drive): Promise<DriveOutcome<void>> => drive.makeBucket(bucket, stamp);
       await writeToQuorum(set, "make bucket", {
         positions: set.present(),
         needed: deleteQuorum(set.size),
-        tell,
+        call,
         fine: DONE,
       });
     }
@@ -189,10 +186,10 @@ export class Pools implements Store {
     await this.background.finished(bucket, SETTLED_MS, (this.allSets[0] as ErasureSet).clock);
     for (const set of this.allSets) {
       const needed = deleteQuorum(set.size);
-      const tell = (drive: Drive): Promise<DriveOutcome<void>> => drive.removeBucket(bucket, stamp);
-      const outcomes = await writeToDrives(set, { positions: set.present(), needed, tell, fine: DONE });
+      const call = (drive: Drive): Promise<DriveOutcome<void>> => drive.removeBucket(bucket, stamp);
+      const outcomes = await writeToDrives(set, { positions: set.present(), needed, call, fine: DONE });
       // The others hold nothing committed.
-      if (outcomes.filter((outcome) => hasTaken(outcome, DONE)).length >= needed) continue;
+      if (outcomes.filter((outcome) => hasSucceeded(outcome, DONE)).length >= needed) continue;
       if (outcomes.some((outcome) => !outcome.ok && outcome.error.code === "NotEmpty")) {
         await this.makeBucket(bucket, stamp === undefined ? undefined : stamp + 1n);
         await removeLeftoversBelow(set, bucket);
@@ -206,7 +203,7 @@ export class Pools implements Store {
     return "gone";
   }
 
-  /** Whether a listing shows a key that the drives really have. Stale rows of the key index are corrected. */
+  /** Whether a listing shows a key that is really on the drives. Corrects stale index rows. */
   private async hasKeys(bucket: string): Promise<boolean> {
     const request = { bucket, prefix: "", delimiter: "", inclusive: false, limit: 1, allVersions: true };
     for (;;) {
@@ -423,8 +420,8 @@ export class Pools implements Store {
   }
 
   /**
-   * Returns what `decide` makes of a writer's reading. A request that ends without a change (null, or an error) sends
-   * no fence that would confirm the reading, so it reads the pools again. Throws Overtaken if they differ then.
+   * Returns the result of `decide` for a writer's reading. A request that ends without a change (null, or an error)
+   * sends no fence that would confirm the reading, so it rereads the pools. Throws Overtaken if they have changed.
    */
   private async decideOn<T>(path: ObjectPath, located: LocatedKey | null, decide: () => T | null): Promise<T | null> {
     const confirm = async (): Promise<void> => {
@@ -534,12 +531,12 @@ function decisionOf(request: CommitRequest, located: LocatedKey | null): Version
   );
 }
 
-/** Makes `writeOnRead` begin again. */
+/** Makes `writeOnRead` retry. */
 function changed(path: ObjectPath): Overtaken {
   return new Overtaken(path, new QuorumError("WriteQuorum", `${nameOf(path)} keeps changing in several pools`));
 }
 
-/** Every change of a key writes the inline data of all its versions again, so a large xl.meta gets no more of them. */
+/** Every change of a key rewrites the inline data of all its versions, so a large xl.meta gets no more inline data. */
 function hasLargeMeta(set: ErasureSet, path: ObjectPath): boolean {
   return set.drives.some((drive) => drive?.local?.hasLargeMeta?.(path) === true);
 }

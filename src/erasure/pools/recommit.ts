@@ -1,7 +1,7 @@
 /**
- * recommit: replaces a version that was committed with too few spare shards by a coding with more parity, before its
- * client is answered (ADR 0057). Readers may have seen the first commit, so the second one must change nothing that
- * they could notice but the time: it applies only while the first is still the key's latest version, and unchanged.
+ * Replaces a version that was committed with too few spare shards by a re-encoding with more parity, before the client
+ * gets its response (ADR 0057). Readers may have seen the first commit, so the second must change nothing visible but
+ * the time: it applies only while the first is still the key's latest version and unchanged.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
 import { later } from "../../storage/drive/key-memory.ts";

@@ -1,10 +1,10 @@
-/** The free and used space of the drives of a set. A drive that does not answer in time counts as unknown. */
+/** The free and used space of a set's drives. A drive that times out counts as unknown. */
 import type { DriveFacts } from "../../observe/metrics.ts";
 import type { DriveOutcome, DriveSpace } from "../../storage/drive/drive.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { pollDrives } from "../set/query-drives.ts";
 
-/** Space by position; null = no drive, or no answer in time. */
+/** Space by position; null = no drive, or it timed out. */
 export async function spacesOf(set: ErasureSet): Promise<readonly (DriveSpace | null)[]> {
   const spaces = new Array<DriveSpace | null>(set.size).fill(null);
   const take = (position: number, outcome: DriveOutcome<DriveSpace>): void => {

@@ -13,7 +13,7 @@ interface Hidden {
   readonly versionIds: readonly string[];
 }
 
-/** True if the pool holds the version, or may hold it on drives that did not answer. */
+/** True if the pool holds the version, or may hold it on drives that did not respond. */
 export function mayHold({ reading: { merged } }: PoolReading, versionId: string): boolean {
   return (
     merged.versions.some(({ header }) => header.versionId === versionId) ||
@@ -31,7 +31,7 @@ export async function dropShadowed(at: LockedKey, versionIds: readonly string[])
   try {
     await removeIn(at, hidden.pool, hidden.versionIds, true);
   } catch (error) {
-    // No client sees whether the copy went, so the client's request must not inherit the doubt.
+    // No client can see whether the copy was removed, so its request must not fail with an unknown outcome.
     if (!(error instanceof QuorumError) || error.code !== "OutcomeUnknown") throw error;
   }
   return true;

@@ -1,8 +1,8 @@
 /**
- * stageUpload: makes the listed parts of an upload the data of a new version. A drive that missed a part, or a later
- * sending of it, must not count: the object would have less redundancy than acknowledged, or shards of two contents.
- * Drives that lack parts are given them first, so that an upload can be completed if every part was acknowledged,
- * whichever drives missed it. Parts of different parities, or with too few spare shards, are coded again (ADR 0057).
+ * Makes the listed parts of an upload the data of a new version. A drive that missed a part, or a later attempt of it,
+ * must not count: the object would have less redundancy than acknowledged, or shards of two contents. Missing parts are
+ * rebuilt on such drives first, so an upload can be completed if every part was acknowledged, whichever drives missed
+ * it. Parts with different parities or too few spare shards are re-encoded (ADR 0057).
  */
 import { Digest } from "../../codec/checksum.ts";
 import { present } from "../../core/assert.ts";
@@ -36,13 +36,12 @@ export async function stageUpload(place: UploadPlace, parts: readonly UploadPart
   }
   const [parity = place.parity, ...others] = new Set(parts.map((part) => parityOf(place, part)));
   const { held, hasSeveral } = await readHeld(place, parts);
-  const answering = [...set.positions].filter((position) => held[position] !== null);
-  const holders = new Set(others.length > 0 ? answering : await wholeAmong(place, parts, held));
+  const responding = [...set.positions].filter((position) => held[position] !== null);
+  const holders = new Set(others.length > 0 ? responding : await completeHolders(place, parts, held));
   const byNumber = new Map(parts.map((part) => [part.number, part]));
-  // Another node may send a part until the drive takes the upload.
+  // Another node may upload a part until the drive commits the upload.
   const attempts = hasSeveral || set.isShared ? { attempts: parts.map((part) => part.modTimeNs) } : {};
-  // Every drive that a part is read from must confirm its sending afterwards, so drives that have dropped out are not
-  // read.
+  // Every drive that a part is read from must confirm its attempt afterwards, so drives that dropped out are not read.
   const readFrom = new Map<number, readonly number[]>();
   const elsewhere: Elsewhere = {
     layoutOf({ number }) {
@@ -61,7 +60,7 @@ export async function stageUpload(place: UploadPlace, parts: readonly UploadPart
   );
 }
 
-/** What each drive has of the parts, by position. `hasSeveral`: some drive has another sending of a part, too. */
+/** What each drive has of the parts, by position. `hasSeveral`: some drive also has another attempt of a part. */
 async function readHeld(
   place: UploadPlace,
   parts: readonly UploadPart[],
@@ -70,19 +69,21 @@ async function readHeld(
   const wanted = new Map(parts.map((part) => [part.number, part]));
   const only = { first: Math.min(...wanted.keys()), last: Math.max(...wanted.keys()) };
   const needed = writeQuorum(place.k, place.parity);
-  // A drive that hangs is asked only if the others are too few.
+  // A hung drive is queried only if the others are too few.
   const available = set.present().filter((position) => isAvailable(set, position));
   const positions = available.length >= needed ? available : set.present();
-  const tell = (drive: Drive): ReturnType<Drive["readParts"]> => drive.readParts(place.path, place.dataDir, only);
-  const answers = await writeToDrives(set, { positions, needed, wanted: place.k + spareOf(set, place.parity), tell });
+  const call = (drive: Drive): ReturnType<Drive["readParts"]> => drive.readParts(place.path, place.dataDir, only);
+  const responses = await writeToDrives(set, { positions, needed, wanted: place.k + spareOf(set, place.parity), call });
   const held = new Array<Held | null>(set.size).fill(null);
-  for (const [i, read] of answers.entries()) held[positions[i] as number] = heldOf(read, wanted);
-  const hasSeveral = answers.some((read) => read.ok && [...read.value.values()].some(({ aside }) => aside.length > 0));
+  for (const [i, read] of responses.entries()) held[positions[i] as number] = heldOf(read, wanted);
+  const hasSeveral = responses.some(
+    (read) => read.ok && [...read.value.values()].some(({ aside }) => aside.length > 0),
+  );
   return { held, hasSeveral };
 }
 
-/** Positions of the drives that have all parts, or have been given those that they lacked. */
-async function wholeAmong(
+/** Positions of the drives that have all parts, after rebuilding the missing ones. */
+async function completeHolders(
   place: UploadPlace,
   parts: readonly UploadPart[],
   held: readonly (Held | null)[],
@@ -91,13 +92,13 @@ async function wholeAmong(
   for (const [position, has] of held.entries()) {
     if (has === null) continue;
     const lacking = parts.filter((part) => !has.has(part.number));
-    if (lacking.length === 0 || (await giveParts(place, position, lacking, held))) whole.push(position);
+    if (lacking.length === 0 || (await rebuildParts(place, position, lacking, held))) whole.push(position);
   }
   return whole;
 }
 
-/** Gives a drive the parts that it lacks. False: that is not possible now. */
-async function giveParts(
+/** Rebuilds the parts that a drive lacks. False: not possible now. */
+async function rebuildParts(
   place: UploadPlace,
   position: number,
   lacking: readonly UploadPart[],

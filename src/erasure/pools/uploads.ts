@@ -1,11 +1,11 @@
 /**
  * Uploads: multipart uploads in MinIO's layout (docs/format.md §6). `.minio.sys/multipart/<sha256 of
  * bucket/key>/<uploadDir>` holds an xl.meta with the shape of the final version, and a data directory with the parts
- * and their records. Drives keep every sending of a part, and the newest that was acknowledged counts. A Complete moves
- * the data directory into the object, and can be repeated if it fails.
+ * and their records. Drives keep every attempt of a part, and the newest acknowledged one counts. A Complete moves the
+ * data directory into the object, and can be retried if it fails.
  *
- * The uploads that sherd creates also carry their bucket and key in MetaSys, so that they can be listed by prefix.
- * Those that MinIO created are found by their exact key only.
+ * Uploads that sherd creates also carry their bucket and key in MetaSys, so that they can be listed by prefix. Those
+ * that MinIO created are found by their exact key only.
  */
 import { present } from "../../core/assert.ts";
 import { Generations } from "../../core/generations.ts";
@@ -30,7 +30,7 @@ import { Contention } from "../protocol/contention.ts";
 import { findVersion, locateKey, placeOf, storedVersion } from "../read/locate.ts";
 import { isBeyondReading, isOfDamage } from "../repair/clear-damage.ts";
 import { UPLOAD_ENDED } from "../repair/heal-upload.ts";
-import { agreedParts, layoutOf, type Told, type UploadPlace, verifyUnchanged } from "../repair/upload-parts.ts";
+import { agreedParts, type DriveParts, layoutOf, type UploadPlace, verifyUnchanged } from "../repair/upload-parts.ts";
 import { namesInTime } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { pollDrives } from "../set/query-drives.ts";
@@ -58,7 +58,7 @@ const TEXT = new TextEncoder();
 const ENDED_MAX = 4096;
 const NAMES_MAX = 32_768;
 const READS_AT_ONCE = 16;
-/** Of its text. The name of an upload's directory begins with its UUID. */
+/** Length of a UUID as text. The name of an upload's directory begins with its UUID. */
 const UUID_LENGTH = 36;
 /** Names the sweep in BackgroundWork. No bucket has this name. */
 const SWEEP = "/uploads";
@@ -76,7 +76,7 @@ interface Folder extends Named {
 }
 
 export class Uploads {
-  /** Paths of uploads that ended lately. A drive that is slow or away may still show them. */
+  /** Paths of recently ended uploads. A slow or offline drive may still show them. */
   private readonly ended = new Set<string>();
   /** Bucket -> tests for the uploads that the next sweep aborts. */
   private doomed = new Map<string, readonly ((upload: UploadState) => boolean)[]>();
@@ -321,7 +321,7 @@ export class Uploads {
       const { record, holders } = await sendPart(place, shards, part, wanted);
       noteMissed(place, holders, []);
       if (holders.length >= wanted) return record;
-      // Drives dropped out after the part was staged. It is sent again with more parity, if that gains a spare shard.
+      // Drives dropped out after the part was staged. It is re-encoded with more parity, if that gains a spare shard.
       shards.exclude([...place.set.positions].filter((position) => !holders.includes(position)));
       const left = shards.drivesWanted();
       if (left !== null && holders.length >= left) return record;
@@ -333,13 +333,13 @@ export class Uploads {
   }
 
   /**
-   * The parts of an upload: for each number the newest sending on which enough drives agree. Throws QuorumError when
-   * silent drives may have other parts.
+   * The parts of an upload: for each number, the newest attempt on which enough drives agree. Throws QuorumError if
+   * unresponsive drives may have other parts.
    */
   async listParts(ref: UploadRef, only?: PartNumbers): Promise<readonly UploadPart[]> {
     const first = await this.readParts(ref, only);
     if (first.isPlain) return first.parts;
-    // Drives that have a Complete in doubt show no parts. They get them back if it is taken back.
+    // Drives with an in-doubt Complete show no parts. They get them back if it is rolled back.
     const { set } = ref.handle as UploadPlace;
     const object = await placeOf(this.pools, ref.bucket, ref.key);
     using _ = await this.pools.locks.acquire(nameOf(object));
@@ -348,26 +348,26 @@ export class Uploads {
     return (await this.readParts(ref, only)).parts;
   }
 
-  /** `isPlain`: no drive shows more parts than count. */
+  /** `isPlain`: no drive reports more parts than the agreed ones. */
   private async readParts(
     ref: UploadRef,
     only?: PartNumbers,
   ): Promise<{ readonly parts: readonly UploadPart[]; readonly isPlain: boolean }> {
     const place = ref.handle as UploadPlace;
     const { set, path, dataDir } = place;
-    const told: Told[] = [];
-    const take = (_: number, outcome: DriveOutcome<Told>): void => {
-      if (outcome.ok) told.push(outcome.value);
+    const responses: DriveParts[] = [];
+    const take = (_: number, outcome: DriveOutcome<DriveParts>): void => {
+      if (outcome.ok) responses.push(outcome.value);
     };
     const slow = await pollDrives(set, (drive) => drive.readParts(path, dataDir, only), take);
-    let parts = agreedParts(place, told);
+    let parts = agreedParts(place, responses);
     if (parts === null) {
-      for (const { position, answer } of slow) take(position, await answer);
-      parts = agreedParts(place, told);
+      for (const { position, response } of slow) take(position, await response);
+      parts = agreedParts(place, responses);
     }
     if (parts === null)
       throw new QuorumError("ReadQuorum", `too few drives answer for the parts of ${ref.bucket}/${ref.key}`);
-    return { parts, isPlain: told.every(({ size }) => size <= parts.length) };
+    return { parts, isPlain: responses.every(({ size }) => size <= parts.length) };
   }
 
   /**
@@ -410,7 +410,7 @@ export class Uploads {
       reads: reads === "none" ? "latest" : reads,
       signal,
       decide(current, versionOf) {
-        // Parts that were coded again stay in the upload, so the drives do not stop a second Complete on another node.
+        // Re-encoded parts stay in the upload, so the drives would not stop a second Complete on another node.
         if (isCodingOf(versionOf(versionId)?.dataDir ?? "", place.dataDir)) return null;
         return request.decide(reads === "none" ? null : current, versionOf, staged);
       },
@@ -429,14 +429,14 @@ export class Uploads {
     const done = await writeToQuorum(set, "remove the upload", {
       positions: set.present(),
       needed: deleteQuorum(set.size),
-      tell: (drive) => drive.removeUpload(path),
+      call: (drive) => drive.removeUpload(path),
     });
     noteMissed(place, done, [UPLOAD_ENDED]);
   }
 }
 
 /**
- * Moves a staged part into its upload. `holders`: the drives that took it. Throws QuorumError below the write quorum.
+ * Moves a staged part into its upload. `holders`: the drives that stored it. Throws QuorumError below the write quorum.
  */
 async function sendPart(
   { set, path, dataDir, parity }: UploadPlace,
@@ -452,7 +452,7 @@ async function sendPart(
     positions: [...shards.holders],
     needed: writeQuorum(k, shards.parity),
     wanted,
-    tell: (drive) => drive.putPart({ op: shards.op, uploadPath: path, dataDir, part: number, meta }),
+    call: (drive) => drive.putPart({ op: shards.op, uploadPath: path, dataDir, part: number, meta }),
   });
   return { record: { ...part, modTimeNs: modTime, ...coding }, holders };
 }
@@ -469,8 +469,8 @@ function skipUnavailable(error: unknown): void {
 }
 
 /**
- * Listings leave out an upload whose xl.meta is damaged beyond repair: nobody can continue it, and the uploads of all
- * buckets share one folder, so it would fail them all. Any other error is thrown. The scanner removes it as stale.
+ * Listings omit an upload whose xl.meta is corrupt beyond repair: it cannot be continued, and since the uploads of all
+ * buckets share one directory it would fail every listing. Any other error is thrown. The scanner removes it as stale.
  */
 async function skipDestroyed(set: ErasureSet, path: string, error: unknown): Promise<null> {
   if (isOfDamage(error) && (await isBeyondReading([set], systemKey(path)))) return null;

@@ -1,11 +1,10 @@
 /**
- * CommitRound: one COMMIT to the drives of a set. The round ends when enough drives have taken the commit and the
- * others had a moment to answer, when all have answered, or when only drives that hang are left and the protocol can go
- * on without them. A drive that can take the commit at once is called without
- * promises, because small writes consist of little else.
+ * CommitRound: one COMMIT to the drives of a set. The round ends when enough drives have accepted and the others have
+ * had a grace period, when all have responded, or when only hung drives remain and the protocol can proceed without
+ * them. Local drives are called without promises where possible, because that overhead dominates small writes.
  *
- * A drive that answers after the end of the round is late. LateAnswers follows the late drives of one write, and its
- * subclass decides what each answer means (ADR 0023).
+ * A drive that responds after the round has ended is late. LateAnswers tracks the late drives of one write, and its
+ * subclass decides what each response means (ADR 0023).
  */
 import { assert } from "../../core/assert.ts";
 import type { Watched } from "../../core/deadline-watch.ts";
@@ -25,23 +24,23 @@ import type { Clock } from "../../sys/clock.ts";
 import type { BackgroundWork, Unfinished } from "../set/background-work.ts";
 import { type Lateness, type Leaver, STRAGGLER_POLL_MS } from "../set/lateness.ts";
 
-/** Between two looks of a patient round whether the nodes that it waits for are silent. */
+/** How often a `waitsForAll` round checks whether the remaining nodes are missing heartbeats. */
 const SILENCE_MS = 50;
 
-/** A drive's answer to COMMIT; good(null) = the drive was not asked. */
+/** A drive's response to COMMIT; good(null) = the request was not sent. */
 export type RoundAnswer = DriveOutcome<CommitAnswer | null>;
 
 export interface RoundRules {
-  /** The number of drives that must have done their part. The size of the set: every drive is waited for. */
+  /** The number of drives that must succeed. With the size of the set, every drive is waited for. */
   readonly enough: number;
   /**
-   * The write quorum, if drives that hang may be given up: once so many drives have done their part, or have answered
-   * while one of them refused. Absent: every drive is waited for until `enough` are done.
+   * The write quorum, if hung drives may be abandoned: once this many drives have succeeded, or have responded with at
+   * least one refusal. Absent: every drive is waited for until `enough` have succeeded.
    */
   readonly quorum?: number;
-  /** The commit removes a version: a drive that does not have it has done its part. */
+  /** The commit removes a version, so a drive that does not have it counts as a success. */
   readonly removes: boolean;
-  /** The other drives are waited for until they hang, and not for a moment only. */
+  /** The remaining drives are waited for until they count as hung, not just for the grace period. */
   readonly waitsForAll?: boolean;
 }
 
@@ -53,18 +52,18 @@ export interface RoundPlace {
   readonly clock: Clock;
 }
 
-/** Receives the answers that come after the end of the round. */
+/** Receives the responses that arrive after the round has ended. */
 export interface LateListener {
-  answered(position: number, answer: RoundAnswer): void;
+  answered(position: number, response: RoundAnswer): void;
 }
 
-export const NOT_ASKED = good(null);
+export const NOT_SENT = good(null);
 
 export class CommitRound implements Leaver, Watched {
   ticks = 0;
   /**
-   * Resolves at the end of the round with the answers by position; null = no answer yet. Late answers are still written
-   * into this array until `tellLate` names a listener.
+   * Resolves at the end of the round with the responses by position; null = none yet. Late responses are still written
+   * into this array until `forwardLate` sets a listener.
    */
   readonly over: Promise<readonly (RoundAnswer | null)[]>;
   private readonly answers: (RoundAnswer | null)[] = [];
@@ -72,9 +71,9 @@ export class CommitRound implements Leaver, Watched {
   private done = 0;
   private isRefused = false;
   private isWatched = false;
-  /** For each straggler: its count of answered commits at the last poll, and for how many ms that has not changed. */
+  /** For each straggler: its count of completed commits at the last poll, and for how many ms that has not changed. */
   private stalls: Map<number, { answered: number; ms: number }> | null = null;
-  private isGivenUp = false;
+  private isAbandoned = false;
   private isLeaving = false;
   private isOver = false;
   private listener: LateListener | null = null;
@@ -96,55 +95,55 @@ export class CommitRound implements Leaver, Watched {
   }
 
   /** Sends COMMIT to the drive at a position. */
-  ask(drive: Drive, position: number, change: Change, terms: CommitTerms): void {
-    if (drive.local?.commitNow(this.key, change, terms, new Asked(this, position)) === true) return;
+  send(drive: Drive, position: number, change: Change, terms: CommitTerms): void {
+    if (drive.local?.commitNow(this.key, change, terms, new PendingResponse(this, position)) === true) return;
     drive.commit(this.key, change, terms).then(
-      (answer) => this.heard(position, answer),
+      (response) => this.onResponse(position, response),
       (error: unknown) => this.broken(position, error),
     );
   }
 
-  /** A drive reports failure as a value, so a rejection is a defect of this program. The commit may have been taken. */
+  /** A drive reports failure as a value, so a rejection is a bug. The commit may have been accepted. */
   private broken(position: number, error: unknown): void {
     this.reject(error);
     this.answered(position, bad(new DriveError("Io", `a commit was broken off: ${String(error)}`)));
   }
 
-  /** Records an answer that the drive itself gave. */
-  heard(position: number, answer: DriveOutcome<CommitAnswer>): void {
+  /** Records a response that came from the drive itself. */
+  onResponse(position: number, response: DriveOutcome<CommitAnswer>): void {
     const { answered, isFailing } = this.place.lateness;
     answered[position] = (answered[position] as number) + 1;
-    isFailing[position] = !answer.ok && (answer.error.code === "NoSpace" || answer.error.code === "ReadOnly");
-    this.answered(position, answer);
+    isFailing[position] = !response.ok && (response.error.code === "NoSpace" || response.error.code === "ReadOnly");
+    this.answered(position, response);
   }
 
-  /** Records the answer of the drive at a position. */
-  answered(position: number, answer: RoundAnswer): void {
+  /** Records the result for the drive at a position. */
+  answered(position: number, response: RoundAnswer): void {
     this.left--;
-    if (this.isGivenUp) this.countGivenUp(position, -1);
+    if (this.isAbandoned) this.countGivenUp(position, -1);
     if (this.listener !== null) {
-      this.listener.answered(position, answer);
+      this.listener.answered(position, response);
       return;
     }
-    this.answers[position] = answer;
+    this.answers[position] = response;
     if (this.isOver) return;
-    if (hasDone(answer, this.rules.removes)) this.done++;
-    else if (answer.ok && answer.value !== null) this.isRefused = true;
+    if (hasDone(response, this.rules.removes)) this.done++;
+    else if (response.ok && response.value !== null) this.isRefused = true;
     if (this.left === 0) this.end();
     else if (this.done >= this.rules.enough) this.leave();
-    else if (!this.isWatched && this.mayGoOn) {
+    else if (!this.isWatched && this.mayProceed) {
       this.isWatched = true;
       this.place.lateness.stragglers.watch(this);
     }
   }
 
-  /** Whether a precommit or a rollback could decide the write without the drives that have not answered. */
-  private get mayGoOn(): boolean {
+  /** Whether a precommit or a rollback could decide the write without the drives that have not responded. */
+  private get mayProceed(): boolean {
     const { quorum = Number.POSITIVE_INFINITY } = this.rules;
     return this.done >= quorum || (this.isRefused && this.place.size - this.left >= quorum);
   }
 
-  /** Polls the stragglers, and gives them up if all of them hang. */
+  /** Polls the stragglers, and abandons them if all are hung. */
   late(): void {
     if (this.isOver || this.isLeaving) return;
     const stragglers = [...this.answers.keys()].filter((position) => this.answers[position] === null);
@@ -153,12 +152,14 @@ export class CommitRound implements Leaver, Watched {
       this.place.lateness.stragglers.watch(this);
       return;
     }
-    this.isGivenUp = true;
+    this.isAbandoned = true;
     for (const position of stragglers) this.countGivenUp(position, 1);
     this.end();
   }
 
-  /** A silent node is waited for: within two seconds it answers again, or is offline and its calls fail. */
+  /**
+   * A node that is missing heartbeats is waited for: within two seconds it recovers, or is offline and its calls fail.
+   */
   private hangs(position: number): boolean {
     const { lateness, drives } = this.place;
     const answered = lateness.answered[position] as number;
@@ -175,35 +176,35 @@ export class CommitRound implements Leaver, Watched {
     givenUp[position] = (givenUp[position] as number) + more;
   }
 
-  /** Hands every later answer to the listener. */
-  tellLate(listener: LateListener): void {
+  /** Passes every later response to the listener. */
+  forwardLate(listener: LateListener): void {
     this.listener = listener;
   }
 
   /**
-   * Ends the round without the drives that have not answered: at once if all of them hang, after `WAIT_MS.commit` if
-   * the round is patient, else after a moment, which is longer if one of them is behind.
+   * Ends the round without the drives that have not responded: at once if all of them are hung, after `WAIT_MS.commit`
+   * with `waitsForAll`, else after a grace period, which is longer if one of them lags behind.
    */
   private leave(): void {
     if (this.isLeaving) return;
     this.isLeaving = true;
     const { lateness } = this.place;
-    if (this.answers.every((answer, i) => answer !== null || lateness.isHanging(i))) this.end();
+    if (this.answers.every((response, i) => response !== null || lateness.isHanging(i))) this.end();
     else if (this.rules.waitsForAll === true) this.waitUnlessSilent(WAIT_MS.commit);
     else lateness.leaveSoon(this);
   }
 
-  /** Ends the round after so many ms, or as soon as only drives of silent nodes are left. */
+  /** Ends the round after `ms`, or as soon as only drives on nodes with missed heartbeats remain. */
   private waitUnlessSilent(ms: number): void {
     const { drives, clock } = this.place;
-    if (ms <= 0 || this.answers.every((answer, i) => answer !== null || drives?.[i]?.isSilent === true)) this.end();
+    if (ms <= 0 || this.answers.every((response, i) => response !== null || drives?.[i]?.isSilent === true)) this.end();
     else this.stopWaiting = clock.after(SILENCE_MS, () => this.waitUnlessSilent(ms - SILENCE_MS));
   }
 
   leaveNow(): void {
     if (this.isOver) return;
     const { lateness, clock } = this.place;
-    if (this.answers.some((answer, i) => answer === null && lateness.isBehind(i)))
+    if (this.answers.some((response, i) => response === null && lateness.isBehind(i)))
       this.stopWaiting = clock.after(WAIT_MS.commitBehind, () => this.end());
     else this.end();
   }
@@ -216,32 +217,32 @@ export class CommitRound implements Leaver, Watched {
   }
 }
 
-/** True if the drive has what the write brought, or lacks what it removed. */
-function hasDone(answer: RoundAnswer, removes: boolean): boolean {
-  if (!answer.ok || answer.value === null) return false;
-  return answer.value.accepted || (removes && answer.value.reason === "missing");
+/** True if the drive has what the write added, or lacks what it removed. */
+function hasDone(response: RoundAnswer, removes: boolean): boolean {
+  if (!response.ok || response.value === null) return false;
+  return response.value.accepted || (removes && response.value.reason === "missing");
 }
 
-class Asked implements CommitWaiter {
+class PendingResponse implements CommitWaiter {
   constructor(
     private readonly round: CommitRound,
     private readonly position: number,
   ) {}
 
-  answered(answer: DriveOutcome<CommitAnswer>): void {
-    this.round.heard(this.position, answer);
+  answered(response: DriveOutcome<CommitAnswer>): void {
+    this.round.onResponse(this.position, response);
   }
 }
 
-/** Follows the late drives of one write until all have answered and the work that followed from that is over. */
+/** Tracks the late drives of one write until all have responded and the resulting work has finished. */
 export abstract class LateAnswers implements Unfinished {
-  /** One bit for each position that has not answered. */
+  /** One bit for each position that has not responded. */
   private late = 0;
-  /** Work that followed from late answers and has not ended. */
+  /** Unfinished work that resulted from late responses. */
   private readonly waiting: Promise<unknown>[] = [];
   private whenFinished: PromiseWithResolvers<void> | null = null;
 
-  /** `bytes`: the memory that is kept for each late drive, roughly. */
+  /** `bytes`: the approximate memory retained for each late drive. */
   constructor(
     readonly bucket: string,
     private readonly bytes: number,
@@ -249,9 +250,9 @@ export abstract class LateAnswers implements Unfinished {
     private readonly background: BackgroundWork,
   ) {}
 
-  /** Called once for each late drive, with its answer. */
-  protected abstract judge(position: number, answer: RoundAnswer): void;
-  /** Called when all late drives have answered and the work passed to `waitFor` has ended. */
+  /** Called once for each late drive, with its response. */
+  protected abstract judge(position: number, response: RoundAnswer): void;
+  /** Called when all late drives have responded and the work passed to `waitFor` has ended. */
   protected abstract over(): void;
 
   /** Delays `over` until the work has ended. */
@@ -263,7 +264,7 @@ export abstract class LateAnswers implements Unfinished {
     return (this.late & (1 << position)) !== 0;
   }
 
-  /** Waits for the drives of the round that have not answered. */
+  /** Waits for the round's drives that have not responded. */
   begin(round: CommitRound, answers: readonly (RoundAnswer | null)[]): void {
     for (let i = 0; i < answers.length; i++) {
       if (answers[i] !== null) continue;
@@ -271,7 +272,7 @@ export abstract class LateAnswers implements Unfinished {
       this.lateness.add(i, this.bytes);
     }
     this.background.hold(this);
-    round.tellLate(this);
+    round.forwardLate(this);
   }
 
   finished(): Promise<void> {
@@ -279,10 +280,10 @@ export abstract class LateAnswers implements Unfinished {
     return this.whenFinished.promise;
   }
 
-  answered(position: number, answer: RoundAnswer): void {
+  answered(position: number, response: RoundAnswer): void {
     this.lateness.take(position, this.bytes);
     this.late &= ~(1 << position);
-    this.judge(position, answer);
+    this.judge(position, response);
     if (this.late !== 0) return;
     if (this.waiting.every(isAnswered)) this.over();
     else this.background.track(this.waitForRest(), this.bucket);
@@ -296,10 +297,7 @@ export abstract class LateAnswers implements Unfinished {
   }
 }
 
-/**
- * What a drive's answer says about a commit. "untouched": the drive failed before anything changed on it. "late": it
- * has not answered yet.
- */
+/** A drive's vote on a commit. "untouched": the drive failed before changing anything. "late": no response yet. */
 export type CommitVote = "accepted" | "missing" | "refused" | "untouched" | "unknown" | "late";
 export type CommitVerdict = "committed" | "refused" | "unknown";
 
@@ -316,7 +314,7 @@ export function judgeCommit(votes: readonly CommitVote[], quorum: number): Commi
   return never > votes.length - quorum ? "refused" : "unknown";
 }
 
-/** Translates a drive's error during a commit: could it have changed anything on the drive? */
+/** Maps a drive's error during a commit to a vote: could the drive have changed anything? */
 export function voteOfError(error: DriveError): CommitVote {
   switch (error.code) {
     case "NoSpace":

@@ -1,11 +1,11 @@
 /**
- * commitChange: commits one change of a key on one set (docs/protocol.md §3). It sends COMMIT to all drives and returns
- * when the write quorum has accepted. Settling goes on in the background, and drives that missed the change are owed
- * it.
+ * Commits one change of a key on one set (docs/protocol.md §3). It sends COMMIT to all drives and returns when the
+ * write quorum has accepted. Settling continues in the background, and a hint is recorded for each drive that missed
+ * the change.
  *
- * If the quorum is not reached, the change is rolled back, or finished under a fence (fate.ts). It is tried again only
- * if the first attempt can never take effect. Most callers hold the key's lock to avoid conflicts; the rules of the
- * drives guarantee correctness without it.
+ * If the quorum is not reached, the change is rolled back, or completed under a fence (write-outcome.ts). It is retried
+ * only if the first attempt can never take effect. Most callers hold the key's lock to avoid conflicts, but the drives'
+ * rules guarantee correctness without it.
  */
 import { bad, good } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
@@ -31,7 +31,7 @@ import {
   type CommitVerdict,
   type CommitVote,
   judgeCommit,
-  NOT_ASKED,
+  NOT_SENT,
   type RoundAnswer,
 } from "./commit-round.ts";
 import { Contention } from "./contention.ts";
@@ -55,7 +55,10 @@ import { type Attempt, outcomeOf, type WriteOutcome } from "./write-outcome.ts";
 const NONE: ReadonlySet<number> = new Set();
 const NO_STAMPS: readonly Stamp[] = [];
 
-/** The key has changed since it was read, or was read on too few drives. Nothing of the write is left. */
+/**
+ * An optimistic-concurrency conflict: the key changed since it was read, or was read on too few drives. The write had
+ * no effect.
+ */
 export class Overtaken extends QuorumError {
   constructor(
     readonly key: ObjectPath,
@@ -68,8 +71,8 @@ export class Overtaken extends QuorumError {
 const OVERTAKEN_MAX = 50;
 
 /**
- * Reads a key and writes on what was read, again if another node changed the key in between. If the key `name` is
- * contended in one of `sets`, its lock between nodes is taken first.
+ * Runs a read-modify-write of a key, retrying if another node changed the key in between. If the key `name` is
+ * contended in one of `sets`, its cluster lock is taken first.
  */
 export async function writeOnRead<T>(sets: readonly ErasureSet[], name: string, work: () => Promise<T>): Promise<T> {
   let lock: Disposable | null = null;
@@ -81,7 +84,7 @@ export async function writeOnRead<T>(sets: readonly ErasureSet[], name: string, 
         return await work();
       } catch (error) {
         if (!(error instanceof Overtaken)) throw error;
-        // Writers to different pools spoil each other's fences, and queue only if they ask for the same lock.
+        // Writers to different pools invalidate each other's fences, and queue only if they request the same lock.
         if (sets.length > 1 && tries > 1) sets[0]?.contended?.note(name);
         if (tries < OVERTAKEN_MAX) continue;
         if (sets[0] === undefined) throw error;
@@ -95,8 +98,8 @@ export async function writeOnRead<T>(sets: readonly ErasureSet[], name: string, 
 }
 
 /**
- * Returns the stamp of the committed change. Throws QuorumError: "OutcomeUnknown" if the change may become visible.
- * If it was rolled back, "WriteQuorum" or "StorageFull", and then Overtaken if it is to be planned again.
+ * Returns the stamp of the committed change. Throws QuorumError: "OutcomeUnknown" if the change may yet become visible;
+ * "WriteQuorum" or "StorageFull" if it was rolled back, as Overtaken if it must be planned again.
  */
 export async function commitChange(set: ErasureSet, plan: CommitPlan, background: BackgroundWork): Promise<Stamp> {
   const { key, reading } = plan;
@@ -123,9 +126,9 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
 
 /** A round of COMMIT that missed its fast quorum. */
 interface FailedRound {
-  readonly asking: Attempt;
+  readonly proposal: Attempt;
   readonly outcomes: readonly (RoundAnswer | null)[];
-  /** A drive that was given up has the vote "unknown". */
+  /** An abandoned drive has the vote "unknown". */
   readonly votes: readonly CommitVote[];
   readonly verdict: CommitVerdict;
   /** Positions of the drives that replaced a damaged xl.meta. */
@@ -144,16 +147,22 @@ async function attempt(
   const settles = committedStamps(plan.reading, known?.stamp);
   const named = fastQuorum > quorum ? fastQuorum : 0;
   const terms: CommitTerms = { stamp, prior: null, settles, overDamage: false, fastQuorum: named };
-  const asking = { plan, changes: plan.changesAt(stamp), terms, askedMs: set.isShared ? set.clock.elapsedMs() : 0 };
-  const round = broadcast(set, asking, known);
+  const proposal = { plan, changes: plan.changesAt(stamp), terms, sentMs: set.isShared ? set.clock.elapsedMs() : 0 };
+  const round = broadcast(set, proposal, known);
   const first = await round.over;
   const anew = damagedNeeded(plan, first);
-  const outcomes = anew.size === 0 ? first : await askAnew(set, asking, anew, first);
+  const outcomes = anew.size === 0 ? first : await sendOverDamage(set, proposal, anew, first);
   const votes = votesOf(plan, outcomes);
   const verdict = judgeCommit(votes, fastQuorum);
   if (verdict !== "committed")
-    return { asking, outcomes: [...outcomes], votes: votes.map((v) => (v === "late" ? "unknown" : v)), verdict, anew };
-  const done = { plan, name, stamp, votes, changes: asking.changes, isFirstTry: isFirst && anew.size === 0 };
+    return {
+      proposal,
+      outcomes: [...outcomes],
+      votes: votes.map((v) => (v === "late" ? "unknown" : v)),
+      verdict,
+      anew,
+    };
+  const done = { plan, name, stamp, votes, changes: proposal.changes, isFirstTry: isFirst && anew.size === 0 };
   addHintsForMissed(set, done, anew);
   if (votes.includes("late")) settleWithLate(set, done, { round, answers: outcomes }, background);
   else settle(set, done, background);
@@ -163,17 +172,18 @@ async function attempt(
 /** Decides a write that missed its fast quorum, as far as the drives allow. A committed one is being settled. */
 async function finishOrRollBack(
   set: ErasureSet,
-  { asking, outcomes, votes, verdict, anew }: FailedRound,
+  { proposal, outcomes, votes, verdict, anew }: FailedRound,
   contention: Contention,
   background: BackgroundWork,
 ): Promise<WriteOutcome> {
-  const { plan, changes } = asking;
+  const { plan, changes } = proposal;
   const { key, quorum, fastQuorum = quorum } = plan;
-  const { stamp } = asking.terms;
-  if (verdict === "refused" && (await takeBack(set, key, stamp, votes))) return "gone";
-  // On a single node nobody else decides writes, so a fence reveals nothing new about a plain one that all drives met.
+  const { stamp } = proposal.terms;
+  if (verdict === "refused" && (await rollBack(set, key, stamp, votes))) return "gone";
+  // On a single node there is no other resolver, so a fence reveals nothing new about a plain write to which all drives
+  // responded.
   if (!set.isShared && fastQuorum === quorum && !outcomes.includes(null)) return "unknown";
-  const writeOutcome = await outcomeOf(set, asking, votes, contention);
+  const writeOutcome = await outcomeOf(set, proposal, votes, contention);
   if (writeOutcome !== "committed") return writeOutcome;
   addHintsForMissed(set, { plan, name: nameOf(key), stamp, votes, changes, isFirstTry: false }, anew);
   settleInBackground(set, { key, stamp, removed: removedIn(changes) }, background);
@@ -181,7 +191,7 @@ async function finishOrRollBack(
   return writeOutcome;
 }
 
-/** Removes what stood in the way of an attempt, as far as a writer can, and says how to go on. */
+/** Clears what blocked an attempt, as far as a writer can, and returns the next step. */
 async function afterFailure(
   set: ErasureSet,
   failed: FailedRound,
@@ -191,8 +201,8 @@ async function afterFailure(
     background,
   }: { writeOutcome: "gone" | "unknown"; contention: Contention; background: BackgroundWork },
 ): Promise<NextStep> {
-  const { asking, outcomes, votes } = failed;
-  const { key, reading, quorum, giveUpOn } = asking.plan;
+  const { proposal, outcomes, votes } = failed;
+  const { key, reading, quorum, giveUpOn } = proposal.plan;
   const reasons = new Set(refusalsIn(failed).map(({ reason }) => reason));
   if (reasons.has("doubt") || reasons.has("prior")) set.contended?.note(nameOf(key));
   if (writeOutcome === "gone" && reading === null) await contention.queue(); // other writes queue before rereading
@@ -202,7 +212,7 @@ async function afterFailure(
   const mayGiveUp = writeOutcome === "gone" && (!isConflict || judgeCommit(votes, quorum) === "committed");
   const hasNewPlan = mayGiveUp && giveUpOn?.(missedIn(votes), isConflict || hasUnreadDrive) === true;
   const step = nextStep({ writeOutcome, reasons, isCleared, hasUnreadDrive, hasNewPlan });
-  set.trace("write refused", key, asking.terms.stamp, {
+  set.trace("write refused", key, proposal.terms.stamp, {
     votes: votes.join(),
     reasons: [...reasons].join(),
     writeOutcome,
@@ -222,27 +232,27 @@ function missedIn(votes: readonly CommitVote[]): readonly number[] {
 function errorFor(
   set: ErasureSet,
   step: NextStep,
-  { asking, outcomes, votes }: FailedRound,
+  { proposal, outcomes, votes }: FailedRound,
   writeOutcome: WriteOutcome,
 ): QuorumError {
-  const { key } = asking.plan;
-  const error = failureOf(asking.plan, outcomes, votes, writeOutcome);
+  const { key } = proposal.plan;
+  const error = failureOf(proposal.plan, outcomes, votes, writeOutcome);
   if (step === "reread") return new Overtaken(key, error);
   if (step === "unknown") set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
   return error;
 }
 
 /**
- * A removal leaves only a promise on a drive that lacks its version. Such a drive could count for the removal and then
- * for a write that rests on the version. So half of the drives must have the version and have promised as much: they
- * have shown that removal, or refuse it. Otherwise the drives are fenced, and the key must be read again.
+ * A removal leaves only a promise on a drive that lacks the version. Such a drive could count for the removal and then
+ * for a write that depends on the version. So half of the drives must have the version and an equally high promise:
+ * they have either reported that removal or will refuse it. Otherwise the drives are fenced and the key must be reread.
  */
 async function demandLevel(set: ErasureSet, { key, states, merged }: KeyReading, floor: Stamp): Promise<void> {
   const fence = set.resources.stamps.above(floor);
   const half = readQuorum(set.size);
   const promises = states.map((state) => (state === undefined ? 0n : later(state.promised, state.stamp)));
   const isLevel = ({ copies }: MergedVersion): boolean => {
-    // A drive that has promised what no stamp can exceed takes no write.
+    // A drive whose promise no stamp can exceed accepts no write.
     const most = promises.filter((promised, i) => !copies.includes(i) && promised < fence).reduce(later, 0n);
     return copies.filter((i) => (promises[i] as Stamp) >= most).length >= Math.min(half, copies.length);
   };
@@ -251,7 +261,7 @@ async function demandLevel(set: ErasureSet, { key, states, merged }: KeyReading,
     states[i] === undefined ? good(null) : drive.fence(key, fence),
   );
   set.trace("fence", key, fence, { found: "drives differ" });
-  const failures = fenced.flatMap((answer, i) => (answer.ok || states[i] === undefined ? [] : [answer.error]));
+  const failures = fenced.flatMap((response, i) => (response.ok || states[i] === undefined ? [] : [response.error]));
   const { words, detail } = reasonsOf(failures);
   const error = new QuorumError("WriteQuorum", `the drives differ in ${nameOf(key)}${words}`, detail);
   const hasPromised = (i: number): boolean => fenced[i]?.ok === true;
@@ -260,8 +270,8 @@ async function demandLevel(set: ErasureSet, { key, states, merged }: KeyReading,
 }
 
 async function demandUnchanged(pools: readonly PoolReading[], stamp: Stamp, background: BackgroundWork): Promise<void> {
-  const kept = await Promise.all(pools.map((pool) => keepUnchanged(pool, stamp, background)));
-  const changed = pools[kept.indexOf(false)];
+  const unchanged = await Promise.all(pools.map((pool) => keepUnchanged(pool, stamp, background)));
+  const changed = pools[unchanged.indexOf(false)];
   if (changed === undefined) return;
   throw new Overtaken(changed.reading.key, new QuorumError("WriteQuorum", "the key was changed in another pool"));
 }
@@ -289,86 +299,80 @@ function failureOf(
   return new QuorumError(full ? "StorageFull" : "WriteQuorum", words, detail);
 }
 
-/** Sends COMMIT to every drive, on the condition that the drive still has what it showed. */
-function broadcast(set: ErasureSet, asking: Attempt, known: Unsettled | undefined): CommitRound {
-  const { key, quorum, fastQuorum = quorum, wanted = 0, removes, wantsAll: waitsForAll = false } = asking.plan;
+/** Sends COMMIT to every drive, conditional on the drive still having the state that was read. */
+function broadcast(set: ErasureSet, proposal: Attempt, known: Unsettled | undefined): CommitRound {
+  const { key, quorum, fastQuorum = quorum, wanted = 0, removes, wantsAll: waitsForAll = false } = proposal.plan;
   const enough = Math.max(fastQuorum, wanted);
   const fewest = Math.max(quorum, Math.min(fastQuorum, ackFloor(set, set.standardParity)));
   const round = new CommitRound(set, key, { enough, quorum: fewest, removes, waitsForAll });
-  // Of several nodes, another one may have written since the write that this node knows of.
+  // In a cluster, another node may have written since the last write that this node knows of.
   const own = set.isShared ? undefined : known;
-  for (let i = 0; i < set.size; i++) ask(round, set, asking, i, priorOf(asking.plan.reading, i, own));
+  for (let i = 0; i < set.size; i++) send(round, set, proposal, i, priorOf(proposal.plan.reading, i, own));
   return round;
 }
 
-function ask(round: CommitRound, set: ErasureSet, asking: Attempt, position: number, prior: Stamp | null): void {
-  const { changes, terms } = asking;
+function send(round: CommitRound, set: ErasureSet, proposal: Attempt, position: number, prior: Stamp | null): void {
+  const { changes, terms } = proposal;
   const drive = set.drives[position] ?? null;
   const change = changes[position] ?? null;
   if (drive === null) round.answered(position, bad(set.noDrive(position)));
-  else if (change === null || isUnread(set, asking.plan.reading, position)) round.answered(position, NOT_ASKED);
+  else if (change === null || isUnread(set, proposal.plan.reading, position)) round.answered(position, NOT_SENT);
   else if (set.lateness.isFull(position)) round.answered(position, bad(tooLate(drive)));
   else
-    round.ask(
+    round.send(
       drive,
       position,
       change,
-      prior === null ? terms : { ...terms, prior, promised: promisedAt(set, asking, position) },
+      prior === null ? terms : { ...terms, prior, promised: promisedAt(set, proposal, position) },
     );
 }
 
-/**
- * What the drive had promised when it was read. Null: it was not read, or no other node writes, so that the stamp tells
- * enough.
- */
+/** The drive's promise when it was read. Null: it was not read, or no other node writes, so the stamp suffices. */
 function promisedAt(set: ErasureSet, { plan }: Attempt, position: number): Stamp | null {
   const isKnown = set.isShared && plan.reading?.isGuess !== true;
   return isKnown ? (plan.reading?.states[position]?.promised ?? null) : null;
 }
 
-/**
- * True if the change rests on what was read, and this drive did not answer then. Where other nodes write, it may have
- * something newer.
- */
+/** True if the change depends on a read to which this drive did not respond. In a cluster it may have newer state. */
 function isUnread(set: ErasureSet, reading: KeyReading | null, position: number): boolean {
   return reading !== null && reading.states[position] === undefined && set.isShared;
 }
 
-/** True if a drive was left out only because it answered the reading too late. */
+/** True if a drive was left out only because it responded to the read too late. */
 function hasSlowDrive(set: ErasureSet, reading: KeyReading | null): boolean {
   const isSlow = (drive: Drive | null, i: number): boolean =>
     drive?.state === "ok" && drive.isSilent !== true && !set.rebuilding.has(i) && isUnread(set, reading, i);
   return set.drives.some(isSlow);
 }
 
-/** The error of a drive that is late with as many bytes as memory may hold for it. */
+/** The error for a drive whose late writes have reached its memory limit. */
 function tooLate({ endpoint }: Drive): DriveError {
   return new DriveError("Faulty", `${endpoint} has not answered many writes that others took`, { endpoint });
 }
 
 /**
- * Sends COMMIT again to the drives of `anew`, which may now replace what they cannot read. The others keep their
- * `first` answers.
+ * Resends COMMIT to the drives in `anew`, now allowing them to replace an unreadable xl.meta. The others keep their
+ * `first` responses.
  */
-function askAnew(
+function sendOverDamage(
   set: ErasureSet,
-  asking: Attempt,
+  proposal: Attempt,
   anew: ReadonlySet<number>,
   first: readonly (RoundAnswer | null)[],
 ): Promise<readonly (RoundAnswer | null)[]> {
-  const { plan } = asking;
-  const again = { ...asking, terms: { ...asking.terms, overDamage: true } };
+  const { plan } = proposal;
+  const again = { ...proposal, terms: { ...proposal.terms, overDamage: true } };
   const round = new CommitRound(set, plan.key, { enough: set.size, removes: plan.removes });
-  for (const [i, answer] of first.entries())
-    if (anew.has(i)) ask(round, set, again, i, priorOf(plan.reading, i, undefined));
-    else round.answered(i, answer ?? NOT_ASKED);
+  for (const [i, response] of first.entries())
+    if (anew.has(i)) send(round, set, again, i, priorOf(plan.reading, i, undefined));
+    else round.answered(i, response ?? NOT_SENT);
   return round.over;
 }
 
 /**
- * The drives that must begin anew so that the write succeeds. A drive that cannot read its xl.meta of the key refuses a
- * put, because the read error may be temporary and the put would make the loss permanent. It is overruled only if the
- * write fails without it (ADR 0018).
+ * The drives that must overwrite their xl.meta for the write to succeed. A drive that cannot read its xl.meta of the
+ * key refuses a put, because the read error may be transient and the put would make the loss permanent. It is overruled
+ * only if the write would otherwise fail (ADR 0018).
  */
 function damagedNeeded(plan: CommitPlan, answers: readonly (RoundAnswer | null)[]): ReadonlySet<number> {
   if (!answers.some(isDamaged)) return NONE;
@@ -404,9 +408,9 @@ function committedStamps(reading: KeyReading | null, known: Stamp | undefined): 
 }
 
 /**
- * The stamp that the drive must have for the change to apply to what was read. For an operation that can never be
- * committed it is the stamp before it. For a drive that is late with an acknowledged write it is the stamp of that
- * write. Null = no condition, for drives that were silent.
+ * The stamp that the drive must have for the change to apply to what was read. For an operation that can never commit,
+ * that is the stamp before it. For a drive that is late with an acknowledged write, it is that write's stamp. Null = no
+ * condition, for drives that did not respond.
  */
 function priorOf(reading: KeyReading | null, position: number, known: Unsettled | undefined): Stamp | null {
   if (reading !== null && known?.isLate(position) === true) return known.stamp;
@@ -416,10 +420,10 @@ function priorOf(reading: KeyReading | null, position: number, known: Unsettled 
 }
 
 /**
- * Takes the change back. True if no drive has it any more: each refused it, failed before it changed anything, or
- * confirmed the restore.
+ * Rolls the change back. True if no drive has it any more: each refused it, failed before changing anything, or
+ * confirmed the rollback.
  */
-async function takeBack(
+async function rollBack(
   set: ErasureSet,
   key: ObjectPath,
   stamp: Stamp,

@@ -1,7 +1,7 @@
 /**
- * Contention: how a write goes on when writes of other nodes are in its way (docs/protocol.md §3.6). A drive takes one
- * write of a key at a time, so of several nodes that write at once none may reach its quorum. Each takes its write
- * back, queues for the lock of the key, waits for a moment that chance decides, and tries again.
+ * Contention: how a write proceeds when it conflicts with writes of other nodes (docs/protocol.md §3.6). A drive
+ * accepts one write of a key at a time, so if several nodes write at once, none may reach its quorum. Each then rolls
+ * back, queues for the key's lock, backs off with jitter, and retries.
  */
 import { type DriveOutcome, type KeyState, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
@@ -10,18 +10,18 @@ import { deleteQuorum } from "../set/quorum.ts";
 import { callDrives, isLeftOut } from "../set/write-to-drives.ts";
 import { decideDoubt } from "./settle-write.ts";
 
-/** Tries against what this node left itself. Another one would meet the same. */
+/** Attempts on a single node, where a conflict is with this node's own leftovers and more would not help. */
 const TRIES = 4;
 /** Retries of a resolver while drives are offline, which may be what keeps it from deciding. */
 const DEGRADED_TRIES = 5;
-/** How long a request tries against writes of other nodes, in ms. */
+/** How long a request retries against writes of other nodes, in ms. */
 const CONTENTION_MS = 20_000;
 /**
- * A write of another node that is in doubt for longer than this is decided by whom it hinders, in ms. Each failed try
- * adds as much, so that slow nodes do not undo each other's writes for ever.
+ * Another node's write that stays in doubt for longer than this (ms) is resolved by the writer that it blocks. Each
+ * failed attempt adds the same again, so that slow nodes do not undo each other's writes forever.
  */
 const TIMEOUT_MS = 100;
-/** The longest pause between two looks at the drives, and between two tries. In ms. */
+/** Maximum backoff between polls of the drives, and between attempts, in ms. */
 const PAUSE_MS_MAX = 64;
 const BACK_OFF_MS_MAX = 1_024;
 
@@ -42,7 +42,7 @@ export class Contention {
     return this.set.isShared;
   }
 
-  /** Waits for the key's lock between nodes, if the key is contended. `leave` releases it. */
+  /** Waits for the key's cluster lock, if the key is contended. `leave` releases it. */
   async queue(): Promise<void> {
     const { contended } = this.set;
     const name = nameOf(this.key);
@@ -52,7 +52,7 @@ export class Contention {
     this.lock?.[Symbol.dispose]();
   }
 
-  /** Whether another try makes sense. Returns after a moment, so that others can finish. */
+  /** Whether to retry. Backs off first, so that others can finish. */
   async mayTryAgain(): Promise<boolean> {
     this.tries++;
     if (!this.isShared) return this.tries < TRIES;
@@ -71,8 +71,8 @@ export class Contention {
   }
 
   /**
-   * Waits until no earlier write of the key is in doubt. One of another node may still be under way, so it gets some
-   * time before it is decided here. False: it cannot be decided now.
+   * Waits until no earlier write of the key is in doubt. Another node's write may still be in flight, so it gets some
+   * time before it is resolved here. False: it cannot be resolved now.
    */
   async clear(background: BackgroundWork): Promise<boolean> {
     if (!this.isShared) return await decideDoubt(this.set, this.key, background);
@@ -94,8 +94,8 @@ export class Contention {
         continue;
       }
       if (await decideDoubt(this.set, this.key, background)) return true;
-      // Where no drive has failed, only the fence of another node or a slow drive keeps a doubt from being decided.
-      // With a majority online that is the likely cause too, so a few tries are made.
+      // If no drive has failed, only another node's fence or a slow drive can block resolution. With a majority online
+      // that is still the likely cause, so a few retries are made.
       const online = states.filter((state) => state.ok || isLeftOut(state)).length;
       const isHopeless =
         online < this.set.size && (online < deleteQuorum(this.set.size) || ++failures > DEGRADED_TRIES);

@@ -1,8 +1,9 @@
 /**
- * Judges operations that drives have in doubt (docs/protocol.md §3.3): does the operation count, can it never be
- * committed, or can only a silent drive tell? Pure functions of what the drives answered.
+ * Classifies in-doubt operations (docs/protocol.md §3.3): committed, never able to commit, or dependent on a drive that
+ * did not respond. Pure functions of the drives' responses.
  *
- * Stamps prove what a drive took, but a drive forgets those of settled operations. Then its versions are the evidence.
+ * Stamps prove what a drive accepted, but a drive forgets those of settled operations. Its versions are then the
+ * evidence.
  */
 import { type KeyState, PRECOMMITTED, type Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
@@ -14,23 +15,27 @@ import { ackQuorum, deleteQuorum, holdersMin, versionQuorum } from "../set/quoru
 import { versionName } from "./merge-versions.ts";
 
 /**
- * The write quorum of the operation that is in doubt, derived from the versions that it brought: an object needs the
- * quorum of its parity; markers, removals and metadata changes need floor(N/2) + 1.
+ * The write quorum of the in-doubt operation, derived from the versions that it added: an object needs the quorum of
+ * its parity; markers, removals and metadata changes need floor(N/2) + 1.
  */
 export function doubtQuorum(state: KeyState, drives: number, defaultData: number): number {
-  return Math.max(deleteQuorum(drives), ...brought(state).map((header) => ackQuorum(header, drives, defaultData)));
+  return Math.max(
+    deleteQuorum(drives),
+    ...addedVersions(state).map((header) => ackQuorum(header, drives, defaultData)),
+  );
 }
 
 /** Drives that must hold the operation in doubt so that it can be rolled forward on others. */
 export function doubtCopies(state: KeyState, drives: number, defaultData: number): number {
-  const objects = brought(state).filter(({ type }) => type !== 2);
+  const objects = addedVersions(state).filter(({ type }) => type !== 2);
   return Math.max(holdersMin(drives), ...objects.map((header) => versionQuorum(header, drives, defaultData)));
 }
 
-/** What the holders of an operation in doubt say about the two ways in which it can commit (docs/protocol.md §3.1). */
+/** What the holders of an in-doubt operation report about its two ways to commit (docs/protocol.md §3.1). */
 export interface Rounds {
   /**
-   * So many drives commit it in one round. W if its writer named no more, or if no holder knows the number any more.
+   * The number of drives that commit it in one round. W if its writer set no higher number, or no holder still knows
+   * it.
    */
   readonly fastQuorum: number;
   readonly precommitted: number;
@@ -46,15 +51,15 @@ export function roundsOf(holders: readonly KeyState[], quorum: number, others = 
   const fastQuorum = Math.max(quorum, ...named.filter((one) => one !== PRECOMMITTED));
   const precommitted = named.filter((one) => one === PRECOMMITTED).length;
   const needsPrecommit = fastQuorum > quorum || precommitted > 0;
-  // Drives that got the operation from a resolver name no quorum. They must not complete the fast one, because another
-  // resolver has seen them without the operation and may be rolling it back.
+  // Drives that got the operation from a resolver record no quorum. They must not complete the fast quorum, because
+  // another resolver may have seen them without the operation and be rolling it back.
   const isCommitted = needsPrecommit
     ? fastQuorum > quorum && named.filter((one) => one === fastQuorum).length >= fastQuorum
     : holders.length + others >= quorum;
   return { fastQuorum, precommitted, needsPrecommit, isCommitted };
 }
 
-function brought(state: KeyState): readonly XlHeader[] {
+function addedVersions(state: KeyState): readonly XlHeader[] {
   const before = new Set(versionsOf(state.prev?.meta ?? null).map(({ header }) => versionName(header)));
   return versionsOf(state.meta)
     .map(({ header }) => header)
@@ -79,30 +84,30 @@ function versionsOf(meta: Uint8Array | null): readonly XlVersion[] {
 }
 
 /**
- * What a drive's state tells of an operation. "settled": the drive took it and knows that it counts. "taken": the drive
- * took it. "absent": the operation is a removal, and the drive lacks the version and has promised the stamp. "not":
- * none of these. "untold": the drive lacks keys that it should have, so that it cannot tell.
+ * What a drive's state proves about an operation. "settled": the drive accepted it and knows that it is committed.
+ * "taken": the drive accepted it. "absent": the operation is a removal, and the drive lacks the version and has
+ * promised the stamp. "not": none of these. "inconclusive": the drive is incomplete, so its state proves nothing.
  */
-export type Evidence = "settled" | "taken" | "absent" | "not" | "untold";
+export type Evidence = "settled" | "taken" | "absent" | "not" | "inconclusive";
 
 export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
   const { stamp } = doubt;
   if (state.stamp === stamp) return state.prev === null ? "settled" : "taken";
-  if (state.prev?.stamp === stamp) return "settled"; // the drive takes nothing over an operation in doubt
+  if (state.prev?.stamp === stamp) return "settled"; // a drive accepts nothing on top of an in-doubt operation
   const { put, removed } = changeOf(doubt);
-  // Another operation in doubt may be taken back, so what it has changed is no evidence for this one.
+  // Another in-doubt operation may be rolled back, so its changes are no evidence for this one.
   const own = versionsOf(settledOf(state));
   if (put.length > 0 && put.every((version) => own.some((held) => isOrFollows(held, version, stamp)))) return "settled";
   const ids = new Set(removed);
   if (hasVersion(settledOf(state), ids) || hasVersion(state.meta, ids)) return "not";
-  if (state.isIncomplete === true) return "untold";
-  // A drive that has not promised may still be given the version.
+  if (state.isIncomplete === true) return "inconclusive";
+  // A drive that has not promised may still receive the version.
   return removed.length > 0 && state.promised >= stamp ? "absent" : "not";
 }
 
 /**
- * True if the drive lacks the version that the removal `doubt` names, and has a put in doubt. That put may rest on the
- * version, so it must be decided before the drive counts for the removal or against it.
+ * True if the drive lacks the version that the removal `doubt` names, and has a put in doubt. That put may depend on
+ * the version, so it must be resolved before the drive counts for or against the removal.
  */
 export function hasRival(state: KeyState, doubt: KeyState): boolean {
   const { removed } = changeOf(doubt);
@@ -146,7 +151,7 @@ export function settledOf(state: KeyState): Uint8Array | null {
 }
 
 interface Changed {
-  /** Versions that the operation brought or changed. */
+  /** Versions that the operation added or changed. */
   readonly put: readonly XlVersion[];
   readonly removed: readonly string[];
 }
@@ -175,12 +180,13 @@ export type DoubtVerdict =
   | { readonly kind: "unknown"; readonly stamp: Stamp };
 
 /**
- * Decides, newest first, which operations in doubt count. One that has its fast quorum, or that a drive has settled,
+ * Decides, newest first, which in-doubt operations count. One that has its fast quorum, or that a drive has settled,
  * counts. One that has neither its fast quorum nor W precommits is rolled back, and the state before it is judged next.
- * If silent drives could complete either, the verdict is "unknown". `quorumOf`: W of the operation in doubt.
+ * If drives that did not respond could complete either quorum, the verdict is "unknown". `quorumOf`: W of the
+ * operation.
  *
- * `isShared`: other nodes write. A drive that lacks a version may then still take a write that rests on it, so that
- * only a resolver's fence makes it count for a removal.
+ * `isShared`: other nodes write. A drive that lacks a version may then still accept a write that depends on it, so it
+ * counts for a removal only under a resolver's fence.
  */
 export function judgeDoubts(
   states: readonly (KeyState | undefined)[],
@@ -188,19 +194,21 @@ export function judgeDoubts(
   isShared = false,
 ): DoubtVerdict {
   let known = states.filter((s) => s !== undefined);
-  const silent = states.length - known.length;
+  const unresponsive = states.length - known.length;
   const doubtful = new Map(known.filter((s) => s.prev !== null).map((s) => [s.stamp, s]));
   const rollBack = new Set<Stamp>();
   for (const [stamp, doubt] of [...doubtful].sort(([a], [b]) => (a > b ? -1 : 1))) {
     const evidence = known.map((state) => evidenceOf(state, doubt));
     const holders = known.filter((_, i) => evidence[i] === "taken");
     const absent = isShared ? 0 : evidence.filter((found) => found === "absent").length;
-    const untold = evidence.filter((found) => found === "untold" || (found === "absent" && isShared)).length;
+    const inconclusive = evidence.filter(
+      (found) => found === "inconclusive" || (found === "absent" && isShared),
+    ).length;
     const quorum = quorumOf(doubt);
     const { isCommitted, fastQuorum, precommitted } = roundsOf(holders, quorum, absent);
     if (isCommitted || evidence.includes("settled")) continue;
-    if (holders.length + absent + untold + silent >= fastQuorum) return { kind: "unknown", stamp };
-    if (precommitted + untold + silent >= quorum) return { kind: "unknown", stamp };
+    if (holders.length + absent + inconclusive + unresponsive >= fastQuorum) return { kind: "unknown", stamp };
+    if (precommitted + inconclusive + unresponsive >= quorum) return { kind: "unknown", stamp };
     rollBack.add(stamp);
     known = known.map((s) => (s.stamp === stamp && s.prev !== null ? { ...s, ...s.prev, prev: null } : s));
   }

@@ -1,6 +1,6 @@
 /**
- * Decides what a set holds of one key from the answers of its drives (docs/protocol.md §3.3). Pure judgements:
- * read-version.ts asks the drives, and asks more of them when these answers do not suffice.
+ * Decides what a set holds of one key from its drives' responses (docs/protocol.md §3.3). Pure: read-version.ts queries
+ * the drives, and queries more of them when the responses do not suffice.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { KeyState, ObjectPath } from "../../storage/drive/drive.ts";
@@ -14,7 +14,7 @@ import { type Merged, type MergedVersion, mergeVersions, type View } from "./mer
 
 export interface KeyReading {
   readonly key: ObjectPath;
-  /** By position in the set; undefined = the drive did not answer. */
+  /** By position in the set; undefined = the drive did not respond. */
   readonly states: readonly (KeyState | undefined)[];
   /** The decoded xl.meta by position. Operations in doubt that cannot be committed are rolled back in it. */
   readonly metas: readonly (XlMeta | null | undefined)[];
@@ -23,11 +23,11 @@ export interface KeyReading {
   readonly highest: bigint;
   /** Stamps of the operations in doubt that can never be committed. The state before them was used. */
   readonly rolledBack: ReadonlySet<bigint>;
-  /** Positions of the drives that came back empty and have nothing of the key yet. They have no state. */
+  /** Positions of replaced drives that have nothing of the key yet. They have no state. */
   readonly replaced?: readonly number[];
-  /** True if only the first few drives were asked. */
+  /** True if only the first few drives were queried. */
   readonly partial: boolean;
-  /** True if one drive was asked, and its answer stands for all (pools/plain-removal.ts). */
+  /** True if one drive was read, and its state stands for all (pools/plain-removal.ts). */
   readonly isGuess?: boolean;
 }
 
@@ -35,12 +35,12 @@ export interface KeyReading {
 export interface SetShape {
   readonly size: number;
   readonly dataShards: number;
-  /** Positions of drives that came empty and are being rebuilt: what such a drive lacks proves nothing. */
+  /** Positions of replaced drives that are being rebuilt. What such a drive lacks proves nothing. */
   readonly rebuilding: ReadonlySet<number>;
   /** Whether other nodes write to the set. */
   readonly isShared?: boolean;
 }
-/** An operation is in doubt, and the drives that answered cannot tell whether it counts. */
+/** An operation is in doubt, and the responding drives cannot determine whether it committed. */
 export class InDoubt extends QuorumError {
   constructor(
     readonly key: ObjectPath,
@@ -50,7 +50,7 @@ export class InDoubt extends QuorumError {
     super("ReadQuorum", words, { key, stamp: stamp.toString() });
   }
 }
-/** The key changed during each look at it. */
+/** The key changed during every attempt to read it. */
 export class Restless extends QuorumError {
   constructor(readonly key: ObjectPath) {
     super("ReadQuorum", `${key.bucket}/${key.path} changes faster than it can be read`);
@@ -73,8 +73,8 @@ const NO_HEADERS: readonly XlHeader[] = [];
 const NO_POSITIONS: readonly number[] = [];
 
 /**
- * The verdict when at least `few` drives answer, nothing is in doubt, and all answers are the same. Null if any of that
- * fails. `few`: as many drives as make a quorum, or the whole set.
+ * The verdict when at least `few` drives respond, nothing is in doubt, and all responses are equal; otherwise null.
+ * `few`: a quorum of drives, or the whole set.
  */
 export function agreeing(
   set: SetShape,
@@ -130,8 +130,8 @@ function isSame(a: XlHeader, b: XlHeader): boolean {
 }
 
 /**
- * Judges the answers of all drives; undefined = no answer. `behind`: drives that missed a write of the key. They
- * support what others say and decide nothing alone. Throws QuorumError when too few drives answer.
+ * Judges the responses of all drives; undefined = no response. `behind`: drives that missed a write of the key, which
+ * can corroborate others but decide nothing alone. Throws QuorumError if too few drives respond.
  */
 export function judgeKey(
   set: SetShape,
@@ -146,8 +146,8 @@ export function judgeKey(
   let highest = 0n;
   for (const [i, state] of states.entries()) {
     if (state === undefined) continue;
-    const isTakenBack = state.prev !== null && verdict.rollBack.has(state.stamp);
-    const found = readMeta(isTakenBack ? state.prev.meta : state.meta);
+    const isRolledBack = state.prev !== null && verdict.rollBack.has(state.stamp);
+    const found = readMeta(isRolledBack ? state.prev.meta : state.meta);
     const meta = typeof found === "string" ? null : found;
     metas[i] = meta;
     const isBehind = behind?.has(i) === true;
@@ -157,14 +157,14 @@ export function judgeKey(
     if (state.promised > highest) highest = state.promised;
   }
   const answers = views.length; // a drive whose xl.meta cannot be decoded does not count
-  const silent = set.size - answers;
+  const unresponsive = set.size - answers;
   const smallest = copiesMin(set, key);
   const replaced = [...set.rebuilding].filter((position) => states[position] === undefined);
   const merged = withoutStale(set, mergeVersions(views, set.size, set.dataShards, replaced.length), views);
   const isDamaged = views.length < states.filter((s) => s !== undefined).length;
-  if (merged.versions.length === 0 && silent >= smallest) {
+  if (merged.versions.length === 0 && unresponsive >= smallest) {
     const corrupt = states.filter((state) => state !== undefined).length - answers;
-    const counts = `${answers} valid, ${corrupt} corrupt, ${silent - corrupt} offline or being rebuilt`;
+    const counts = `${answers} valid, ${corrupt} corrupt, ${unresponsive - corrupt} offline or being rebuilt`;
     const words = `no read quorum for ${key.bucket}/${key.path}: ${counts}; ${set.size - smallest + 1} valid are needed`;
     throw new QuorumError("ReadQuorum", words, { key, answers, isDamaged });
   }
@@ -173,9 +173,9 @@ export function judgeKey(
 }
 
 /**
- * The fewest copies that a committed version can have: while as many drives are silent, nobody can say that the key is
- * absent. MinIO accepts a version with k copies, whatever became of the others. Documents that only sherd writes are on
- * more than half of the drives, so that buckets without such documents stay usable when every spare drive is gone.
+ * The fewest copies that a committed version can have: while that many drives are unresponsive, the key cannot be
+ * declared absent. MinIO accepts a version with k copies, whatever became of the others. Documents that only sherd
+ * writes are on a majority of the drives, so buckets without such documents stay usable when every spare drive is gone.
  */
 export function copiesMin(set: SetShape, key: ObjectPath): number {
   if (key.bucket === SYSTEM_BUCKET && OWN_DOCUMENT.test(key.path)) return deleteQuorum(set.size);
@@ -183,14 +183,14 @@ export function copiesMin(set: SetShape, key: ObjectPath): number {
 }
 
 /**
- * Drops versions that only drives under rebuild show, if enough other drives answer to hold a copy of every committed
- * write. Such a version was removed since, and the drive's repaired log may have lost the removal.
+ * Drops versions that only drives under rebuild show, if enough other drives respond to hold a copy of every committed
+ * write. Such a version has since been removed, and the drive's repaired log may have lost the removal.
  */
 function withoutStale(set: SetShape, merged: Merged, views: readonly View[]): Merged {
   if (set.rebuilding.size === 0) return merged;
-  const isWhole = (position: number): boolean => !set.rebuilding.has(position);
-  if (views.filter(({ drive }) => isWhole(drive)).length < readQuorum(set.size)) return merged;
-  return { ...merged, versions: merged.versions.filter(({ copies }) => copies.some(isWhole)) };
+  const isIntact = (position: number): boolean => !set.rebuilding.has(position);
+  if (views.filter(({ drive }) => isIntact(drive)).length < readQuorum(set.size)) return merged;
+  return { ...merged, versions: merged.versions.filter(({ copies }) => copies.some(isIntact)) };
 }
 
 /**
@@ -203,7 +203,7 @@ export function isFree(version: MergedVersion): boolean {
 interface Known<V> {
   /** Committed versions that clients may see, newest first. */
   readonly versions: readonly V[];
-  /** For each pool, the versions of which too few drives answered to tell whether they are committed. */
+  /** For each pool, the versions for which too few drives responded to determine whether they are committed. */
   readonly pools: readonly { readonly reading: { readonly merged: { readonly undecided: readonly XlHeader[] } } }[];
 }
 
@@ -218,8 +218,8 @@ export function pickVersion<V extends { readonly merged: { readonly header: XlHe
   const found = versionId === undefined ? versions[0] : withId(versions, versionId);
   for (const { reading } of pools)
     for (const header of reading.merged.undecided) {
-      const isAsked = versionId === undefined || header.versionId === versionId;
-      if (isAsked && (found === undefined || supersedes(header, found.merged.header))) return "undecided";
+      const isRequested = versionId === undefined || header.versionId === versionId;
+      if (isRequested && (found === undefined || supersedes(header, found.merged.header))) return "undecided";
     }
   return found;
 }

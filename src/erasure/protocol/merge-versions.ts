@@ -1,5 +1,4 @@
 /** mergeVersions: which versions of a key count, from what its drives hold (docs/protocol.md §3.3). Pure. */
-
 import type { Stamp } from "../../storage/drive/drive.ts";
 import { changedAt } from "../../storage/xl-meta/version-stamp.ts";
 import type { XlMeta } from "../../storage/xl-meta/xl-meta.ts";
@@ -7,7 +6,7 @@ import { decodedVersion, type XlVersion } from "../../storage/xl-meta/xl-meta-co
 import { compareHeaders, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { ackQuorum, readQuorum, versionQuorum } from "../set/quorum.ts";
 
-/** What one drive said of a key. A drive that was not asked, failed or timed out has no view. */
+/** One drive's state of a key. A drive that was not queried, failed or timed out has no view. */
 export interface View {
   readonly drive: number;
   readonly stamp: Stamp;
@@ -36,13 +35,13 @@ export interface MergedVersion {
 export interface Merged {
   /** Newest first, free versions included. */
   readonly versions: readonly MergedVersion[];
-  /** Versions of which too few drives answered to tell whether they are committed. */
+  /** Versions for which too few drives responded to determine whether they are committed. */
   readonly undecided: readonly XlHeader[];
   /** Drives whose own versions differ from the outcome. */
   readonly differing: readonly number[];
   /**
-   * A version lacks shards, or some drive shows one that does not count and is newer than every counted one of its id:
-   * the trace of a loss or a failed write, or a write that went on while the drives were asked.
+   * A version lacks shards, or some drive has an uncounted version that is newer than every counted one with its id.
+   * That indicates a loss, a failed write, or a write concurrent with the read.
    */
   readonly hasTraces: boolean;
 }
@@ -50,15 +49,15 @@ export interface Merged {
 /**
  * The versions that a read quorum holds. No committed removal can have missed that many drives, so such a version
  * exists even if fewer than k drives have it: it is listed, and reading its data fails. Entries with the same id, type
- * and time count together even if their signatures differ, which happens when some drives missed a change of metadata:
- * the last change wins.
+ * and time count together even if their signatures differ, which happens when some drives missed a metadata change; the
+ * last change wins.
  *
- * A drive that is behind supports what others say and proves nothing alone. What it holds may never have been
- * committed, and what it lacks may have been: it may have begun anew over an `xl.meta` that it could not read.
- * `replaced`: how many of the drives without a view came back empty.
+ * A drive that is behind corroborates others but proves nothing alone. What it holds may never have been committed, and
+ * what it lacks may have been, because it may have overwritten an unreadable `xl.meta`. `replaced`: how many of the
+ * drives without a view were replaced by empty ones.
  */
 export function mergeVersions(views: readonly View[], drives: number, defaultData: number, replaced = 0): Merged {
-  const silent = drives - views.length;
+  const unresponsive = drives - views.length;
   const groups = new Map<string, Vote[]>();
   for (const { meta, drive, isBehind = false } of views) {
     for (const version of meta?.versions ?? []) {
@@ -80,8 +79,9 @@ export function mergeVersions(views: readonly View[], drives: number, defaultDat
       (isShort && !isLeftByLoss(votes, views, { needed, replaced, drives }))
     ) {
       dropped.push(header);
-      const untold = silent + views.filter(({ drive, isBehind }) => isBehind === true && !holds(votes, drive)).length;
-      if (votes.length + untold >= ackQuorum(header, drives, defaultData)) undecided.push(header);
+      const inconclusive =
+        unresponsive + views.filter(({ drive, isBehind }) => isBehind === true && !holds(votes, drive)).length;
+      if (votes.length + inconclusive >= ackQuorum(header, drives, defaultData)) undecided.push(header);
       continue;
     }
     const other = accepted.get(header.versionId);
@@ -92,15 +92,15 @@ export function mergeVersions(views: readonly View[], drives: number, defaultDat
   const differing = views.filter((view) => !holdsExactly(view, versions)).map((view) => view.drive);
   const hasTraces =
     dropped.some((header) => (accepted.get(header.versionId)?.header.born ?? -1n) < header.born) ||
-    // Drives that answered before a write reached them must not make its version look lost.
+    // Drives that responded before a write reached them must not make its version appear lost.
     versions.some(({ header, copies }) => copies.length < versionQuorum(header, drives, defaultData));
   return { versions, undecided, differing, hasTraces };
 }
 
 /**
- * True if an object that few drives hold is what the loss of the other drives has left, and not a leftover on drives
- * that missed its removal. Every drive must answer or be replaced, holders and replaced drives together must be enough
- * for an acknowledged write, and no drive may show a later change.
+ * True if an object that few drives hold has survived the loss of the other drives, as opposed to being a leftover on
+ * drives that missed its removal. Every drive must respond or be replaced, holders and replaced drives together must be
+ * enough for an acknowledged write, and no drive may show a later change.
  */
 function isLeftByLoss(
   votes: readonly Vote[],
@@ -122,7 +122,7 @@ function holds(votes: readonly Vote[], drive: number): boolean {
   return votes.some((vote) => vote.drive === drive);
 }
 
-interface Wording {
+interface MetaVariant {
   readonly header: XlHeader;
   readonly holders: number[];
   readonly changedNs: bigint;
@@ -130,14 +130,14 @@ interface Wording {
 }
 
 /**
- * The metadata that count, of drives that hold the same version with different ones: those that were changed last. If
- * no time tells, because another server changed them, those that most drives hold.
+ * Picks the metadata of a version whose drives differ in it: the most recently changed. If there is no change time,
+ * because another server made the change, the metadata that most drives hold.
  */
-function lastChanged(votes: readonly Vote[]): Pick<Wording, "header" | "holders"> {
+function lastChanged(votes: readonly Vote[]): Pick<MetaVariant, "header" | "holders"> {
   const [first] = votes as readonly [Vote];
   if (votes.every(({ version }) => version.header.signature === first.version.header.signature))
     return { header: first.version.header, holders: votes.map(({ drive }) => drive) };
-  const bySignature = new Map<number, Wording>();
+  const bySignature = new Map<number, MetaVariant>();
   for (const { version, drive, isBehind } of votes) {
     const { header } = version;
     const entry = bySignature.get(header.signature);
@@ -151,7 +151,7 @@ function lastChanged(votes: readonly Vote[]): Pick<Wording, "header" | "holders"
   return [...bySignature.values()].reduce((best, one) => (outranks(one, best) ? one : best));
 }
 
-function outranks(a: Wording, b: Wording): boolean {
+function outranks(a: MetaVariant, b: MetaVariant): boolean {
   if (a.changedNs !== b.changedNs) return a.changedNs > b.changedNs;
   if (a.isBehind !== b.isBehind) return b.isBehind;
   if (a.holders.length !== b.holders.length) return a.holders.length > b.holders.length;

@@ -6,17 +6,17 @@ export interface FailedAttempt {
   readonly writeOutcome: "gone" | "unknown";
   /** Why drives refused it. */
   readonly reasons: ReadonlySet<Refusal>;
-  /** The earlier write that drives had in doubt has been decided since. */
+  /** The earlier write that drives had in doubt has since been resolved. */
   readonly isCleared: boolean;
-  /** No drive failed, but one was not asked because it answered the reading too late. */
+  /** No drive failed, but one was skipped because it responded to the read too late. */
   readonly hasUnreadDrive: boolean;
   /** The writer has given up on some drives, and can do without them. */
   readonly hasNewPlan: boolean;
 }
 
 /**
- * "retry": the same change with a higher stamp. "reread": read the key again and decide anew. "fail": answer with an
- * error; nothing has changed. "unknown": answer with an error; the change may still take effect.
+ * "retry": the same change with a higher stamp. "reread": read the key and decide again. "fail": return an error;
+ * nothing has changed. "unknown": return an error; the change may still take effect.
  */
 export type NextStep = "retry" | "reread" | "fail" | "unknown";
 

@@ -20,10 +20,10 @@ import { Contention } from "./contention.ts";
 import type { KeyReading } from "./judge-key.ts";
 import type { PoolReading } from "./read-version.ts";
 
-/** Writes that overtook each other pause by chance for up to so many ms. */
+/** Maximum random backoff after a conflict, in ms. */
 const PAUSE_MS = 32;
 
-/** What was read in the pools beside that of `set`. Undefined: there is only one pool. */
+/** What was read in the pools other than that of `set`. Undefined: there is only one pool. */
 export function otherPools(
   located: { readonly pools: readonly PoolReading[] } | null,
   set: ErasureSet,
@@ -33,61 +33,66 @@ export function otherPools(
 }
 
 /**
- * Fences the key, so that no change below `stamp` can take effect in this pool any more. False: the key is not as it
- * was read, and must be read again. Throws QuorumError if too few drives answer.
+ * Fences the key, so that no change below `stamp` can take effect in this pool any more. False: the key has changed
+ * since it was read and must be reread. Throws QuorumError if too few drives respond.
  */
 export async function keepUnchanged(pool: PoolReading, stamp: Stamp, background: BackgroundWork): Promise<boolean> {
   const { set, reading } = pool;
   const { key } = reading;
-  const { kept, errors, hasChanged } = await fence(pool, stamp);
-  if (isGuarded(pool, kept)) return true;
+  const { unchanged, errors, hasChanged } = await fence(pool, stamp);
+  if (isGuarded(pool, unchanged)) return true;
   if (!hasChanged && (errors.size > 0 || !hasUnread(pool))) {
     const { words, detail } = reasonsOf([...errors]);
     const where = `too few drives of pool ${set.poolIndex + 1} can confirm the state of ${nameOf(key)}`;
     throw new QuorumError("WriteQuorum", `${where}${words}`, detail);
   }
-  await new Contention(set, key).clear(background); // if that fails, the next reading says why
+  await new Contention(set, key).clear(background); // if that fails, the next read reports why
   if (set.isShared) await set.clock.sleep(set.resources.rng.next() * PAUSE_MS);
   return false;
 }
 
-/** True if a drive that is online did not answer the reading in time. The next reading may hear it. */
+/** True if an online drive did not respond to the read in time. The next read may include it. */
 function hasUnread({ set, reading }: PoolReading): boolean {
   return set.present().some((at) => reading.states[at] === undefined && set.hindrance(at) === 0);
 }
 
 interface Fenced {
   /** Positions of the drives that promised, and still show what was read. */
-  readonly kept: Set<number>;
+  readonly unchanged: Set<number>;
   readonly errors: Set<DriveError>;
-  /** A drive answered, and is not among `kept`. */
+  /** A drive responded and is not among `unchanged`. */
   hasChanged: boolean;
 }
 
 /** Ends as soon as the outcome is known, so that a drive that hangs delays no write to another pool. */
 function fence(pool: PoolReading, stamp: Stamp): Promise<Fenced> {
   const { set, reading } = pool;
-  const fenced: Fenced = { kept: new Set(), errors: new Set(), hasChanged: false };
+  const fenced: Fenced = { unchanged: new Set(), errors: new Set(), hasChanged: false };
   const pending = new Set(set.present().filter((position) => reading.states[position] !== undefined));
   return new Promise((resolve, reject) => {
-    const take = (position: number, answer: DriveOutcome<FenceAnswer>): void => {
+    const take = (position: number, response: DriveOutcome<FenceAnswer>): void => {
       pending.delete(position);
-      if (!answer.ok) fenced.errors.add(answer.error);
-      else if (isKept(reading, position, answer.value, stamp)) fenced.kept.add(position);
+      if (!response.ok) fenced.errors.add(response.error);
+      else if (isUnchanged(reading, position, response.value, stamp)) fenced.unchanged.add(position);
       else fenced.hasChanged = true;
-      const isLost = fenced.hasChanged && !isGuarded(pool, fenced.kept.union(pending));
-      if (pending.size === 0 || isLost || isGuarded(pool, fenced.kept)) resolve(fenced);
+      const isLost = fenced.hasChanged && !isGuarded(pool, fenced.unchanged.union(pending));
+      if (pending.size === 0 || isLost || isGuarded(pool, fenced.unchanged)) resolve(fenced);
     };
     if (pending.size === 0) resolve(fenced);
     for (const position of pending) {
-      const answer = (set.drives[position] as Drive).fence(reading.key, stamp);
-      answer.then((outcome) => take(position, outcome)).catch(reject);
+      const response = (set.drives[position] as Drive).fence(reading.key, stamp);
+      response.then((outcome) => take(position, outcome)).catch(reject);
     }
   });
 }
 
-function isKept({ states, rolledBack }: KeyReading, position: number, answer: FenceAnswer, stamp: Stamp): boolean {
-  const { promised, state } = answer;
+function isUnchanged(
+  { states, rolledBack }: KeyReading,
+  position: number,
+  response: FenceAnswer,
+  stamp: Stamp,
+): boolean {
+  const { promised, state } = response;
   const before = states[position];
   if (before === undefined || !promised || state.promised !== stamp) return false;
   if (state.stamp !== before.stamp || rolledBack.has(state.stamp)) return false;
@@ -98,11 +103,11 @@ function isKept({ states, rolledBack }: KeyReading, position: number, answer: Fe
 }
 
 /**
- * Half of the drives would stop a writer, but not a resolver, which finishes a change that the other half has. And a
- * drive that lacks a version counts for its removal, so it does not stand in the way of one.
+ * Half of the drives would stop a writer, but not a resolver, which completes a change that the other half has. And a
+ * drive that lacks a version counts for its removal, so it does not block one.
  */
-function isGuarded({ set, reading }: PoolReading, kept: ReadonlySet<number>): boolean {
+function isGuarded({ set, reading }: PoolReading, unchanged: ReadonlySet<number>): boolean {
   const needed = deleteQuorum(set.size);
-  if (kept.size < needed) return false;
-  return reading.merged.versions.every(({ copies }) => copies.filter((at) => kept.has(at)).length >= needed);
+  if (unchanged.size < needed) return false;
+  return reading.merged.versions.every(({ copies }) => copies.filter((at) => unchanged.has(at)).length >= needed);
 }

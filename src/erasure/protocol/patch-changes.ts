@@ -11,8 +11,8 @@ import type { MergedVersion } from "./merge-versions.ts";
 type Patch = Extract<Change, { kind: "patch" }>;
 
 /**
- * A change of the metadata of `version`. It names its stamp, because it keeps the version's time. A drive that has
- * missed earlier changes gets these too: the stamp makes all of its metadata the ones that count.
+ * A metadata change of `version`. It records its stamp, because it keeps the version's time. A drive that missed
+ * earlier changes gets those too, since the stamp makes all of its metadata authoritative.
  */
 export function patchChanges(
   { versionId, metaUsr, metaSys }: Extract<VersionChange, { kind: "patch" }>,
@@ -44,7 +44,7 @@ function joined(first: Patch, second: Patch): Patch {
   };
 }
 
-/** What turns the metadata of one copy of a version into those of another. Null: it has the legacy format. */
+/** The patch that turns one copy's metadata into another's. Null: the version has the legacy format. */
 export function patchBetween(own: XlVersion, other: XlVersion): Patch | null {
   const [from, to] = [decodeVersion(own.body), decodeVersion(other.body)];
   if (from.type === 3 || to.type === 3) return null;
@@ -55,7 +55,7 @@ export function patchBetween(own: XlVersion, other: XlVersion): Patch | null {
   return { kind: "patch", versionId, born, metaUsr: differences(usr(from), usr(to)), metaSys };
 }
 
-/** Name → value for what is new or other in `to`, null for what it lacks. */
+/** Name → value for what is new or different in `to`, null for what it lacks. */
 function differences<T extends string | Uint8Array>(
   from: ReadonlyMap<string, T>,
   to: ReadonlyMap<string, T>,

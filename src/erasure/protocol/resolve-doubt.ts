@@ -1,8 +1,8 @@
 /**
- * Resolve (docs/protocol.md §3.4): decides operations that a crash, a lost drive or a failed write left in doubt. Every
- * drive is fenced first. An operation that has its quorum, or that one drive has settled, is settled on all. One
- * that cannot have had it is rolled back. One that may have had it is rolled forward. Otherwise the key waits for a
- * drive. Callers hold the key's lock.
+ * Resolves operations that a crash, a lost drive or a failed write left in doubt (docs/protocol.md §3.4). Every drive
+ * is fenced first. An operation that has its quorum, or that one drive has settled, is settled on all. One that cannot
+ * have had its quorum is rolled back. One that may have had it is rolled forward. Otherwise the key waits for a drive
+ * to return. Callers hold the key's lock.
  */
 import { good } from "../../core/fan-out.ts";
 import type { Locks } from "../../core/locks.ts";
@@ -29,10 +29,10 @@ type Decided = Omit<Committed, "key"> & { readonly kind: Resolution };
 /** True if a drive of the set has an operation on this key in doubt. */
 export async function isInDoubt(set: ErasureSet, key: ObjectPath): Promise<boolean> {
   const found = await callDrives(set, (drive) => drive.doubts(key));
-  return found.some((answer) => answer.ok && answer.value.length > 0);
+  return found.some((response) => response.ok && response.value.length > 0);
 }
 
-/** Decides every operation on a key that is in doubt, the newest first. */
+/** Resolves every in-doubt operation on a key, newest first. */
 export async function resolveDoubt(set: ErasureSet, key: ObjectPath): Promise<Resolution> {
   let last: Resolution = "clear";
   for (let round = 0; round < set.size; round++) {
@@ -46,21 +46,21 @@ export async function resolveDoubt(set: ErasureSet, key: ObjectPath): Promise<Re
 }
 
 /**
- * Decides the newest operation in doubt. If it is "restored", it has been taken back. If it is "settled", the caller
- * must still tell the drives.
+ * Resolves the newest in-doubt operation. "restored": it has been rolled back. "settled": the caller must still send
+ * SETTLE to the drives.
  */
 export async function decideNewest(set: ErasureSet, key: ObjectPath): Promise<Decided> {
   const seen = await callDrives(set, (drive) => drive.read(key));
-  for (const [position, answer] of seen.entries()) if (answer.ok) set.learn(position, answer.value);
+  for (const [position, response] of seen.entries()) if (response.ok) set.learn(position, response.value);
   const states = seen.flatMap((o) => (o.ok ? [o.value] : []));
   const doubts = states.filter(({ prev }) => prev !== null).sort((a, b) => Number(b.stamp - a.stamp));
   const [newest] = doubts;
   if (newest === undefined) return { kind: "clear", stamp: 0n, removed: [] };
   const highest = states.reduce((most, { promised, stamp }) => later(most, later(promised, stamp)), 0n);
-  // The rivals of a removal come first: they may rest on the version that it removes.
+  // Puts that conflict with a removal come first: they may depend on the version that it removes.
   const first = doubts.find((state) => hasRival(state, newest)) ?? newest;
   const decided = await decide(set, key, first, highest);
-  // An older doubt may occupy the drive that the newer one needs for its quorum.
+  // An older in-doubt operation may occupy the drive that the newer one needs for its quorum.
   const older = decided.kind === "waiting" ? doubts.find(({ stamp }) => stamp < first.stamp) : undefined;
   return older === undefined ? decided : await decide(set, key, older, highest);
 }
@@ -87,13 +87,13 @@ async function decide(set: ErasureSet, key: ObjectPath, doubt: KeyState, highest
 const TRACED = { settled: "roll forward", restored: "roll back", waiting: "still in doubt" } as const;
 
 /**
- * True if no drive that answered the fence has the operation any more. A drive that is offline or hangs keeps its
- * doubt, and a later resolver rolls it back there.
+ * True if no drive that responded to the fence still has the operation. An offline or hung drive keeps it in doubt, and
+ * a later resolver rolls it back there.
  */
 async function rollBack(set: ErasureSet, { key, fence, doubt, answers }: RollForward): Promise<boolean> {
   const back = await callDrives(set, (drive, i) => {
-    const answer = answers[i];
-    const lacksIt = answer?.ok === true && answer.value.promised && answer.value.state.stamp !== doubt.stamp;
+    const response = answers[i];
+    const lacksIt = response?.ok === true && response.value.promised && response.value.state.stamp !== doubt.stamp;
     return lacksIt ? good(true) : drive.rollBack(key, fence, doubt.stamp);
   });
   return back.every((outcome, i) => (outcome.ok ? outcome.value : answers[i]?.ok !== true));
@@ -117,14 +117,14 @@ function judge(set: ErasureSet, answers: readonly DriveOutcome<FenceAnswer>[], d
   let holders = 0;
   let lost = 0;
   const as = (kind: Votes["kind"]): Votes => ({ kind, holders, quorum, takers, without });
-  for (const [position, answer] of answers.entries()) {
-    if (!answer.ok) continue;
-    const { promised, state } = answer.value;
+  for (const [position, response] of answers.entries()) {
+    if (!response.ok) continue;
+    const { promised, state } = response.value;
     set.learn(position, state);
     const evidence = evidenceOf(state, doubt);
     if (evidence === "settled") return as(evidence);
     if (hasRival(state, doubt)) continue;
-    if (evidence === "untold") lost++;
+    if (evidence === "inconclusive") lost++;
     else if (evidence === "taken" || evidence === "absent") holders += promised ? 1 : 0;
     else if (promised) without.push(position);
     if (evidence === "taken" && promised) takers.push(state);
@@ -134,26 +134,26 @@ function judge(set: ErasureSet, answers: readonly DriveOutcome<FenceAnswer>[], d
   const missedPrecommit = !needsPrecommit || without.length + holders - precommitted > set.size - quorum;
   if (without.length > set.size - fastQuorum && missedPrecommit) return as("restored");
   if (holders >= quorum) return as("waiting"); // for a precommit
-  // A replaced drive lost what it had, and a drive with a repaired log may show an older state. With that drive the
-  // operation may have been acknowledged, so it stays if enough copies are left to read it.
+  // A replaced drive has lost its data, and a drive with a repaired log may show an older state. Counting that drive,
+  // the operation may have been acknowledged, so it stays if enough copies are left to read it.
   if (holders + lost >= quorum && holders >= doubtCopies(doubt, set.size, set.dataShards)) return as("settled");
   return as(holders + without.length + lost === set.size ? "restored" : "waiting");
 }
 
 /**
- * Brings the operation, which may have been acknowledged, to its quorum. Only drives are helped that have nothing newer
- * than what the holders had before it. True: the operation is committed.
+ * Brings an operation that may have been acknowledged up to its quorum. It is applied only to drives that have nothing
+ * newer than the holders had before it. True: the operation is committed.
  */
 async function rollForward(set: ErasureSet, completion: RollForward, votes: Votes): Promise<boolean> {
   const { key, fence, answers, doubt } = completion;
   const { holders, quorum, takers, without } = votes;
   if (holders < doubtCopies(doubt, set.size, set.dataShards)) return false;
-  // A write to another pool may have fenced a majority without seeing this operation, and rests on its absence.
+  // A write to another pool may have fenced a majority without seeing this operation, and depends on its absence.
   if (set.resources.hasSeveralPools && holders < readQuorum(set.size)) return false;
-  // Drives that lack a version count as holders of its removal, also after its writer has taken that back.
+  // Drives that lack a version count as holders of its removal, even after its writer has rolled that back.
   if (takers.length === 0) return false;
-  const isAble = (answer: DriveOutcome<FenceAnswer> | undefined): boolean =>
-    answer?.ok === true && takers.some((holder) => mayRollForward(answer.value.state, holder));
+  const isAble = (response: DriveOutcome<FenceAnswer> | undefined): boolean =>
+    response?.ok === true && takers.some((holder) => mayRollForward(response.value.state, holder));
   const able = without.filter((position) => isAble(answers[position]));
   const wanted = quorum - holders;
   if (able.length < wanted || (wanted > 0 && (await rollForwardDrives(set, completion, able, wanted)) < wanted))
@@ -164,7 +164,7 @@ async function rollForward(set: ErasureSet, completion: RollForward, votes: Vote
 
 /**
  * The second round of a write that missed its fast quorum. True: W drives have recorded it, so the write is committed.
- * Without the record a later resolver, which hears other drives, could roll back what a client has read.
+ * Without the record, a later resolver that reaches other drives could roll back what a client has read.
  */
 export async function precommit(
   set: ErasureSet,
@@ -172,7 +172,7 @@ export async function precommit(
   { fence, stamp, quorum }: { readonly fence: Stamp; readonly stamp: Stamp; readonly quorum: number },
 ): Promise<boolean> {
   const answers = await callDrives(set, (drive) => drive.precommit(key, fence, stamp));
-  const taken = answers.filter((answer) => answer.ok && answer.value).length;
+  const taken = answers.filter((response) => response.ok && response.value).length;
   set.trace("precommit", key, stamp, { taken, needed: quorum });
   return taken >= quorum;
 }
@@ -182,14 +182,14 @@ async function settleEverywhere(set: ErasureSet, decided: Committed): Promise<bo
   const { key, stamp } = decided;
   const done = await callDrives(set, (drive) => drive.settle(key, stamp));
   set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
-  const silent = [...done.keys()].filter((i) => done[i]?.ok === false);
-  if (silent.length > 0) set.hints?.addHint(decided, silent); // a drive that does not answer may lack it
+  const unresponsive = [...done.keys()].filter((i) => done[i]?.ok === false);
+  if (unresponsive.length > 0) set.hints?.addHint(decided, unresponsive); // a drive that does not respond may lack it
   return done.every((o, i) => set.drives[i] === null || o.ok);
 }
 
 /**
- * Decides every operation that any drive of the set has in doubt. Called at the start. `waiting`: keys that need a
- * drive which does not answer.
+ * Resolves every operation that any drive of the set has in doubt. Called at startup. `waiting`: keys that need an
+ * unresponsive drive.
  */
 export async function resolveAll(
   set: ErasureSet,
@@ -203,8 +203,8 @@ export async function resolveAll(
 }
 
 /**
- * Decides what a drive that returned has in doubt: the others may have decided it long ago. A key that must wait is
- * decided when it is next read, written or healed.
+ * Resolves what a returning drive has in doubt; the others may have resolved it long ago. A key that must wait is
+ * resolved when it is next read, written or healed.
  */
 export async function resolveDoubtsOf(set: ErasureSet, drive: Pick<Drive, "doubts">, locks: Locks): Promise<void> {
   const found = await drive.doubts(null);

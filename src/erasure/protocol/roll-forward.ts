@@ -1,6 +1,6 @@
 /**
- * Helps drives to an operation that may have been acknowledged, so that it reaches its quorum (docs/protocol.md §3.4).
- * The change is derived from what a holder has, and the shards of the helped drives are rebuilt from the others.
+ * Rolls forward an operation that may have been acknowledged, so that it reaches its quorum (docs/protocol.md §3.4).
+ * The change is derived from a holder's state, and the target drives' shards are rebuilt from the others.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
 import {
@@ -33,8 +33,8 @@ export interface RollForward {
 }
 
 /**
- * Gives the operation to the drives at these positions, until `wanted` have taken it. Returns how many have. None does
- * if the operation brought several versions, or if too few shards are left.
+ * Applies the operation to the drives at these positions, until `wanted` have accepted it. Returns how many have: none
+ * if the operation added several versions, or if too few shards are left.
  */
 export async function rollForwardDrives(
   set: ErasureSet,
@@ -43,27 +43,27 @@ export async function rollForwardDrives(
   wanted: number,
 ): Promise<number> {
   const { key, fence, doubt } = completion;
-  let taken = 0;
+  let accepted = 0;
   for (const position of positions) {
     const drive = set.drives[position];
-    if (taken === wanted || drive == null) continue;
+    if (accepted === wanted || drive == null) continue;
     const op = set.resources.rng.uuid();
     try {
       const change = await changeFor(set, completion, position, op);
-      if (change === null) return taken;
-      const answer = await drive.rollForward(key, fence, doubt.stamp, change);
-      if (answer.ok && answer.value) taken++;
+      if (change === null) return accepted;
+      const response = await drive.rollForward(key, fence, doubt.stamp, change);
+      if (response.ok && response.value) accepted++;
     } catch (error) {
       if (!(error instanceof QuorumError) && !(error instanceof DriveError)) throw error;
-      return taken; // the shards cannot be read now: the operation stays in doubt
+      return accepted; // the shards cannot be read now: the operation stays in doubt
     } finally {
       await drive.unstage(op);
     }
   }
-  return taken;
+  return accepted;
 }
 
-/** The change that brings the drive what the operation brought to its holders. Null: it cannot be made. */
+/** The change that does on this drive what the operation did on its holders. Null: it cannot be constructed. */
 async function changeFor(
   set: ErasureSet,
   { key, doubt, answers }: RollForward,
@@ -79,8 +79,8 @@ async function changeFor(
   const body = decodeVersion(version.body);
   const before = versionIn(doubt.prev?.meta ?? null, versionId);
   if (before?.header.born === born) {
-    const answer = answers[position];
-    const held = versionIn(answer?.ok === true ? answer.value.state.meta : null, versionId);
+    const response = answers[position];
+    const held = versionIn(response?.ok === true ? response.value.state.meta : null, versionId);
     return patchBetween(held?.header.born === born ? held : before, version);
   }
   const data = { kind: "none" } as const;
@@ -111,7 +111,7 @@ function holdersOf(
   answers: readonly DriveOutcome<FenceAnswer>[],
   version: XlVersion,
 ): [KeyReading, MergedVersion] {
-  const states = answers.map((answer) => (answer.ok ? answer.value.state : undefined));
+  const states = answers.map((response) => (response.ok ? response.value.state : undefined));
   const metas = states.map((state) => {
     const found = readMeta(state?.meta ?? null);
     return typeof found === "string" ? null : found;

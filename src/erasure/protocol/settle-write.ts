@@ -1,6 +1,6 @@
 /**
- * What follows when a write has its quorum: the drives are told that it is settled, now or when they answer, and what a
- * drive missed is owed to it. The client does not wait for any of it.
+ * What happens once a write has its quorum: the drives get SETTLE, now or when they respond, and a hint is recorded for
+ * each drive that missed the write. The client waits for none of this.
  */
 import { assert } from "../../core/assert.ts";
 import { isAnswered } from "../../core/fan-out.ts";
@@ -20,45 +20,45 @@ import type { KeyReading } from "./judge-key.ts";
 import type { PoolReading } from "./read-version.ts";
 import { decideNewest } from "./resolve-doubt.ts";
 
-/** The memory for a drive's record without inline data, roughly. */
+/** Approximate memory of a drive's record without inline data. */
 const RECORD_BYTES = 1024;
 
 export type Changes = readonly (Change | null)[];
 
 export interface CommitPlan {
   readonly key: ObjectPath;
-  /** W: so many drives must take the change. */
+  /** W: the number of drives that must accept the change. */
   readonly quorum: number;
   /**
-   * So many drives commit it in one round, with shards to spare. With fewer it takes a precommit. Default: `quorum`.
+   * The number of drives that commit it in one round, with shards to spare. Fewer need a precommit. Default: `quorum`.
    */
   readonly fastQuorum?: number;
-  /** So many drives are waited for unless they hang, although fewer would do. Default: `fastQuorum`. */
+  /** The number of drives to wait for unless they hang, although fewer would do. Default: `fastQuorum`. */
   readonly wanted?: number;
   /**
-   * Called after a rollback with the drives that did not take the change. `mayPass`: they have not failed, and may take
-   * the next attempt. True: the change is to be planned again without them.
+   * Called after a rollback with the drives that did not accept the change. `mayPass`: they have not failed, and may
+   * accept the next attempt. Returns true to plan the change again without them.
    */
   readonly giveUpOn?: (positions: readonly number[], mayPass: boolean) => boolean;
   /** Called if the change was committed after its first round, with the positions of the drives that missed that. */
   readonly missedBy?: (positions: readonly number[]) => void;
-  /** The change removes a version: a drive that does not have it has done its part. */
+  /** The change removes a version, so a drive that does not have it counts as a success. */
   readonly removes: boolean;
-  /** The client is told the same whether this removal took the version or another one did. */
+  /** The client gets the same response whether this removal or another one removed the version. */
   readonly isPlainRemoval?: boolean;
-  /** The commit waits for every drive that does not hang, because the next step asks every drive for the result. */
+  /** The commit waits for every drive that is not hung, because the next step reads the result from every drive. */
   readonly wantsAll?: boolean;
-  /** The change for each drive, by position. Null: the drive failed while data were staged, and cannot take it. */
+  /** The change for each drive, by position. Null: the drive failed during staging and cannot accept it. */
   changesAt(stamp: Stamp): Changes;
-  /** What was read under the lock. A drive that has something else by now refuses the change. Null = no condition. */
+  /** What was read under the lock. A drive whose state has changed since refuses the change. Null = no condition. */
   readonly reading: KeyReading | null;
   /** The highest stamp that other pools have of the key. The commit's stamp must be above it. */
   readonly above?: Stamp;
-  /** What was read in other pools, if the change rests on that too (other-pools.ts). */
+  /** What was read in other pools, if the change depends on that too (other-pools.ts). */
   readonly elsewhere?: readonly PoolReading[] | undefined;
   /**
-   * Called if every drive has accepted the first try. No call reads the memory of the changes then. After any other
-   * outcome one may: a drive that hangs, or a connection that has not sent it.
+   * Called if every drive accepted the first attempt, so that nothing reads the changes' memory any more. After any
+   * other outcome a hung drive, or a connection that has not sent it yet, still may.
    */
   readonly takenByAll?: (() => void) | undefined;
 }
@@ -70,7 +70,7 @@ export function voteOf(plan: CommitPlan, outcome: RoundAnswer): CommitVote {
   return outcome.value.reason === "missing" && plan.removes ? "missing" : "refused";
 }
 
-/** True if the drive has what the write brought, or lacks what it removed. */
+/** True if the drive has what the write added, or lacks what it removed. */
 function isDone(vote: CommitVote | undefined): boolean {
   return vote === "accepted" || vote === "missing";
 }
@@ -82,13 +82,13 @@ export interface Acknowledged {
   readonly stamp: Stamp;
   readonly votes: readonly CommitVote[];
   readonly changes: Changes;
-  /** No drive was asked twice. */
+  /** The request was not resent to any drive. */
   readonly isFirstTry: boolean;
 }
 
 /**
- * Notes which drives missed the write. It does so before the client is answered, so that a clean stop cannot forget it.
- * A drive that began anew is noted too: it lacks the other versions.
+ * Records hints for the drives that missed the write. This happens before the response to the client, so that a clean
+ * shutdown cannot lose them. A drive that overwrote an unreadable xl.meta gets one too: it lacks the other versions.
  */
 export function addHintsForMissed(set: ErasureSet, done: Acknowledged, anew: ReadonlySet<number>): void {
   const { plan, votes } = done;
@@ -98,7 +98,7 @@ export function addHintsForMissed(set: ErasureSet, done: Acknowledged, anew: Rea
   if (missed.length > 0) addHint(set, done, missed);
 }
 
-/** Notes a debt. Only a delete has to name versions: a put that is healed later replaces the same versions again. */
+/** Records a hint. Only a delete must name versions: a put that is healed later replaces the same versions again. */
 function addHint(set: ErasureSet, { plan, stamp, changes }: Acknowledged, missed: readonly number[]): void {
   set.hints?.addHint({ key: plan.key, stamp, removed: removedIn(changes) }, missed);
 }
@@ -110,7 +110,7 @@ export function removedIn(changes: Changes): readonly string[] {
   return change?.kind === "delete-version" ? [change.versionId] : [];
 }
 
-/** Decides an earlier write that is in doubt and blocks this one. True if it no longer blocks. */
+/** Resolves an earlier in-doubt write that blocks this one. True if it no longer blocks. */
 export async function decideDoubt(set: ErasureSet, key: ObjectPath, background: BackgroundWork): Promise<boolean> {
   const { kind, stamp, removed } = await decideNewest(set, key);
   if (kind !== "settled") return kind !== "waiting";
@@ -118,29 +118,31 @@ export async function decideDoubt(set: ErasureSet, key: ObjectPath, background: 
   return true;
 }
 
-/** Settles a write that was decided under a fence. Until the drives know, the next commit of the key tells them. */
+/**
+ * Settles a write that was resolved under a fence. Until the drives have the SETTLE, the key's next commit carries it.
+ */
 export function settleInBackground(set: ErasureSet, decided: Committed, background: BackgroundWork): void {
-  set.unsettled.set(nameOf(decided.key), answeredByAll(decided.stamp));
+  set.unsettled.set(nameOf(decided.key), withoutLateDrives(decided.stamp));
   background.track(settleDecided(set, decided), decided.key.bucket);
 }
 
-/** Tells the drives that the write is settled. What they cannot do at once goes on after the client's answer. */
+/** Sends SETTLE to the drives. What they cannot do at once continues after the response to the client. */
 export function settle(set: ErasureSet, done: Acknowledged, background: BackgroundWork): void {
   const { plan, name, stamp, votes } = done;
   assert(judgeCommit(votes, plan.quorum) === "committed", "no write is settled below its quorum");
   if (!votes.every(isDone)) reportMissed(set, plan.key);
   else if (done.isFirstTry) plan.takenByAll?.();
-  const told = tellSettled(set, done);
-  if (told.every(isAnswered)) {
-    set.unsettled.delete(name); // every drive has been told
+  const settling = sendSettle(set, done);
+  if (settling.every(isAnswered)) {
+    set.unsettled.delete(name); // every drive has settled it
     return;
   }
-  set.unsettled.set(name, answeredByAll(stamp));
-  background.track(settleSlowly(set, done, told), plan.key.bucket);
+  set.unsettled.set(name, withoutLateDrives(stamp));
+  background.track(settleSlowly(set, done, settling), plan.key.bucket);
 }
 
 /**
- * Reports the key to be healed if the set has no debt book. A debt book knows already which drives missed the write.
+ * Reports the key for healing if the set has no hint store. A hint store already knows which drives missed the write.
  */
 function reportMissed(set: ErasureSet, { bucket, path }: ObjectPath): void {
   if (set.hints === null) set.resources.damage.report({ bucket, path, why: "missed-write" });
@@ -149,13 +151,13 @@ function reportMissed(set: ErasureSet, { bucket, path }: ObjectPath): void {
 async function settleSlowly(
   set: ErasureSet,
   done: Acknowledged,
-  told: readonly Promise<DriveOutcome<void>>[],
+  settling: readonly Promise<DriveOutcome<void>>[],
 ): Promise<void> {
-  await Promise.all(told);
+  await Promise.all(settling);
   forgetUnsettled(set, done.name, done.stamp);
 }
 
-/** Settles a write that some drives have not answered. Each of these is told when it answers. */
+/** Settles a write to which some drives have not responded. Each of those gets its SETTLE when it responds. */
 export function settleWithLate(
   set: ErasureSet,
   done: Acknowledged,
@@ -170,7 +172,7 @@ export function settleWithLate(
   late.begin(of.round, of.answers);
 }
 
-/** Follows the late drives of one acknowledged write. The other drives are told at once that it is settled. */
+/** Tracks the late drives of one acknowledged write. The other drives get their SETTLE at once. */
 class LateVotes extends LateAnswers implements Unsettled {
   private isTakenByAll: boolean;
 
@@ -185,17 +187,17 @@ class LateVotes extends LateAnswers implements Unsettled {
     // The changes hold the shards of all drives.
     super(plan.key.bucket, RECORD_BYTES + shard * set.size, set.lateness, background);
     this.isTakenByAll = done.isFirstTry && votes.every((vote) => vote === "late" || isDone(vote));
-    for (const told of tellSettled(set, done)) this.waitFor(told);
+    for (const settling of sendSettle(set, done)) this.waitFor(settling);
   }
 
   get stamp(): Stamp {
     return this.done.stamp;
   }
 
-  protected judge(position: number, answer: RoundAnswer): void {
+  protected judge(position: number, response: RoundAnswer): void {
     const { set, done } = this;
     const { plan, stamp } = done;
-    const vote = voteOf(plan, answer);
+    const vote = voteOf(plan, response);
     if (!isDone(vote)) {
       this.isTakenByAll = false;
       addHint(set, done, [position]);
@@ -211,17 +213,17 @@ class LateVotes extends LateAnswers implements Unsettled {
   }
 }
 
-function answeredByAll(stamp: Stamp): Unsettled {
+function withoutLateDrives(stamp: Stamp): Unsettled {
   return { stamp, isLate: () => false };
 }
 
-/** True if the drive may have taken the write. */
+/** True if the drive may have accepted the write. */
 export function mayHold(vote: CommitVote | undefined): boolean {
   return vote === "accepted" || vote === "unknown";
 }
 
-/** Tells every drive that may have the stamp that it is settled. A drive whose answer is unknown may have taken it. */
-function tellSettled(set: ErasureSet, { plan, stamp, votes }: Acknowledged): readonly Promise<DriveOutcome<void>>[] {
+/** Sends SETTLE to every drive that may have the stamp, including those whose vote is unknown. */
+function sendSettle(set: ErasureSet, { plan, stamp, votes }: Acknowledged): readonly Promise<DriveOutcome<void>>[] {
   const answers: Promise<DriveOutcome<void>>[] = [];
   let remote: number[] | null = null;
   for (let i = 0; i < votes.length; i++) {
@@ -236,13 +238,13 @@ function tellSettled(set: ErasureSet, { plan, stamp, votes }: Acknowledged): rea
   return answers;
 }
 
-/** A drive that does not answer now is owed the write. */
+/** A drive that does not respond now gets a hint. */
 async function settleDecided(set: ErasureSet, decided: Committed): Promise<void> {
   const { key, stamp } = decided;
   set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
   const settled = await set.each((drive) => drive.settle(key, stamp));
-  const silent = [...settled.keys()].filter((i) => settled[i]?.ok === false);
-  if (silent.length > 0) set.hints?.addHint(decided, silent);
+  const unresponsive = [...settled.keys()].filter((i) => settled[i]?.ok === false);
+  if (unresponsive.length > 0) set.hints?.addHint(decided, unresponsive);
   forgetUnsettled(set, nameOf(key), stamp);
 }
 

@@ -1,4 +1,4 @@
-/** shardSources: where the shards of a version lie, from the metadata of the drives that have it. */
+/** Locates the shards of a version from the metadata of the drives that have it. */
 
 import { present } from "../../core/assert.ts";
 import { encodedKey } from "../../core/formats/msgpack.ts";
@@ -59,7 +59,7 @@ export function shardSources(reading: KeyReading, merged: MergedVersion): ShardS
 
 const NO_POSITIONS: readonly number[] = [];
 
-/** The drives that answered, or came back empty, and have no copy of the version. */
+/** The drives that responded, or were replaced, and have no copy of the version. */
 function positionsWithout({ states, replaced = NO_POSITIONS }: KeyReading, { copies }: MergedVersion): number[] {
   return [...states.keys()].filter((i) => (states[i] !== undefined || replaced.includes(i)) && !copies.includes(i));
 }

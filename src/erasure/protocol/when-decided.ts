@@ -1,7 +1,7 @@
 /**
- * whenDecided: reads, and decides writes of other nodes that are in the way. A write may be in doubt because its node
- * has died. If the drives that answer cannot tell whether it counts, it is decided, and the reading begins again.
- * A key that changes during each look is read again under its locks, at which its writers queue.
+ * Runs a read, resolving other nodes' writes that block it. A write may be in doubt because its node has died. If the
+ * responding drives cannot determine whether it committed, it is resolved and the read is retried. A key that changes
+ * during every attempt is reread under its locks, on which its writers queue.
  */
 import type { Locks } from "../../core/locks.ts";
 import { nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
@@ -10,7 +10,7 @@ import type { ErasureSet } from "../set/erasure-set.ts";
 import { Contention } from "./contention.ts";
 import { InDoubt, Restless } from "./judge-key.ts";
 
-/** How long a reading is begun again: a page of a listing may meet many such writes. In ms. */
+/** How long a read is retried, in ms. One listing page may meet many such writes. */
 const DECIDING_MS = 20_000;
 
 export interface Deciding {
@@ -20,7 +20,7 @@ export interface Deciding {
   setsOf(key: ObjectPath): readonly ErasureSet[];
   /** Whether other nodes write to these sets. */
   readonly isShared: boolean;
-  /** Readings of several pools are compared, so a write of this node can spoil them too. */
+  /** Readings of several pools are compared, so a write of this node can invalidate them too. */
   readonly hasSeveralPools: boolean;
 }
 
@@ -42,13 +42,13 @@ async function readAgain<T>(by: Deciding, locked: string | null, read: () => Pro
       restless = error instanceof Restless ? key : null;
       if (restless !== null) continue;
       const name = nameOf(key);
-      // A write of this node has the lock until it is decided.
+      // A write of this node holds the lock until it is decided.
       using _ = name === locked ? null : await by.locks.acquire(name);
       for (const set of by.setsOf(key)) if (!(await new Contention(set, key).clear(by.background))) throw error;
     }
 }
 
-/** Reads while writers of the key queue. Those of other nodes do not queue for long. */
+/** Reads while the key's writers queue. Those of other nodes queue only briefly. */
 export async function readLocked<T>(
   by: Deciding,
   key: ObjectPath,
@@ -59,6 +59,6 @@ export async function readLocked<T>(
   using _ = name === locked ? null : await by.locks.acquire(name);
   const { contended } = by.setsOf(key)[0] as ErasureSet;
   contended?.note(name);
-  using _turn = contended?.wantsLock(name) === true ? await contended.lock(name) : null;
+  using _clusterLock = contended?.wantsLock(name) === true ? await contended.lock(name) : null;
   return await read();
 }

@@ -1,7 +1,7 @@
 /**
- * Finds one key across all pools, and gives its versions as the layers above see them. Versions of a key, and stale
- * copies of them, may lie in several pools, so every pool is asked; of several copies with one version id the newest
- * is shown, and the others are shadowed (docs/protocol.md §3.7). pools.ts decides where a new version goes.
+ * Finds one key across all pools, and presents its versions to the layers above. Versions of a key, and stale copies of
+ * them, may be in several pools, so every pool is read. Of several copies with one version id, the newest is visible
+ * and the others are shadowed (docs/protocol.md §3.7). pools.ts decides where a new version goes.
  */
 
 import { QuorumError } from "../../core/quorum-error.ts";
@@ -46,8 +46,8 @@ export function locateKey(sets: readonly ErasureSet[], key: ObjectPath): Promise
 }
 
 /**
- * Reads each pool once, so the pools' answers may be from different instants. That is enough for a writer, whose fences
- * confirm them. `all`: every drive is asked.
+ * Reads each pool once, so the results may be from different instants. That suffices for a writer, whose fences confirm
+ * them. `all`: every drive is queried.
  */
 export async function readPools(sets: readonly ErasureSet[], key: ObjectPath, all: boolean): Promise<LocatedKey> {
   if (sets.length === 1) return combine(sets, [await readKey(sets[0] as ErasureSet, key, all)]);
@@ -66,8 +66,8 @@ async function readUntilStable(sets: readonly ErasureSet[], key: ObjectPath): Pr
 }
 
 /**
- * True if no change can have been committed between two readings: in each pool, half of the drives answered both times,
- * and alike. Promises count too, because a key that was written and removed again may keep no other trace.
+ * True if no change can have been committed between two readings: in each pool, half of the drives responded both times
+ * with the same state. Promises count too, because a key that was written and removed again may leave no other trace.
  */
 export function isSameReading(before: LocatedKey, after: LocatedKey): boolean {
   return before.pools.every(({ reading: { states } }, pool) => {
@@ -89,7 +89,7 @@ export function combine(sets: readonly ErasureSet[], readings: readonly KeyReadi
   return isUsual && reading.merged.versions.length <= 1 ? located(set, reading) : combineAll(sets, readings);
 }
 
-/** The short way for one pool that has at most one version. */
+/** The fast path for one pool with at most one version. */
 function located(set: ErasureSet, reading: KeyReading): LocatedKey {
   const [merged] = reading.merged.versions;
   if (merged === undefined) return { pools: [{ set, reading }], versions: NO_VERSIONS, purged: NO_VERSIONS };
@@ -159,8 +159,8 @@ export interface Found extends PlacedVersion {
 }
 
 /**
- * The version with this id, or the latest one without an id; undefined = there is none. Throws QuorumError when too few
- * drives answer to tell.
+ * The version with this id, or the latest one without an id; undefined = there is none. Throws QuorumError if too few
+ * drives respond to decide.
  */
 export function findVersion(located: LocatedKey, versionId: string | undefined): Found | undefined {
   const found = pickVersion(located, versionId);
@@ -183,7 +183,8 @@ interface SetsOfKeys {
 }
 
 /**
- * Where a key lies, or will lie. The answer is a promise only for the few keys that MinIO may have stored elsewhere.
+ * The path at which a key is or will be stored. The result is a promise only for the few keys that MinIO may have
+ * stored elsewhere.
  */
 export function placeOf(sets: SetsOfKeys, bucket: string, key: string): ObjectPath | Promise<ObjectPath> {
   const former = formerPath(key);
@@ -265,7 +266,7 @@ export function asStored(header: XlHeader, body: AnyVersion, place: VersionPlace
   };
 }
 
-/** False if all drives answer, and too few of them have the version. */
+/** False if all drives responded and too few of them have the version. */
 function mayBeReadable({ set, reading }: PoolReading, header: XlHeader): boolean {
   const copies = reading.metas.filter((meta) => meta?.find(header.versionId)?.header.born === header.born);
   return reading.states.includes(undefined) || copies.length >= versionQuorum(header, set.size, set.dataShards);
@@ -273,7 +274,7 @@ function mayBeReadable({ set, reading }: PoolReading, header: XlHeader): boolean
 
 /** Summaries of the versions of a key for a listing, newest first. */
 export function listedVersions(located: LocatedKey, allVersions: boolean): readonly VersionSummary[] {
-  // Throws if an undecided version may yet be read: a client takes what a listing leaves out for deleted.
+  // Throws if an undecided version may yet be readable: a client treats whatever a listing omits as deleted.
   for (const pool of located.pools)
     for (const header of pool.reading.merged.undecided)
       if (mayBeReadable(pool, header)) findVersion(located, allVersions ? header.versionId : undefined);

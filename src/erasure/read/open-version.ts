@@ -1,9 +1,9 @@
 /**
- * Opens the data of a version for reading: finds in the drives' metadata where its shards lie, and gets at them. Inline
- * data are verified and joined at once; shard files are streamed block by block.
+ * Opens a version's data for reading, locating its shards from the drives' metadata. Inline data is verified and joined
+ * at once; shard files are streamed block by block.
  *
- * read-shards.ts replaces a bad shard by another one whose place is known. Only if the known places do not suffice,
- * this file asks all drives for theirs, and at last waits for those that hang.
+ * read-shards.ts replaces a bad shard with another whose location is known. Only if those do not suffice does this file
+ * query all drives, and finally wait for hung ones.
  */
 
 import { decodeInline } from "../../codec/bitrot.ts";
@@ -31,8 +31,8 @@ export interface OpenedData {
 export const NO_DATA: OpenedData = { inline: null, files: null, stream: () => Promise.resolve() };
 
 /**
- * Opens the data of one version. Null: the version is no longer there. The result is a promise only if more drives must
- * be asked.
+ * Opens the data of one version. Null: the version is gone. The result is a promise only if more drives must be
+ * queried.
  */
 export function openData(
   set: ErasureSet,
@@ -98,8 +98,8 @@ export class PinnedVersion implements VersionReader {
 }
 
 /**
- * Opens a version of which some shards are inline, but too few good ones on the drives asked so far. Asks all drives,
- * and mixes inline shards with shard files if that is needed.
+ * Opens a version with inline shards of which the drives queried so far have too few good ones. Queries all drives, and
+ * mixes inline shards with shard files if necessary.
  */
 async function openMixed(set: ErasureSet, reading: KeyReading, merged: MergedVersion): Promise<OpenedData | null> {
   const all = reading.partial ? await readKeyWaitingForAll(set, reading.key) : reading;
@@ -209,19 +209,18 @@ async function streamFiles(
   let known = reading;
   let found = merged;
   let isReplaced = false;
-  for (const ask of [readKeyInTime, readKeyWaitingForAll, null]) {
+  for (const reread of [readKeyInTime, readKeyWaitingForAll, null]) {
     const rest = { offset: range.offset + sent, length: range.length - sent };
-    const canAskMore = ask !== null && isIncomplete(known);
+    const canQueryMore = reread !== null && isIncomplete(known);
     const { layout } = shardSources(known, found);
     try {
-      await streamShards(set, isReplaced ? onAllDrives(set, layout) : layout, { ...rest, canAskMore }, counting);
+      await streamShards(set, isReplaced ? onAllDrives(set, layout) : layout, { ...rest, canQueryMore }, counting);
       return;
     } catch (error) {
-      // The drives that were asked first hold the data shards. The places of the other shards become known only when
-      // more drives answer.
-      if (!canAskMore || isSending || sent === range.length) throw error;
-      const more = await ask(set, reading.key).catch((failure: unknown) => {
-        if (failure instanceof InDoubt || failure instanceof Restless) return null; // a newer write is under way
+      // The drives queried first hold the data shards. The other shards are located only when more drives respond.
+      if (!canQueryMore || isSending || sent === range.length) throw error;
+      const more = await reread(set, reading.key).catch((failure: unknown) => {
+        if (failure instanceof InDoubt || failure instanceof Restless) return null; // a newer write is in flight
         throw failure;
       });
       const again = more?.merged.versions.find(({ header }) => header.versionId === merged.header.versionId);
@@ -234,8 +233,8 @@ async function streamFiles(
 }
 
 /**
- * The layout of a version that was replaced since it was read. Drives that were not asked before may hold its data for
- * this reader.
+ * The layout of a version that was replaced since it was read. Drives not queried before may hold its data for this
+ * reader.
  */
 function onAllDrives(set: ErasureSet, layout: ShardLayout): ShardLayout {
   const order = set.distribution(layout.key);
@@ -246,7 +245,7 @@ function onAllDrives(set: ErasureSet, layout: ShardLayout): ShardLayout {
   return { ...layout, places, lacking: NO_POSITIONS };
 }
 
-/** True if a drive was not asked, or did not answer in time. */
+/** True if a drive was not queried, or timed out. */
 function isIncomplete({ partial, states }: KeyReading): boolean {
   return partial || states.includes(undefined);
 }

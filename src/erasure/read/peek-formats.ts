@@ -7,7 +7,7 @@ export interface PoolJudgement {
   /** No drive has a format.json: a start would make a new deployment. */
   readonly isNew: boolean;
   readonly deploymentId: string | null;
-  /** Why a start would refuse the pool, in words; null = it would accept it. */
+  /** Why startup would refuse the pool; null = it would accept it. */
   readonly obstacle: string | null;
   /** One sentence for each drive that a start would not use as it is. */
   readonly notes: readonly string[];

@@ -1,9 +1,9 @@
 /**
- * quickRead: reads a key within one turn of the JavaScript thread. It works if the key has one version, the drives to
- * ask first have its xl.meta in memory, they agree, and nothing is in doubt. The result is what `readKey` would give,
- * at a third of the cost (ADR 0020). In every other case the caller reads with `readKey`.
+ * The fast path that reads a key synchronously. It applies if the key has one version, the first drives in read order
+ * have its xl.meta in memory, they agree, and nothing is in doubt. The result equals that of `readKey`, at a third of
+ * the cost (ADR 0020). In every other case the caller falls back to `readKey`.
  *
- * Among several nodes, each node sends the files of its drives in one answer. Their disks are waited for then.
+ * In a cluster, each node sends the files of its drives in one response, and disk reads are awaited.
  */
 
 import { HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
@@ -38,9 +38,8 @@ export interface QuickVersion {
 }
 
 /**
- * The only version of a key in the set of the only pool. Null: the key must be read with `readKey`. `versionId`: the
- * version must have this id. `withContent`: its content must be in memory too. The answer is a promise only
- * among several nodes.
+ * The only version of a key in the set of the only pool. Null: fall back to `readKey`. `versionId`: the version must
+ * have this id. `withContent`: its content must be in memory too. The result is a promise only in a cluster.
  */
 export function quickRead(
   sets: readonly ErasureSet[],
@@ -53,25 +52,28 @@ export function quickRead(
   const { metaComparer } = set.resources.codec;
   const few = fewOf(set);
   if (few > metaComparer.slots.length) return null;
-  if (set.isShared) return readWithOthers(set, key, versionId, withContent);
+  if (set.isShared) return readWithPeers(set, key, versionId, withContent);
   return takeFiles(set, key, few, metaComparer) ? judged(metaComparer, few, versionId, withContent) : null;
 }
 
 /**
- * The size of the xl.meta on a drive of this node, if it has the key as a quick read needs it. 0: only its disk can
- * tell. Null: other nodes would be asked in vain.
+ * The size of the xl.meta on a local drive, if the key qualifies for a quick read there. 0: a disk read is needed to
+ * know. Null: querying peers would be pointless.
  */
 function ownFileBytes(set: ErasureSet, key: ObjectPath, withContent: boolean): number | null {
   const { metaComparer } = set.resources.codec;
   const bytes = takeFile(set.drives[set.byNode[0] as number], key, metaComparer, 0);
   if (bytes === NOT_IN_MEMORY) return 0;
-  if (bytes <= 0 || !metaComparer.look(1)) return null;
+  if (bytes <= 0 || !metaComparer.compare(1)) return null;
   const { from, to } = metaComparer.data(0);
   return !withContent || to > from ? bytes : null;
 }
 
-/** Any `few` drives prove the metadata, so the fewest nodes are asked. The content needs those with data shards. */
-async function readWithOthers(
+/**
+ * Any `few` drives prove the metadata, so as few nodes as possible are queried. The content needs those with data
+ * shards.
+ */
+async function readWithPeers(
   set: ErasureSet,
   key: ObjectPath,
   versionId: string | undefined,
@@ -83,26 +85,26 @@ async function readWithOthers(
   if (fileBytes === null || order === undefined) return null;
   const groups = groupByNode(set.drives, order);
   const remote: number[] = [];
-  const asked: Promise<DriveOutcome<MetaCopies | null>>[] = [];
+  const requests: Promise<DriveOutcome<MetaCopies | null>>[] = [];
   for (const { node, drives, positions } of groups) {
-    const answer = node.copyMetas(drives, key, fileBytes);
+    const response = node.copyMetas(drives, key, fileBytes);
     for (const position of positions) {
       remote.push(position);
-      asked.push(answer);
+      requests.push(response);
     }
   }
   const { codec, copier, spare } = set.resources;
   const local = order.filter((position) => !remote.includes(position));
   const ownDrives = local.map((position) => set.drives[position] as Drive);
   const copying = local.length === 0 ? null : copier.copy(ownDrives, key, fileBytes);
-  const answers = remote.length === 0 ? [] : await set.readTimeout.wait(remote, asked);
+  const responses = remote.length === 0 ? [] : await set.readTimeout.wait(remote, requests);
   const own = copying instanceof Promise ? await copying : copying;
   // All reads share the slots, so nothing is awaited from here on.
   let isComplete = local.length === 0 || fillSlots(codec.metaComparer, order, local, own);
   if (own !== null) spare.give(own);
   for (const { positions } of groups) {
-    const answer = answers[remote.indexOf(positions[0] as number)];
-    using copies = answer?.ok === true ? answer.value : null;
+    const response = responses[remote.indexOf(positions[0] as number)];
+    using copies = response?.ok === true ? response.value : null;
     isComplete &&= fillSlots(codec.metaComparer, order, positions, copies?.files ?? null);
   }
   return isComplete && isWhole(set, key) ? judged(codec.metaComparer, few, versionId, withContent) : null;
@@ -132,7 +134,7 @@ function judged(
   versionId: string | undefined,
   withContent: boolean,
 ): QuickVersion | null {
-  if (!metaComparer.look(few)) return null;
+  if (!metaComparer.compare(few)) return null;
   const found = decoded(metaComparer);
   if (found === null || !isUsual(found, few, metaComparer)) return null;
   const { header, body } = found;
@@ -150,7 +152,7 @@ function takeFiles(set: ErasureSet, key: ObjectPath, few: number, metaComparer: 
   return true;
 }
 
-/** Copies the xl.meta of a drive of this process into a slot. Answers as LocalAccess.copyNow. */
+/** Copies a local drive's xl.meta into a slot. Returns the same values as LocalAccess.copyNow. */
 function takeFile(drive: Drive | null | undefined, key: ObjectPath, metaComparer: MetaComparer, slot: number): number {
   const bytes = drive?.local?.copyNow(key, metaComparer.slots[slot] as Uint8Array) ?? 0;
   if (bytes > 0) metaComparer.setSize(slot, bytes);

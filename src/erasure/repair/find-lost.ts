@@ -1,14 +1,12 @@
-/**
- * lostWithoutVerdict: tells a key whose metadata may be readable later from one that never will be. Changes nothing.
- */
+/** Distinguishes a key whose metadata may become readable from one that never will. Read-only. */
 import type { ObjectPath } from "../../storage/drive/drive.ts";
 import { readKeyUnreported } from "../protocol/read-version.ts";
 import type { LostVersion } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 
 /**
- * For a key of which too few drives have a readable xl.meta. That is final if all of them answer and no write is in
- * doubt. Null: the key may get a verdict later. Empty: no drive has the key.
+ * For a key of which too few drives have a readable xl.meta. That is final if all drives respond and no write is in
+ * doubt. Null: the key may become readable. Empty: no drive has the key.
  */
 export async function lostWithoutVerdict(set: ErasureSet, key: ObjectPath): Promise<readonly LostVersion[] | null> {
   const states = (await set.each((drive) => drive.read(key))).flatMap((read) => (read.ok ? [read.value] : []));

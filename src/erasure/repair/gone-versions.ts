@@ -1,13 +1,12 @@
 /**
- * goneVersions: which versions on a drive are deleted for certain, so that a heal may remove them there. That too few
- * drives hold a version is no proof: it may be what a loss has left, and it stays. One of three proofs is needed:
+ * Finds the versions on a drive that are certainly deleted, so that a heal may remove them there. That too few drives
+ * hold a version is no proof: it may have survived a loss, and stays. One of three proofs is needed:
  *
- * - The debt of the drive names the version as removed by an operation that the drive missed.
- * - Most drives of the set have nothing of the key since a settled operation that is newer than anything this drive
- *   knows of it.
- * - The drive is being rebuilt, and enough others that are not to hold a copy of every committed write do not show the
- *   version. The repaired log of such a drive may have lost the removal (`sherd drive repair`). Of a drive with a whole
- *   log this proves nothing, because that drive knows all that it took.
+ * - A hint for the drive names the version as removed by an operation that the drive missed.
+ * - A majority of the set has nothing of the key since a settled operation newer than anything this drive knows of it.
+ * - The drive is being rebuilt, and enough intact drives to hold a copy of every committed write do not show the
+ *   version. The repaired log of such a drive may have lost the removal (`sherd drive repair`). For a drive with an
+ *   intact log this proves nothing, because that drive knows everything that it accepted.
  *
  * Pure. The heal verifies under the key's lock that nothing has changed.
  */
@@ -18,7 +17,7 @@ import { versionName } from "../protocol/merge-versions.ts";
 import { deleteQuorum, readQuorum } from "../set/quorum.ts";
 
 export interface Missed {
-  /** Version id -> stamp of the missed operation that removed it; null = the drive is owed nothing. */
+  /** Version id -> stamp of the missed operation that removed it; null = the drive has no hint. */
   readonly removed: ReadonlyMap<string, Stamp> | null;
   /** Positions of the drives that are being rebuilt. */
   readonly rebuilding: ReadonlySet<number>;
@@ -61,8 +60,8 @@ function keyIsGone(reading: KeyReading, position: number, ownStamp: Stamp): Proo
 }
 
 /**
- * The third proof. It needs N - floor(N/2) drives with a whole log, and no drive in doubt. A drive whose xl.meta cannot
- * be read does not count.
+ * The third proof. It needs N - floor(N/2) drives with an intact log, and no drive in doubt. A drive whose xl.meta
+ * cannot be read does not count.
  */
 function othersShowNone({ states, metas }: KeyReading, rebuilding: ReadonlySet<number>): Proof {
   if (states.some((state) => state !== undefined && state.prev !== null)) return NO_PROOF;

@@ -1,6 +1,6 @@
 /**
- * healUpload: gives every drive of a set the xl.meta and the parts of one open upload, or removes what is left of an
- * upload that has ended. Parts are rebuilt without the upload's lock, so that a heal never delays its client.
+ * Gives every drive of a set the xl.meta and the parts of one open upload, or removes the remains of an upload that has
+ * ended. Parts are rebuilt without the upload's lock, so a heal never delays the client.
  */
 import { present } from "../../core/assert.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
@@ -12,10 +12,10 @@ import type { HealOutcome } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { agreedParts, heldOf, restorePart, type UploadPlace } from "./upload-parts.ts";
 
-/** Stands in a hint for the removed version: the drive missed the end of the upload. */
+/** Used in a hint in place of the removed version id: the drive missed the end of the upload. */
 export const UPLOAD_ENDED = "upload";
 
-/** `healMeta` heals the upload's xl.meta like any key. Throws QuorumError if too few drives have a part or answer. */
+/** `healMeta` heals the upload's xl.meta like any key. Throws QuorumError if too few drives respond or have a part. */
 export async function healUpload(
   set: ErasureSet,
   key: ObjectPath,
@@ -26,8 +26,8 @@ export async function healUpload(
   const before = await readKeyUnreported(set, key);
   const meta = await healMeta();
   const after = await readKeyUnreported(set, key);
-  // Uploads are removed outside the commit protocol. A heal that overlaps the removal by another node could leave
-  // enough copies of xl.meta to bring the upload back, so its own copies are taken away again.
+  // Uploads are removed outside the commit protocol. A heal that races with a removal by another node could leave
+  // enough copies of xl.meta to resurrect the upload, so it removes its own copies again.
   if (meta.healed.length > 0 && isBeingRemoved(set, before, after)) return await removeFrom(set, key, meta.healed);
   const place = placeIn(set, after);
   return place === null ? meta : await healParts(place, meta);
@@ -78,7 +78,7 @@ async function healParts(place: UploadPlace, meta: HealOutcome): Promise<HealOut
         bytes += targets.length * (await restorePart(place, part, { held, targets }));
         for (const position of targets) healed.add(position);
       } catch (error) {
-        // Neither a part nor a drive that fails keeps the others from being healed.
+        // A failing part or drive does not stop the others from being healed.
         if (error instanceof QuorumError) failure = error;
         else if (!(error instanceof DriveError)) throw error;
         else if (targets.length > 1) groups.push(...targets.map((position) => [position]));

@@ -36,7 +36,7 @@ import { healUpload } from "./heal-upload.ts";
 export interface HealHow {
   /** True: every shard is read and verified. False: only its presence and size are checked. */
   readonly deep: boolean;
-  /** Called before bytes are read for verification, to limit the pace. */
+  /** Called before bytes are read for verification, for throttling. */
   readonly pace?: (bytes: number) => Promise<void>;
 }
 
@@ -53,17 +53,17 @@ async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how:
       throw new QuorumError("ReadQuorum", `a write of ${key.bucket}/${key.path} is in doubt and cannot be decided yet`);
   }
   using _pin = set.pin(key);
-  // A report now would let the heal queue do the same work at the same time.
+  // Reporting now would make the heal queue do the same work concurrently.
   const heal: Heal = { set, reading: await readKeyUnreported(set, key), locks, healed: [], lost: new Map(), bytes: 0 };
   try {
     return await healRead(heal, how);
   } finally {
-    reportRest(heal);
+    reportUnhealed(heal);
   }
 }
 
 /** Reports the key if a drive differs or cannot read its xl.meta, and was not healed. */
-function reportRest({ set, reading, healed }: Heal): void {
+function reportUnhealed({ set, reading, healed }: Heal): void {
   const { key, states, metas, merged } = reading;
   const isWrong = (state: KeyState | undefined, i: number): boolean =>
     merged.differing.includes(i) || (state !== undefined && metas[i] === null && !isReadable(state.meta));
@@ -73,9 +73,9 @@ function reportRest({ set, reading, healed }: Heal): void {
 
 async function healRead(heal: Heal, how: HealHow): Promise<HealOutcome> {
   const { set, reading, healed } = heal;
-  const isUndecided = reading.merged.undecided.length > 0 && set.drives.some((_, i) => isSilent(set, reading, i));
+  const isUndecided = reading.merged.undecided.length > 0 && set.drives.some((_, i) => isUnresponsive(set, reading, i));
   const needy = await targetsOf(set, reading, how);
-  // Healed without an undecided version, a drive whose xl.meta is unreadable would count as a witness against it.
+  // If healed without an undecided version, a drive whose xl.meta is unreadable would vote against that version.
   const targets = needy.filter(({ position }) => !isUndecided || isReadable(reading.states[position]?.meta ?? null));
   const failures: DriveError[] = [];
   const groups = groupsOf(targets);
@@ -92,7 +92,7 @@ async function healRead(heal: Heal, how: HealHow): Promise<HealOutcome> {
   const unhealed = needy
     .filter((target) => !healed.includes(target.position) && canGain(heal, target))
     .map(({ position }) => position);
-  const lacking = [...set.drives.keys()].filter((i) => unhealed.includes(i) || isRemovalPutOff(set, reading, i));
+  const lacking = [...set.drives.keys()].filter((i) => unhealed.includes(i) || isRemovalDeferred(set, reading, i));
   const silent = [...set.drives.keys()].filter((i) => reading.states[i] === undefined && !healed.includes(i));
   const outcome = { healed: healed.sort((a, b) => a - b), lacking, isUndecided, silent, bytes: heal.bytes };
   return heal.lost.size === 0 ? outcome : { ...outcome, lost: await stillLost(heal) };
@@ -134,7 +134,7 @@ function canGain({ lost }: Heal, { position, lacking, gone }: Target): boolean {
   return gone.length > 0 || lacking.some((version) => !lost.has(version) || !version.holders.includes(position));
 }
 
-/** A deep look reads every shard, so it takes one drive at a time to keep its pace. */
+/** A deep check reads every shard, so it goes one drive at a time to respect its throttle. */
 async function targetsOf(set: ErasureSet, reading: KeyReading, how: HealHow): Promise<readonly Target[]> {
   const found: (Target | null)[] = [];
   if (how.deep) for (const i of set.drives.keys()) found.push(await targetAt(set, reading, i, how));
@@ -142,7 +142,7 @@ async function targetsOf(set: ErasureSet, reading: KeyReading, how: HealHow): Pr
   return found.filter((target) => target !== null);
 }
 
-/** What the drive at this position needs. Null: nothing, or it does not answer. */
+/** What the drive at this position needs. Null: nothing, or it does not respond. */
 async function targetAt(set: ErasureSet, reading: KeyReading, position: number, how: HealHow): Promise<Target | null> {
   const drive = set.drives[position] ?? null;
   const stamp = reading.states[position]?.stamp ?? (await stampOfReplaced(set, reading.key, position));
@@ -163,19 +163,19 @@ function groupsOf(targets: readonly Target[]): (readonly Target[])[] {
   return groups.filter((group) => group.length > 0);
 }
 
-/** True if the drive is owed a removal and is in doubt about a newer write: nothing is removed from it then. */
-function isRemovalPutOff(set: ErasureSet, { key, states }: KeyReading, position: number): boolean {
+/** True if the drive has a hint for a removal and a newer write in doubt. Nothing is removed from it then. */
+function isRemovalDeferred(set: ErasureSet, { key, states }: KeyReading, position: number): boolean {
   return states[position]?.prev != null && (set.hints?.removed(position, key)?.size ?? 0) > 0;
 }
 
-/** True if the drive did not answer. A replaced drive is not silent: it has nothing to tell. */
-function isSilent(set: ErasureSet, reading: KeyReading, position: number): boolean {
+/** True if the drive did not respond. A replaced drive does not count: it has nothing to report. */
+function isUnresponsive(set: ErasureSet, reading: KeyReading, position: number): boolean {
   return reading.states[position] === undefined && !set.rebuilding.has(position);
 }
 
 /**
- * The stamp of a replaced drive, whose answers do not count as a witness but which is to be given everything. Null: the
- * drive does not answer, or was not replaced.
+ * The stamp of a replaced drive, which does not vote but must receive everything. Null: the drive does not respond, or
+ * was not replaced.
  */
 async function stampOfReplaced(set: ErasureSet, key: ObjectPath, position: number): Promise<Stamp | null> {
   if (!set.rebuilding.has(position)) return null;
@@ -271,7 +271,7 @@ interface Staging extends Target {
   bytes: number;
 }
 
-/** Stages and commits. If the key has changed or its lock is lost, the drives are given nothing. */
+/** Stages and commits. If the key has changed or its lock is lost, nothing is committed. */
 async function healDrives(heal: Heal, targets: readonly Target[]): Promise<void> {
   const { set, reading } = heal;
   const { key } = reading;
@@ -286,9 +286,9 @@ async function healDrives(heal: Heal, targets: readonly Target[]): Promise<void>
     for (const { meta, gone } of stagings) for (const id of gone) meta.removeVersion(id);
     const gaining = stagings.filter((staging) => canGain(heal, staging));
     if (gaining.length === 0) return;
-    using lease = briefly(set, await heal.locks.acquire(nameOf(key)));
+    using lease = withTimeLimit(set, await heal.locks.acquire(nameOf(key)));
     const states = await unchanged(set, reading, gaining);
-    // Among several nodes the conditions of the commit are what protects it, with the lock or without.
+    // In a cluster the commit's conditions protect it, with or without the lock.
     if (states === null || (lease.isOver && !set.isShared)) {
       set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" }); // to be healed again later
       return;
@@ -305,10 +305,10 @@ async function healDrives(heal: Heal, targets: readonly Target[]): Promise<void>
 }
 
 /**
- * Releases the key's lock after `WAIT_MS.commit` at the latest, so that a drive that hangs in a heal stops no client. A
- * commit that is on its way then stays safe: the drive refuses it if a write of the key arrives first.
+ * Releases the key's lock after `WAIT_MS.commit` at the latest, so that a drive that hangs during a heal blocks no
+ * client. A commit still in flight stays safe: the drive refuses it if a write of the key arrives first.
  */
-function briefly(set: ErasureSet, lease: Lease): Disposable & { readonly isOver: boolean } {
+function withTimeLimit(set: ErasureSet, lease: Lease): Disposable & { readonly isOver: boolean } {
   let isReleased = false;
   const release = (): void => {
     if (!isReleased) lease[Symbol.dispose]();
@@ -389,14 +389,14 @@ async function commitHealed(set: ErasureSet, key: ObjectPath, staging: Staging, 
   const stamp = stamps.above(later(now.promised, now.stamp));
   const terms = { stamp, prior: now.stamp, promised: stamps.isShared ? now.promised : null, settles: [] };
   const change = { kind: "replace", op, dataDirs, meta: staging.meta.encode() } as const;
-  let answer = await drive.commit(key, change, terms);
-  if (!answer.ok && answer.error.code === "NotFound") {
-    // The drive came empty, or missed the creation of the bucket.
+  let response = await drive.commit(key, change, terms);
+  if (!response.ok && response.error.code === "NotFound") {
+    // The drive was replaced, or missed the creation of the bucket.
     const made = await drive.makeBucket(key.bucket);
-    if (made.ok || made.error.code === "Exists") answer = await drive.commit(key, change, terms);
+    if (made.ok || made.error.code === "Exists") response = await drive.commit(key, change, terms);
   }
-  if (!answer.ok) throw answer.error;
-  if (!answer.value.accepted) return false;
+  if (!response.ok) throw response.error;
+  if (!response.value.accepted) return false;
   const settled = await drive.settle(key, stamp);
   if (!settled.ok) throw settled.error;
   return true;
@@ -405,17 +405,17 @@ async function commitHealed(set: ErasureSet, key: ObjectPath, staging: Staging, 
 /** What each target has, if the key is as it was before. Null: it has changed, or is about to. */
 async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly Target[]): Promise<KeyState[] | null> {
   const { key } = before;
-  for (let look = 0; look < 2; look++) {
+  for (let attempt = 0; attempt < 2; attempt++) {
     const now: KeyState[] = [];
-    for (const answer of await Promise.all(targets.map(({ drive }) => drive.read(key)))) {
-      if (!answer.ok) throw answer.error;
-      now.push(answer.value);
+    for (const response of await Promise.all(targets.map(({ drive }) => drive.read(key)))) {
+      if (!response.ok) throw response.error;
+      now.push(response.value);
     }
-    // Nothing newer may be written while an operation is in doubt: the newer stamp would say that it is decided.
+    // Nothing may be written while an operation is in doubt: the newer stamp would imply that it is resolved.
     if (await isInDoubt(set, key)) return null;
     const after = await readKeyUnreported(set, key);
     if (idsOf(after) !== idsOf(before) || now.some(({ stamp }, i) => stamp !== targets[i]?.stamp)) return null;
-    // A removal by another node leaves only a promise where it finds nothing. Others may be about to take it.
+    // Another node's removal leaves only a promise where it finds nothing. Other drives may be about to accept it.
     const promised = now.reduce((most, state) => later(most, state.promised), 0n);
     const isLevel = after.states.every((state) => state === undefined || state.promised >= promised);
     if (isLevel || !set.isShared) return now;

@@ -1,11 +1,11 @@
 /**
- * HintQueue: the operations that one drive missed, in memory and as the texts of the notes that other drives keep.
- * Pure; the bytes of all notes are bounded.
+ * HintQueue: the operations that one drive missed, in memory and as the text of the note files that other drives store.
+ * Pure; the total size of the notes is bounded.
  *
  * A note is one segment: up to SEGMENT_BYTES of lines `["bucket","path","stamp",sinceMs,"removed"]`, and a last line
  * with their hash. `removed` is the id of the version that the missed operation removed or replaced, or "". It proves
- * that the drive may drop that version. A later line replaces an earlier one of the same key and version. A note is
- * deleted when none of its lines counts any more.
+ * that the drive may drop that version. A later line supersedes an earlier one for the same key and version. A note is
+ * deleted when none of its lines is live.
  */
 import { nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 
@@ -42,9 +42,9 @@ export interface Segment {
   /** All lines of the segment, also those that a later line replaced. */
   readonly texts: Set<string>;
   bytes: number;
-  /** The number of lines that count. */
+  /** The number of live lines. */
   live: number;
-  /** True if the notes on drives lack lines, or if no line counts and the notes are to be deleted. */
+  /** True if the notes on the drives lack lines, or if no line is live and the notes must be deleted. */
   isDirty: boolean;
   /** Positions of the drives that have a note of it. */
   readonly holders: Set<number>;
@@ -57,9 +57,9 @@ export class HintQueue {
   private nextNumber = 1;
   /** Bytes of all notes. */
   bytes = 0;
-  /** The account does not know all that the drive missed. A comparison with other drives must find it. */
+  /** The hints do not cover all that the drive missed. A comparison with other drives must find the rest. */
   isIncomplete = false;
-  /** True while a comparison is under way. What the drive misses after its beginning is kept. */
+  /** True while a comparison is running. What the drive misses after its start is recorded. */
   private isCompared = false;
 
   constructor(private readonly bytesMax: number) {}
@@ -87,7 +87,7 @@ export class HintQueue {
   }
 
   /**
-   * Adds a missed operation. False: the account is full, or was given up before, and a comparison will find the
+   * Adds a missed operation. False: the queue is full or has overflowed before, and a comparison will find the
    * operation.
    */
   add(missed: Missed): boolean {
@@ -132,7 +132,7 @@ export class HintQueue {
     if (this.current === segment) this.current = null;
   }
 
-  /** Reads a note at the start. `holder`: the position of the drive that keeps it. False: the note is damaged. */
+  /** Loads a note at startup. `holder`: the position of the drive that stores it. False: the note is corrupt. */
   load(number: number, text: string, holder: number): boolean {
     this.nextNumber = Math.max(this.nextNumber, number + 1);
     const lines = linesOf(text);
@@ -160,7 +160,7 @@ export class HintQueue {
     return lines !== null;
   }
 
-  /** Drops all entries and marks the account as incomplete: a comparison will find what it held. */
+  /** Drops all entries and marks the queue as incomplete: a comparison will find what it held. */
   giveUp(): void {
     this.isIncomplete = true;
     this.isCompared = false;

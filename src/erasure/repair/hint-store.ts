@@ -1,15 +1,15 @@
 /**
- * HintStore: what the drives of one set are owed, kept durably on the other drives of the set below
- * `.minio.sys/sherd/debt/` (docs/protocol.md §4).
+ * HintStore: hinted handoff for one set. The writes that each drive missed are stored durably on the set's other
+ * drives, as note files below `.minio.sys/sherd/debt/` (docs/protocol.md §4).
  *
- * A write that misses a drive is noted in memory before it is acknowledged. A timer writes the notes, many at a time,
- * so that writes do not wait for them. A clean stop writes all. After a crash the notes of the last moments may be
- * missing: the mark `debt/run` still says "open", and the next start compares all drives by their key indexes. A drive
- * is compared too if it is owed more than may be kept, or if its notes are damaged.
+ * A hint is recorded in memory before its write is acknowledged. A timer flushes hints in batches, so writes do not
+ * wait for them, and a clean shutdown flushes all. A crash may lose the latest hints: `debt/run` then still says
+ * "open", and the next start compares all drives by their key indexes. A drive is also compared if its hints overflow
+ * or are corrupt.
  *
- * Each start, and each drive that joins later, begins a run with a new number. The drives get the number in their
- * marks, and `debt/seen` records the last number of each drive. A drive that comes with an older number is not the disk
- * that was last in its place, but for example an older copy. No note says what it missed, so it is compared.
+ * Each start, and each drive that joins later, begins a run with a new number. The drives store that number, and
+ * `debt/seen` records each drive's last one. A drive that returns with an older number is not the disk that was last in
+ * its place, but for example an old copy. No hints describe what it missed, so it is compared.
  */
 import { type Drive, type DriveOutcome, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 import { FOREIGN_NOTE } from "../../storage/local/foreign-mark.ts";
@@ -27,14 +27,14 @@ export interface HintFacts {
   readonly position: number;
   readonly bytes: number;
   readonly keys: number;
-  /** ms since 1970; null = nothing is owed. */
+  /** ms since 1970; null = there are no hints. */
   readonly oldestMs: number | null;
   readonly isIncomplete: boolean;
 }
 
 export class HintStore implements HintSink {
-  private readonly accounts: readonly HintQueue[];
-  /** Each node keeps its own notes. A node that is alone is number 0. */
+  private readonly queues: readonly HintQueue[];
+  /** Each node has its own directory of notes. A single node is number 0. */
   private readonly folder: string;
   private readonly runMark: string;
   private flushing: Promise<void> | null = null;
@@ -45,11 +45,11 @@ export class HintStore implements HintSink {
   private readonly noted = new Set<string>();
   /** By position: the last run in which the drive took part; 0 = not known. */
   private seen: number[];
-  /** Positions of drives that are joining: what they missed is not durably noted yet. */
+  /** Positions of drives that are joining: their hints are not durable yet. */
   private readonly joining = new Set<number>();
   /**
-   * Positions of drives that may have missed more than is noted. Their notes stay, because they prove which versions
-   * are to be removed there.
+   * Positions of drives that may have missed more than their hints record. The hints are kept, because they prove which
+   * versions to remove there.
    */
   private readonly unsure = new Set<number>();
   /** The positions in `unsure` when the running comparison began. */
@@ -67,7 +67,7 @@ export class HintStore implements HintSink {
     const { node } = set.resources.stamps;
     this.folder = folderOf(node);
     this.runMark = `${this.folder}/run`;
-    this.accounts = set.drives.map(() => new HintQueue(bytesMax));
+    this.queues = set.drives.map(() => new HintQueue(bytesMax));
     this.seen = set.drives.map(() => 0);
   }
 
@@ -75,16 +75,16 @@ export class HintStore implements HintSink {
     const sinceMs = this.set.resources.clock.nowMs();
     for (const position of positions)
       for (const id of removed.length === 0 ? [""] : removed)
-        this.accounts[position]?.add({ key, stamp, removed: id, sinceMs });
+        this.queues[position]?.add({ key, stamp, removed: id, sinceMs });
     this.flushLater();
   }
 
   behind(key: ObjectPath): ReadonlySet<number> | null {
     let found: Set<number> | null = null;
-    for (let position = 0; position < this.accounts.length; position++) {
-      const account = this.accounts[position] as HintQueue;
-      const isUnknown = account.isIncomplete || this.isUnsure(position);
-      if (!isUnknown && (account.keys === 0 || !account.has(nameOf(key)))) continue;
+    for (let position = 0; position < this.queues.length; position++) {
+      const queue = this.queues[position] as HintQueue;
+      const isUnknown = queue.isIncomplete || this.isUnsure(position);
+      if (!isUnknown && (queue.keys === 0 || !queue.has(nameOf(key)))) continue;
       found ??= new Set();
       found.add(position);
     }
@@ -92,7 +92,7 @@ export class HintStore implements HintSink {
   }
 
   unaccounted(): ReadonlySet<number> | null {
-    const found = this.accounts.flatMap(({ isIncomplete }, i) => (isIncomplete || this.isUnsure(i) ? [i] : []));
+    const found = this.queues.flatMap(({ isIncomplete }, i) => (isIncomplete || this.isUnsure(i) ? [i] : []));
     return found.length === 0 ? null : new Set(found);
   }
 
@@ -101,13 +101,13 @@ export class HintStore implements HintSink {
   }
 
   removed(position: number, key: ObjectPath): ReadonlyMap<string, Stamp> | null {
-    return this.accounts[position]?.get(nameOf(key))?.removed ?? null;
+    return this.queues[position]?.get(nameOf(key))?.removed ?? null;
   }
 
-  // ---- what is owed
+  // ---- hints
 
   facts(): readonly HintFacts[] {
-    return this.accounts.map(({ bytes, keys, oldestMs, isIncomplete }, position) => ({
+    return this.queues.map(({ bytes, keys, oldestMs, isIncomplete }, position) => ({
       position,
       bytes: keys === 0 ? 0 : bytes,
       keys,
@@ -115,42 +115,42 @@ export class HintStore implements HintSink {
       isIncomplete: isIncomplete || this.comparesAll || this.isUnsure(position),
     }));
   }
-  /** Names of the keys that drives are owed. A key comes once for each drive. */
+  /** Names of the keys with hints, once per drive. */
   *hintedNames(): Iterable<string> {
-    for (const account of this.accounts) yield* account.names();
+    for (const queue of this.queues) yield* queue.names();
   }
   hasHint(key: ObjectPath): boolean {
-    return this.accounts.some((account) => account.has(nameOf(key)));
+    return this.queues.some((queue) => queue.has(nameOf(key)));
   }
   /** Oldest first. */
   hintsFor(position: number): readonly Hint[] {
-    return this.accounts[position]?.all() ?? [];
+    return this.queues[position]?.all() ?? [];
   }
-  /** What each drive is owed of one key, by position; null = nothing. */
+  /** Each drive's hint for one key, by position; null = none. */
   hintsOf(key: ObjectPath): readonly (Hint | null)[] {
-    return this.accounts.map((account) => account.get(nameOf(key)));
+    return this.queues.map((queue) => queue.get(nameOf(key)));
   }
   hasHintsFor(position: number): boolean {
-    return (this.accounts[position]?.keys ?? 0) > 0;
+    return (this.queues[position]?.keys ?? 0) > 0;
   }
   settled(position: number, hint: Hint): void {
-    this.accounts[position]?.settled(nameOf(hint.key), hint.stamp);
+    this.queues[position]?.settled(nameOf(hint.key), hint.stamp);
     this.flushLater();
   }
 
   needsComparison(position: number): boolean {
-    return this.comparesAll || this.accounts[position]?.isIncomplete === true || this.unsure.has(position);
+    return this.comparesAll || this.queues[position]?.isIncomplete === true || this.unsure.has(position);
   }
   comparisonBegins(): void {
-    for (const account of this.accounts) account.comparisonBegins();
+    for (const queue of this.queues) queue.comparisonBegins();
     this.compares = new Set(this.unsure);
   }
   /** Called after a comparison of the drives at these positions. A drive that was absent is compared when it joins. */
   compared(positions: readonly number[]): void {
-    for (const [position, account] of this.accounts.entries()) {
+    for (const [position, queue] of this.queues.entries()) {
       if (positions.includes(position) && this.compares.has(position)) this.unsure.delete(position);
-      if (positions.includes(position)) account.comparisonEnds();
-      else if (this.comparesAll) account.giveUp();
+      if (positions.includes(position)) queue.comparisonEnds();
+      else if (this.comparesAll) queue.giveUp();
     }
     this.comparesAll = false;
     this.flushLater();
@@ -160,7 +160,7 @@ export class HintStore implements HintSink {
   get hasForeignWrites(): boolean {
     return [...this.foreign].some((position) => this.needsComparison(position));
   }
-  /** Removes the mark of another server from the drives that are compared. What they lack must be flushed before. */
+  /** Removes the foreign-write mark from the drives that have been compared. Their hints must be flushed first. */
   async unmarkForeign(): Promise<void> {
     for (const position of [...this.foreign]) {
       if (this.needsComparison(position)) continue;
@@ -171,7 +171,7 @@ export class HintStore implements HintSink {
 
   // ---- notes
 
-  /** Reads the notes and marks the run as open. Called at the start, before any request is served. */
+  /** Loads the hints and marks the run as open. Called at startup, before any request is served. */
   async open(): Promise<void> {
     const marks = await this.set.each((drive) => drive.maintenance.readNote(this.runMark));
     const read = marks.map(textOfNote);
@@ -182,18 +182,18 @@ export class HintStore implements HintSink {
       if (note.ok && note.value !== null) this.foreign.add(position);
     this.comparesAll ||= this.foreign.size > 0;
     this.run = last + 1;
-    for (const [position, account] of this.accounts.entries()) await this.load(position, account);
+    for (const [position, queue] of this.queues.entries()) await this.load(position, queue);
     for (const note of await this.set.each((drive) => drive.maintenance.readNote(`${this.folder}/seen`)))
       for (const [i, run] of textOfNote(note).split(" ").map(Number).entries())
         if (i < this.seen.length && run > (this.seen[i] as number)) this.seen[i] = run;
     for (const [position, run] of runs.entries()) {
-      const isTold = marks[position]?.ok === true && !this.set.rebuilding.has(position);
-      if (isTold && run < (this.seen[position] as number)) this.unsure.add(position);
+      const isReadable = marks[position]?.ok === true && !this.set.rebuilding.has(position);
+      if (isReadable && run < (this.seen[position] as number)) this.unsure.add(position);
     }
     await this.begin();
   }
 
-  /** Writes the number of this run to all drives that are there, and which drives those are. */
+  /** Writes this run's number to all online drives, and records which drives those are. */
   private async begin(): Promise<void> {
     for (const [i, marked] of (await this.mark("open")).entries()) if (marked.ok) this.seen[i] = this.run;
     await this.noteSeen();
@@ -203,11 +203,11 @@ export class HintStore implements HintSink {
     await this.set.each((drive) => drive.maintenance.writeNote(`${this.folder}/seen`, text, true));
   }
 
-  // ---- drives that come later
+  // ---- drives that join later
 
   /**
-   * Called before a drive that comes later serves. Until `joined`, and also after a crash before that, it is no witness
-   * of any key. `isReplaced`: the drive came empty, and is rebuilt whatever it is owed.
+   * Called before a drive that joins later serves requests. Until `joined`, even across a crash, it does not vote on
+   * any key. `isReplaced`: the drive was empty, and is rebuilt regardless of its hints.
    */
   async joins(position: number, drive: Drive, isReplaced: boolean): Promise<void> {
     this.joining.add(position);
@@ -229,22 +229,22 @@ export class HintStore implements HintSink {
     await this.begin();
   }
 
-  /** Called when the drive serves: what it misses from now on is noted as for every drive. */
+  /** Called once the drive serves requests. From now on it gets hints like any other drive. */
   async joined(position: number): Promise<void> {
-    await this.flush(); // notes what it missed up to now
+    await this.flush(); // persists the hints so far
     this.joining.delete(position);
     await this.flush();
   }
 
-  /** Takes over the notes of a drive that was away. It may be the only one that knows of some debts to others. */
+  /** Adopts the hints stored on a drive that was offline. It may have the only copy of some hints for other drives. */
   private async adopt(drive: Drive): Promise<void> {
-    for (const position of this.accounts.keys())
+    for (const position of this.queues.keys())
       if (!(await this.adoptNotes(drive, this.folder, position))) this.unsure.add(position);
   }
 
   /**
-   * Takes over what another node has noted for the drives at `positions`. Its notes stay for its return. True: they say
-   * all that these drives missed of its writes.
+   * Adopts another node's hints for the drives at `positions`. That node's notes stay for its return. True: they cover
+   * all of its writes that these drives missed.
    */
   async inherit(node: number, positions: readonly number[]): Promise<boolean> {
     const folder = folderOf(node);
@@ -257,24 +257,24 @@ export class HintStore implements HintSink {
     return isAll;
   }
 
-  /** False: a note is damaged, or says that more was missed than is noted. */
+  /** False: a note is corrupt, or says that the hints are incomplete. */
   private async adoptNotes(drive: Drive, folder: string, position: number): Promise<boolean> {
     const names = await drive.maintenance.noteNames(`${folder}/${position}`);
     let isAll = true;
     for (const name of names.ok ? names.value : []) {
       const note = /^\d{1,12}$/.test(name) ? await drive.maintenance.readNote(`${folder}/${position}/${name}`) : null;
-      if (note === null || this.accounts[position]?.adopt(textOfNote(note)) !== true) isAll = false;
+      if (note === null || this.queues[position]?.adopt(textOfNote(note)) !== true) isAll = false;
     }
     return isAll;
   }
 
-  private async load(position: number, account: HintQueue): Promise<void> {
+  private async load(position: number, queue: HintQueue): Promise<void> {
     for (const [holder, drive] of this.set.drives.entries()) {
       const names = await drive?.maintenance.noteNames(`${this.folder}/${position}`);
       if (drive === null || names?.ok !== true) continue;
       for (const name of names.value) {
         if (name === INCOMPLETE) {
-          account.isIncomplete = true;
+          queue.isIncomplete = true;
           this.noted.add(`${position}/${name}`);
         }
         if (name === UNSURE) {
@@ -284,10 +284,10 @@ export class HintStore implements HintSink {
         if (!/^\d{1,12}$/.test(name)) continue;
         const note = await drive.maintenance.readNote(`${this.folder}/${position}/${name}`);
         const text = note.ok && note.value !== null ? Buffer.from(note.value).toString("utf8") : "";
-        if (!account.load(Number(name), text, holder)) account.isIncomplete = true;
+        if (!queue.load(Number(name), text, holder)) queue.isIncomplete = true;
       }
     }
-    if (account.isIncomplete) account.clear();
+    if (queue.isIncomplete) queue.clear();
   }
 
   /** Writes all notes, and then marks the run as clean. If a note cannot be written, the run stays open. */
@@ -295,7 +295,7 @@ export class HintStore implements HintSink {
     this.isClosed = true;
     this.stopTimer?.();
     await this.flush();
-    const isWritten = this.accounts.every((account) => account.dirty().length === 0);
+    const isWritten = this.queues.every((queue) => queue.dirty().length === 0);
     if (isWritten && !this.comparesAll) await this.mark("clean");
   }
 
@@ -313,10 +313,10 @@ export class HintStore implements HintSink {
   }
 
   private flushAgain(): void {
-    if (this.accounts.some((account) => account.isUnwritten)) this.flushLater();
+    if (this.queues.some((queue) => queue.isUnwritten)) this.flushLater();
   }
 
-  /** Writes what the notes on the drives lack. One call at a time; later ones wait. */
+  /** Persists pending hints. One call runs at a time; later ones wait. */
   async flush(): Promise<void> {
     while (this.flushing !== null) await this.flushing;
     this.flushing = this.write().finally(() => {
@@ -326,14 +326,14 @@ export class HintStore implements HintSink {
   }
 
   private async write(): Promise<void> {
-    for (const [position, account] of this.accounts.entries()) {
-      await this.writeState(position, INCOMPLETE, account.isIncomplete);
+    for (const [position, queue] of this.queues.entries()) {
+      await this.writeState(position, INCOMPLETE, queue.isIncomplete);
       await this.writeState(position, UNSURE, this.isUnsure(position));
-      for (const { segment, text } of account.dirty()) {
-        segment.isDirty = false; // a line that comes during the write sets it again
+      for (const { segment, text } of queue.dirty()) {
+        segment.isDirty = false; // a line added during the write sets it again
         const name = `${this.folder}/${position}/${String(segment.number).padStart(12, "0")}`;
-        if (text === null) await this.remove(account, segment, name);
-        else if (!(await this.keep(position, segment, { name, text }))) segment.isDirty = true;
+        if (text === null) await this.remove(queue, segment, name);
+        else if (!(await this.persist(position, segment, { name, text }))) segment.isDirty = true;
       }
     }
   }
@@ -350,30 +350,30 @@ export class HintStore implements HintSink {
     else this.noted.delete(note);
   }
 
-  /** Writes a note to m + 1 drives, so that it survives the loss of m. False: no drive took it. */
-  private async keep(position: number, segment: Segment, note: { name: string; text: string }): Promise<boolean> {
+  /** Writes a note to m + 1 drives, so that it survives the loss of m. False: no drive stored it. */
+  private async persist(position: number, segment: Segment, note: { name: string; text: string }): Promise<boolean> {
     const bytes = new TextEncoder().encode(note.text);
     const wanted = this.set.standardParity + 1;
-    let kept = 0;
-    for (let i = 1; i < this.set.size && kept < wanted; i++) {
+    let copies = 0;
+    for (let i = 1; i < this.set.size && copies < wanted; i++) {
       const holder = (position + i) % this.set.size;
       const drive = this.set.drives[holder];
       if (drive == null || drive.state === "faulty") continue;
       const written = await drive.maintenance.writeNote(note.name, bytes, false);
       if (!written.ok) continue;
       segment.holders.add(holder);
-      kept++;
+      copies++;
     }
-    return kept > 0;
+    return copies > 0;
   }
 
-  private async remove(account: HintQueue, segment: Segment, name: string): Promise<void> {
+  private async remove(queue: HintQueue, segment: Segment, name: string): Promise<void> {
     for (const holder of segment.holders) {
       const gone = await this.set.drives[holder]?.maintenance.writeNote(name, null, false);
       if (gone?.ok === true) segment.holders.delete(holder);
     }
-    // A note that could not be removed is read again at the next start, and its keys are looked at once more.
-    account.forget(segment);
+    // A note that could not be removed is reloaded at the next start, and its keys are checked once more.
+    queue.forget(segment);
   }
 
   private async others(

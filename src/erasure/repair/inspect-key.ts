@@ -1,7 +1,7 @@
 /**
- * inspectKey: finds out what a set lacks of one key, and changes nothing. It reports drives that lack an agreed
- * version, and dangling versions. A version dangles if too few drives hold it to read it, while every drive answers and
- * nothing is in doubt or owed.
+ * Determines what a set lacks of one key. Read-only. It reports drives that lack an agreed version, and dangling
+ * versions. A version is dangling if too few drives hold it to read it, although every drive responds, nothing is in
+ * doubt and there is no hint.
  */
 
 import type { ObjectPath } from "../../storage/drive/drive.ts";
@@ -18,14 +18,14 @@ export interface Dangling {
   readonly modTimeNs: bigint;
 }
 export interface KeyCondition {
-  /** Positions of the drives that answer and lack something. */
+  /** Positions of the drives that respond and lack something. */
   readonly lacking: readonly number[];
   readonly dangling: readonly Dangling[];
   readonly versions: number;
 }
 
 export async function inspectKey(set: ErasureSet, key: ObjectPath, how: HealHow): Promise<KeyCondition> {
-  using _pin = set.pin(key); // an overwrite must not take away what is being looked at
+  using _pin = set.pin(key); // an overwrite must not remove what is being inspected
   const reading = await readKeyWaitingForAll(set, key);
   const lacking: number[] = [];
   for (const [position, drive] of set.drives.entries()) {
@@ -36,8 +36,8 @@ export async function inspectKey(set: ErasureSet, key: ObjectPath, how: HealHow)
 }
 
 /**
- * The dangling versions of a key. None while a drive is silent, being rebuilt, behind, unreadable or in doubt, because
- * it could still make a version whole.
+ * The dangling versions of a key. None while a drive is unresponsive, being rebuilt, behind, unreadable or in doubt,
+ * because it could still complete a version.
  */
 export function danglingVersions(set: ErasureSet, reading: KeyReading): readonly Dangling[] {
   if (set.rebuilding.size > 0 || set.hints?.behind(reading.key) != null) return [];

@@ -1,7 +1,7 @@
 /**
- * Removes what nothing refers to any more: data directories that no xl.meta names, and uploads that nobody continues.
- * Four things must hold: most drives of the set answer, none is in doubt about the key, the data are older than the
- * limit, and a second look finds the same under the key's lock. A drive refuses to remove what its own record names.
+ * Garbage collection of data directories that no xl.meta names, and of abandoned uploads. Four conditions must hold: a
+ * majority of the set responds, no drive has the key in doubt, the data is older than the limit, and a second check
+ * under the key's lock finds the same. A drive refuses to remove what its own xl.meta names.
  */
 import { FormatError } from "../../core/format-error.ts";
 import type { Locks } from "../../core/locks.ts";
@@ -13,32 +13,32 @@ import { XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { namesOnAll } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum } from "../set/quorum.ts";
-import { type DriveLook, lookAt } from "./walk-set.ts";
+import { type DriveView, readViews } from "./walk-set.ts";
 
-type Looks = readonly (DriveLook | null)[];
+type Views = readonly (DriveView | null)[];
 
 /** Directories that look like data and that no drive's xl.meta names, with the position of their drive. */
-export function unnamedDirectories(set: ErasureSet, looks: Looks): readonly { position: number; name: string }[] {
-  const answered = looks.filter((look) => look !== null);
-  const isClear = answered.every((look) => look.named !== null && !look.inDoubt);
-  if (answered.length < deleteQuorum(set.size) || !isClear) return [];
-  const named = new Set(answered.flatMap((look) => [...(look.named ?? [])]));
-  return looks.flatMap((look, position) =>
-    (look?.directories ?? [])
+export function unnamedDirectories(set: ErasureSet, views: Views): readonly { position: number; name: string }[] {
+  const responded = views.filter((view) => view !== null);
+  const isClear = responded.every((view) => view.named !== null && !view.inDoubt);
+  if (responded.length < deleteQuorum(set.size) || !isClear) return [];
+  const named = new Set(responded.flatMap((view) => [...(view.named ?? [])]));
+  return views.flatMap((view, position) =>
+    (view?.directories ?? [])
       .filter((name) => isUuidText(name) && !named.has(name))
       .map((name) => ({ position, name })),
   );
 }
 
-/** Removes data directories that nothing names and nobody has changed since `untouchedSinceNs`. Returns how many. */
+/** Removes unreferenced data directories that are unmodified since `untouchedSinceNs`. Returns the count. */
 export async function removeOrphans(
   set: ErasureSet,
   key: ObjectPath,
-  looks: Looks,
+  views: Views,
   how: { readonly locks: Locks; readonly untouchedSinceNs: bigint },
 ): Promise<number> {
   if (isUploadKey(key)) return 0; // an upload's xl.meta need not name the directory of its parts
-  const suspects = unnamedDirectories(set, looks);
+  const suspects = unnamedDirectories(set, views);
   if (suspects.length === 0) return 0;
   const old: (typeof suspects)[number][] = [];
   for (const suspect of suspects)
@@ -46,7 +46,7 @@ export async function removeOrphans(
   if (old.length === 0) return 0;
   using _ = await how.locks.acquire(nameOf(key));
   if (set.unsettled.has(nameOf(key))) return 0;
-  const still = unnamedDirectories(set, await lookAt(set, key));
+  const still = unnamedDirectories(set, await readViews(set, key));
   let removed = 0;
   for (const { position, name } of old) {
     const drive = set.drives[position];
@@ -85,16 +85,16 @@ export async function removeStaleUploads(set: ErasureSet, locks: Locks, beforeNs
   return removed;
 }
 
-/** True if most drives answer, and none shows activity in the upload since the limit. */
+/** True if a majority of drives respond, and none shows activity in the upload since the limit. */
 async function isStale(set: ErasureSet, path: string, beforeNs: bigint): Promise<boolean> {
   const newest = await Promise.all(set.drives.map((drive) => (drive === null ? null : lastActivity(drive, path))));
-  const answers = newest.filter((ns) => ns !== null);
-  return answers.length >= deleteQuorum(set.size) && answers.every((ns) => ns < beforeNs);
+  const responses = newest.filter((ns) => ns !== null);
+  return responses.length >= deleteQuorum(set.size) && responses.every((ns) => ns < beforeNs);
 }
 
 /**
  * The time of the last activity in an upload on one drive, in ns since 1970. 0 = the drive has nothing of it; null =
- * the drive does not answer, or is in doubt.
+ * the drive does not respond, or is in doubt.
  */
 async function lastActivity(drive: Drive, path: string): Promise<bigint | null> {
   const state = await drive.read({ bucket: SYSTEM_BUCKET, path });

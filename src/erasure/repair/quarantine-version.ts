@@ -1,7 +1,7 @@
 /**
  * Moves dangling versions into the quarantine of the drives that hold them, restores them, and drops them. A drive
- * first copies the version into its quarantine durably. Then a commit removes it from the key, under the key's lock and
- * after another look at all drives.
+ * first copies the version into its quarantine durably. A commit then removes it from the key, under the key's lock and
+ * after rereading all drives.
  */
 import { present } from "../../core/assert.ts";
 import type { Locks } from "../../core/locks.ts";
@@ -54,7 +54,7 @@ async function moveFrom(
   for (const version of versions) {
     const alone = XlMeta.empty();
     alone.setEncoded(present(meta.find(version.versionId), "its version"), meta.inlineData(version.versionId));
-    const kept = await drive.maintenance.quarantine({
+    const quarantined = await drive.maintenance.quarantine({
       ...key,
       id: quarantineId(key, version),
       versionId: version.versionId,
@@ -63,7 +63,7 @@ async function moveFrom(
       dataDir: dataDirOfVersion(reading, position, version.versionId),
       meta: alone.encode(),
     });
-    if (!kept.ok) throw kept.error;
+    if (!quarantined.ok) throw quarantined.error;
   }
   for (const { versionId } of versions) meta.removeVersion(versionId);
   await replaceOn(set, drive, key, {
@@ -87,9 +87,9 @@ export async function replaceOn(
   const stamp = set.resources.stamps.above(later(promised, held));
   const { prior, op, dataDirs } = change;
   const meta = change.meta.encode();
-  const answer = await drive.commit(key, { kind: "replace", meta, op, dataDirs }, { stamp, prior, settles: [] });
-  if (!answer.ok) throw answer.error;
-  if (!answer.value.accepted) return; // the key has changed
+  const response = await drive.commit(key, { kind: "replace", meta, op, dataDirs }, { stamp, prior, settles: [] });
+  if (!response.ok) throw response.error;
+  if (!response.value.accepted) return; // the key has changed
   const settled = await drive.settle(key, stamp);
   if (!settled.ok) throw settled.error;
 }
@@ -101,9 +101,9 @@ export async function replaceOn(
 export async function restoreQuarantined(set: ErasureSet, id: string, locks: Locks): Promise<number> {
   let restored = 0;
   for (const drive of set.drives) {
-    const kept = await drive?.maintenance.quarantined();
-    if (drive === null || kept?.ok !== true) continue;
-    for (const version of kept.value)
+    const quarantined = await drive?.maintenance.quarantined();
+    if (drive === null || quarantined?.ok !== true) continue;
+    for (const version of quarantined.value)
       if (version.id === id && (await restoreOn(set, drive, version, locks))) restored++;
   }
   return restored;
@@ -131,14 +131,14 @@ export async function countQuarantine(set: ErasureSet): Promise<number> {
 async function restoreOn(set: ErasureSet, drive: Drive, version: QuarantinedVersion, locks: Locks): Promise<boolean> {
   const key = { bucket: version.bucket, path: version.path };
   using _ = await locks.acquire(nameOf(key));
-  // Nothing newer may be written while an operation is in doubt: the newer stamp would say that it is decided.
+  // Nothing may be written while an operation is in doubt: the newer stamp would imply that it is resolved.
   if (await isInDoubt(set, key))
     throw new QuorumError("ReadQuorum", `a write of ${key.bucket}/${key.path} is in doubt and is to be decided first`);
   const state = await drive.read(key);
   if (!state.ok) throw state.error;
   const meta = state.value.meta === null ? XlMeta.empty() : XlMeta.decode(state.value.meta);
   if (meta.find(version.versionId) !== undefined) return false;
-  if (!isReadable(version.meta)) return false; // it was damaged when it was set aside
+  if (!isReadable(version.meta)) return false; // it was corrupt when it was quarantined
   const alone = XlMeta.decode(version.meta);
   const own = present(alone.find(version.versionId), "the version in quarantine");
   meta.setEncoded(own, alone.inlineData(version.versionId));

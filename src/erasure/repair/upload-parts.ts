@@ -1,6 +1,6 @@
 /**
- * The parts of an open upload across the drives of its set: which sending of each part counts, which drives have it,
- * and how a missing shard is rebuilt. Used by listings of parts, by CompleteMultipartUpload and by heals.
+ * The parts of an open upload across its set's drives: which attempt of each part counts, which drives have it, and how
+ * a missing shard is rebuilt. Used by ListParts, CompleteMultipartUpload and heals.
  */
 import { present } from "../../core/assert.ts";
 import { FormatError } from "../../core/format-error.ts";
@@ -16,7 +16,7 @@ import { rebuildPart } from "../shards/rebuild-shards.ts";
 import { BLOCK_BYTES } from "../shards/write-shards.ts";
 import type { UploadPart } from "../store.ts";
 
-/** Where an upload lies. It is the `handle` of UploadRef. */
+/** The location of an upload. It is the `handle` of UploadRef. */
 export interface UploadPlace {
   readonly set: ErasureSet;
   readonly path: string;
@@ -26,20 +26,20 @@ export interface UploadPlace {
   /** dist[i] = 1-based shard number of the drive at position i. */
   readonly dist: readonly number[];
 }
-/** The listed sendings that a drive has, by part number. */
+/** The wanted attempts that a drive has, by part number. */
 export type Held = ReadonlyMap<number, { readonly meta: Uint8Array; readonly isInPlace: boolean }>;
 
 /** The parts of an upload on one drive. */
-export type Told = ReadonlyMap<number, PartAttempts>;
+export type DriveParts = ReadonlyMap<number, PartAttempts>;
 
 /**
- * The newest sending of each part that enough drives have. `told`: what each drive that answered has. Null: silent
- * drives may have a newer one that was acknowledged.
+ * The newest attempt of each part that enough drives have. `responses`: what each responding drive has. Null:
+ * unresponsive drives may have a newer one that was acknowledged.
  */
-export function agreedParts(place: UploadPlace, told: readonly Told[]): readonly UploadPart[] | null {
+export function agreedParts(place: UploadPlace, responses: readonly DriveParts[]): readonly UploadPart[] | null {
   const { set } = place;
   const votes = new Map<string, { readonly part: UploadPart; count: number }>();
-  for (const parts of told)
+  for (const parts of responses)
     for (const { inPlace, aside } of parts.values())
       for (const bytes of inPlace === null ? aside : [inPlace, ...aside]) {
         const part = readRecord(bytes);
@@ -49,15 +49,15 @@ export function agreedParts(place: UploadPlace, told: readonly Told[]): readonly
         if (vote === undefined) votes.set(name, { part, count: 1 });
         else vote.count++;
       }
-  const silent = set.size - told.length;
-  if (silent > set.size - place.k) return null;
+  const unresponsive = set.size - responses.length;
+  if (unresponsive > set.size - place.k) return null;
   const newest = new Map<number, UploadPart>();
   const sorted = [...votes.values()].sort((a, b) => (a.part.modTimeNs > b.part.modTimeNs ? -1 : 1));
   for (const { part, count } of sorted) {
     if (newest.has(part.number)) continue;
     const parity = parityOf(place, part);
     if (count >= set.size - parity) newest.set(part.number, part);
-    else if (count + silent >= writeQuorum(set.size - parity, parity)) return null;
+    else if (count + unresponsive >= writeQuorum(set.size - parity, parity)) return null;
   }
   return [...newest.values()].sort((a, b) => a.number - b.number);
 }
@@ -73,13 +73,13 @@ export function parityOf({ set, parity }: UploadPlace, part: Pick<UploadPart, "p
   return part.parity !== undefined && part.parity > parity && 2 * part.parity <= set.size ? part.parity : parity;
 }
 
-/** The parity of a part that is sent now: that of its upload, unless too few drives are available for spare shards. */
+/** The parity of a part uploaded now: that of its upload, unless too few drives are available for spare shards. */
 export function partParityFor({ set, k, parity }: UploadPlace): number {
   const available = countAvailable(set);
   return available >= k + spareOf(set, parity) ? parity : parityFor(set, parity, available);
 }
 
-/** Positions of the drives that have the part in place. */
+/** Positions of the drives on which this attempt of the part is the current one. */
 export function sourcesOf(part: Pick<UploadPart, "number">, held: readonly (Held | null)[]): readonly number[] {
   return [...held.keys()].filter((i) => held[i]?.get(part.number)?.isInPlace === true);
 }
@@ -94,7 +94,7 @@ function readPartRecord(bytes: Uint8Array): PartRecord | null {
   }
 }
 
-/** The wanted sendings that a drive has; null = the drive did not answer. */
+/** The wanted attempts that a drive has; null = the drive did not respond. */
 export function heldOf(
   outcome: DriveOutcome<ReadonlyMap<number, PartAttempts>>,
   wanted: ReadonlyMap<number, UploadPart>,
@@ -103,8 +103,8 @@ export function heldOf(
   const held = new Map<number, { meta: Uint8Array; isInPlace: boolean }>();
   for (const [number, { inPlace, aside }] of outcome.value) {
     const part = wanted.get(number);
-    // Time and size identify a sending: it has the same time on all drives. The ETag does not: two sendings may share
-    // it and differ in their bytes, and for an encrypted part the listed ETag is not the one in the record.
+    // Time and size identify an attempt, which has the same time on all drives. The ETag does not: two attempts may
+    // share it and differ in their bytes, and an encrypted part's listed ETag is not the one in its record.
     const isWanted = (meta: Uint8Array): boolean => {
       const record = part === undefined ? null : readPartRecord(meta);
       return record !== null && record.modTime === part?.modTimeNs && record.sizeBytes === part.sizeBytes;
@@ -152,8 +152,8 @@ export async function restorePart(
 }
 
 /**
- * A client may send the part again during the rebuild. Shards of two sendings pass their own hashes and would decode to
- * garbage, so the result counts only if every source still has the same sending in place.
+ * A client may upload the part again during the rebuild. Shards of two attempts pass their own hashes but would decode
+ * to garbage, so the result counts only if the same attempt is still current on every source.
  */
 export async function verifyUnchanged(
   place: UploadPlace,

@@ -1,6 +1,6 @@
 /**
- * walkSet: visits every directory of a bucket, as the union of what the drives of a set show. Parents come first, in
- * the order of keys, so that a later walk can go on after the path where one stopped. Never writes.
+ * Visits every directory of a bucket, as the union of what a set's drives show. Parents come first, in key order, so
+ * that a later walk can resume after the path where one stopped. Never writes.
  */
 import { compareKeys } from "../../core/key-order.ts";
 import type { ObjectPath } from "../../storage/drive/drive.ts";
@@ -8,7 +8,7 @@ import { readMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { namesOnAll } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 
-export interface DriveLook {
+export interface DriveView {
   readonly directories: readonly string[];
   /**
    * Data directories that the drive's xl.meta names, or the one before an operation in doubt. Null: one of them cannot
@@ -22,8 +22,8 @@ export interface Visit {
   readonly key: ObjectPath;
   /** Some drive has an xl.meta here. */
   readonly isObject: boolean;
-  /** By position; null = the drive did not answer. */
-  readonly looks: readonly (DriveLook | null)[];
+  /** By position; null = the drive did not respond. */
+  readonly views: readonly (DriveView | null)[];
 }
 export interface WalkOptions {
   readonly bucket: string;
@@ -31,10 +31,10 @@ export interface WalkOptions {
   readonly directory: string;
   /** The last path that an earlier walk visited; "" = from the beginning. */
   readonly after: string;
-  /** Called before each directory is looked at, to limit the pace. */
+  /** Called before each directory is read, for throttling. */
   readonly pace: () => Promise<void>;
-  /** The number of directories that are looked at together. Default 1. */
-  readonly looksAtOnce?: number;
+  /** The number of directories read concurrently. Default 1. */
+  readonly readsAtOnce?: number;
   /** Whether to visit a path, and what is below it. Default: all. */
   readonly enters?: (path: string) => boolean;
   /** Called for a directory that no drive lists, which is then skipped. Default: the walk throws. */
@@ -54,7 +54,7 @@ async function* below(
   at: { readonly directory: string; readonly done: readonly string[] },
 ): AsyncGenerator<Visit> {
   const base = at.directory === "" ? "" : `${at.directory}/`;
-  const { bucket, looksAtOnce = 1 } = options;
+  const { bucket, readsAtOnce = 1 } = options;
   const [first, ...rest] = at.done;
   const listed = await namesOnAll(set, bucket, at.directory).catch((error: unknown) => {
     if (options.onUnlisted === undefined) throw error;
@@ -63,17 +63,17 @@ async function* below(
   });
   const names = listed.filter((name) => options.enters?.(base + name) ?? true);
   const left = first === undefined ? names : names.filter((name) => compareKeys(name, first) >= 0);
-  for (let next = 0; next < left.length; next += looksAtOnce) {
-    const keys = left.slice(next, next + looksAtOnce).map((name) => ({ bucket, path: base + name }));
-    const looked = await Promise.all(
+  for (let next = 0; next < left.length; next += readsAtOnce) {
+    const keys = left.slice(next, next + readsAtOnce).map((name) => ({ bucket, path: base + name }));
+    const results = await Promise.all(
       keys.map(async (key) => {
         await options.pace();
-        return await lookAt(set, key);
+        return await readViews(set, key);
       }),
     );
-    for (const [i, looks] of looked.entries()) {
+    for (const [i, views] of results.entries()) {
       const key = keys[i] as ObjectPath;
-      const visit = { key, isObject: looks.some((look) => look?.hasMeta === true), looks };
+      const visit = { key, isObject: views.some((view) => view?.hasMeta === true), views };
       const isDone = first !== undefined && key.path === base + first;
       if (!isDone) yield visit;
       if (hasMoreBelow(visit)) yield* below(set, options, { directory: key.path, done: isDone ? rest : [] });
@@ -82,13 +82,13 @@ async function* below(
 }
 
 /** True if the directory has subdirectories other than the versions' data. */
-function hasMoreBelow({ looks }: Visit): boolean {
-  const named = new Set(looks.flatMap((look) => [...(look?.named ?? [])]));
-  return looks.some((look) => look?.directories.some((name) => !named.has(name)) === true);
+function hasMoreBelow({ views }: Visit): boolean {
+  const named = new Set(views.flatMap((view) => [...(view?.named ?? [])]));
+  return views.some((view) => view?.directories.some((name) => !named.has(name)) === true);
 }
 
 /** What each drive shows of a key and of the directories below it, by position. */
-export async function lookAt(set: ErasureSet, key: ObjectPath): Promise<readonly (DriveLook | null)[]> {
+export async function readViews(set: ErasureSet, key: ObjectPath): Promise<readonly (DriveView | null)[]> {
   const outcomes = await set.each((drive) => drive.look(key));
   return outcomes.map((outcome) => {
     if (!outcome.ok) return null;

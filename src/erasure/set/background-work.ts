@@ -1,12 +1,10 @@
 /**
- * BackgroundWork: counts the work that goes on after its client was answered. A stop waits for all of it, the removal
- * of a bucket for the work on that bucket's keys. Failures go to the sink that the constructor takes.
+ * BackgroundWork: tracks work that continues after the response to its client. Shutdown waits for all of it, and a
+ * bucket's removal for the work on that bucket's keys. Failures go to the constructor's callback.
  */
 import type { Clock } from "../../sys/clock.ts";
 
-/**
- * Work that makes a promise of its end only when somebody waits for it: a promise for each write would cost too much.
- */
+/** Work that creates its completion promise only on demand: a promise per write would cost too much. */
 export interface Unfinished {
   readonly bucket: string;
   finished(): Promise<void>;

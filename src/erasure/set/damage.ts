@@ -1,7 +1,7 @@
 /**
- * The two interfaces to which reads and writes report what drives lack. DamageSink takes hints about keys with too
- * little redundancy; the drives remain the truth. HintSink keeps which writes a drive missed. Neither may make its
- * caller wait.
+ * The two interfaces to which reads and writes report what drives lack. DamageSink takes best-effort reports of keys
+ * with too little redundancy; the drives remain authoritative. HintSink records which writes a drive missed. Neither
+ * may block its caller.
  */
 import type { ObjectPath, Stamp } from "../../storage/drive/drive.ts";
 
@@ -23,14 +23,11 @@ export interface Committed {
   readonly removed: readonly string[];
 }
 export interface HintSink {
-  /** Notes that the drives at these positions missed the write. */
+  /** Records that the drives at these positions missed the write. */
   addHint(committed: Committed, positions: readonly number[]): void;
-  /**
-   * Positions of the drives that missed a write of the key, so that their answers about it may be out of date. Null =
-   * no drive.
-   */
+  /** Positions of the drives that missed a write of the key, so their state of it may be stale. Null = no drive. */
   behind(key: ObjectPath): ReadonlySet<number> | null;
-  /** Positions of the drives that may have missed or lost more than is noted. Null = no drive. */
+  /** Positions of the drives that may have missed or lost more than their hints record. Null = no drive. */
   unaccounted(): ReadonlySet<number> | null;
   /**
    * The removals of this key that the drive at the position missed: version id -> stamp of the removal. Null = none.
@@ -43,22 +40,22 @@ export interface LostVersion {
   readonly versionId: string;
   /** ns since 1970; 0 if no metadata can be read. */
   readonly modTimeNs: bigint;
-  /** What is missing, in words. */
+  /** A description of what is missing. */
   readonly reason: string;
 }
 
 /** What a heal of one key has done. */
 export interface HealOutcome {
-  /** Positions of the drives that were given something. */
+  /** Positions of the drives that were repaired. */
   readonly healed: readonly number[];
   /**
-   * Positions of the drives that still lack something: the key changed, its lock was lost, or their xl.meta cannot be
-   * read and a silent drive may know more.
+   * Positions of the drives that still lack something: the key changed, its lock was lost, or their xl.meta is
+   * unreadable and an unresponsive drive may know more.
    */
   readonly lacking: readonly number[];
-  /** A version may be committed, and only a drive that is silent can tell. What the others lack of it is not known. */
+  /** A version may be committed, and only an unresponsive drive could decide. What the others lack of it is unknown. */
   readonly isUndecided: boolean;
-  /** Positions of the drives that did not answer. */
+  /** Positions of the drives that did not respond. */
   readonly silent: readonly number[];
   /** Versions with too few shards left to rebuild them. Their metadata is on every drive, so they stay listed. */
   readonly lost?: readonly LostVersion[];

@@ -69,7 +69,7 @@ export class DigestLanes {
   }
 
   leave(lane: DigestLane): void {
-    if (this.members.delete(lane)) this.look();
+    if (this.members.delete(lane)) this.startIfReady();
   }
 
   add(lane: DigestLane, bytes: Uint8Array, pieces: Pieces): Promise<void> {
@@ -77,11 +77,11 @@ export class DigestLanes {
     this.waiting.push({ lane, bytes, pieces, done: resolve });
     lane.isAwaited = true;
     lane.isReady = true;
-    this.look();
+    this.startIfReady();
     return promise;
   }
 
-  private look(): void {
+  private startIfReady(): void {
     if (this.running || this.waiting.length === 0) return;
     if (this.waiting.length >= LANES_MAX || this.everybodyIsReady()) this.start();
     else this.cancelTimer ??= this.clock.after(WAIT_MS, () => this.start());
@@ -107,12 +107,12 @@ export class DigestLanes {
     Promise.all(tasks).then(() => {
       this.running = false;
       for (const { done } of batch) done();
-      this.look();
+      this.startIfReady();
     }, fail);
   }
 }
 
-/** The native threads report failure as a value, so a rejection is a defect of this program. */
+/** The native threads report failure as a value, so a rejection is a bug. */
 function fail(error: unknown): never {
   throw error;
 }

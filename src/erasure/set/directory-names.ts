@@ -1,6 +1,6 @@
 /**
- * Names of the subdirectories of a directory, as the union of what the drives of a set list. The three functions differ
- * in which drives must have answered.
+ * The subdirectories of a directory, as the union of what a set's drives list. The three functions differ in which
+ * drives must respond.
  */
 import { compareKeys } from "../../core/key-order.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
@@ -12,8 +12,8 @@ import { readQuorum } from "./quorum.ts";
 type Listed = DriveOutcome<readonly DirectoryEntry[]>;
 
 /**
- * For repairs: asks every drive, waits for each, and returns the names in the order of keys. Throws QuorumError when no
- * drive answers.
+ * For repairs: queries and waits for every drive, and returns the names in key order. Throws QuorumError if no drive
+ * responds.
  */
 export async function namesOnAll(set: ErasureSet, bucket: string, path: string): Promise<readonly string[]> {
   const outcomes = await set.each((drive) => drive.readDirectory(bucket, path));
@@ -23,14 +23,14 @@ export async function namesOnAll(set: ErasureSet, bucket: string, path: string):
   return [...directories(answers)].sort(compareKeys);
 }
 
-/** For listings: asks enough drives to see every committed key. Throws QuorumError when fewer answer. */
+/** For listings: queries enough drives to see every committed key. Throws QuorumError if fewer respond. */
 export async function namesOnEnough(set: ErasureSet, bucket: string, path: string): Promise<ReadonlySet<string>> {
   const needed = readQuorum(set.size);
   const listed = await queryDrives(set, {
     needed: listersOf(set),
     ofAll: false,
-    ask: (drive) => drive.readDirectory(bucket, path),
-    told: entriesIn,
+    call: (drive) => drive.readDirectory(bucket, path),
+    extract: entriesIn,
   });
   const answers = listed.length;
   if (answers < needed)
@@ -41,7 +41,7 @@ export async function namesOnEnough(set: ErasureSet, bucket: string, path: strin
   return directories(listed.flat());
 }
 
-/** For searches that need not be complete: the names on the drives that answer in time, however few they are. */
+/** For best-effort searches: the names on the drives that respond in time, however few. */
 export async function namesInTime(set: ErasureSet, bucket: string, path: string): Promise<ReadonlySet<string>> {
   const listed: DirectoryEntry[] = [];
   await pollDrives(

@@ -1,6 +1,6 @@
 /**
- * Says why drives did not do their part, for two readers: counted by kind for clients, who must never see a path of the
- * server, and in the drives' own words for the log (`drives` in the detail of a QuorumError).
+ * Summarizes why drives failed, for two audiences: counted by kind for clients, who must never see a server path, and
+ * with the drives' own messages for the log (`drives` in the detail of a QuorumError).
  */
 import type { DriveError, DriveErrorCode } from "../../storage/drive/drive.ts";
 

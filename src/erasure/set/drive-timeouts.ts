@@ -1,35 +1,36 @@
 /**
- * DriveTimeouts: waits for calls to the drives of a set, up to a limit (storage/drive/wait-limits.ts defines *slow* and
- * *hangs*). A call that is given up goes on, and its drive counts as hanging until that call ends. So only the first
- * request pays for a drive that hangs. If more drives are slow than the parity can replace, the cause is load, and no
- * call is given up.
+ * DriveTimeouts: waits for calls to a set's drives, up to a timeout (storage/drive/wait-limits.ts defines *slow* and
+ * *hung*). An abandoned call keeps running, and its drive counts as hung until it ends, so only the first request pays
+ * for a hung drive. If more drives are slow than the parity can replace, the cause is load, and no call is abandoned.
  *
- * A drive whose node is silent hangs at once, by the same rule: the node may be dead, frozen or cut off.
+ * A drive whose node is missing heartbeats counts as hung at once, under the same rule: the node may be dead, frozen or
+ * partitioned.
  */
 
 import { DeadlineWatch, type Watched } from "../../core/deadline-watch.ts";
 import { isAnswered } from "../../core/fan-out.ts";
 import type { Clock } from "../../sys/clock.ts";
 
-/** Between two looks whether the nodes of the drives that are waited for are silent. */
+/** How often to check whether the awaited drives' nodes are missing heartbeats. */
 const SILENCE_MS = 100;
 
-/** A question to the drive at a position of the set, and the answer to come. */
-export interface PendingAnswer<T> {
+/** A call in flight to the drive at a position of the set. */
+export interface PendingCall<T> {
   readonly position: number;
-  readonly answer: Promise<T>;
+  readonly response: Promise<T>;
 }
 
 export class DriveTimeouts {
   private readonly watch: DeadlineWatch;
   private readonly silenceWatch: DeadlineWatch;
-  /** By position: calls under way that have taken over half of the limit, and calls that were given up. */
+  /** By position: calls in flight that have exceeded half of the timeout, and calls that were abandoned. */
   private readonly slow: number[] = [];
   private readonly givenUp: number[] = [];
 
   /**
-   * For a set of `size` drives, of which `parity` may be missing. A call is given up between `limitMs` and 1.25 *
-   * `limitMs`. `isSilent`: whether the node of the drive at a position says nothing; null = no drive has another node.
+   * For a set of `size` drives, of which `parity` may be missing. A call is abandoned between `limitMs` and 1.25 *
+   * `limitMs`. `isSilent`: whether the node of the drive at a position is missing heartbeats; null = all drives are
+   * local.
    */
   constructor(
     size: number,
@@ -50,7 +51,7 @@ export class DriveTimeouts {
     return (this.givenUp[position] as number) > 0 || this.isCutOff(position);
   }
 
-  /** When more nodes are silent than the parity can replace, the cause is this machine's load or network. */
+  /** If more nodes are missing heartbeats than the parity can replace, the cause is this machine's load or network. */
   private isCutOff(position: number): boolean {
     if (this.isSilent?.(position) !== true) return false;
     let silent = 0;
@@ -58,49 +59,49 @@ export class DriveTimeouts {
     return silent <= this.parity;
   }
 
-  /** The answers in the order of the calls; null = given up. Rejects with the first call that rejects. */
-  wait<T extends object>(positions: readonly number[], answers: readonly Promise<T>[]): Promise<(T | null)[]> {
+  /** The responses in call order; null = abandoned. Rejects with the first call that rejects. */
+  wait<T extends object>(positions: readonly number[], responses: readonly Promise<T>[]): Promise<(T | null)[]> {
     const { promise, resolve, reject } = Promise.withResolvers<(T | null)[]>();
     const calls = new WatchedCalls<T>(this, positions, resolve);
     this.watch.watch(calls);
-    if (this.isSilent !== null) this.lookForSilence(calls);
-    for (let i = 0; i < answers.length; i++)
-      (answers[i] as Promise<T>).then((value) => calls.answered(i, value), reject);
+    if (this.isSilent !== null) this.pollHeartbeats(calls);
+    for (let i = 0; i < responses.length; i++)
+      (responses[i] as Promise<T>).then((value) => calls.onResponse(i, value), reject);
     return promise;
   }
 
-  private lookForSilence<T extends object>(calls: WatchedCalls<T>): void {
+  private pollHeartbeats<T extends object>(calls: WatchedCalls<T>): void {
     this.silenceWatch.begin(() => {
       if (calls.isOver) return;
       if (calls.isLeftTo((position) => this.isCutOff(position))) calls.giveUp();
-      else this.lookForSilence(calls);
+      else this.pollHeartbeats(calls);
     });
   }
 
   /**
-   * Hands over the answers that come in time, in the order of the questions, and returns the questions without an
-   * answer. It does not wait for a drive that already hangs.
+   * Passes the timely responses to `take`, in call order, and returns the calls that are still pending. Does not wait
+   * for a drive that is already hung.
    */
-  async hear<T extends object>(
-    asked: readonly PendingAnswer<T>[],
-    take: (position: number, answer: T) => void,
-  ): Promise<readonly PendingAnswer<T>[]> {
-    const waited = asked.filter(({ position, answer }) => isAnswered(answer) || !this.isHanging(position));
-    const answers = waited.map(({ answer }) => answer);
-    const found = answers.every(isAnswered)
-      ? await Promise.all(answers)
+  async collect<T extends object>(
+    calls: readonly PendingCall<T>[],
+    take: (position: number, response: T) => void,
+  ): Promise<readonly PendingCall<T>[]> {
+    const waited = calls.filter(({ position, response }) => isAnswered(response) || !this.isHanging(position));
+    const responses = waited.map(({ response }) => response);
+    const found = responses.every(isAnswered)
+      ? await Promise.all(responses)
       : await this.wait(
           waited.map(({ position }) => position),
-          answers,
+          responses,
         );
-    const unheard = new Set(asked);
-    for (const [i, answer] of found.entries()) {
-      if (answer === null) continue;
-      const query = waited[i] as PendingAnswer<T>;
-      unheard.delete(query);
-      take(query.position, answer);
+    const pending = new Set(calls);
+    for (const [i, response] of found.entries()) {
+      if (response === null) continue;
+      const query = waited[i] as PendingCall<T>;
+      pending.delete(query);
+      take(query.position, response);
     }
-    return [...unheard];
+    return [...pending];
   }
 
   /** Called by WatchedCalls when all calls have ended. */
@@ -125,7 +126,7 @@ export class DriveTimeouts {
   }
 }
 
-/** Calls that are waited for together, until all have ended or the rest is given up. */
+/** Calls that are awaited together, until all have ended or the rest are abandoned. */
 class WatchedCalls<T extends object> implements Watched {
   ticks = 0;
   private state: "new" | "slow" | "given up" = "new";
@@ -141,7 +142,7 @@ class WatchedCalls<T extends object> implements Watched {
     for (let i = 0; i < positions.length; i++) this.found.push(null);
   }
 
-  answered(index: number, value: T): void {
+  onResponse(index: number, value: T): void {
     const { timeouts, state } = this;
     const position = this.positions[index] as number;
     if (state !== "new") timeouts.countSlow(position, -1);
@@ -169,9 +170,9 @@ class WatchedCalls<T extends object> implements Watched {
   get isOver(): boolean {
     return this.left === 0 || this.state === "given up";
   }
-  /** Only drives at such positions have not answered. */
+  /** True if only drives at such positions are still pending. */
   isLeftTo(isSuch: (position: number) => boolean): boolean {
-    return this.found.every((answer, i) => answer !== null || isSuch(this.positions[i] as number));
+    return this.found.every((response, i) => response !== null || isSuch(this.positions[i] as number));
   }
   giveUp(): void {
     const { timeouts } = this;

@@ -73,14 +73,14 @@ export interface SetResources {
   readonly hasSeveralPools: boolean;
 }
 
-/** A write that is acknowledged and not yet settled on every drive. */
+/** A write that is acknowledged but not yet settled on every drive. */
 export interface Unsettled {
   readonly stamp: Stamp;
-  /** True while the drive has not answered the commit: it still shows the state before. */
+  /** True while the drive has not responded to the commit, and so still shows the previous state. */
   isLate(position: number): boolean;
 }
 
-/** Each node begins with the nodes behind its own place, so that all of them are asked equally often. */
+/** Each node starts with the nodes after its own position, so that all are queried equally often. */
 function positionsByNode(drives: readonly (Drive | null)[]): number[] {
   const own = Math.max(
     0,
@@ -97,19 +97,19 @@ export class ErasureSet {
   readonly positions: ReadonlySet<number>;
   /** Every position: own drives first, then node after node. The first few of them are on the fewest nodes. */
   readonly byNode: readonly number[];
-  /** Positions of drives that came empty and are being rebuilt: what such a drive lacks proves nothing. */
+  /** Positions of replaced drives that are being rebuilt. What such a drive lacks proves nothing. */
   readonly rebuilding = new Set<number>();
-  /** Keeps the writes that drives missed; null = nobody keeps them. */
+  /** Records the writes that drives missed; null = they are not recorded. */
   hints: HintSink | null = null;
   /** Keys whose writes queue with those of other nodes; null = there are no other nodes. */
   contended: ContendedKeys | null = null;
-  /** The last unsettled write of each key. The next commit of the key tells the drives that it is settled. */
+  /** The last unsettled write of each key. The key's next commit carries its SETTLE. */
   readonly unsettled = new Map<string, Unsettled>();
-  /** Counts acknowledged commits that drives have not answered. */
+  /** Counts acknowledged commits to which drives have not yet responded. */
   readonly lateness: Lateness;
   /** Decides how long a read waits for a drive. */
   readonly readTimeout: DriveTimeouts;
-  /** Decides how long a write waits for a drive to take data, parts or a bucket. */
+  /** Decides how long a write waits for a drive to store data, parts or a bucket. */
   readonly writeTimeout: DriveTimeouts;
   /** Decides how long a fence, a precommit or a rollback waits for a drive. */
   readonly stepTimeout: DriveTimeouts;
@@ -146,7 +146,7 @@ export class ErasureSet {
   get clock(): Clock {
     return this.resources.clock;
   }
-  /** Whatever removes data because of their age asks this, and not `clock`. */
+  /** Anything that removes data by age must use this instead of `clock`. */
   get cautiousTime(): Pick<Clock, "nowMs"> {
     return this.resources.time ?? this.resources.clock;
   }
@@ -165,7 +165,7 @@ export class ErasureSet {
     return storageClass === "REDUCED_REDUNDANCY" ? this.reducedParity : this.standardParity;
   }
 
-  /** True while a change that was sent to the drive is overdue. Drives of silent nodes count too. */
+  /** True while a change sent to the drive is overdue, or its node is missing heartbeats. */
   isHanging(position: number): boolean {
     return (
       this.lateness.isHanging(position) || this.stepTimeout.isHanging(position) || this.writeTimeout.isHanging(position)
@@ -188,10 +188,7 @@ export class ErasureSet {
     return [...this.positions].filter((position) => this.drives[position] !== null);
   }
 
-  /**
-   * The rank of a drive when a read chooses whom to ask first: 0 = first, 3 = no drive. `behind`: positions of drives
-   * that missed a write.
-   */
+  /** A drive's rank in the read order: 0 = first, 3 = no drive. `behind`: positions of drives that missed a write. */
   hindrance(position: number, behind: ReadonlySet<number> | null = null): number {
     const drive = this.drives[position];
     if (drive == null) return 3;
@@ -199,26 +196,26 @@ export class ErasureSet {
     return this.rebuilding.has(position) ? 1 : 0;
   }
 
-  /** Calls `work` on every drive at once and waits for all. A position without a drive answers "Faulty". */
+  /** Calls `work` on every drive concurrently and waits for all. A position without a drive fails with "Faulty". */
   each<T>(work: (drive: Drive, position: number) => Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>[]> {
     return fanOut<Drive | null, T, DriveError>(this.drives, (drive, i) =>
       drive === null ? Promise.resolve(bad(this.noDrive(i))) : work(drive, i),
     );
   }
 
-  /** What a position without a drive answers. */
+  /** The error of a position without a drive. */
   noDrive(position: number): DriveError {
     return new DriveError("Faulty", `no drive at position ${position} of set ${this.setIndex}`);
   }
 
-  /** Learns from an answer whether the drive of another node lacks keys. Of its own drives this node knows it. */
+  /** Learns from a response whether a remote drive is incomplete. For local drives this node already knows. */
   learn(position: number, { isIncomplete }: KeyState): void {
     if (this.drives[position]?.local !== null) return;
     if (isIncomplete === true) this.rebuilding.add(position);
     else if (this.rebuilding.size > 0) this.rebuilding.delete(position);
   }
 
-  /** Keeps the data of a key until disposed. */
+  /** Keeps a key's data from being removed until disposed. */
   pin(key: ObjectPath): ReadPin {
     return new ReadPin([this], key);
   }

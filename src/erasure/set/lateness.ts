@@ -1,6 +1,6 @@
 /**
- * Lateness: how each drive of a set keeps up with commits. A write waits a little for a drive that is behind, and a
- * drive that hangs is sent no more than memory may hold (ADR 0023).
+ * Lateness: how well each drive of a set keeps up with commits. A write waits a little for a lagging drive, and the
+ * backlog of a hung drive is bounded in memory (ADR 0023).
  */
 import { DeadlineWatch } from "../../core/deadline-watch.ts";
 import { WAIT_MS } from "../../storage/drive/wait-limits.ts";
@@ -8,13 +8,13 @@ import type { Clock } from "../../sys/clock.ts";
 
 /** A drive that is late with more bytes than this is behind: a write waits for it a little longer. */
 const BEHIND_BYTES = 1024 * 1024;
-/** A drive that is late with more bytes than this is not asked. The commits that it misses are owed to it. */
+/** A drive that is late with more bytes than this is skipped, and gets hints for the commits that it misses. */
 const FULL_BYTES = 16 * 1024 * 1024;
 
 /** The interval at which a commit that waits for spare shards checks its remaining drives, in ms. */
 export const STRAGGLER_POLL_MS = 100;
 
-/** Something that leaves the late drives behind when its moment is over. */
+/** A round that stops waiting for its late drives when its grace period ends. */
 export interface Leaver {
   leaveNow(): void;
 }
@@ -22,13 +22,13 @@ export interface Leaver {
 export class Lateness {
   private leaving: Leaver[] = [];
   private readonly bytes: number[] = [];
-  /** By position: when the drive answered last, or began to be late. Milliseconds of `Clock.elapsedMs`. */
+  /** By position: when the drive last responded, or began to be late. Milliseconds of `Clock.elapsedMs`. */
   private readonly movedMs: number[] = [];
-  /** By position: how many commits the drive has answered. It tells a slow drive from one that hangs. */
+  /** By position: how many commits the drive has responded to. This distinguishes a slow drive from a hung one. */
   readonly answered: number[];
   /** By position: the drive failed its last commit, so the next one is planned without it. */
   readonly isFailing: boolean[];
-  /** By position: commits that were given up and are still unanswered. */
+  /** By position: abandoned commits that are still pending. */
   readonly givenUp: number[];
   readonly stragglers: DeadlineWatch;
 
@@ -47,7 +47,7 @@ export class Lateness {
     }
   }
 
-  /** Calls `leaveNow` after `WAIT_MS.commitGrace`. One timer serves everybody who waits. */
+  /** Calls `leaveNow` after `WAIT_MS.commitGrace`. One timer serves all waiters. */
   leaveSoon(leaver: Leaver): void {
     if (this.leaving.push(leaver) > 1) return;
     this.clock.after(WAIT_MS.commitGrace, () => {
@@ -68,7 +68,7 @@ export class Lateness {
   of(position: number): number {
     return this.bytes[position] as number;
   }
-  /** The drive is late with much, and still answers. */
+  /** The drive has a large backlog but still responds. */
   isBehind(position: number): boolean {
     return this.of(position) > BEHIND_BYTES && !this.isHanging(position);
   }

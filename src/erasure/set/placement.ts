@@ -1,7 +1,7 @@
 /**
- * Where an object lies: which erasure set of a pool has it, which drive holds which of its shards, and which pool takes
- * a new one. Pure arithmetic over names and free space. The results must equal MinIO's, which finds objects by them.
- * `path` is the encoded path (storage/drive/paths.ts). Source: docs/format.md §2.3 to §2.5.
+ * Object placement: which erasure set of a pool has an object, which drive holds which shard, and which pool takes a
+ * new object. Pure arithmetic over names and free space. The results must equal MinIO's, which locates objects the same
+ * way. `path` is the encoded path (storage/drive/paths.ts). Source: docs/format.md §2.3 to §2.5.
  */
 import { assert } from "../../core/assert.ts";
 import type { DriveSpace } from "../../storage/drive/drive.ts";
@@ -139,7 +139,7 @@ function swap(v: Int32Array, at: number): void {
 // ---- pool choice
 
 export interface PoolSpace {
-  /** The drives of the set that would take the object; null = the drive does not tell its space. */
+  /** The drives of the set that would take the object; null = the drive's space is unknown. */
   readonly drives: readonly (DriveSpace | null)[];
   readonly setCount: number;
   /** The pool is being drained or rebalanced and takes no new objects. */

@@ -1,41 +1,41 @@
 /**
- * Reads that ask the drives of one set: pollDrives and queryDrives. There are three ways to ask a set; they differ in
- * which drives are waited for.
+ * Read fan-out to the drives of one set. There are three ways to call a set, which differ in which drives they wait
+ * for.
  *
- * - `ErasureSet.each` asks every drive and waits for every answer. Repairs use it.
- * - `pollDrives` and `queryDrives` serve reads. A drive that hangs (storage/drive/wait-limits.ts) is waited for only
- *   where the others cannot answer in its place.
- * - `writeToDrives` (write-to-drives.ts) takes one step of a write. A drive that hangs is left out once enough others
- *   have taken the step, and is given later what it misses. `callDrives` does the same for fences and rollbacks. COMMIT
- *   has a form of its own, `CommitRound`, because small writes consist of little else.
+ * - `ErasureSet.each` calls every drive and waits for every response. Repairs use it.
+ * - `pollDrives` and `queryDrives` serve reads. A hung drive (storage/drive/wait-limits.ts) is waited for only if the
+ *   others cannot respond in its place.
+ * - `writeToDrives` (write-to-drives.ts) runs one step of a write. A hung drive is skipped once enough others have
+ *   succeeded, and catches up later. `callDrives` does the same for fences and rollbacks. COMMIT has its own
+ *   implementation, `CommitRound`, because it dominates small writes.
  */
 import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
-import type { PendingAnswer } from "./drive-timeouts.ts";
+import type { PendingCall } from "./drive-timeouts.ts";
 import type { ErasureSet } from "./erasure-set.ts";
 import { deleteQuorum, readQuorum } from "./quorum.ts";
 
 type Take<T> = (position: number, outcome: DriveOutcome<T>) => void;
 
-/** Asks every drive, hands over the answers that come in time, and returns the questions that are still open. */
+/** Calls every drive, passes the timely responses to `take`, and returns the calls that are still pending. */
 export function pollDrives<T>(
   set: ErasureSet,
-  ask: (drive: Drive) => Promise<DriveOutcome<T>>,
+  call: (drive: Drive) => Promise<DriveOutcome<T>>,
   take: Take<T>,
-): Promise<readonly PendingAnswer<DriveOutcome<T>>[]> {
-  return set.readTimeout.hear(asked(set, set.present(), ask), take);
+): Promise<readonly PendingCall<DriveOutcome<T>>[]> {
+  return set.readTimeout.collect(startCalls(set, set.present(), call), take);
 }
 
-function asked<T>(
+function startCalls<T>(
   set: ErasureSet,
   positions: readonly number[],
-  ask: (drive: Drive) => Promise<DriveOutcome<T>>,
-): PendingAnswer<DriveOutcome<T>>[] {
-  return positions.map((position) => ({ position, answer: ask(set.drives[position] as Drive) }));
+  call: (drive: Drive) => Promise<DriveOutcome<T>>,
+): PendingCall<DriveOutcome<T>>[] {
+  return positions.map((position) => ({ position, response: call(set.drives[position] as Drive) }));
 }
 
 /**
- * How many drives a listing asks. A read quorum shows every committed key. If a version needs more shards than that, a
- * majority is asked where it is at hand, so that a lost version on exactly half of the drives is listed too.
+ * How many drives a listing queries. A read quorum shows every committed key. If a version needs more shards than that,
+ * a majority is queried where available, so that a lost version on exactly half of the drives is listed too.
  */
 export function listersOf(set: ErasureSet): number {
   const healthy = set.byNode.filter((position) => set.hindrance(position) === 0).length;
@@ -43,41 +43,41 @@ export function listersOf(set: ErasureSet): number {
 }
 
 export interface DriveQuery<T, R> {
-  /** The number of good answers that are enough. */
+  /** The number of usable responses that suffices. */
   readonly needed: number;
-  /** True: every drive is asked at once, and each answer that comes in time is taken. False: only as many as needed. */
+  /** True: every drive is called at once, and every timely response is used. False: only as many as needed. */
   readonly ofAll: boolean;
-  readonly ask: (drive: Drive) => Promise<DriveOutcome<T>>;
-  /** The value of a good answer; null = the answer does not count. */
-  readonly told: (outcome: DriveOutcome<T>) => R | null;
+  readonly call: (drive: Drive) => Promise<DriveOutcome<T>>;
+  /** The value of a usable response; null = the response does not count. */
+  readonly extract: (outcome: DriveOutcome<T>) => R | null;
 }
 
 /**
- * Asks as many drives as are needed, and another for each that fails or hangs. Returns the good answers: fewer than
- * needed when no drive is left to ask. A drive that is being rebuilt is not asked, because what it lacks proves
- * nothing.
+ * A hedged read: calls as many drives as needed, and another for each that fails or hangs. Returns the usable
+ * responses, which are fewer than needed if it runs out of drives. A drive under rebuild is skipped, because what it
+ * lacks proves nothing.
  */
 export async function queryDrives<T, R>(set: ErasureSet, query: DriveQuery<T, R>): Promise<R[]> {
-  const { needed, ofAll, ask } = query;
+  const { needed, ofAll, call } = query;
   const order = set
     .present()
     .filter((position) => !set.rebuilding.has(position))
     .sort((a, b) => set.hindrance(a) - set.hindrance(b));
   const found: R[] = [];
-  const slow: PendingAnswer<DriveOutcome<T>>[] = [];
+  const slow: PendingCall<DriveOutcome<T>>[] = [];
   const take: Take<T> = (position, outcome) => {
-    // The position may have got an empty drive since it was asked.
-    const told = set.rebuilding.has(position) ? null : query.told(outcome);
-    if (told !== null) found.push(told);
+    // The drive may have been replaced since the call was made.
+    const extract = set.rebuilding.has(position) ? null : query.extract(outcome);
+    if (extract !== null) found.push(extract);
   };
   for (let at = 0; at < order.length && found.length < needed; ) {
     const positions = order.slice(at, ofAll ? order.length : at + needed - found.length);
     at += positions.length;
-    slow.push(...(await set.readTimeout.hear(asked(set, positions, ask), take)));
+    slow.push(...(await set.readTimeout.collect(startCalls(set, positions, call), take)));
   }
-  for (const { position, answer } of slow) {
+  for (const { position, response } of slow) {
     if (found.length >= needed) break;
-    take(position, await answer);
+    take(position, await response);
   }
   return found;
 }

@@ -1,7 +1,7 @@
 /**
- * The named quorums of a set of N drives (docs/protocol.md). A write of an object
- * needs W = k drives, or k + 1 if k = m. Deletes and changes of metadata need W = floor(N/2) + 1. With these numbers
- * any two writes share a drive, and any k answers contain a copy of every committed write.
+ * The named quorums of a set of N drives (docs/protocol.md). An object write needs W = k drives, or k + 1 if k = m.
+ * Deletes and metadata changes need W = floor(N/2) + 1. Any two writes therefore share a drive, and any k responses
+ * contain a copy of every committed write.
  */
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 
@@ -11,7 +11,7 @@ export function writeQuorum(k: number, m: number): number {
 export function deleteQuorum(drives: number): number {
   return Math.floor(drives / 2) + 1;
 }
-/** ceil(N/2): so many drives overlap every write quorum, so one of them has seen each committed change. */
+/** ceil(N/2): this many drives overlap every write quorum, so one of them has seen each committed change. */
 export function readQuorum(drives: number): number {
   return drives - Math.floor(drives / 2);
 }
@@ -33,7 +33,7 @@ export function holdersMin(drives: number): number {
   return drives >= 4 ? 2 : 1;
 }
 
-/** Drives that must have taken a version before its write was acknowledged. */
+/** Drives that must have accepted a version before its write was acknowledged. */
 export function ackQuorum(header: Pick<XlHeader, "type" | "ecM" | "ecN">, drives: number, defaultData: number): number {
   if (header.type === 2) return deleteQuorum(drives);
   const k = header.ecM > 0 ? header.ecM : defaultData;

@@ -1,18 +1,18 @@
 /**
- * ReadPin keeps the data of a key while somebody reads them, also if they are replaced or removed meanwhile. Drives of
- * this process are told before the key is read. Those of other nodes are told when it is known that there are data in
- * files, which small objects do not have.
+ * ReadPin keeps a key's data on the drives while it is read, even if it is replaced or deleted meanwhile. Local drives
+ * are pinned before the key is read. Remote drives are pinned only once the data is known to be in files, which spares
+ * small objects the RPC.
  */
 import { isAnswered } from "../../core/fan-out.ts";
 import type { Drive, DriveOutcome, KeyHold, ObjectPath } from "../../storage/drive/drive.ts";
 import type { ErasureSet } from "./erasure-set.ts";
 
-/** Where the data of a version lie, by shard. */
+/** The location of a version's data, by shard. */
 export interface HeldData {
   readonly places: readonly ({ readonly position: number; readonly dataDir: string } | null)[];
   /** How many shards are needed. */
   readonly k: number;
-  /** True if the reader also turns to drives that `places` does not name. */
+  /** True if the reader may also use drives that `places` does not name. */
   readonly hasMore: boolean;
 }
 
@@ -29,8 +29,8 @@ export class ReadPin implements Disposable {
   }
 
   /**
-   * Holds the data on the drives of other nodes, too. False: too few drives have them still, because the version was
-   * replaced. The answer is a promise only if there are such drives.
+   * Pins the data on remote drives too. False: too few drives still have it, because the version was replaced. The
+   * result is a promise only if there are remote drives.
    */
   reach(set: ErasureSet, { places, k, hasMore }: HeldData): boolean | Promise<boolean> {
     const dataDir = places.find((place) => place !== null)?.dataDir;
@@ -49,19 +49,19 @@ export class ReadPin implements Disposable {
     needed: number,
   ): Promise<boolean> {
     const driveAt = (position: number): Drive => set.drives[position] as Drive;
-    const take = (position: number, answer: DriveOutcome<boolean>): void => {
-      if (answer.ok && answer.value) this.remote.push(driveAt(position));
+    const take = (position: number, response: DriveOutcome<boolean>): void => {
+      if (response.ok && response.value) this.remote.push(driveAt(position));
     };
-    const asked = positions.map((position) => ({ position, answer: driveAt(position).hold(this.key, dataDir) }));
-    const slow = await set.readTimeout.hear(asked, take);
-    if (this.remote.length < needed) for (const { position, answer } of slow) take(position, await answer);
-    else for (const { position, answer } of slow) this.releaseLate(set, driveAt(position), answer);
+    const calls = positions.map((position) => ({ position, response: driveAt(position).hold(this.key, dataDir) }));
+    const slow = await set.readTimeout.collect(calls, take);
+    if (this.remote.length < needed) for (const { position, response } of slow) take(position, await response);
+    else for (const { position, response } of slow) this.releaseLate(set, driveAt(position), response);
     return this.remote.length >= needed;
   }
 
-  /** Releases what a drive holds only after it was given up. */
-  private releaseLate(set: ErasureSet, drive: Drive, answer: Promise<DriveOutcome<boolean>>): void {
-    const released = answer.then(async (late) => {
+  /** Releases a hold that a drive grants after its call was abandoned. */
+  private releaseLate(set: ErasureSet, drive: Drive, response: Promise<DriveOutcome<boolean>>): void {
+    const released = response.then(async (late) => {
       if (late.ok && late.value) await drive.release(this.key);
     });
     set.resources.background.track(released, this.key.bucket);

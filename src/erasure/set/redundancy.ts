@@ -10,8 +10,8 @@ import { isOnline } from "./health.ts";
 import { readQuorum, spareMin, writeQuorum } from "./quorum.ts";
 
 /**
- * Whether a write should count on the drive. A silent node is counted on, because within two seconds it either answers
- * again or is offline. A pause then costs latency, and not the space of more parity for ever.
+ * Whether a write should count on the drive. A node that is missing heartbeats still counts, because within two seconds
+ * it either recovers or is offline. A pause then costs latency instead of extra parity forever.
  */
 export function isAvailable(set: ErasureSet, position: number): boolean {
   const drive = set.drives[position] ?? null;

@@ -1,8 +1,8 @@
 /**
- * Stamps: gives out the stamps that order the operations on a key (docs/protocol.md §1), in ns since 1970. A stamp is
- * above every one that its coordinator saw of the key, and no stamp is given out twice, by this node or another. That
- * matters because a drive takes a commit with a stamp that it knows for a repetition, and answers "accepted" without
- * doing anything. The clock alone cannot guarantee it: clocks stand still, are set back, and differ between servers.
+ * Stamps: issues the logical timestamps that order a key's operations (docs/protocol.md §1), in ns since 1970. A stamp
+ * exceeds every one that its coordinator has seen for the key, and is never issued twice, by this node or another. That
+ * matters because a drive treats a commit with a known stamp as a duplicate, and responds "accepted" without doing
+ * anything. The clock alone cannot guarantee it: clocks stall, step back, and differ between servers.
  */
 
 import type { Stamp } from "../../storage/drive/drive.ts";
@@ -11,7 +11,7 @@ import type { Clock } from "../../sys/clock.ts";
 import type { Rng } from "../../sys/rng.ts";
 
 const MS = 1_000_000n;
-/** The lowest bits of a stamp that the clock did not give: a counter that spans about a millisecond. */
+/** The lowest bits of a stamp that is not from the clock: a counter that spans about a millisecond. */
 const COUNTER_BITS = 20n;
 const COUNTER_MASK = (1n << COUNTER_BITS) - 1n;
 
@@ -30,7 +30,7 @@ export class Stamps {
   private readonly offset: bigint;
   private last = 0n;
   private counter: bigint;
-  /** A power of two. The bits of a stamp below it name the node, and say whether a clock gave the stamp. */
+  /** A power of two. A stamp's bits below it identify the node, and whether the stamp is from the clock. */
   private readonly step: bigint;
   /** Clears the bits below `step`. */
   private readonly mask: bigint;
@@ -54,13 +54,13 @@ export class Stamps {
     this.counter = ((random[1] as bigint) & COUNTER_MASK & this.mask) + own;
   }
 
-  /** True if another node gave the stamp. */
+  /** True if another node issued the stamp. */
   isForeign(stamp: Stamp): boolean {
     return (stamp & ~this.mask) >> 1n !== BigInt(this.node);
   }
 
   /**
-   * A stamp above `floor`. It is even if the clock gave it; else it is odd, and a counter puts it one or two
+   * A stamp above `floor`. It is even if it is from the clock; otherwise it is odd, and a counter puts it one or two
    * milliseconds above `floor`. A floor that other nodes would refuse is ignored: only its drive refuses the stamp.
    */
   above(floor: Stamp): Stamp {

@@ -1,9 +1,8 @@
 /**
- * streamShards: sends a range of a version's data to a sink. It reads k frames of each block, data shards first, and
- * the drive's job verifies their hashes. For a shard that is missing or has a wrong hash another is read, the block is
- * rebuilt from what is there, and the damage is reported. A drive that hangs is replaced in the same way while other
- * shards suffice, and is not reported. While one block is sent, the next is read if memory allows. Source:
- * docs/format.md §3, §4, §8.2.
+ * Streams a range of a version's data to a sink. It reads k frames of each block, data shards first, and the drive's
+ * task verifies their hashes. If a shard is missing or corrupt, another is read, the block is reconstructed, and the
+ * damage is reported. A hung drive is hedged in the same way while other shards suffice, but is not reported. While one
+ * block is sent, the next is read if memory allows. Source: docs/format.md §3, §4, §8.2.
  */
 import { HASH_BYTES } from "../../codec/bitrot.ts";
 import { assert } from "../../core/assert.ts";
@@ -20,12 +19,12 @@ import type { ErasureSet } from "../set/erasure-set.ts";
 /** The most blocks that are read together. */
 const RUN_BLOCKS = 4;
 /**
- * Up to which lent share of the read pool runs are read, and read ahead. Several downloads keep the threads busy
- * without reading ahead, and what they send at once is still in the processor's cache.
+ * The used fractions of the read pool up to which blocks are read in runs, and read ahead. Concurrent downloads keep
+ * the threads busy without read-ahead, and what they send at once is still in the CPU cache.
  */
 const LENT_MAX = { run: 1 / 3, runAhead: 1 / 8 };
 
-/** Where one shard of every part lies: the drive's position, and the data directory on that drive. */
+/** The location of one shard of every part: the drive's position, and the data directory on that drive. */
 export interface ShardPlace {
   readonly position: number;
   readonly dataDir: string;
@@ -42,7 +41,7 @@ export interface ShardLayout {
   readonly lacking?: readonly number[];
 }
 
-/** True if the drive answered that it has no valid shard. Other errors leave open whether it has one. */
+/** True if the drive reported that it has no valid shard. Other errors leave that open. */
 export function isShardGone({ code }: DriveError): boolean {
   return code === "NotFound" || code === "Corrupt";
 }
@@ -64,16 +63,16 @@ export function tooFewShards(
 }
 
 /**
- * Writes the stored bytes [offset, offset + length) of the parts laid end to end. `canAskMore`: the caller can name
- * more drives, so the call throws QuorumError instead of waiting for a drive that hangs.
+ * Writes the stored bytes [offset, offset + length) of the concatenated parts. `canQueryMore`: the caller can locate
+ * more shards, so the call throws QuorumError instead of waiting for a hung drive.
  */
 export async function streamShards(
   set: ErasureSet,
   layout: ShardLayout,
-  range: { offset: number; length: number; canAskMore?: boolean },
+  range: { offset: number; length: number; canQueryMore?: boolean },
   sink: ByteSink,
 ): Promise<void> {
-  const waitsForAll = range.canAskMore !== true;
+  const waitsForAll = range.canQueryMore !== true;
   const blocks = new BlockReader(set, layout, planPieces(layout, range.offset, range.length), {
     waitsForAll,
     client: sink.client,
@@ -225,7 +224,7 @@ class BlockReader {
     return (await BlockRun.read(this.set, this.layout, [piece], block, this.files)) ?? (await this.oneByOne([piece]));
   }
 
-  /** Starts reading several blocks together. Null: they are not whole, a drive hinders that, or memory is missing. */
+  /** Starts reading several blocks together. Null: they are partial blocks, a drive is impaired, or memory is short. */
   run(): Promise<Readable> | null {
     const { set, layout, how, piece: first } = this;
     const { readBlocks } = set.resources;
@@ -298,8 +297,8 @@ function runBytes({ k, blockBytes }: ShardLayout, count: number): number {
 }
 
 /**
- * Blocks of a part, read with one call to each drive and laid out as the client gets them. It serves the usual case, in
- * which all data shards are on drives of this process and as they were written. In every other case ReadBlock reads.
+ * Several blocks of a part, read with one call per drive and laid out as the client receives them. This is the fast
+ * path for when all data shards are local and intact. ReadBlock handles every other case.
  */
 class BlockRun {
   private readonly shardBytes: number;
@@ -376,7 +375,7 @@ function strideOf(shardBytes: number): number {
 class ReadBlock {
   /** True if a drive that hangs may still write into the block. */
   private isShared = false;
-  /** Shards whose drives did not answer in time. */
+  /** Shards whose drives timed out. */
   private readonly slow: { readonly shard: number; readonly reading: Promise<DriveOutcome<void>> }[] = [];
   private readonly shardBytes: number;
   private readonly stride: number;
@@ -408,7 +407,7 @@ class ReadBlock {
     const { slots } = this;
     const hasOthers = places.slice(slots).some((place) => place !== null);
     const hangs = (shard: number): boolean => set.readTimeout.isHanging((places[shard] as ShardPlace).position);
-    // A drive that hangs keeps each block that it is given, so it is asked only as the last resort.
+    // A hung drive pins every block that it is given, so it is used only as a last resort.
     const isLastResort = m === 0 || (waitsForAll && !hasOthers);
     const candidates = [...places.keys()].filter(
       (shard) => places[shard] !== null && shard < slots && (isLastResort || !hangs(shard)),
@@ -447,7 +446,7 @@ class ReadBlock {
     if (broken.size > 0) set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "shard" });
     if (count < k && hasOthers) return false;
     if (count < k) throw tooFewShards(set, this.layout, { part: this.piece.part, read: count, gone });
-    if (this.isShared) this.moveAway(set);
+    if (this.isShared) this.relocate(set);
     await this.rebuild(set, have);
     return true;
   }
@@ -476,7 +475,7 @@ class ReadBlock {
     ]);
   }
 
-  /** Goes on without a shard. Its drive still fills the slot when it answers. */
+  /** Continues without a shard. Its drive still fills the slot when it responds. */
   private leave(shard: number, reading: Promise<DriveOutcome<void>>): void {
     this.slow.push({ shard, reading });
     this.share(reading.then(letGo));
@@ -488,7 +487,7 @@ class ReadBlock {
   }
 
   /** Moves the shards to memory that no drive writes into. A drive that hangs may still fill its slot. */
-  private moveAway(set: ErasureSet): void {
+  private relocate(set: ErasureSet): void {
     const fresh = set.resources.readBlocks.replace(this.block);
     fresh.bytes.set(this.block.bytes.subarray(0, fresh.bytes.length));
     this.release();

@@ -1,4 +1,4 @@
-/** Rebuilds the shards of drives from k good ones, for a heal and for a write that is to be finished. */
+/** Rebuilds drives' shards from k good ones, for a heal or a roll-forward. */
 import { decodeInline, encodeInline, HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
 import { type Drive, type Frame, letGo, type ShardWriter } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";

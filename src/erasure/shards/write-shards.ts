@@ -1,11 +1,10 @@
 /**
- * stageShards: turns a request body into shards on the drives, which no reader sees before a commit. A body is handled
- * in blocks of 1 MiB, of which at most BLOCKS_IN_FLIGHT are in memory. For each block one native call codes and hashes
- * the shards, they are appended to all drives, and the digests for the ETag are computed together with those of other
- * uploads.
+ * Turns a request body into staged shards on the drives, which no reader sees before a commit. A body is processed in
+ * blocks of 1 MiB, at most BLOCKS_IN_FLIGHT at a time. For each block, one native call encodes and hashes the shards,
+ * they are appended on all drives, and the digests for the ETag are computed in a batch with those of other uploads.
  *
- * Small bodies stay in memory and go into xl.meta with the commit. A drive that fails or hangs is left out. If fewer
- * drives than the write quorum are left, staging fails with a QuorumError. staged-shards.ts sees to the spare shards.
+ * Small bodies stay in memory and go into xl.meta with the commit. A drive that fails or hangs is dropped. If fewer
+ * drives than the write quorum remain, staging fails with a QuorumError. staged-shards.ts ensures the spare shards.
  * Source: docs/format.md §3, §4, §8.1.
  */
 
@@ -54,7 +53,7 @@ export interface StageOptions {
   readonly signal: Cancellation;
 }
 
-/** One coding of an object's data that is ready for a commit. */
+/** One encoding of an object's data, ready for a commit. */
 export interface Shards {
   readonly op: string;
   readonly dataDir: string;
@@ -229,11 +228,13 @@ class ShardFiles {
   private readonly quorum: number;
   private readonly failed: boolean[];
   /** For each failed drive: resolves when it no longer uses the buffers that it was given. */
-  private readonly lettingGo: (Promise<void> | null)[];
+  private readonly bufferReleases: (Promise<void> | null)[];
   private alive: number;
   private opened = false;
   private part = 1;
-  /** While fewer drives are left, a silent node is waited for: without it the body must be coded again. */
+  /**
+   * While fewer drives remain, a node that is missing heartbeats is waited for: without it the body must be re-encoded.
+   */
   private readonly wanted: number;
 
   constructor(
@@ -243,7 +244,7 @@ class ShardFiles {
     on: ReadonlySet<number> = set.positions,
   ) {
     this.writers = new Array<ShardWriter | null>(set.size).fill(null);
-    this.lettingGo = new Array<Promise<void> | null>(set.size).fill(null);
+    this.bufferReleases = new Array<Promise<void> | null>(set.size).fill(null);
     this.quorum = Math.max(writeQuorum(set.size - options.parity, options.parity), ackFloor(set, options.classParity));
     this.wanted = set.size - options.parity + spareOf(set, options.classParity);
     this.failed = set.drives.map((drive, position) => drive === null || !on.has(position));
@@ -254,8 +255,8 @@ class ShardFiles {
   private readonly stragglers: Promise<void>[] = [];
 
   /**
-   * Leaves out drives that hang, while more drives are left than the write quorum needs. Such a drive would keep each
-   * block that it is given, until none is left for other writes.
+   * Drops hung drives while more than the write quorum remain. Such a drive would pin every block that it is given,
+   * until none is left for other writes.
    */
   private leaveOutHanging(): void {
     const { set } = this;
@@ -263,7 +264,7 @@ class ShardFiles {
     for (const position of hanging) {
       const isSilent = set.drives[position]?.isSilent === true;
       const fewest = isSilent ? Math.max(this.wanted, this.quorum) : this.quorum;
-      // The drives of a silent node go together or not at all: they would be waited for anyway.
+      // The drives of an unresponsive node are dropped together or not at all: the rest would be waited for anyway.
       if (this.alive - (isSilent ? hanging.filter((i) => !this.failed[i]).length : 1) >= fewest)
         this.fail(position, new DriveError("Faulty", `${set.drives[position]?.endpoint} hangs`));
     }
@@ -315,22 +316,24 @@ class ShardFiles {
     });
   }
 
-  /** Removes what is staged. A drive that hangs does so when it no longer uses its buffers; nobody waits for it. */
+  /** Removes what is staged. A hung drive does so once it has released its buffers, and is not waited for. */
   async discard(): Promise<void> {
-    const asked = this.set.present().map((position) => ({ position, answer: this.discardOn(position) }));
-    const waited = asked.filter(({ position }) => this.lettingGo[position] === null && !this.set.isHanging(position));
-    await this.set.writeTimeout.hear(waited, () => undefined);
+    const calls = this.set.present().map((position) => ({ position, response: this.discardOn(position) }));
+    const waited = calls.filter(
+      ({ position }) => this.bufferReleases[position] === null && !this.set.isHanging(position),
+    );
+    await this.set.writeTimeout.collect(waited, () => undefined);
   }
 
   private async discardOn(position: number): Promise<DriveOutcome<void>> {
-    await this.lettingGo[position];
+    await this.bufferReleases[position];
     await this.writers[position]?.abort();
     return (await this.set.drives[position]?.unstage(this.op)) ?? NOTHING_STAGED;
   }
 
   private async each(work: (drive: Drive, position: number) => Promise<DriveOutcome<unknown>>): Promise<void> {
     const positions = this.positions();
-    const outcomes = await writeToDrives(this.set, { positions, needed: this.quorum, wanted: this.wanted, tell: work });
+    const outcomes = await writeToDrives(this.set, { positions, needed: this.quorum, wanted: this.wanted, call: work });
     for (const [at, outcome] of outcomes.entries()) if (!outcome.ok) this.fail(positions[at] as number, outcome.error);
     this.check();
   }
@@ -339,7 +342,7 @@ class ShardFiles {
     this.failed[position] = true;
     this.alive--;
     this.failures.push(error);
-    this.lettingGo[position] = error.letsGo;
+    this.bufferReleases[position] = error.letsGo;
     if (error.letsGo !== null) this.stragglers.push(error.letsGo);
   }
 
@@ -419,13 +422,13 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
 }
 
 /**
- * Reads until `wanted` bytes have come or the body ends. Only then a block is taken, so that a client that sends next
- * to nothing does not hold one.
+ * Reads until `wanted` bytes have arrived or the body ends. Only then is a block allocated, so that a client that sends
+ * almost nothing does not hold one.
  */
 async function firstBytes(body: ByteSource, from: Uint8Array | null, wanted: number): Promise<Uint8Array | null> {
   const first = from ?? (await body.next());
   if (first === null || first.length >= wanted) return first;
-  // A chunk is valid until the next one is asked for.
+  // A chunk is valid only until the next one is requested.
   let room = new Uint8Array(Math.min(wanted, 2 * first.length));
   room.set(first);
   let filled = first.length;

@@ -42,7 +42,7 @@ export interface LockedKey {
 export type Put = Extract<VersionChange, { kind: "put" }>;
 type Marker = Extract<VersionChange, { kind: "delete-marker" }>;
 
-/** The version is committed, but on too few drives to be acknowledged. `Pools.commit` codes it again. */
+/** The version is committed, but on too few drives to be acknowledged. `Pools.commit` re-encodes it. */
 export class Underreplicated extends QuorumError {
   constructor(
     readonly put: Put,
@@ -95,8 +95,8 @@ function isEnoughWithout(staged: StagedShards, { quorum, fastQuorum }: CommitPla
 }
 
 /**
- * A drive that did not answer the reading is not asked to commit. If the spare shards need it, it is waited for once
- * and the key is read again, which is cheaper than more parity.
+ * A drive that did not respond to the read gets no commit. If the spare shards need it, it is waited for once and the
+ * key is reread, which is cheaper than more parity.
  */
 async function waitForUnread(staged: StagedShards, { key, states }: KeyReading): Promise<void> {
   const { set } = staged;
@@ -106,13 +106,13 @@ async function waitForUnread(staged: StagedShards, { key, states }: KeyReading):
   const positions = unread.filter((position) => !set.rebuilding.has(position));
   if (!staged.hasWaitedForReads && positions.length > 0) {
     staged.hasWaitedForReads = true;
-    const answers = await writeToDrives(set, {
+    const responses = await writeToDrives(set, {
       positions,
       needed: 0,
       wanted: set.size,
-      tell: (drive) => drive.read(key),
+      call: (drive) => drive.read(key),
     });
-    if (answers.some(({ ok }) => ok)) throw new Overtaken(key, new QuorumError("WriteQuorum", "drives were slow"));
+    if (responses.some(({ ok }) => ok)) throw new Overtaken(key, new QuorumError("WriteQuorum", "drives were slow"));
   }
   staged.exclude(unread);
 }

@@ -1,7 +1,6 @@
 /**
- * StagedShards: the data of a new version between staging and its acknowledgement. When drives drop out in that time
- * and too few spare shards are left, it codes the data again with more parity (ADR 0057). The layers above see it as
- * Staged.
+ * StagedShards: a new version's data between staging and acknowledgement. If drives drop out in that time and too few
+ * spare shards remain, it re-encodes the data with more parity (ADR 0057). The layers above see it as Staged.
  */
 import { decodeInline, encodeInline } from "../../codec/bitrot.ts";
 import type { DigestResult } from "../../codec/checksum.ts";
@@ -17,7 +16,7 @@ import { type ShardLayout, streamShards } from "../shards/read-shards.ts";
 import { BLOCK_BYTES, type PartSource, type Shards, stageParts } from "../shards/write-shards.ts";
 import type { Staged, StoredPart } from "../store.ts";
 
-/** The hex digits at the end of a data directory's name that tell its codings apart. */
+/** The hex digits at the end of a data directory's name that distinguish its encodings. */
 const CODING_DIGITS = 10;
 const REFUSALS_MAX = 3;
 
@@ -48,7 +47,7 @@ export class StagedShards implements Staged {
   hasWaitedForReads = false;
   /** Positions of the holders that commits still count on. */
   private usable: ReadonlySet<number>;
-  /** By position: how many attempts in a row the drive has refused while a write quorum took them. */
+  /** By position: how many consecutive attempts the drive has refused while a write quorum accepted them. */
   private refusals: number[] | null = null;
 
   constructor(
@@ -111,7 +110,7 @@ export class StagedShards implements Staged {
     return true;
   }
 
-  /** Counts a refusal of these drives. Returns those that have refused so often that no rival can be the cause. */
+  /** Counts a refusal by these drives. Returns those that have refused too often for contention to be the cause. */
   noteRefusals(positions: readonly number[]): readonly number[] {
     const refusals = (this.refusals ??= new Array<number>(this.set.size).fill(0));
     for (const position of this.set.positions)
@@ -173,7 +172,7 @@ export class StagedShards implements Staged {
     });
     const coding = { parity, classParity: content.classParity, dist: content.dist, dataDir };
     return stageParts(set, coding, parts, on).catch((error: unknown) => {
-      // No version is lost: a client has sent a part again, or another request has taken the files.
+      // No version is lost: a client has uploaded a part again, or another request has taken the files.
       if (!(error instanceof QuorumError) || error.code !== "ShardsLost") throw error;
       throw new QuorumError("WriteQuorum", `the data cannot be coded again: ${error.message}`, error.detail);
     });

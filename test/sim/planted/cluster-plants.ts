@@ -101,9 +101,9 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: help without a holder",
     file: RESOLVE,
-    find: "  if (takers.length === 0) return false;\n  const isAble = (answer: DriveOutcome<FenceAnswer> | undefined): boolean =>\n    answer?.ok === true && takers.some(",
+    find: "  if (takers.length === 0) return false;\n  const isAble = (response: DriveOutcome<FenceAnswer> | undefined): boolean =>\n    response?.ok === true && takers.some(",
     replace:
-      "  const isAble = (answer: DriveOutcome<FenceAnswer> | undefined): boolean =>\n    answer?.ok === true && [doubt].some(",
+      "  const isAble = (response: DriveOutcome<FenceAnswer> | undefined): boolean =>\n    response?.ok === true && [doubt].some(",
     by: REMOVALS,
     test: "saw it before",
   },
@@ -198,8 +198,8 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: read-no-quorum",
     file: "src/erasure/protocol/judge-key.ts",
-    find: "silent >= smallest",
-    replace: "silent >= set.size",
+    find: "unresponsive >= smallest",
+    replace: "unresponsive >= set.size",
     by: RACES,
     test: "cannot say alone",
   },
@@ -254,7 +254,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: prior-as-blind (on drives that were not read)",
     file: COMMIT,
-    find: " || isUnread(set, asking.plan.reading, position)",
+    find: " || isUnread(set, proposal.plan.reading, position)",
     replace: "",
     by: RACES,
     test: "were not read",
@@ -270,8 +270,8 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: restore-unsure (a writer)",
     file: COMMIT,
-    find: 'verdict === "refused" && (await takeBack',
-    replace: "(await takeBack",
+    find: 'verdict === "refused" && (await rollBack',
+    replace: "(await rollBack",
     by: RACES,
     test: "got no answers",
   },
@@ -286,7 +286,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: retry-unclean",
     file: COMMIT,
-    find: "await outcomeOf(set, asking, votes, contention)",
+    find: "await outcomeOf(set, proposal, votes, contention)",
     replace: '"gone"',
     by: RACES,
     test: "happen twice",
@@ -318,7 +318,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: help-any",
     file: RESOLVE,
-    find: " && takers.some((holder) => mayRollForward(answer.value.state, holder))",
+    find: " && takers.some((holder) => mayRollForward(response.value.state, holder))",
     replace: "",
     by: RACES,
     test: "something newer",

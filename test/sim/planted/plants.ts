@@ -38,8 +38,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "restore-unsure",
     file: COMMIT,
-    find: 'verdict === "refused" && (await takeBack',
-    replace: "(await takeBack",
+    find: 'verdict === "refused" && (await rollBack',
+    replace: "(await rollBack",
     by: "test/sim/quorum-loss.test.ts",
     test: "",
   },
@@ -54,8 +54,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "read-no-quorum",
     file: "src/erasure/protocol/judge-key.ts",
-    find: "if (merged.versions.length === 0 && silent >= smallest) {",
-    replace: "if (merged.versions.length === 0 && silent > set.size) {",
+    find: "if (merged.versions.length === 0 && unresponsive >= smallest) {",
+    replace: "if (merged.versions.length === 0 && unresponsive > set.size) {",
     by: "test/sim/commit-crash.test.ts",
     test: "refused with a reason, not a 404",
     isQuick: true,
@@ -207,8 +207,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a drive with a gap votes against what it lost",
     file: "src/erasure/protocol/resolve-doubt.ts",
-    find: 'if (evidence === "untold") lost++;',
-    replace: 'if (evidence === "untold" && state.meta === null) lost++;',
+    find: 'if (evidence === "inconclusive") lost++;',
+    replace: 'if (evidence === "inconclusive" && state.meta === null) lost++;',
     by: "test/sim/log-repair.test.ts",
     test: "a drive with a gap shows is no vote",
   },
@@ -308,7 +308,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a refusal counts as a drive that took the write",
     file: "src/erasure/protocol/commit-round.ts",
-    find: "if (hasDone(answer, this.rules.removes)) this.done++;",
+    find: "if (hasDone(response, this.rules.removes)) this.done++;",
     replace: "if (true) this.done++;",
     by: "test/unit/erasure/commit-round.test.ts",
     test: "",
@@ -405,8 +405,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "reads of metadata wait for a drive that hangs",
     file: "src/erasure/set/drive-timeouts.ts",
-    find: "const found = answers.every(isAnswered)",
-    replace: "const found = answers.length > 0",
+    find: "const found = responses.every(isAnswered)",
+    replace: "const found = responses.length > 0",
     by: "test/sim/slow-reads.test.ts",
     test: "every kind of read",
     isQuick: true,
@@ -414,8 +414,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a drive that hangs is waited for again and again",
     file: "src/erasure/set/drive-timeouts.ts",
-    find: "isAnswered(answer) || !this.isHanging(position)",
-    replace: "answer !== null || position < 0",
+    find: "isAnswered(response) || !this.isHanging(position)",
+    replace: "response !== null || position < 0",
     by: "test/sim/slow-reads.test.ts",
     test: "listings, of indexes and walked",
     isQuick: true,
@@ -432,7 +432,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a slow drive counts as silent where it is needed",
     file: "src/erasure/protocol/read-version.ts",
-    find: "    await answersOf(set, slow, states);\n  }\n",
+    find: "    await awaitSlow(set, slow, states);\n  }\n",
     replace: "  }\n",
     by: "test/sim/slow-reads.test.ts",
     test: "slow but needed",
@@ -488,8 +488,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "pools: half of a set proves absence",
     file: "src/erasure/protocol/judge-key.ts",
-    find: "silent >= smallest",
-    replace: "silent > smallest",
+    find: "unresponsive >= smallest",
+    replace: "unresponsive > smallest",
     by: "test/sim/known-losses.test.ts",
     test: "half of a set cannot say",
   },

@@ -44,7 +44,7 @@ function look(...files: Uint8Array[]): boolean {
     metaComparer.slots[slot]?.set(file);
     metaComparer.setSize(slot, file.length);
   }
-  return metaComparer.look(files.length);
+  return metaComparer.compare(files.length);
 }
 function bytesAt({ from, to }: MetaComparer["body"]): Buffer {
   return Buffer.from(metaComparer.lent.bytes.slice(from, to));

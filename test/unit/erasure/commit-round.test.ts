@@ -64,10 +64,10 @@ test("a round ends when every drive has answered, and gives the answers by posit
   const [first, last] = [quickDrive(), quickDrive()];
   const { promise, resolve } = Promise.withResolvers<DriveOutcome<CommitAnswer>>();
   const round = new CommitRound(placeOf(4), KEY, ALL);
-  round.ask(first.drive, 0, CHANGE, TERMS);
-  round.ask(slowDrive(promise), 1, CHANGE, TERMS);
+  round.send(first.drive, 0, CHANGE, TERMS);
+  round.send(slowDrive(promise), 1, CHANGE, TERMS);
   round.answered(2, good(null));
-  round.ask(last.drive, 3, CHANGE, TERMS);
+  round.send(last.drive, 3, CHANGE, TERMS);
   last.waiters[0]?.answered(NO);
   expect(await soon(round.over)).toBeNull();
   first.waiters[0]?.answered(YES);
@@ -96,7 +96,7 @@ test("it is over a moment after enough have taken it, and those that answer late
   const answers = await other.over;
   expect(answers).toEqual([YES, null, YES, YES]);
   const late: [number, RoundAnswer][] = [];
-  other.tellLate({ answered: (position, answer) => late.push([position, answer]) });
+  other.forwardLate({ answered: (position, answer) => late.push([position, answer]) });
   other.answered(1, NO);
   expect({ late, answers }).toEqual({ late: [[1, NO]], answers: [YES, null, YES, YES] });
 });
@@ -154,18 +154,18 @@ test("a drive that stopped answering is not waited for until it answers again", 
 
 test("a drive that throws ends the round with its error, and answered requests go on", async () => {
   const round = new CommitRound(placeOf(2), KEY, ALL);
-  round.ask(slowDrive(Promise.reject(new Error("broken"))), 0, CHANGE, TERMS);
+  round.send(slowDrive(Promise.reject(new Error("broken"))), 0, CHANGE, TERMS);
   expect(await soon(round.over)).toBe("Error: broken");
 
   const { promise, reject } = Promise.withResolvers<DriveOutcome<CommitAnswer>>();
   const place = placeOf(2);
   const other = new CommitRound(place, KEY, { enough: 1, removes: false });
-  other.ask(slowDrive(promise), 0, CHANGE, TERMS);
+  other.send(slowDrive(promise), 0, CHANGE, TERMS);
   other.answered(1, YES);
   await place.clock.advance(WAIT_MS.commitGrace);
   await other.over;
   const late: RoundAnswer[] = [];
-  other.tellLate({ answered: (_, answer) => late.push(answer) });
+  other.forwardLate({ answered: (_, answer) => late.push(answer) });
   reject(new Error("broken"));
   await soon(promise);
   expect(late.map((answer) => !answer.ok && answer.error.code)).toEqual(["Io"]);

@@ -8,17 +8,17 @@ const LIMIT_MS = 100;
 const OVER_MS = LIMIT_MS * 1.25;
 
 /** Asks drives that answer after so many milliseconds. */
-async function hear(
+async function collect(
   timeouts: DriveTimeouts,
   clock: SimulatedClock,
   answers: readonly number[],
 ): Promise<{ readonly told: number[]; readonly slow: number[]; readonly ms: number }> {
   const began = clock.elapsedMs();
   const told: number[] = [];
-  const asked = answers.map((ms, position) => ({ position, answer: clock.sleep(ms).then(() => ({})) }));
+  const asked = answers.map((ms, position) => ({ position, response: clock.sleep(ms).then(() => ({})) }));
   let isOver = false;
   const hearing = timeouts
-    .hear(asked, (position) => told.push(position))
+    .collect(asked, (position) => told.push(position))
     .then((slow) => {
       isOver = true;
       return slow.map(({ position }) => position);
@@ -38,7 +38,7 @@ test.each<[string, readonly number[], readonly number[], number]>([
 ])("%s", async (_, answers, hanging, mostMs) => {
   const clock = new SimulatedClock();
   const timeouts = new DriveTimeouts(4, 2, clock, LIMIT_MS);
-  const { told, slow, ms } = await hear(timeouts, clock, answers);
+  const { told, slow, ms } = await collect(timeouts, clock, answers);
   expect({ slow, told: told.sort() }).toEqual({
     slow: [...hanging],
     told: [0, 1, 2, 3].filter((position) => !hanging.includes(position)),
@@ -68,7 +68,7 @@ test.each<[string, readonly number[], readonly number[], number]>([
     found = told;
   }, expect.unreachable);
   for (let ms = 0; ms < mostMs; ms += 5) await clock.advance(5);
-  expect((found ?? []).flatMap((answer: object | null, i: number) => (answer === null ? [i] : []))).toEqual([
+  expect((found ?? []).flatMap((response: object | null, i: number) => (response === null ? [i] : []))).toEqual([
     ...hanging,
   ]);
   expect(found).not.toBeNull();
@@ -77,8 +77,8 @@ test.each<[string, readonly number[], readonly number[], number]>([
 test("a hanging drive is not waited for again until it has answered", async () => {
   const clock = new SimulatedClock();
   const timeouts = new DriveTimeouts(4, 2, clock, LIMIT_MS);
-  await hear(timeouts, clock, [5, 5, 5, 500]);
-  expect(await hear(timeouts, clock, [5, 5, 5, 50])).toEqual({ told: [0, 1, 2], slow: [3], ms: 5 });
+  await collect(timeouts, clock, [5, 5, 5, 500]);
+  expect(await collect(timeouts, clock, [5, 5, 5, 50])).toEqual({ told: [0, 1, 2], slow: [3], ms: 5 });
   await clock.advance(1_000);
-  expect((await hear(timeouts, clock, [5, 5, 5, 50])).slow).toEqual([]);
+  expect((await collect(timeouts, clock, [5, 5, 5, 50])).slow).toEqual([]);
 });
