@@ -2,7 +2,7 @@
 # The C tests of the codec (test/codec-native), each program in every build that this machine can make and run: with
 # AddressSanitizer and UndefinedBehaviorSanitizer, the pool with ThreadSanitizer, and for arm64 under qemu-user, so that NEON
 # runs. The fuzz targets take their corpus once; scripts/fuzz-native.sh goes on from it.
-# As root on Debian it installs the cross compiler and qemu if they are missing (SHERD_ARM64=off leaves arm64 out).
+# arm64 needs a cross compiler and qemu (SHERD_ARM64=off leaves it out).
 # A build that cannot be had is said and counted as skipped. Last line "N passed, N failed, N skipped".
 set -u
 cd "$(dirname "$0")/.."
@@ -65,7 +65,7 @@ run() { # NAME PROGRAM [RUNNER]: one program of a build, its counts into the sum
 }
 
 skip() { # NAME REASON
-  echo "codec-native: $1 skipped: $2"
+  echo "skip codec $1: $2"
   count 0 0 1
 }
 
@@ -98,16 +98,10 @@ have_arm64() {
   command -v aarch64-linux-gnu-gcc > /dev/null && { command -v qemu-aarch64 || command -v qemu-aarch64-static; } > /dev/null
 }
 
-install_arm64() {
-  [ "$(id -u)" = 0 ] && command -v apt-get > /dev/null || return 1
-  # shellcheck disable=SC2086
-  { timeout 60 apt-get update && DEBIAN_FRONTEND=noninteractive timeout 120 apt-get install -y --no-install-recommends $ARM64_PACKAGES; } > "$work/apt" 2>&1
-}
-
 arm64() {
   if [ "${SHERD_ARM64:-on}" = off ]; then skip arm64 "SHERD_ARM64=off"; return; fi
-  if ! have_arm64 && ! { install_arm64 && have_arm64; }; then
-    skip arm64 "$ARM64_PACKAGES are not installed and could not be"
+  if ! have_arm64; then
+    skip arm64 "install $ARM64_PACKAGES"
     return
   fi
   qemu=$(command -v qemu-aarch64 || command -v qemu-aarch64-static)

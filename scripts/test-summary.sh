@@ -18,11 +18,6 @@ if [ -z "$files" ]; then
   exit 0
 fi
 
-fixtures=${SHERD_FIXTURES:-../shared/fixtures}
-if [ ! -d "$fixtures" ]; then
-  echo "What MinIO wrote is not at $fixtures (SHERD_FIXTURES): tests that need it are skipped."
-fi
-
 # The tests in these folders start servers. Each run compiles its own, so that none is older than the sources.
 case $files in *test/cluster/* | *test/s3/* | *test/security/*)
   if ! scripts/test-programs.sh "$run"; then

@@ -3,10 +3,12 @@
  * marked `sh` are run. Those marked `bash` need a machine of the reader, with disks or systemd. Blocks with clients are
  * run by `make compat`, which installs them.
  */
+
 import { afterAll, expect, test } from "bun:test";
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { fixturePath } from "../fixtures.ts";
 import { PROGRAM } from "./program.ts";
 
 const ROOT = join(import.meta.dir, "../..");
@@ -18,7 +20,6 @@ const CLIENTS = (process.env["PAGES_CLIENTS"] ?? "").split(" ");
 const LEFT_OUT = ["aws", "mc", "rclone"].filter((name) => !CLIENTS.includes(name));
 /** What the pages take for granted. */
 const HAS_TOOLS = ["bash", "curl", "openssl"].every((name) => Bun.which(name) !== null);
-const FIXTURES = process.env["SHERD_FIXTURES"] ?? join(ROOT, "../shared/fixtures");
 
 /**
  * `sherd server` and `make run` start a server on any port and wait until it listens; the one before is stopped. Other
@@ -81,11 +82,10 @@ test
     "docs/operations/monitoring.md",
     ...(LEFT_OUT.includes("mc") ? [] : ["docs/identities.md", "docs/operations/backup.md"]),
   ])("%s", async (page) => {
-  const drives = join(FIXTURES, "takeover/set4.tar.gz");
+  const drives = fixturePath("takeover/set4.tar.gz");
   const cwd = join(folder, page.replaceAll("/", "-"));
   cpSync(join(ROOT, "README.md"), join(cwd, "README.md"));
   if (page.includes("migrate")) {
-    if (!existsSync(drives)) return;
     expect(Bun.spawnSync(["tar", "-xzf", drives, "--no-same-owner"], { cwd }).exitCode).toBe(0);
   }
   const ran = Bun.spawn(["bash", "-c", scriptOf(page)], {

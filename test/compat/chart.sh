@@ -1,6 +1,5 @@
 #!/bin/sh
-# The Helm chart: see chart.py. HELM names the program, or it is found by its name. Debian has no package of it:
-#   go install helm.sh/helm/v3/cmd/helm@v3.22.1
+# The Helm chart: see chart.py. HELM names the program, or it is found by its name. conda-forge has it as kubernetes-helm.
 # MINIO_CHART=helm/minio of a checkout of MinIO compares the two charts.
 set -u
 cd "$(dirname "$0")/../.." || exit 1

@@ -5,7 +5,7 @@
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 . test/compat/suite.sh
-fixtures=$(realpath "${SHERD_FIXTURES:-../shared/fixtures}")/takeover
+fixtures=$PWD/test/fixtures/takeover
 system=$WORK/memory/system
 
 lay_copy() {
@@ -31,7 +31,7 @@ case ${1:-} in
     version=$(sed -n 's/.*VERSION = "\(.*\)".*/\1/p' src/config/version.ts)
     cp "dist/sherd_${version}_$(dpkg --print-architecture).deb" "$system/root/sherd.deb"
     mkdir "$system/mnt/minio"
-    if [ -d "$fixtures" ]; then tar -xzf "$fixtures/set4.tar.gz" -C "$system/mnt/minio" --no-same-owner; fi
+    tar -xzf "$fixtures/set4.tar.gz" -C "$system/mnt/minio" --no-same-owner
     cat > "$system/lib/systemd/system/try.service" <<UNIT
 [Service]
 Type=oneshot

@@ -4,7 +4,7 @@
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 . test/compat/suite.sh
-fixtures=${SHERD_FIXTURES:-../shared/fixtures}/takeover
+fixtures=test/fixtures/takeover
 needs dpkg-deb dpkg
 needs podman podman runc
 arch=$(dpkg --print-architecture)
@@ -90,16 +90,11 @@ check "... and starts again" engine start new
 check "... until it serves" until_ready new
 check "... its bucket" has_bucket new first
 
-if [ -d "$fixtures" ]; then
-  drives_of single 0:0
-  check "a volume of MinIO's image, which runs as root, is served" start root -v "$WORK/single/d1:/data" "$image" minio server /data
-  check "... by root" served_by root 0
-  check "... with its buckets" has_private_bucket root plain
-  engine rm -f -t 60 root > /dev/null
-else
-  skipped=$((skipped + 1))
-  echo "skip drives of MinIO: they are not at $fixtures"
-fi
+drives_of single 0:0
+check "a volume of MinIO's image, which runs as root, is served" start root -v "$WORK/single/d1:/data" "$image" minio server /data
+check "... by root" served_by root 0
+check "... with its buckets" has_private_bucket root plain
+engine rm -f -t 60 root > /dev/null
 
 # Arguments, security context and mounts of MinIO's chart for one pod.
 check "MinIO's chart starts it" start chart --user 1000:1000 --read-only --cap-drop all --tmpfs /tmp -v chart:/data \
@@ -112,20 +107,18 @@ if [ "${SHORT:-0}" = 1 ]; then finish; exit; fi
 cp "$file" "$WORK/first.tar"
 check "building it again gives the same bytes" sh -c 'make image && cmp "$1" "$2"' sh "$WORK/first.tar" "$file"
 
-if [ -d "$fixtures" ]; then
-  drives_of set4 1234:1234
-  check "drives of another user are served" start other -v "$WORK/set4:/mnt" "$image" server '/mnt/d{1...4}'
-  check "... by that user" served_by other 1234
-  check "... with their buckets" has_private_bucket other plain
-  rm -rf "$WORK/set4/d4" && mkdir "$WORK/set4/d4"
-  check "an empty drive in the place of one that failed" engine restart -t 60 other
-  check "... is served, too" until_ready other
-  check "... by the same user" served_by other 1234
-  engine rm -f -t 60 other > /dev/null
-  # shellcheck disable=SC2086
-  check "a command works on the drives" engine run --rm --network none $limits -v "$WORK/set4:/mnt" "$image" heal '/mnt/d{1...4}'
-  check "... and leaves nothing of root's there" sh -c '! find "$1" -user 0 | grep .' sh "$WORK/set4/d1"
-fi
+drives_of set4 1234:1234
+check "drives of another user are served" start other -v "$WORK/set4:/mnt" "$image" server '/mnt/d{1...4}'
+check "... by that user" served_by other 1234
+check "... with their buckets" has_private_bucket other plain
+rm -rf "$WORK/set4/d4" && mkdir "$WORK/set4/d4"
+check "an empty drive in the place of one that failed" engine restart -t 60 other
+check "... is served, too" until_ready other
+check "... by the same user" served_by other 1234
+engine rm -f -t 60 other > /dev/null
+# shellcheck disable=SC2086
+check "a command works on the drives" engine run --rm --network none $limits -v "$WORK/set4:/mnt" "$image" heal '/mnt/d{1...4}'
+check "... and leaves nothing of root's there" sh -c '! find "$1" -user 0 | grep .' sh "$WORK/set4/d1"
 
 mkdir "$WORK/operator"
 echo 'export MINIO_ARGS="/export{0...3}"

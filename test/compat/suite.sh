@@ -46,16 +46,12 @@ noise() {
   head -c "$2" /dev/urandom > "$1"
 }
 
-# needs COMMAND PACKAGE…: for a suite that is skipped where this machine lacks a tool. Root on Debian installs the packages.
+# needs COMMAND PACKAGE…: skips the suite if the command is missing, and names its Debian packages.
 needs() {
   tool=$1
   shift
   if command -v "$tool" > /dev/null; then return; fi
-  if [ $# != 0 ] && [ "$(id -u)" = 0 ] && command -v apt-get > /dev/null; then
-    { apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends "$@"; } > "$WORK/install.out" 2>&1
-    if command -v "$tool" > /dev/null; then return; fi
-  fi
-  skip "$tool is not here${*:+, and could not be installed from $*}"
+  skip "$tool is not installed${*:+ (Debian: $*)}"
 }
 
 # skip REASON: ends a suite that cannot run, or not go on.

@@ -1,22 +1,15 @@
 #!/bin/sh
-# Each drive set that a MinIO server wrote, encrypted and compressed ones too: unpacked, served by dist/sherd with that server's arguments,
-# environment and credentials, and compared with what MinIO showed, by the judge that lies beside the fixtures.
-# Counts are those of the judge's single comparisons. `takeover.sh NAME…` runs these sets only.
-# With SHERD_COMPAT_MC, MinIO's client, what it shows of identities is compared too; who may log in to do what always is.
-# Needs python3; the fixtures are at SHERD_FIXTURES (default ../shared/fixtures of the repository).
+# Starts dist/sherd on each drive set that MinIO wrote, with that server's arguments and environment, and compares its
+# responses with MinIO's (takeover-check.py). Each set counts as one test. `takeover.sh NAME…` runs only these sets.
+# The sets are in test/fixtures, and also in SHERD_FIXTURES if that is set. With SHERD_COMPAT_MC, the output of `mc`
+# about identities is compared too. Needs python3.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/server.sh"
-fixtures=${SHERD_FIXTURES:-$here/../../../shared/fixtures}
-judge=$fixtures/../tools/takeover-check.py
+judge=$here/takeover-check.py
 
-if ! ls "$fixtures"/takeover/*.tar.gz > /dev/null 2>&1 || [ ! -e "$judge" ]; then
-  echo "takeover: no fixtures at $fixtures: nothing was compared"
-  echo "0 passed, 0 failed, 1 skipped"
-  exit 0
-fi
 if ! command -v python3 > /dev/null; then
-  echo "takeover: the judge needs python3, which this machine does not have"
+  echo "skip takeover: python3 is not installed"
   echo "0 passed, 0 failed, 1 skipped"
   exit 0
 fi
@@ -26,7 +19,6 @@ trap 'stop_server; rm -rf "$scratch"' EXIT
 trap 'exit 130' INT TERM
 total_passed=0
 total_failed=0
-total_skipped=0
 
 # server_of EXPECTED: shell words that set root credentials, environment, tls and arguments of a set.
 server_of() {
@@ -43,10 +35,10 @@ PYTHON
 # In a subshell, so that one set's environment does not reach the next.
 judge_set() (
   name=$1
-  expected=$fixtures/takeover/$name.expected.json
+  expected=$sets/$name.expected.json
   folder=$scratch/$name
   mkdir -p "$folder"
-  tar -xzf "$fixtures/takeover/$name.tar.gz" -C "$folder" --no-same-owner || exit 1
+  tar -xzf "$sets/$name.tar.gz" -C "$folder" --no-same-owner || exit 1
   eval "$(server_of "$expected")"
   export MINIO_CI_CD=1
   if [ "$tls" = 1 ]; then
@@ -83,21 +75,21 @@ summed() {
     END { failed -= excused; print passed + 0 " passed, " failed + 0 " failed"; exit failed > 0 || passed == 0 }'
 }
 
-for archive in "$fixtures"/takeover/*.tar.gz; do
+for archive in "$here"/../fixtures/takeover/*.tar.gz ${SHERD_FIXTURES:+"$SHERD_FIXTURES"/takeover/*.tar.gz}; do
   name=$(basename "$archive" .tar.gz)
+  sets=$(cd "$(dirname "$archive")" && pwd)
   case " ${*:-$name} " in *" $name "*) ;; *) continue ;; esac
-  echo "-- $name"
-  judge_set "$name" > "$scratch/out" 2>&1
-  status=$?
-  counts=$(grep -E '^[0-9]+ passed, [0-9]+ failed' "$scratch/out" | tail -n 1)
-  set_passed=$(echo "${counts:-0 passed, 0 failed}" | sed 's/^\([0-9]*\) passed.*/\1/')
-  set_failed=$(echo "${counts:-0 passed, 0 failed}" | sed 's/^.*, \([0-9]*\) failed.*/\1/')
-  if [ "$status" -ne 0 ] && [ "$set_failed" -eq 0 ]; then set_failed=1; fi
-  if [ "$set_failed" -gt 0 ]; then cat "$scratch/out"; else echo "   $set_passed passed"; fi
-  total_passed=$((total_passed + set_passed))
-  total_failed=$((total_failed + set_failed))
+  [ -e "$scratch/$name.out" ] && continue
+  if judge_set "$name" > "$scratch/$name.out" 2>&1; then
+    echo "ok   $name: $(sed -n 's/^\([0-9]*\) passed, 0 failed$/\1/p' "$scratch/$name.out") comparisons"
+    total_passed=$((total_passed + 1))
+  else
+    echo "FAIL $name"
+    cat "$scratch/$name.out"
+    total_failed=$((total_failed + 1))
+  fi
   rm -rf "${scratch:?}/$name"
 done
 
-echo "$total_passed passed, $total_failed failed, $total_skipped skipped"
+echo "$total_passed passed, $total_failed failed, 0 skipped"
 [ "$total_failed" -eq 0 ]

@@ -1,7 +1,6 @@
 /** Damaged files of drives: each decoder gives a value that can be encoded again, or a FormatError. */
+
 import { expect } from "bun:test";
-import { existsSync, readdirSync } from "node:fs";
-import { join } from "node:path";
 import { DocumentError } from "../../src/bucket/document-error.ts";
 import { decodeBucketMetadata, encodeBucketMetadata } from "../../src/bucket/metadata-format.ts";
 import { defaultRetention } from "../../src/bucket/object-lock.ts";
@@ -17,19 +16,15 @@ import { decodePartMeta, encodePartMeta } from "../../src/storage/xl-meta/part-m
 import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
 import { signatureOf } from "../../src/storage/xl-meta/xl-meta-header.ts";
 import { dataDirOf, decodeVersion, encodeVersion } from "../../src/storage/xl-meta/xl-meta-version.ts";
+import { takeoverSets } from "../fixtures.ts";
 import { takeoverDocuments, takeoverFiles } from "../unit/storage/takeover-drives.ts";
-import { fixture } from "../unit/storage/xl-meta-fixtures.ts";
+import { fixture, hasSamples } from "../unit/storage/xl-meta-fixtures.ts";
 import { fuzz, samplesOf } from "./fuzz.ts";
 
-const FIXTURES = process.env["SHERD_FIXTURES"] ?? "../shared/fixtures";
-const hasFixtures = existsSync(join(FIXTURES, "xlmeta"));
-if (!hasFixtures)
-  console.log(`fuzz: no samples in ${FIXTURES}; set SHERD_FIXTURES. Only what we write ourselves is mutated.`);
 const SAMPLE_BYTES_MAX = 32 * 1024;
 
-/** Samples when the fixtures are there. */
 function real(read: () => readonly Uint8Array[]): Uint8Array[] {
-  return hasFixtures ? read().filter((bytes) => bytes.length <= SAMPLE_BYTES_MAX) : [];
+  return read().filter((bytes) => bytes.length <= SAMPLE_BYTES_MAX);
 }
 
 const part = encodePartMeta({
@@ -43,16 +38,17 @@ const part = encodePartMeta({
 });
 
 const xlMetas = real(() => [
-  ...readdirSync(join(FIXTURES, "xlmeta"))
-    .filter((name) => name.endsWith(".xl.meta"))
-    .map(fixture),
-  fixture("xl-meta-consist.zip!1/xl.meta"),
-  fixture("xl-meta-consist.zip!5/xl.meta"),
-  ...["old-2021-01-16", "old-2021-08-05", "old-2024-03-26", "set4"].flatMap((set) =>
-    takeoverFiles(set, /xl\.meta$/)
-      .slice(0, 40)
-      .map(({ bytes }) => bytes),
-  ),
+  ...(hasSamples
+    ? ["v1.0-single.xl.meta", "hv3-object_versioned_txt.xl.meta", "xl-meta-consist.zip!1/xl.meta"]
+    : []
+  ).map(fixture),
+  ...takeoverSets()
+    .filter((set) => /^(old|set4)/.test(set))
+    .flatMap((set) =>
+      takeoverFiles(set, /xl\.meta$/)
+        .slice(0, 40)
+        .map(({ bytes }) => bytes),
+    ),
 ]).concat(XlMeta.empty().encode());
 
 /** Writes the checksum that belongs to the payload, so that what is behind it is reached. */
@@ -154,7 +150,7 @@ fuzz("msgpack", {
 });
 
 const bucketMetadata = real(() => [
-  fixture("bucket-metadata.bin"),
+  ...(hasSamples ? [fixture("bucket-metadata.bin")] : []),
   ...takeoverDocuments("set4", /\.metadata\.bin\/xl\.meta$/).values(),
 ]);
 fuzz("bucket metadata", {
@@ -219,7 +215,7 @@ fuzz("pool.bin", {
 });
 
 const formats = real(() =>
-  ["set4", "single", "old-2021-01-16"].flatMap((set) => takeoverFiles(set, /format\.json$/).map(({ bytes }) => bytes)),
+  ["set4", "single", "old-2024-03-26"].flatMap((set) => takeoverFiles(set, /format\.json$/).map(({ bytes }) => bytes)),
 );
 fuzz("format.json", {
   samples:

@@ -1,15 +1,16 @@
 /**
  * Repeats recorded requests of MinIO's client to a MinIO server, signed and sealed anew. Each answer has the recorded
- * status and error code, and fields of the same names and types. Needs the fixtures (SHERD_FIXTURES).
+ * status and error code, and fields of the same names and types.
  */
+
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { fixturePath } from "../fixtures.ts";
 import { AdminClient } from "./admin-client.ts";
 import { type S3Server, startServer } from "./server.ts";
 
-const FOLDER = join(process.env["SHERD_FIXTURES"] ?? join(import.meta.dir, "../../../shared/fixtures"), "admin");
-const isThere = existsSync(FOLDER);
+const FOLDER = fixturePath("admin");
 
 interface Recorded {
   readonly request: {
@@ -110,7 +111,7 @@ function differences(wanted: unknown, found: unknown, path = "answer"): string[]
   });
 }
 
-test.skipIf(!isThere).each(SCENARIO)("%s is answered as MinIO did", async (name) => {
+test.each(SCENARIO)("%s is answered as MinIO did", async (name) => {
   const { exchanges } = JSON.parse(readFileSync(join(FOLDER, `${name}.json`), "utf8")) as { exchanges: Recorded[] };
   for (const { request, response } of exchanges) {
     const [path = "", query = ""] = request.target.split("?");

@@ -1,9 +1,10 @@
 /**
  * Drives that MinIO left: the key index that is built from them lists and counts what a walk over them shows, for every
- * fixture, prefix and delimiter. The fixtures are at SHERD_FIXTURES.
+ * fixture, prefix and delimiter.
  */
+
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { loadCodec } from "../../src/codec/native.ts";
@@ -15,12 +16,9 @@ import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
 import { type Clock, realClock } from "../../src/sys/clock.ts";
 import { realRng } from "../../src/sys/rng.ts";
 import { SqliteTables } from "../../src/sys/sqlite-tables.ts";
+import { fixturePath, takeoverSets } from "../fixtures.ts";
 import { type SimulatedStore, simulatedStore } from "../sim/simulated-store.ts";
 
-const FIXTURES = join(process.env["SHERD_FIXTURES"] ?? "../shared/fixtures", "takeover");
-const sets = existsSync(FIXTURES)
-  ? readdirSync(FIXTURES).flatMap((name) => (name.endsWith(".tar.gz") ? [name.slice(0, -7)] : []))
-  : [];
 const signal = new AbortController().signal;
 const codec = loadCodec();
 const native = new NativePool(codec, { threads: 2, threadsMax: 16 });
@@ -30,9 +28,9 @@ afterAll(() => tables.close());
 
 /** The drives of a fixture, unpacked into `folder` and opened as the server would. */
 async function takenOver(set: string, folder: string): Promise<SimulatedStore> {
-  const tar = Bun.spawnSync(["tar", "-xzf", resolve(FIXTURES, `${set}.tar.gz`), "-C", folder, "--no-same-owner"]);
+  const tar = Bun.spawnSync(["tar", "-xzf", fixturePath(`takeover/${set}.tar.gz`), "-C", folder, "--no-same-owner"]);
   expect(tar.exitCode).toBe(0);
-  const { server } = JSON.parse(readFileSync(join(FIXTURES, `${set}.expected.json`), "utf8")) as {
+  const { server } = JSON.parse(readFileSync(fixturePath(`takeover/${set}.expected.json`), "utf8")) as {
     server: { args: string[]; env: Record<string, string> };
   };
   const count = server.env["MINIO_ERASURE_SET_DRIVE_COUNT"];
@@ -47,7 +45,7 @@ async function takenOver(set: string, folder: string): Promise<SimulatedStore> {
   return store;
 }
 
-test.each(sets)("%s: listings from the index are those of a walk", async (set) => {
+test.each(takeoverSets())("%s: listings from the index are those of a walk", async (set) => {
   const folder = mkdtempSync(join(tmpdir(), "sherd-takeover-"));
   try {
     const { pools, close } = await takenOver(set, folder);

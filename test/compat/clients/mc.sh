@@ -3,7 +3,7 @@
 . "$(dirname "$0")/../suite.sh"
 
 if [ -z "${SHERD_COMPAT_MC:-}" ]; then
-  echo "mc: SHERD_COMPAT_MC names no client: nothing was run"
+  echo "skip mc: SHERD_COMPAT_MC names no executable"
   skipped=1
   finish
   exit

@@ -13,7 +13,7 @@ SHERD_BIN=${SHERD_BIN:-$root/dist/sherd}
 : "${SHERD_COMPAT_DIR:=${XDG_CACHE_HOME:-$HOME/.cache}/sherd-compat}"
 
 if [ ! -f "${S3TESTS_DIR:-}/s3tests/functional/test_s3.py" ]; then
-  echo "s3-tests: S3TESTS_DIR names no checkout of ceph's s3-tests; skipped"
+  echo "skip s3-tests: S3TESTS_DIR names no checkout of ceph's s3-tests"
   echo "0 passed, 0 failed, 1 skipped"
   exit 0
 fi

@@ -4,17 +4,17 @@
  */
 
 import { afterAll, describe, expect, test } from "bun:test";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { parseCommandLine } from "../../../src/config/command-line.ts";
 import { planAdvice } from "../../../src/node/takeover/plan-advice.ts";
 import { driveFiles, inspectDrive } from "../../../src/sys/drive-facts.ts";
 import { TrustStore } from "../../../src/sys/net/trust-store.ts";
 import { realRng } from "../../../src/sys/rng.ts";
+import { fixturePath } from "../../fixtures.ts";
 
-const FIXTURES = resolve(process.env["SHERD_FIXTURES"] ?? "../shared/fixtures", "takeover");
 const root = mkdtempSync(join(tmpdir(), "sherd-plan-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 const codec = loadCodec();
@@ -42,25 +42,25 @@ async function plan(
 function drivesOf(set: string): string[] {
   const folder = join(root, set);
   mkdirSync(folder, { recursive: true });
-  expect(Bun.spawnSync(["tar", "xzf", join(FIXTURES, `${set}.tar.gz`), "-C", folder]).exitCode).toBe(0);
+  expect(Bun.spawnSync(["tar", "xzf", fixturePath(`takeover/${set}.tar.gz`), "-C", folder]).exitCode).toBe(0);
   return readdirSync(folder).map((name) => join(folder, name));
 }
 
-describe.if(existsSync(FIXTURES))("drives of MinIO", () => {
+describe("drives of MinIO", () => {
   test("that need a KMS are taken over only with the right key", async () => {
-    const drives = drivesOf("kms4");
+    const drives = drivesOf("s2");
     const state = readdirSync(root, { recursive: true }).map(String).sort();
-    const key = "my-key:QaL+NF7RZ6QIBzS1WPIyovH3AwsdwjQRFQiJmRstrGU=";
+    const key = "s2-key:RU0/rMXQ0l5gC/sybQyUw9RGenIdAD1FmkeW4mbFC+w=";
     expect(await plan(drives, { MINIO_KMS_SECRET_KEY: key })).toMatchObject({ isPossible: true });
     const without = await plan(drives);
     expect(without.isPossible).toBe(false);
     expect(without.text).toContain("is sealed by a KMS");
-    expect((await plan(drives, { MINIO_KMS_SECRET_KEY: key.replace("GU=", "GA=") })).isPossible).toBe(false);
+    expect((await plan(drives, { MINIO_KMS_SECRET_KEY: key.replace("+w=", "+A=") })).isPossible).toBe(false);
     expect(readdirSync(root, { recursive: true }).map(String).sort()).toEqual(state);
   });
 
   test("are not taken over without the key that users are sealed with, also if the settings are not sealed", async () => {
-    const drives = drivesOf("kms4");
+    const drives = drivesOf("s2");
     for (const drive of drives) rmSync(join(drive, ".minio.sys/config/config.json"), { recursive: true });
     const { text, isPossible } = await plan(drives);
     expect(isPossible).toBe(false);

@@ -8,13 +8,14 @@ import {
 } from "../../../src/bucket/metadata-format.ts";
 import { FormatError } from "../../../src/core/format-error.ts";
 import { GO_ZERO_TIME } from "../../../src/core/formats/go-time.ts";
+import { takeoverSets } from "../../fixtures.ts";
 import { takeoverDocuments } from "../storage/takeover-drives.ts";
-import { fixture, hex, onFixtures } from "../storage/xl-meta-fixtures.ts";
+import { fixture, hex, onSamples } from "../storage/xl-meta-fixtures.ts";
 
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
 describe("bucket metadata that MinIO wrote", () => {
-  onFixtures("decodes, and encodes to the same bytes", () => {
+  onSamples("external samples: decodes, and encodes to the same bytes", () => {
     const bytes = fixture("bucket-metadata.bin");
     const file = decodeBucketMetadata(bytes);
     expect(file.name).toBe("interop");
@@ -23,14 +24,11 @@ describe("bucket metadata that MinIO wrote", () => {
     expect(hex(encodeBucketMetadata(file))).toBe(hex(bytes));
   });
 
-  onFixtures.each([
-    ["set4", true],
-    ["pools", true],
-    ["single", true],
-    ["old-2024-03-26", false],
-    ["old-2023-05-04", false],
-    ["old-2021-08-05", false],
-  ])("of the buckets of %s is read; current files are written back the same: %p", (set, isCurrent) => {
+  test.each(
+    takeoverSets()
+      .filter((set) => /^(set4|pools|single|old-202[134]-0[358]-..)$/.test(set))
+      .map((set) => [set, !set.startsWith("old")] as const),
+  )("of the buckets of %s is read; current files are written back the same: %p", (set, isCurrent) => {
     const documents = takeoverDocuments(set, /\.minio\.sys\/buckets\/[^/]+\/\.metadata\.bin\/xl\.meta$/);
     expect(documents.size).toBeGreaterThan(2);
     for (const [path, bytes] of documents) {
@@ -66,8 +64,8 @@ test("keys of newer releases are kept", () => {
   expect(decodeBucketMetadata(encodeBucketMetadata(file))).toEqual(file);
 });
 
-onFixtures("every truncation and a newer version are refused", () => {
-  const bytes = fixture("bucket-metadata.bin");
+test("every truncation and a newer version are refused", () => {
+  const bytes = [...takeoverDocuments("set4", /conf\/\.metadata\.bin\/xl\.meta$/).values()][0] as Uint8Array;
   for (let length = 0; length < bytes.length; length += 7) {
     expect(() => decodeBucketMetadata(bytes.subarray(0, length))).toThrow(FormatError);
   }

@@ -1,20 +1,19 @@
 /** The codec against published vectors, on every ISA of this CPU. */
+
 import { expect, test } from "bun:test";
-import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { decodeInline, encodeInline, framedFileBytes, shardFileBytes } from "../../../src/codec/bitrot.ts";
 import { type Codec, loadCodec } from "../../../src/codec/native.ts";
+import { fixturePath } from "../../fixtures.ts";
 
-const VECTORS = join(process.env["SHERD_FIXTURES"] ?? "../shared/fixtures", "xlmeta/vectors.json");
-const known = existsSync(VECTORS);
-const vectors = known ? JSON.parse(readFileSync(VECTORS, "utf8")) : {};
+const vectors = JSON.parse(readFileSync(fixturePath("xlmeta/vectors.json"), "utf8"));
 const CODECS = [0, 1, 2, 3, 4].map((isa) => loadCodec({ isa })).filter((codec, isa) => codec.isa === isa);
 const noise = (bytes: number): Uint8Array => Uint8Array.from({ length: bytes }, (_, i) => (i * 2654435761) >>> 13);
 const SHAPES = Array.from({ length: 16 }, (_, k) => k + 1).flatMap((k) =>
   Array.from({ length: Math.min(k, 16 - k) + 1 }, (_, m) => ({ k, m })),
 );
 
-test.skipIf(!known)("HighwayHash-256 gives the published digests on every isa", () => {
+test("HighwayHash-256 gives the published digests on every instruction set", () => {
   for (const codec of CODECS) {
     for (const { inputHex, hashHex } of vectors.highwayhash256.cases) {
       if (inputHex === undefined) continue;
@@ -25,7 +24,7 @@ test.skipIf(!known)("HighwayHash-256 gives the published digests on every isa", 
   }
 });
 
-test.skipIf(!known)("shard and file sizes are those of the format", () => {
+test("shard and file sizes are those of the format", () => {
   for (const [k, total, , shardFile, framed] of vectors.shardSizes.rows) {
     expect({
       shardFileBytes: shardFileBytes(total, 1048576, k),
@@ -34,7 +33,7 @@ test.skipIf(!known)("shard and file sizes are those of the format", () => {
   }
 });
 
-test("every isa codes every shape to the same bytes, also of short and odd lengths", () => {
+test("every instruction set codes every shape to the same bytes, also of short and odd lengths", () => {
   const [portable, ...others] = CODECS as [Codec, ...Codec[]];
   for (const { k, m } of SHAPES) {
     for (const size of [1, k, 257, 1031]) {

@@ -2,18 +2,17 @@
  * Every ISA of this CPU through FFI, compared with published vectors and with the portable ISA, and the checks of
  * sizes that C trusts. test/codec-native has the exhaustive tests, with sanitizers and on arm64.
  */
+
 import { describe, expect, test } from "bun:test";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Codec, ISA_NAMES, loadCodec } from "../../../src/codec/native.ts";
 import { AssertionError } from "../../../src/core/assert.ts";
+import { fixturePath } from "../../fixtures.ts";
 
 const HASH_BYTES = 32;
 const LIBRARY = "build/libsherd-codec.so";
-const VECTORS = join(process.env["SHERD_FIXTURES"] ?? "../shared/fixtures", "xlmeta/vectors.json");
-const hasVectors = existsSync(VECTORS);
-if (!hasVectors) console.log(`codec vectors are missing (${VECTORS}); set SHERD_FIXTURES`);
 
 interface Vectors {
   readonly highwayhash256: {
@@ -27,7 +26,7 @@ interface Vectors {
     readonly example: { text: string; data: number; parity: number; shardsHex: readonly string[] };
   };
 }
-const vectors = hasVectors ? (JSON.parse(readFileSync(VECTORS, "utf8")) as Vectors) : null;
+const vectors = JSON.parse(readFileSync(fixturePath("xlmeta/vectors.json"), "utf8")) as Vectors;
 
 // One library each: an ISA is chosen for a whole library.
 const CODECS = [0, 1, 2, 3, 4].map((isa) => loadCodec({ isa })).filter((codec, isa) => codec.isa === isa);
@@ -70,8 +69,8 @@ test("the best isa of this CPU is among those tested", () => {
 });
 
 describe.each(CODECS.map((codec) => [ISA_NAMES[codec.isa] as string, codec] as const))("%s", (_, codec) => {
-  test.skipIf(vectors === null)("HighwayHash-256 gives the published hashes", () => {
-    const { cases, repeat, iteratedSelfTestHex } = (vectors as Vectors).highwayhash256;
+  test("HighwayHash-256 gives the published hashes", () => {
+    const { cases, repeat, iteratedSelfTestHex } = vectors.highwayhash256;
     for (const { inputHex, hashHex: wanted } of cases) {
       if (inputHex !== undefined) expect(hashHex(codec, new Uint8Array(Buffer.from(inputHex, "hex")))).toBe(wanted);
     }
@@ -87,8 +86,8 @@ describe.each(CODECS.map((codec) => [ISA_NAMES[codec.isa] as string, codec] as c
     expect(sum).toBe(iteratedSelfTestHex);
   });
 
-  test.skipIf(vectors === null)("parity rows are the published ones", () => {
-    const { parityRowsHex, example } = (vectors as Vectors).reedSolomon;
+  test("parity rows are the published ones", () => {
+    const { parityRowsHex, example } = vectors.reedSolomon;
     for (const [shape, rows] of Object.entries(parityRowsHex)) {
       const [k, m] = shape.split("+").map(Number) as [number, number];
       // The unit vectors as shards: byte i of a parity shard is its factor of data shard i.
@@ -107,8 +106,8 @@ describe.each(CODECS.map((codec) => [ISA_NAMES[codec.isa] as string, codec] as c
     expect(Array.from({ length: k + m }, (__, i) => hex(shard(i)))).toEqual([...example.shardsHex]);
   });
 
-  test.skipIf(vectors === null)("the sixty published sums of shards agree", () => {
-    for (const [shape, wanted] of Object.entries((vectors as Vectors).reedSolomon.xxh64OfShards_input_00_to_ff)) {
+  test("the sixty published sums of shards agree", () => {
+    for (const [shape, wanted] of Object.entries(vectors.reedSolomon.xxh64OfShards_input_00_to_ff)) {
       const [k, m] = shape.split("+").map(Number) as [number, number];
       const { slots, stride, shardBytes, shard } = slotsOf(
         Uint8Array.from({ length: 256 }, (__, i) => i),

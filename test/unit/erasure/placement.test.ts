@@ -8,7 +8,7 @@ import {
   sipHash24,
 } from "../../../src/erasure/set/placement.ts";
 import { uuidBytes } from "../../../src/storage/xl-meta/uuid.ts";
-import { fixtureJson, onFixtures, unhex } from "../storage/xl-meta-fixtures.ts";
+import { fixtureJson, unhex } from "../storage/xl-meta-fixtures.ts";
 
 interface Placement {
   readonly deploymentId: string;
@@ -33,7 +33,7 @@ describe("placement of a name", () => {
     expect(distribution(name, 16)).toEqual([...row.hashOrder16]);
   });
 
-  onFixtures("SipHash-2-4 gives the reference value and takes text and bytes alike", () => {
+  test("SipHash-2-4 gives the reference value and takes text and bytes alike", () => {
     const [high, low] = sipHash24(uuidBytes(deploymentId), new TextEncoder().encode("object"));
     expect([high.toString(16), low.toString(16)]).toEqual(["4f49d9e2", "772a878d"]);
     expect(new SetChooser("SIPMOD", deploymentId, 200).choose("SHØRT")).toBe(49);

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { FormatError } from "../../../src/core/format-error.ts";
 import { awayPools, decodePoolMeta, encodePoolMeta, type PoolStatus } from "../../../src/erasure/pools/pool-meta.ts";
 import { takeoverDocuments } from "../storage/takeover-drives.ts";
-import { hex, onFixtures } from "../storage/xl-meta-fixtures.ts";
+import { hex } from "../storage/xl-meta-fixtures.ts";
 
 const PATH = /\.minio\.sys\/pool\.bin\/xl\.meta$/;
 
@@ -10,13 +10,13 @@ function poolBin(set: string): Uint8Array {
   return [...takeoverDocuments(set, PATH).values()][0] as Uint8Array;
 }
 
-onFixtures.each(["pools", "pools-decom", "set4"])("pool.bin of %s decodes, and encodes to the same bytes", (set) => {
+test.each(["pools", "pools-decom", "set4"])("pool.bin of %s decodes, and encodes to the same bytes", (set) => {
   const documents = takeoverDocuments(set, PATH);
   expect(documents.size).toBeGreaterThan(0);
   for (const bytes of documents.values()) expect(hex(encodePoolMeta(decodePoolMeta(bytes)))).toBe(hex(bytes));
 });
 
-onFixtures("a drained pool shows its decommission", () => {
+test("a drained pool shows its decommission", () => {
   const [first, second] = decodePoolMeta(poolBin("pools-decom")) as [PoolStatus, PoolStatus];
   expect({ firstArgument: first.argument, secondArgument: second.argument }).toEqual({
     firstArgument: "d{1...4}",
@@ -27,7 +27,7 @@ onFixtures("a drained pool shows its decommission", () => {
   expect(second.decommission).toBeNull();
 });
 
-onFixtures("every truncation is refused", () => {
+test("every truncation is refused", () => {
   const bytes = poolBin("pools-decom");
   for (let length = 0; length < bytes.length; length++)
     expect(() => decodePoolMeta(bytes.subarray(0, length))).toThrow(FormatError);
@@ -42,7 +42,7 @@ test("an absent pool that was not drained is missed, unless it came back under a
   expect(awayPools([], ["a"])).toEqual([]);
 });
 
-onFixtures("a drained pool is not missed", () => {
+test("a drained pool is not missed", () => {
   const known = decodePoolMeta(poolBin("pools-decom"));
   expect(awayPools(known, ["d{5...12}"])).toEqual([]);
   expect(awayPools(known, ["d{1...4}"])).toEqual(["d{5...12}"]);

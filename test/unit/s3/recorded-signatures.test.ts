@@ -1,17 +1,16 @@
-/**
- * Recorded signatures of MinIO's own client: each request is recognized as its signer's. Needs the fixtures
- * (SHERD_FIXTURES).
- */
+/** Recorded signatures of MinIO's own client: each request is recognized as its signer's. */
+
 import { expect, test } from "bun:test";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { HttpRequest } from "../../../src/http/server.ts";
 import type { Identities } from "../../../src/iam/principal.ts";
 import { authenticate } from "../../../src/s3/auth/authenticate.ts";
 import { parseIsoBasic, SigningKeys } from "../../../src/s3/auth/sigv4.ts";
 import { parseQuery } from "../../../src/s3/wire/query.ts";
+import { fixturePath } from "../../fixtures.ts";
 
-const FOLDER = join(process.env["SHERD_FIXTURES"] ?? join(import.meta.dir, "../../../../shared/fixtures"), "admin");
+const FOLDER = fixturePath("admin");
 const SIGNER = "minioadmin"; // its secret is the same
 
 interface Recorded {
@@ -20,7 +19,7 @@ interface Recorded {
   }[];
 }
 
-test.skipIf(!existsSync(FOLDER))("every recorded request of mc is accepted", () => {
+test("every recorded request of mc is accepted", () => {
   const identities = {
     find: (accessKey: string) =>
       accessKey === SIGNER ? { secretKey: SIGNER, sessionToken: null, principal: { kind: "root" } } : null,

@@ -9,7 +9,7 @@ import {
   uploadParent,
   uploadPath,
 } from "../../../src/storage/drive/paths.ts";
-import { fixtureJson, onFixtures } from "./xl-meta-fixtures.ts";
+import { fixtureJson } from "./xl-meta-fixtures.ts";
 
 interface Multipart {
   readonly bucket: string;
@@ -48,7 +48,7 @@ test.each([
 describe("uploads", () => {
   const { bucket, object, shaDir, uploadDir, uploadId } = VECTORS.multipart;
 
-  onFixtures("names are MinIO's", () => {
+  test("names are MinIO's", () => {
     expect(uploadParent(bucket, object)).toBe(shaDir);
     expect(uploadPath(bucket, object, uploadDir)).toBe(`multipart/${shaDir}/${uploadDir}`);
     expect(uploadDirName("6ba7b810-9dad-41d1-80b4-00c04fd430c8", 1_700_000_000_123_456_789n)).toBe(uploadDir);

@@ -1,10 +1,9 @@
 /** Files of the drive sets that MinIO servers of several years left, read from their archives. */
-import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+
+import { readFileSync } from "node:fs";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { decodeVersion } from "../../../src/storage/xl-meta/xl-meta-version.ts";
-
-const ROOT = join(process.env["SHERD_FIXTURES"] ?? "../shared/fixtures", "takeover");
+import { fixturePath } from "../../fixtures.ts";
 
 export interface DriveFile {
   /** From the drive's folder on: `d1/bucket/key/xl.meta`. */
@@ -12,15 +11,9 @@ export interface DriveFile {
   readonly bytes: Uint8Array;
 }
 
-export function takeoverSets(): string[] {
-  return (existsSync(ROOT) ? readdirSync(ROOT) : [])
-    .filter((name) => name.endsWith(".tar.gz"))
-    .map((name) => name.slice(0, -7));
-}
-
 /** Files of a set whose path matches; knows plain, GNU long and pax path entries. */
 export function takeoverFiles(set: string, wanted: RegExp): DriveFile[] {
-  const tar = Buffer.from(Bun.gunzipSync(new Uint8Array(readFileSync(join(ROOT, `${set}.tar.gz`)))));
+  const tar = Buffer.from(Bun.gunzipSync(new Uint8Array(readFileSync(fixturePath(`takeover/${set}.tar.gz`)))));
   const files: DriveFile[] = [];
   let longName = "";
   for (let at = 0; at + 512 <= tar.length && tar[at] !== 0; ) {

@@ -5,7 +5,8 @@ import { decodePartMeta, encodePartMeta } from "../../../src/storage/xl-meta/par
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { compareHeaders, headerOf, type XlHeader } from "../../../src/storage/xl-meta/xl-meta-header.ts";
 import { decodeVersion, encodeVersion, isReadable } from "../../../src/storage/xl-meta/xl-meta-version.ts";
-import { type DriveFile, takeoverFiles, takeoverSets } from "./takeover-drives.ts";
+import { takeoverSets } from "../../fixtures.ts";
+import { type DriveFile, takeoverFiles } from "./takeover-drives.ts";
 
 /** Files that the makers of the set damaged on purpose. */
 const DAMAGED = new Set(["degraded d2/ver/many/inline/xl.meta", "degraded d3/plain/rrs/standard/xl.meta"]);

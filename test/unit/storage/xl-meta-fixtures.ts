@@ -1,14 +1,13 @@
 /** Reads the xl.meta samples and their expected decodings from the fixture folder (zip members and zstd included). */
+
 import { test } from "bun:test";
-import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { inflateRawSync } from "node:zlib";
+import { fixturePath, hasFixture } from "../../fixtures.ts";
 
-const ROOT = join(process.env["SHERD_FIXTURES"] ?? "../shared/fixtures", "xlmeta");
-
-/** They are not in this repository: where they are not, what needs them is skipped. */
-const hasFixtures = existsSync(ROOT);
-export const onFixtures = test.skipIf(!hasFixtures);
+/** The samples come from other projects and are not in this repository (test/fixtures/README.md). */
+export const hasSamples = hasFixture("xlmeta/expected.json");
+export const onSamples = test.skipIf(!hasSamples);
 
 export interface ExpectedVersion {
   readonly versionId: string;
@@ -38,14 +37,14 @@ export interface ExpectedFile {
 
 /** `absent`: where there are none. */
 export function fixtureJson<T>(name: string, absent: T): T {
-  if (!hasFixtures) return absent;
-  return JSON.parse(readFileSync(join(ROOT, name), "utf8")) as T;
+  if (!hasFixture(`xlmeta/${name}`)) return absent;
+  return JSON.parse(readFileSync(fixturePath(`xlmeta/${name}`), "utf8")) as T;
 }
 
 /** Bytes of a fixture; `archive.zip!member` and `.zst` are unpacked. */
 export function fixture(name: string): Uint8Array {
   const [file = "", member] = name.split("!");
-  const bytes = new Uint8Array(readFileSync(join(ROOT, file)));
+  const bytes = new Uint8Array(readFileSync(fixturePath(`xlmeta/${file}`)));
   if (member !== undefined) return zipMember(bytes, member);
   return file.endsWith(".zst") ? new Uint8Array(Bun.zstdDecompressSync(bytes)) : bytes;
 }

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { MsgpackReader } from "../../../src/core/formats/msgpack.ts";
 import { signatureOf, VersionHash } from "../../../src/storage/xl-meta/xl-meta-header.ts";
 import { type AnyVersion, decodeVersion, encodeVersion } from "../../../src/storage/xl-meta/xl-meta-version.ts";
-import { fixtureJson, onFixtures, unhex } from "./xl-meta-fixtures.ts";
+import { fixtureJson, unhex } from "./xl-meta-fixtures.ts";
 
 interface Hashed {
   readonly MetaSys: Readonly<Record<string, string>>;
@@ -43,14 +43,14 @@ function bodyOf(type: 1 | 2, inner: Uint8Array): Uint8Array {
   );
 }
 
-onFixtures("the two hashes are XXH3 and XXH64 of the reference", () => {
+test("the two hashes are XXH3 and XXH64 of the reference", () => {
   for (const { inputHex, xxh3_64 } of VECTORS.mapHash.xxh3)
     expect(Bun.hash.xxHash3(unhex(inputHex))).toBe(BigInt(`0x${xxh3_64}`));
   for (const { inputHex, xxh64 } of VECTORS.mapHash.xxh64)
     expect(Bun.hash.xxHash64(unhex(inputHex))).toBe(BigInt(`0x${xxh64}`));
 });
 
-onFixtures("maps hash to the known values in any order", () => {
+test("maps hash to the known values in any order", () => {
   for (const { map, hash } of VECTORS.mapHash.user) {
     const entries = Object.entries(map);
     expect(new VersionHash().addUser(new Map(entries)).value).toBe(BigInt(`0x${hash}`));

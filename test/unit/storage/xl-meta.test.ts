@@ -12,7 +12,16 @@ import {
   isReadable,
   type ObjectVersion,
 } from "../../../src/storage/xl-meta/xl-meta-version.ts";
-import { type ExpectedFile, type ExpectedVersion, fixture, fixtureJson, hex, onFixtures } from "./xl-meta-fixtures.ts";
+import { type DriveFile, takeoverFiles } from "./takeover-drives.ts";
+import {
+  type ExpectedFile,
+  type ExpectedVersion,
+  fixture,
+  fixtureJson,
+  hasSamples,
+  hex,
+  onSamples,
+} from "./xl-meta-fixtures.ts";
 
 const EXPECTED = Object.entries(fixtureJson<Record<string, ExpectedFile>>("expected.json", {}));
 const CURRENT = EXPECTED.filter(([, file]) => file.headerVersion === 3).map(([name]) => name);
@@ -105,7 +114,7 @@ describe("files that MinIO wrote", () => {
     expect(hex(rebuilt.encode())).toBe(hex(fixture(name)));
   });
 
-  onFixtures("bodies of every fixture re-encode to the same bytes", () => {
+  onSamples("external samples: bodies of every fixture re-encode to the same bytes", () => {
     for (const [name] of EXPECTED) {
       for (const { body } of XlMeta.decode(fixture(name)).versions.slice(0, 20)) {
         expect(hex(encodeVersion(decodeVersion(body)))).toBe(hex(body));
@@ -113,7 +122,7 @@ describe("files that MinIO wrote", () => {
     }
   });
 
-  onFixtures("the ten drives of one object agree, whatever container they wrote", () => {
+  onSamples("external samples: the ten drives of one object agree, whatever container they wrote", () => {
     const signatures = new Set<number>();
     for (const [name] of EXPECTED.filter(([file]) => file.startsWith("xl-meta-consist"))) {
       for (const { header } of XlMeta.decode(fixture(name)).versions) signatures.add(header.signature);
@@ -400,11 +409,13 @@ function withMetaVersion(bytes: Uint8Array, metaVersion: number): Uint8Array {
 }
 
 describe("damage", () => {
-  const samples = [
-    ...CURRENT,
-    "v1.0-single.xl.meta",
-    "xl-meta-merge.zip!xl1/testbucket/hosts/xl.meta",
-    "xl-meta-consist.zip!1/xl.meta",
+  const drive = (set: string, path: RegExp): Uint8Array => (takeoverFiles(set, path)[0] as DriveFile).bytes;
+  const VERSIONED = /d1\/ver\/many\/inline\/xl\.meta$/;
+  const samples: [string, Uint8Array][] = [
+    ...["set4", "old-2024-03-26"].map((set): [string, Uint8Array] => [set, drive(set, VERSIONED)]),
+    ...(hasSamples ? ["v1.0-single.xl.meta", "xl-meta-merge.zip!xl1/testbucket/hosts/xl.meta"] : []).map(
+      (name): [string, Uint8Array] => [name, fixture(name)],
+    ),
   ];
 
   /** Decodes everything there is; only FormatError may come out. */
@@ -424,15 +435,14 @@ describe("damage", () => {
     }
   }
 
-  onFixtures.each(samples)("%s cut anywhere in its metadata is refused, in its inline data is read", (name) => {
-    const bytes = fixture(name);
+  test.each(samples)("%s cut anywhere in its metadata is refused, in its inline data is read", (_, bytes) => {
     for (let length = 0; length < Math.min(bytes.length, 1200); length++) readAll(bytes.subarray(0, length));
     for (let length = 0; length < Math.min(bytes.length, 200); length++)
       expect(readAll(bytes.subarray(0, length))).toBe("refused");
   });
 
-  onFixtures.each(samples)("%s with any byte changed is read or refused, never a crash", (name) => {
-    const bytes = fixture(name).slice(0, 5000);
+  test.each(samples)("%s with any byte changed is read or refused, never a crash", (_, sample) => {
+    const bytes = sample.slice(0, 5000);
     let state = 12345;
     const next = (): number => (state = (Math.imul(state, 1103515245) + 12345) >>> 0);
     for (let round = 0; round < 1500; round++) {
@@ -444,14 +454,14 @@ describe("damage", () => {
     }
   });
 
-  onFixtures("a checksum that does not fit is refused", () => {
-    const bytes = fixture("hv3-object_small_txt.xl.meta").slice();
+  test("a checksum that does not fit is refused", () => {
+    const bytes = drive("set4", VERSIONED).slice();
     bytes[100] = (bytes[100] as number) ^ 1;
     expect(() => XlMeta.decode(bytes)).toThrow(FormatError);
   });
 
-  onFixtures("newer container, header and meta versions are refused", () => {
-    const good = fixture("hv3-object_small_txt.xl.meta");
+  test("newer container, header and meta versions are refused", () => {
+    const good = drive("set4", VERSIONED);
     for (const [at, value] of [
       [4, 2],
       [6, 4],
