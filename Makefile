@@ -3,7 +3,7 @@ export PATH := $(CURDIR)/.tools/bin:$(CURDIR)/node_modules/.bin:$(PATH)
 # What image and deb are for: amd64 or arm64. Each is built on both.
 ARCH ?= $(if $(filter aarch64 arm64,$(shell uname -m)),arm64,amd64)
 .PHONY: run unit test test-busy check build image deb release packages bench model sim sim-cluster sim-planted fuzz fuzz-native native crash memory memory-limit \
-	cluster compat differential s3-tests ci setup reference format clean
+	cluster compat differential s3-tests coverage ci setup reference format clean
 
 run: build ## a server on ./data{1...4}; NODES=4: four that are one store, on ports 9000 to 9003
 	@NODES=$(NODES) scripts/run.sh
@@ -84,7 +84,11 @@ differential: setup ## the same requests to sherd and to MinIO (`minio` on the P
 s3-tests: build ## ceph's s3-tests against dist/sherd: S3TESTS_DIR names a checkout, ARGS="-k acl" picks some
 	@test/compat/s3-tests/run.sh $(ARGS)
 
-ci: ## check, test, native, build, compat, cluster and packages, with one sum at the end
+coverage: setup ## line coverage of the tests that run in-process: a table, and coverage/lcov.info
+	@scripts/codec.sh && bun test --timeout 600000 --only-failures --coverage --coverage-reporter=text --coverage-reporter=lcov \
+		$(or $(TESTS),test/unit test/contract test/sim test/fuzz)
+
+ci: ## check, test, native, build, compat, differential, cluster and packages, with one sum at the end
 	@scripts/ci.sh
 
 setup: ## Bun into .tools, dependencies into node_modules

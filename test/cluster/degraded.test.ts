@@ -103,7 +103,7 @@ function mounted(name: string): { cwd: string; drive: Record<"d3" | "d4", Mounte
   };
 }
 
-test.skipIf(refusal !== null)("full drives under load", async () => {
+test.skipIf(refusal !== null)("full drives under load (needs mounts)", async () => {
   using at = mounted("full");
   await failAndComeBack(at.cwd, {
     begin: (drive) => at.drive[drive].fill(),
@@ -113,7 +113,7 @@ test.skipIf(refusal !== null)("full drives under load", async () => {
   });
 });
 
-test.skipIf(refusal !== null)("read-only drives under load", async () => {
+test.skipIf(refusal !== null)("read-only drives under load (needs mounts)", async () => {
   using at = mounted("read-only");
   await failAndComeBack(at.cwd, {
     begin: (drive) => at.drive[drive].makeReadOnly(),

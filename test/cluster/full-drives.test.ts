@@ -87,24 +87,27 @@ async function deleteAll(client: S3Client, { plain, versions }: Contents, body: 
   await eventually(() => client.put("/plain/again", LARGE));
 }
 
-test.skipIf(refusal !== null)("one node that is full of inline objects, after a kill and after a stop", async () => {
-  using drives = new Drives();
-  drives.mount("d1", "d2", "d3", "d4");
-  const options = { cwd: drives.cwd, flags: FLAGS };
-  await using first = await ServerProcess.start(options);
-  const contents = await fillStore(first.client, INLINE);
-  await first.kill();
-  drives.fill();
-  await using second = await ServerProcess.start(options);
-  expect((await second.client.put("/plain/more", LARGE)).status).toBe(507);
-  await second.stop();
-  drives.fill();
-  await using third = await ServerProcess.start(options);
-  await deleteAll(third.client, contents, INLINE);
-});
+test.skipIf(refusal !== null)(
+  "one node that is full of inline objects, after a kill and after a stop (needs mounts)",
+  async () => {
+    using drives = new Drives();
+    drives.mount("d1", "d2", "d3", "d4");
+    const options = { cwd: drives.cwd, flags: FLAGS };
+    await using first = await ServerProcess.start(options);
+    const contents = await fillStore(first.client, INLINE);
+    await first.kill();
+    drives.fill();
+    await using second = await ServerProcess.start(options);
+    expect((await second.client.put("/plain/more", LARGE)).status).toBe(507);
+    await second.stop();
+    drives.fill();
+    await using third = await ServerProcess.start(options);
+    await deleteAll(third.client, contents, INLINE);
+  },
+);
 
 test.skipIf(refusal !== null)(
-  "inline versions are deleted one by one from drives that many clients have filled",
+  "inline versions are deleted one by one from drives that many clients have filled (needs mounts)",
   async () => {
     using drives = new Drives();
     drives.mount("d1", "d2", "d3", "d4");
@@ -131,7 +134,7 @@ test.skipIf(refusal !== null)(
   },
 );
 
-test.skipIf(refusal !== null)("four nodes that are full", async () => {
+test.skipIf(refusal !== null)("four nodes that are full (needs mounts)", async () => {
   using drives = new Drives();
   await using nodes = await NodeProcesses.create(drives.cwd);
   for (const number of nodes.numbers) rmdirSync(join(drives.cwd, `d${number}`));
@@ -146,7 +149,7 @@ test.skipIf(refusal !== null)("four nodes that are full", async () => {
 });
 
 test.skipIf(refusal !== null)(
-  "full drives that sherd has never used are read, and written when there is space",
+  "full drives that sherd has never used are read, and written when there is space (needs mounts)",
   async () => {
     using drives = new Drives();
     drives.mount("d1", "d2", "d3", "d4");
@@ -167,7 +170,7 @@ test.skipIf(refusal !== null)(
 );
 
 test.skipIf(refusal !== null)(
-  "a key of a full pool is overwritten into another pool, and frees its old copy",
+  "a key of a full pool is overwritten into another pool, and frees its old copy (needs mounts)",
   async () => {
     using drives = new Drives();
     drives.mount("a1", "a2", "a3", "a4");

@@ -28,7 +28,7 @@ const CUTS: readonly Cut[] = [
 if (!Namespaces.arePossible) tell("partitions are skipped: they need unshare --net, nsenter, ip and nft");
 
 test.skipIf(!Namespaces.arePossible)(
-  "the side with a quorum writes, no side shows what is old, later all agree",
+  "the side with a quorum writes, no side shows what is old, later all agree (needs network namespaces)",
   async () => {
     using spaces = await Namespaces.create(ALL);
     await using trial = await Trial.start({ network: NETWORK, options: (one) => ({ through: spaces.enter(one) }) });

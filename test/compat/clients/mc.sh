@@ -3,7 +3,7 @@
 . "$(dirname "$0")/../suite.sh"
 
 if [ -z "${SHERD_COMPAT_MC:-}" ]; then
-  echo "skip mc: SHERD_COMPAT_MC names no executable"
+  echo "skip mc: not installed, or SHERD_COMPAT_MC does not name it"
   skipped=1
   finish
   exit
