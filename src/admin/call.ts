@@ -5,7 +5,7 @@
  */
 
 import type { Cancellation } from "../core/cancellation.ts";
-import type { HeaderList } from "../http/server.ts";
+import type { HeaderList } from "../http/response.ts";
 import { isObject, type JsonObject } from "../iam/documents.ts";
 import type { IamChange, IamWriter } from "../iam/iam-change.ts";
 import { SealError } from "../iam/password-envelope.ts";

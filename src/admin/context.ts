@@ -13,7 +13,6 @@ import type { ConfigStore } from "../settings/config-store.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import type { Rng } from "../sys/rng.ts";
-import type { NodesSeen } from "./server-list.ts";
 
 export interface AdminContext {
   readonly iam: IamStore;
@@ -50,4 +49,19 @@ export interface ServerFacts {
   readonly cores: number;
   readonly standardParity: number;
   readonly reducedParity: number;
+}
+
+/** The other nodes of a store, as this one sees them. */
+export interface NodesSeen {
+  others(): readonly {
+    /** host:port */
+    readonly name: string;
+    readonly isConnected: boolean;
+    /** "" = it has not answered yet. */
+    readonly version: string;
+    /** By its own clock; 0 = it has not answered yet. */
+    readonly startedMs: number;
+  }[];
+  /** Which node has the drive, and in which folder. */
+  placeOf(endpoint: string): { readonly node: string; readonly path: string };
 }

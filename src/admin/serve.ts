@@ -3,7 +3,8 @@
  * handler. Errors are JSON. `observe/served-request.ts` has what is common to all APIs. Source: docs/admin.md §1.
  */
 
-import type { HeaderList, HttpExchange, HttpRequest } from "../http/server.ts";
+import type { HeaderList } from "../http/response.ts";
+import type { HttpExchange, HttpRequest } from "../http/server.ts";
 import { IamError } from "../iam/iam-error.ts";
 import { type Refusal, ServedRequest, type ServingDeps, type Surface } from "../observe/served-request.ts";
 import { SettingsError } from "../settings/errors.ts";

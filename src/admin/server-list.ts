@@ -1,21 +1,7 @@
 /** The servers of `mc admin info`: this node and the others, each with its drives. Source: docs/admin.md §3.1. */
+
 import type { JsonObject } from "../iam/documents.ts";
 import type { AdminContext } from "./context.ts";
-
-/** The other nodes of a store, as this one sees them. */
-export interface NodesSeen {
-  others(): readonly {
-    /** host:port */
-    readonly name: string;
-    readonly isConnected: boolean;
-    /** "" = it has not answered yet. */
-    readonly version: string;
-    /** By its own clock; 0 = it has not answered yet. */
-    readonly startedMs: number;
-  }[];
-  /** Which node has the drive, and in which folder. */
-  placeOf(endpoint: string): { readonly node: string; readonly path: string };
-}
 
 /** `drives`: those of all nodes. */
 export function serverList(

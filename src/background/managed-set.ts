@@ -43,9 +43,9 @@ export class ManagedSet implements SetOfBay {
     const drives = this.bays.map(({ guard, remote }) => remote ?? guard);
     const seen = drives.map((drive, i) => (shape.seenAs === undefined ? drive : shape.seenAs(drive, i)));
     const { poolIndex, setIndex, standardParity, reducedParity } = shape;
-    this.set = new ErasureSet(poolIndex, setIndex, seen, standardParity, reducedParity, resources);
-    this.hintStore = new HintStore(this.set, background, shape.hintBytesMax);
-    this.set.hints = this.hintStore;
+    const hintsOf = (set: ErasureSet): HintStore => new HintStore(set, background, shape.hintBytesMax);
+    this.set = new ErasureSet(poolIndex, setIndex, seen, standardParity, reducedParity, resources, hintsOf);
+    this.hintStore = this.set.hints as HintStore;
     // Before any operation is resolved: a drive that lacks keys must not vote on them.
     for (const [position, bay] of this.bays.entries()) if (bay.isIncomplete) this.set.rebuilding.add(position);
   }

@@ -8,7 +8,6 @@
 import { assert } from "../core/assert.ts";
 import { LentBytes } from "../core/formats/msgpack.ts";
 import { HASH_BYTES } from "./bitrot.ts";
-import type { Codec } from "./native.ts";
 
 /** Room for an inline shard of 128 KiB and its metadata. A longer xl.meta is left to the full parser. */
 const SLOT_BYTES = 136 * 1024;
@@ -25,6 +24,15 @@ export interface Piece {
   readonly to: number;
 }
 
+/** The part of the codec that the comparer calls. */
+interface ComparerCodec {
+  ptr(view: Uint8Array | Uint32Array): number;
+  readonly symbols: {
+    sherd_glance(slots: number, stride: number, bytes: number, count: number, out: number): number;
+    sherd_verify(hash: number, data: number, bytes: number): number;
+  };
+}
+
 export class MetaComparer {
   /** The memory of all slots. */
   readonly lent: LentBytes;
@@ -34,7 +42,7 @@ export class MetaComparer {
   private readonly found = new Uint32Array(new ArrayBuffer(1024));
   private readonly pointers: { readonly slots: number; readonly sizes: number; readonly found: number };
 
-  constructor(private readonly codec: Codec) {
+  constructor(private readonly codec: ComparerCodec) {
     const memory = new ArrayBuffer(SLOT_BYTES * SLOTS);
     this.lent = new LentBytes(new Uint8Array(memory));
     this.slots = Array.from({ length: SLOTS }, (_, i) => new Uint8Array(memory, i * SLOT_BYTES, SLOT_BYTES));

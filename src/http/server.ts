@@ -11,7 +11,7 @@ import { DeadlineWatch } from "../core/deadline-watch.ts";
 import type { IpRange } from "../core/formats/ip-range.ts";
 import { networkOf } from "../core/formats/network-of.ts";
 import { SlowClients } from "../core/memory/slow-clients.ts";
-import type { ByteSink, ByteSource } from "../core/streams/byte-stream.ts";
+import type { ByteSource } from "../core/streams/byte-stream.ts";
 import type { TurnWatch } from "../core/turn-watch.ts";
 import { threadCpuMs } from "../sys/machine.ts";
 import type { RequestBody } from "./body.ts";
@@ -24,7 +24,7 @@ import type { RequestHead } from "./head.ts";
 import { COST } from "./intake.ts";
 import { Listener, type ListenerOptions } from "./listener.ts";
 import { MemoryShares } from "./memory-shares.ts";
-import { type AnswerRules, type Asked, Responder, STALLED, StandardHeaders } from "./response.ts";
+import { type AnswerRules, type Asked, type HttpResponder, Responder, STALLED, StandardHeaders } from "./response.ts";
 import type { ClientCertificate, Socket, SocketCalls } from "./socket.ts";
 import { type Adaptation, TurnBudget } from "./turn-budget.ts";
 import { TurnQueue } from "./turn-queue.ts";
@@ -75,38 +75,6 @@ export interface HttpRequest {
   /** Cancelled when the client disconnects. */
   readonly signal: Cancellation;
 }
-
-export interface HttpResponder {
-  /**
-   * Sends a whole response. `body` must not change until the promise resolves. For HEAD, its length is sent and its
-   * bytes are not.
-   */
-  send(status: number, headers: HeaderList, body: Uint8Array | string): Promise<void>;
-  /**
-   * Sets the status and headers. Write the body to the returned sink, then call `end`. `length` is its exact size, or
-   * null if unknown. The head is sent with the first bytes of the body; until then another response can replace it.
-   * Headers with invalid names are omitted, and values that are not Latin-1 are sent as UTF-8.
-   */
-  start(status: number, headers: HeaderList, length: number | null): ByteSink;
-  /**
-   * Writes the body after `start`. `send` writes it from byte `from`. If others need the memory that `send` holds while
-   * the client is slow, the sink throws GaveWay, and `send` is called again when the client has read what was written.
-   */
-  stream(send: (sink: ByteSink, from: number) => Promise<void>): Promise<void>;
-  end(): Promise<void>;
-  /** Aborts the response: closes the connection if the head has been sent, and sends status 500 otherwise. */
-  destroy(): void;
-  /** Whether the head has been sent, so that the status can no longer change. */
-  readonly headSent: boolean;
-  /** Bytes of the body that were written. */
-  readonly bytesSent: number;
-  /** When the first byte was written, by `elapsedMs` of the options. NaN before that. */
-  readonly firstByteMs: number;
-  /** Whether the client disconnected before the response was complete. */
-  readonly clientLeft: boolean;
-}
-export type Header = readonly [name: string, value: string];
-export type HeaderList = readonly Header[];
 
 export interface HttpExchange {
   readonly request: HttpRequest;

@@ -3,7 +3,13 @@
  * between a decision and its writes. Each write goes to the drives first and to memory then. Throws IamError,
  * QuorumError and WriteConflict.
  */
+
 import { QuorumError } from "../core/quorum-error.ts";
+import type { ChangeRegister } from "../erasure/pools/change-register.ts";
+import type { Log } from "../observe/log.ts";
+import type { Clock } from "../sys/clock.ts";
+import type { Rng } from "../sys/rng.ts";
+import type { ConfigDocuments } from "./config-documents.ts";
 import {
   encodeGroup,
   encodeIdentity,
@@ -26,7 +32,7 @@ import {
   mappingPath,
   policyPath,
 } from "./iam-state.ts";
-import type { IamOptions } from "./iam-store.ts";
+import type { RootCredentials } from "./principals.ts";
 
 /** Limit for each kind of identity, which bounds the memory. */
 export const IDENTITIES_MAX = 100_000;
@@ -159,4 +165,15 @@ export async function inBatches<T>(items: readonly T[], work: (item: T) => Promi
     const other = errors.find((error) => !(error instanceof WriteConflict));
     throw other ?? new WriteConflict(conflicts.flatMap(({ paths }) => paths));
   }
+}
+
+export interface IamOptions {
+  readonly documents: ConfigDocuments;
+  readonly register: ChangeRegister;
+  readonly root: RootCredentials;
+  readonly clock: Clock;
+  readonly rng: Rng;
+  readonly log: Log;
+  /** Role ARN of an OpenID provider → policy names. */
+  readonly roles: ReadonlyMap<string, readonly string[]>;
 }

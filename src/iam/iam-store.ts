@@ -15,13 +15,16 @@ import { messageOf } from "../core/message-of.ts";
 import { Pace } from "../core/pace.ts";
 import { processLocks } from "../core/process-locks.ts";
 import { QuorumError } from "../core/quorum-error.ts";
-import type { ChangeRegister } from "../erasure/pools/change-register.ts";
-import type { Log } from "../observe/log.ts";
-import type { Clock } from "../sys/clock.ts";
-import type { Rng } from "../sys/rng.ts";
 import { isCanned } from "./canned-policies.ts";
-import type { ConfigDocuments } from "./config-documents.ts";
-import { BATCH, IamChange, type IamWriter, inBatches, WriteConflict, type Written } from "./iam-change.ts";
+import {
+  BATCH,
+  IamChange,
+  type IamOptions,
+  type IamWriter,
+  inBatches,
+  WriteConflict,
+  type Written,
+} from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
 import {
   type DocumentName,
@@ -33,7 +36,7 @@ import {
   policyPath,
 } from "./iam-state.ts";
 import type { Account, FoundIdentity, Identities } from "./principal.ts";
-import { Principals, type RootCredentials } from "./principals.ts";
+import { Principals } from "./principals.ts";
 
 const RELOAD_MS = 10 * 60_000;
 /** With more documents, reloads are rarer in proportion, so that they cost the same share of the processor. */
@@ -55,17 +58,6 @@ export interface Requester {
   readonly user: string;
   /** Called inside of the change, before each attempt. Throws if the requester has lost the right to it. */
   confirm(): void;
-}
-
-export interface IamOptions {
-  readonly documents: ConfigDocuments;
-  readonly register: ChangeRegister;
-  readonly root: RootCredentials;
-  readonly clock: Clock;
-  readonly rng: Rng;
-  readonly log: Log;
-  /** Role ARN of an OpenID provider → policy names. */
-  readonly roles: ReadonlyMap<string, readonly string[]>;
 }
 
 export class IamStore implements Identities, IamWriter {

@@ -2,7 +2,7 @@
  * The other nodes of a cluster, as seen during startup. Determines which drives are local, forwards requests about the
  * formats of remote drives, and waits until enough of them are online.
  */
-import type { NodesSeen } from "../admin/server-list.ts";
+import type { NodesSeen } from "../admin/context.ts";
 import { Cluster, ClusterError, type ClusterOptions } from "../cluster/cluster.ts";
 import { answerAboutFormats, type DrivePlace, PlaceElsewhere } from "../cluster/format-rpc.ts";
 import type { PoolLayout } from "../config/endpoints.ts";

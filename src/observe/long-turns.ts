@@ -4,8 +4,8 @@
  */
 import { MACHINE, TurnWatch } from "../core/turn-watch.ts";
 import type { Clock } from "../sys/clock.ts";
+import type { Families, Row } from "./families.ts";
 import type { Log } from "./log.ts";
-import type { Families, Row } from "./metrics.ts";
 
 const LOG_EVERY_MS = 60_000;
 /** Turns without a named operation, such as background storage work and garbage collection. */

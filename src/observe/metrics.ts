@@ -3,6 +3,7 @@
  * MinIO's dashboards expect (docs/s3.md §6.2, v2 names), and `sherd_*` for metrics that MinIO does not have. Each
  * scrape gets its own registry. Unknown values are omitted.
  */
+
 import type { Counter, Gauge, Registry } from "prom-client";
 import type { Clock } from "../sys/clock.ts";
 import {
@@ -13,6 +14,7 @@ import {
   lastActivityFamilies,
 } from "./activity-families.ts";
 import type { EventLoopLag } from "./event-loop-lag.ts";
+import type { Families, Labels, MetricsKind, Row } from "./families.ts";
 import { type LogFacts, logFamilies } from "./log-families.ts";
 import type { LongTurns } from "./long-turns.ts";
 import { type MaintenanceFacts, maintenanceFamilies } from "./maintenance-families.ts";
@@ -22,7 +24,6 @@ import type { ProcessUsage } from "./process-usage.ts";
 import { type ApiCounter, RequestCounters, TTFB_SECONDS } from "./request-counters.ts";
 import { type BucketUsageFacts, bucketUsageFamilies, clusterUsageFamilies, type UsageFacts } from "./usage-families.ts";
 
-export type MetricsKind = "node" | "cluster" | "bucket" | "resource";
 const KINDS: ReadonlySet<string> = new Set<MetricsKind>(["node", "cluster", "bucket", "resource"]);
 const PATH = "/minio/v2/metrics/";
 
@@ -110,14 +111,6 @@ export interface MetricsOptions {
   /** Value of the `server` label: host:port of this node. */
   readonly server: string;
   readonly version: string;
-}
-
-export type Labels = Readonly<Record<string, string>>;
-export type Row = readonly [labels: Labels, value: number | null | undefined];
-export type Family = (name: string, help: string, rows: readonly Row[]) => void;
-export interface Families {
-  readonly gauge: Family;
-  readonly counter: Family;
 }
 
 export class Metrics {

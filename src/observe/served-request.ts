@@ -6,7 +6,8 @@
 import { AssertionError } from "../core/assert.ts";
 import { messageOf } from "../core/message-of.ts";
 import { drivesOf } from "../core/quorum-error.ts";
-import type { HeaderList, HttpExchange } from "../http/server.ts";
+import type { HeaderList } from "../http/response.ts";
+import type { HttpExchange } from "../http/server.ts";
 import type { Log } from "./log.ts";
 import type { ApiCounter, RequestCounters } from "./request-counters.ts";
 

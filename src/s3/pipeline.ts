@@ -4,7 +4,8 @@
  */
 import { type Bucket, UnreadableBucket } from "../bucket/catalog.ts";
 import type { CorsRule } from "../bucket/cors.ts";
-import type { HeaderList, HttpExchange, HttpRequest } from "../http/server.ts";
+import type { HeaderList } from "../http/response.ts";
+import type { HttpExchange, HttpRequest } from "../http/server.ts";
 import { bucketOf, knownBucket, type ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
 import { isBucketName } from "../object/context/names.ts";

@@ -2,7 +2,8 @@
  * Serves the security token service (STS): a form sent by POST to `/`, answered in XML. Source: docs/s3.md §6.3.
  */
 import { messageOf } from "../core/message-of.ts";
-import type { HeaderList, HttpExchange, HttpRequest } from "../http/server.ts";
+import type { HeaderList } from "../http/response.ts";
+import type { HttpExchange, HttpRequest } from "../http/server.ts";
 import type { StoredIdentity } from "../iam/documents.ts";
 import { IamError, type IamErrorCode } from "../iam/iam-error.ts";
 import type { FoundIdentity } from "../iam/principal.ts";

@@ -6,8 +6,8 @@
 import { locationOf, parseStoredWebsite, routeOf, type Website, type WebsiteRedirect } from "../bucket/website.ts";
 import { OperatingError } from "../core/errors.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
-import { headerValue } from "../http/response.ts";
-import type { HeaderList, HttpRequest, HttpResponder } from "../http/server.ts";
+import { type HeaderList, type HttpResponder, headerValue } from "../http/response.ts";
+import type { HttpRequest } from "../http/server.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
 import { REDIRECT_LOCATION_KEY } from "../object/context/version-info.ts";

@@ -108,7 +108,7 @@ test("a drive that lost an xl.meta is no witness against its versions until it h
 test("a heal leaves an unreadable xl.meta while an absent drive may know its content", async () => {
   const disk = SimulatedDisk.create(codec, 9, DRIVES);
   const store = await withoutThird(disk, 9);
-  store.set.hints = null; // that the third drive missed one is not known any more
+  Object.assign(store.set, { hints: null }); // that the third drive missed one is not known any more
   await putBytes(store.pools, "k", SECOND, V2);
   await flushed(store);
   damage(disk, "/d2");

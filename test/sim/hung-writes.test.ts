@@ -44,7 +44,7 @@ async function hung(seed: number): Promise<Hung> {
     unaccounted: () => null,
     removed: () => null,
   };
-  store.set.hints = hints;
+  Object.assign(store.set, { hints });
   return { ...store, disk, position, owed };
 }
 

@@ -75,7 +75,7 @@ test("two writes of the same time are not mixed", async () => {
   await store.pools.background.idle();
   for (const drive of store.set.drives.slice(3)) Object.assign(drive ?? {}, { commitNow: () => false, commit: silent });
   for (const key of keys) await extract(store.pools, key, Buffer.alloc(900, "b"));
-  store.set.hints = null; // as on a node that does not know what the drive missed
+  Object.assign(store.set, { hints: null }); // as on a node that does not know what the drive missed
   const found = await Promise.all(keys.map((key) => getBytes(store.pools, key)));
   expect(found.map((bytes) => [...new Set(bytes?.toString())].join(""))).toEqual(keys.map(() => "b"));
 });

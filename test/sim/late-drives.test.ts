@@ -56,7 +56,7 @@ async function late(
     unaccounted: () => null,
     removed: () => null,
   };
-  store.set.hints = hints;
+  Object.assign(store.set, { hints });
   return { ...store, disk, clock, owed };
 }
 

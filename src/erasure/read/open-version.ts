@@ -6,7 +6,7 @@
  * query all drives, and finally wait for hung ones.
  */
 
-import { decodeInline } from "../../codec/bitrot.ts";
+import { decodeInline } from "../../codec/inline-shards.ts";
 import { bad, good } from "../../core/fan-out.ts";
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import type { DriveOutcome } from "../../storage/drive/drive.ts";

@@ -3,6 +3,7 @@
  * and committed on the drive under the key's lock if the key has not changed meanwhile. A version that only a minority
  * holds stays where it is, unless gone-versions.ts proves that it is deleted. Source: docs/protocol.md §4.
  */
+
 import { framedFileBytes, HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
 import { present } from "../../core/assert.ts";
 import type { Lease, Locks } from "../../core/locks.ts";
@@ -28,6 +29,7 @@ import { isInDoubt, resolveDoubt } from "../protocol/resolve-doubt.ts";
 import { shardSources } from "../protocol/shard-sources.ts";
 import type { HealOutcome, LostVersion } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { ReadPin } from "../set/read-pin.ts";
 import { callDrives } from "../set/write-to-drives.ts";
 import { rebuildFiles, rebuildInline, withoutShards } from "../shards/rebuild-shards.ts";
 import { goneVersions } from "./gone-versions.ts";
@@ -52,7 +54,7 @@ async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how:
     if ((await resolveDoubt(set, key)) === "waiting")
       throw new QuorumError("ReadQuorum", `a write of ${key.bucket}/${key.path} is in doubt and cannot be decided yet`);
   }
-  using _pin = set.pin(key);
+  using _pin = new ReadPin([set], key);
   // Reporting now would make the heal queue do the same work concurrently.
   const heal: Heal = { set, reading: await readKeyUnreported(set, key), locks, healed: [], lost: new Map(), bytes: 0 };
   try {

@@ -9,6 +9,7 @@ import { decodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { KeyReading } from "../protocol/judge-key.ts";
 import { readKeyWaitingForAll } from "../protocol/read-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { ReadPin } from "../set/read-pin.ts";
 import { type HealHow, lackingVersions } from "./heal-version.ts";
 
 export interface Dangling {
@@ -25,7 +26,7 @@ export interface KeyCondition {
 }
 
 export async function inspectKey(set: ErasureSet, key: ObjectPath, how: HealHow): Promise<KeyCondition> {
-  using _pin = set.pin(key); // an overwrite must not remove what is being inspected
+  using _pin = new ReadPin([set], key); // an overwrite must not remove what is being inspected
   const reading = await readKeyWaitingForAll(set, key);
   const lacking: number[] = [];
   for (const [position, drive] of set.drives.entries()) {

@@ -1,4 +1,5 @@
 /** versionCopies: the state of each version of a key on each drive of a set, for an operator. It changes nothing. */
+
 import type { ObjectPath } from "../../storage/drive/drive.ts";
 import { decodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import { isFree, type KeyReading } from "../protocol/judge-key.ts";
@@ -7,6 +8,7 @@ import { readKeyUnreported } from "../protocol/read-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { isOnline } from "../set/health.ts";
 import { versionQuorum } from "../set/quorum.ts";
+import { ReadPin } from "../set/read-pin.ts";
 import { dataState, type HealHow } from "./heal-version.ts";
 
 /** "missing": the drive lacks the version, its last metadata, or a file of it. "corrupt": what it has is damaged. */
@@ -23,7 +25,7 @@ export interface VersionCopies {
 
 /** The committed versions, and then those that too few drives show. Throws QuorumError if the key cannot be read. */
 export async function versionCopies(set: ErasureSet, key: ObjectPath, how: HealHow): Promise<VersionCopies[]> {
-  using _pin = set.pin(key);
+  using _pin = new ReadPin([set], key);
   const reading = await readKeyUnreported(set, key);
   const found: VersionCopies[] = [];
   for (const version of [...reading.merged.versions, ...strayVersions(reading)]) {

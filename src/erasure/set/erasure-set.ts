@@ -32,7 +32,6 @@ import type { DigestLanes } from "./digest-lanes.ts";
 import { DriveTimeouts } from "./drive-timeouts.ts";
 import { Lateness } from "./lateness.ts";
 import { distributionFrom, distributionStart } from "./placement.ts";
-import { ReadPin } from "./read-pin.ts";
 import type { Stamps } from "./stamps.ts";
 
 export interface SetResources {
@@ -100,7 +99,7 @@ export class ErasureSet {
   /** Positions of replaced drives that are being rebuilt. What such a drive lacks proves nothing. */
   readonly rebuilding = new Set<number>();
   /** Records the writes that drives missed; null = they are not recorded. */
-  hints: HintSink | null = null;
+  readonly hints: HintSink | null;
   /** Keys whose writes queue with those of other nodes; null = there are no other nodes. */
   contended: ContendedKeys | null = null;
   /** The last unsettled write of each key. The key's next commit carries its SETTLE. */
@@ -124,6 +123,8 @@ export class ErasureSet {
     readonly standardParity: number,
     readonly reducedParity: number,
     readonly resources: SetResources,
+    /** Builds the set's hint store, which needs the set itself. Called last. */
+    hintsOf?: (set: ErasureSet) => HintSink,
   ) {
     this.positions = new Set(drives.keys());
     this.byNode = positionsByNode(drives);
@@ -138,6 +139,7 @@ export class ErasureSet {
     this.nodes = nodes.length > 1 ? nodes : [];
     this.distributions = drives.map((_, start) => distributionFrom(start, drives.length));
     assert(standardParity * 2 <= drives.length, "parity is at most half of the set");
+    this.hints = hintsOf?.(this) ?? null;
   }
 
   get size(): number {
@@ -213,11 +215,6 @@ export class ErasureSet {
     if (this.drives[position]?.local !== null) return;
     if (isIncomplete === true) this.rebuilding.add(position);
     else if (this.rebuilding.size > 0) this.rebuilding.delete(position);
-  }
-
-  /** Keeps a key's data from being removed until disposed. */
-  pin(key: ObjectPath): ReadPin {
-    return new ReadPin([this], key);
   }
 }
 

@@ -1,5 +1,7 @@
 /** Rebuilds drives' shards from k good ones, for a heal or a roll-forward. */
-import { decodeInline, encodeInline, HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
+
+import { HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
+import { decodeInline, encodeInline } from "../../codec/inline-shards.ts";
 import { type Drive, type Frame, letGo, type ShardWriter } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";

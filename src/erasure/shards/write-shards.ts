@@ -8,8 +8,8 @@
  * Source: docs/format.md §3, §4, §8.1.
  */
 
-import { encodeInline } from "../../codec/bitrot.ts";
 import { Digest } from "../../codec/checksum.ts";
+import { encodeInline } from "../../codec/inline-shards.ts";
 import { assert, present } from "../../core/assert.ts";
 import type { Cancellation } from "../../core/cancellation.ts";
 import { good } from "../../core/fan-out.ts";

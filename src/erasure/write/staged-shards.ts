@@ -2,8 +2,9 @@
  * StagedShards: a new version's data between staging and acknowledgement. If drives drop out in that time and too few
  * spare shards remain, it re-encodes the data with more parity (ADR 0057). The layers above see it as Staged.
  */
-import { decodeInline, encodeInline } from "../../codec/bitrot.ts";
+
 import type { DigestResult } from "../../codec/checksum.ts";
+import { decodeInline, encodeInline } from "../../codec/inline-shards.ts";
 import { present } from "../../core/assert.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { ByteSink } from "../../core/streams/byte-stream.ts";

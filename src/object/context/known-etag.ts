@@ -3,12 +3,11 @@
  * encrypted. It is decrypted before the write takes the key's lock, because no KMS may be asked under the lock.
  * Versions that are committed in the meantime are compared by their stored ETag.
  */
+
 import type { StoredVersion } from "../../erasure/store.ts";
 import type { ObjectContext } from "./context.ts";
 import { encryptionKind, isSealedEtag, opaqueEtag, openObjectKey, shownEtag } from "./object-key.ts";
 import type { Conditions, ObjectTarget } from "./types.ts";
-
-const KNOWN_MAX = 32_768;
 
 export type EtagOf = (version: StoredVersion) => string;
 
@@ -62,17 +61,5 @@ export async function openEtag(
     return shown;
   } finally {
     objectKey.fill(0);
-  }
-}
-
-/** Caches decrypted ETags by their encrypted form, which is unique. */
-export class KnownEtags {
-  private readonly known = new Map<string, string>();
-  get(sealed: string): string | undefined {
-    return this.known.get(sealed);
-  }
-  remember(sealed: string, shown: string): void {
-    if (this.known.size >= KNOWN_MAX) this.known.clear();
-    this.known.set(sealed, shown);
   }
 }

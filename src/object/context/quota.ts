@@ -6,7 +6,7 @@
  */
 import type { Bucket } from "../../bucket/catalog.ts";
 import { quotaBytes } from "../../bucket/quota.ts";
-import type { ObjectContext } from "./context.ts";
+import type { Store } from "../../erasure/store.ts";
 import { ObjectError } from "./errors.ts";
 
 /** The reservation of one write. Dispose it when the write has committed or failed. */
@@ -87,13 +87,18 @@ async function fits(asked: {
   }
 }
 
+interface QuotaDeps {
+  readonly store: Store;
+  readonly quotas: QuotaLedger;
+}
+
 /** Reserves bytes in the bucket's quota. It only waits if the bucket has a quota. Throws QuotaExceeded. */
-export function takeRoom(ctx: ObjectContext, bucket: Bucket, sizeBytes: number): Room | Promise<Room> {
+export function takeRoom(ctx: QuotaDeps, bucket: Bucket, sizeBytes: number): Room | Promise<Room> {
   const limit = quotaBytes(bucket.metadata.documents.quota);
   return limit === null ? NO_ROOM : takeRoomBelow(limit, ctx, bucket, sizeBytes);
 }
 
-async function takeRoomBelow(limit: number, ctx: ObjectContext, bucket: Bucket, sizeBytes: number): Promise<Room> {
+async function takeRoomBelow(limit: number, ctx: QuotaDeps, bucket: Bucket, sizeBytes: number): Promise<Room> {
   const used = async (): Promise<number | null> => (await ctx.store.usage(bucket.name))?.bytes ?? null;
   const room = await ctx.quotas.reserve(bucket.name, sizeBytes, limit, used);
   if (room === null) throw new ObjectError("QuotaExceeded", "Bucket quota exceeded", { bucket: bucket.name });

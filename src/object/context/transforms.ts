@@ -11,7 +11,6 @@ import type { DigestLanes } from "../../erasure/set/digest-lanes.ts";
 import type { Kms } from "../../kms/kms.ts";
 import type { Disk } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
-import { KnownEtags } from "./known-etag.ts";
 import { KnownMembers } from "./zip-members.ts";
 
 /** The sizes of the pools in bytes. The eighth of `unpackBytes` that one user leaves holds a stream of any format. */
@@ -87,4 +86,18 @@ export function newTransforms(
     encryptAll: options.kmsAutoEncryption,
     compression: options.compressionEnable ? compression : null,
   };
+}
+
+const KNOWN_MAX = 32_768;
+
+/** Caches decrypted ETags by their encrypted form, which is unique. */
+export class KnownEtags {
+  private readonly known = new Map<string, string>();
+  get(sealed: string): string | undefined {
+    return this.known.get(sealed);
+  }
+  remember(sealed: string, shown: string): void {
+    if (this.known.size >= KNOWN_MAX) this.known.clear();
+    this.known.set(sealed, shown);
+  }
 }

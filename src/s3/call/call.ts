@@ -4,14 +4,15 @@
 
 import type { Codec } from "../../codec/native.ts";
 import { Pace } from "../../core/pace.ts";
-import type { Header, HeaderList, HttpRequest, HttpResponder } from "../../http/server.ts";
+import type { ByteSource } from "../../core/streams/byte-stream.ts";
+import type { Header, HeaderList, HttpResponder } from "../../http/response.ts";
+import type { HttpRequest } from "../../http/server.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
 import type { Caller, Digests } from "../../object/context/types.ts";
 import type { Access } from "../auth/access.ts";
 import type { Identity } from "../auth/authenticate.ts";
 import type { Check } from "../auth/request-permit.ts";
 import type { EarlyResponse } from "./early-response.ts";
-import type { RawBody } from "./request-body.ts";
 
 export interface Call extends Caller {
   readonly request: HttpRequest;
@@ -96,4 +97,13 @@ export function pausesOf({ objects, request }: Pick<Call, "objects" | "request">
     await pace.pause();
     request.signal.throwIfAborted();
   };
+}
+
+/** The payload before it is verified. */
+export interface RawBody extends ByteSource {
+  readonly sizeBytes: number;
+  /** Whether `sizeBytes` is only an upper bound. */
+  readonly sizeIsMax: boolean;
+  /** Complete after the last byte. */
+  readonly trailers?: ReadonlyMap<string, string>;
 }

@@ -4,7 +4,7 @@
  * body. Source: docs/s3.md §5.5.
  */
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
-import type { HeaderList, HttpResponder } from "../../http/server.ts";
+import type { HeaderList, HttpResponder } from "../../http/response.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { XML_DECLARATION } from "../wire/xml.ts";
 

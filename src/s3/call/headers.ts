@@ -4,8 +4,7 @@
  */
 import { isTagText, TAG_KEY_MAX, TAG_VALUE_MAX } from "../../bucket/tagging.ts";
 import { checksumAlgorithmOf } from "../../codec/checksum.ts";
-import { headerValue } from "../../http/response.ts";
-import type { Header } from "../../http/server.ts";
+import { type Header, headerValue } from "../../http/response.ts";
 import type { ChecksumName, ChecksumType, Conditions, NewMetadata, VersionInfo } from "../../object/context/types.ts";
 import { REDIRECT_LOCATION_KEY } from "../../object/context/version-info.ts";
 import { PART_NUMBER_MAX } from "../../object/multipart.ts";

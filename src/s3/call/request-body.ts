@@ -3,6 +3,7 @@
  * object layer learns the length before the first byte and which digests it must compute. It calls `verify` with these
  * after the last byte. Throws WireError. Source: docs/s3.md §2.7, §3.2.
  */
+
 import {
   CHECKSUM_ALGORITHMS,
   type ChecksumAlgorithm,
@@ -19,7 +20,7 @@ import { S3_ERRORS } from "../wire/errors.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { parseLongXml, type XmlElement } from "../wire/xml.ts";
 import { ChunkedReader } from "./aws-chunked.ts";
-import { type Call, pausesOf } from "./call.ts";
+import { type Call, pausesOf, type RawBody } from "./call.ts";
 import { checksumNameFrom } from "./headers.ts";
 
 const NO_NAMES: readonly string[] = [];
@@ -30,15 +31,6 @@ interface Declared {
   readonly algorithm: ChecksumAlgorithm;
   /** null if the value comes in a trailer. */
   readonly value: string | null;
-}
-
-/** The payload before it is verified. */
-export interface RawBody extends ByteSource {
-  readonly sizeBytes: number;
-  /** Whether `sizeBytes` is only an upper bound. */
-  readonly sizeIsMax: boolean;
-  /** Complete after the last byte. */
-  readonly trailers?: ReadonlyMap<string, string>;
 }
 
 /** Returns the body for the object layer. `raw` replaces the request's own body. */

@@ -2,7 +2,7 @@
  * GetObject, HeadObject and ListObjectsV2 for members of a zip archive. Source: docs/s3.md §4.21.
  */
 import { escapeXml } from "../../core/formats/xml.ts";
-import type { Header } from "../../http/server.ts";
+import type { Header } from "../../http/response.ts";
 import { findMember, type ListedMember, listMembers, openMember } from "../../object/archive/zip-archive.ts";
 import { sparing } from "../../object/coding/sparing-content.ts";
 import { bucketOf } from "../../object/context/context.ts";

@@ -5,7 +5,8 @@
  */
 import type { Bucket } from "../../bucket/catalog.ts";
 import { CORS_METHODS, type CorsRule, matchCors, parseCors, storedCors } from "../../bucket/cors.ts";
-import type { HeaderList, HttpRequest } from "../../http/server.ts";
+import type { HeaderList } from "../../http/response.ts";
+import type { HttpRequest } from "../../http/server.ts";
 import { ownDocument, setOwnDocument } from "../../object/buckets.ts";
 import { type Call, type Reply, reply } from "../call/call.ts";
 import { readXmlRequest } from "../call/request-body.ts";

@@ -4,8 +4,7 @@
 
 import { OperatingError } from "../../core/errors.ts";
 import { forEachLimit } from "../../core/map-limit.ts";
-import { headerValue } from "../../http/response.ts";
-import type { Header, HeaderList } from "../../http/server.ts";
+import { type Header, type HeaderList, headerValue } from "../../http/response.ts";
 import { appendObject as append } from "../../object/append-object.ts";
 import { bucketOf } from "../../object/context/context.ts";
 import { ObjectError } from "../../object/context/errors.ts";

@@ -10,7 +10,7 @@ import type { HttpRequest } from "../../http/server.ts";
 import { putObject as put } from "../../object/put-object.ts";
 import { authenticateForm } from "../auth/authenticate.ts";
 import { demandAllowed, type PostPolicy, parsePostPolicy } from "../auth/post-policy.ts";
-import { type Call, type PostedForm, type Reply, reply, xmlReply } from "../call/call.ts";
+import { type Call, type PostedForm, type RawBody, type Reply, reply, xmlReply } from "../call/call.ts";
 import { encryptionHeaders } from "../call/encryption-headers.ts";
 import {
   checksumHeaders,
@@ -21,7 +21,7 @@ import {
   quoted,
   withoutLeadingSlashes,
 } from "../call/headers.ts";
-import { declaredChecksum, type RawBody, requestBody } from "../call/request-body.ts";
+import { declaredChecksum, requestBody } from "../call/request-body.ts";
 import type { CallDeps } from "../call/request-call.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { BEFORE_FILE_BYTES_MAX, type Form, formBoundary, openForm } from "../wire/form-data.ts";

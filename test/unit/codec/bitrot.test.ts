@@ -2,7 +2,8 @@
 
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { decodeInline, encodeInline, framedFileBytes, shardFileBytes } from "../../../src/codec/bitrot.ts";
+import { framedFileBytes, shardFileBytes } from "../../../src/codec/bitrot.ts";
+import { decodeInline, encodeInline } from "../../../src/codec/inline-shards.ts";
 import { type Codec, loadCodec } from "../../../src/codec/native.ts";
 import { fixturePath } from "../../fixtures.ts";
 

@@ -1,0 +1,12 @@
+export type MetricsKind = "node" | "cluster" | "bucket" | "resource";
+
+export type Labels = Readonly<Record<string, string>>;
+
+export type Row = readonly [labels: Labels, value: number | null | undefined];
+
+export type Family = (name: string, help: string, rows: readonly Row[]) => void;
+
+export interface Families {
+  readonly gauge: Family;
+  readonly counter: Family;
+}
