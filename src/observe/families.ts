@@ -1,3 +1,5 @@
+/** The interface through which the parts of the server report their metric families. */
+
 export type MetricsKind = "node" | "cluster" | "bucket" | "resource";
 
 export type Labels = Readonly<Record<string, string>>;
