@@ -7,7 +7,7 @@ import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
 import { type SystemTrust, TrustStore } from "../sys/net/trust-store.ts";
 
-const LOOK_EVERY_MS = 5000;
+const POLL_MS = 5000;
 
 export interface CertificateWatchOptions {
   readonly folder: CertificateFolder;
@@ -24,10 +24,10 @@ export class CertificateWatch {
   constructor(private readonly options: CertificateWatchOptions) {}
 
   start(): void {
-    const { clock, everyMs = LOOK_EVERY_MS } = this.options;
+    const { clock, everyMs = POLL_MS } = this.options;
     this.cancel = clock.after(everyMs, () => {
       this.start();
-      this.lookNow();
+      this.pollNow();
     });
   }
 
@@ -36,13 +36,13 @@ export class CertificateWatch {
     this.cancel = null;
   }
 
-  lookNow(): void {
+  pollNow(): void {
     const { folder, log } = this.options;
     folder.refresh().then(
       ({ renewed, refused, hasNewAuthorities }) => {
         for (const pair of renewed) {
           log.info("certificate renewed", described(pair));
-          tellExpired(pair, this.options);
+          logIfExpired(pair, this.options);
         }
         for (const message of refused) log.error("certificate reload failed, keeping the old one", { message });
         if (renewed.length > 0 || hasNewAuthorities) this.options.renewed();
@@ -56,7 +56,7 @@ export class CertificateWatch {
  * Logs an error if the certificate has expired. It is still served, because some clients accept it. The others only
  * report that they cannot connect, so the log names the cause.
  */
-function tellExpired(pair: CertificatePair, { clock, log }: { readonly clock: Clock; readonly log: Log }): void {
+function logIfExpired(pair: CertificatePair, { clock, log }: { readonly clock: Clock; readonly log: Log }): void {
   if (Date.parse(pair.leaf.validTo) < clock.nowMs())
     log.error("certificate expired", {
       message: `${pair.folder}: clients refuse this certificate; put a new one there`,
@@ -70,7 +70,7 @@ function described({ folder, leaf }: CertificatePair): Readonly<Record<string, s
 
 export interface CertificateOptions {
   readonly certsDir: string | null;
-  /** If `certsDir` is null, certificates are looked for in the sub-folder `certs` of this one. */
+  /** If `certsDir` is null, certificates are read from the `certs` subdirectory of this one. */
   readonly configDir: string | null;
   readonly certPassword: string | null;
 }
@@ -105,8 +105,8 @@ export async function certificatesOf(
 }
 
 /**
- * Returns whom this server trusts. `CAs` counts also for a server that speaks plain HTTP. Its own certificate is
- * trusted, because all nodes may share one that nobody has issued.
+ * Returns this server's trust store. `CAs` applies even to a server that speaks plain HTTP. Its own certificate is
+ * trusted, because all nodes may share a self-signed one.
  */
 export function trustStoreOf(options: CertificateOptions, deps: CertificateDeps): TrustStore {
   const folder = folderOf(options, deps);
@@ -134,6 +134,6 @@ async function openCertificates(
   if (opened === null) return null;
   for (const message of opened.refused) deps.log.error("certificate not used", { message });
   deps.log.info("certificate loaded", described(opened.folder.main));
-  tellExpired(opened.folder.main, deps);
+  logIfExpired(opened.folder.main, deps);
   return opened.folder;
 }

@@ -1,4 +1,4 @@
-/** ClientLoad counts the clients' requests in flight and in total. Background work gives way to them. */
+/** ClientLoad counts client requests, in flight and in total. Background work yields to them. */
 import type { HttpExchange } from "../http/server.ts";
 
 type Handler = (exchange: HttpExchange) => Promise<void>;
@@ -10,7 +10,7 @@ export class ClientLoad {
   counted(handle: Handler): Handler {
     return async (exchange) => {
       this.inFlight++;
-      // Probes of a load balancer come all the time, and would hold background work at a tenth of its speed.
+      // Load balancer probes arrive constantly, and would hold background work at a tenth of its speed.
       if (!exchange.request.rawPath.startsWith("/minio/health/")) this.begun++;
       try {
         await handle(exchange);

@@ -1,7 +1,7 @@
 /**
- * ComparisonJob compares the drives of a set and heals what differs, when it is not known what a drive has missed:
- * after a crash, a long outage, or a time under MinIO. Buckets are compared by their key indexes, or walked while a
- * drive has no complete index. System documents are not indexed and are always walked.
+ * ComparisonJob (anti-entropy) compares a set's drives and heals what differs, when it is unknown what a drive has
+ * missed: after a crash, a long outage, or a period under MinIO. Buckets are compared by their key indexes, or walked
+ * while a drive has no complete index. System documents are not indexed and are always walked.
  */
 import type { HintStore } from "../erasure/repair/hint-store.ts";
 import { inspectKey } from "../erasure/repair/inspect-key.ts";
@@ -24,7 +24,7 @@ export const COMPARISON: JobKind = {
   pollMs: 5_000,
   speed: { operationsPerSecond: 2_000, bytesPerSecond: 2 ** 40 },
 };
-/** A walk checks after so many keys whether the indexes are complete by now. They are built much faster. */
+/** After this many keys a walk checks whether the indexes, which build much faster, are complete by now. */
 const INDEX_CHECK_KEYS = 10_000;
 const READ_AHEAD = 8;
 
@@ -61,7 +61,7 @@ export class ComparisonJob implements Job {
 
   async begin(): Promise<void> {
     this.deps.log.info("drive comparison started", { pool: this.set.poolIndex, set: this.set.setIndex });
-    await this.hintStore.flush(); // frees the space of dropped notes for new ones
+    await this.hintStore.flush(); // frees the space of dropped hints for new ones
     this.hintStore.comparisonBegins();
     this.positions = this.online();
   }
@@ -92,7 +92,7 @@ export class ComparisonJob implements Job {
     }
   }
 
-  /** What a drive still lacks afterwards becomes a missed write, so that the drive counts as behind until it has it. */
+  /** What a drive still lacks afterwards becomes a hint, so that the drive counts as behind until it has it. */
   async visit({ key }: Entry, { status }: Pass): Promise<void> {
     try {
       const { healed, lacking } = await repairKey(this.set, key, this.deps, { deep: false });

@@ -1,7 +1,7 @@
 /**
- * DoubtSweep decides what the drives of this node have in doubt for too long. The node that wrote it may have died, or
- * may have lost the connection before it could say that the write is settled. A node that is alone needs none: it
- * decides at its start, and when a drive returns.
+ * DoubtSweep resolves operations that this node's drives have had in doubt for too long. Their coordinator may have
+ * died, or lost its connection before sending SETTLE. A single node needs no sweep: it resolves at startup and when a
+ * drive returns.
  */
 import type { Locks } from "../core/locks.ts";
 import { Contention } from "../erasure/protocol/contention.ts";
@@ -25,7 +25,7 @@ export interface DoubtSweepOptions {
 
 export class DoubtSweep {
   private readonly worker: RoundWorker;
-  /** What was in doubt at the last look. Only what is still in doubt is decided. */
+  /** What was in doubt at the last poll. Only what is still in doubt is resolved. */
   private seen: ReadonlyMap<string, Stamp> = new Map();
 
   constructor(private readonly options: DoubtSweepOptions) {

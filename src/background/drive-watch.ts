@@ -1,7 +1,7 @@
 /**
- * DriveWatch checks every drive bay once a second. A drive that disappears is closed. A drive that appears is opened
- * and serves within seconds. ManagedSet tells the set what the drive may have missed before it serves. Afterwards
- * operations in doubt on the drive are resolved, and an empty drive is rebuilt.
+ * DriveWatch polls every drive bay once a second. A drive that disappears is closed. A drive that appears is opened and
+ * serves within seconds; before that, ManagedSet records what it may have missed. Its in-doubt operations are then
+ * resolved, and an empty drive is rebuilt.
  */
 import type { Locks } from "../core/locks.ts";
 import { messageOf } from "../core/message-of.ts";
@@ -13,7 +13,7 @@ import type { Arrival } from "../storage/bay/drive-bay.ts";
 import { type Clock, untilBeat } from "../sys/clock.ts";
 import type { ManagedSet } from "./managed-set.ts";
 
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 export interface WatchOptions {
   readonly sets: readonly ManagedSet[];
@@ -33,8 +33,8 @@ export class DriveWatch {
   }
 
   start(): void {
-    this.stopTimer = this.options.clock.after(untilBeat(this.options.clock, LOOK_MS), () => {
-      this.look();
+    this.stopTimer = this.options.clock.after(untilBeat(this.options.clock, POLL_MS), () => {
+      this.poll();
       this.start();
     });
   }
@@ -43,10 +43,10 @@ export class DriveWatch {
   }
 
   /** Checks all bays at once, so that a hanging drive delays no other. */
-  look(): void {
+  poll(): void {
     for (const { bays } of this.options.sets)
       for (const bay of bays)
-        bay.look().then(undefined, (error: unknown) => {
+        bay.poll().then(undefined, (error: unknown) => {
           this.options.log.warn("drive", { message: `${bay.endpoint} cannot be checked: ${messageOf(error)}` });
         });
   }

@@ -1,11 +1,11 @@
 /**
- * ReplayJob gives the drives of a set the writes that they missed (hinted handoff). It runs at the start, when a drive
- * answers again, and when a drive has missed a single write.
+ * ReplayJob replays the writes that a set's drives missed (hinted handoff). It runs at startup, when a drive comes back
+ * online, and when a drive has missed a single write.
  *
- * Missing buckets are made first. Then each owed key is healed under its lock, to the state that it has now: this also
- * removes what a missed delete or overwrite removed. A key that fails stays owed and is tried again. The cost is
- * proportional to the number of missed writes. If it is not known what a drive missed, the drives of its set are
- * compared (`comparison.ts`).
+ * Missing buckets are created first. Each hinted key is then healed under its lock to its current state, which also
+ * removes what a missed delete or overwrite removed. A key that fails keeps its hint and is retried. The cost is
+ * proportional to the number of missed writes. If it is unknown what a drive missed, its set is compared instead
+ * (`comparison.ts`).
  */
 import type { HintStore } from "../erasure/repair/hint-store.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
@@ -20,21 +20,18 @@ import { type RepairDeps, repairKey } from "./heal/repair-key.ts";
 import type { OrphanedHints } from "./orphaned-hints.ts";
 
 const RETRY_MS = 5_000;
-/**
- * Longest pause before the next attempt for a drive on which nothing could be settled. The pause doubles with each
- * attempt.
- */
+/** Maximum exponential backoff for a drive on which no hint could be replayed. */
 const RETRY_MS_MAX = 60_000;
 /** A bucket that only this drive has is not removed before it is this old, because it may be under construction. */
 const STRAY_BUCKET_MS = 60_000;
 
-/** The debt book is the durable list of its work. */
+/** The hint store is the durable list of its work. */
 export const REPLAY: JobKind = { name: "replay", scope: "memory", pollMs: RETRY_MS, speed: null };
 
 export interface ReplayDeps extends RepairDeps {
   /** Absent: no other node writes to the drives. */
   readonly left?: OrphanedHints | undefined;
-  /** Called when what could be replayed has been. */
+  /** Called when everything that can be replayed has been. */
   readonly onIdle: () => void;
 }
 
@@ -42,11 +39,11 @@ export class ReplayJob implements Job {
   readonly concurrency = 8;
   /** Keys since the start of the process. */
   readonly totals = { settled: 0, failed: 0 };
-  private readonly resting = new Map<Drive, { readonly untilMs: number; readonly tries: number }>();
-  /** For each drive, from the first attempt until it is owed nothing or goes away. */
+  private readonly backoffs = new Map<Drive, { readonly untilMs: number; readonly tries: number }>();
+  /** For each drive, from the first attempt until it has no hints or goes offline. */
   private readonly work = new Map<Drive | null, WorkCounter>();
   /** The drives of this pass. */
-  private places: readonly Place[] = [];
+  private targets: readonly Target[] = [];
 
   constructor(
     readonly set: ErasureSet,
@@ -60,25 +57,25 @@ export class ReplayJob implements Job {
 
   /** `isForced`: a drive may have come back. */
   async due({ round }: JobStatus, isForced: boolean): Promise<string | null> {
-    if (isForced) this.resting.clear();
+    if (isForced) this.backoffs.clear();
     await this.deps.left?.takeOver(this.set, this.hintStore);
-    this.places = this.findPlaces();
-    return this.places.length > 0 ? String(round + 1) : null;
+    this.targets = this.findTargets();
+    return this.targets.length > 0 ? String(round + 1) : null;
   }
 
   async begin(): Promise<void> {
     const buckets = (await bucketsOfSet(this.set)).filter(({ isCertain }) => isCertain).map(({ name }) => name);
-    const ready: Place[] = [];
-    for (const at of this.places)
+    const ready: Target[] = [];
+    for (const at of this.targets)
       if (await makeBuckets(at.drive, buckets)) ready.push(at);
       else this.leave(at);
-    this.places = ready;
+    this.targets = ready;
   }
 
-  /** Each owed key once, so that a failing key does not delay the others. */
+  /** Each hinted key once, so that a failing key does not delay the others. */
   *entries(): Generator<Entry> {
     const seen = new Set<string>();
-    for (const { drive, position } of this.places)
+    for (const { drive, position } of this.targets)
       for (const { key } of this.hintStore.hintsFor(position)) {
         if (drive.state === "faulty") break;
         if (seen.has(nameOf(key))) continue;
@@ -88,23 +85,23 @@ export class ReplayJob implements Job {
   }
 
   /**
-   * Heals one key, and settles its debts with all drives that are whole then: those of one node miss the same writes.
-   * Debts stay if the key changed meanwhile, or if a drive whose answer is needed is away.
+   * Heals one key, and clears its hints for all drives that are then up to date: a node's drives miss the same writes.
+   * Hints stay if the key changed meanwhile, or if a drive whose vote is needed is offline.
    */
   async visit({ key }: Entry): Promise<void> {
     const hints = this.hintStore.hintsOf(key);
     const outcome = await repairKey(this.set, key, this.deps, { deep: false }).catch((error: unknown) => {
       this.totals.failed++;
-      for (const { position, work } of this.places) if (hints[position] != null) work.failed++;
+      for (const { position, work } of this.targets) if (hints[position] != null) work.failed++;
       throw error;
     });
     const { silent, lacking, isUndecided, healed, bytes } = outcome;
-    for (const place of this.places) {
-      const { position, work } = place;
+    for (const target of this.targets) {
+      const { position, work } = target;
       const hint = hints[position] ?? null;
       if (hint === null || isUndecided || silent.includes(position) || lacking.includes(position)) continue;
       this.hintStore.settled(position, hint);
-      place.settled++;
+      target.settled++;
       this.totals.settled++;
       work.done++;
       if (healed.includes(position)) work.bytes += Math.round(bytes / healed.length);
@@ -114,7 +111,7 @@ export class ReplayJob implements Job {
   }
 
   async end(): Promise<void> {
-    for (const at of this.places) {
+    for (const at of this.targets) {
       await this.removeBuckets(at.drive);
       this.leave(at);
     }
@@ -125,43 +122,43 @@ export class ReplayJob implements Job {
     this.deps.onIdle();
   }
 
-  /** The drives that are owed something and can take it now. */
-  private findPlaces(): readonly Place[] {
+  /** The online drives that have hints and are not backing off. */
+  private findTargets(): readonly Target[] {
     const { set, hintStore } = this;
-    const places: Place[] = [];
+    const targets: Target[] = [];
     for (const [position, drive] of set.drives.entries()) {
       if (drive === null || drive.state === "faulty" || !hintStore.hasHintsFor(position)) {
         this.work.delete(drive);
         continue;
       }
       const startedMs = set.clock.elapsedMs();
-      const rest = this.resting.get(drive);
-      if (rest !== undefined && rest.untilMs > startedMs) continue;
+      const backoff = this.backoffs.get(drive);
+      if (backoff !== undefined && backoff.untilMs > startedMs) continue;
       const work = this.work.get(drive) ?? new WorkCounter(startedMs);
-      this.work.set(drive, Object.assign(work, { failed: 0, retries: rest?.tries ?? 0 }));
-      places.push({ drive, position, work, startedMs, before: hintStore.facts()[position]?.keys ?? 0, settled: 0 });
+      this.work.set(drive, Object.assign(work, { failed: 0, retries: backoff?.tries ?? 0 }));
+      targets.push({ drive, position, work, startedMs, before: hintStore.facts()[position]?.keys ?? 0, settled: 0 });
     }
-    return places;
+    return targets;
   }
 
-  /** A drive on which nothing could be settled rests, so that the next attempts do not fill the log. */
-  private leave({ drive, position, work, startedMs, before, settled }: Place): void {
+  /** Backs off from a drive on which nothing could be replayed, so that the retries do not flood the log. */
+  private leave({ drive, position, work, startedMs, before, settled }: Target): void {
     const nowMs = this.set.clock.elapsedMs();
     const left = this.hintStore.facts()[position]?.keys ?? 0;
     if (left === 0) this.work.delete(drive);
     if (settled === 0 && left > 0) {
       const tries = work.retries + 1;
-      this.resting.set(drive, { untilMs: nowMs + Math.min(RETRY_MS_MAX, RETRY_MS * 2 ** Math.min(tries, 8)), tries });
+      this.backoffs.set(drive, { untilMs: nowMs + Math.min(RETRY_MS_MAX, RETRY_MS * 2 ** Math.min(tries, 8)), tries });
       return;
     }
-    this.resting.delete(drive);
+    this.backoffs.delete(drive);
     const ms = Math.round(nowMs - startedMs);
     this.deps.log.info("missed writes replayed", { endpoint: drive.endpoint, before, settled, left, ms });
   }
 
   /**
-   * Removes the buckets that were removed while the drive was away. The drive refuses if a bucket is not empty, so its
-   * keys must be settled first.
+   * Removes the buckets that were deleted while the drive was offline. The drive refuses if a bucket is not empty, so
+   * its keys must be replayed first.
    */
   private async removeBuckets(drive: Drive): Promise<void> {
     const own = await drive.listBuckets();
@@ -177,17 +174,17 @@ export class ReplayJob implements Job {
 }
 
 /** One drive in one pass. */
-interface Place {
+interface Target {
   readonly drive: Drive;
   readonly position: number;
   readonly work: WorkCounter;
   readonly startedMs: number;
-  /** Keys that were owed when the pass began, and keys that were settled since. */
+  /** Keys with hints when the pass began, and keys replayed since. */
   readonly before: number;
   settled: number;
 }
 
-/** Makes the buckets that were made while the drive was away. Returns false if the drive does not answer. */
+/** Creates the buckets that were created while the drive was offline. Returns false if the drive does not respond. */
 export async function makeBuckets(drive: Drive, buckets: readonly string[]): Promise<boolean> {
   const own = await drive.listBuckets();
   if (!own.ok) return false;

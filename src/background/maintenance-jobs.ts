@@ -46,7 +46,7 @@ export class MaintenanceJobs {
       const isReplaying = (): boolean => this.replay.on(set)?.isRunning === true;
       return new ComparisonJob(set, hintStore, { ...options, isReplaying });
     });
-    this.rebuild = this.add(REBUILD, (kept) => new RebuildJob(kept, options));
+    this.rebuild = this.add(REBUILD, (managed) => new RebuildJob(managed, options));
     this.scanner = this.add(scanKind(settings), ({ set, hintStore }) => new ScanJob(set, hintStore, settings, options));
     this.scrub =
       settings.scrubDays > 0 ? this.add(scrubKind(settings), ({ set }) => new ScrubJob(set, settings, options)) : null;
@@ -70,7 +70,7 @@ export class MaintenanceJobs {
   leaseGained(): void {
     for (const runner of this.runners) if (runner.kind.scope === "leased") runner.wake();
   }
-  /** Called when a drive answers again: suspended jobs go on, and repairs end their backoff. */
+  /** Called when a drive is back online: suspended jobs resume, and repairs end their backoff. */
   driveReturned(): void {
     for (const runner of this.runners) runner.wake(runner.kind.scope === "leased" ? undefined : "forced");
   }
@@ -79,7 +79,7 @@ export class MaintenanceJobs {
     return sumOf(noScannerTotals(), this.scanner);
   }
 
-  /** The sum of the rebuilds that are under way. */
+  /** The sum of the running rebuilds. */
   get rebuilt(): { readonly keys: number; readonly healed: number; readonly bytes: number } {
     const jobs = this.rebuild.jobs.filter(({ isActive }) => isActive).map(({ progress }) => ({ totals: progress }));
     return sumOf({ keys: 0, healed: 0, bytes: 0 }, { jobs });

@@ -1,7 +1,7 @@
 /**
- * ManagedSet joins an erasure set with its drive bays and its HintStore. When a drive appears while the server runs,
- * ManagedSet decides what it counts for. A drive that was away is owed what it missed. An empty drive does not vote
- * until it is rebuilt.
+ * ManagedSet ties an erasure set to its drive bays and its HintStore. When a drive appears while the server runs,
+ * ManagedSet decides how far to trust it. A drive that was offline gets its hints replayed. An empty drive does not
+ * vote until it is rebuilt.
  */
 import { Emitter } from "../core/emitter.ts";
 import { HintStore } from "../erasure/repair/hint-store.ts";
@@ -23,7 +23,7 @@ export interface ManagedSetOptions {
   readonly resources: SetResources;
   readonly background: BackgroundWork;
   readonly log: Log;
-  /** Limit for the debts of each drive. */
+  /** Size limit for each drive's hints. */
   readonly hintBytesMax?: number | undefined;
   /** Wraps the drive at a position. Simulations inject faults here. */
   readonly seenAs?: ((drive: Drive, position: number) => Drive | null) | undefined;
@@ -67,11 +67,11 @@ export class ManagedSet implements SetOfBay {
   async arrived(place: DriveBay, arrival: Arrival): Promise<void> {
     await this.hintStore.joined(this.bays.indexOf(place));
     this.arrivals.emit(arrival);
-    if (arrival.isReplaced) this.believeTheRest();
+    if (arrival.isReplaced) this.trustReplacedDrives();
   }
 
   /** Marks drives as complete. From now on, and after a restart, they vote like the others. */
-  async markWhole(whole: readonly DriveBay[] = this.bays): Promise<void> {
+  async markRebuilt(whole: readonly DriveBay[] = this.bays): Promise<void> {
     for (const bay of whole) {
       if (!bay.isReplaced || bay.drive === null || (await bay.drive.missing()) !== null) continue;
       await unmarkRebuild(bay.disk, bay.path);
@@ -81,11 +81,11 @@ export class ManagedSet implements SetOfBay {
   }
 
   /**
-   * Lets drives counted in quorum before rebuild, if more than half of the set is to be rebuilt. The other drives are
-   * too few to decide what exists, and nothing can bring back what is lost. What the drives hold together then counts
-   * as the state of the set. Without this the set would answer no request, and its rebuild could not begin.
+   * Lets replaced drives vote before their rebuild, if more than half of the set needs one. The other drives are too
+   * few to decide what exists, and what is lost cannot be recovered, so whatever the drives hold together becomes the
+   * set's state. Otherwise the set would serve no request, and its rebuild could not begin.
    */
-  believeTheRest(): void {
+  trustReplacedDrives(): void {
     const { set, bays } = this;
     const marked = [...bays.keys()].filter((position) => bays[position]?.isReplaced === true);
     if (marked.length <= Math.floor(set.size / 2) || marked.every((position) => !set.rebuilding.has(position))) return;

@@ -1,7 +1,7 @@
 /**
- * OrphanedHints: what drives missed of the writes of a node that is gone (docs/protocol.md §4). The next node that is
- * there takes over its notes: when it has gone, and for each drive that returns later. A node that did not stop cleanly
- * may not have noted its last writes, so the drives are compared too.
+ * OrphanedHints: the hints of a node that is offline (docs/protocol.md §4). The next online node adopts them, once when
+ * the node goes offline and again for each drive that returns later. A node that did not shut down cleanly may not have
+ * persisted its last hints, so the drives are also compared.
  */
 import type { Peers } from "../core/peers.ts";
 import type { HintStore } from "../erasure/repair/hint-store.ts";
@@ -9,12 +9,12 @@ import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline } from "../erasure/set/health.ts";
 import type { Clock } from "../sys/clock.ts";
 
-/** A node that restarts within this time pays its debts itself. */
+/** A node that restarts within this time replays its hints itself. */
 const GONE_MS = 10_000;
 
 interface Absence {
   readonly sinceMs: number;
-  /** The positions whose debts are taken over, and whose drives have been there since. */
+  /** The positions whose hints have been adopted, and whose drives have been online since. */
   readonly taken: Map<ErasureSet, readonly number[]>;
 }
 
@@ -28,17 +28,17 @@ export class OrphanedHints {
     private readonly clock: Clock,
   ) {}
 
-  /** Called before each round of paying debts. */
+  /** Called before each round of hint replay. */
   async takeOver(set: ErasureSet, hintStore: HintStore): Promise<void> {
-    this.look();
+    this.findOfflinePeers();
     for (const [node, { sinceMs, taken }] of this.absences) {
       if (this.clock.elapsedMs() - sinceMs < GONE_MS) continue;
-      const there = set.present().filter((position) => isOnline(set.drives[position] ?? null));
+      const online = set.present().filter((position) => isOnline(set.drives[position] ?? null));
       const before = taken.get(set) ?? [];
-      taken.set(set, there);
-      // A drive that returns may be owed something, and may have the only notes about others.
-      if (there.length < set.dataShards || there.every((position) => before.includes(position))) continue;
-      if (!(await hintStore.inherit(node, there))) this.uncompared.add(set);
+      taken.set(set, online);
+      // A returning drive may have hints waiting for it, and may store the only copy of hints for others.
+      if (online.length < set.dataShards || online.every((position) => before.includes(position))) continue;
+      if (!(await hintStore.inherit(node, online))) this.uncompared.add(set);
     }
   }
 
@@ -49,8 +49,8 @@ export class OrphanedHints {
     this.uncompared.delete(set);
   }
 
-  /** Notes the nodes before this one that are away, back to the first that is there. */
-  private look(): void {
+  /** Records the offline nodes that precede this one, back to the first that is online. */
+  private findOfflinePeers(): void {
     const { place, others } = this.peers;
     let isHeir = true;
     for (let back = 1; back < place.count; back++) {

@@ -24,7 +24,7 @@ export async function quarantineCommand(
   return { text, failed: drives === 0 };
 }
 
-/** The versions that one drive has in quarantine, or why it cannot tell. */
+/** The versions that one drive has in quarantine, or the error from listing them. */
 export interface DriveQuarantine {
   readonly endpoint: string;
   readonly found: DriveOutcome<readonly QuarantinedVersion[]>;

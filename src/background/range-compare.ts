@@ -6,7 +6,7 @@ import { compareKeys } from "../core/key-order.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline } from "../erasure/set/health.ts";
 import type { Entry, Pass } from "../jobs/job.ts";
-import type { IndexRangeAnswer, IndexRangeAsked } from "../storage/drive/drive-maintenance.ts";
+import type { IndexRangeRequest, IndexRangeResponse } from "../storage/drive/drive-maintenance.ts";
 import { encodeKey } from "../storage/drive/key-path.ts";
 
 const RANGE_KEYS = 1_000;
@@ -23,16 +23,16 @@ export class RangeComparison {
     private readonly pass: Pick<Pass, "pace">,
   ) {}
 
-  /** Whether every drive that answers has a complete index of the bucket. */
+  /** Whether every responding drive has a complete index of the bucket. */
   async isIndexed(bucket: string): Promise<boolean> {
-    return (await this.ask({ bucket, after: "", last: null, limit: 1 }, false)) !== null;
+    return (await this.query({ bucket, after: "", last: null, limit: 1 }, false)) !== null;
   }
 
   /** Yields the keys of a bucket that differ. Returns false, unfinished, if a drive has no complete index. */
   async *differences(bucket: string): AsyncGenerator<Entry, boolean> {
     for (let after = ""; ; ) {
       await this.pass.pace(RANGE_OPERATIONS);
-      const first = await this.ask({ bucket, after, last: null, limit: RANGE_KEYS }, false);
+      const first = await this.query({ bucket, after, last: null, limit: RANGE_KEYS }, false);
       if (first === null) return false;
       // Each drive returns a range of its own length. The shortest one is covered by all drives.
       const ends = first.flatMap(({ last }) => (last === null ? [] : [last])).sort(compareKeys);
@@ -48,13 +48,13 @@ export class RangeComparison {
     }
   }
 
-  private async differing(range: IndexRangeAsked): Promise<readonly string[] | null> {
-    const hashed = await this.ask(range, false);
+  private async differing(range: IndexRangeRequest): Promise<readonly string[] | null> {
+    const hashed = await this.query(range, false);
     if (hashed === null) return null;
     this.ranges++;
     if (hashed.every(({ hash, keys }) => hash === hashed[0]?.hash && keys === hashed[0].keys)) return [];
     this.different++;
-    const listed = await this.ask(range, true);
+    const listed = await this.query(range, true);
     if (listed === null) return null;
     const keys = new Set(listed.flatMap(({ rows }) => [...(rows?.keys() ?? [])]));
     const differs = (key: string): boolean => listed.some(({ rows }) => rows?.get(key) !== listed[0]?.rows?.get(key));
@@ -62,12 +62,14 @@ export class RangeComparison {
   }
 
   /**
-   * The answers of the drives that are online. Null if one of them has no complete index or fails: it would count as
+   * The responses of the online drives. Null if one of them fails or has no complete index: it would otherwise count as
    * compared without having taken part.
    */
-  private async ask(asked: IndexRangeAsked, withRows: boolean): Promise<readonly IndexRangeAnswer[] | null> {
-    const outcomes = await this.set.each((drive) => drive.maintenance.indexRange(asked, withRows));
-    const answers = outcomes.flatMap((o, i) => (o.ok ? [o.value] : isOnline(this.set.drives[i] ?? null) ? [null] : []));
-    return answers.every((answer) => answer !== null) ? answers : null;
+  private async query(request: IndexRangeRequest, withRows: boolean): Promise<readonly IndexRangeResponse[] | null> {
+    const outcomes = await this.set.each((drive) => drive.maintenance.indexRange(request, withRows));
+    const responses = outcomes.flatMap((o, i) =>
+      o.ok ? [o.value] : isOnline(this.set.drives[i] ?? null) ? [null] : [],
+    );
+    return responses.every((response) => response !== null) ? responses : null;
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Readiness decides when a node that has started calls itself ready: when its drives have caught up with what all nodes
- * owe them. A rolling update waits for that before it stops the next node. It serves requests also before (ADR 0051).
- * Afterwards it is unready only while it is cut off (ADR 0061).
+ * Readiness decides when a starting node reports ready: once its drives have caught up with all nodes' hints. A rolling
+ * update waits for that before it stops the next node. The node serves requests before then too (ADR 0051). Afterwards
+ * it is unready only while it is partitioned (ADR 0061).
  */
 import { type ClusterHealth, clusterHealth, isOnline, type SetHealth } from "../erasure/set/health.ts";
 import { RoundWorker } from "../jobs/worker.ts";
@@ -10,10 +10,10 @@ import type { Clock } from "../sys/clock.ts";
 import { type DriveReport, type HealReports, isBehind, type Survey } from "./heal/heal-report.ts";
 import type { ManagedSet } from "./managed-set.ts";
 
-const LOOK_MS = 500;
-/** A node that is connected and gives no report is waited for so long. It may be starting, or of an older version. */
-const SILENT_MS = 10_000;
-/** A node whose drives come no closer to the others for so long calls itself ready. */
+const POLL_MS = 500;
+/** How long to wait for a connected node that sends no report. It may be starting, or run an older version. */
+const REPORT_TIMEOUT_MS = 10_000;
+/** A node whose drives make no progress for this long reports ready anyway. */
 const STALLED_MS = 5 * 60_000;
 /** After a takeover no node is ready before the drives are compared, but a large store serves after this time. */
 const TAKEOVER_MS = 60_000;
@@ -31,18 +31,18 @@ export class Readiness {
   isReady: boolean;
   private readonly worker: RoundWorker;
   private readonly startedMs: number;
-  /** When some node last had a drive of this one for away. Later debts come from load, and are not waited for. */
-  private awayMs: number;
-  /** When every connected node last gave its report, and when the drives last came closer to the others. */
-  private heardMs: number;
+  /** When some node last considered a local drive offline. Later hints are due to load, and are not waited for. */
+  private offlineMs: number;
+  /** When all connected nodes last reported, and when the drives last made progress. */
+  private reportedMs: number;
   private progressMs: number;
   private lastHintCount = Number.POSITIVE_INFINITY;
-  private isTold = false;
+  private isLogged = false;
 
   constructor(private readonly options: ReadinessOptions) {
     const { clock, log, isShared } = options;
     this.isReady = !isShared;
-    this.startedMs = this.awayMs = this.heardMs = this.progressMs = clock.elapsedMs();
+    this.startedMs = this.offlineMs = this.reportedMs = this.progressMs = clock.elapsedMs();
     this.worker = new RoundWorker({
       name: "readiness",
       clock,
@@ -68,15 +68,15 @@ export class Readiness {
     if (!own.sets.some(({ readable }) => readable)) return true;
     // Some sets work. If the others fail on every node, taking all nodes out would stop the working ones too.
     const { others } = await reports.survey();
-    const heard = others.flatMap(({ report }) => report ?? []);
-    if (2 * (heard.length + 1) < others.length + 1) return true;
+    const received = others.flatMap(({ report }) => report ?? []);
+    if (2 * (received.length + 1) < others.length + 1) return true;
     const abilities = (onlineIn: (set: SetHealth, number: number) => number): number =>
       own.sets.reduce((sum, set, number) => {
         const online = onlineIn(set, number);
         return sum + Number(online >= set.readQuorum) + Number(online >= set.writeQuorum);
       }, 0);
     const here = abilities(({ online }) => online);
-    return heard.some(({ drives }) => {
+    return received.some(({ drives }) => {
       const offlineIn = (number: number): number =>
         drives.filter(({ set, isOffline }) => set === number && isOffline).length;
       return abilities((set, number) => set.drives - offlineIn(number)) > here;
@@ -84,8 +84,8 @@ export class Readiness {
   }
 
   /**
-   * The health that the store would have without this node. Drives that are behind do not count either, and none counts
-   * while a connected node gives no report: it may be starting, with drives that only it knows to be behind.
+   * The health that the store would have without this node. Lagging drives do not count either, and no drive counts
+   * while a connected node sends no report: it may be starting, with drives that only it knows to be behind.
    */
   async withoutThisNode(): Promise<ClusterHealth> {
     const { sets, reports } = this.options;
@@ -104,7 +104,7 @@ export class Readiness {
     const { reports, clock } = this.options;
     while (!this.isReady) {
       this.isReady = this.judge(await reports.survey());
-      if (!this.isReady) await clock.sleep(LOOK_MS, end);
+      if (!this.isReady) await clock.sleep(POLL_MS, end);
     }
   }
 
@@ -112,9 +112,9 @@ export class Readiness {
     const { sets, clock, log } = this.options;
     const nowMs = clock.elapsedMs();
     const lagging = this.lagging(drives, nowMs);
-    const silent = others.filter(({ peer, report }) => peer.isConnected && report === null).length;
-    if (silent === 0) this.heardMs = nowMs;
-    const awaited = nowMs - this.heardMs < SILENT_MS ? silent : 0;
+    const unreported = others.filter(({ peer, report }) => peer.isConnected && report === null).length;
+    if (unreported === 0) this.reportedMs = nowMs;
+    const awaited = nowMs - this.reportedMs < REPORT_TIMEOUT_MS ? unreported : 0;
     const ready = others.filter(({ report }) => report?.isReady === true).length;
     const hintCount = lagging.reduce((sum, drive) => sum + drive.hintCount, 0);
     if (hintCount < this.lastHintCount || lagging.some(({ isBusy }) => isBusy)) this.progressMs = nowMs;
@@ -127,22 +127,22 @@ export class Readiness {
       log.info("node ready", { message: "fewer than half of the nodes are ready, so this one does not wait", seconds });
     else if (nowMs - this.progressMs > STALLED_MS) log.warn("node ready with lagging drives", { hintCount, seconds });
     else {
-      if (!this.isTold && lagging.length > 0) log.info("local drives catching up", { hintCount });
-      this.isTold ||= lagging.length > 0;
+      if (!this.isLogged && lagging.length > 0) log.info("local drives catching up", { hintCount });
+      this.isLogged ||= lagging.length > 0;
       return false;
     }
     return true;
   }
 
-  /** The reports that speak against a drive of this node. One that has failed or is full cannot catch up. */
+  /** The reports that show a local drive as lagging. A failed or full drive cannot catch up, and is ignored. */
   private lagging(drives: readonly DriveReport[], nowMs: number): readonly DriveReport[] {
     const own = drives.filter(({ set, position }) => {
       const bay = this.options.sets[set]?.bays[position];
       return bay?.remote === null && isOnline(bay.guard) && bay.guard.noSpaceErrors === 0 && !bay.drive?.writeFailure;
     });
-    if (own.some(({ isOffline }) => isOffline)) this.awayMs = nowMs;
+    if (own.some(({ isOffline }) => isOffline)) this.offlineMs = nowMs;
     // A survey takes up to a second, and a node may have written without the drive until the next one.
-    const backMs = nowMs - this.awayMs - LOOK_MS - 2_000;
+    const backMs = nowMs - this.offlineMs - POLL_MS - 2_000;
     return own.filter(
       (one) =>
         one.isOffline || one.needsComparison || one.needsRebuild || (one.hintCount > 0 && one.oldestHintMs >= backMs),

@@ -17,7 +17,7 @@ import { type HealWork, NO_WORK } from "./heal/heal-work.ts";
 import type { RepairDeps } from "./heal/repair-key.ts";
 import type { ManagedSet } from "./managed-set.ts";
 
-/** Not throttled: redundancy goes before latency. */
+/** Not throttled: redundancy takes priority over latency. */
 export const REBUILD: JobKind = { name: "rebuild", scope: "node", pollMs: 60_000, speed: null };
 
 /** A drive that is being filled. */
@@ -34,7 +34,7 @@ export class RebuildJob extends DriveHeal implements Job {
   /** Walks that were repeated because more keys failed than can be listed. */
   repeats = 0;
   private targets: readonly Target[] = [];
-  /** Null while no rebuild is under way. */
+  /** Null while no rebuild is running. */
   private lines: RebuildLog | null = null;
   private startedMs = 0;
   /** Keys that count neither as objects nor towards the speed: system documents, and those of an earlier process. */
@@ -42,10 +42,10 @@ export class RebuildJob extends DriveHeal implements Job {
   private doneBefore = 0;
 
   constructor(
-    private readonly kept: ManagedSet,
+    private readonly managed: ManagedSet,
     deps: RepairDeps,
   ) {
-    super(kept.set, { ...deps, deep: false });
+    super(managed.set, { ...deps, deep: false });
   }
 
   get isActive(): boolean {
@@ -96,12 +96,12 @@ export class RebuildJob extends DriveHeal implements Job {
     if (key.bucket === SYSTEM_BUCKET) this.documents++;
     const troubles = this.troubles;
     const { lacking, isUndecided } = await this.heal(key);
-    // A heal leaves out a drive that does not answer, and says nothing of it.
+    // A heal skips an unresponsive drive without reporting an error.
     if (this.troubles !== troubles) throw new Error("a call to the drive that is rebuilt failed");
     if (isUndecided) throw new QuorumError("ReadQuorum", "a drive that is offline is needed to judge a version");
-    // The key changed during its heal, and may do so each time. As a missed write it keeps only this key from voting.
+    // The key changed during its heal, and may do so every time. A hint stops the drive from voting on this key only.
     const behind = this.targets.flatMap(({ position }) => (lacking.includes(position) ? [position] : []));
-    if (behind.length > 0) this.kept.hintStore.addHint({ key, stamp: this.set.clock.nowNs(), removed: [] }, behind);
+    if (behind.length > 0) this.managed.hintStore.addHint({ key, stamp: this.set.clock.nowNs(), removed: [] }, behind);
   }
 
   end({ status }: Pass): void {
@@ -112,9 +112,9 @@ export class RebuildJob extends DriveHeal implements Job {
   async idle(status: JobStatus): Promise<void> {
     this.progress.failed = status.failed.length + status.dropped;
     if (this.id === "" || status.id !== this.id || status.endedMs === null || this.progress.failed > 0) return;
-    await this.kept.hintStore.flush();
+    await this.managed.hintStore.flush();
     this.requireTargets();
-    await this.kept.markWhole(this.targets.map(({ bay }) => bay));
+    await this.managed.markRebuilt(this.targets.map(({ bay }) => bay));
     (this.lines ?? this.newLines()).end(this.progress); // after a restart only retries may have been left
     this.lines = null;
     this.repeats = 0;
@@ -144,7 +144,7 @@ export class RebuildJob extends DriveHeal implements Job {
   /** The drives to rebuild that are online. One that cannot take its id is left for later. */
   private async findTargets(): Promise<readonly Target[]> {
     const targets: Target[] = [];
-    for (const [position, bay] of this.kept.bays.entries()) {
+    for (const [position, bay] of this.managed.bays.entries()) {
       const { drive, guard } = bay;
       if (!bay.isReplaced || drive === null || !isOnline(guard)) continue;
       const note = await guard.maintenance.readNote(REBUILD_ID_NOTE);

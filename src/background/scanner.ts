@@ -75,8 +75,8 @@ export class ScanJob implements Job {
 
   /** `isForced`: the heal queue has lost a report. */
   due({ endedMs }: JobStatus, isForced: boolean): string | null {
-    const isRested = endedMs === null || hasPassed(this.settings.scanIntervalMs, endedMs, this.set.clock.nowMs());
-    return isRested || isForced ? "" : null;
+    const isDue = endedMs === null || hasPassed(this.settings.scanIntervalMs, endedMs, this.set.clock.nowMs());
+    return isDue || isForced ? "" : null;
   }
 
   /** Compares the key indexes. Buckets without a complete index on every drive are left to the walk. */
@@ -147,7 +147,9 @@ export class ScanJob implements Job {
     deps.log.info("scan finished", { pool: set.poolIndex, set: set.setIndex, round, keys, found, seconds });
   }
 
-  /** Nobody could add a part while the server was down, so after a start clients get time to resume their uploads. */
+  /**
+   * No client could add a part while the server was down, so after a start clients get time to resume their uploads.
+   */
   private async expireUploads(): Promise<number> {
     const { scanGraceMs, staleUploadMs } = this.settings;
     const uptimeMs = this.set.clock.elapsedMs() - this.createdAtElapsedMs;
@@ -155,14 +157,14 @@ export class ScanJob implements Job {
     return removeStaleUploads(this.set, this.deps.locks, this.nsAgo(staleUploadMs));
   }
 
-  /** Notes dangling versions, and moves those to quarantine that were already noted before the grace period. */
+  /** Records dangling versions, and quarantines those that were first seen more than the grace period ago. */
   private async judgeDangling(key: ObjectPath, dangling: readonly Dangling[], status: JobStatus): Promise<void> {
     if (key.bucket === SYSTEM_BUCKET) return; // system documents are not versioned
     const { locks, log } = this.deps;
     const graceMs = this.settings.scanGraceMs;
     const now = this.set.cautiousTime.nowMs();
     const doubtful = new Map(status.firstSeen);
-    const ripe = dangling.filter((version) => {
+    const expired = dangling.filter((version) => {
       const since = doubtful.get(quarantineId(key, version));
       return since !== undefined && now - since >= graceMs && version.modTimeNs < this.nsAgo(graceMs);
     });
@@ -170,10 +172,10 @@ export class ScanJob implements Job {
       const id = quarantineId(key, version);
       if (!doubtful.has(id)) doubtful.set(id, now);
     }
-    if (ripe.length > 0) {
-      const moved = await quarantineVersions(this.set, key, ripe, locks);
+    if (expired.length > 0) {
+      const moved = await quarantineVersions(this.set, key, expired, locks);
       this.totals.quarantined += moved;
-      for (const version of ripe) doubtful.delete(quarantineId(key, version));
+      for (const version of expired) doubtful.delete(quarantineId(key, version));
       if (moved > 0) log.warn("dangling version quarantined", { bucket: key.bucket, key: key.path, parts: moved });
     }
     status.firstSeen = [...doubtful].slice(-DOUBTFUL_MAX);

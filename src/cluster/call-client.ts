@@ -1,7 +1,7 @@
 /**
- * CallClient: the side of a link that asks. Each call ends with an answer, whatever the other side does: when the link
- * is lost, one that was written to it is a Timeout (its effect is unknown), any other one Faulty (nothing changed). One
- * that takes longer than a drive's own guard waits is given up, and the other side is told.
+ * CallClient: the RPC client on one link. Every call completes, whatever the peer does. If the link is lost, a call
+ * already written fails with Timeout (its effect is unknown), and any other with Faulty (nothing changed). A call that
+ * outlasts the remote drive's own deadline times out, and a cancellation is sent.
  */
 import { DeadlineWatch, type Watched } from "../core/deadline-watch.ts";
 import { bad, good } from "../core/fan-out.ts";
@@ -11,7 +11,7 @@ import { DriveError, type DriveOutcome, type DriveState } from "../storage/drive
 import { WAIT_MS } from "../storage/drive/wait-limits.ts";
 import { untilBeat } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";
-import { type Hello, hello, PROTOCOL_VERSION, type Pulse, pulse } from "./hello.ts";
+import { type Heartbeat, type Hello, heartbeat, hello, PROTOCOL_VERSION } from "./hello.ts";
 import { readError } from "./wire/drive-error-shape.ts";
 import { FRAME, type Frame, type FrameHead } from "./wire/frame.ts";
 import { FrameLink, type LinkOptions, type LinkUser } from "./wire/frame-link.ts";
@@ -19,32 +19,32 @@ import { bytes, text } from "./wire/shape.ts";
 
 const CALLS_MAX = 4_096;
 /** An xl.meta has at most 256 MiB. */
-const ANSWER_BYTES_MAX = 257 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 257 * 1024 * 1024;
 const DEADLINE_MS = 1.5 * WAIT_MS.call;
-/** For what a client may wait for. */
+/** The timeout of requests that a client may be waiting for. */
 const QUICK_MS = 5_000;
 const ID_END = 2 ** 32;
 const FIELDS_BYTES = 4096;
-/** Memory for larger fields is not kept. */
-const FIELDS_KEPT = 1024 * 1024;
+/** A field buffer larger than this is not reused. */
+const FIELDS_REUSED_MAX = 1024 * 1024;
 
-/** Between two looks at whether the other side is heard, while calls wait and without any. */
-const LOOK_MS = { busy: 100, idle: 1_000 } as const;
-/** Looks without a byte, after which its drives hang, after which a relay is tried, and after which it is away. */
-const SILENT = { hanging: 2, stalled: 5, away: 20 } as const;
+/** The heartbeat interval, with and without calls in flight. */
+const HEARTBEAT_MS = { busy: 100, idle: 1_000 } as const;
+/** Missed heartbeats after which the peer's drives count as hung, a relay is tried, and the peer is offline. */
+const MISSED = { hanging: 2, stalled: 5, offline: 20 } as const;
 
 export interface Request<T> {
   /** Default: a call to a drive. */
   readonly kind?: typeof FRAME.request;
   readonly number: number;
-  /** For errors. */
+  /** The call's name in errors. */
   readonly name: string;
-  /** False: it takes as long as there is to do. */
+  /** False: the call has no timeout. */
   readonly isTimed: boolean;
-  /** It is given up after 5 seconds. */
+  /** True: the timeout is 5 seconds. */
   readonly isQuick?: boolean;
   write(to: MsgpackWriter): void;
-  /** Reads the answer. Its region is given back afterwards, unless `keepsRegion` leaves that to the caller. */
+  /** Decodes the response. Its region is released afterwards, unless `keepsRegion` leaves that to the caller. */
   read(frame: Frame): T;
   readonly keepsRegion?: boolean;
   readonly place?: number;
@@ -53,11 +53,11 @@ export interface Request<T> {
 
 export interface ClientOptions extends LinkOptions {
   readonly deadlineMs?: number;
-  /** The other side has said what it is, at first or anew. Returns why it is refused; null = it is not. */
-  readonly judge?: (told: Hello) => string | null;
-  /** `sentMs`: when the pulse was asked for, by the monotonic clock. */
-  readonly felt?: (pulse: Pulse, sentMs: number) => void;
-  /** The other side has been silent for so long that another route is worth trying. */
+  /** Called for each hello from the peer. Returns why the peer is refused, or null. */
+  readonly judge?: (message: Hello) => string | null;
+  /** Called for each heartbeat response. `sentMs`: when the ping was sent, by the monotonic clock. */
+  readonly onHeartbeat?: (heartbeat: Heartbeat, sentMs: number) => void;
+  /** Called when the peer has missed so many heartbeats that another route is worth trying. */
   readonly stalled?: () => void;
   readonly ended?: (reason: string) => void;
 }
@@ -72,14 +72,16 @@ export class CallClient implements LinkUser {
   private readonly quickWatch: DeadlineWatch;
   private readonly greeting = Promise.withResolvers<DriveOutcome<Hello>>();
   private lastId = 0;
-  /** Since the last look, and what was under way then. */
-  private asked = 0;
+  /** Calls started since the last heartbeat, plus those in flight then. */
+  private recentCalls = 0;
   private isIdle = false;
-  private silentLooks = 0;
+  private missedHeartbeats = 0;
   private pingedMs = 0;
-  /** No call waited at the last look. The answers stand for a pong, so that an idle link is pinged once a second. */
-  private hasAnsweredAll = false;
-  private stopLooking: () => void = () => undefined;
+  /**
+   * No call was pending at the last heartbeat. Responses then replace a pong, so an idle link is pinged once a second.
+   */
+  private isDrained = false;
+  private stopHeartbeat: () => void = () => undefined;
   private states: readonly DriveState[] = [];
   private reason = "";
 
@@ -92,10 +94,10 @@ export class CallClient implements LinkUser {
     this.watch = new DeadlineWatch(after, options.deadlineMs ?? DEADLINE_MS);
     this.quickWatch = new DeadlineWatch(after, QUICK_MS);
     this.link.start();
-    this.look();
+    this.scheduleHeartbeat();
   }
 
-  /** What the other side says of itself. */
+  /** The peer's first hello. */
   get hello(): Promise<DriveOutcome<Hello>> {
     return this.greeting.promise;
   }
@@ -107,7 +109,7 @@ export class CallClient implements LinkUser {
   }
 
   get isSilent(): boolean {
-    return !this.link.isOpen || this.silentLooks >= SILENT.hanging;
+    return !this.link.isOpen || this.missedHeartbeats >= MISSED.hanging;
   }
 
   stateOf(drive: number): DriveState {
@@ -116,7 +118,7 @@ export class CallClient implements LinkUser {
     return this.states[drive] ?? "faulty";
   }
 
-  /** `drive`: the number that the other node gives the drive. `endpoint`: its name in errors; "" = none. */
+  /** Sends a call. `drive`: the peer's number for the drive. `endpoint`: its name in errors; "" = none. */
   call<T>(request: Request<T>, drive = 0, endpoint = ""): Promise<DriveOutcome<T>> {
     if (!this.link.isOpen || this.calls.size >= CALLS_MAX) {
       const why = this.link.isOpen ? `${CALLS_MAX} calls are under way already` : this.reason;
@@ -124,10 +126,10 @@ export class CallClient implements LinkUser {
     }
     const { kind = FRAME.call, number, place = 0, bulk = null } = request;
     const id = this.nextId();
-    if (this.fields.length > FIELDS_KEPT) this.fields = new MsgpackWriter(FIELDS_BYTES);
+    if (this.fields.length > FIELDS_REUSED_MAX) this.fields = new MsgpackWriter(FIELDS_BYTES);
     else this.fields.clear();
     request.write(this.fields);
-    if (this.asked++ === 0 && this.isIdle) this.look();
+    if (this.recentCalls++ === 0 && this.isIdle) this.scheduleHeartbeat();
     const { promise, resolve } = Promise.withResolvers<DriveOutcome<T>>();
     const frame = this.link.writer.send({ kind, id, number, drive, place }, this.fields, bulk);
     const call = new PendingCall(this, { id, frame, request: request as Request<unknown>, endpoint, resolve });
@@ -137,7 +139,7 @@ export class CallClient implements LinkUser {
     return promise;
   }
 
-  /** Asks the node itself, and not one of its drives. `from`: the name of this node. */
+  /** Sends a request to the node itself rather than to one of its drives. `from`: the name of this node. */
   ask(
     topic: number,
     { request, from, isQuick }: { readonly request: Uint8Array; readonly from: string; readonly isQuick: boolean },
@@ -156,7 +158,7 @@ export class CallClient implements LinkUser {
     });
   }
 
-  /** For PendingCall. */
+  /** Used by PendingCall. */
   cancel(id: number): void {
     if (this.link.isOpen) this.link.writer.send({ ...NO_HEAD, kind: FRAME.cancel, id }, null);
   }
@@ -170,13 +172,13 @@ export class CallClient implements LinkUser {
   // ---- LinkUser
 
   boundOf({ kind }: FrameHead): number {
-    const isExpected = kind === FRAME.hello || kind === FRAME.answer || kind === FRAME.refusal || kind === FRAME.pong;
-    return isExpected ? ANSWER_BYTES_MAX : -1;
+    const isExpected = kind === FRAME.hello || kind === FRAME.response || kind === FRAME.refusal || kind === FRAME.pong;
+    return isExpected ? RESPONSE_BYTES_MAX : -1;
   }
 
-  took(frame: Frame): void {
-    if (frame.kind === FRAME.pong) this.feel(pulse.read(frame.fields));
-    else if (frame.kind === FRAME.hello) this.greeted(hello.read(frame.fields));
+  onFrame(frame: Frame): void {
+    if (frame.kind === FRAME.pong) this.onPong(heartbeat.read(frame.fields));
+    else if (frame.kind === FRAME.hello) this.onHello(hello.read(frame.fields));
     else {
       const call = this.calls.get(frame.id);
       if (call === undefined) throw new FormatError(`an answer to ${frame.id}, which was not asked`);
@@ -190,12 +192,12 @@ export class CallClient implements LinkUser {
   }
 
   drained(): void {
-    // Who sends too much waits for answers, not for room.
+    // Backpressure comes from waiting for responses, not for buffer space.
   }
 
   ended(reason: string): void {
     this.reason = reason;
-    this.stopLooking();
+    this.stopHeartbeat();
     this.greeting.resolve(bad(new DriveError("Faulty", reason)));
     const open = [...this.calls.values()];
     this.calls.clear();
@@ -211,44 +213,44 @@ export class CallClient implements LinkUser {
     (call.isQuick ? this.quickWatch : this.watch).end(call);
   }
 
-  private feel(told: Pulse): void {
-    this.states = told.states;
-    this.options.felt?.(told, this.pingedMs);
+  private onPong(message: Heartbeat): void {
+    this.states = message.states;
+    this.options.onHeartbeat?.(message, this.pingedMs);
   }
 
-  private greeted(told: Hello): void {
-    if (told.version !== PROTOCOL_VERSION) throw new FormatError(`protocol ${told.version} is not known here`);
-    const refused = this.options.judge?.(told) ?? null;
+  private onHello(message: Hello): void {
+    if (message.version !== PROTOCOL_VERSION) throw new FormatError(`protocol ${message.version} is not known here`);
+    const refused = this.options.judge?.(message) ?? null;
     if (refused !== null) {
       this.link.close(refused);
       return;
     }
-    this.states = told.drives.map(({ state }) => state);
-    this.greeting.resolve(good(told));
+    this.states = message.drives.map(({ state }) => state);
+    this.greeting.resolve(good(message));
   }
 
-  /** By looks, not by time: while this process stands still, nobody is silent. */
-  private look(): void {
-    this.stopLooking();
-    this.isIdle = this.asked === 0;
-    this.asked = this.calls.size;
+  /** Counts missed heartbeats, not time, so that a pause of this process marks no peer as down. */
+  private scheduleHeartbeat(): void {
+    this.stopHeartbeat();
+    this.isIdle = this.recentCalls === 0;
+    this.recentCalls = this.calls.size;
     const { clock } = this.options;
-    this.stopLooking = clock.after(this.isIdle ? untilBeat(clock, LOOK_MS.idle) : LOOK_MS.busy, () => {
-      const isHeard = this.link.wasHeard() || this.hasAnsweredAll;
-      this.silentLooks = isHeard ? 0 : this.silentLooks + 1;
-      if (this.silentLooks >= SILENT.away) {
+    this.stopHeartbeat = clock.after(this.isIdle ? untilBeat(clock, HEARTBEAT_MS.idle) : HEARTBEAT_MS.busy, () => {
+      const isAlive = this.link.hadTraffic() || this.isDrained;
+      this.missedHeartbeats = isAlive ? 0 : this.missedHeartbeats + 1;
+      if (this.missedHeartbeats >= MISSED.offline) {
         this.link.close("the other side is silent");
         return;
       }
-      if (this.silentLooks === SILENT.stalled) this.options.stalled?.();
-      const isRecent = !this.isIdle && clock.elapsedMs() - this.pingedMs < LOOK_MS.idle;
-      this.hasAnsweredAll = isHeard && isRecent && this.calls.size === 0;
-      if (this.hasAnsweredAll) this.asked = 0;
+      if (this.missedHeartbeats === MISSED.stalled) this.options.stalled?.();
+      const isRecent = !this.isIdle && clock.elapsedMs() - this.pingedMs < HEARTBEAT_MS.idle;
+      this.isDrained = isAlive && isRecent && this.calls.size === 0;
+      if (this.isDrained) this.recentCalls = 0;
       else {
         this.pingedMs = clock.elapsedMs();
         this.link.writer.send({ ...NO_HEAD, kind: FRAME.ping }, null);
       }
-      this.look();
+      this.scheduleHeartbeat();
     });
   }
 }
@@ -257,7 +259,7 @@ function nameOfCall({ name }: Pick<Request<unknown>, "name">, endpoint: string):
   return endpoint === "" ? name : `${endpoint}: ${name}`;
 }
 
-interface Asked {
+interface SentCall {
   readonly id: number;
   readonly frame: number;
   readonly request: Request<unknown>;
@@ -267,34 +269,34 @@ interface Asked {
 
 class PendingCall implements Watched {
   ticks = 0;
-  /** Set when it was given up: resolved when the caller's memory is free. */
+  /** Set once the call has timed out. Called when the caller's memory is free. */
   private free: (() => void) | null = null;
 
   constructor(
     private readonly client: CallClient,
-    private readonly asked: Asked,
+    private readonly sent: SentCall,
   ) {}
 
   get frame(): number {
-    return this.asked.frame;
+    return this.sent.frame;
   }
   get name(): string {
-    return nameOfCall(this.asked.request, this.asked.endpoint);
+    return nameOfCall(this.sent.request, this.sent.endpoint);
   }
   get isQuick(): boolean {
-    return this.asked.request.isQuick === true;
+    return this.sent.request.isQuick === true;
   }
   get keepsRegion(): boolean {
-    return this.asked.request.keepsRegion === true && this.free === null;
+    return this.sent.request.keepsRegion === true && this.free === null;
   }
 
-  /** Nothing is read for a caller that has gone. */
+  /** Decodes nothing for a caller that has timed out. */
   read(frame: Frame): DriveOutcome<unknown> {
-    return good(this.free === null ? this.asked.request.read(frame) : undefined);
+    return good(this.free === null ? this.sent.request.read(frame) : undefined);
   }
 
   end(outcome: DriveOutcome<unknown>): void {
-    if (this.free === null) this.asked.resolve(outcome as DriveOutcome<never>);
+    if (this.free === null) this.sent.resolve(outcome as DriveOutcome<never>);
     else this.free();
   }
 
@@ -303,7 +305,7 @@ class PendingCall implements Watched {
     const error = new DriveError("Timeout", `${this.name} did not answer in time`);
     error.letsGo = promise;
     this.free = resolve;
-    this.client.cancel(this.asked.id);
-    this.asked.resolve(bad(error));
+    this.client.cancel(this.sent.id);
+    this.sent.resolve(bad(error));
   }
 }

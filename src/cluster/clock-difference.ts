@@ -1,45 +1,45 @@
-/** How far the clock of another node is ahead of this one's. Milliseconds; less than 0 = it is behind. */
+/** Clock skew: how far a peer's clock is ahead of this node's, in milliseconds; negative = it is behind. */
 import type { Clock } from "../sys/clock.ts";
 
-/** A busy machine delays answers, so that a single look can be wrong by as much as it pleases. */
-const LOOKS = 8;
+/** A busy machine delays responses, so a single sample can be arbitrarily wrong. */
+const SAMPLES = 8;
 const WARNED_MS = 500;
-/** Objects written so far in the future would hide what other nodes write for as long. */
+/** Objects written this far in the future would hide other nodes' writes for as long. */
 const REFUSED_MS = 30_000;
 
 export class ClockDifference {
-  private readonly looks: number[] = [];
-  private isTold = false;
+  private readonly samples: number[] = [];
+  private isLogged = false;
 
-  /** The smallest of the last looks; null = there were too few. */
+  /** The smallest of the recent samples; null = there are too few. */
   get aheadMs(): number | null {
-    if (this.looks.length < LOOKS) return null;
-    return this.looks.reduce((least, look) => (Math.abs(look) < Math.abs(least) ? look : least));
+    if (this.samples.length < SAMPLES) return null;
+    return this.samples.reduce((least, sample) => (Math.abs(sample) < Math.abs(least) ? sample : least));
   }
 
-  /** Returns true if an operator is to be told now. */
-  look(aheadMs: number): boolean {
-    this.looks.push(aheadMs);
-    if (this.looks.length > LOOKS) this.looks.shift();
-    const isFar = Math.abs(this.aheadMs ?? 0) > WARNED_MS;
-    const isNews = isFar && !this.isTold;
-    this.isTold = isFar;
-    return isNews;
+  /** Adds a sample. Returns true if a warning should be logged now. */
+  sample(aheadMs: number): boolean {
+    this.samples.push(aheadMs);
+    if (this.samples.length > SAMPLES) this.samples.shift();
+    const isSkewed = Math.abs(this.aheadMs ?? 0) > WARNED_MS;
+    const shouldLog = isSkewed && !this.isLogged;
+    this.isLogged = isSkewed;
+    return shouldLog;
   }
 
   forget(): void {
-    this.looks.length = 0;
+    this.samples.length = 0;
   }
 }
 
 /**
- * The time of day as most other nodes have it. It goes on by this node's monotonic clock, so that a jump of this node's
- * time of day shows at once.
+ * The wall-clock time of the majority of peers. It advances by this node's monotonic clock, so a jump of this node's
+ * wall clock shows at once.
  */
 export class CommonTime {
-  /** By node: its time of day less this node's monotonic time, at the last looks. */
+  /** By node: its wall-clock time minus this node's monotonic time, in recent samples. */
   private readonly offsets = new Map<string, readonly number[]>();
-  /** More than half of the nodes have at most this offset. It stays while no node answers. */
+  /** More than half of the nodes have at most this offset. It is retained while no node responds. */
   private offsetMs = Number.POSITIVE_INFINITY;
 
   constructor(private readonly clock: Pick<Clock, "nowMs" | "nowNs" | "elapsedMs">) {}
@@ -48,10 +48,10 @@ export class CommonTime {
     return Number.isFinite(this.offsetMs);
   }
 
-  /** A node has just told its time of day. An answer that was delayed tells too little, so the largest counts. */
-  look(node: string, nowMs: number): void {
-    this.offsets.set(node, [...(this.offsets.get(node) ?? []), nowMs - this.clock.elapsedMs()].slice(-LOOKS));
-    const sorted = Array.from(this.offsets.values(), (looks) => Math.max(...looks)).sort((a, b) => a - b);
+  /** Adds a sample of a node's wall-clock time. A delayed response understates it, so the largest sample counts. */
+  sample(node: string, nowMs: number): void {
+    this.offsets.set(node, [...(this.offsets.get(node) ?? []), nowMs - this.clock.elapsedMs()].slice(-SAMPLES));
+    const sorted = Array.from(this.offsets.values(), (samples) => Math.max(...samples)).sort((a, b) => a - b);
     this.offsetMs = sorted[Math.floor(sorted.length / 2)] as number;
   }
   forget(node: string): void {

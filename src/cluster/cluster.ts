@@ -1,7 +1,7 @@
 /**
- * Cluster: this node among the hosts of the arguments. It takes connections of the others, keeps one to each of them,
- * and finds out which host it is itself: the one that answers with its own random number. Names can be stale, so
- * it asks again until its drives confirm that (ADR 0069).
+ * Cluster: this node among the hosts on the command line. It accepts the peers' connections, maintains one to each of
+ * them, and identifies itself as the host that responds with its own random id. Names can be stale, so it keeps
+ * checking until its drives confirm that (ADR 0069).
  */
 import { OperatingError } from "../core/errors.ts";
 import { PEER_TOPIC, type Peer, type Peers } from "../core/peers.ts";
@@ -19,10 +19,10 @@ import { PeerHandlers } from "./peer-handlers.ts";
 import { type Judgement, PeerNode } from "./peer-node.ts";
 import { RefusalLog } from "./refusal-log.ts";
 
-/** After this node has met itself, the hosts that do not answer are waited for so long: they may be its names too. */
+/** After this node has found itself, how long to wait for hosts that do not respond: they may be its names too. */
 const NAMES_MS = 1_000;
-/** How many nodes are asked for a relay at a time. Each host that is down causes these questions every second. */
-const RELAYS_ASKED = 3;
+/** How many nodes are asked for a relay at a time. Each host that is down causes these requests every second. */
+const RELAY_CANDIDATES = 3;
 
 export class ClusterError extends OperatingError<"NoSuchNode" | "WrongHost"> {}
 
@@ -34,7 +34,7 @@ export interface ClusterHost {
 
 export interface ClusterOptions extends Omit<PeerOptions, "refused"> {
   readonly hosts: readonly ClusterHost[];
-  /** Judges the certificates of the nodes; null = they do not speak TLS. */
+  /** Verifies the nodes' certificates; null = they do not use TLS. */
   readonly trust: TrustStore | null;
   /** The name of this node among the hosts; null = it finds itself. */
   readonly ownName: string | null;
@@ -42,7 +42,7 @@ export interface ClusterOptions extends Omit<PeerOptions, "refused"> {
   readonly hostOfDrive: (endpoint: string) => string;
   readonly facts: Pick<NodeFacts, "pools" | "settings" | "version">;
   readonly log: Log;
-  /** Another node is there, or has drives now that it did not have before. */
+  /** Called when a peer has connected, or has drives that it did not have before. */
   readonly connected: () => void;
 }
 
@@ -54,22 +54,22 @@ export class Cluster implements Peers {
   private readonly furtherNames = new Set<string>();
   private readonly mistake = Promise.withResolvers<string>();
   private readonly nodes: readonly PeerNode[];
-  private readonly answers = new PeerHandlers();
+  private readonly handlers = new PeerHandlers();
   private readonly drives: Drive[] = [];
-  private readonly self: { readonly drives: readonly Drive[]; readonly answers: PeerHandlers; facts: NodeFacts };
-  /** Resolves at the next attempt to dial that ends. */
+  private readonly self: { readonly drives: readonly Drive[]; readonly handlers: PeerHandlers; facts: NodeFacts };
+  /** Resolves when the next dial attempt ends. */
   private dialled = Promise.withResolvers<void>();
   /** By host: settings that differ from those of this node. */
   private readonly reported = new Map<string, string>();
   private found: readonly PeerNode[] = [];
-  /** Of this node among the hosts; -1 = it has not met itself yet. */
+  /** This node's index among the hosts; -1 = it has not found itself yet. */
   private number = -1;
 
   constructor(private readonly options: ClusterOptions) {
     const { hosts, trust, ownName, facts, rng, clock, log } = options;
     this.self = {
       drives: this.drives,
-      answers: this.answers,
+      handlers: this.handlers,
       facts: { ...NO_FACTS, ...facts, start: rng.uuid(), startedMs: options.clock.nowMs() },
     };
     this.refusals = new RefusalLog(clock, log);
@@ -83,7 +83,7 @@ export class Cluster implements Peers {
       isHost: (id) => dialBack.isHost(id),
       openHost: (name) => this.openHost(name),
     });
-    this.answers.set(PEER_TOPIC.reaches, (name) =>
+    this.handlers.set(PEER_TOPIC.reaches, (name) =>
       Promise.resolve(Uint8Array.of(this.directLinkTo(new TextDecoder().decode(name)) === undefined ? 0 : 1)),
     );
     this.time = new CommonTime(options.clock);
@@ -97,7 +97,7 @@ export class Cluster implements Peers {
           ownName: () => this.name,
           refused,
           reached: (id) => dialBack.reached(name, id),
-          judge: (told) => this.judge(told, name),
+          judge: (hello) => this.judge(hello, name),
           isInDoubt: () => !this.isConfirmed(name),
           findRelay: () => this.findRelay(name),
           dialled: () => this.reconsider(),
@@ -114,8 +114,8 @@ export class Cluster implements Peers {
   }
 
   /**
-   * Dials all hosts. Resolves when it is known which of them are this node. `canBeOneNode` says whether one node can be
-   * all of these hosts; if not, one of the names is stale, and the hosts are dialled until that is over.
+   * Dials all hosts, and resolves once it is known which of them are this node. `canBeOneNode`: whether one node can be
+   * all of these hosts. If not, one of the names is stale, and dialling continues until it no longer is.
    */
   async start(canBeOneNode: (names: readonly string[]) => boolean = () => true): Promise<void> {
     const { clock, log } = this.options;
@@ -148,7 +148,7 @@ export class Cluster implements Peers {
     return this.mistake.promise;
   }
 
-  /** As the operator named this node; "" = it has not met itself yet. */
+  /** The operator's name for this node; "" = it has not found itself yet. */
   get name(): string {
     return this.nodes[this.number]?.name ?? "";
   }
@@ -181,11 +181,11 @@ export class Cluster implements Peers {
   // ---- Peers
 
   get others(): readonly (Peer & PeerNode)[] {
-    // A further name of this node stays among them, as one that never answers.
+    // A further name of this node stays in the list, as a peer that never responds.
     return this.nodes.filter((_, number) => number !== this.number);
   }
-  answer(...[topic, answerer]: Parameters<Peers["answer"]>): void {
-    this.answers.set(topic, answerer);
+  answer(...[topic, handler]: Parameters<Peers["answer"]>): void {
+    this.handlers.set(topic, handler);
   }
 
   // ---- relays
@@ -205,13 +205,13 @@ export class Cluster implements Peers {
     if (this.number < 0 || this.isSelf(name)) return null;
     const linked = this.nodes.filter((node) => node.name !== name && node.isDirect);
     const from = Math.floor(this.options.rng.next() * linked.length);
-    const asked = [...linked.slice(from), ...linked.slice(0, from)].slice(0, RELAYS_ASKED);
+    const candidates = [...linked.slice(from), ...linked.slice(0, from)].slice(0, RELAY_CANDIDATES);
     const { promise, resolve } = Promise.withResolvers<PeerNode | null>();
-    const questions = asked.map(async (node) => {
+    const requests = candidates.map(async (node) => {
       const answer = await node.ask(PEER_TOPIC.reaches, new TextEncoder().encode(name));
       if (answer.ok && answer.value[0] === 1) resolve(node);
     });
-    return await Promise.race([promise, Promise.all(questions).then(() => null)]);
+    return await Promise.race([promise, Promise.all(requests).then(() => null)]);
   }
 
   private judge({ facts }: Hello, name: string): Judgement {
@@ -222,7 +222,7 @@ export class Cluster implements Peers {
     return { isSelf: false, refusal };
   }
 
-  /** A stale name or a relay can lead to a true node that is not the one that was dialled. */
+  /** A stale name or a relay can lead to a genuine node other than the one that was dialled. */
   private wrongHost({ hosts }: NodeFacts, name: string): string | null {
     if (this.isSelf(name)) {
       if (!this.isConfirmed(name)) this.mistake.resolve(`it took itself for ${name}, where another node answers now`);
@@ -232,7 +232,7 @@ export class Cluster implements Peers {
     return `the node that answers there takes itself for ${hosts.map((number) => this.nodes[number]?.name).join(", ")}`;
   }
 
-  /** A drive is used only at the place that its format names. So one that is in use shows which host this is. */
+  /** A drive is used only at the position that its format names, so a drive in use confirms which host this is. */
   private isConfirmed(name: string): boolean {
     return this.drives.some(({ endpoint, state }) => state !== "faulty" && this.options.hostOfDrive(endpoint) === name);
   }

@@ -9,7 +9,7 @@ import type { Clock } from "../sys/clock.ts";
 const WAIT_MS = 8_000;
 
 export class DialBack {
-  /** By host: the key that answered there last. It outlasts the connection, as a link may fail in one direction. */
+  /** By host: the key that last responded there. It outlasts the connection, since a link may fail in one direction. */
   private readonly keys = new Map<string, string>();
   private readonly waiting = new Set<() => void>();
 
@@ -25,7 +25,7 @@ export class DialBack {
     for (const check of this.waiting) check();
   }
 
-  /** Resolves to false if no host answers with this key within some seconds. */
+  /** Resolves to false if no host responds with this key within a few seconds. */
   isHost(id: string): Promise<boolean> {
     if (this.knows(id)) return Promise.resolve(true);
     const { promise, resolve } = Promise.withResolvers<boolean>();

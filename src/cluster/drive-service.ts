@@ -1,7 +1,7 @@
 /**
- * DriveService: the side of a link that answers: what a node asks of drives of this one. Calls that come together are
- * given to the drives in one turn, so that their records share a sync, and the answers of a turn leave together. What
- * is not as it should be closes the connection before it reaches a drive.
+ * DriveService: the RPC server on one link, which serves a peer's calls to this node's drives. Calls that arrive
+ * together reach the drives in one event-loop tick, so that their records share an fsync, and the responses of a tick
+ * are sent together. A malformed frame closes the connection before it reaches a drive.
  */
 
 import { bad, good } from "../core/fan-out.ts";
@@ -17,10 +17,10 @@ import { isInRange } from "../storage/drive/stamp-range.ts";
 import { MetaCopier } from "../storage/local/meta-copier.ts";
 import { untilBeat } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";
-import { hello, NO_FACTS, type NodeFacts, PROTOCOL_VERSION, pulse } from "./hello.ts";
+import { heartbeat, hello, NO_FACTS, type NodeFacts, PROTOCOL_VERSION } from "./hello.ts";
 import { isNodeCall, NODE_CALL_BYTES, type NodeDeps, serveNodeCall } from "./node-calls.ts";
 import type { PeerHandlers } from "./peer-handlers.ts";
-import { type CallAnswers, refuseStamp, ServedCall } from "./served-call.ts";
+import { type Responder, refuseStamp, ServedCall } from "./served-call.ts";
 import { ServedFiles } from "./served-files.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./wire/call-shapes.ts";
 import { checkVersions, readChange, terms } from "./wire/commit-shapes.ts";
@@ -31,7 +31,7 @@ import { FrameLink, type LinkOptions, type LinkUser } from "./wire/frame-link.ts
 import { changedKey, objectPath } from "./wire/name-shapes.ts";
 import { bytes, nothing, type Shape, text } from "./wire/shape.ts";
 
-/** Calls with metadata of a key, or a note. */
+/** Size limit for calls that carry a key's metadata or a note. */
 const LARGE_CALL_BYTES = 257 * 1024 * 1024;
 const CALL_BYTES = 8 * 1024 * 1024;
 const LARGE_CALLS: ReadonlySet<PlainCallName> = new Set([
@@ -41,33 +41,36 @@ const LARGE_CALLS: ReadonlySet<PlainCallName> = new Set([
   "stageQuarantined",
   "writeNote",
 ]);
-const QUESTION_BYTES = REQUEST_BYTES_MAX + 4096;
-/** Bytes of calls and answers that a connection holds beside the windows of its drives, until the other side waits. */
+const REQUEST_BYTES = REQUEST_BYTES_MAX + 4096;
+/**
+ * Backpressure: bytes of calls and responses that a connection may hold, besides its drives' windows, before reading
+ * pauses.
+ */
 const HELD_BYTES = 32 * 1024 * 1024;
 const HELD_CALLS = 8_192;
 /**
- * Calls that were taken before may still bring large answers. When so many times the bound waits to be taken, only
- * small ones are given.
+ * Calls accepted earlier may still produce large responses. Once this multiple of the limit is unsent, only small
+ * responses are sent.
  */
 const REFUSED_AT = 4;
-const SMALL_ANSWER_BYTES = 64 * 1024;
-const NOT_TAKEN = "the answers to earlier calls are not taken";
+const SMALL_RESPONSE_BYTES = 64 * 1024;
+const NOT_READ = "the answers to earlier calls are not taken";
 
 const FIELDS_BYTES = 4096;
-/** Memory for larger fields is not kept. An xl.meta with the largest inline shard is smaller. */
-const FIELDS_KEPT = 256 * 1024;
-const LOOK_MS = 4_000;
-const SILENT_LOOKS = 5;
+/** A field buffer larger than this is not reused. An xl.meta with the largest inline shard is smaller. */
+const FIELDS_REUSED_MAX = 256 * 1024;
+const HEARTBEAT_CHECK_MS = 4_000;
+const MISSED_CHECKS_MAX = 5;
 
 interface Row {
   readonly name: PlainCallName;
   readonly isMaintenance: boolean;
   readonly args: readonly Shape<unknown>[];
-  readonly answer: Shape<unknown>;
+  readonly response: Shape<unknown>;
   readonly bytesMax: number;
 }
 const ROWS: readonly (Row | undefined)[] = Object.entries(PLAIN_CALLS).reduce<(Row | undefined)[]>(
-  (rows, [key, { number, args, answer }]) => {
+  (rows, [key, { number, args, response }]) => {
     const name = key as PlainCallName;
     const bytesMax = LARGE_CALLS.has(name) ? LARGE_CALL_BYTES : CALL_BYTES;
     const isMaintenance = !(name in DRIVE_CALLS);
@@ -75,7 +78,7 @@ const ROWS: readonly (Row | undefined)[] = Object.entries(PLAIN_CALLS).reduce<(R
       name,
       isMaintenance,
       args: args as readonly Shape<unknown>[],
-      answer: answer as Shape<unknown>,
+      response: response as Shape<unknown>,
       bytesMax,
     };
     return rows;
@@ -84,12 +87,12 @@ const ROWS: readonly (Row | undefined)[] = Object.entries(PLAIN_CALLS).reduce<(R
 );
 const { read, commit } = PLAIN_CALLS;
 
-/** What this node is to another one. It may change, and is told anew then. */
+/** What this node presents to its peers. When it changes, a new hello is sent. */
 export interface ServedSelf {
-  /** Their places are their numbers in frames. More may come behind them. */
+  /** Their indices are their numbers in frames. More may be appended. */
   readonly drives: readonly Drive[];
   readonly facts?: NodeFacts;
-  readonly answers?: PeerHandlers;
+  readonly handlers?: PeerHandlers;
 }
 
 export interface ServiceOptions extends LinkOptions {
@@ -97,7 +100,7 @@ export interface ServiceOptions extends LinkOptions {
   readonly ended?: () => void;
 }
 
-export class DriveService implements LinkUser, CallAnswers {
+export class DriveService implements LinkUser, Responder {
   private readonly link: FrameLink;
   private readonly files: ServedFiles;
   private readonly nodeDeps: NodeDeps;
@@ -107,9 +110,9 @@ export class DriveService implements LinkUser, CallAnswers {
   private readonly puts = new ReceivedPuts();
   private heldBytes = 0;
   private isPaused = false;
-  private silentLooks = 0;
-  private stopLooking: () => void = () => undefined;
-  /** What a peer has left behind must not end this process. */
+  private missedChecks = 0;
+  private stopHeartbeatCheck: () => void = () => undefined;
+  /** A failure while cleaning up after a peer must not crash this process. */
   private readonly failed = (error: unknown): void => this.options.badFrame?.(messageOf(error));
 
   constructor(
@@ -122,14 +125,14 @@ export class DriveService implements LinkUser, CallAnswers {
     this.nodeDeps = { clock, room, copier: new MetaCopier(room, clock) };
     this.link.start();
     this.greet();
-    this.look();
+    this.checkHeartbeats();
   }
 
-  /** Says what this node is, and which drives it has. */
+  /** Sends a hello: what this node is, and which drives it has. */
   greet(): void {
     const { drives, facts = NO_FACTS } = this.options.self;
-    const told = drives.map(({ id, endpoint, state }) => ({ id, endpoint, state }));
-    hello.write(this.fields, { version: PROTOCOL_VERSION, drives: told, facts });
+    const statuses = drives.map(({ id, endpoint, state }) => ({ id, endpoint, state }));
+    hello.write(this.fields, { version: PROTOCOL_VERSION, drives: statuses, facts });
     this.send(FRAME.hello, 0, 0);
   }
 
@@ -144,16 +147,16 @@ export class DriveService implements LinkUser, CallAnswers {
 
   boundOf({ kind, number }: FrameHead): number {
     if (kind === FRAME.ping || kind === FRAME.cancel) return 0;
-    if (kind === FRAME.request) return QUESTION_BYTES;
+    if (kind === FRAME.request) return REQUEST_BYTES;
     if (kind !== FRAME.call) return -1;
     if (isNodeCall(number)) return NODE_CALL_BYTES;
     return ROWS[number]?.bytesMax ?? (this.files.has(number) ? BULK_BYTES_MAX : -1);
   }
 
-  took(frame: Frame): void {
-    if (frame.kind === FRAME.ping) this.tellStates();
+  onFrame(frame: Frame): void {
+    if (frame.kind === FRAME.ping) this.sendPong();
     else if (frame.kind === FRAME.cancel) this.calls.get(frame.id)?.cancel();
-    else if (frame.kind === FRAME.request) this.answerQuestion(frame);
+    else if (frame.kind === FRAME.request) this.serveRequest(frame);
     else this.serve(frame);
   }
 
@@ -162,7 +165,7 @@ export class DriveService implements LinkUser, CallAnswers {
   }
 
   ended(): void {
-    this.stopLooking();
+    this.stopHeartbeatCheck();
     this.files.end();
     this.holds.end().catch(this.failed);
     this.calls.clear();
@@ -179,11 +182,11 @@ export class DriveService implements LinkUser, CallAnswers {
     if (row !== undefined && row.name !== "commit" && frame.region !== null)
       throw new FormatError(`${row.name} carries no data`);
     const held = frame.fields.remaining + (frame.region?.length ?? 0);
-    const call = new ServedCall(this, frame.id, row?.answer ?? nothing, held);
+    const call = new ServedCall(this, frame.id, row?.response ?? nothing, held);
     try {
       this.dispatch(drive, frame, call, row);
     } catch (error) {
-      if (!this.calls.has(call.id)) throw error; // it could not be read, which closes the connection
+      if (!this.calls.has(call.id)) throw error; // it could not be decoded, which closes the connection
       call.failed(error);
     }
   }
@@ -199,7 +202,7 @@ export class DriveService implements LinkUser, CallAnswers {
       if (args.some((arg) => typeof arg === "bigint" && !isInRange(arg, this.options.clock))) refuseStamp(call);
       else call.follow(this.pass(drive, row, args));
     } else if (frame.number === DATA_CALL.readFrames && this.heldBytes > REFUSED_AT * this.heldMax) {
-      // A pause does not stop the calls of a piece that has arrived, and each of them would take its memory at once.
+      // Pausing does not stop the calls that are already buffered, and each of them would allocate its memory at once.
       this.begin(call);
       call.answered(bad(new DriveError("Timeout", "more is asked for than the windows of the drives allow")));
     } else this.files.serve(drive, frame, call, () => this.begin(call));
@@ -213,16 +216,16 @@ export class DriveService implements LinkUser, CallAnswers {
     return calls[name as CallName](args[0], args[1], args[2], args[3]);
   }
 
-  private answerQuestion(frame: Frame): void {
+  private serveRequest(frame: Frame): void {
     if (this.calls.has(frame.id)) throw new FormatError(`call ${frame.id} is under way already`);
     if (frame.region !== null) throw new FormatError("a question carries no data");
     const call = new ServedCall(this, frame.id, bytes, frame.fields.remaining);
     const from = text.read(frame.fields);
     const request = bytes.read(frame.fields);
     this.begin(call);
-    const { answers } = this.options.self;
-    if (answers === undefined) call.answered(bad(new DriveError("Faulty", "this node answers no questions")));
-    else call.follow(answers.answer(frame.number, request, from));
+    const { handlers } = this.options.self;
+    if (handlers === undefined) call.answered(bad(new DriveError("Faulty", "this node answers no questions")));
+    else call.follow(handlers.handle(frame.number, request, from));
   }
 
   private read(drive: Drive, frame: Frame, call: ServedCall): void {
@@ -260,7 +263,7 @@ export class DriveService implements LinkUser, CallAnswers {
     this.link.pause();
   }
 
-  /** The other side does not take the answers that it asked for. */
+  /** True if the peer is not reading its responses. */
   private isBehind(): boolean {
     return this.link.writer.waitingBytes > this.heldMax;
   }
@@ -276,7 +279,7 @@ export class DriveService implements LinkUser, CallAnswers {
     this.link.resume();
   }
 
-  // ---- CallAnswers
+  // ---- Responder
 
   finish(call: ServedCall): boolean {
     if (!this.link.isOpen || !this.calls.delete(call.id)) return false;
@@ -284,14 +287,14 @@ export class DriveService implements LinkUser, CallAnswers {
     return true;
   }
 
-  answer<T>(call: ServedCall, shape: Shape<T>, value: T): void {
+  respond<T>(call: ServedCall, shape: Shape<T>, value: T): void {
     shape.write(this.fields, value);
-    if (this.fields.length > SMALL_ANSWER_BYTES && this.isFarBehind()) {
+    if (this.fields.length > SMALL_RESPONSE_BYTES && this.isFarBehind()) {
       this.fields = new MsgpackWriter(FIELDS_BYTES);
-      this.refuse(call, new DriveError("Timeout", NOT_TAKEN));
+      this.refuse(call, new DriveError("Timeout", NOT_READ));
       return;
     }
-    this.send(FRAME.answer, call.id, 0);
+    this.send(FRAME.response, call.id, 0);
     if (this.isPaused) this.mayResume();
   }
 
@@ -301,35 +304,35 @@ export class DriveService implements LinkUser, CallAnswers {
     if (this.isPaused) this.mayResume();
   }
 
-  answerWithBulk(call: ServedCall, bulk: Uint8Array): void {
+  respondWithBulk(call: ServedCall, bulk: Uint8Array): void {
     if (this.isFarBehind()) {
       this.options.room.give(bulk);
-      this.refuse(call, new DriveError("Timeout", NOT_TAKEN));
+      this.refuse(call, new DriveError("Timeout", NOT_READ));
       return;
     }
-    const head = { kind: FRAME.answer, id: call.id, number: 0, drive: 0, place: 0 };
+    const head = { kind: FRAME.response, id: call.id, number: 0, drive: 0, place: 0 };
     this.link.writer.send(head, null, bulk, () => this.options.room.give(bulk));
     if (this.isPaused) this.mayResume();
   }
 
   private send(kind: number, id: number, number: number): void {
     this.link.writer.send({ kind, id, number, drive: 0, place: 0 }, this.fields);
-    if (this.fields.length > FIELDS_KEPT) this.fields = new MsgpackWriter(FIELDS_BYTES);
+    if (this.fields.length > FIELDS_REUSED_MAX) this.fields = new MsgpackWriter(FIELDS_BYTES);
     else this.fields.clear();
   }
 
-  private tellStates(): void {
+  private sendPong(): void {
     const states = this.options.self.drives.map(({ state }) => state);
-    pulse.write(this.fields, { states, nowMs: this.options.clock.nowMs() });
+    heartbeat.write(this.fields, { states, nowMs: this.options.clock.nowMs() });
     this.send(FRAME.pong, 0, 0);
   }
 
-  /** The other side pings each second. */
-  private look(): void {
-    this.stopLooking = this.options.clock.after(untilBeat(this.options.clock, LOOK_MS), () => {
-      this.silentLooks = this.link.wasHeard() ? 0 : this.silentLooks + 1;
-      if (this.silentLooks >= SILENT_LOOKS) this.link.close("the other side is silent");
-      else this.look();
+  /** Closes the link if the peer, which pings every second, misses too many heartbeats. */
+  private checkHeartbeats(): void {
+    this.stopHeartbeatCheck = this.options.clock.after(untilBeat(this.options.clock, HEARTBEAT_CHECK_MS), () => {
+      this.missedChecks = this.link.hadTraffic() ? 0 : this.missedChecks + 1;
+      if (this.missedChecks >= MISSED_CHECKS_MAX) this.link.close("the other side is silent");
+      else this.checkHeartbeats();
     });
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Formats of drives over the connection between nodes: what is at the place of a drive, and a first format for it. The
- * places are named by pool and position, as host names and folders may be written differently on each node.
+ * RPCs for drive formats: reading the format at a remote drive's position, and preparing an initial one. Drives are
+ * identified by pool and position, since host names and paths may be spelled differently on each node.
  */
 import { FormatError } from "../core/format-error.ts";
 import { LentBytes, MsgpackReader, MsgpackWriter } from "../core/formats/msgpack.ts";
@@ -16,22 +16,22 @@ export interface DrivePlace {
   readonly pool: number;
   readonly position: number;
 }
-interface ToldReading {
+interface ReadResponse {
   readonly kind: FormatReading["kind"];
   /** The format.json; empty unless the drive is formatted. */
   readonly format: Uint8Array;
   /** Why it cannot be used; "" unless it is damaged. */
   readonly reason: string;
 }
-interface Given {
+interface PrepareRequest {
   readonly place: DrivePlace;
   readonly format: Uint8Array;
 }
 
 const NOTHING = new Uint8Array(0);
 const place: Shape<DrivePlace> = record<DrivePlace>({ pool: count, position: count });
-const given: Shape<Given> = record<Given>({ place, format: bytes });
-const toldReading: Shape<ToldReading> = record<ToldReading>({
+const prepareRequest: Shape<PrepareRequest> = record<PrepareRequest>({ place, format: bytes });
+const readResponse: Shape<ReadResponse> = record<ReadResponse>({
   kind: oneOf(["format", "unformatted", "offline", "corrupt"]),
   format: bytes,
   reason: text,
@@ -46,8 +46,8 @@ function readFrom<T>(shape: Shape<T>, from: Uint8Array): T {
   return shape.read(new MsgpackReader(new LentBytes(from)));
 }
 
-/** The place of a drive that another node has. */
-export class PlaceElsewhere implements RemoteBay {
+/** The position of a remote drive. */
+export class RemotePosition implements RemoteBay {
   constructor(
     private readonly node: PeerNode,
     private readonly at: DrivePlace & { readonly endpoint: string },
@@ -58,10 +58,10 @@ export class PlaceElsewhere implements RemoteBay {
   }
 
   async readFormat(): Promise<FormatReading> {
-    const answer = await this.node.ask(PEER_TOPIC.readFormat, written(place, this.at));
-    if (!answer.ok) return { kind: "offline" };
+    const response = await this.node.ask(PEER_TOPIC.readFormat, written(place, this.at));
+    if (!response.ok) return { kind: "offline" };
     try {
-      const { kind, format, reason } = readFrom(toldReading, answer.value);
+      const { kind, format, reason } = readFrom(readResponse, response.value);
       if (kind === "format") return { kind, format: parseFormat(format).format };
       return kind === "corrupt" ? { kind, reason } : { kind };
     } catch (error) {
@@ -71,31 +71,31 @@ export class PlaceElsewhere implements RemoteBay {
   }
 
   async prepareFormat(format: DriveFormat): Promise<string | null> {
-    const request = written(given, { place: this.at, format: serializeFormat(format) });
-    const answer = await this.node.ask(PEER_TOPIC.prepareFormat, request, false);
-    if (!answer.ok) return answer.error.message;
-    const why = new TextDecoder().decode(answer.value);
+    const request = written(prepareRequest, { place: this.at, format: serializeFormat(format) });
+    const response = await this.node.ask(PEER_TOPIC.prepareFormat, request, false);
+    if (!response.ok) return response.error.message;
+    const why = new TextDecoder().decode(response.value);
     return why === "" ? null : why;
   }
 }
 
-/** What a node finds at the places of its own drives. */
+/** The format operations on this node's own drives. */
 export interface OwnPlaces {
   readFormat(at: DrivePlace): Promise<FormatReading>;
   prepareFormat(at: DrivePlace, format: DriveFormat): Promise<string | null>;
 }
 
-export function answerAboutFormats(peers: Peers, own: OwnPlaces): void {
+export function serveFormatRpcs(peers: Peers, own: OwnPlaces): void {
   peers.answer(PEER_TOPIC.readFormat, async (request) => {
     const reading = await own.readFormat(readFrom(place, request));
-    return written(toldReading, {
+    return written(readResponse, {
       kind: reading.kind,
       format: reading.kind === "format" ? serializeFormat(reading.format) : NOTHING,
       reason: reading.kind === "corrupt" ? reading.reason : "",
     });
   });
   peers.answer(PEER_TOPIC.prepareFormat, async (request) => {
-    const { place: at, format } = readFrom(given, request);
+    const { place: at, format } = readFrom(prepareRequest, request);
     return new TextEncoder().encode((await own.prepareFormat(at, parseFormat(format).format)) ?? "");
   });
 }

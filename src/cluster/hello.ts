@@ -1,6 +1,6 @@
 /**
- * What a node says of itself: in a hello before it answers anything, and again whenever that changes; and with each
- * answer to a ping.
+ * What a node reports about itself: a hello before its first response and after every change, and a heartbeat in
+ * response to each ping.
  */
 import type { DriveState } from "../storage/drive/drive.ts";
 import { DRIVE_STATES } from "./wire/drive-error-shape.ts";
@@ -20,7 +20,7 @@ export interface PoolFacts {
 }
 
 export interface NodeFacts {
-  /** Random for each start: a node that dials itself knows it again. */
+  /** Random for each start, so that a node that dials itself recognizes that. */
   readonly start: string;
   /** The deployment of the drives; "" = not known yet. */
   readonly deployment: string;
@@ -30,7 +30,7 @@ export interface NodeFacts {
   readonly version: string;
   /** By the node's own clock. */
   readonly startedMs: number;
-  /** The numbers of the hosts that the node takes itself for, from 0. Empty while it does not know. */
+  /** The indices of the hosts that the node believes itself to be. Empty while it does not know. */
   readonly hosts: readonly number[];
 }
 export const NO_FACTS: NodeFacts = {
@@ -45,12 +45,12 @@ export const NO_FACTS: NodeFacts = {
 
 export interface Hello {
   readonly version: number;
-  /** A drive's place here is its number in frames. */
+  /** A drive's index here is its number in frames. */
   readonly drives: readonly DriveStatus[];
   readonly facts: NodeFacts;
 }
 
-export interface Pulse {
+export interface Heartbeat {
   /** In the order of the hello. */
   readonly states: readonly DriveState[];
   /** The node's clock: ms since 1970. */
@@ -58,7 +58,7 @@ export interface Pulse {
 }
 
 const driveState: Shape<DriveState> = oneOf(DRIVE_STATES);
-export const pulse: Shape<Pulse> = record<Pulse>({ states: list(driveState), nowMs: count });
+export const heartbeat: Shape<Heartbeat> = record<Heartbeat>({ states: list(driveState), nowMs: count });
 export const hello: Shape<Hello> = record<Hello>({
   version: count,
   drives: list(record<DriveStatus>({ id: text, endpoint: text, state: driveState })),

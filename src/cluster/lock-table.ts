@@ -1,7 +1,7 @@
 /**
- * LockTable: the votes of this node on locks between nodes, in memory (ADR 0049). For each name it keeps a queue of
- * claims, and grants the lock to one of them. A grant ends when its claim is released, is not renewed within a lease,
- * or is asked for again by a node that does not hold the lock.
+ * LockTable: this node's in-memory votes on cluster locks (ADR 0049). For each name it keeps a queue of claims, and
+ * grants the lock to one of them. A grant ends when its claim is released, is not renewed within the lease, or is
+ * requested again by a node that does not hold the lock.
  */
 import { type GrantedLock, LEASE_MS } from "../core/locks.ts";
 import type { Clock } from "../sys/clock.ts";
@@ -13,7 +13,7 @@ const TEXT_MAX = 8_192;
 const NOBODY: readonly number[] = [];
 
 export interface LockRequest extends Omit<GrantedLock, "ageMs" | "grantedBy"> {
-  /** The place in the queue: lower tickets come first, on every node alike. */
+  /** The position in the queue: lower tickets come first, on every node alike. */
   readonly ticket: number;
   /** Counts the requests of one claim. */
   readonly round: number;
@@ -37,14 +37,14 @@ export class LockTable {
   /** Number of claims. */
   size = 0;
 
-  /** `call` tells a node that its request is granted now, or that it is to give way to an earlier claim. */
+  /** `call` notifies a node that its request is now granted, or that it must yield to an earlier claim. */
   constructor(
     private readonly clock: Clock,
     private readonly call: (request: LockRequest, isGranted: boolean) => void,
   ) {}
 
   /** Queues or renews a claim. Returns whether it is granted. */
-  ask({ name, purpose, id, node, quorum, ticket, round, isHeld }: LockRequest): boolean {
+  request({ name, purpose, id, node, quorum, ticket, round, isHeld }: LockRequest): boolean {
     const queue: Queue = this.queues.get(name) ?? { entries: new Map(), granted: null, grantedMs: 0 };
     const known = queue.entries.get(id);
     if (known === undefined ? this.size >= CLAIMS_MAX : known.request.round >= round) return false;
@@ -74,12 +74,12 @@ export class LockTable {
     else if (queue.granted === entry) this.grantFirst(queue, null);
   }
 
-  /** `asking` learns of its grant by the answer. Any other claim is called. */
-  private grantFirst(queue: Queue, asking: Entry | null): void {
+  /** `requester` learns of its grant from the response. Any other claim is notified. */
+  private grantFirst(queue: Queue, requester: Entry | null): void {
     const first = [...queue.entries.values()].reduce((best, one) => (comesBefore(one, best) ? one : best));
     queue.granted = first;
     queue.grantedMs = this.clock.elapsedMs();
-    if (first !== asking) this.call(first.request, true);
+    if (first !== requester) this.call(first.request, true);
   }
 
   claimants(name: string): readonly number[] {

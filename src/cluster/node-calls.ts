@@ -1,4 +1,4 @@
-/** The calls of a DriveNode on the wire: how they are asked, and how they are served. */
+/** The calls of a DriveNode on the wire: client and server side. */
 import { bad, good, isAnswered } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
 import type { MsgpackWriter } from "../core/formats/msgpack.ts";
@@ -19,11 +19,11 @@ import type { Frame } from "./wire/frame.ts";
 import type { LinkOptions } from "./wire/frame-link.ts";
 import { objectPath } from "./wire/name-shapes.ts";
 
-/** Beside those of PLAIN_CALLS and DATA_CALL; never given anew. */
+/** Distinct from the numbers of PLAIN_CALLS and DATA_CALL; never reused. */
 export const NODE_CALL = { settle: 110, copyMetas: 111 } as const;
 /** The fields of such a call are a key, a number and a few drives. */
 export const NODE_CALL_BYTES: number = 64 * 1024;
-/** The drives of a set. */
+/** The maximum number of drives in a set. */
 const DRIVES_MAX = 16;
 const DONE = good(undefined);
 
@@ -31,7 +31,7 @@ const DONE = good(undefined);
 export interface Lanes {
   readonly calls: CallClient | null;
   readonly data: CallClient | null;
-  /** The number that the node gives the drive; -1 = it does not have it. */
+  /** The peer's number for the drive; -1 = it does not have the drive. */
   numberOf(id: string): number;
 }
 
@@ -43,7 +43,7 @@ export class NodeCalls implements DriveNode {
 
   settle(drives: readonly Drive[], key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
     const numbers = drives.map(({ id }) => this.lanes.numberOf(id)).filter((number) => number >= 0);
-    return this.ask(drives, {
+    return this.send(drives, {
       number: NODE_CALL.settle,
       name: "settle",
       isTimed: true,
@@ -58,7 +58,7 @@ export class NodeCalls implements DriveNode {
   copyMetas(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Promise<DriveOutcome<MetaCopies | null>> {
     const numbers = drives.map(({ id }) => this.lanes.numberOf(id));
     if (numbers.includes(-1) || fileBytes > COPY_BYTES_MAX) return Promise.resolve(good(null));
-    return this.ask(drives, {
+    return this.send(drives, {
       number: NODE_CALL.copyMetas,
       name: "copyMetas",
       isTimed: true,
@@ -76,7 +76,7 @@ export class NodeCalls implements DriveNode {
     });
   }
 
-  private ask<T>(drives: readonly Drive[], request: Request<T>): Promise<DriveOutcome<T>> {
+  private send<T>(drives: readonly Drive[], request: Request<T>): Promise<DriveOutcome<T>> {
     const endpoint = drives[0]?.endpoint ?? "";
     const { calls } = this.lanes;
     if (calls !== null) return calls.call(request, 0, endpoint);
@@ -100,8 +100,8 @@ export interface NodeDeps extends Pick<LinkOptions, "clock" | "room"> {
 }
 
 /**
- * Serves a call for some of `own`, the drives of this node. `begin` is called when the call was read whole, and before
- * a drive sees it. Throws FormatError.
+ * Serves a call for some of `own`, this node's drives. `begin` is called once the call is fully decoded, before a drive
+ * sees it. Throws FormatError.
  */
 export function serveNodeCall(
   own: readonly Drive[],
@@ -129,18 +129,19 @@ export function serveNodeCall(
   const fileBytes = fields.uint();
   if (count === 0 || fileBytes > COPY_BYTES_MAX) throw new FormatError("files that no drive has");
   begin();
-  const answer = (files: Copied): void => {
+  const respond = (files: Copied): void => {
     if (files === null) call.answered(DONE);
     else if (!call.answeredWithBulk(files)) room.give(files);
   };
   const copied = copier.copy(drives, key, fileBytes);
-  if (copied instanceof Promise) copied.then(answer, call.failed);
-  else answer(copied);
+  if (copied instanceof Promise) copied.then(respond, call.failed);
+  else respond(copied);
 }
 
 function settleAll(drives: readonly Drive[], key: ObjectPath, stamp: Stamp, call: ServedCall): void {
-  const answers = drives.map((drive) => drive.settle(key, stamp));
+  const responses = drives.map((drive) => drive.settle(key, stamp));
   const worst = (all: readonly DriveOutcome<void>[]): DriveOutcome<void> => all.find(({ ok }) => !ok) ?? DONE;
-  if (answers.every(isAnswered)) call.answered(worst(answers.map((answer) => Bun.peek(answer) as DriveOutcome<void>)));
-  else call.follow(Promise.all(answers).then(worst));
+  if (responses.every(isAnswered))
+    call.answered(worst(responses.map((response) => Bun.peek(response) as DriveOutcome<void>)));
+  else call.follow(Promise.all(responses).then(worst));
 }

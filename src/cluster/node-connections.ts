@@ -1,6 +1,6 @@
 /**
- * The connections between nodes on the port that clients use: two to each other node, one for small calls and one for
- * data. Whoever dials asks, whoever accepts answers; two nodes dial each other.
+ * The connections between nodes, on the port that clients use: two to each peer, one for small calls and one for data.
+ * The dialler is the RPC client and the acceptor the server, so any two nodes dial each other.
  */
 import { bad, good, type Outcome } from "../core/fan-out.ts";
 import type { SocketConnection } from "../http/socket-connection.ts";
@@ -27,13 +27,13 @@ export interface PeerOptions extends LinkOptions, Credentials {
 }
 
 export interface ListenerOptions extends PeerOptions {
-  /** Resolves to whether the process with this key answers at a host of the drives. */
+  /** Resolves to whether the process with this key is reachable at one of the drives' hosts. */
   readonly isHost: (id: string) => Promise<boolean>;
   /** Absent: this node relays nothing. */
   readonly openHost?: OpenHost;
 }
 
-/** What the server of a node takes connections of other nodes with. */
+/** Accepts the connections of peers on a node's server. */
 export class NodeListener implements Upgrade {
   readonly firstByte = FIRST_BYTE;
   private readonly services = new Set<DriveService>();
@@ -69,7 +69,7 @@ export class NodeListener implements Upgrade {
     tunnel.ended.then(() => this.tunnels.delete(tunnel), broken);
   }
 
-  /** Root's password alone makes nobody a node: a node can remove locked versions, and root must not. */
+  /** The root password alone must not make a process a node: a node can remove locked versions, and root cannot. */
   private async admit(socket: SocketConnection): Promise<Outcome<ProvedPeer>> {
     const peer = await handshake(socket, "acceptor", this.options);
     if (!peer.ok || !peer.value.key.isOfRoot || (await this.options.isHost(peer.value.id))) return peer;
@@ -77,12 +77,12 @@ export class NodeListener implements Upgrade {
     return bad(new Error(NO_HOST));
   }
 
-  /** Tells all connected nodes what this one is now. */
+  /** Sends a new hello to all connected peers. */
   greet(): void {
     for (const service of this.services) service.greet();
   }
 
-  /** Proved, and open. */
+  /** The number of authenticated, open connections. */
   get connections(): number {
     return this.services.size;
   }
@@ -93,7 +93,7 @@ export class NodeListener implements Upgrade {
 }
 
 export interface DialOptions extends PeerOptions {
-  /** Is told the key of the process that answers, before that process has admitted this one. */
+  /** Called with the key of the responding process, before that process has admitted this one. */
   readonly reached?: (id: string) => void;
 }
 

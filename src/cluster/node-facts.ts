@@ -1,4 +1,4 @@
-/** Compares what two nodes say of themselves. */
+/** Compares the facts that two nodes report about themselves. */
 import type { NodeFacts, PoolFacts } from "./hello.ts";
 
 /** Why a node with these facts cannot be used; null = it can. */
@@ -20,7 +20,9 @@ export interface Difference {
   readonly other: string;
 }
 
-/** A setting that only one of them knows counts as none: nodes of two versions talk to each other during an update. */
+/**
+ * The settings that differ. One that only one node knows is ignored: two versions run side by side during an update.
+ */
 export function differences(own: NodeFacts, other: NodeFacts): readonly Difference[] {
   return [...own.settings].flatMap(([setting, value]) => {
     const there = other.settings.get(setting);

@@ -1,33 +1,33 @@
-/** PeerHandlers: who answers which topic on this node. */
+/** PeerHandlers: this node's RPC handlers, by topic. */
 import { bad, good, isAnswered } from "../core/fan-out.ts";
 import { messageOf } from "../core/message-of.ts";
 import { type Peers, type PeerTopic, REQUEST_BYTES_MAX } from "../core/peers.ts";
 import { DriveError, type DriveOutcome } from "../storage/drive/drive.ts";
 
-/** Questions of all nodes that are being answered. */
+/** Maximum concurrent requests from all peers. */
 const OPEN_MAX = 64;
 
-type Answerer = Parameters<Peers["answer"]>[1];
+type Handler = Parameters<Peers["answer"]>[1];
 
 export class PeerHandlers {
-  private readonly answerers = new Map<number, Answerer>();
+  private readonly handlers = new Map<number, Handler>();
   private open = 0;
 
-  set(topic: PeerTopic, answerer: Answerer): void {
-    this.answerers.set(topic, answerer);
+  set(topic: PeerTopic, handler: Handler): void {
+    this.handlers.set(topic, handler);
   }
 
-  /** `from`: the name of the node that asks. */
-  async answer(topic: number, request: Uint8Array, from: string): Promise<DriveOutcome<Uint8Array>> {
-    const answerer = this.answerers.get(topic);
-    if (answerer === undefined) return refused(`nobody answers about topic ${topic} yet`);
+  /** Handles a request. `from`: the name of the requesting node. */
+  async handle(topic: number, request: Uint8Array, from: string): Promise<DriveOutcome<Uint8Array>> {
+    const handler = this.handlers.get(topic);
+    if (handler === undefined) return refused(`nobody answers about topic ${topic} yet`);
     if (this.open >= OPEN_MAX) return refused(`${OPEN_MAX} questions are being answered already`);
     this.open++;
     try {
-      const answering = answerer(request, from);
-      // An answer from memory leaves its place at once, however many such questions come in one turn.
-      const answer = isAnswered(answering) ? (Bun.peek(answering) as Uint8Array) : await answering;
-      return answer.length > REQUEST_BYTES_MAX ? refused(`the answer has ${answer.length} bytes`) : good(answer);
+      const pending = handler(request, from);
+      // A synchronous response frees its slot at once, however many such requests arrive in one event-loop tick.
+      const response = isAnswered(pending) ? (Bun.peek(pending) as Uint8Array) : await pending;
+      return response.length > REQUEST_BYTES_MAX ? refused(`the answer has ${response.length} bytes`) : good(response);
     } catch (error) {
       return refused(messageOf(error));
     } finally {

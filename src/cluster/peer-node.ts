@@ -1,7 +1,7 @@
 /**
- * PeerNode: a host of the arguments. It is dialled until it answers, and again whenever the connection is lost. A host
- * that turns out to be this node is dialled again as long as that is in doubt: its name may have been stale. While the
- * direct link is down, the host is reached through another node, if one reaches it (ADR 0074).
+ * PeerNode: one host on the command line. It is dialled until it responds, and again whenever the connection is lost. A
+ * host that turns out to be this node is redialled until that is confirmed, because its name may have been stale. While
+ * the direct link is down, the host is reached through another node if possible (ADR 0074).
  */
 import { bad, good, type Outcome } from "../core/fan-out.ts";
 import type { Peer, PeerTopic } from "../core/peers.ts";
@@ -9,16 +9,18 @@ import type { UpgradeTarget } from "../http/upgrade.ts";
 import type { Log } from "../observe/log.ts";
 import { DriveError } from "../storage/drive/drive.ts";
 import { ClockDifference, type CommonTime } from "./clock-difference.ts";
-import type { Hello, Pulse } from "./hello.ts";
+import type { Heartbeat, Hello } from "./hello.ts";
 import { type ConnectionPair, type DialOptions, dialPair } from "./node-connections.ts";
 import { RemoteNode } from "./remote-node.ts";
 
-/** The pause is doubled after each attempt that fails. */
+/** Exponential backoff between failed dial attempts. */
 const REDIAL_MS = { min: 200, max: 1_000 } as const;
 const RECHECK_MS = 2_000;
 /** The head start of a direct dial before a relay is tried too. */
 const HEAD_START_MS = 200;
-/** Between two tries of the direct link while a relay is in use. A change of the route fails the calls in flight. */
+/**
+ * Interval between retries of the direct link while a relay is in use. Changing the route fails the calls in flight.
+ */
 const DIRECT_RETRY_MS = 2_000;
 
 /** Connections to the host. `via`: the name of the node that relays them; null = they are direct. */
@@ -27,7 +29,7 @@ interface Path {
   readonly via: string | null;
 }
 
-/** What a node thinks of another one that answers. */
+/** The verdict on a host that responds. */
 export interface Judgement {
   /** It is this node. */
   readonly isSelf: boolean;
@@ -43,14 +45,14 @@ export interface PeerNodeOptions extends DialOptions {
   readonly time: CommonTime;
   /** The name of this node; "" = not known yet. */
   readonly ownName: () => string;
-  readonly judge: (told: Hello, name: string) => Judgement;
+  readonly judge: (hello: Hello, name: string) => Judgement;
   /** Whether a host that led to this node has to be dialled again. */
   readonly isInDoubt: () => boolean;
   /** Finds a node that has a working direct link to this host; null = there is none. */
   readonly findRelay: () => Promise<Pick<PeerNode, "name" | "target"> | null>;
   /** Called after each attempt to dial. */
   readonly dialled: () => void;
-  /** The node is there, or has drives now that it did not have before. */
+  /** Called when the node has connected, or has drives that it did not have before. */
   readonly connected: () => void;
 }
 
@@ -70,15 +72,15 @@ export class PeerNode implements Peer {
   private pauseMs: number = REDIAL_MS.min;
 
   constructor(private readonly options: PeerNodeOptions) {
-    const judge = (told: Hello): string | null => {
-      const { isSelf, refusal } = options.judge(told, options.name);
+    const judge = (hello: Hello): string | null => {
+      const { isSelf, refusal } = options.judge(hello, options.name);
       this.metSelf ||= isSelf;
-      const hasMoreDrives = told.drives.length > this.remote.drives.length;
+      const hasMoreDrives = hello.drives.length > this.remote.drives.length;
       if (!isSelf && refusal === null && this.isConnected && hasMoreDrives) queueMicrotask(options.connected);
       return isSelf ? "it is this node" : refusal;
     };
-    const felt = (pulse: Pulse, sentMs: number): void => this.compareClocks(pulse, sentMs);
-    this.remote = new RemoteNode({ ...options, judge, felt, stalled: () => this.onStall() });
+    const onHeartbeat = (heartbeat: Heartbeat, sentMs: number): void => this.compareClocks(heartbeat, sentMs);
+    this.remote = new RemoteNode({ ...options, judge, onHeartbeat, stalled: () => this.onStall() });
   }
 
   get name(): string {
@@ -90,7 +92,7 @@ export class PeerNode implements Peer {
   get target(): UpgradeTarget {
     return this.options.target;
   }
-  /** Whether the host answers over a direct link. */
+  /** Whether the host responds over a direct link. */
   get isDirect(): boolean {
     return this.via === null && this.remote.calls?.isSilent === false;
   }
@@ -218,7 +220,7 @@ export class PeerNode implements Peer {
       else await new Promise<void>((resolve) => (this.onStall = resolve));
       if (isLost() || this.isStopped) break;
       const path = await (isRelayed ? this.dialDirectly() : this.dialRelayed());
-      // A host that only paused answers on the direct link again before a new handshake is through.
+      // A host that merely paused responds on the direct link again before a new handshake completes.
       if (path.ok && (isRelayed || !this.isDirect)) return path.value;
       discard(path);
     }
@@ -236,19 +238,19 @@ export class PeerNode implements Peer {
     });
   }
 
-  /** Each reason once. */
+  /** Logs each reason once. */
   private report(message: string): void {
     if (!this.isStopped && message !== this.reported)
       this.options.log.warn("node not connected", { node: this.name, message });
     this.reported = message;
   }
 
-  /** The other clock was read between the question and now. */
-  private compareClocks({ nowMs }: Pulse, sentMs: number): void {
+  /** The peer's clock was read between `sentMs` and now. */
+  private compareClocks({ nowMs }: Heartbeat, sentMs: number): void {
     const { clock, log, time } = this.options;
-    if (this.isConnected) time.look(this.name, nowMs);
+    if (this.isConnected) time.sample(this.name, nowMs);
     const halfWayMs = (clock.elapsedMs() - sentMs) / 2;
-    if (!this.clock.look(Math.round(nowMs + halfWayMs - clock.nowMs()))) return;
+    if (!this.clock.sample(Math.round(nowMs + halfWayMs - clock.nowMs()))) return;
     const message = "set the clocks of both nodes: what is written later may count as older";
     log.warn("clock skew detected", { node: this.name, aheadMs: this.clock.aheadMs, message });
   }

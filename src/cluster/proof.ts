@@ -1,12 +1,13 @@
 /**
- * The handshake of a connection between nodes (ADR 0068). Each side proves that it knows a secret of the cluster, and
- * that it has the private key of its process. The dialler proves first, so a stranger who dials learns nothing to guess
- * the secret from. The proofs cover all that was said before, and under TLS the session's exported secret. Without TLS
- * the connection is then encrypted with keys that only these two processes can derive.
- *   1 dialler:  greeting, nonce
- *   2 acceptor: greeting, nonce, public key, has AES
- *   3 dialler:  public key, has AES, a proof for each of two secrets, a proof of its private key
- *   4 acceptor: one proof of the common secret and of its private key
+ * The handshake of a connection between nodes (ADR 0068). Each side proves that it knows a cluster secret and holds its
+ * process's private key. The dialler proves first, so an attacker who dials learns nothing from which to guess the
+ * secret. The proofs cover the whole transcript and, under TLS, the session's exported secret. Without TLS the
+ * connection is then encrypted with keys that only these two processes can derive.
+ *
+ * 1. dialler: greeting, nonce
+ * 2. acceptor: greeting, nonce, public key, has AES
+ * 3. dialler: public key, has AES, a proof for each of two secrets, a proof of its private key
+ * 4. acceptor: one proof of the common secret and of its private key
  */
 import { createECDH, createHmac, type ECDH, scrypt, timingSafeEqual } from "node:crypto";
 import { bad, good, type Outcome } from "../core/fan-out.ts";
@@ -30,7 +31,7 @@ const BYTES = 32;
 const OFFER_BYTES = 33 + 1;
 const SECRETS_MAX = 2;
 const PROOF_MS = 5_000;
-/** Each guess of a password from what was overheard costs 64 MiB and a tenth of a second. */
+/** scrypt parameters: each offline guess from a recorded handshake costs 64 MiB and a tenth of a second. */
 const HARD = { N: 65_536, r: 8, p: 1, maxmem: 128 * 1024 * 1024 } as const;
 
 const OTHER_PROTOCOL = "it does not speak this protocol: it is a proxy, a single server or another version of sherd";
@@ -38,7 +39,7 @@ const OTHER_SECRET = "it does not have the same cluster secret";
 
 export interface ClusterKey {
   readonly bytes: Uint8Array;
-  /** Made of root's credentials, which not only the nodes know. */
+  /** Derived from the root credentials, which are known outside of the nodes too. */
   readonly isOfRoot: boolean;
 }
 /** One or two keys: while a secret is changed, the new one and the old. */
@@ -140,21 +141,21 @@ interface Agreement {
   readonly shared: Uint8Array;
 }
 
-/** Returns why it failed as text. */
+/** Returns the reason as a string on failure. */
 async function dial(wire: HandshakeWire, options: ProofOptions): Promise<Agreement | string> {
   const { route = "direct" } = options;
   const opening = Buffer.concat([greetingOf(route), options.rng.fill(new Uint8Array(BYTES))]);
   wire.write(opening);
   const greeting = await wire.read(GREETING.length);
   if (greeting === null) return "it does not answer";
-  const answer = isSame(greeting, GREETING) ? await wire.read(BYTES + OFFER_BYTES) : null;
-  if (answer === null) return OTHER_PROTOCOL;
-  const offer = answer.subarray(BYTES);
+  const response = isSame(greeting, GREETING) ? await wire.read(BYTES + OFFER_BYTES) : null;
+  if (response === null) return OTHER_PROTOCOL;
+  const offer = response.subarray(BYTES);
   const shared = options.processKey.secretWith(publicKeyIn(offer));
   if (shared === null) return OTHER_PROTOCOL;
 
   const own = offerOf(options);
-  const transcript = Buffer.concat([opening, answer, own, bindingOf(route, options)]);
+  const transcript = Buffer.concat([opening, response, own, bindingOf(route, options)]);
   const [first, second = first] = options.keys;
   const proofs = [first.bytes, second.bytes, shared].map((key) => mac(key, "dialler", transcript));
   wire.write(Buffer.concat([own, ...proofs]));
@@ -163,25 +164,25 @@ async function dial(wire: HandshakeWire, options: ProofOptions): Promise<Agreeme
   return key === undefined ? OTHER_SECRET : { route, key, offer, transcript, shared };
 }
 
-/** Returns why it failed as text. */
+/** Returns the reason as a string on failure. */
 async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agreement | string> {
   const opening = await wire.read(GREETING.length + BYTES);
   const route = ROUTES.find((one) => isSame(opening?.subarray(0, GREETING.length) ?? null, greetingOf(one)));
   if (opening === null || wire.hasMore || route === undefined) return OTHER_PROTOCOL;
-  const answer = Buffer.concat([options.rng.fill(new Uint8Array(BYTES)), offerOf(options)]);
-  wire.write(Buffer.concat([GREETING, answer]));
+  const response = Buffer.concat([options.rng.fill(new Uint8Array(BYTES)), offerOf(options)]);
+  wire.write(Buffer.concat([GREETING, response]));
   const message = await wire.read(OFFER_BYTES + (SECRETS_MAX + 1) * BYTES);
   if (message === null || wire.hasMore) return "it shows no proof";
 
   const offer = message.subarray(0, OFFER_BYTES);
   const proofAt = (i: number): Uint8Array => message.subarray(OFFER_BYTES + i * BYTES, OFFER_BYTES + (i + 1) * BYTES);
-  const transcript = Buffer.concat([opening, answer, offer, bindingOf(route, options)]);
+  const transcript = Buffer.concat([opening, response, offer, bindingOf(route, options)]);
   // The dialler's order decides, as it does on the dialler's side.
   const [key] = [proofAt(0), proofAt(1)].flatMap((proof) =>
     options.keys.filter((known) => known !== undefined && isSame(proof, mac(known.bytes, "dialler", transcript))),
   );
   if (key === undefined) return OTHER_SECRET;
-  // Only now, so that a stranger cannot make this node compute on the curve.
+  // Only now, so that an unauthenticated peer cannot make this node do curve arithmetic.
   const shared = options.processKey.secretWith(publicKeyIn(offer));
   if (shared === null || !isSame(proofAt(SECRETS_MAX), mac(shared, "dialler", transcript)))
     return "it shows the public key of another process";
@@ -218,8 +219,8 @@ function isSame(a: Uint8Array | null, b: Uint8Array): boolean {
 }
 
 /**
- * Reads the messages of a handshake, and is an ordinary Connection afterwards. While nobody reads, the connection is
- * paused, which bounds what a stranger can make this node keep.
+ * Reads the handshake's messages, and is an ordinary Connection afterwards. The connection is paused between reads,
+ * which bounds the memory that an unauthenticated peer can use.
  */
 export class HandshakeWire implements Connection, ConnectionEnd {
   private end: ConnectionEnd | null = null;
@@ -231,7 +232,7 @@ export class HandshakeWire implements Connection, ConnectionEnd {
     connection.start(this);
   }
 
-  /** Returns null if the connection ends before so many bytes have come. */
+  /** Returns null if the connection ends before that many bytes have arrived. */
   async read(bytes: number): Promise<Uint8Array | null> {
     while (this.gathered.length < bytes && !this.isClosed)
       await new Promise<void>((resolve) => {

@@ -1,7 +1,7 @@
 /**
- * QuorumLocks: locks between nodes (ADR 0049). A node holds a lock when more than half of its voters have granted one
- * round of its requests. It counts the lease by its own monotonic clock, from before it asked. A voter that restarts
- * forgets its grants, so two nodes may hold a lock for a moment. No data depend on a lock.
+ * QuorumLocks: cluster locks (ADR 0049). A node holds a lock when a majority of its voters have granted one round of
+ * its requests. It times the lease by its own monotonic clock, from before it sent them. A voter that restarts forgets
+ * its grants, so two nodes may briefly hold the same lock. Data safety never depends on a lock.
  */
 import { z } from "zod";
 import { type GrantedLock, LEASE_MS, type LockClaim, type LockWish, type NodeLocks } from "../core/locks.ts";
@@ -12,7 +12,7 @@ import type { Rng } from "../sys/rng.ts";
 import { type LockRequest, LockTable } from "./lock-table.ts";
 
 const RENEW_MS = 500;
-/** The holder gives up a lease so long before its voters do. */
+/** The holder gives up a lease this long before its voters expire it. */
 const EARLY_MS = 300;
 /** Grants that one node lists. */
 const LISTED_MAX = 500;
@@ -37,7 +37,7 @@ export class QuorumLocks implements NodeLocks {
   private readonly table: LockTable;
   /** The claims of this node, by id. */
   private readonly claims = new Map<string, Claim>();
-  /** The highest ticket that this node has heard of (a Lamport clock). */
+  /** The highest ticket that this node has seen (a Lamport clock). */
   private ticket = 0;
 
   constructor(
@@ -48,7 +48,7 @@ export class QuorumLocks implements NodeLocks {
     this.table = new LockTable(clock, (request, isGranted) => this.call(request, isGranted));
     ACQUIRE.handle(peers, (request) => this.vote(request));
     NOTIFY.handle(peers, ({ id, round, voter, isGranted }) => {
-      this.claims.get(id)?.called(voter, round, isGranted);
+      this.claims.get(id)?.onNotify(voter, round, isGranted);
       return {};
     });
     RELEASE.handle(peers, ({ name, id }) => {
@@ -70,7 +70,7 @@ export class QuorumLocks implements NodeLocks {
     const claim = new Claim(this.clock, {
       voters,
       quorum,
-      ask: (voter, round, isHeld) => this.ask(voter, { ...fixed, round, isHeld }),
+      send: (voter, round, isHeld) => this.send(voter, { ...fixed, round, isHeld }),
       release: () => {
         this.claims.delete(id);
         this.table.release(name, id);
@@ -81,7 +81,7 @@ export class QuorumLocks implements NodeLocks {
       },
     });
     this.claims.set(id, claim);
-    claim.ask();
+    claim.send();
     return claim;
   }
 
@@ -106,23 +106,23 @@ export class QuorumLocks implements NodeLocks {
     this.table.clear();
   }
 
-  private async ask(voter: number, request: LockRequest): Promise<boolean> {
+  private async send(voter: number, request: LockRequest): Promise<boolean> {
     const peer = peerAt(this.peers, voter);
-    const answer = peer === null ? this.vote(request) : await ACQUIRE.call(peer, request);
-    this.ticket = Math.max(this.ticket, answer?.ticket ?? 0);
-    return answer?.isGranted === true;
+    const response = peer === null ? this.vote(request) : await ACQUIRE.call(peer, request);
+    this.ticket = Math.max(this.ticket, response?.ticket ?? 0);
+    return response?.isGranted === true;
   }
 
   private vote(request: LockRequest): { isGranted: boolean; ticket: number } {
     this.ticket = Math.max(this.ticket, request.ticket);
-    return { isGranted: this.table.ask(request), ticket: this.ticket };
+    return { isGranted: this.table.request(request), ticket: this.ticket };
   }
 
-  /** A call that is lost costs time: the claim asks again by itself. */
+  /** A lost notification only costs time: the claim repeats its request by itself. */
   private call({ node, id, round }: LockRequest, isGranted: boolean): void {
     const voter = this.peers.place.number;
     const peer = peerAt(this.peers, node);
-    if (peer === null) queueMicrotask(() => this.claims.get(id)?.called(voter, round, isGranted));
+    if (peer === null) queueMicrotask(() => this.claims.get(id)?.onNotify(voter, round, isGranted));
     else NOTIFY.call(peer, { id, round, voter, isGranted }).catch(broken);
   }
 }
@@ -130,7 +130,7 @@ export class QuorumLocks implements NodeLocks {
 interface Voting {
   readonly voters: readonly number[];
   readonly quorum: number;
-  ask(voter: number, round: number, isHeld: boolean): Promise<boolean>;
+  send(voter: number, round: number, isHeld: boolean): Promise<boolean>;
   release(): void;
 }
 
@@ -153,25 +153,25 @@ class Claim implements LockClaim {
   ) {}
 
   /** Begins a round. Grants of earlier rounds do not count any more. */
-  ask(): void {
+  send(): void {
     const round = ++this.round;
     this.sentMs = this.clock.elapsedMs();
     this.grants.clear();
     this.stopRenewal?.();
     this.stopRenewal = this.clock.after(this.stopLease === null ? RENEW_MS : untilBeat(this.clock, RENEW_MS), () =>
-      this.ask(),
+      this.send(),
     );
     for (const voter of new Set(this.voting.voters))
-      this.voting.ask(voter, round, this.stopLease !== null).then((isGranted) => {
-        if (isGranted) this.called(voter, round, true);
+      this.voting.send(voter, round, this.stopLease !== null).then((isGranted) => {
+        if (isGranted) this.onNotify(voter, round, true);
       }, broken);
   }
 
-  /** A voter grants a round, or wants its grant back for an earlier claim. A holder keeps it. */
-  called(voter: number, round: number, isGranted: boolean): void {
+  /** A voter grants a round, or revokes its grant in favour of an earlier claim. A holder ignores a revocation. */
+  onNotify(voter: number, round: number, isGranted: boolean): void {
     if (round !== this.round || this.lost.aborted) return;
     if (isGranted) this.count(voter);
-    else if (this.stopLease === null) this.ask();
+    else if (this.stopLease === null) this.send();
   }
 
   private count(voter: number): void {
@@ -194,7 +194,7 @@ class Claim implements LockClaim {
   }
 }
 
-/** Questions to peers fail with a value, so a rejection is a defect of this program. */
+/** RPCs report failure as a value, so a rejection is a bug. */
 function broken(error: unknown): never {
   throw error;
 }

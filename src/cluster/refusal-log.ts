@@ -1,4 +1,4 @@
-/** RefusalLog counts the connections that wanted to be a node's and were refused, and logs them at a bounded rate. */
+/** RefusalLog counts refused connection attempts of would-be nodes, and logs them at a bounded rate. */
 import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
 

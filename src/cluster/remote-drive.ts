@@ -1,6 +1,6 @@
 /**
- * RemoteDrive: a drive of another node. Its calls are those of the tables of drive-calls.ts, sent over the lanes of its
- * node: data of objects on one, everything else on the other, so that no small call waits behind a large one.
+ * RemoteDrive: a drive of another node. Its calls are those in the tables of drive-calls.ts, sent over the node's two
+ * connections: object data on one, everything else on the other, so that no small call waits behind a large one.
  */
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
@@ -33,13 +33,13 @@ import type { CallClient, Request } from "./call-client.ts";
 import type { Lanes } from "./node-calls.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./wire/call-shapes.ts";
 import { change, commitAnswer, terms } from "./wire/commit-shapes.ts";
-import { askedFrames, BULK_BYTES_MAX, DATA_CALL, stagedFile, WINDOW_BYTES } from "./wire/data-calls.ts";
+import { BULK_BYTES_MAX, DATA_CALL, framesRequest, stagedFile, WINDOW_BYTES } from "./wire/data-calls.ts";
 import type { Frame } from "./wire/frame.ts";
 import { objectPath } from "./wire/name-shapes.ts";
 import type { Shape } from "./wire/shape.ts";
 
-type Answer = Promise<DriveOutcome<unknown>>;
-/** Numbers of drives are below. */
+type Result = Promise<DriveOutcome<unknown>>;
+/** Exclusive upper bound of drive numbers. */
 const DRIVES_END = 65_536;
 const BULKY_FROM_BYTES = 16 * 1024;
 const NO_BYTES = { kind: "inline", bytes: new Uint8Array(0) } as const;
@@ -49,11 +49,11 @@ export interface RemotePlace {
   readonly endpoint: string;
 }
 
-/** A row of PLAIN_CALLS, for who passes calls on without knowing them. */
+/** A row of PLAIN_CALLS with its types erased, for generic forwarding. */
 interface AnyRow {
   readonly number: number;
   readonly args: readonly Shape<unknown>[];
-  readonly answer: Shape<unknown>;
+  readonly response: Shape<unknown>;
 }
 
 export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements Drive {
@@ -79,7 +79,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   private get number(): number {
     return this.lanes.numberOf(this.place.id);
   }
-  /** As its node told last. */
+  /** As last reported by its node. */
   get state(): DriveState {
     return this.lanes.data?.isOpen === true ? (this.lanes.calls?.stateOf(this.number) ?? "faulty") : "faulty";
   }
@@ -87,17 +87,17 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
     return this.lanes.calls?.isSilent !== false || this.lanes.data?.isSilent !== false;
   }
 
-  override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): Answer {
-    const { number, args, answer } = PLAIN_CALLS[name as PlainCallName] as unknown as AnyRow;
+  override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): Result {
+    const { number, args, response } = PLAIN_CALLS[name as PlainCallName] as unknown as AnyRow;
     const given = [a, b, c, d];
-    return this.ask(this.lanes.calls, {
+    return this.send(this.lanes.calls, {
       number,
       name,
       isTimed: policy === "timed",
       write: (to) => {
         for (let i = 0; i < args.length; i++) (args[i] as Shape<unknown>).write(to, given[i]);
       },
-      read: ({ fields }) => answer.read(fields),
+      read: ({ fields }) => response.read(fields),
     });
   }
 
@@ -110,7 +110,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
       sent = { kind, body, versionId, dataDir, data: NO_BYTES };
       bulk = changed.data.bytes;
     }
-    return this.ask(this.lanes.calls, {
+    return this.send(this.lanes.calls, {
       number: PLAIN_CALLS.commit.number,
       name: "commit",
       isTimed: true,
@@ -127,9 +127,9 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   // ---- data
 
   override async stage(op: string, dataDir: string, part: number): Promise<DriveOutcome<ShardWriter>> {
-    const id = ++this.lastWriter * DRIVES_END + Math.max(this.number, 0); // unlike those of the node's other drives
+    const id = ++this.lastWriter * DRIVES_END + Math.max(this.number, 0); // unique among all drives of the node
     const lane = this.lanes.data;
-    const opened = await this.ask(lane, {
+    const opened = await this.send(lane, {
       ...done("stage", DATA_CALL.stage),
       write: (to) => {
         to.uint(id);
@@ -141,7 +141,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
 
   override async stageWhole(op: string, dataDir: string, part: number, bytes: Uint8Array): Promise<DriveOutcome<void>> {
     if (!this.window.tryAcquire(bytes.length)) await this.window.acquire(bytes.length);
-    return await this.askWithin(this.lanes.data, bytes.length, {
+    return await this.sendInWindow(this.lanes.data, bytes.length, {
       ...done("stageWhole", DATA_CALL.stageWhole),
       write: (to) => stagedFile.write(to, { op, dataDir, part }),
       bulk: bytes,
@@ -153,16 +153,16 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
     const offsets = frames.map(({ offset }) => offset);
     const total = lengths.reduce((sum, length) => sum + length, 0);
     if (!this.window.tryAcquire(total)) await this.window.acquire(total);
-    return await this.askWithin(this.lanes.data, total, {
+    return await this.sendInWindow(this.lanes.data, total, {
       ...done("readFrames", DATA_CALL.readFrames),
-      write: (to) => askedFrames.write(to, { file, lengths, offsets }),
+      write: (to) => framesRequest.write(to, { file, lengths, offsets }),
       read: ({ region }) => fill(frames, region, total),
     });
   }
 
   // ---- for RemoteWriter and RemoteMaintenance
 
-  ask<T>(lane: CallClient | null, request: Request<T>): Promise<DriveOutcome<T>> {
+  send<T>(lane: CallClient | null, request: Request<T>): Promise<DriveOutcome<T>> {
     const { id, endpoint } = this.place;
     const { number } = this;
     if (lane === null || number < 0) {
@@ -172,13 +172,13 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
     return lane.call(request, number, endpoint);
   }
 
-  /** Waits until the drive's window has room for so many bytes; `askWithin` gives it back. */
+  /** The drive's flow-control window, in bytes. `sendInWindow` releases what was acquired. */
   get room(): Semaphore {
     return this.window;
   }
 
-  async askWithin<T>(lane: CallClient | null, bytes: number, request: Request<T>): Promise<DriveOutcome<T>> {
-    const outcome = await this.ask(lane, request);
+  async sendInWindow<T>(lane: CallClient | null, bytes: number, request: Request<T>): Promise<DriveOutcome<T>> {
+    const outcome = await this.send(lane, request);
     const free = letGo(outcome);
     if (free === undefined) this.window.release(bytes);
     else free.then(() => this.window.release(bytes), broken);
@@ -190,16 +190,16 @@ class RemoteMaintenance extends forwarding<DriveMaintenance>(MAINTENANCE_CALLS) 
   constructor(private readonly drive: RemoteDrive) {
     super();
   }
-  override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): Answer {
+  override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): Result {
     return this.drive.forward(name, policy, a, b, c, d);
   }
 }
 
-/** A file that is open at the other node, as long as the connection that it was opened on. */
+/** A file that is open on the remote node. It lives as long as the connection on which it was opened. */
 class RemoteWriter implements ShardWriter {
-  /** Appends that wait for room: the file takes them in their order. */
+  /** Appends that are waiting for the window. They must reach the file in order. */
   private waiting = 0;
-  private turn: Promise<void> = Promise.resolve();
+  private queue: Promise<void> = Promise.resolve();
 
   constructor(
     private readonly drive: RemoteDrive,
@@ -212,16 +212,16 @@ class RemoteWriter implements ShardWriter {
     const hasToWait = this.waiting > 0 || !this.drive.room.tryAcquire(bytes);
     if (hasToWait) {
       this.waiting++;
-      this.turn = this.turn.then(() => this.drive.room.acquire(bytes));
-      await this.turn;
+      this.queue = this.queue.then(() => this.drive.room.acquire(bytes));
+      await this.queue;
     }
-    const appended = this.drive.askWithin(this.lane, bytes, {
+    const appended = this.drive.sendInWindow(this.lane, bytes, {
       ...done("append", DATA_CALL.append),
       write: (to) => to.uint(this.id),
       place: lead,
       bulk: region.subarray(lead),
     });
-    if (hasToWait) this.waiting--; // not before it was sent: nobody overtakes it
+    if (hasToWait) this.waiting--; // only after it was sent, so that no append overtakes it
     return await appended;
   }
 
@@ -232,14 +232,14 @@ class RemoteWriter implements ShardWriter {
     await this.finish("abort");
   }
 
-  /** Behind the appends that wait for room. */
+  /** Runs after the appends that are waiting for the window. */
   private async finish(name: "close" | "abort"): Promise<DriveOutcome<void>> {
-    if (this.waiting > 0) await this.turn;
-    return await this.drive.ask(this.lane, { ...done(name, DATA_CALL[name]), write: (to) => to.uint(this.id) });
+    if (this.waiting > 0) await this.queue;
+    return await this.drive.send(this.lane, { ...done(name, DATA_CALL[name]), write: (to) => to.uint(this.id) });
   }
 }
 
-/** What the questions have in common that are answered with nothing but that it is done. */
+/** The common fields of calls whose response is empty. */
 function done(
   name: string,
   number: number,

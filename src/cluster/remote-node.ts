@@ -1,4 +1,4 @@
-/** RemoteNode: the drives of another node, and the connections to it, which come and go. */
+/** RemoteNode: a peer's drives and the current connections to it. */
 import { bad, good } from "../core/fan-out.ts";
 import { DriveError, type DriveOutcome } from "../storage/drive/drive.ts";
 import type { Connection } from "../sys/connection.ts";
@@ -13,7 +13,7 @@ export class RemoteNode implements Lanes {
   private readonly known = new Map<string, RemoteDrive>();
   /** By id: the numbers that the node gives its drives. */
   private numbers: ReadonlyMap<string, number> = new Map();
-  private told: Hello | null = null;
+  private hello: Hello | null = null;
   private lost = Promise.withResolvers<string>();
 
   private readonly together: NodeCalls;
@@ -22,37 +22,37 @@ export class RemoteNode implements Lanes {
     this.together = new NodeCalls(this, options.room);
   }
 
-  /** The drive with this id, wherever the node has it, and also while it has none. */
+  /** The drive with this id, at whatever position the node has it, even while it has none. */
   drive(id: string, endpoint: string): RemoteDrive {
     const drive = this.known.get(id) ?? new RemoteDrive({ id, endpoint }, this, this.together);
     this.known.set(id, drive);
     return drive;
   }
-  /** All that the node has told, by their numbers. */
+  /** All drives that the node has reported, by their numbers. */
   get drives(): readonly RemoteDrive[] {
-    return (this.told?.drives ?? []).map(({ id, endpoint }) => this.drive(id, endpoint));
+    return (this.hello?.drives ?? []).map(({ id, endpoint }) => this.drive(id, endpoint));
   }
-  /** What the node told last. */
+  /** What the node last reported. */
   get facts(): NodeFacts {
-    return this.told?.facts ?? NO_FACTS;
+    return this.hello?.facts ?? NO_FACTS;
   }
   /** -1 = the node has no such drive. */
   numberOf(id: string): number {
     return this.numbers.get(id) ?? -1;
   }
 
-  /** Why the present connections were lost, as soon as they are. */
+  /** Resolves with the reason when the current connections are lost. */
   get loss(): Promise<string> {
     return this.lost.promise;
   }
 
-  /** Takes two new connections, in the place of those that were lost. */
+  /** Replaces the lost connections with two new ones. */
   async attach(calls: Connection, data: Connection): Promise<DriveOutcome<void>> {
     const lost = Promise.withResolvers<string>();
     const ended = (reason: string): void => lost.resolve(reason);
-    const judge = (told: Hello): string | null => {
-      const refused = this.options.judge?.(told) ?? null;
-      if (refused === null) this.learn(told);
+    const judge = (hello: Hello): string | null => {
+      const refused = this.options.judge?.(hello) ?? null;
+      if (refused === null) this.learn(hello);
       return refused;
     };
     const lanes = [
@@ -63,7 +63,7 @@ export class RemoteNode implements Lanes {
     const isSame = own?.ok === true && other?.ok === true && own.value.facts.start === other.value.facts.start;
     if (!isSame) {
       for (const lane of lanes) lane.close();
-      const refused = [own, other].find((answer) => answer?.ok === false);
+      const refused = [own, other].find((response) => response?.ok === false);
       return refused?.ok === false ? refused : bad(new DriveError("Faulty", "two nodes answer at the same address"));
     }
     this.close();
@@ -77,8 +77,8 @@ export class RemoteNode implements Lanes {
     this.data?.close(reason);
   }
 
-  private learn(told: Hello): void {
-    this.told = told;
-    this.numbers = new Map(told.drives.map(({ id }, number) => [id, number]));
+  private learn(hello: Hello): void {
+    this.hello = hello;
+    this.numbers = new Map(hello.drives.map(({ id }, number) => [id, number]));
   }
 }

@@ -1,46 +1,46 @@
-/** ServedCall: a call of another node from when it came until it is answered. */
+/** ServedCall: a peer's call, from its arrival until its response is sent. */
 import { bad, isAnswered } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
 import { messageOf } from "../core/message-of.ts";
 import { type CommitWaiter, DriveError, type DriveOutcome } from "../storage/drive/drive.ts";
 import { nothing, type Shape } from "./wire/shape.ts";
 
-/** Who sends the answers. */
-export interface CallAnswers {
-  /** False: nobody waits for the call any more. */
+/** Sends the responses. */
+export interface Responder {
+  /** False: the caller is no longer waiting for the call. */
   finish(call: ServedCall): boolean;
-  answer<T>(call: ServedCall, shape: Shape<T>, value: T): void;
+  respond<T>(call: ServedCall, shape: Shape<T>, value: T): void;
   refuse(call: ServedCall, error: DriveError): void;
-  /** The memory is given back when it has left. */
-  answerWithBulk(call: ServedCall, bulk: Uint8Array): void;
+  /** The memory is released once it has been sent. */
+  respondWithBulk(call: ServedCall, bulk: Uint8Array): void;
 }
 
 export class ServedCall implements CommitWaiter {
   private isCancelled = false;
 
   constructor(
-    private readonly answers: CallAnswers,
+    private readonly responder: Responder,
     readonly id: number,
     private readonly shape: Shape<unknown>,
-    /** What the call and its answer hold of this node's memory. */
+    /** The memory that the call and its response hold on this node. */
     public heldBytes: number,
   ) {}
 
-  /** The other side still wants to know when it ends, and nothing else. */
+  /** The peer still needs to learn when the call ends, but not its result. */
   cancel(): void {
     this.isCancelled = true;
   }
 
-  follow(answer: Promise<DriveOutcome<unknown>>): void {
-    if (isAnswered(answer)) this.answered(Bun.peek(answer) as DriveOutcome<unknown>);
-    else answer.then((outcome) => this.answered(outcome), this.failed);
+  follow(response: Promise<DriveOutcome<unknown>>): void {
+    if (isAnswered(response)) this.answered(Bun.peek(response) as DriveOutcome<unknown>);
+    else response.then((outcome) => this.answered(outcome), this.failed);
   }
 
   answered(outcome: DriveOutcome<unknown>): void {
-    if (!this.answers.finish(this)) return;
-    if (!outcome.ok) this.answers.refuse(this, outcome.error);
-    else if (this.isCancelled) this.answers.answer(this, nothing, undefined);
-    else this.answers.answer(this, this.shape, outcome.value);
+    if (!this.responder.finish(this)) return;
+    if (!outcome.ok) this.responder.refuse(this, outcome.error);
+    else if (this.isCancelled) this.responder.respond(this, nothing, undefined);
+    else this.responder.respond(this, this.shape, outcome.value);
   }
 
   /** False: the bulk stays with the caller. */
@@ -49,14 +49,14 @@ export class ServedCall implements CommitWaiter {
       this.answered({ ok: true, value: undefined });
       return false;
     }
-    if (!this.answers.finish(this)) return false;
-    this.answers.answerWithBulk(this, bulk);
+    if (!this.responder.finish(this)) return false;
+    this.responder.respondWithBulk(this, bulk);
     return true;
   }
 
   /**
-   * Metadata that another node sent may be no metadata: only the drive sees that. Any other error is a defect, which
-   * the other node is told; the call may have had its effect. What a node sends never ends this process.
+   * Metadata from a peer may be invalid, which only the drive detects. Any other error is a bug, and is reported to the
+   * peer; the call may have taken effect. Nothing that a peer sends may crash this process.
    */
   readonly failed = (error: unknown): void => {
     const code = error instanceof FormatError ? "Corrupt" : "Io";

@@ -1,6 +1,6 @@
 /**
- * ServedFiles: data of objects that another node writes to drives of this one and reads from them. When the connection
- * ends, files that were still being written are removed. Finished ones stay: their commit may come over another one.
+ * ServedFiles: the object data that a peer writes to and reads from this node's drives. When the connection ends,
+ * unfinished files are removed. Finished ones stay, because their commit may arrive over another connection.
  */
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
@@ -8,20 +8,20 @@ import type { SpareBuffers } from "../core/memory/spare-buffers.ts";
 import { type Drive, DriveError, type DriveOutcome, letGo, type ShardWriter } from "../storage/drive/drive.ts";
 import { PAGE_BYTES } from "../sys/disk.ts";
 import type { ServedCall } from "./served-call.ts";
-import { askedFrames, BULK_BYTES_MAX, DATA_CALL, HASH_BYTES, stagedFile } from "./wire/data-calls.ts";
+import { BULK_BYTES_MAX, DATA_CALL, framesRequest, HASH_BYTES, stagedFile } from "./wire/data-calls.ts";
 import type { Frame } from "./wire/frame.ts";
 
-/** More than the connections of a node can write: a refusal takes the drive out of use for all of its clients. */
+/** More than a node's connections can write: a refusal takes the drive offline for all of that node's clients. */
 const WRITERS_MAX = 16 * 65_536;
 
 interface ServedWriter {
   readonly drive: Drive;
   readonly op: string;
-  /** Null while it is opened. */
+  /** Null while it is being opened. */
   file: ShardWriter | null;
-  /** Of what was appended. */
+  /** Bytes appended so far. */
   size: number;
-  /** After an append that failed nothing more is in its place. */
+  /** After a failed append, later ones would be at the wrong offset. */
   failure: DriveError | null;
 }
 
@@ -46,7 +46,7 @@ export class ServedFiles {
     return number >= DATA_CALL.stage && number <= DATA_CALL.readFrames;
   }
 
-  /** `begin` is called when the call was read whole, and before the drive sees it. */
+  /** Serves a data call. `begin` is called once the call is fully decoded, before the drive sees it. */
   serve(drive: Drive, frame: Frame, call: ServedCall, begin: () => void): void {
     const { number } = frame;
     const isAsCalled = number === DATA_CALL.stageWhole || (number === DATA_CALL.append) === (frame.region !== null);
@@ -57,7 +57,7 @@ export class ServedFiles {
     else this.use(frame, call, begin);
   }
 
-  /** The other node is gone. */
+  /** Called when the connection has ended. */
   end(): void {
     this.isOver = true;
     for (const writer of this.writers.values()) if (writer.file !== null) discard(writer, writer.file, this.failed);
@@ -132,7 +132,7 @@ export class ServedFiles {
   // ---- reading
 
   private readFrames(drive: Drive, { fields }: Frame, call: ServedCall, begin: () => void): void {
-    const { file, lengths, offsets } = askedFrames.read(fields);
+    const { file, lengths, offsets } = framesRequest.read(fields);
     const total = lengths.reduce((sum, length) => sum + length, 0);
     const isSound = lengths.length === offsets.length && lengths.every((length) => length > HASH_BYTES);
     if (!isSound || total === 0 || total > BULK_BYTES_MAX) throw new FormatError("frames that no file has");
@@ -151,7 +151,7 @@ export class ServedFiles {
     }, call.failed);
   }
 
-  /** A drive that hangs may still read or fill it. */
+  /** A hung drive may still read or write the region. */
   private giveWhenFree(region: Uint8Array, outcome: DriveOutcome<unknown>): void {
     const free = letGo(outcome);
     if (free === undefined) this.room.give(region);

@@ -281,7 +281,7 @@ export class IamStore implements Identities, IamWriter {
    */
   async change<T>(work: (change: IamChange) => Promise<T>, by?: Requester): Promise<T> {
     const { register } = this.options;
-    await register.look();
+    await register.poll();
     const written: Written = { paths: new Set(), revokes: false };
     try {
       using _turn = await this.locks.acquire(`user ${by?.user ?? ""}`);

@@ -8,7 +8,7 @@ const MESSAGE_CHARACTERS_MAX = 200;
 const BACKOFF_MS_MIN = 5_000;
 const BACKOFF_MS_MAX = 60 * 60_000;
 
-/** The pause after so many failed attempts: 5 s, doubled each time up to an hour. */
+/** The backoff after this many failed attempts: 5 s, doubling up to an hour. */
 export function backoffMs(attempts: number): number {
   return Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** (attempts - 1));
 }

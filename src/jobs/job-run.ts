@@ -1,6 +1,6 @@
 /**
- * JobRun: one stretch of work of a job on its set. It visits entries concurrently, keeps the cursor behind the oldest
- * visit in flight, retries failed keys when their backoff has passed, and saves the status at checkpoints.
+ * JobRun: one run of a job on its set. It visits entries concurrently, keeps the cursor behind the oldest visit in
+ * flight, retries failed keys once their backoff has passed, and saves the status at checkpoints.
  */
 import { forEachLimit } from "../core/map-limit.ts";
 import { messageOf } from "../core/message-of.ts";
@@ -59,7 +59,7 @@ export class JobRun implements Pass {
     status.bytes += bytes;
   }
 
-  /** Goes on from the cursor to the end. Throws on abort and if the entries cannot be listed; the cursor is saved. */
+  /** Continues from the cursor to the end. Throws on abort and if the entries cannot be listed; the cursor is saved. */
   async finishPass(): Promise<void> {
     const { job, status } = this;
     try {
@@ -111,7 +111,7 @@ export class JobRun implements Pass {
       forgetFailure(this.status, entry.key);
     } catch (error) {
       this.signal.throwIfAborted();
-      // Without a saved status nobody would retry the key.
+      // Without a saved status the key would never be retried.
       if (this.deps.note !== null) noteFailure(this.status, entry.key, messageOf(error), this.clock.nowMs());
       this.deps.onFailure(entry.key, error);
     }

@@ -39,7 +39,7 @@ export interface Deadline {
   readonly withinMs: number;
   /** The bytes that the whole pass will announce to `pace`. */
   readonly bytes: number;
-  /** An operator's limit, which goes before the deadline. */
+  /** An operator's limit, which overrides the deadline. */
   readonly bytesPerSecondMax: number;
 }
 
@@ -49,11 +49,11 @@ export interface Job {
   readonly concurrency: number;
 
   /**
-   * The id of the pass that should run now; null = none. An unfinished pass with the same id goes on at its cursor,
-   * otherwise a new one starts. `isForced`: the caller of `wake` asked for a pass ahead of its time.
+   * The id of the pass that should run now; null = none. An unfinished pass with the same id resumes at its cursor;
+   * otherwise a new one starts. `isForced`: the caller of `wake` requested an early pass.
    */
   due(status: JobStatus, isForced: boolean): string | null | Promise<string | null>;
-  /** Called before a pass starts or goes on. */
+  /** Called before a pass starts or resumes. */
   begin?(pass: Pass): Promise<void> | void;
   /** The entries after the cursor in `pass.status`. Default: every object of the set. An error suspends the pass. */
   entries?(pass: Pass): Iterable<Entry> | AsyncIterable<Entry>;
@@ -63,6 +63,6 @@ export interface Job {
   end?(pass: Pass): Promise<void> | void;
   /** Called whenever the runner has done what is due: a pass, retries, or nothing. */
   idle?(status: JobStatus): Promise<void> | void;
-  /** Asked again at each checkpoint, because the set may grow. */
+  /** Called again at each checkpoint, because the set may grow. */
   deadline?(): Promise<Deadline>;
 }

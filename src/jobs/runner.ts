@@ -27,7 +27,7 @@ export interface JobKind {
    * saved and failed keys are not retried.
    */
   readonly scope: "leased" | "node" | "memory";
-  /** How often `Job.due` is asked. */
+  /** How often `Job.due` is polled. */
   readonly pollMs: number;
   /** Null: full speed. */
   readonly speed: Speed | null;
@@ -40,7 +40,7 @@ export interface RunnerDeps {
   readonly clockOf: (job: string) => Clock;
   readonly log: Log;
   readonly load: ClientLoadFacts;
-  /** Returns how late the JavaScript thread is, in seconds. */
+  /** Returns the event-loop lag, in seconds. */
   readonly lateness: () => number;
 }
 
@@ -115,7 +115,7 @@ export class SetLoop<J extends Job> {
   start(): void {
     this.worker.start();
   }
-  /** Asks the job at once whether a pass is due. "forced": also ends all backoffs, and tells `Job.due` so. */
+  /** Checks at once whether a pass is due. "forced": also ends all backoffs, and passes `isForced` to `Job.due`. */
   wake(how?: "forced"): void {
     this.isForced ||= how === "forced";
     this.worker.wake();
@@ -183,7 +183,7 @@ export class SetLoop<J extends Job> {
 
   private failed({ bucket, path }: ObjectPath, error: unknown): void {
     // Messages name their key, so all failures count as one cause: a full drive fails every key.
-    if (!this.causes.isNews("")) return;
+    if (!this.causes.shouldLog("")) return;
     this.deps.log.warn("background job failed on a key", {
       ...this.place,
       bucket,

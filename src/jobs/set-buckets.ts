@@ -12,7 +12,7 @@ export interface SetBucket {
   readonly isCertain: boolean;
 }
 
-/** Every bucket that exists or may exist, in key order. Throws QuorumError if fewer than half of the drives answer. */
+/** Every bucket that exists or may exist, in key order. Throws QuorumError if fewer than half of the drives respond. */
 export async function bucketsOfSet(set: ErasureSet): Promise<readonly SetBucket[]> {
   const needed = readQuorum(set.size);
   const listed = await queryDrives(set, {

@@ -73,14 +73,17 @@ export function estimatedEndMs(status: JobStatus, nowMs: number): number | null 
   return Math.round(status.startedMs + (nowMs - status.startedMs) / share);
 }
 
-/** Throws QuorumError if fewer than half of the drives answer: a new record would replace the one that they have. */
+/**
+ * Loads the latest status. Throws QuorumError if fewer than half of the drives respond, because a fresh record would
+ * overwrite theirs.
+ */
 export async function loadStatus(set: ErasureSet, note: string): Promise<JobStatus> {
   const outcomes = await set.each((drive) => drive.maintenance.readNote(note));
-  const answers = outcomes.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
-  if (2 * answers.length < set.size)
-    throw new QuorumError("ReadQuorum", `${answers.length} of ${set.size} drives of the set answer`);
+  const responses = outcomes.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
+  if (2 * responses.length < set.size)
+    throw new QuorumError("ReadQuorum", `${responses.length} of ${set.size} drives of the set answer`);
   let best = emptyStatus();
-  for (const bytes of answers) {
+  for (const bytes of responses) {
     const read = parseNote(STATUS, bytes);
     if (read !== null && (read.round > best.round || (read.round === best.round && read.saves > best.saves)))
       best = read;

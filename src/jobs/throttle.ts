@@ -1,6 +1,6 @@
 /**
- * Throttle paces one job on one set, in operations and bytes per second. While clients are served, and for a second
- * afterwards, the job gets a tenth of its speed. While the JavaScript thread is late, each step rests LATE_REST_MS.
+ * Throttle paces one job on one set, in operations and bytes per second. While clients are being served, and for a
+ * second afterwards, the job gets a tenth of its speed. While the event loop lags, each step pauses for LAG_PAUSE_MS.
  * Neither takes the job below the speed that its deadline needs.
  */
 import { TokenBucket } from "../core/token-bucket.ts";
@@ -8,8 +8,8 @@ import type { Clock } from "../sys/clock.ts";
 import type { Deadline, Speed } from "./job.ts";
 import type { JobStatus } from "./status.ts";
 
-const LATE_SECONDS = 0.05;
-const LATE_REST_MS = 250;
+const LAG_SECONDS = 0.05;
+const LAG_PAUSE_MS = 250;
 const BUSY_SHARE = 0.1;
 const BUSY_MS = 1_000;
 /** A pass aims at this share of its deadline. The rest is for restarts, outages and wrong estimates. */
@@ -26,7 +26,7 @@ export interface ThrottleOptions {
   readonly clock: Clock;
   readonly speed: () => Speed;
   readonly load: ClientLoadFacts;
-  /** Returns how late the JavaScript thread is, in seconds. */
+  /** Returns the event-loop lag, in seconds. */
   readonly lateness: () => number;
 }
 
@@ -73,7 +73,7 @@ export class Throttle {
   async take(operations: number, bytes: number, signal: AbortSignal, floor = NO_FLOOR): Promise<void> {
     const { clock, load, lateness } = this.options;
     signal.throwIfAborted();
-    if (lateness() > LATE_SECONDS && !floor.isBehind) await clock.sleep(LATE_REST_MS, signal);
+    if (lateness() > LAG_SECONDS && !floor.isBehind) await clock.sleep(LAG_PAUSE_MS, signal);
     const now = clock.elapsedMs();
     if (load.inFlight > 0 || load.begun !== this.begun) this.busyUntilMs = now + BUSY_MS;
     this.begun = load.begun;

@@ -20,7 +20,7 @@ export interface WalkKeysOptions {
   readonly buckets?: boolean;
   /** Also yield directories without an object. */
   readonly directories?: boolean;
-  /** Directories that are read ahead. Default: 1, so that `Entry.looks` is fresh. */
+  /** Directories that are read ahead. Default: 1, so that `Entry.views` is fresh. */
   readonly readAhead?: number;
   readonly afterBucket?: (bucket: string) => Promise<void>;
 }
@@ -67,8 +67,8 @@ export async function* walkBucket(
 }
 
 /**
- * Throws QuorumError unless the set can be read. Checked after each listing: while only an empty drive answers, a
- * bucket looks empty, and the cursor would pass keys that were never seen.
+ * Throws QuorumError unless the set can be read. Checked after each listing: while only an empty drive responds, a
+ * bucket appears empty, and the cursor would skip keys that were never seen.
  */
 export function requireQuorum(set: ErasureSet): void {
   const online = set.present().filter((position) => isOnline(set.drives[position] ?? null));

@@ -52,11 +52,11 @@ export class RoundWorker {
           log.warn("background task failed", { what: name, message: messageOf(error) });
         }
       }
-      if (!signal.aborted && !this.isWoken) await this.rest();
+      if (!signal.aborted && !this.isWoken) await this.pause();
     }
   }
 
-  private async rest(): Promise<void> {
+  private async pause(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.wakeUp = resolve;
     const { clock, everyMs } = this.options;

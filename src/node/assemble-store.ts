@@ -288,7 +288,7 @@ async function openPools(
         if (decided > 0 || waiting.length > 0)
           log.info("in-doubt writes recovered", { decided, waiting: waiting.length });
       }
-      for (const one of kept) one.believeTheRest();
+      for (const one of kept) one.trustReplacedDrives();
       all.push(...kept);
       const id = pool.format.sets[0]?.[0] ?? "";
       opened.push({ id, argument: layout.argument, sets, placement: pool.format.distribution });

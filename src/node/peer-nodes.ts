@@ -4,7 +4,7 @@
  */
 import type { NodesSeen } from "../admin/context.ts";
 import { Cluster, ClusterError, type ClusterOptions } from "../cluster/cluster.ts";
-import { answerAboutFormats, type DrivePlace, PlaceElsewhere } from "../cluster/format-rpc.ts";
+import { type DrivePlace, RemotePosition, serveFormatRpcs } from "../cluster/format-rpc.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
 import type { NodeEndpoints } from "../config/node-endpoints.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
@@ -116,7 +116,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   remote(endpoint: string): RemoteBay | null {
     if (this.isOwn(endpoint)) return null;
     const node = this.cluster.node(this.options.endpoints.hostOf(endpoint).name);
-    return new PlaceElsewhere(node, { ...(this.places.get(endpoint) as DrivePlace), endpoint });
+    return new RemotePosition(node, { ...(this.places.get(endpoint) as DrivePlace), endpoint });
   }
 
   async wait(why: string): Promise<void> {
@@ -134,7 +134,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
       if (endpoint === undefined || !this.isOwn(endpoint)) throw new Error(`drive ${position + 1} is not on this node`);
       return endpoint;
     };
-    answerAboutFormats(this.cluster, {
+    serveFormatRpcs(this.cluster, {
       readFormat: async (place) => (await look(at(place))).reading,
       prepareFormat: async (place, format) => {
         const endpoint = at(place);

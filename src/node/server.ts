@@ -152,7 +152,7 @@ export async function startServer(
       driveTaken(store, log),
       peerNodes?.mistaken ?? asked.promise,
     ]),
-    inspectCertificates: () => watch?.lookNow(),
+    inspectCertificates: () => watch?.pollNow(),
     async stop() {
       const finished = await http.stop(options.drainTimeoutMs);
       watch?.stop();

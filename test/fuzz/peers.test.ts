@@ -6,7 +6,7 @@
 import { expect } from "bun:test";
 import { CallClient } from "../../src/cluster/call-client.ts";
 import { DriveService } from "../../src/cluster/drive-service.ts";
-import { hello, NO_FACTS, PROTOCOL_VERSION, pulse } from "../../src/cluster/hello.ts";
+import { heartbeat, hello, NO_FACTS, PROTOCOL_VERSION } from "../../src/cluster/hello.ts";
 import { NODE_CALL } from "../../src/cluster/node-calls.ts";
 import { PLAIN_CALLS, type PlainCallName } from "../../src/cluster/wire/call-shapes.ts";
 import { DATA_CALL } from "../../src/cluster/wire/data-calls.ts";
@@ -130,7 +130,7 @@ fuzz("frames", {
   samples: CALLS,
   errors: [FormatError],
   run(input) {
-    const reader = new FrameReader({ boundOf: () => 100_000, took: ({ fields }) => fields.skip() }, room);
+    const reader = new FrameReader({ boundOf: () => 100_000, onFrame: ({ fields }) => fields.skip() }, room);
     const half = input.length >> 1;
     for (const piece of [input.subarray(0, half), input.subarray(half)]) reader.push(piece);
   },
@@ -184,8 +184,8 @@ fuzz("calls of another node", {
 });
 
 const ANSWERS: readonly Uint8Array[] = names.map((name) =>
-  frameOf({ kind: FRAME.answer, number: 0 }, (to) =>
-    (PLAIN_CALLS[name].answer as Shape<unknown>).write(to, EVERY_CALL[name].answer),
+  frameOf({ kind: FRAME.response, number: 0 }, (to) =>
+    (PLAIN_CALLS[name].response as Shape<unknown>).write(to, EVERY_CALL[name].answer),
   ),
 );
 
@@ -199,7 +199,7 @@ fuzz("answers of another node", {
         facts: { ...NO_FACTS, start: D1, pools: [{ drives: 4, setSize: 4 }], settings: new Map([["a", "b"]]) },
       }),
     ),
-    frameOf({ kind: FRAME.pong, number: 0 }, (to) => pulse.write(to, { states: ["ok", "faulty"], nowMs: 1 })),
+    frameOf({ kind: FRAME.pong, number: 0 }, (to) => heartbeat.write(to, { states: ["ok", "faulty"], nowMs: 1 })),
     frameOf({ kind: FRAME.refusal, number: 1 }, (to) => {
       to.str("words");
       to.mapHeader(1);

@@ -76,11 +76,11 @@ for (let seed = 1; seed <= 4; seed++) {
     const others = DRIVES.filter((_, i) => i !== position);
 
     const lift = disk.fail({ prefix: DRIVES[position] as string, effect: Errno.ENOENT });
-    await bay.look();
+    await bay.poll();
     expect({ drive: bay.drive, state: bay.guard.state }).toEqual({ drive: null, state: "faulty" });
     await write(store, model, seed + 100, "meanwhile");
     lift();
-    await bay.look();
+    await bay.poll();
     expect({ endpoint: bay.drive?.endpoint, state: bay.guard.state }).toEqual({
       endpoint: DRIVES[position],
       state: "ok",
@@ -104,7 +104,7 @@ test("a replaced drive that comes back does not undo the writes of its replaceme
   const bay = store.kept.bays[3] as DriveBay;
   const leave = async (change: () => void): Promise<void> => {
     const lift = disk.fail({ prefix: "/d4", effect: Errno.ENOENT });
-    await bay.look();
+    await bay.poll();
     expect(bay.drive).toBeNull();
     change();
     lift();
@@ -114,12 +114,12 @@ test("a replaced drive that comes back does not undo the writes of its replaceme
     old = disk.image("/d4");
     disk.wipe("/d4");
   });
-  for (let i = 0; i < 2; i++) await bay.look(); // one that is empty is looked at twice
+  for (let i = 0; i < 2; i++) await bay.poll(); // one that is empty is looked at twice
   expect([bay.isReplaced, store.set.rebuilding.has(3)]).toEqual([true, true]);
   store.set.rebuilding.clear(); // rebuilt
   await write(store, model, 10, "with the new one");
   await leave(() => disk.putBack("/d4", old));
-  await bay.look();
+  await bay.poll();
   expect({
     state: bay.guard.state,
     rebuildingSize: store.set.rebuilding.size,

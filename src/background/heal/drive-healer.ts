@@ -77,7 +77,7 @@ export class DriveHeal implements PassJob {
       if (!made.ok && made.error.code !== "Exists" && this.needsBuckets(position)) throw made.error;
   }
 
-  /** Whether it is a failure if the drive at this position does not take a bucket. */
+  /** Whether failing to create a bucket on the drive at this position is an error. */
   protected needsBuckets(position: number): boolean {
     return isOnline(this.set.drives[position] ?? null);
   }

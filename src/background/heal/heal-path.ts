@@ -1,6 +1,6 @@
 /**
- * healPath: heals what an operator names, and tells for each bucket and version what each drive had before and has
- * afterwards. It removes only what every heal removes: versions that are proven gone (docs/protocol.md §4).
+ * Heals the path that an operator names, and reports each drive's state before and after, per bucket and version. Like
+ * every heal, it removes only versions that are proven deleted (docs/protocol.md §4).
  */
 import { messageOf } from "../../core/message-of.ts";
 import { addMissingRow, recheckPrefix } from "../../erasure/list/stale-rows.ts";
@@ -141,7 +141,7 @@ class PathHeal {
     const isRecursive = this.order.isRecursive || bucket === SYSTEM_BUCKET;
     const isWanted = (key: string): boolean =>
       key.startsWith(prefix) && (isRecursive || !key.slice(prefix.length, -1).includes("/"));
-    // The key `a/` lies beside the directory `a`, where no walk of that directory meets it.
+    // The key `a/` is stored beside the directory `a`, so a walk of that directory misses it.
     const own = pathOf(bucket, prefix);
     if (prefix !== "" && (await readViews(set, own)).some((view) => view?.hasMeta === true)) yield { key: own };
     const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
@@ -178,7 +178,7 @@ class PathHeal {
       before = await versionCopies(set, key, { deep: isDeep, pace });
       if (!isDryRun && (has(before, "missing") || has(before, "corrupt"))) {
         if (!isDeep) before = await versionCopies(set, key, { deep: true, pace });
-        // A deep look calls a shard missing only if a shallow one does.
+        // A deep check reports a shard as missing only if a shallow one does.
         const how = { deep: has(before, "corrupt"), pace };
         failure = await repairKey(set, key, { locks: this.store.locks, log: this.deps.log }, how).then(
           () => "",

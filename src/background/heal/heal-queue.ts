@@ -1,10 +1,10 @@
 /**
- * HealQueue collects reports of damaged keys and heals a few keys at a time. A key is queued once. After it was healed
- * it rests, and new reports of it wait until then. A failed heal is repeated after growing pauses; after the last
- * attempt the key is left to the scanner.
+ * HealQueue collects reports of damaged keys and heals a few keys at a time. A key is queued once. After a heal it has
+ * a cooldown, which delays new reports of it. A failed heal is retried with backoff; after the last attempt the key is
+ * left to the scanner.
  *
- * The queue is bounded in bytes. Reports that do not fit are counted and make the scanner start a round. The queue may
- * lose reports, because the scanner finds all damage on the drives.
+ * The queue is bounded in bytes. Reports that do not fit are counted and trigger a scanner round. The queue may lose
+ * reports, because the scanner finds all damage on the drives.
  */
 import { Emitter } from "../../core/emitter.ts";
 import { forEachLimit } from "../../core/map-limit.ts";
@@ -19,7 +19,7 @@ const BYTES_MAX = 8 * 1024 * 1024;
 const ENTRY_BYTES = 160;
 const KEYS_AT_ONCE = 4;
 const PAUSE_MS = 50;
-const REST_MS = 30_000;
+const COOLDOWN_MS = 30_000;
 /** Attempts to heal a key. The pauses between them are 30 s, 1, 2, 4, 8 and 16 minutes. */
 const TRIES_MAX = 7;
 const GIVEN_UP_MAX = 10_000;
@@ -40,9 +40,9 @@ export type Heal = (damage: DamageReport) => Promise<number>;
 export class HealQueue implements DamageSink {
   private readonly due = new Map<string, Job>();
   private readonly later = new Map<string, Job>();
-  /** Name → time until which the key rests, in ascending order of time. */
-  private readonly resting = new Map<string, number>();
-  private readonly underWay = new Map<string, Job>();
+  /** Name → end of the key's cooldown, in ascending order of time. */
+  private readonly cooldowns = new Map<string, number>();
+  private readonly inFlight = new Map<string, Job>();
   /** Keys whose last attempt failed, up to GIVEN_UP_MAX. */
   readonly givenUp = new Set<string>();
   private readonly causes: LogLimiter;
@@ -85,14 +85,14 @@ export class HealQueue implements DamageSink {
       return;
     }
     const now = this.clock.elapsedMs();
-    const dueMs = this.underWay.has(name) ? now + REST_MS : Math.max(now, this.resting.get(name) ?? 0);
+    const dueMs = this.inFlight.has(name) ? now + COOLDOWN_MS : Math.max(now, this.cooldowns.get(name) ?? 0);
     this.put(name, { damage, dueMs, tries: 0, isRepeat: dueMs > now });
   }
 
   /** Returns all keys known to be damaged: waiting, being healed, or given up. */
   names(): ReadonlySet<string> {
     const names = new Set(this.givenUp);
-    for (const jobs of [this.due, this.later, this.underWay])
+    for (const jobs of [this.due, this.later, this.inFlight])
       for (const [name, { isRepeat, damage }] of jobs)
         if (isRepeat !== true || damage.why !== "differs") names.add(name);
     return names;
@@ -100,7 +100,7 @@ export class HealQueue implements DamageSink {
 
   /** Number of keys that wait or are being healed. */
   get length(): number {
-    return this.due.size + this.later.size + this.underWay.size;
+    return this.due.size + this.later.size + this.inFlight.size;
   }
 
   async stop(): Promise<void> {
@@ -111,7 +111,7 @@ export class HealQueue implements DamageSink {
     await this.running;
   }
 
-  /** Resolves when no key is due. Resting keys may still wait. */
+  /** Resolves when no key is due. Keys in cooldown may still be waiting. */
   async idle(): Promise<void> {
     await this.running;
   }
@@ -177,15 +177,15 @@ export class HealQueue implements DamageSink {
   private *takeDue(): Generator<readonly [string, Job]> {
     for (const [name, job] of this.due) {
       this.take(this.due, name);
-      this.underWay.set(name, job);
+      this.inFlight.set(name, job);
       yield [name, job];
     }
   }
 
   private async work(name: string, job: Job, heal: Heal): Promise<void> {
     const again = await this.healOne(job, heal);
-    this.underWay.delete(name);
-    this.rest(name);
+    this.inFlight.delete(name);
+    this.startCooldown(name);
     if (again === null || this.stopped) return;
     const known = this.later.get(name);
     if (known === undefined) this.put(name, again);
@@ -199,9 +199,9 @@ export class HealQueue implements DamageSink {
   private async healOne({ damage, tries }: Job, heal: Heal): Promise<Job | null> {
     const { bucket, path, why } = damage;
     try {
-      const given = await heal(damage);
+      const repaired = await heal(damage);
       this.givenUp.delete(`${bucket}/${path}`);
-      if (given > 0) {
+      if (repaired > 0) {
         this.healed++;
         this.healedMs = this.clock.nowMs();
         this.log.info("healed", { bucket, key: path, why });
@@ -210,21 +210,22 @@ export class HealQueue implements DamageSink {
     } catch (error) {
       this.failed++;
       const message = messageOf(error);
-      if (this.causes.isNews(message)) this.log.warn("heal failed", { bucket, key: path, tries: tries + 1, message });
+      if (this.causes.shouldLog(message))
+        this.log.warn("heal failed", { bucket, key: path, tries: tries + 1, message });
       if (tries + 1 >= TRIES_MAX && this.givenUp.size < GIVEN_UP_MAX) this.givenUp.add(`${bucket}/${path}`);
       return tries + 1 >= TRIES_MAX
         ? null
-        : { damage, dueMs: this.clock.elapsedMs() + REST_MS * 2 ** tries, tries: tries + 1 };
+        : { damage, dueMs: this.clock.elapsedMs() + COOLDOWN_MS * 2 ** tries, tries: tries + 1 };
     }
   }
 
-  private rest(name: string): void {
+  private startCooldown(name: string): void {
     const now = this.clock.elapsedMs();
-    for (const [old, untilMs] of this.resting) {
-      if (untilMs > now && this.resting.size * ENTRY_BYTES <= BYTES_MAX) break;
-      this.resting.delete(old);
+    for (const [old, untilMs] of this.cooldowns) {
+      if (untilMs > now && this.cooldowns.size * ENTRY_BYTES <= BYTES_MAX) break;
+      this.cooldowns.delete(old);
     }
-    this.resting.delete(name);
-    this.resting.set(name, now + REST_MS);
+    this.cooldowns.delete(name);
+    this.cooldowns.set(name, now + COOLDOWN_MS);
   }
 }

@@ -1,7 +1,7 @@
 /**
- * HealReports: what each node knows about drives that are behind. A node knows the writes of its own that a drive has
- * missed, the damage that it has met, and the rebuilds of its own drives. Only all reports together tell the state of
- * the store (ADR 0050).
+ * HealReports: what each node knows about lagging drives. A node knows which of its own writes a drive has missed, the
+ * damage that it has found, and the rebuilds of its own drives. Only all reports together describe the store (ADR
+ * 0050).
  */
 import { z } from "zod";
 import { PEER_TOPIC, type Peer, type Peers } from "../../core/peers.ts";
@@ -15,12 +15,12 @@ import type { ManagedSet } from "../managed-set.ts";
 import type { HealQueue } from "./heal-queue.ts";
 import { type HealWork, NO_WORK } from "./heal-work.ts";
 
-/** Hashes of keys that all nodes together send at a time, and the most answers that are asked of a node. */
+/** Key hashes that all nodes together send per request round, and the maximum number of requests per node. */
 const PART_KEYS = 50_000;
 const PARTS_MAX = 256;
-/** Names that are hashed in one turn of the event loop. The hashes of more names are kept for KEPT_MS. */
-const TURN_NAMES = 10_000;
-const KEPT_MS = 10_000;
+/** Names hashed per event-loop tick. The hashes of a larger list are cached for CACHE_MS. */
+const NAMES_PER_TICK = 10_000;
+const CACHE_MS = 10_000;
 
 /** One node's view of a drive. */
 export interface DriveReport {
@@ -28,22 +28,22 @@ export interface DriveReport {
   readonly set: number;
   readonly position: number;
   readonly isOffline: boolean;
-  /** Keys that the node owes the drive, and the age of the oldest debt. */
+  /** Keys for which the node has hints for the drive, and the age of the oldest hint. */
   readonly hintCount: number;
   readonly oldestHintMs: number;
-  /** The node does not know what the drive has missed, until it has compared the drives of the set. */
+  /** The node does not know what the drive has missed until it has compared the set's drives. */
   readonly needsComparison: boolean;
-  /** Only the drive's own node says so. */
+  /** Reported only by the drive's own node. */
   readonly needsRebuild: boolean;
   /** The node compares drives now, or makes its first attempt to rebuild them. */
   readonly isBusy: boolean;
-  /** The rebuild if one is needed, else the delivery of what is owed. */
+  /** The rebuild if one is needed, else the hint replay. */
   readonly work: HealWork;
 }
 
 export interface NodeReport {
   readonly isReady: boolean;
-  /** Only drives that are away or behind. */
+  /** Only drives that are offline or behind. */
   readonly drives: readonly DriveReport[];
   /** Keys in the heal queue. */
   readonly damaged: number;
@@ -53,9 +53,9 @@ export interface NodeReport {
 
 export interface Survey {
   readonly own: NodeReport;
-  /** `report`: null = the node did not answer within a second. */
+  /** `report`: null = the node did not respond within a second. */
   readonly others: readonly { readonly peer: Peer; readonly report: NodeReport | null }[];
-  /** Those of all reports. */
+  /** The drives of all reports. */
   readonly drives: readonly DriveReport[];
 }
 
@@ -84,13 +84,13 @@ const REPORT = new RpcTopic<object, NodeReport>(PEER_TOPIC.healReport, {
   response: z.object({ isReady: z.boolean(), drives: z.array(DRIVE), damaged: COUNT, scanned: COUNT }),
 });
 
-/** Asks for the keys of these sets whose hash leaves the remainder `part` when it is divided by `parts`. */
-interface KeysAsked {
+/** Requests the keys of these sets whose hash modulo `parts` is `part`. */
+interface KeysRequest {
   readonly sets: readonly number[];
   readonly part: number;
   readonly parts: number;
 }
-const KEYS = new RpcTopic<KeysAsked, readonly number[]>(PEER_TOPIC.damagedKeys, {
+const KEYS = new RpcTopic<KeysRequest, readonly number[]>(PEER_TOPIC.damagedKeys, {
   request: z.object({ sets: z.array(z.int()), part: z.int(), parts: z.int() }),
   response: z.array(z.number()),
 });
@@ -115,10 +115,10 @@ export class HealReports {
 
   constructor(private readonly options: HealReportsOptions) {
     REPORT.handle(options.peers, () => this.report());
-    KEYS.handle(options.peers, (asked) => this.hashes(asked));
+    KEYS.handle(options.peers, (selected) => this.hashes(selected));
   }
 
-  /** Asks all nodes. Callers share a survey that is under way, so that no number of clients can flood the nodes. */
+  /** Queries all nodes. Concurrent callers share one survey, so that clients cannot flood the nodes. */
   survey(): Promise<Survey> {
     const { peers, clock } = this.options;
     this.surveying ??= REPORT.broadcast(peers.others, {}, clock).then((reports) => {
@@ -131,28 +131,28 @@ export class HealReports {
   }
 
   /**
-   * Counts the keys of these sets that any node of the survey owes to a drive or knows to be damaged, each key once.
-   * Null: a node stopped answering, or has more keys than can be asked for.
+   * Counts the distinct keys of these sets for which any surveyed node has a hint or a damage report. Null: a node
+   * stopped responding, or has too many keys to transfer.
    */
   async countKeys({ others }: Survey, sets: readonly number[]): Promise<number | null> {
     const sizeOf = ({ report }: Survey["others"][number]): number =>
       report?.drives.reduce((sum, { set, hintCount }) => sum + (sets.includes(set) ? hintCount : 0), report.damaged) ??
       0;
-    const asked = others.filter((one) => sizeOf(one) > 0).map(({ peer }) => peer);
+    const selected = others.filter((one) => sizeOf(one) > 0).map(({ peer }) => peer);
     const parts = Math.min(PARTS_MAX, Math.ceil(others.reduce((sum, one) => sum + sizeOf(one), 1) / PART_KEYS));
     let count = 0;
     for (let part = 0; part < parts && sets.length > 0; part++) {
       const request = { sets, part, parts };
-      const answers = await Promise.all([this.hashes(request), ...asked.map((peer) => KEYS.call(peer, request))]);
-      if (answers.includes(null)) return null;
-      count += new Set(answers.flat()).size;
+      const responses = await Promise.all([this.hashes(request), ...selected.map((peer) => KEYS.call(peer, request))]);
+      if (responses.includes(null)) return null;
+      count += new Set(responses.flat()).size;
     }
     return count;
   }
 
   private report(): NodeReport {
     const { sets, queue, jobs, isReady } = this.options;
-    const drives = sets.flatMap((kept, number) => this.drivesOf(kept, number));
+    const drives = sets.flatMap((managed, number) => this.drivesOf(managed, number));
     return {
       isReady: isReady(),
       drives: drives.filter((drive) => drive.isOffline || isBehind(drive)),
@@ -182,7 +182,7 @@ export class HealReports {
     });
   }
 
-  private async hashes({ sets, part, parts }: KeysAsked): Promise<readonly number[]> {
+  private async hashes({ sets, part, parts }: KeysRequest): Promise<readonly number[]> {
     if (this.hashed?.of !== sets.join()) this.hashed = { of: sets.join(), hashes: this.hashAll(sets) };
     return Array.from((await this.hashed.hashes).filter((hash) => hash % parts === part));
   }
@@ -195,21 +195,21 @@ export class HealReports {
     await clock.yieldNow();
     for (const name of this.namesIn(sets)) {
       hashes.add(Number(Bun.hash.xxHash64(name) >> 11n));
-      if (++names % TURN_NAMES === 0) await clock.yieldNow();
+      if (++names % NAMES_PER_TICK === 0) await clock.yieldNow();
     }
     const forget = (): void => {
       this.hashed = null;
     };
-    if (names < TURN_NAMES) forget();
-    else clock.after(KEPT_MS, forget);
+    if (names < NAMES_PER_TICK) forget();
+    else clock.after(CACHE_MS, forget);
     return Float64Array.from(hashes);
   }
 
   private *namesIn(numbers: readonly number[]): Iterable<string> {
     const { pools, queue } = this.options;
-    const asked = this.options.sets.filter((_, number) => numbers.includes(number));
-    const sets = new Set<ErasureSet>(asked.map(({ set }) => set));
-    for (const { hintStore } of asked) yield* hintStore.hintedNames();
+    const selected = this.options.sets.filter((_, number) => numbers.includes(number));
+    const sets = new Set<ErasureSet>(selected.map(({ set }) => set));
+    for (const { hintStore } of selected) yield* hintStore.hintedNames();
     for (const name of queue.names()) {
       const slash = name.indexOf("/");
       const key = { bucket: name.slice(0, slash), path: name.slice(slash + 1) };

@@ -1,7 +1,7 @@
 /**
- * HealSequences: the heals that operators have started, in the memory of the node that runs them. A token ends with the
- * number of that node, so that any node can pass a question on. Each item is delivered once. A sequence pauses while
- * its items are not fetched, and is dropped when nobody has asked for ten minutes. Source: docs/admin.md §3.6.
+ * HealSequences: the heals that operators have started, in the memory of the node that runs them. A token ends with
+ * that node's number, so any node can forward a request. Each item is delivered once. A sequence pauses while its items
+ * are not fetched, and is dropped after ten minutes without a poll. Source: docs/admin.md §3.6.
  */
 import { z } from "zod";
 import { messageOf } from "../../core/message-of.ts";
@@ -15,7 +15,7 @@ import { type HealItem, type HealOrder, healPath } from "./heal-path.ts";
 
 /** Sequences of one node. One that has ended makes room for a new one. */
 const SEQUENCES_MAX = 32;
-/** Items that wait to be fetched, as JSON. They fit into one answer between nodes. */
+/** Maximum size of unfetched items, as JSON. They fit into one RPC response. */
 const ITEMS_BYTES_MAX = 512 * 1024;
 const UNREAD_MS = 10 * 60_000;
 const TOKEN = /^[0-9a-f-]{36}:(\d{1,5})$/;
@@ -27,7 +27,7 @@ export interface SequenceFacts {
   /** Address of the client that started it. */
   readonly client: string;
   readonly startedMs: number;
-  /** The client's options, which are shown to it again. */
+  /** The client's options, which are echoed back to it. */
   readonly settings: object;
 }
 
@@ -91,23 +91,23 @@ export class HealSequences {
   }
 
   /** Starts a sequence on this node. Null: too many are running. */
-  begin(order: HealOrder, asked: Pick<SequenceFacts, "path" | "client" | "settings">): SequenceFacts | null {
+  begin(order: HealOrder, request: Pick<SequenceFacts, "path" | "client" | "settings">): SequenceFacts | null {
     const { peers, clock, rng } = this.options;
     for (const one of this.sequences.values()) if (this.sequences.size >= SEQUENCES_MAX && one.isOver) one.drop();
     if (this.sequences.size >= SEQUENCES_MAX) return null;
-    const facts = { ...asked, token: `${rng.uuid()}:${peers.place.number}`, startedMs: clock.nowMs() };
+    const facts = { ...request, token: `${rng.uuid()}:${peers.place.number}`, startedMs: clock.nowMs() };
     this.sequences.set(facts.token, new Sequence(facts, order, this.options, () => this.sequences.delete(facts.token)));
     return facts;
   }
 
-  /** The running sequences of all nodes that answer. */
+  /** The running sequences of all nodes that respond. */
   async running(): Promise<readonly SequenceFacts[]> {
     const { peers, clock } = this.options;
     const others = await RUNNING.broadcast(peers.others, {}, clock);
     return [...this.runningHere().map(({ facts }) => facts), ...others.flatMap((some) => some ?? [])];
   }
 
-  /** Stops the sequences of this path on all nodes that answer, and returns them. */
+  /** Stops the sequences of this path on all nodes that respond, and returns them. */
   async stopPath(path: string): Promise<readonly SequenceFacts[]> {
     const { peers, clock } = this.options;
     const others = await STOP.broadcast(peers.others, path, clock);
@@ -115,8 +115,8 @@ export class HealSequences {
   }
 
   /**
-   * The state of a sequence, with its new items. "foreign": no node gives such tokens. "forgotten": its node does not
-   * know it. "silent": its node does not answer.
+   * The state of a sequence, with its new items. "foreign": no node issues such tokens. "forgotten": its node does not
+   * know it. "silent": its node does not respond.
    */
   async poll(token: string): Promise<SequenceStatus | "foreign" | "forgotten" | "silent"> {
     const node = TOKEN.exec(token)?.[1];
@@ -148,7 +148,7 @@ export class HealSequences {
 
 class Sequence {
   summary: "running" | "finished" | "stopped" = "running";
-  /** True when no more work is under way. */
+  /** True once no more work is running. */
   isOver = false;
   readonly ended: Promise<void>;
   private readonly stopping = new AbortController();

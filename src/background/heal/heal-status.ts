@@ -1,6 +1,6 @@
 /**
- * healStatus: the state of healing in the whole store, from the reports of all nodes and the drives' key indexes. Every
- * node gives the same answer. Source: docs/admin.md §3.6.
+ * The state of healing in the whole store, from all nodes' reports and the drives' key indexes. Every node returns the
+ * same result. Source: docs/admin.md §3.6.
  */
 import { bucketNames, bucketUsage, SUMMED_AT_ONCE, totalUsage } from "../../erasure/list/bucket-usage.ts";
 import type { Pools } from "../../erasure/pools/pools.ts";
@@ -10,7 +10,7 @@ import { pollDrives } from "../../erasure/set/query-drives.ts";
 import { type DriveReport, type HealReports, isBehind } from "./heal-report.ts";
 import { type HealWork, NO_WORK, secondsFor } from "./heal-work.ts";
 
-/** A drive that is there and is being brought up to date. */
+/** An online drive that is being brought up to date. */
 export interface HealingDrive extends HealWork {
   readonly set: ErasureSet;
   readonly position: number;
@@ -22,15 +22,15 @@ export interface HealingDrive extends HealWork {
 }
 
 export interface HealStatus {
-  /** Names of the nodes that did not answer. What only they know is not counted. */
+  /** Names of the nodes that did not respond. What only they know is not counted. */
   readonly silentNodes: readonly string[];
   readonly scanned: number;
-  /** In the order in which a rebuild takes them. Empty unless a drive is away or is rebuilt. */
+  /** In rebuild order. Empty unless a drive is offline or being rebuilt. */
   readonly buckets: readonly string[];
   readonly drives: readonly HealingDrive[];
   /** Keys with less than full redundancy. Null: a drive has yet to be compared, or key indexes are incomplete. */
   readonly belowFull: number | null;
-  /** Until the last of `drives` is up to date. Null: a drive is away, or the speed is not known yet. */
+  /** Until the last of `drives` is up to date. Null: a drive is offline, or the speed is not known yet. */
   readonly secondsLeft: number | null;
 }
 
@@ -58,38 +58,41 @@ export async function healStatus(pools: Pools, reports: HealReports): Promise<He
     const contents = isShort && buckets !== null ? await contentsOf(set, buckets) : null;
     if (isShort) counts.push(contents === null ? null : await lackingIn(set, behind, contents, buckets ?? []));
     else if (behind.some(({ needsComparison }) => needsComparison)) counts.push(null);
-    for (const [position, told] of Map.groupBy(behind, (drive) => drive.position))
-      if (isOnline(set.drives[position] ?? null)) drives.push({ set, position, ...progressOf(told, contents) });
+    for (const [position, reports] of Map.groupBy(behind, (drive) => drive.position))
+      if (isOnline(set.drives[position] ?? null)) drives.push({ set, position, ...progressOf(reports, contents) });
   }
-  const isAllThere = pools.allSets.every((set) => set.drives.every(isOnline));
+  const isAllOnline = pools.allSets.every((set) => set.drives.every(isOnline));
   return {
     silentNodes: survey.others.flatMap(({ peer, report }) => (report === null ? [peer.name] : [])),
     scanned: survey.others.reduce((sum, { report }) => sum + (report?.scanned ?? 0), survey.own.scanned),
     buckets: buckets ?? [],
     drives,
     belowFull: counts.reduce((sum, count) => (sum === null || count === null ? null : sum + count)),
-    secondsLeft: isAllThere ? longest(drives.map(({ secondsLeft }) => secondsLeft)) : null,
+    secondsLeft: isAllOnline ? longest(drives.map(({ secondsLeft }) => secondsLeft)) : null,
   };
 }
 
-/** Joins what the nodes say of one drive. They deliver their debts at the same time, so the slowest one counts. */
-function progressOf(told: readonly DriveReport[], contents: Contents | null): Omit<HealingDrive, "set" | "position"> {
-  const rebuild = told.find(({ needsRebuild }) => needsRebuild)?.work;
+/** Merges the nodes' reports of one drive. They replay their hints concurrently, so the slowest one counts. */
+function progressOf(
+  reports: readonly DriveReport[],
+  contents: Contents | null,
+): Omit<HealingDrive, "set" | "position"> {
+  const rebuild = reports.find(({ needsRebuild }) => needsRebuild)?.work;
   if (rebuild !== undefined) {
     const total = contents === null ? 0 : Math.max(contents.objects, rebuild.done);
     const secondsLeft = contents === null ? null : secondsFor(total - rebuild.done, rebuild);
     return { ...rebuild, isRebuilt: true, total, totalBytes: contents?.bytes ?? 0, secondsLeft };
   }
-  const sum = (of: (report: DriveReport) => number): number => told.reduce((all, one) => all + of(one), 0);
+  const sum = (of: (report: DriveReport) => number): number => reports.reduce((all, one) => all + of(one), 0);
   return {
-    ...told.reduce((first, { work }) => (work.ms > first.ms ? work : first), NO_WORK),
+    ...reports.reduce((first, { work }) => (work.ms > first.ms ? work : first), NO_WORK),
     done: sum(({ work }) => work.done),
     failed: sum(({ work }) => work.failed),
     bytes: sum(({ work }) => work.bytes),
     isRebuilt: false,
     total: sum(({ hintCount, work }) => hintCount + work.done),
     totalBytes: 0,
-    secondsLeft: longest(told.map((one) => (one.needsComparison ? null : secondsFor(one.hintCount, one.work)))),
+    secondsLeft: longest(reports.map((one) => (one.needsComparison ? null : secondsFor(one.hintCount, one.work)))),
   };
 }
 
@@ -97,7 +100,7 @@ function longest(seconds: readonly (number | null)[]): number | null {
   return seconds.reduce((most, one) => (most === null || one === null ? null : Math.max(most, one)), 0);
 }
 
-/** All objects while a drive is away. During a rebuild, those that the emptiest drive does not have in its index. */
+/** All objects while a drive is offline. During a rebuild, those that the emptiest drive's index lacks. */
 async function lackingIn(
   set: ErasureSet,
   behind: readonly DriveReport[],

@@ -1,4 +1,4 @@
-/** HealWork: how far one node has come with bringing one drive up to date. */
+/** HealWork: one node's progress in bringing one drive up to date. */
 export interface HealWork {
   /** Time since the work began. */
   readonly ms: number;

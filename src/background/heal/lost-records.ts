@@ -26,7 +26,7 @@ const RECORD = z.object({
   key: z.string(),
   /** "" if no metadata can be read. */
   versionId: z.string(),
-  /** Decimal. It tells the version from a later one with the same id. */
+  /** Decimal. It distinguishes the version from a later one with the same id. */
   modTimeNs: z.string().regex(/^-?\d{1,20}$/),
   /** ms since 1970. */
   foundMs: z.number(),
@@ -83,7 +83,7 @@ export async function recordNames(
   return { names: each.flat(), isFull: each.some(({ length }) => length >= FOLDER_RECORDS_MAX) };
 }
 
-/** Null: no drive that answers has a readable copy. */
+/** Null: no responding drive has a readable copy. */
 export async function readRecord(set: ErasureSet, name: string): Promise<LostRecord | null> {
   for (const position of set.byNode) {
     const note = await set.drives[position]?.maintenance.readNote(pathOf(name));
@@ -97,7 +97,10 @@ export async function removeRecord(set: ErasureSet, name: string): Promise<void>
   await set.each((drive) => drive.maintenance.writeNote(pathOf(name), null, false));
 }
 
-/** The version of a record as it is now. "gone": it was deleted or overwritten. "unknown": the drives cannot tell. */
+/**
+ * The current state of a record's version. "gone": it was deleted or overwritten. "unknown": there is no quorum to
+ * decide.
+ */
 export async function versionOf(
   set: ErasureSet,
   { bucket, path, versionId, modTimeNs }: LostRecord,

@@ -1,6 +1,6 @@
 /**
- * LostReviewJob keeps the records of lost versions true. It removes those whose version was deleted or overwritten, so
- * that no write has to look for a record. It tries another heal when shards have come back, and once a day.
+ * LostReviewJob keeps the records of lost versions accurate. It removes those whose version was deleted or overwritten,
+ * so that writes need not check for a record. It retries the heal when shards have come back, and once a day.
  */
 import { dataState } from "../../erasure/repair/heal-version.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
@@ -42,8 +42,8 @@ export class LostReviewJob implements Job {
 
   async due({ round }: Pass["status"]): Promise<string | null> {
     this.names = (await recordNames(this.set)).names;
-    const kept = new Set(this.names);
-    this.attempts = new Map([...this.attempts].filter(([name]) => kept.has(name)));
+    const current = new Set(this.names);
+    this.attempts = new Map([...this.attempts].filter(([name]) => current.has(name)));
     return this.names.length > 0 ? String(round + 1) : null;
   }
 

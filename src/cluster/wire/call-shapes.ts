@@ -1,7 +1,7 @@
 /**
- * PLAIN_CALLS: each call of a drive whose arguments and answer are plain data, with its number in frames and the shapes
- * of both. The client and the service are made from it. The compiler refuses a call of DRIVE_CALLS or MAINTENANCE_CALLS
- * without a row here, and a row that does not fit its call. Calls that carry data of objects are in data-calls.ts.
+ * PLAIN_CALLS: every drive call whose arguments and result are plain data, with its number in frames and the shapes of
+ * both. Client and service are generated from it. The compiler rejects a call of DRIVE_CALLS or MAINTENANCE_CALLS
+ * without a row here, and a row that does not match its call. Calls that carry object data are in data-calls.ts.
  */
 import type { DriveCalls, DriveOutcome, PartAttempts } from "../../storage/drive/drive.ts";
 import type { DriveMaintenance, QuarantinedVersion } from "../../storage/drive/drive-maintenance.ts";
@@ -34,7 +34,7 @@ import {
   text,
 } from "./shape.ts";
 
-/** Their bytes go as bulk (data-calls.ts). */
+/** Their bytes travel as a frame's bulk payload (data-calls.ts). */
 export type DataCallName = "stage" | "stageWhole" | "readFrames";
 type All = DriveCalls & DriveMaintenance;
 export type PlainCallName = Exclude<keyof All, DataCallName>;
@@ -46,7 +46,7 @@ type Shapes<A> = Required<{ readonly [I in keyof A]: Shape<A[I]> }>;
 export interface PlainCall<F> {
   readonly number: number;
   readonly args: Shapes<ArgumentsOf<F>>;
-  readonly answer: Shape<ValueOf<F>>;
+  readonly response: Shape<ValueOf<F>>;
 }
 
 const entry = record<{ readonly name: string; readonly isDirectory: boolean }>({ name: text, isDirectory: flag });
@@ -71,34 +71,34 @@ const quarantined = record<QuarantinedVersion>({
   meta: bytes,
 });
 
-/** A number is never given anew: nodes of two versions talk to each other during an update. */
+/** Numbers are never reused: two versions run side by side during an update. */
 export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } = {
-  read: { number: 1, args: [objectPath], answer: keyState },
-  commit: { number: 2, args: [changedKey, change, terms], answer: commitAnswer },
-  settle: { number: 3, args: [objectPath, nanoseconds], answer: nothing },
-  fence: { number: 4, args: [objectPath, nanoseconds], answer: fenceAnswer },
-  rollBack: { number: 5, args: [objectPath, nanoseconds, nanoseconds], answer: flag },
-  rollForward: { number: 6, args: [changedKey, nanoseconds, nanoseconds, change], answer: flag },
-  precommit: { number: 16, args: [changedKey, nanoseconds, nanoseconds], answer: flag },
-  doubts: { number: 7, args: [nullable(objectPath)], answer: list(objectPath) },
-  hold: { number: 8, args: [objectPath, name], answer: flag },
-  release: { number: 9, args: [objectPath], answer: nothing },
+  read: { number: 1, args: [objectPath], response: keyState },
+  commit: { number: 2, args: [changedKey, change, terms], response: commitAnswer },
+  settle: { number: 3, args: [objectPath, nanoseconds], response: nothing },
+  fence: { number: 4, args: [objectPath, nanoseconds], response: fenceAnswer },
+  rollBack: { number: 5, args: [objectPath, nanoseconds, nanoseconds], response: flag },
+  rollForward: { number: 6, args: [changedKey, nanoseconds, nanoseconds, change], response: flag },
+  precommit: { number: 16, args: [changedKey, nanoseconds, nanoseconds], response: flag },
+  doubts: { number: 7, args: [nullable(objectPath)], response: list(objectPath) },
+  hold: { number: 8, args: [objectPath, name], response: flag },
+  release: { number: 9, args: [objectPath], response: nothing },
 
   space: {
     number: 10,
     args: [],
-    answer: record({ totalBytes: count, freeBytes: count, usedBytes: count, freeInodes: count, totalInodes: count }),
+    response: record({ totalBytes: count, freeBytes: count, usedBytes: count, freeInodes: count, totalInodes: count }),
   },
-  makeBucket: { number: 11, args: [name, optional(nanoseconds)], answer: nothing },
-  removeBucket: { number: 12, args: [name, optional(nanoseconds)], answer: nothing },
-  listBuckets: { number: 14, args: [], answer: list(record({ name: text })) },
-  statBucket: { number: 15, args: [name], answer: nullable(nanoseconds) },
+  makeBucket: { number: 11, args: [name, optional(nanoseconds)], response: nothing },
+  removeBucket: { number: 12, args: [name, optional(nanoseconds)], response: nothing },
+  listBuckets: { number: 14, args: [], response: list(record({ name: text })) },
+  statBucket: { number: 15, args: [name], response: nullable(nanoseconds) },
 
-  unstage: { number: 20, args: [name], answer: nothing },
+  unstage: { number: 20, args: [name], response: nothing },
   shardSize: {
     number: 21,
     args: [shardFile],
-    answer: nullable(count),
+    response: nullable(count),
   },
 
   list: {
@@ -114,7 +114,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
         allVersions: flag,
       }),
     ],
-    answer: nullable(
+    response: nullable(
       record({
         entries: list(record({ key: text, group: nullable(text), value: text, extra: nullable(text), inDoubt: flag })),
         resume: nullable(text),
@@ -122,47 +122,51 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
       }),
     ),
   },
-  usage: { number: 31, args: [name], answer: nullable(usage) },
-  usageSum: { number: 34, args: [list(name)], answer: nullable(usage) },
-  readDirectory: { number: 32, args: [name, pathOrNone], answer: list(entry) },
-  look: { number: 33, args: [objectPath], answer: record({ state: keyState, directories: list(text) }) },
-  removals: { number: 39, args: [name, nullable(text)], answer: record({ token: text, paths: nullable(list(text)) }) },
+  usage: { number: 31, args: [name], response: nullable(usage) },
+  usageSum: { number: 34, args: [list(name)], response: nullable(usage) },
+  readDirectory: { number: 32, args: [name, pathOrNone], response: list(entry) },
+  look: { number: 33, args: [objectPath], response: record({ state: keyState, directories: list(text) }) },
+  removals: {
+    number: 39,
+    args: [name, nullable(text)],
+    response: record({ token: text, paths: nullable(list(text)) }),
+  },
 
-  readParts: { number: 40, args: [uploadPath, name, optional(partNumbers)], answer: mapOf(count, attempts) },
+  readParts: { number: 40, args: [uploadPath, name, optional(partNumbers)], response: mapOf(count, attempts) },
   putPart: {
     number: 41,
     args: [record({ op: name, uploadPath, dataDir: name, part: count, meta: bytes })],
-    answer: nothing,
+    response: nothing,
   },
-  removeUpload: { number: 42, args: [uploadPath], answer: nothing },
+  removeUpload: { number: 42, args: [uploadPath], response: nothing },
 
-  readNote: { number: 50, args: [path], answer: nullable(bytes) },
-  writeNote: { number: 51, args: [notePath, nullable(bytes), flag], answer: nothing },
-  noteNames: { number: 52, args: [pathOrNone], answer: list(text) },
+  readNote: { number: 50, args: [path], response: nullable(bytes) },
+  writeNote: { number: 51, args: [notePath, nullable(bytes), flag], response: nothing },
+  noteNames: { number: 52, args: [pathOrNone], response: list(text) },
   indexRange: {
     number: 53,
     args: [record({ bucket: name, after: text, last: nullable(text), limit: count }), flag],
-    answer: nullable(record({ hash, keys: count, last: nullable(text), rows: nullable(mapOf(text, hash)) })),
+    response: nullable(record({ hash, keys: count, last: nullable(text), rows: nullable(mapOf(text, hash)) })),
   },
   verifyIndex: {
     number: 54,
     args: [name, text, count],
-    answer: nullable(record({ keys: count, repaired: count, last: nullable(text) })),
+    response: nullable(record({ keys: count, repaired: count, last: nullable(text) })),
   },
-  indexMissing: { number: 55, args: [name, list(path)], answer: count },
-  recheckRow: { number: 71, args: [name, text], answer: flag },
-  checkIndex: { number: 56, args: [], answer: flag },
+  indexMissing: { number: 55, args: [name, list(path)], response: count },
+  recheckRow: { number: 71, args: [name, text], response: flag },
+  checkIndex: { number: 56, args: [], response: flag },
   dataDirectory: {
     number: 57,
     args: [objectPath, name],
-    answer: nullable(record({ changedNs: nanoseconds, onlyParts: flag })),
+    response: nullable(record({ changedNs: nanoseconds, onlyParts: flag })),
   },
-  discardData: { number: 58, args: [changedKey, name], answer: nothing },
-  leftovers: { number: 72, args: [changedKey, flag], answer: nullable(count) },
-  sweepStaging: { number: 59, args: [nanoseconds], answer: count },
-  quarantine: { number: 60, args: [quarantined], answer: nothing },
-  quarantined: { number: 61, args: [], answer: list(quarantined) },
-  quarantinedIds: { number: 62, args: [], answer: list(text) },
-  stageQuarantined: { number: 63, args: [quarantined, name], answer: nothing },
-  dropQuarantined: { number: 64, args: [name], answer: nothing },
+  discardData: { number: 58, args: [changedKey, name], response: nothing },
+  leftovers: { number: 72, args: [changedKey, flag], response: nullable(count) },
+  sweepStaging: { number: 59, args: [nanoseconds], response: count },
+  quarantine: { number: 60, args: [quarantined], response: nothing },
+  quarantined: { number: 61, args: [], response: list(quarantined) },
+  quarantinedIds: { number: 62, args: [], response: list(text) },
+  stageQuarantined: { number: 63, args: [quarantined, name], response: nothing },
+  dropQuarantined: { number: 64, args: [name], response: nothing },
 };

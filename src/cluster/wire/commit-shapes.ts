@@ -1,7 +1,4 @@
-/**
- * The shapes of the calls that small requests are made of, written by hand: a record of members by name costs several
- * times as much.
- */
+/** Hand-written shapes for the calls that dominate small requests: a generic `record` costs several times as much. */
 import { FormatError } from "../../core/format-error.ts";
 import type { MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
 import type {
@@ -61,7 +58,7 @@ function readData(from: MsgpackReader, bulk: Uint8Array | null): DataSource {
   throw new FormatError(`data of an unknown kind ${kind}`);
 }
 
-/** The version is read here: what cannot be read does not reach a drive. */
+/** The version is decoded here, so that an invalid one never reaches a drive. */
 function readPut(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8Array | null): PutChange {
   const versionId = names.versionId.read(from);
   const dataDir = names.nameOrNone.read(from);
@@ -119,8 +116,8 @@ export function readChange(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8A
 }
 
 /**
- * Throws FormatError if a change brings a version that cannot be decoded. Once stored, it would make every reader of
- * the key throw, on all nodes. The version of a put is decoded when it is read.
+ * Throws FormatError if a change contains a version that cannot be decoded. Once stored, it would make every reader of
+ * the key throw, on all nodes. The version of a put is already decoded when the put is read.
  */
 export function checkVersions(changed: Change): void {
   if (changed.kind === "replace") for (const { body } of XlMeta.decode(changed.meta).versions) decodeVersion(body);
@@ -156,7 +153,7 @@ export const terms: Shape<CommitTerms> = shape(
   },
 );
 
-// ---- answers
+// ---- responses
 
 const REASONS = ["stale", "doubt", "prior", "missing"] as const;
 const ACCEPTED = { accepted: true } as const;

@@ -1,12 +1,12 @@
 /**
- * Calls that carry data of objects: their bytes are the bulk of a frame, the rest are fields. A file that is staged is
- * written by calls that name its writer, by a number of the caller's.
+ * Calls that carry object data: the bytes are the frame's bulk payload, the rest are fields. A staged file is written
+ * by calls that name its writer by a caller-chosen number.
  */
 import type { ShardFile } from "../../storage/drive/drive.ts";
 import { name, shardFile } from "./name-shapes.ts";
 import { count, list, record, type Shape } from "./shape.ts";
 
-/** Beside those of PLAIN_CALLS; never given anew. */
+/** Distinct from the numbers of PLAIN_CALLS; never reused. */
 export const DATA_CALL = { stage: 100, append: 101, close: 102, abort: 103, stageWhole: 104, readFrames: 105 } as const;
 
 export interface StagedFile {
@@ -16,13 +16,13 @@ export interface StagedFile {
 }
 export const stagedFile: Shape<StagedFile> = record<StagedFile>({ op: name, dataDir: name, part: count });
 
-export interface AskedFrames {
+export interface FramesRequest {
   readonly file: ShardFile;
-  /** Of each frame: its bytes, with the hash. */
+  /** The size of each frame, including its hash. */
   readonly lengths: readonly number[];
   readonly offsets: readonly number[];
 }
-export const askedFrames: Shape<AskedFrames> = record<AskedFrames>({
+export const framesRequest: Shape<FramesRequest> = record<FramesRequest>({
   file: shardFile,
   lengths: list(count),
   offsets: list(count),
@@ -32,7 +32,7 @@ export const HASH_BYTES = 32;
 /** What one call may carry: the largest block that any server wrote, with room to spare. */
 export const BULK_BYTES_MAX: number = 32 * 1024 * 1024;
 /**
- * Data under way between a node and one drive of another, in both directions. A drive that hangs holds so much memory
- * on each side, and stops no other drive.
+ * The flow-control window between a node and one remote drive, for both directions together. A hung drive holds this
+ * much memory on each side, and blocks no other drive.
  */
 export const WINDOW_BYTES: number = 16 * 1024 * 1024;

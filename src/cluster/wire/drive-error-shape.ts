@@ -1,9 +1,9 @@
-/** A DriveError in a refusal: its code is the frame's number, words and details are fields. */
+/** A DriveError in a refusal frame: its code is the frame's number, and its message and details are fields. */
 import { FormatError } from "../../core/format-error.ts";
 import type { MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
 import { DriveError, type DriveErrorCode, type DriveState } from "../../storage/drive/drive.ts";
 
-/** Never given anew. */
+/** Never reused. */
 const NUMBERS: Readonly<Record<DriveErrorCode, number>> = {
   Io: 1,
   NoSpace: 2,
@@ -23,7 +23,7 @@ export function errorNumber(error: DriveError): number {
   return NUMBERS[error.code];
 }
 
-/** Details that are no texts, numbers or flags stay here. */
+/** Details other than strings, numbers and booleans are not sent. */
 export function writeError(to: MsgpackWriter, { message, detail }: DriveError): void {
   to.str(message.slice(0, WORDS_MAX));
   const plain = Object.entries(detail).filter(([, value]) => ["string", "number", "boolean"].includes(typeof value));

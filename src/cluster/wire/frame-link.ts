@@ -1,7 +1,4 @@
-/**
- * FrameLink: frames over a connection, until one side closes it. Whatever is not a frame, or not one that its user
- * expects, closes it.
- */
+/** FrameLink: frames over a connection, until one side closes it. An invalid or unexpected frame closes it too. */
 
 import type { SpareBuffers } from "../../core/memory/spare-buffers.ts";
 import { messageOf } from "../../core/message-of.ts";
@@ -11,16 +8,16 @@ import { FrameReader, type FrameReceiver } from "./frame-reader.ts";
 import { FrameWriter } from "./frame-writer.ts";
 
 export interface LinkUser extends FrameReceiver {
-  /** All that was sent has left. */
+  /** Called when everything queued has been sent. */
   drained(): void;
-  /** Once: nothing is received or sent any more. */
+  /** Called once, when nothing more will be received or sent. */
   ended(reason: string): void;
 }
 
 export interface LinkOptions {
   readonly clock: Clock;
   readonly room: SpareBuffers;
-  /** Called for a frame that closes the connection, and for a failure that no answer can report. */
+  /** Called for a frame that closes the connection, and for a failure that no response can report. */
   readonly badFrame?: (why: string) => void;
 }
 
@@ -28,8 +25,8 @@ export class FrameLink implements ConnectionEnd {
   readonly writer: FrameWriter;
   private readonly reader: FrameReader;
   private isOver = false;
-  /** Something came, or left, since `wasHeard` was asked last. */
-  private isHeard = true;
+  /** Something was received or drained since the last `hadTraffic`. */
+  private hasTraffic = true;
 
   constructor(
     private readonly connection: Connection,
@@ -50,9 +47,9 @@ export class FrameLink implements ConnectionEnd {
     return !this.isOver;
   }
 
-  wasHeard(): boolean {
-    const was = this.isHeard;
-    this.isHeard = false;
+  hadTraffic(): boolean {
+    const was = this.hasTraffic;
+    this.hasTraffic = false;
     return was;
   }
 
@@ -75,17 +72,17 @@ export class FrameLink implements ConnectionEnd {
   // ---- ConnectionEnd
 
   received(bytes: Uint8Array): void {
-    this.isHeard = true;
+    this.hasTraffic = true;
     try {
       this.reader.push(bytes);
     } catch (error) {
-      // Also an error that is no FormatError: what a peer sends costs its connection at most, never this process.
+      // Any error, not just FormatError: what a peer sends may cost its connection, but never this process.
       this.options.badFrame?.(messageOf(error));
       this.close(messageOf(error));
     }
   }
   drained(): void {
-    this.isHeard = true;
+    this.hasTraffic = true;
     this.writer.drained();
     this.user.drained();
   }

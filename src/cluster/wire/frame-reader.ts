@@ -1,6 +1,7 @@
 /**
- * FrameReader: frames out of the pieces that a connection gives. A frame that is whole in one piece is read from there;
- * bulk is copied once, to where it stays. Memory is taken for what the receiver allows, and only while it comes.
+ * FrameReader: parses frames from a connection's chunks. A frame that is complete in one chunk is read in place; a bulk
+ * payload is copied once, to its final buffer. Memory is allocated only up to the receiver's limit, and only as data
+ * arrives.
  */
 import { FormatError } from "../../core/format-error.ts";
 import { LentBytes, MsgpackReader } from "../../core/formats/msgpack.ts";
@@ -9,19 +10,19 @@ import { BULK_BYTES_MAX } from "./data-calls.ts";
 import { checkOf, type Frame, type FrameHead, HEAD_BYTES } from "./frame.ts";
 
 export interface FrameReceiver {
-  /** How many bytes the frame may have, fields and bulk together; less than 0 = no such frame is expected. */
+  /** The frame's size limit, for fields and bulk together; negative = no such frame is expected. */
   boundOf(head: FrameHead): number;
-  took(frame: Frame): void;
+  onFrame(frame: Frame): void;
 }
 
-/** Above it memory grows with what has come: who names a large frame and sends nothing costs nothing. */
+/** Above this, memory grows with what has arrived, so announcing a large frame and sending nothing costs nothing. */
 const TRUSTED_BYTES = 1024 * 1024;
 /** The largest offset in a page. */
 const PLACE_MAX = 4095;
 
 interface OpenBulk {
   readonly head: FrameHead;
-  /** From the second field of the head on, as it is checked. */
+  /** The checksummed bytes: from the head's second field on. */
   readonly checked: Uint8Array;
   readonly check: number;
   readonly fields: MsgpackReader;
@@ -42,16 +43,16 @@ export class FrameReader {
     private readonly room: SpareBuffers,
   ) {}
 
-  /** Nothing more is given to the receiver. */
+  /** Stops delivering frames to the receiver. */
   end(): void {
     this.isOver = true;
     if (this.bulk !== null) this.room.give(this.bulk.region);
     this.bulk = null;
   }
 
-  /** Throws FormatError on what is no frame, or one that is not allowed. */
+  /** Parses a chunk. Throws FormatError for an invalid or disallowed frame. */
   push(received: Uint8Array): void {
-    // What sockets give is a Buffer, whose `slice` copies nothing.
+    // Sockets deliver a Buffer, whose `slice` does not copy.
     const piece = new Uint8Array(received.buffer, received.byteOffset, received.length);
     const lent = new LentBytes(piece);
     let at = 0;
@@ -65,15 +66,15 @@ export class FrameReader {
     }
   }
 
-  /** Of a head and its fields that are here; 0 = they are not. */
+  /** The size of the head and its fields if they are complete here, else 0. */
   private wholeBytes(view: DataView, at: number, left: number): number {
     if (left < HEAD_BYTES) return 0;
-    const bytes = this.judge(view, at);
+    const bytes = this.validate(view, at);
     return bytes <= left ? bytes : 0;
   }
 
-  /** How long head and fields are. */
-  private judge(view: DataView, at: number): number {
+  /** Validates a head, and returns the size of head and fields. */
+  private validate(view: DataView, at: number): number {
     const fields = view.getUint32(at + 4);
     const bulk = view.getUint32(at + 8);
     const head = headAt(view, at);
@@ -90,7 +91,7 @@ export class FrameReader {
     this.partBytes += count;
     if (this.partBytes < this.wanted) return at + count;
     const lent = new LentBytes(this.part);
-    if (this.wanted === HEAD_BYTES) this.wanted = this.judge(lent.view, 0);
+    if (this.wanted === HEAD_BYTES) this.wanted = this.validate(lent.view, 0);
     if (this.partBytes === this.wanted) {
       const bytes = this.partBytes;
       this.part = new Uint8Array(HEAD_BYTES);
@@ -108,7 +109,7 @@ export class FrameReader {
     this.part = grown;
   }
 
-  /** Takes a frame whose head and fields are in `lent`. Returns the offset behind what it has taken from there. */
+  /** Starts a frame whose head and fields are in `lent`. Returns the offset after what it has consumed. */
   private begin(lent: LentBytes, at: number, bytes: number): number {
     const { view } = lent;
     const end = at + bytes;
@@ -124,10 +125,10 @@ export class FrameReader {
     const region = this.room.take(head.place + bulkBytes);
     if (end + bulkBytes <= lent.bytes.length)
       return this.fill({ head, checked, check, fields, region, filled: head.place }, lent.bytes, end);
-    // The piece is gone when the bulk is here.
-    const kept = checked.slice();
-    const own = new MsgpackReader(new LentBytes(kept), HEAD_BYTES - 4);
-    this.bulk = { head, checked: kept, check, fields: own, region, filled: head.place };
+    // The chunk will be gone by the time the bulk arrives.
+    const copy = checked.slice();
+    const own = new MsgpackReader(new LentBytes(copy), HEAD_BYTES - 4);
+    this.bulk = { head, checked: copy, check, fields: own, region, filled: head.place };
     return end;
   }
 
@@ -148,7 +149,7 @@ export class FrameReader {
   private deliver(head: FrameHead, fields: MsgpackReader, region: Uint8Array | null, isGood: boolean): void {
     if (!isGood) throw new FormatError(`frame ${head.kind}/${head.number} is not what was sent`);
     const { kind, id, number, drive, place } = head;
-    this.receiver.took({ kind, id, number, drive, place, fields, region });
+    this.receiver.onFrame({ kind, id, number, drive, place, fields, region });
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * FrameWriter: what is sent in one turn of the event loop leaves in as few writes as it can. Small frames are copied
- * behind each other, bulk is written from where it lies.
+ * FrameWriter: batches the frames of one event-loop tick into as few writes as possible. Small frames are copied into
+ * one buffer; a bulk payload is written in place.
  */
 import { assert } from "../../core/assert.ts";
 import type { MsgpackWriter } from "../../core/formats/msgpack.ts";
@@ -13,7 +13,7 @@ const COPIED_MAX = 16 * 1024;
 
 interface Piece {
   readonly bytes: Uint8Array;
-  /** Number of the last frame that is whole with it. */
+  /** The number of the last frame that this piece completes. */
   readonly last: number;
 }
 
@@ -30,17 +30,17 @@ export class FrameWriter {
   private isOver = false;
   private unsent: (() => void)[] = [];
 
-  /** `later` runs something at the end of the turn. */
+  /** `later` runs a callback at the end of the event-loop tick. */
   constructor(
     private readonly connection: Connection,
     private readonly later: (run: () => void) => void,
   ) {}
 
   /**
-   * Returns the frame's number, for `isWritten`. The bulk is not to change before its frame was answered, or `left` is
-   * called: then it has left.
+   * Queues a frame and returns its number, for `isWritten`. The bulk must not change until the frame has a response or
+   * `onSent` is called.
    */
-  send(head: FrameHead, fields: MsgpackWriter | null, bulk: Uint8Array | null = null, left?: () => void): number {
+  send(head: FrameHead, fields: MsgpackWriter | null, bulk: Uint8Array | null = null, onSent?: () => void): number {
     const fieldBytes = fields?.length ?? 0;
     const copied = bulk !== null && bulk.length <= COPIED_MAX ? bulk.length : 0;
     this.makeRoom(HEAD_BYTES + fieldBytes + copied);
@@ -61,17 +61,17 @@ export class FrameWriter {
       this.cut(this.frames - 1);
       this.enqueue({ bytes: bulk, last: this.frames });
     }
-    if (left !== undefined) this.unsent.push(left);
+    if (onSent !== undefined) this.unsent.push(onSent);
     this.plan();
     return this.frames;
   }
 
-  /** Has the whole frame been given to the connection? Then the other side may have it. */
+  /** Whether the whole frame has been passed to the connection, so that the peer may have it. */
   isWritten(frame: number): boolean {
     return frame <= this.written;
   }
 
-  /** What waits here and in the connection. */
+  /** Unsent bytes, here and in the connection. */
   get waitingBytes(): number {
     return this.queuedBytes + this.used - this.cutAt + this.connection.unsentBytes;
   }
@@ -80,11 +80,11 @@ export class FrameWriter {
     this.flush();
   }
 
-  /** The connection is closed: nothing is read from anybody's memory any more. */
+  /** Called when the connection is closed. No caller's memory is read any more. */
   end(): void {
     this.isOver = true;
     this.queue = [];
-    this.toldLeft();
+    this.notifySent();
   }
 
   private plan(): void {
@@ -112,15 +112,15 @@ export class FrameWriter {
       if (this.batch.length > BATCH_BYTES) this.renew(BATCH_BYTES);
       this.used = 0;
       this.cutAt = 0;
-      this.toldLeft();
+      this.notifySent();
     } else if (this.used > BATCH_BYTES / 2) this.renew(BATCH_BYTES);
   }
 
-  private toldLeft(): void {
+  private notifySent(): void {
     if (this.unsent.length === 0) return;
-    const told = this.unsent;
+    const callbacks = this.unsent;
     this.unsent = [];
-    for (const left of told) left();
+    for (const onSent of callbacks) onSent();
   }
 
   /** What was copied since the last cut becomes a piece. */
@@ -138,7 +138,7 @@ export class FrameWriter {
     this.cut(this.frames);
     this.renew(Math.max(BATCH_BYTES, bytes));
   }
-  /** The old memory lives as long as somebody reads from it. */
+  /** The old buffer lives as long as a queued piece refers to it. */
   private renew(bytes: number): void {
     assert(this.cutAt === this.used, "what was copied is in the queue");
     this.batch = new Uint8Array(new ArrayBuffer(bytes));

@@ -1,6 +1,6 @@
 /**
- * Names in calls of a drive: whatever a node sends, it names something below the drive, in the place that is meant for
- * it.
+ * Validated names in drive calls: whatever a peer sends, it names something inside the drive, in the expected
+ * directory.
  */
 import { FormatError } from "../../core/format-error.ts";
 import type { ObjectPath, ShardFile } from "../../storage/drive/drive.ts";
@@ -10,7 +10,7 @@ import { type Shape, shape } from "./shape.ts";
 
 const NAME_MAX = 255;
 const PATH_MAX = 16 * 1024;
-/** In sherd's folder of a drive: the files of the process that has the drive. To lose them would end that process. */
+/** The files in sherd's directory that belong to the drive's owning process. Losing them would end that process. */
 const OF_THE_OWNER = /^(?:owner|log|index\.db[^/]*)(?:\/|$)/;
 
 function checked(test: (value: string) => boolean, what: string): Shape<string> {
@@ -35,7 +35,7 @@ function isName(value: string): boolean {
   );
 }
 
-/** Neither up nor out. */
+/** True for a relative path without `..`. */
 function isBelow(value: string): boolean {
   if (value.length > PATH_MAX || value.includes("\0") || value.startsWith("/")) return false;
   return !value.includes("..") || !value.split("/").includes("..");
@@ -44,7 +44,7 @@ function isBelow(value: string): boolean {
 /** One folder or file: a bucket, an operation, a data directory. */
 export const name: Shape<string> = checked(isName, "a name");
 export const nameOrNone: Shape<string> = checked((value) => value === "" || isName(value), "a name");
-/** Of folders below one that the call means; "" = that one itself. */
+/** A path below the directory that the call refers to; "" = that directory itself. */
 export const pathOrNone: Shape<string> = checked(isBelow, "a path");
 export const path: Shape<string> = checked((value) => value !== "" && isBelow(value), "a path");
 /** Below the system bucket. */
@@ -52,7 +52,7 @@ export const uploadPath: Shape<string> = checked(
   (value) => value.startsWith(`${SYSTEM_PATHS.multipart}/`) && isBelow(value),
   "the path of an upload",
 );
-/** Of a note that is written, below sherd's folder. */
+/** The path of a note to write, below sherd's directory. */
 export const notePath: Shape<string> = checked(
   (value) => value.length <= PATH_MAX && value.split("/").every(isName) && !OF_THE_OWNER.test(value),
   "the path of a note",

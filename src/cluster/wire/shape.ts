@@ -1,6 +1,6 @@
 /**
- * Shape: how one kind of value is written into a frame and read from it. Reading checks everything: what comes out has
- * the type that it claims, or it is a FormatError. Structures are made of shapes; the compiler sees that they fit.
+ * Shape: the codec of one kind of value in a frame. Reading validates everything: the result has its declared type, or
+ * a FormatError is thrown. Shapes compose into structures, which the compiler checks.
  */
 import { FormatError } from "../../core/format-error.ts";
 import type { MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
@@ -18,7 +18,7 @@ export const text: Shape<string> = shape(
   (to, value) => to.str(value),
   (from) => from.str(),
 );
-/** A whole number from 0. */
+/** A non-negative integer. */
 export const count: Shape<number> = shape(
   (to, value) => to.uint(value),
   (from) => from.uint(),
@@ -36,7 +36,7 @@ export const nanoseconds: Shape<bigint> = shape(
   (to, value) => to.int64(value),
   (from) => from.int64(),
 );
-/** 64 bits without a sign. */
+/** An unsigned 64-bit integer. */
 export const hash: Shape<bigint> = shape(
   (to, value) => to.int64(BigInt.asIntN(64, value)),
   (from) => BigInt.asUintN(64, from.int64()),
@@ -94,7 +94,7 @@ export function mapOf<K, V>(key: Shape<K>, value: Shape<V>): Shape<ReadonlyMap<K
   );
 }
 
-/** The members in the order of `members`. One that a newer node put behind them is stepped over. */
+/** A record with its members in the order of `members`. Extra members that a newer node appended are skipped. */
 export function record<T extends object>(members: { readonly [K in keyof T]-?: Shape<T[K]> }): Shape<T> {
   const each = Object.entries(members) as [keyof T, Shape<T[keyof T]>][];
   return shape(
@@ -113,7 +113,7 @@ export function record<T extends object>(members: { readonly [K in keyof T]-?: S
   );
 }
 
-/** One of a few words, by its place among them. */
+/** An enumeration, encoded by index. */
 export function oneOf<T extends string>(words: readonly T[]): Shape<T> {
   return shape(
     (to, word) => to.uint(words.indexOf(word)),

@@ -122,7 +122,7 @@ export class ChangeRegister {
 
   private async pollPeriodically(): Promise<void> {
     try {
-      await this.look();
+      await this.poll();
     } catch (error) {
       this.logFailure(error);
     }
@@ -139,7 +139,7 @@ export class ChangeRegister {
   }
 
   /** Refreshes this node's caches of buckets and identities. Throws QuorumError if too few drives respond. */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     if (!this.isAlone) await this.polls.join();
   }
 

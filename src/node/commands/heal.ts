@@ -31,7 +31,7 @@ export const heal: RunCommand = async ({ options, endpoints }, runtime) => {
   const done = await healDrives(pools, { deep: true, signal, log, onProgress });
   progress.end();
   lines.end(done);
-  if (done.failed === 0) for (const set of sets) await set.markWhole();
+  if (done.failed === 0) for (const set of sets) await set.markRebuilt();
   await store.close();
   return done.failed + done.lost === 0 ? 0 : 1;
 };

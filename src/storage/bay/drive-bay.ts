@@ -115,7 +115,7 @@ export class DriveBay implements OpenedDrive {
   }
 
   /** Polls the drive, unless the previous poll is still running, so that calls do not pile up on a hung drive. */
-  look(): Promise<void> {
+  poll(): Promise<void> {
     if (this.polling !== null || this.isClosed || this.remote !== null) return Promise.resolve();
     this.polledMs = this.options.deps.clock.elapsedMs();
     this.polling = this.pollOnce().finally(() => {

@@ -5,7 +5,7 @@
  */
 import type { DriveOutcome, ObjectPath } from "./drive.ts";
 
-export interface IndexRangeAsked {
+export interface IndexRangeRequest {
   readonly bucket: string;
   /** Keys after this one, in the client's form. */
   readonly after: string;
@@ -13,7 +13,7 @@ export interface IndexRangeAsked {
   readonly last: string | null;
   readonly limit: number;
 }
-export interface IndexRangeAnswer {
+export interface IndexRangeResponse {
   /** Hash over the parts of the rows that must be the same on every drive. */
   readonly hash: bigint;
   readonly keys: number;
@@ -62,7 +62,7 @@ export interface DriveMaintenance {
   noteNames(folder: string): Promise<DriveOutcome<readonly string[]>>;
 
   /** Hashes a range of the key index; null = there is no complete index. */
-  indexRange(asked: IndexRangeAsked, withRows: boolean): Promise<DriveOutcome<IndexRangeAnswer | null>>;
+  indexRange(asked: IndexRangeRequest, withRows: boolean): Promise<DriveOutcome<IndexRangeResponse | null>>;
   /** Compares the next keys of the index with the tree, and corrects the index; null = there is no complete index. */
   verifyIndex(bucket: string, after: string, limit: number): Promise<DriveOutcome<IndexVerified | null>>;
   /** Adds the keys with these paths that the index lacks. Returns how many it lacked. */

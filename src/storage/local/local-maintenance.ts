@@ -7,8 +7,8 @@ import { DriveError, type DriveOutcome, type KeyState, nameOf, type ObjectPath }
 import type {
   DataDirectory,
   DriveMaintenance,
-  IndexRangeAnswer,
-  IndexRangeAsked,
+  IndexRangeRequest,
+  IndexRangeResponse,
   IndexVerified,
   QuarantinedVersion,
 } from "../drive/drive-maintenance.ts";
@@ -79,7 +79,7 @@ export class LocalMaintenance implements DriveMaintenance {
 
   // ---- the key index
 
-  async indexRange(request: IndexRangeAsked, withRows: boolean): Promise<DriveOutcome<IndexRangeAnswer | null>> {
+  async indexRange(request: IndexRangeRequest, withRows: boolean): Promise<DriveOutcome<IndexRangeResponse | null>> {
     const { index } = this.options;
     return good((await index?.consult((keys) => answerRange(keys, request, withRows))) ?? null);
   }

@@ -414,7 +414,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: split votes are kept",
     file: "src/cluster/quorum-locks.ts",
-    find: "else if (this.stopLease === null) this.ask();",
+    find: "else if (this.stopLease === null) this.send();",
     replace: "",
     by: LOCKS,
     test: "ask at once",

@@ -4,13 +4,13 @@ import { RANGE_OPERATIONS, RangeComparison } from "../../../src/background/range
 import { good } from "../../../src/core/fan-out.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { DriveOutcome } from "../../../src/storage/drive/drive.ts";
-import type { IndexRangeAnswer, IndexRangeAsked } from "../../../src/storage/drive/drive-maintenance.ts";
+import type { IndexRangeRequest, IndexRangeResponse } from "../../../src/storage/drive/drive-maintenance.ts";
 
 test("a range of a thousand keys counts for many looks, because it takes as much time", async () => {
   const ends = ["k1", "k2", null];
-  const indexRange = ({ after, limit }: IndexRangeAsked): Promise<DriveOutcome<IndexRangeAnswer | null>> => {
+  const indexRange = ({ after, limit }: IndexRangeRequest): Promise<DriveOutcome<IndexRangeResponse | null>> => {
     const last = limit > 1_000 ? null : (ends[after === "" ? 0 : Number(after.slice(1))] ?? null);
-    return Promise.resolve(good({ hash: "same", keys: 1_000, last, rows: null } as unknown as IndexRangeAnswer));
+    return Promise.resolve(good({ hash: "same", keys: 1_000, last, rows: null } as unknown as IndexRangeResponse));
   };
   const drives = [0, 1].map(() => ({ state: "ok", maintenance: { indexRange } }));
   const each = (work: (drive: unknown) => Promise<unknown>): Promise<unknown[]> => Promise.all(drives.map(work));

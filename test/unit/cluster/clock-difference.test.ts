@@ -5,7 +5,7 @@ import { ClockDifference, CommonTime } from "../../../src/cluster/clock-differen
 test("a difference is told once, when eight looks agree, and again when it was gone", () => {
   const clock = new ClockDifference();
   const looks = (aheadMs: number, count = 8): number =>
-    Array.from({ length: count }, () => clock.look(aheadMs)).filter(Boolean).length;
+    Array.from({ length: count }, () => clock.sample(aheadMs)).filter(Boolean).length;
   expect([looks(5, 7), clock.aheadMs]).toEqual([0, null]);
   expect([looks(900, 1), clock.aheadMs]).toEqual([0, 5]); // one answer came late
   expect([looks(900), clock.aheadMs]).toEqual([1, 900]);
@@ -26,15 +26,15 @@ test.each<[string, readonly (number | null)[], boolean]>([
   ["all are behind, by less", [-20_000, -20_000, -20_000], false],
 ])("%s", (_, aheadMs, isRefused) => {
   const time = new CommonTime({ nowMs: () => 1e9, nowNs: () => 10n ** 15n, elapsedMs: () => 5 });
-  for (const [node, ms] of aheadMs.entries()) if (ms !== null) time.look(String(node), 1e9 + ms);
+  for (const [node, ms] of aheadMs.entries()) if (ms !== null) time.sample(String(node), 1e9 + ms);
   expect(time.refusal() !== null).toBe(isRefused);
 });
 
 test("a jump of the own clock shows before the next look, and gives no stamp of the future", () => {
   let nowMs = 1e9;
   const time = new CommonTime({ nowMs: () => nowMs, nowNs: () => BigInt(nowMs) * 1_000_000n, elapsedMs: () => 5 });
-  time.look("other", nowMs);
-  time.look("other", nowMs - 200_000); // an answer that waited while this node was frozen
+  time.sample("other", nowMs);
+  time.sample("other", nowMs - 200_000); // an answer that waited while this node was frozen
   expect(time.refusal()).toBeNull();
   nowMs += 600_000;
   expect([time.refusal(), time.nowNs()]).toEqual([expect.stringContaining("600 s ahead"), 10n ** 15n]);

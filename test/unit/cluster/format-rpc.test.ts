@@ -1,6 +1,6 @@
 /** What a node tells another one about the places of its drives. */
 import { expect, test } from "bun:test";
-import { answerAboutFormats, type DrivePlace, PlaceElsewhere } from "../../../src/cluster/format-rpc.ts";
+import { type DrivePlace, RemotePosition, serveFormatRpcs } from "../../../src/cluster/format-rpc.ts";
 import { PeerHandlers } from "../../../src/cluster/peer-handlers.ts";
 import type { PeerNode } from "../../../src/cluster/peer-node.ts";
 import { NO_PEERS } from "../../../src/core/peers.ts";
@@ -19,7 +19,7 @@ test("each reading arrives as it was made, and so does a format that is to be wr
     { kind: "corrupt", reason: "it is not JSON" },
   ];
   const asked: unknown[] = [];
-  answerAboutFormats(
+  serveFormatRpcs(
     { ...NO_PEERS, answer: (topic, answerer) => answers.set(topic, answerer) },
     {
       readFormat: ({ position }: DrivePlace) => Promise.resolve(readings[position] as FormatReading),
@@ -30,9 +30,9 @@ test("each reading arrives as it was made, and so does a format that is to be wr
     },
   );
   const node = {
-    ask: (topic: number, request: Uint8Array) => answers.answer(topic, request, "n1:9000"),
+    ask: (topic: number, request: Uint8Array) => answers.handle(topic, request, "n1:9000"),
   } as unknown as PeerNode;
-  const places = readings.map((_, position) => new PlaceElsewhere(node, { pool: 2, position, endpoint: "/d" }));
+  const places = readings.map((_, position) => new RemotePosition(node, { pool: 2, position, endpoint: "/d" }));
   expect(await Promise.all(places.map((place) => place.readFormat()))).toEqual([...readings]);
   expect(await places[0]?.prepareFormat(FORMAT)).toBe("it is full");
   expect(await places[1]?.prepareFormat(FORMAT)).toBeNull();
@@ -40,8 +40,8 @@ test("each reading arrives as it was made, and so does a format that is to be wr
 });
 
 test("a node that does not answer has no drives, and one that answers nonsense has damaged ones", async () => {
-  const of = (ask: () => Promise<unknown>): PlaceElsewhere =>
-    new PlaceElsewhere({ ask } as unknown as PeerNode, { pool: 0, position: 0, endpoint: "/d" });
+  const of = (ask: () => Promise<unknown>): RemotePosition =>
+    new RemotePosition({ ask } as unknown as PeerNode, { pool: 0, position: 0, endpoint: "/d" });
   const away = of(() => Promise.resolve({ ok: false, error: new Error("no connection") }));
   expect([await away.readFormat(), await away.prepareFormat(FORMAT)]).toEqual([{ kind: "offline" }, "no connection"]);
   const nonsense = of(() => Promise.resolve({ ok: true, value: new Uint8Array([1, 2, 3]) }));

@@ -46,10 +46,10 @@ function textOf(value: string): MsgpackWriter {
 
 /** What the frames say: id, text and bulk. */
 function readerInto(said: [number, string, string][], bound = 2 ** 20): FrameReader {
-  const took = ({ id, fields, region, place }: Frame): void => {
+  const onFrame = ({ id, fields, region, place }: Frame): void => {
     said.push([id, fields.str(), region === null ? "" : Bun.hash.xxHash3(region.subarray(place)).toString()]);
   };
-  return new FrameReader({ boundOf: () => bound, took }, new SpareBuffers());
+  return new FrameReader({ boundOf: () => bound, onFrame }, new SpareBuffers());
 }
 
 const BULKS = [0, 1, 500, 20_000, 60_000];

@@ -3,7 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import { CallClient } from "../../../src/cluster/call-client.ts";
 import { DriveService } from "../../../src/cluster/drive-service.ts";
 import { RemoteNode } from "../../../src/cluster/remote-node.ts";
-import { askedFrames, BULK_BYTES_MAX, DATA_CALL } from "../../../src/cluster/wire/data-calls.ts";
+import { BULK_BYTES_MAX, DATA_CALL, framesRequest } from "../../../src/cluster/wire/data-calls.ts";
 import { SpareBuffers } from "../../../src/core/memory/spare-buffers.ts";
 import type { Drive, DriveNode } from "../../../src/storage/drive/drive.ts";
 import { GuardedDrive } from "../../../src/storage/drive/guarded-drive.ts";
@@ -122,7 +122,7 @@ test("reads that come in one piece, beyond the windows of their drives, are refu
       number: DATA_CALL.readFrames,
       name: "readFrames",
       isTimed: true,
-      write: (to) => askedFrames.write(to, asked),
+      write: (to) => framesRequest.write(to, asked),
       read: () => undefined,
     });
   await Promise.all(Array.from({ length: 40 }, read));

@@ -179,7 +179,7 @@ test("a node is asked a question, and every question ends", async () => {
   const node = new RemoteNode({ clock, room: new SpareBuffers() });
   const [calls, data] = [MemoryConnection.pair(), MemoryConnection.pair()];
   for (const [, accepted] of [calls, data])
-    new DriveService(accepted, { clock, room: new SpareBuffers(), self: { drives: [], answers } });
+    new DriveService(accepted, { clock, room: new SpareBuffers(), self: { drives: [], handlers: answers } });
   must(await node.attach(calls[0], data[0]));
   const ask = async (text: string): Promise<string> => {
     const request = new TextEncoder().encode(text);
@@ -398,6 +398,6 @@ test("a stamp that no other one could follow reaches no drive, and the limit mov
 test("questions that are answered from memory are not refused, however many come at once", async () => {
   const answers = new PeerHandlers();
   answers.set(PEER_TOPIC.requestLock, (request) => Promise.resolve(request));
-  const asked = Array.from({ length: 200 }, () => answers.answer(PEER_TOPIC.requestLock, new Uint8Array(0), "node"));
+  const asked = Array.from({ length: 200 }, () => answers.handle(PEER_TOPIC.requestLock, new Uint8Array(0), "node"));
   expect(new Set((await Promise.all(asked)).map(codeOf))).toEqual(new Set(["ok"]));
 });

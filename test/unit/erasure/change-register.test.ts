@@ -57,8 +57,8 @@ test("a change is not acknowledged while a peer may go on with the other copy al
   world.isCut = true;
   await expect(one.register.announce(["user"])).rejects.toThrow("the set is lost");
   one.lost.clear();
-  await one.register.look();
-  await two.register.look();
+  await one.register.poll();
+  await two.register.poll();
   expect(two.heard).toEqual([["user"]]);
 });
 
@@ -69,9 +69,9 @@ test("of three copies two suffice without the peer, and one does not", async () 
   two.lost.add("b").add("c");
   await one.register.announce(["user"]);
   world.ms = 60_000;
-  await expect(two.register.look()).rejects.toThrow("the set is lost");
+  await expect(two.register.poll()).rejects.toThrow("the set is lost");
   expect(two.register.isGood).toBe(false);
   two.lost.delete("c");
-  await two.register.look();
+  await two.register.poll();
   expect(two.heard).toEqual([["user"]]);
 });
