@@ -59,7 +59,7 @@ export class CertificateWatch {
 function logIfExpired(pair: CertificatePair, { clock, log }: { readonly clock: Clock; readonly log: Log }): void {
   if (Date.parse(pair.leaf.validTo) < clock.nowMs())
     log.error("certificate expired", {
-      message: `${pair.folder}: clients refuse this certificate; put a new one there`,
+      message: `${pair.folder}: clients will reject this certificate; replace it`,
       until: pair.leaf.validTo,
     });
 }

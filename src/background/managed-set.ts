@@ -89,7 +89,7 @@ export class ManagedSet implements SetOfBay {
     const { set, bays } = this;
     const marked = [...bays.keys()].filter((position) => bays[position]?.isReplaced === true);
     if (marked.length <= Math.floor(set.size / 2) || marked.every((position) => !set.rebuilding.has(position))) return;
-    const message = `${marked.length} of ${set.size} drives of a set need a rebuild: what none has counts as deleted`;
+    const message = `${marked.length} of ${set.size} drives of a set need a rebuild: objects that no drive has count as deleted`;
     this.log.warn("drives counted in quorum before rebuild", { message });
     for (const position of marked) if (bays[position]?.drive?.hasGap !== true) set.rebuilding.delete(position);
   }

@@ -122,7 +122,7 @@ export class Readiness {
     const seconds = Math.round((nowMs - this.startedMs) / 1000);
     const isTakeover = nowMs - this.startedMs < TAKEOVER_MS && sets.some(({ hintStore }) => hintStore.hasForeignWrites);
     if (lagging.length + awaited === 0)
-      log.info("node ready", { message: "its drives have caught up, but for any that take no writes", seconds });
+      log.info("node ready", { message: "all writable local drives have caught up", seconds });
     else if (!isTakeover && 2 * (ready + awaited) <= others.length)
       log.info("node ready", { message: "fewer than half of the nodes are ready, so this one does not wait", seconds });
     else if (nowMs - this.progressMs > STALLED_MS) log.warn("node ready with lagging drives", { hintCount, seconds });

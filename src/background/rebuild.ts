@@ -97,8 +97,9 @@ export class RebuildJob extends DriveHeal implements Job {
     const troubles = this.troubles;
     const { lacking, isUndecided } = await this.heal(key);
     // A heal skips an unresponsive drive without reporting an error.
-    if (this.troubles !== troubles) throw new Error("a call to the drive that is rebuilt failed");
-    if (isUndecided) throw new QuorumError("ReadQuorum", "a drive that is offline is needed to judge a version");
+    if (this.troubles !== troubles) throw new Error("a call to the drive under rebuild failed");
+    if (isUndecided)
+      throw new QuorumError("ReadQuorum", "an offline drive is needed to decide whether a version is committed");
     // The key changed during its heal, and may do so every time. A hint stops the drive from voting on this key only.
     const behind = this.targets.flatMap(({ position }) => (lacking.includes(position) ? [position] : []));
     if (behind.length > 0) this.managed.hintStore.addHint({ key, stamp: this.set.clock.nowNs(), removed: [] }, behind);

@@ -104,7 +104,7 @@ export class CallClient implements LinkUser {
   get isOpen(): boolean {
     return this.link.isOpen;
   }
-  close(reason = "it is not needed any more"): void {
+  close(reason = "no longer needed"): void {
     this.link.close(reason);
   }
 
@@ -121,7 +121,7 @@ export class CallClient implements LinkUser {
   /** Sends a call. `drive`: the peer's number for the drive. `endpoint`: its name in errors; "" = none. */
   call<T>(request: Request<T>, drive = 0, endpoint = ""): Promise<DriveOutcome<T>> {
     if (!this.link.isOpen || this.calls.size >= CALLS_MAX) {
-      const why = this.link.isOpen ? `${CALLS_MAX} calls are under way already` : this.reason;
+      const why = this.link.isOpen ? `${CALLS_MAX} calls are already in flight` : this.reason;
       return Promise.resolve(bad(new DriveError("Faulty", `${nameOfCall(request, endpoint)}: ${why}`)));
     }
     const { kind = FRAME.call, number, place = 0, bulk = null } = request;
@@ -147,7 +147,7 @@ export class CallClient implements LinkUser {
     return this.call({
       kind: FRAME.request,
       number: topic,
-      name: `question ${topic}`,
+      name: `request ${topic}`,
       isTimed: true,
       isQuick,
       write: (to) => {
@@ -181,7 +181,7 @@ export class CallClient implements LinkUser {
     else if (frame.kind === FRAME.hello) this.onHello(hello.read(frame.fields));
     else {
       const call = this.calls.get(frame.id);
-      if (call === undefined) throw new FormatError(`an answer to ${frame.id}, which was not asked`);
+      if (call === undefined) throw new FormatError(`response to unknown call ${frame.id}`);
       const outcome = frame.kind === FRAME.refusal ? bad(readError(frame.number, frame.fields)) : call.read(frame);
       this.calls.delete(frame.id);
       this.endWatch(call);
@@ -219,7 +219,7 @@ export class CallClient implements LinkUser {
   }
 
   private onHello(message: Hello): void {
-    if (message.version !== PROTOCOL_VERSION) throw new FormatError(`protocol ${message.version} is not known here`);
+    if (message.version !== PROTOCOL_VERSION) throw new FormatError(`unsupported protocol version ${message.version}`);
     const refused = this.options.judge?.(message) ?? null;
     if (refused !== null) {
       this.link.close(refused);
@@ -239,7 +239,7 @@ export class CallClient implements LinkUser {
       const isAlive = this.link.hadTraffic() || this.isDrained;
       this.missedHeartbeats = isAlive ? 0 : this.missedHeartbeats + 1;
       if (this.missedHeartbeats >= MISSED.offline) {
-        this.link.close("the other side is silent");
+        this.link.close("heartbeat timeout");
         return;
       }
       if (this.missedHeartbeats === MISSED.stalled) this.options.stalled?.();
@@ -302,7 +302,7 @@ class PendingCall implements Watched {
 
   late(): void {
     const { promise, resolve } = Promise.withResolvers<void>();
-    const error = new DriveError("Timeout", `${this.name} did not answer in time`);
+    const error = new DriveError("Timeout", `${this.name} timed out`);
     error.letsGo = promise;
     this.free = resolve;
     this.client.cancel(this.sent.id);

@@ -63,7 +63,7 @@ export class CommonTime {
     const aheadMs = this.clock.nowMs() - this.clock.elapsedMs() - this.offsetMs;
     if (aheadMs <= REFUSED_MS) return null;
     const seconds = Math.round(aheadMs / 1000);
-    return `the clock of this node is ${seconds} s ahead of those of most others: it takes no writes until it is set`;
+    return `this node's clock is ${seconds} s ahead of most peers: writes are rejected until it is corrected`;
   }
 
   nowMs(): number {

@@ -225,11 +225,12 @@ export class Cluster implements Peers {
   /** A stale name or a relay can lead to a genuine node other than the one that was dialled. */
   private wrongHost({ hosts }: NodeFacts, name: string): string | null {
     if (this.isSelf(name)) {
-      if (!this.isConfirmed(name)) this.mistake.resolve(`it took itself for ${name}, where another node answers now`);
-      return "another node answers under the name of this one";
+      if (!this.isConfirmed(name))
+        this.mistake.resolve(`this node identified itself as ${name}, but another node now responds there`);
+      return "another node responds under this node's name";
     }
     if (hosts.length === 0 || hosts.includes(this.nodes.indexOf(this.node(name)))) return null;
-    return `the node that answers there takes itself for ${hosts.map((number) => this.nodes[number]?.name).join(", ")}`;
+    return `the node at this address identifies itself as ${hosts.map((number) => this.nodes[number]?.name).join(", ")}`;
   }
 
   /** A drive is used only at the position that its format names, so a drive in use confirms which host this is. */
@@ -244,10 +245,10 @@ export class Cluster implements Peers {
     if (this.found.length === 0 || reached.length === 0) return;
     const lost = this.found.find(({ name, isSelf }) => !isSelf && !this.isConfirmed(name));
     if (lost !== undefined)
-      this.mistake.resolve(`it took itself for ${lost.name}, and is reached as ${reached[0]} now`);
+      this.mistake.resolve(`this node identified itself as ${lost.name}, but is now reached as ${reached[0]}`);
     for (const name of reached.filter((one) => !this.isSelf(one) && !this.furtherNames.has(one))) {
       this.furtherNames.add(name);
-      const message = `${name} leads to this node too: if that is meant, its drives are used after a restart`;
+      const message = `${name} also resolves to this node: if that is intended, restart to use its drives`;
       this.options.log.error("invalid node address", { message });
     }
   }

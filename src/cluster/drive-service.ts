@@ -54,7 +54,7 @@ const HELD_CALLS = 8_192;
  */
 const REFUSED_AT = 4;
 const SMALL_RESPONSE_BYTES = 64 * 1024;
-const NOT_READ = "the answers to earlier calls are not taken";
+const NOT_READ = "the responses to earlier calls have not been read";
 
 const FIELDS_BYTES = 4096;
 /** A field buffer larger than this is not reused. An xl.meta with the largest inline shard is smaller. */
@@ -140,7 +140,7 @@ export class DriveService implements LinkUser, Responder {
     return this.link.isOpen;
   }
   close(): void {
-    this.link.close("this node stops");
+    this.link.close("this node is shutting down");
   }
 
   // ---- LinkUser
@@ -176,11 +176,11 @@ export class DriveService implements LinkUser, Responder {
 
   private serve(frame: Frame): void {
     const drive = this.options.self.drives[frame.drive];
-    if (drive === undefined) throw new FormatError(`there is no drive ${frame.drive} here`);
-    if (this.calls.has(frame.id)) throw new FormatError(`call ${frame.id} is under way already`);
+    if (drive === undefined) throw new FormatError(`unknown drive ${frame.drive}`);
+    if (this.calls.has(frame.id)) throw new FormatError(`call ${frame.id} is already in flight`);
     const row = ROWS[frame.number];
     if (row !== undefined && row.name !== "commit" && frame.region !== null)
-      throw new FormatError(`${row.name} carries no data`);
+      throw new FormatError(`unexpected payload in ${row.name}`);
     const held = frame.fields.remaining + (frame.region?.length ?? 0);
     const call = new ServedCall(this, frame.id, row?.response ?? nothing, held);
     try {
@@ -204,7 +204,7 @@ export class DriveService implements LinkUser, Responder {
     } else if (frame.number === DATA_CALL.readFrames && this.heldBytes > REFUSED_AT * this.heldMax) {
       // Pausing does not stop the calls that are already buffered, and each of them would allocate its memory at once.
       this.begin(call);
-      call.answered(bad(new DriveError("Timeout", "more is asked for than the windows of the drives allow")));
+      call.answered(bad(new DriveError("Timeout", "the drives' flow-control windows are exceeded")));
     } else this.files.serve(drive, frame, call, () => this.begin(call));
   }
 
@@ -217,14 +217,14 @@ export class DriveService implements LinkUser, Responder {
   }
 
   private serveRequest(frame: Frame): void {
-    if (this.calls.has(frame.id)) throw new FormatError(`call ${frame.id} is under way already`);
-    if (frame.region !== null) throw new FormatError("a question carries no data");
+    if (this.calls.has(frame.id)) throw new FormatError(`call ${frame.id} is already in flight`);
+    if (frame.region !== null) throw new FormatError("unexpected payload in a request");
     const call = new ServedCall(this, frame.id, bytes, frame.fields.remaining);
     const from = text.read(frame.fields);
     const request = bytes.read(frame.fields);
     this.begin(call);
     const { handlers } = this.options.self;
-    if (handlers === undefined) call.answered(bad(new DriveError("Faulty", "this node answers no questions")));
+    if (handlers === undefined) call.answered(bad(new DriveError("Faulty", "this node has no request handlers")));
     else call.follow(handlers.handle(frame.number, request, from));
   }
 
@@ -241,8 +241,7 @@ export class DriveService implements LinkUser, Responder {
     const { region } = frame;
     const changed = readChange(frame.fields, this.puts, region);
     const isInline = changed.kind === "put" && changed.data.kind === "inline";
-    if (region !== null && (!isInline || frame.place !== 0))
-      throw new FormatError("a commit with data that it does not name");
+    if (region !== null && (!isInline || frame.place !== 0)) throw new FormatError("unexpected payload in a commit");
     const at = terms.read(frame.fields);
     this.begin(call);
     checkVersions(changed);
@@ -331,7 +330,7 @@ export class DriveService implements LinkUser, Responder {
   private checkHeartbeats(): void {
     this.stopHeartbeatCheck = this.options.clock.after(untilBeat(this.options.clock, HEARTBEAT_CHECK_MS), () => {
       this.missedChecks = this.link.hadTraffic() ? 0 : this.missedChecks + 1;
-      if (this.missedChecks >= MISSED_CHECKS_MAX) this.link.close("the other side is silent");
+      if (this.missedChecks >= MISSED_CHECKS_MAX) this.link.close("heartbeat timeout");
       else this.checkHeartbeats();
     });
   }

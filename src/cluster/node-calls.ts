@@ -70,7 +70,8 @@ export class NodeCalls implements DriveNode {
       read: ({ region }) => {
         if (region === null) return null;
         const bytes = fileBytes > 0 ? fileBytes : Math.min(Math.floor(region.length / drives.length), COPY_BYTES_MAX);
-        if (region.length !== drives.length * bytes) throw new FormatError("other files than were asked for");
+        if (region.length !== drives.length * bytes)
+          throw new FormatError("the response does not match the requested files");
         return { files: region, [Symbol.dispose]: () => this.room.give(region) };
       },
     });
@@ -111,11 +112,12 @@ export function serveNodeCall(
   begin: () => void,
 ): void {
   const count = fields.arrayHeader();
-  if (count > DRIVES_MAX || region !== null) throw new FormatError(`call ${number} with more than it carries`);
+  if (count > DRIVES_MAX || region !== null)
+    throw new FormatError(`call ${number} has too many drives or an unexpected payload`);
   const drives: Drive[] = [];
   while (drives.length < count) {
     const drive = own[fields.uint()];
-    if (drive === undefined) throw new FormatError("a call for a drive that is not here");
+    if (drive === undefined) throw new FormatError("call for an unknown drive");
     drives.push(drive);
   }
   const key = objectPath.read(fields);
@@ -127,7 +129,7 @@ export function serveNodeCall(
     return;
   }
   const fileBytes = fields.uint();
-  if (count === 0 || fileBytes > COPY_BYTES_MAX) throw new FormatError("files that no drive has");
+  if (count === 0 || fileBytes > COPY_BYTES_MAX) throw new FormatError("invalid drive count or file size");
   begin();
   const respond = (files: Copied): void => {
     if (files === null) call.answered(DONE);

@@ -15,9 +15,9 @@ import type { RemoteNode } from "./remote-node.ts";
 import type { LinkOptions } from "./wire/frame-link.ts";
 
 const DIAL_MS = 5_000;
-const FORGED = "bytes were changed on the way";
+const FORGED = "message authentication failed";
 const NO_HOST =
-  "it knows root's password, but this node does not reach it at any host of the drives. " +
+  "it has the root credentials, but is not reachable at any of the drives' hosts. " +
   "If it is a node, check its name and the firewall";
 
 export interface PeerOptions extends LinkOptions, Credentials {
@@ -56,7 +56,7 @@ export class NodeListener implements Upgrade {
         return;
       }
       const ended = (): unknown => this.services.delete(service);
-      const badFrame = (why: string): void => this.options.refused(socket.remoteAddress, `a wrong call: ${why}`);
+      const badFrame = (why: string): void => this.options.refused(socket.remoteAddress, `invalid call: ${why}`);
       const service = new DriveService(peer.value.connection, { ...this.options, self: this.self, ended, badFrame });
       this.services.add(service);
     }, broken);

@@ -4,9 +4,9 @@ import type { NodeFacts, PoolFacts } from "./hello.ts";
 /** Why a node with these facts cannot be used; null = it can. */
 export function refusalOf(own: NodeFacts, other: NodeFacts): string | null {
   if (own.deployment !== "" && other.deployment !== "" && own.deployment !== other.deployment)
-    return `its drives belong to deployment ${other.deployment}, those here to ${own.deployment}`;
+    return `its drives belong to deployment ${other.deployment}, the local drives to ${own.deployment}`;
   const [here, there] = [shapeOf(own.pools), shapeOf(other.pools)];
-  return here === there ? null : `its arguments name ${there}, those here ${here}`;
+  return here === there ? null : `it is configured with ${there}, this node with ${here}`;
 }
 
 function shapeOf(pools: readonly PoolFacts[]): string {

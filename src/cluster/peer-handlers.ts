@@ -20,14 +20,16 @@ export class PeerHandlers {
   /** Handles a request. `from`: the name of the requesting node. */
   async handle(topic: number, request: Uint8Array, from: string): Promise<DriveOutcome<Uint8Array>> {
     const handler = this.handlers.get(topic);
-    if (handler === undefined) return refused(`nobody answers about topic ${topic} yet`);
-    if (this.open >= OPEN_MAX) return refused(`${OPEN_MAX} questions are being answered already`);
+    if (handler === undefined) return refused(`no handler for topic ${topic} yet`);
+    if (this.open >= OPEN_MAX) return refused(`${OPEN_MAX} requests are already in flight`);
     this.open++;
     try {
       const pending = handler(request, from);
       // A synchronous response frees its slot at once, however many such requests arrive in one event-loop tick.
       const response = isAnswered(pending) ? (Bun.peek(pending) as Uint8Array) : await pending;
-      return response.length > REQUEST_BYTES_MAX ? refused(`the answer has ${response.length} bytes`) : good(response);
+      return response.length > REQUEST_BYTES_MAX
+        ? refused(`response too large: ${response.length} bytes`)
+        : good(response);
     } catch (error) {
       return refused(messageOf(error));
     } finally {

@@ -103,7 +103,7 @@ export class PeerNode implements Peer {
 
   async ask(topic: PeerTopic, request: Uint8Array, isQuick = true): Promise<Outcome<Uint8Array>> {
     const { calls } = this.remote;
-    if (calls === null) return bad(new DriveError("Faulty", `${this.name}: there is no connection`));
+    if (calls === null) return bad(new DriveError("Faulty", `${this.name}: not connected`));
     return await calls.ask(topic, { request, from: this.options.ownName(), isQuick });
   }
 
@@ -251,7 +251,7 @@ export class PeerNode implements Peer {
     if (this.isConnected) time.sample(this.name, nowMs);
     const halfWayMs = (clock.elapsedMs() - sentMs) / 2;
     if (!this.clock.sample(Math.round(nowMs + halfWayMs - clock.nowMs()))) return;
-    const message = "set the clocks of both nodes: what is written later may count as older";
+    const message = "synchronize the clocks of both nodes: a later write may be ordered before an earlier one";
     log.warn("clock skew detected", { node: this.name, aheadMs: this.clock.aheadMs, message });
   }
 }

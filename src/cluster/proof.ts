@@ -147,7 +147,7 @@ async function dial(wire: HandshakeWire, options: ProofOptions): Promise<Agreeme
   const opening = Buffer.concat([greetingOf(route), options.rng.fill(new Uint8Array(BYTES))]);
   wire.write(opening);
   const greeting = await wire.read(GREETING.length);
-  if (greeting === null) return "it does not answer";
+  if (greeting === null) return "no response to the handshake";
   const response = isSame(greeting, GREETING) ? await wire.read(BYTES + OFFER_BYTES) : null;
   if (response === null) return OTHER_PROTOCOL;
   const offer = response.subarray(BYTES);
@@ -172,7 +172,7 @@ async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agree
   const response = Buffer.concat([options.rng.fill(new Uint8Array(BYTES)), offerOf(options)]);
   wire.write(Buffer.concat([GREETING, response]));
   const message = await wire.read(OFFER_BYTES + (SECRETS_MAX + 1) * BYTES);
-  if (message === null || wire.hasMore) return "it shows no proof";
+  if (message === null || wire.hasMore) return "it did not authenticate";
 
   const offer = message.subarray(0, OFFER_BYTES);
   const proofAt = (i: number): Uint8Array => message.subarray(OFFER_BYTES + i * BYTES, OFFER_BYTES + (i + 1) * BYTES);
@@ -185,7 +185,7 @@ async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agree
   // Only now, so that an unauthenticated peer cannot make this node do curve arithmetic.
   const shared = options.processKey.secretWith(publicKeyIn(offer));
   if (shared === null || !isSame(proofAt(SECRETS_MAX), mac(shared, "dialler", transcript)))
-    return "it shows the public key of another process";
+    return "it presented the public key of another process";
   wire.write(mac(key.bytes, "acceptor", transcript, shared));
   return { route, key, offer, transcript, shared };
 }

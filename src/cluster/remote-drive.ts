@@ -256,7 +256,7 @@ function readCommitAnswer({ fields }: Frame): CommitAnswer {
 }
 
 function fill(frames: readonly ShardFrame[], region: Uint8Array | null, total: number): void {
-  if (region?.length !== total) throw new FormatError("other data than was asked for");
+  if (region?.length !== total) throw new FormatError("the response does not match the requested frames");
   let at = 0;
   for (const { slot } of frames) {
     slot.set(region.subarray(at, at + slot.length));

@@ -64,7 +64,7 @@ export class RemoteNode implements Lanes {
     if (!isSame) {
       for (const lane of lanes) lane.close();
       const refused = [own, other].find((response) => response?.ok === false);
-      return refused?.ok === false ? refused : bad(new DriveError("Faulty", "two nodes answer at the same address"));
+      return refused?.ok === false ? refused : bad(new DriveError("Faulty", "two nodes respond at the same address"));
     }
     this.close();
     [this.calls, this.data] = lanes;

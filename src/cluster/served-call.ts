@@ -65,5 +65,5 @@ export class ServedCall implements CommitWaiter {
 }
 
 export function refuseStamp(call: ServedCall): void {
-  call.answered(bad(new DriveError("Denied", "the stamp is before 1970, or centuries ahead")));
+  call.answered(bad(new DriveError("Denied", "stamp out of range: before 1970, or centuries ahead")));
 }

@@ -50,7 +50,7 @@ export class ServedFiles {
   serve(drive: Drive, frame: Frame, call: ServedCall, begin: () => void): void {
     const { number } = frame;
     const isAsCalled = number === DATA_CALL.stageWhole || (number === DATA_CALL.append) === (frame.region !== null);
-    if (!isAsCalled) throw new FormatError(`call ${number} with other data than it carries`);
+    if (!isAsCalled) throw new FormatError(`call ${number} has a missing or unexpected payload`);
     if (number === DATA_CALL.readFrames) this.readFrames(drive, frame, call, begin);
     else if (number === DATA_CALL.stageWhole) this.stageWhole(drive, frame, call, begin);
     else if (number === DATA_CALL.stage) this.stage(drive, frame, call, begin);
@@ -69,10 +69,12 @@ export class ServedFiles {
   private stage(drive: Drive, { fields }: Frame, call: ServedCall, begin: () => void): void {
     const id = fields.uint();
     const { op, dataDir, part } = stagedFile.read(fields);
-    if (this.writers.has(id)) throw new FormatError(`writer ${id} is there already`);
+    if (this.writers.has(id)) throw new FormatError(`writer ${id} already exists`);
     begin();
     if (this.writers.size >= WRITERS_MAX) {
-      call.answered(bad(new DriveError("Faulty", `${drive.endpoint}: ${WRITERS_MAX} files are written already`)));
+      call.answered(
+        bad(new DriveError("Faulty", `${drive.endpoint}: ${WRITERS_MAX} files are already open for writing`)),
+      );
       return;
     }
     const writer: ServedWriter = { drive, op, file: null, size: 0, failure: null };
@@ -89,7 +91,7 @@ export class ServedFiles {
   private use(frame: Frame, call: ServedCall, begin: () => void): void {
     const id = frame.fields.uint();
     const writer = this.writers.get(id);
-    if (writer === undefined || writer.file === null) throw new FormatError(`there is no writer ${id}`);
+    if (writer === undefined || writer.file === null) throw new FormatError(`unknown writer ${id}`);
     const { file } = writer;
     if (frame.number === DATA_CALL.append) {
       this.append(writer, file, frame, call, begin);
@@ -102,7 +104,7 @@ export class ServedFiles {
 
   private append(writer: ServedWriter, file: ShardWriter, frame: Frame, call: ServedCall, begin: () => void): void {
     const region = frame.region as Uint8Array;
-    if (frame.place !== writer.size % PAGE_BYTES) throw new FormatError("an append in a place that is not its own");
+    if (frame.place !== writer.size % PAGE_BYTES) throw new FormatError("append at the wrong offset");
     begin();
     if (writer.failure !== null) {
       this.room.give(region);
@@ -135,7 +137,7 @@ export class ServedFiles {
     const { file, lengths, offsets } = framesRequest.read(fields);
     const total = lengths.reduce((sum, length) => sum + length, 0);
     const isSound = lengths.length === offsets.length && lengths.every((length) => length > HASH_BYTES);
-    if (!isSound || total === 0 || total > BULK_BYTES_MAX) throw new FormatError("frames that no file has");
+    if (!isSound || total === 0 || total > BULK_BYTES_MAX) throw new FormatError("invalid frame lengths or offsets");
     call.heldBytes += total;
     begin();
     const region = this.room.take(total);

@@ -179,7 +179,7 @@ export class NativePool {
   /** Resolves a task. Returns the operation that it belongs to. */
   private complete(id: number): string {
     const slot = this.pending.get(id);
-    if (slot === undefined) throw new AssertionError(`task ${id} came back twice`);
+    if (slot === undefined) throw new AssertionError(`task ${id} completed twice`);
     this.pending.delete(id);
     const { words, steps, resolve } = slot;
     const lane = words[LANE_WORD] as number;

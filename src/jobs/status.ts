@@ -81,7 +81,7 @@ export async function loadStatus(set: ErasureSet, note: string): Promise<JobStat
   const outcomes = await set.each((drive) => drive.maintenance.readNote(note));
   const responses = outcomes.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
   if (2 * responses.length < set.size)
-    throw new QuorumError("ReadQuorum", `${responses.length} of ${set.size} drives of the set answer`);
+    throw new QuorumError("ReadQuorum", `${responses.length} of ${set.size} drives of the set responded`);
   let best = emptyStatus();
   for (const bytes of responses) {
     const read = parseNote(STATUS, bytes);

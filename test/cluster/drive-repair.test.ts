@@ -63,11 +63,11 @@ test("the log names the command that repairs a damaged drive, which is then rebu
   const finished = await server.until((line) => line.event === "rebuild finished");
   expect(finished).toMatchObject({ failed: 0 });
   const well = await sherd("drive", "repair", "./d3");
-  expect([well.code, well.out]).toEqual([0, `${join(cwd, "d3")}: the commit log is whole, nothing to repair\n`]);
+  expect([well.code, well.out]).toEqual([0, `${join(cwd, "d3")}: the commit log is intact, nothing to repair\n`]);
   expect(await server.stop()).toBe(0);
   expect(existsSync(join(SHERD, "rebuild"))).toBe(false);
   const again = await sherd("drive", "repair", "./d{1...4}");
-  expect([again.code, again.out.match(/the commit log is whole/g)?.length]).toEqual([0, 4]);
+  expect([again.code, again.out.match(/the commit log is intact/g)?.length]).toEqual([0, 4]);
   // The repaired drive and one other are enough for every object, also for what was written while it took no writes.
   for (const drive of ["d1", "d2"]) rmSync(join(cwd, drive), { recursive: true });
   await using half = await ServerProcess.start({ cwd });
@@ -113,13 +113,13 @@ test("a repair waits for a server that is examining the drive", async () => {
   // The drive was read in the end.
   expect({ exited: await child.exited, out }).toEqual({
     exited: 1,
-    out: expect.stringContaining("no drive of a deployment"),
+    out: expect.stringContaining("not a formatted drive"),
   });
 });
 
 test("a folder that is no drive is refused, and so is a call without a drive", async () => {
   const refused = await sherd("drive", "repair", "./nothing-here");
-  expect([refused.code, refused.out.includes("no drive of a deployment")]).toEqual([1, true]);
+  expect([refused.code, refused.out.includes("not a formatted drive")]).toEqual([1, true]);
   expect(existsSync(join(cwd, "nothing-here"))).toBe(false);
   const none = await sherd("drive", "repair");
   expect([none.code, none.error.includes("needs the damaged drives")]).toEqual([2, true]);

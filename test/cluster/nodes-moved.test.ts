@@ -31,7 +31,7 @@ test("hosts can be renamed, and drives that two nodes have exchanged are named w
   const cables = [nodes.foldersOf(1)[0], nodes.foldersOf(3)[1]] as [string, string];
   exchange(...cables);
   await nodes.start(1, 2, 3, 4);
-  const told = JSON.stringify(await nodes.said(1, "drive", "in the place of another drive"));
+  const told = JSON.stringify(await nodes.said(1, "drive", "in the position of another drive"));
   for (const place of [`${nodes.urlOf(1)}/proc/self/cwd/1`, `${nodes.urlOf(3)}/proc/self/cwd/2`])
     expect(told).toContain(place);
   expect(LARGE.equals((await nodes.client(3).get("/bucket/large")).bytes)).toBe(true);

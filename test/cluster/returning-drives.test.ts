@@ -46,7 +46,7 @@ test("absent, damaged, misplaced, replaced and returning drives are used again w
   await says(server, "./d3 is not used: format.json: not JSON: restore its format.json");
   expect((await server.client.put("/bucket/without-d3", "x")).status).toBe(200);
   writeFileSync(format, bytes);
-  await says(server, "./d3 is used again");
+  await says(server, "./d3 is back online");
   await says(server, "missed writes replayed");
 
   // Two drives change their places.
@@ -56,8 +56,8 @@ test("absent, damaged, misplaced, replaced and returning drives are used again w
     ["d0", "d2"],
   ] as const)
     move(from, to);
-  await says(server, "./d1 is not used: it is in the place of another drive, ./d2");
-  await says(server, "./d2 is not used: it is in the place of another drive, ./d1");
+  await says(server, "./d1 is not used: it is in the position of another drive, ./d2");
+  await says(server, "./d2 is not used: it is in the position of another drive, ./d1");
   expect((await server.client.put("/bucket/refused", "x")).status).toBe(503);
   expect((await server.client.get("/bucket/old")).bytes.equals(large("old"))).toBe(true);
   for (const [from, to] of [
@@ -66,26 +66,26 @@ test("absent, damaged, misplaced, replaced and returning drives are used again w
     ["d0", "d2"],
   ] as const)
     move(from, to);
-  await says(server, "./d1 is used again");
-  await says(server, "./d2 is used again");
+  await says(server, "./d1 is back online");
+  await says(server, "./d2 is back online");
 
   // An empty drive instead of the fourth; the old one misses a delete that the new one takes, and comes back.
   move("d4", "d4-old");
-  await says(server, "./d4 is not used: there is no folder");
+  await says(server, "./d4 is not used: the directory");
   mkdirSync(at("d4"));
-  await says(server, "./d4 is used, and rebuilt from the others");
+  await says(server, "./d4 is online and is being rebuilt from the other drives");
   await says(server, "rebuild finished");
   expect((await server.client.delete("/bucket/old")).status).toBe(204);
   expect((await server.client.put("/bucket/new", large("new"))).status).toBe(200);
   move("d4", "d4-new");
   move("d4-old", "d4");
-  await says(server, "./d4 is used again");
+  await says(server, "./d4 is back online");
   // 503 if one of the other three is slow.
   expect([404, 503]).toContain((await server.client.get("/bucket/old")).status);
   await says(server, "drive comparison finished");
   // This drive and one other are enough for everything.
   for (const drive of ["d1", "d2"]) move(drive, `${drive}-away`);
-  await says(server, "./d1 is not used: there is no folder");
+  await says(server, "./d1 is not used: the directory");
   expect((await server.client.get("/bucket/new")).bytes.equals(large("new"))).toBe(true);
   expect((await server.client.get("/bucket/without-d3")).text).toBe("x");
   expect([404, 503]).toContain((await server.client.get("/bucket/old")).status);
@@ -118,14 +118,14 @@ test("an empty drive in the place of the only one is not used, so that its keys 
   await server.client.put("/bucket", "");
   expect((await server.client.put("/bucket/key", "x")).status).toBe(200);
   move("only", "only-away");
-  await says(server, "./only is not used: there is no folder");
+  await says(server, "./only is not used: the directory");
   mkdirSync(at("only"));
   await says(server, "./only is not used: it is empty, and too few drives");
   expect((await server.client.get("/bucket/key")).status).toBe(503);
   expect(readdirSync(at("only"))).toEqual([]);
   rmSync(at("only"), { recursive: true });
   move("only-away", "only");
-  await says(server, "./only is used again");
+  await says(server, "./only is back online");
   expect((await server.client.get("/bucket/key")).text).toBe("x");
 });
 

@@ -211,13 +211,13 @@ fuzz("answers of another node", {
   async run(input, chance) {
     const wire = new Wire();
     const client = new CallClient(wire, { clock: CLOCK, room });
-    const { number, answer } = PLAIN_CALLS[chance.pick(names)];
+    const { number, response } = PLAIN_CALLS[chance.pick(names)];
     const asked = client.call({
       number,
       name: "call",
       isTimed: false,
       write: () => undefined,
-      read: ({ fields }) => (answer as Shape<unknown>).read(fields),
+      read: ({ fields }) => (response as Shape<unknown>).read(fields),
     });
     wire.end?.received(checked(input));
     client.close();

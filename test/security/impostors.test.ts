@@ -100,19 +100,19 @@ test("T13, T17: root's password makes nobody a node, no request is upgraded, and
   expect(Number(/^sherd_node_connections_refused_total\S* (\d+)/m.exec(metrics)?.[1])).toBeGreaterThanOrEqual(100);
 
   expect([(await dialling).ok, intruder.drives]).toEqual([false, []]);
-  expect(await nodes.said(1, "node connection refused", "it knows root's password")).not.toBeNull();
+  expect(await nodes.said(1, "node connection refused", "it has the root credentials")).not.toBeNull();
 });
 
 test("T10: who has the address of a stopped node cannot pass another node off for it, or change a call", async () => {
   await nodes.node(4).kill();
   point(4, 3);
-  expect(await nodes.said(1, "node not connected", `takes itself for ${hostOf(3)}`)).not.toBeNull();
+  expect(await nodes.said(1, "node not connected", `identifies itself as ${hostOf(3)}`)).not.toBeNull();
   // Behind the handshake of 170 bytes.
   nameOf(4).alter = (piece, offset) => (offset < 170 ? piece : Buffer.from(piece).fill(0, 4));
   point(4, null);
   nodes.spawn(4);
   point(4, 4);
-  expect(await nodes.said(4, "node connection refused", "bytes were changed on the way")).not.toBeNull();
+  expect(await nodes.said(4, "node connection refused", "message authentication failed")).not.toBeNull();
   nameOf(4).alter = (piece) => piece;
   await untilWhole();
 });
@@ -123,7 +123,7 @@ test("nodes that start under each other's names find themselves when the names a
   point(4, 3);
   for (const number of [3, 4]) nodes.spawn(number);
   expect(await nodes.said(3, "local node identified", hostOf(4))).not.toBeNull();
-  for (const number of [3, 4]) expect(await nodes.said(number, "drive", "in the place of another")).not.toBeNull();
+  for (const number of [3, 4]) expect(await nodes.said(number, "drive", "in the position of another")).not.toBeNull();
   point(3, 3);
   point(4, 4);
   await untilWhole();

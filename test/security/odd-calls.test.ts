@@ -78,7 +78,7 @@ class Attacker {
     const { name, number, bulk = null } = call;
     const { fields } = encoded(call, oddity);
     const answer = await lane.call({ name, number, bulk, isTimed: true, write: (to) => to.raw(fields), read: () => 0 });
-    if (answer.ok || !answer.error.message.includes("out of use")) return answer.ok;
+    if (answer.ok || !answer.error.message.includes("is offline")) return answer.ok;
     // Too many errors in a row. A drive that refuses everything would pass this test without having been tried.
     await Bun.sleep(100);
     return await this.send(call, oddity);

@@ -361,5 +361,5 @@ test("the mark of an unfinished rebuild survives a restart and is removed at its
   expect(await isMarkedForRebuild(disk, drive)).toBe(false);
   cpSync(drive, `${drive}-copy`, { recursive: true });
   rmSync(drive, { recursive: true });
-  expect(markRebuild(disk, drive)).rejects.toThrow("it is not there (ENOENT)");
+  expect(markRebuild(disk, drive)).rejects.toThrow("no such file or directory (ENOENT)");
 });

@@ -23,13 +23,13 @@ test("a node whose clock is ten minutes ahead refuses writes, and hides no write
   const refusal = async (): Promise<string> => (await trial.client(2).put("/trial/shared", "ahead")).text;
   await trial.goesOn(traffic);
   await trial.afflict(2, { clockAheadMs: 600_000 });
-  while (!(await refusal()).includes("clock of this node")) await Bun.sleep(50);
+  while (!(await refusal()).includes("this node's clock")) await Bun.sleep(50);
   await trial.put(1, "/trial/shared", "9 later");
   await trial.shows(ALL, "/trial/shared", "9 later");
   await trial.goesOn(traffic, 30);
   await trial.nodes.node(2).kill();
   await trial.nodes.start(2);
-  expect(await refusal()).toContain("clock of this node");
+  expect(await refusal()).toContain("this node's clock");
   await trial.goesOn(traffic, 30);
   await trial.afflict(2, {});
   await trial.put(2, "/trial/shared", "9 set");

@@ -128,7 +128,7 @@ export class HealSequences {
 
   async stop(): Promise<void> {
     const all = [...this.sequences.values()];
-    for (const one of all) one.drop("the server stops");
+    for (const one of all) one.drop("the server is shutting down");
     await Promise.all(all.map(({ ended }) => ended));
   }
 
@@ -137,7 +137,7 @@ export class HealSequences {
   }
   private stopHere(path: string): SequenceFacts[] {
     const found = this.runningHere().filter(({ facts }) => facts.path === path);
-    for (const one of found) one.stop("an administrator has stopped it");
+    for (const one of found) one.stop("stopped by an administrator");
     return found.map(({ facts }) => facts);
   }
   private pollHere(token: string): SequenceStatus[] {
@@ -189,7 +189,7 @@ class Sequence {
     this.fetched.resolve();
   }
 
-  drop(why = "nobody has asked for its results for ten minutes"): void {
+  drop(why = "its results were not polled for ten minutes"): void {
     this.stop(why);
     this.stopTimer();
     this.forget();

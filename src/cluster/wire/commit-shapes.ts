@@ -55,7 +55,7 @@ function readData(from: MsgpackReader, bulk: Uint8Array | null): DataSource {
     const [path, keepParts, sent] = [names.uploadPath.read(from), partNumbers.read(from), attempts.read(from)];
     return { kind: "upload", path, keepParts, ...(sent === undefined ? {} : { attempts: sent }) };
   }
-  throw new FormatError(`data of an unknown kind ${kind}`);
+  throw new FormatError(`unknown data kind ${kind}`);
 }
 
 /** The version is decoded here, so that an invalid one never reaches a drive. */
@@ -110,7 +110,7 @@ export function readChange(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8A
       metaSys: systemChanges.read(from),
     };
   }
-  if (kind !== CHANGE.replace) throw new FormatError(`a change of an unknown kind ${kind}`);
+  if (kind !== CHANGE.replace) throw new FormatError(`unknown change kind ${kind}`);
   // A change that stages no data has no operation.
   return { kind: "replace", meta: from.bin(), op: names.nameOrNone.read(from), dataDirs: directories.read(from) };
 }
@@ -127,7 +127,7 @@ const NO_STAMPS: readonly Stamp[] = [];
 
 function readFastQuorum(from: MsgpackReader): number {
   const quorum = from.uint();
-  if (quorum > PRECOMMITTED) throw new FormatError(`a fast quorum of ${quorum} drives`);
+  if (quorum > PRECOMMITTED) throw new FormatError(`invalid fast quorum ${quorum}`);
   return quorum;
 }
 

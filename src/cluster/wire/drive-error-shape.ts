@@ -38,7 +38,7 @@ export function writeError(to: MsgpackWriter, { message, detail }: DriveError): 
 
 export function readError(number: number, from: MsgpackReader): DriveError {
   const code = CODES.get(number);
-  if (code === undefined) throw new FormatError(`an error of an unknown number ${number}`);
+  if (code === undefined) throw new FormatError(`unknown error code ${number}`);
   const message = from.str();
   const detail: [string, unknown][] = [];
   for (let left = from.mapHeader(); left > 0; left--) detail.push([from.str(), readDetail(from)]);

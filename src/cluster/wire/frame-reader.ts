@@ -147,7 +147,7 @@ export class FrameReader {
   }
 
   private deliver(head: FrameHead, fields: MsgpackReader, region: Uint8Array | null, isGood: boolean): void {
-    if (!isGood) throw new FormatError(`frame ${head.kind}/${head.number} is not what was sent`);
+    if (!isGood) throw new FormatError(`frame ${head.kind}/${head.number}: checksum mismatch`);
     const { kind, id, number, drive, place } = head;
     this.receiver.onFrame({ kind, id, number, drive, place, fields, region });
   }

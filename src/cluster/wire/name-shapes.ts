@@ -78,7 +78,7 @@ export const objectPath: Shape<ObjectPath> = shape(
 export const changedKey: Shape<ObjectPath> = shape(objectPath.write, (from) => {
   const key = objectPath.read(from);
   if (key.bucket === SYSTEM_BUCKET && key.path.split("/", 1)[0] === SYSTEM_PATHS.sherd)
-    throw new FormatError("a key in the folder of sherd's own files");
+    throw new FormatError("a key in sherd's reserved directory");
   return key;
 });
 

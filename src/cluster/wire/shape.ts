@@ -119,7 +119,7 @@ export function oneOf<T extends string>(words: readonly T[]): Shape<T> {
     (to, word) => to.uint(words.indexOf(word)),
     (from) => {
       const word = words[from.uint()];
-      if (word === undefined) throw new FormatError("a word that is not known");
+      if (word === undefined) throw new FormatError("unknown enumeration value");
       return word;
     },
   );

@@ -273,7 +273,7 @@ class SetListing {
       exhausted.map((entries) => entries.fill()),
     );
     for (const response of responses) {
-      if (response === null) throw new SlowIndex("a drive takes its time to list");
+      if (response === null) throw new SlowIndex("a drive timed out while listing");
       if (!response.ok || response.value === null) throw new NoIndex("a drive lost its key index");
     }
   }

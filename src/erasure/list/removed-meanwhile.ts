@@ -40,10 +40,7 @@ async function correctedPage(options: WalkOptions, request: ListRequest, make: M
     if (!corrected.isTruncated || corrected.entries.length + corrected.commonPrefixes.length > 0) return corrected;
     return await correctedPage(options, { ...request, after: corrected.next, inclusive: false }, make);
   }
-  throw new QuorumError(
-    "ReadQuorum",
-    `too few drives can tell what was removed from ${request.bucket} during the listing`,
-  );
+  throw new QuorumError("ReadQuorum", `too few drives know what was deleted from ${request.bucket} during the listing`);
 }
 
 /**

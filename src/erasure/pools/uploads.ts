@@ -344,7 +344,7 @@ export class Uploads {
     const object = await placeOf(this.pools, ref.bucket, ref.key);
     using _ = await this.pools.locks.acquire(nameOf(object));
     if (!(await new Contention(set, object).clear(this.pools.background)))
-      throw new QuorumError("ReadQuorum", `a write of ${nameOf(object)} is in doubt and cannot be decided yet`);
+      throw new QuorumError("ReadQuorum", `a write of ${nameOf(object)} is in doubt and cannot be resolved yet`);
     return (await this.readParts(ref, only)).parts;
   }
 
@@ -366,7 +366,7 @@ export class Uploads {
       parts = agreedParts(place, responses);
     }
     if (parts === null)
-      throw new QuorumError("ReadQuorum", `too few drives answer for the parts of ${ref.bucket}/${ref.key}`);
+      throw new QuorumError("ReadQuorum", `too few drives responded with the parts of ${ref.bucket}/${ref.key}`);
     return { parts, isPlain: responses.every(({ size }) => size <= parts.length) };
   }
 

@@ -106,7 +106,7 @@ export class CommitRound implements Leaver, Watched {
   /** A drive reports failure as a value, so a rejection is a bug. The commit may have been accepted. */
   private broken(position: number, error: unknown): void {
     this.reject(error);
-    this.answered(position, bad(new DriveError("Io", `a commit was broken off: ${String(error)}`)));
+    this.answered(position, bad(new DriveError("Io", `a commit was aborted: ${String(error)}`)));
   }
 
   /** Records a response that came from the drive itself. */

@@ -347,7 +347,7 @@ function hasSlowDrive(set: ErasureSet, reading: KeyReading | null): boolean {
 
 /** The error for a drive whose late writes have reached its memory limit. */
 function tooLate({ endpoint }: Drive): DriveError {
-  return new DriveError("Faulty", `${endpoint} has not answered many writes that others took`, { endpoint });
+  return new DriveError("Faulty", `${endpoint} has too large a backlog of unfinished writes`, { endpoint });
 }
 
 /**

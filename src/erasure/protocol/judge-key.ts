@@ -46,7 +46,7 @@ export class InDoubt extends QuorumError {
     readonly key: ObjectPath,
     stamp: bigint,
   ) {
-    const words = `an earlier write of ${key.bucket}/${key.path} is in doubt and too few drives answer to decide it`;
+    const words = `an earlier write of ${key.bucket}/${key.path} is in doubt and too few drives responded to resolve it`;
     super("ReadQuorum", words, { key, stamp: stamp.toString() });
   }
 }

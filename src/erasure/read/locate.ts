@@ -172,7 +172,7 @@ export function findVersion(located: LocatedKey, versionId: string | undefined):
   const key = located.pools[0]?.reading.key;
   throw new QuorumError(
     "ReadQuorum",
-    `too few drives answer to tell the newest version of ${key?.bucket}/${key?.path}`,
+    `too few drives responded to determine the newest version of ${key?.bucket}/${key?.path}`,
     { key },
   );
 }

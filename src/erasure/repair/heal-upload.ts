@@ -61,7 +61,7 @@ async function healParts(place: UploadPlace, meta: HealOutcome): Promise<HealOut
   const read = await set.each((drive) => drive.readParts(path, dataDir));
   const answers = read.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
   const parts = agreedParts(place, answers);
-  if (parts === null) throw new QuorumError("ReadQuorum", `too few drives answer for the parts of ${path}`);
+  if (parts === null) throw new QuorumError("ReadQuorum", `too few drives responded with the parts of ${path}`);
   const wanted = new Map(parts.map((part) => [part.number, part]));
   const held = read.map((outcome) => heldOf(outcome, wanted));
   const silent = [...set.positions].filter((i) => held[i] === null || meta.silent.includes(i));

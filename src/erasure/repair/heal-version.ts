@@ -52,7 +52,10 @@ async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how:
   if (await isInDoubt(set, key)) {
     using _ = await locks.acquire(nameOf(key));
     if ((await resolveDoubt(set, key)) === "waiting")
-      throw new QuorumError("ReadQuorum", `a write of ${key.bucket}/${key.path} is in doubt and cannot be decided yet`);
+      throw new QuorumError(
+        "ReadQuorum",
+        `a write of ${key.bucket}/${key.path} is in doubt and cannot be resolved yet`,
+      );
   }
   using _pin = new ReadPin([set], key);
   // Reporting now would make the heal queue do the same work concurrently.

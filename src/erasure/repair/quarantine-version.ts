@@ -133,7 +133,7 @@ async function restoreOn(set: ErasureSet, drive: Drive, version: QuarantinedVers
   using _ = await locks.acquire(nameOf(key));
   // Nothing may be written while an operation is in doubt: the newer stamp would imply that it is resolved.
   if (await isInDoubt(set, key))
-    throw new QuorumError("ReadQuorum", `a write of ${key.bucket}/${key.path} is in doubt and is to be decided first`);
+    throw new QuorumError("ReadQuorum", `a write of ${key.bucket}/${key.path} is in doubt and must be resolved first`);
   const state = await drive.read(key);
   if (!state.ok) throw state.error;
   const meta = state.value.meta === null ? XlMeta.empty() : XlMeta.decode(state.value.meta);

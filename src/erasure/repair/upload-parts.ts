@@ -172,7 +172,7 @@ export async function verifyUnchanged(
     return those.every(({ part }) => held?.get(part.number)?.isInPlace === true);
   };
   if ((await Promise.all([...partsOn].map(isUnchanged))).includes(false))
-    throw new QuorumError("ReadQuorum", "a part was sent again, or a drive failed, while the part was read");
+    throw new QuorumError("ReadQuorum", "a part was uploaded again, or a drive failed, while the part was being read");
 }
 
 function driveAt(set: ErasureSet, position: number): Drive {

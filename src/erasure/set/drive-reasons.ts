@@ -10,9 +10,9 @@ const WORDS: Readonly<Record<DriveErrorCode, string>> = {
   ReadOnly: "read-only",
   Timeout: "too slow",
   Faulty: "offline",
-  NotFound: "without the bucket or what is needed of the upload",
-  Corrupt: "damaged there",
-  Exists: "in the way",
+  NotFound: "missing the bucket or upload data",
+  Corrupt: "corrupt",
+  Exists: "conflicting",
   NotEmpty: "not empty",
   Denied: "not accessible",
 };

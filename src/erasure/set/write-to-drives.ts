@@ -105,7 +105,7 @@ export async function writeToQuorum<T>(set: ErasureSet, what: string, step: Writ
 }
 
 function leftOut({ endpoint }: Drive, response: Promise<DriveOutcome<unknown>>): DriveOutcome<never> {
-  const error = new DriveError("Timeout", `${endpoint} is waited for no longer: others have taken it`, {
+  const error = new DriveError("Timeout", `${endpoint} timed out after the other drives had succeeded`, {
     endpoint,
     isLeftOut: true,
   });

@@ -175,7 +175,7 @@ export class StagedShards implements Staged {
     return stageParts(set, coding, parts, on).catch((error: unknown) => {
       // No version is lost: a client has uploaded a part again, or another request has taken the files.
       if (!(error instanceof QuorumError) || error.code !== "ShardsLost") throw error;
-      throw new QuorumError("WriteQuorum", `the data cannot be coded again: ${error.message}`, error.detail);
+      throw new QuorumError("WriteQuorum", `the data cannot be re-encoded: ${error.message}`, error.detail);
     });
   }
 

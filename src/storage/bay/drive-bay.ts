@@ -145,14 +145,14 @@ export class DriveBay implements OpenedDrive {
     if (drive.hasGap) await this.options.deps.owners?.release(this.path);
     const missing = await drive.missing();
     if (missing !== null) {
-      this.warn(`${missing.message} It is used again as soon as it is there`);
+      this.warn(`${missing.message} It will be brought online as soon as it is back`);
       return true;
     }
     if (!(await drive.wantsReopening())) return false;
     const servedMs = this.options.deps.clock.elapsedMs() - this.attachedMs;
     if (servedMs < this.reopenMs) return false;
     this.reopenMs = servedMs > REOPEN_MS_MAX ? REOPEN_MS_MIN : Math.min(REOPEN_MS_MAX, 2 * this.reopenMs);
-    this.warn(`${this.endpoint} takes no writes and is opened anew`);
+    this.warn(`${this.endpoint} is rejecting writes and is being reopened`);
     return true;
   }
 
@@ -229,7 +229,11 @@ export class DriveBay implements OpenedDrive {
       throw error;
     }
     this.guard.attach(drive);
-    this.warn(isReplaced ? `${this.endpoint} is used, and rebuilt from the others` : `${this.endpoint} is used again`);
+    this.warn(
+      isReplaced
+        ? `${this.endpoint} is online and is being rebuilt from the other drives`
+        : `${this.endpoint} is back online`,
+    );
     await this.options.set.arrived(this, { drive, isReplaced });
   }
 

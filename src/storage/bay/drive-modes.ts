@@ -26,7 +26,7 @@ export async function closeSystemFolder(disk: DriveDisk, root: string): Promise<
   await disk.run([step.chmod(folder, CLOSED)]);
   // Some file systems ignore modes but report success.
   if (!isOpenToAny(await modeOf(disk, folder))) return null;
-  return `other users of this machine can read ${folder}, which holds keys and passwords, and sherd may not close it: chmod 700 ${folder} as its owner, or mount a file system without permissions with umask=077`;
+  return `other users of this machine can read ${folder}, which holds keys and passwords, and sherd cannot restrict it: chmod 700 ${folder} as its owner, or mount a file system without permissions with umask=077`;
 }
 
 /** True if users outside the owner's group can read buckets on the drive, or replace them. */

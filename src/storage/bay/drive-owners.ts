@@ -124,9 +124,9 @@ export class DriveOwners {
       await Promise.all(roots.map((root) => this.release(root)));
       const who = [...held].map(([other, theirs]) => inUse(theirs, other)).join("; ");
       if (clock.elapsedMs() >= untilMs) throw new OwnerError("InUse", `${who}. ${ONE_AT_A_TIME}`);
-      if (!isLogged) log(`${who}: waiting up to ${Math.ceil(waitMs / 1000)} s for it to end`);
+      if (!isLogged) log(`${who}: waiting up to ${Math.ceil(waitMs / 1000)} s for it to exit`);
       isLogged = true;
-      if (stop?.aborted === true) throw new OwnerError("Stopped", "told to stop while its drives were in use");
+      if (stop?.aborted === true) throw new OwnerError("Stopped", "stopped while waiting for drives that are in use");
       await clock.sleep(RETRY_MS + (this.options.rng.fill(new Uint8Array(1))[0] as number));
     }
   }

@@ -91,7 +91,7 @@ export async function inspectRoot(place: Place): Promise<Root> {
   const { path, disk, remote = null } = place;
   if (remote !== null) {
     const reading = await remote.readFormat();
-    const trouble = reading.kind === "offline" ? "its node does not answer" : null;
+    const trouble = reading.kind === "offline" ? "its node is not responding" : null;
     return { ...unreadable(place, { trouble }), reading };
   }
   const folder = await statOf(disk, path);
@@ -214,7 +214,7 @@ export async function whyNot({ disk, path }: Pick<Place, "disk" | "path">, errno
     const who = `${part} belongs to user ${userName(owner)}, sherd runs as user ${userName(own)}`;
     return `${errnoWords(errno)}: ${who}: chown -R ${own} ${path}`;
   }
-  return `${errnoWords(errno)}: sherd runs as user ${userName(own)}: look at the permissions of ${path} and of the folders above it`;
+  return `${errnoWords(errno)}: sherd runs as user ${userName(own)}: check the permissions of ${path} and of its parent directories`;
 }
 
 function userName(id: number): string {

@@ -91,20 +91,20 @@ function fromVersion1(deploymentId: string, xl: Json): ParsedFormat {
 }
 
 function asIds(value: unknown): string[] {
-  if (!Array.isArray(value)) throw new FormatError("format.json: a set is no list");
+  if (!Array.isArray(value)) throw new FormatError("format.json: a set is not a list");
   return value.map((id: unknown) => asText(id, "a drive id"));
 }
 
 /** Checks the rules for a single file. */
 export function validateFormat(format: DriveFormat, isSingle = isSingleDrive(format)): void {
   const { sets, deploymentId, driveId } = format;
-  if (!isUuidText(deploymentId)) throw new FormatError("format.json: the deployment id is no UUID");
+  if (!isUuidText(deploymentId)) throw new FormatError("format.json: the deployment id is not a UUID");
   const setSize = sets[0]?.length ?? 0;
   if (setSize === 0) throw new FormatError("format.json: no drives");
   if (sets.some((set) => set.length !== setSize)) throw new FormatError("format.json: sets of different sizes");
   if (isSingle && !isSingleDrive(format)) throw new FormatError("format.json: a single drive with more than one drive");
   const ids = sets.flat();
-  if (!ids.every(isUuidText)) throw new FormatError("format.json: a drive id is no UUID");
+  if (!ids.every(isUuidText)) throw new FormatError("format.json: a drive id is not a UUID");
   if (new Set(ids).size !== ids.length) throw new FormatError("format.json: a drive occurs twice");
   if (driveId === OFFLINE_DRIVE_ID || !ids.includes(driveId))
     throw new FormatError("format.json: this drive is not in its sets");
@@ -247,6 +247,6 @@ export function judgeDrive(reading: FormatReading, reference: DriveFormat, posit
   if (layoutKey(format) !== layoutKey(reference))
     return { kind: "refused", reason: "it belongs to another pool", belongsAt: null };
   const own = positionOf(reference, format.driveId);
-  if (own !== position) return { kind: "refused", reason: "it is in the place of another drive", belongsAt: own };
+  if (own !== position) return { kind: "refused", reason: "it is in the position of another drive", belongsAt: own };
   return { kind: "accepted", format };
 }

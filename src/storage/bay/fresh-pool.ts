@@ -38,14 +38,14 @@ export async function whyNotMounted(roots: readonly Root[]): Promise<string | nu
   if (existing.length > 0) {
     const which = existing.map(({ endpoint }) => endpoint).join(", ");
     const words = `on the root file system and not formatted: ${which}. Are these drives not mounted? Nothing was written`;
-    return `${words}. Mount them and start again. If the data are to lie there, start with --allow-root-drive (or MINIO_CI_CD=1), or name folders that do not exist yet: they are made`;
+    return `${words}. Mount them and start again. To store data there anyway, start with --allow-root-drive (or MINIO_CI_CD=1), or name directories that do not exist yet, which will be created`;
   }
   // For example `/mnt/disk1/data`, each in its own empty directory. New sibling directories are taken to be a test
   // setup.
   const below = roots.filter(({ mount }) => mount === "below empty folder");
   if (below.length < 2 || new Set(below.map(({ above }) => above)).size < below.length) return null;
   const which = below.map(({ above }) => above).join(", ");
-  return `empty folders on the root file system: ${which}. Are the drives not mounted there? Nothing was written. Mount them and start again. If the data are to lie there, start with --allow-root-drive (or MINIO_CI_CD=1)`;
+  return `empty directories on the root file system: ${which}. Are the drives not mounted there? Nothing was written. Mount them and start again. To store data there anyway, start with --allow-root-drive (or MINIO_CI_CD=1)`;
 }
 
 /**
@@ -105,7 +105,7 @@ export async function prepare(
   const make = root.device < 0 ? [step.mkdirPath(root.path, root.above)] : [];
   const writing = root.disk.run([...make, ...prepareFormat(root.path, tmp, format), step.syncfs(root.path)]);
   const written = await whileResponsive(root.disk, clock, writing);
-  if (written === null) return "it does not answer";
+  if (written === null) return "it is not responding";
   return written.error === 0 ? null : await whyNot(root, written.error);
 }
 

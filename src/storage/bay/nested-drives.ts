@@ -12,11 +12,11 @@ export async function nestingOf({ disk, path }: Pick<Place, "disk" | "path">): P
     (await disk.run([step.stat(`${folder}/${SYSTEM_BUCKET}/format.json`)])).error === 0;
   for (let above = path; above !== "/"; ) {
     above = parentOf(above);
-    if (await isDrive(above)) return `it lies inside of the drive ${above}: name that drive, or a folder outside of it`;
+    if (await isDrive(above)) return `it is inside the drive ${above}: name that drive, or a directory outside of it`;
   }
   for (const name of (await namesIn(disk, path)) ?? [])
     if (await isDrive(`${path}/${name}`))
-      return `it is no drive, and has drives inside, such as ${path}/${name}: name those, or another folder`;
+      return `it is not a drive but contains drives, such as ${path}/${name}: name those, or another directory`;
   return null;
 }
 

@@ -187,15 +187,15 @@ async function use(
   const end = opening?.then(({ drive }) => drive?.close()) ?? null;
   return { ...unused(UNRESPONSIVE), opening: end };
 }
-const UNRESPONSIVE = "it does not answer. It is used as soon as it does";
+const UNRESPONSIVE = "it is not responding. It will be used as soon as it does";
 
 /** Lists why drives could not be read, for the end of a message. */
 function troublesOf(roots: readonly Root[]): string {
   const reasons = roots.flatMap(({ endpoint, isSilent, trouble, reading, mount, device }) => {
     const isAbsent =
-      device < 0 && reading.kind === "unformatted" ? "there is no folder: is its drive not mounted?" : null;
+      device < 0 && reading.kind === "unformatted" ? "the directory does not exist: is its drive not mounted?" : null;
     const isEmpty = mount === "root" ? "it is empty and on the root file system: is its drive not mounted?" : null;
-    const words = isSilent ? "it does not answer" : (trouble ?? isAbsent ?? isEmpty);
+    const words = isSilent ? "it is not responding" : (trouble ?? isAbsent ?? isEmpty);
     const why = reading.kind === "corrupt" ? reading.reason : words;
     return why === null ? [] : [`${endpoint}: ${why}`];
   });
@@ -249,7 +249,7 @@ async function openFresh(options: OpenPoolOptions, { root, format, tmp }: Fresh)
     return there.device < 0 ? unused(there.trouble ?? "it is gone") : await open(options, there, format, false);
   })();
   const opened = await whileResponsive(root.disk, options.clock, opening.then(boxed));
-  const why = opened === null ? "it does not answer" : opened.value.why;
+  const why = opened === null ? "it is not responding" : opened.value.why;
   if (opened === null || why !== null) throw new StartError("NoAccess", `${root.endpoint} cannot be formatted: ${why}`);
   return { ...opened.value, opening: null };
 }

@@ -82,7 +82,7 @@ export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdic
     case "heal":
       return await takeReplacement(deps, root, verdict.format, pool);
     case "offline":
-      return unused(root.trouble ?? "it does not answer");
+      return unused(root.trouble ?? "it is not responding");
     case "refused":
       return unused(refusalText(root, verdict, pool));
   }
@@ -106,14 +106,14 @@ export function refusalText(
 function objectionTo(deps: DriveDeps, root: Root, pool: Pool): string | null {
   const unmounted = unmountedIn(deps, root, pool);
   if (unmounted !== null || pool.canRebuild || deps.acceptLoss === true) return unmounted;
-  return "it is empty, and too few drives of its set are whole to rebuild it: mount the drive that belongs there, or bring the others back. If they are lost for good, start with --accept-loss";
+  return "it is empty, and too few drives of its set are intact to rebuild it: mount the drive that belongs there, or bring the others back. If they are lost for good, start with --accept-loss";
 }
 
 function unmountedIn({ allowRootDrive }: DriveDeps, { mount, path }: Root, { isStarting }: Pool): string | null {
   if (mount === "mounted" || mount === "below new mount") return null;
   if (allowRootDrive && (mount === "root" || isStarting)) return null;
   if (mount !== "root")
-    return `there is no folder ${path}: is its drive not mounted? Mount it. If it is mounted, make the folder: it is rebuilt there`;
+    return `the directory ${path} does not exist: is its drive not mounted? Mount it. If it is mounted, create the directory, and the drive is rebuilt there`;
   return "it is empty and on the root file system while the other drives are formatted: is its drive not mounted? Mount it; if it is meant to be there, start with --allow-root-drive";
 }
 
@@ -126,7 +126,7 @@ async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat
   const isAbsent = found.device < 0;
   if (isAbsent) await found.disk.run([step.mkdirPath(found.path, found.above)]);
   const root = isAbsent ? await inspectRoot(found) : found;
-  if (root.device < 0) return unused(root.trouble ?? "its folder cannot be made");
+  if (root.device < 0) return unused(root.trouble ?? "its directory cannot be created");
   try {
     await markRebuild(root.disk, root.path);
   } catch (error) {
@@ -163,11 +163,11 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
   if (typeof claim === "object") return unused(inUse(["it"], claim.heldBy));
   if (commitLog?.reservesSpace === true) await releaseStartSpace(root.disk, root.path);
   const guard = (await owners?.mark(root.path)) ?? [];
-  if (typeof guard === "number") return unused(`its owner cannot be written there: ${await whyNot(root, guard)}`);
+  if (typeof guard === "number") return unused(`its owner file cannot be written: ${await whyNot(root, guard)}`);
   const stillOpen = await closeSystemFolder(root.disk, root.path);
   if (stillOpen !== null) warn(stillOpen);
   if (owners?.isTakeover(root.path) === true && (await detachLog(root.disk, root.path)) !== 0)
-    return unused("its commit log cannot be copied, which another process may still write");
+    return unused("its commit log, which another process may still write to, cannot be copied");
   const drive = await LocalDrive.open({
     guard,
     id: format.driveId,

@@ -252,7 +252,7 @@ export class ApplyLog {
 
   /** Handles a drive whose directory has disappeared: nothing was applied, and the log waits for it to return. */
   private onMissing(failure: DriveError): void {
-    if (!this.isMissing) this.parts.warn(`${failure.message}: is the drive mounted? Its commit log waits`);
+    if (!this.isMissing) this.parts.warn(`${failure.message}: is the drive mounted? Applying its commit log is paused`);
     this.isMissing = true;
   }
 
@@ -270,7 +270,7 @@ export class ApplyLog {
       health.end(untilStart(failure));
       return;
     }
-    health.suspend(withConsequence(failure, "the drive takes no writes until its tree can be written"), async () => {
+    health.suspend(withConsequence(failure, "the drive rejects writes until its file system is writable"), async () => {
       using _ = await this.passLock.acquire("");
       return (await this.applyUpTo(log.durableSequence, () => true)) === null;
     });
@@ -322,7 +322,7 @@ export class ApplyLog {
   private becomeFull(full: DriveError | null): void {
     const { warn, files } = this.parts;
     if (full !== null && this.full === null) warn(full.message);
-    if (full === null && this.full !== null) warn(`${files.endpoint}: there is space again`);
+    if (full === null && this.full !== null) warn(`${files.endpoint}: space is available again`);
     this.full = full;
   }
 
@@ -370,7 +370,7 @@ export class ApplyLog {
       if (errno <= 0 || owner === null || (op !== Op.place && op !== Op.unlink)) continue;
       failed ??= this.judge(owner, errno);
     }
-    if (failed === null && error !== 0) failed = this.parts.files.error("bring the commit log to its place", error);
+    if (failed === null && error !== 0) failed = this.parts.files.error("apply the commit log", error);
     return failed;
   }
 
@@ -383,12 +383,12 @@ export class ApplyLog {
     const failure = this.error(entry, errno);
     if (failure.code !== "NoSpace") return failure;
     this.deferred.add(entry);
-    this.fullNow ??= withConsequence(failure, "the drive takes deletes only until there is space");
+    this.fullNow ??= withConsequence(failure, "the drive accepts only deletes until there is space");
     return null;
   }
 
   private error({ key }: Entry, errno: number): DriveError {
-    return this.parts.files.error(`bring ${key.bucket}/${key.path} from the commit log to its place`, errno);
+    return this.parts.files.error(`apply ${key.bucket}/${key.path} from the commit log`, errno);
   }
 
   private removal(entry: Entry): Step[] {
@@ -451,7 +451,7 @@ export class ApplyLog {
     if (unsynced !== null) return unsynced;
     const next: CheckpointNote = { sequence, floor: memory.highest, isClean: false, session, mark, ...place };
     const noted = await note.write(next);
-    if (noted !== 0) return files.error("note the checkpoint", noted);
+    if (noted !== 0) return files.error("write the checkpoint", noted);
     this.checkpointSequence = sequence;
     this.checkpointMs = this.parts.clock.elapsedMs();
     log.release(sequence);
@@ -506,7 +506,7 @@ function isAbsence({ detail }: DriveError): boolean {
 }
 
 function withConsequence(failure: DriveError, what: string): DriveError {
-  const words = `${failure.message}: ${what}. What was acknowledged stays in the commit log and is read from there`;
+  const words = `${failure.message}: ${what}. Acknowledged writes stay in the commit log and remain readable`;
   return new DriveError(failure.code, words, failure.detail);
 }
 
@@ -516,6 +516,6 @@ function withConsequence(failure: DriveError, what: string): DriveError {
 function untilStart(failure: DriveError): DriveError {
   return withConsequence(
     new DriveError("ReadOnly", failure.message, failure.detail),
-    "the drive takes no writes until sherd is started again",
+    "the drive rejects writes until sherd is restarted",
   );
 }

@@ -158,7 +158,7 @@ export class DriveLog {
     if (end.value.damage === null) {
       const begun = await drive.begin();
       if (begun?.code !== "NoSpace") return begun === null ? good(drive) : bad(begun);
-      const words = `${begun.message}: the drive takes no writes until there is space for its commit log; reads go on`;
+      const words = `${begun.message}: the drive rejects writes until there is space for its commit log; reads continue`;
       drive.health.suspend(new DriveError("NoSpace", words, begun.detail), async () => (await drive.begin()) === null);
       return good(drive);
     }
@@ -167,7 +167,7 @@ export class DriveLog {
     drive.health.end(
       new DriveError(
         "ReadOnly",
-        `${endpoint}: the commit log is damaged: ${end.value.damage}. The drive takes no writes; reads go on. Run: sherd drive repair ${endpoint}: what is whole is kept, and the other drives bring the rest`,
+        `${endpoint}: the commit log is damaged: ${end.value.damage}. The drive rejects writes; reads continue. Run: sherd drive repair ${endpoint}: intact records are kept, and the rest is rebuilt from the other drives`,
       ),
     );
     return good(drive);
@@ -202,7 +202,7 @@ export class DriveLog {
     // The second write allocates the note's other slot, so that no checkpoint needs a new block.
     const isNew = this.reserve !== null && !this.at.isKnown;
     const noted = (await noteFile.write(next)) || (isNew ? await noteFile.write(next) : 0);
-    if (noted !== 0) return files.error("note the start", noted);
+    if (noted !== 0) return files.error("write the initial checkpoint", noted);
     const synced = await groupSync.sync();
     if (synced !== 0) return files.error("sync", synced);
     await this.reserve?.open();
@@ -239,7 +239,7 @@ export class DriveLog {
   /** Stops as if the process had been killed. The next open recovers what is durable. */
   async abandon(): Promise<void> {
     const { endpoint } = this.options.files;
-    this.health.leave(new DriveError("Faulty", `${endpoint} is out of use`));
+    this.health.leave(new DriveError("Faulty", `${endpoint} is offline`));
     await this.log.quiet();
     await this.apply.close();
     await this.health.close();
@@ -344,7 +344,7 @@ async function replay(options: DriveLogOptions, opened: Opened): Promise<DriveOu
     return bad(files.error("read the commit log (with sherd stopped, sherd drive repair keeps what can be read)", end));
   const kept = changes?.after ?? 0;
   if (end.damage !== null || (end.segment !== null && kept > end.sequence))
-    changes?.giveUp("its commit log is not whole");
+    changes?.giveUp("its commit log is incomplete");
   if (damage !== null || end.damage !== null) return good({ ...end, damage: damage ?? end.damage });
   const failed = await recovery.finish();
   // The index may hold higher sequences than a log that starts over.

@@ -218,7 +218,7 @@ const UNREAD = new Uint8Array(0);
  */
 export function unfinished(files: DriveFiles, key: ObjectPath, errno: number): DriveError {
   const { endpoint } = files;
-  const what = `${endpoint}: the data of ${key.bucket}/${key.path} cannot be brought to their place: ${errnoWords(errno)}`;
+  const what = `${endpoint}: the data of ${key.bucket}/${key.path} cannot be moved into place: ${errnoWords(errno)}`;
   return new DriveError("Io", what, { endpoint, errno });
 }
 

@@ -484,7 +484,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     if (!gate.isKnown(key.bucket)) {
       const { error } = await files.disk.run([step.stat(files.bucketDirectory(key.bucket))], true);
       if (error === Errno.ENOENT) return noBucket(files, key.bucket);
-      if (error !== 0) return files.error(`look at bucket ${key.bucket}`, error);
+      if (error !== 0) return files.error(`stat bucket ${key.bucket}`, error);
       gate.learn(key.bucket);
     }
     if (newDirs.length === 0) return null;

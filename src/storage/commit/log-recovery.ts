@@ -220,7 +220,7 @@ export class LogRecovery {
           // If the bucket is gone or the target exists, there is nothing to redo. After any other error the drive lacks
           // the data and is not a holder.
           if (brought !== 0 && !SUPERSEDED.includes(brought))
-            return files.error(`bring data of ${nameOf(move.key)}`, brought);
+            return files.error(`move data of ${nameOf(move.key)}`, brought);
         }
         continue;
       }
@@ -257,10 +257,10 @@ export class LogRecovery {
     const own = image.ok && image.value !== null ? stampOf(image.value) : entry.stamp;
     // A file that cannot be decoded has no time. It may be a torn write from applying the log.
     if (tree.value === null || !isReadable(tree.value) || stampOf(tree.value) <= own) {
-      warn(`${where}: what sherd had acknowledged is newer and is written over it`);
+      warn(`${where}: the version that sherd acknowledged is newer and overwrites it`);
       return;
     }
-    warn(`${where}: it is newer than what sherd had acknowledged and stays`);
+    warn(`${where}: it is newer than the version that sherd acknowledged and is kept`);
     overlay.drop(entry);
   }
 }

@@ -213,7 +213,7 @@ export class SpaceReserve {
     if (this.refusal === null) return;
     this.refusal = null;
     segments.isCapped = false;
-    this.deps.warn(`${this.deps.files.endpoint}: takes new data again`);
+    this.deps.warn(`${this.deps.files.endpoint}: accepting new data again`);
   }
 
   private async writeBallast(path: string, mib: number): Promise<boolean> {
@@ -234,7 +234,7 @@ export class SpaceReserve {
     segments.isCapped = true;
     this.tighten(true);
     if (this.refusal !== null) return;
-    const words = `${endpoint}: the drive is full, and takes no new data until there is space. Deletes and reads go on`;
+    const words = `${endpoint}: the drive is full, and rejects new data until there is space. Deletes and reads continue`;
     this.refusal = new DriveError("NoSpace", words, { endpoint });
     warn(words);
   }

@@ -239,7 +239,8 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   }
   readRun(file: ShardFile, run: FrameRun): Promise<DriveOutcome<void>> {
     const local = this.drive?.local ?? null;
-    if (local === null) return Promise.resolve(bad(new DriveError("Faulty", `${this.endpoint} is in no place here`)));
+    if (local === null)
+      return Promise.resolve(bad(new DriveError("Faulty", `${this.endpoint} is not attached to this node`)));
     return this.refused() ?? this.held(this.run(local.readRun(file, run)));
   }
   copyNow(key: ObjectPath, into: Uint8Array): number {
@@ -294,7 +295,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   hung(what: string): { readonly ok: false; readonly error: DriveError } {
     this.timeouts++;
     this.become("faulty");
-    const words = `${this.endpoint}: ${what} did not answer in ${this.deadlineMs} ms`;
+    const words = `${this.endpoint}: ${what} timed out after ${this.deadlineMs} ms`;
     return bad(new DriveError("Timeout", words, {}));
   }
 
@@ -318,7 +319,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     const call = this.watch.begin(() => {
       this.timeouts++;
       this.become("faulty");
-      const error = new DriveError("Timeout", `${this.endpoint}: data did not pass in ${deadlineMs} ms`);
+      const error = new DriveError("Timeout", `${this.endpoint}: data transfer timed out after ${deadlineMs} ms`);
       this.overdue++;
       const free = (): void => {
         this.overdue--;
@@ -403,12 +404,12 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   private refusal(): DriveError | null {
     if (this.health === "faulty") {
       this.refusedCalls++;
-      return new DriveError("Faulty", `${this.endpoint} is out of use until it answers again`);
+      return new DriveError("Faulty", `${this.endpoint} is offline until it responds again`);
     }
     const max = this.options.inFlightMax ?? IN_FLIGHT_MAX;
     if (this.inFlight < max) return null;
     this.troubles++;
-    return new DriveError("Faulty", `${this.endpoint}: ${max} calls are under way already`);
+    return new DriveError("Faulty", `${this.endpoint}: ${max} calls are already in flight`);
   }
 
   private judge(error: DriveError | null): void {

@@ -241,7 +241,7 @@ export class DriveFiles {
     if (path !== "") return found;
     const { error } = await this.disk.run([step.stat(this.escapedDirectory(bucket))], true);
     if (error === Errno.ENOENT || error === Errno.ENOTDIR) return found;
-    if (error !== 0) return bad(this.error(`look for escaped keys of ${bucket}`, error));
+    if (error !== 0) return bad(this.error(`stat the escaped keys of ${bucket}`, error));
     return good([...found.value, { name: ESCAPED, isDirectory: true }]);
   }
 

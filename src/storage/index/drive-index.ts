@@ -115,7 +115,7 @@ export class DriveIndex implements CommitSink {
 
   /** Closes the index without a clean mark. The next open replays what it may lack, or rebuilds it. */
   async abandon(): Promise<void> {
-    this.stopping.abort(new Error("the drive is out of use"));
+    this.stopping.abort(new Error("the drive is offline"));
     await this.building;
     const { index } = this;
     this.index = null;
@@ -243,7 +243,7 @@ export class DriveIndex implements CommitSink {
   async check(): Promise<boolean> {
     const { index } = this;
     if (!this.isComplete || index === null || (await index.check())) return true;
-    if (this.index === index) this.lose(new TableError("Damaged", "its file is not as it was written"));
+    if (this.index === index) this.lose(new TableError("Damaged", "its file is corrupt"));
     return false;
   }
 
@@ -261,7 +261,7 @@ export class DriveIndex implements CommitSink {
     const opened = await KeyIndex.open(tables, this.path, (error) => this.lose(error), clock);
     if (opened === "absent") return null;
     if (opened === "damaged") {
-      this.options.warn(`${this.options.endpoint}: the key index is damaged and is built anew`);
+      this.options.warn(`${this.options.endpoint}: the key index is damaged and is being rebuilt`);
       return null;
     }
     const identity = opened.getNote(IDENTITY);
@@ -283,7 +283,7 @@ export class DriveIndex implements CommitSink {
       step.writeFile(this.markPath, text, { exclusive: true, sync: true }),
     ]);
     if (error !== 0)
-      this.options.warn(`${this.options.endpoint}: the mark of the key index is not written: ${errnoWords(error)}`);
+      this.options.warn(`${this.options.endpoint}: cannot write the mark of the key index: ${errnoWords(error)}`);
   }
 
   /** Discards the index: listings walk the directories while a new one is built. */
@@ -348,7 +348,7 @@ export class DriveIndex implements CommitSink {
       end: async (rows, position) => {
         const touched = this.touched ?? new Set<string>();
         this.touched = null;
-        if (this.index !== index) throw new TableError("Io", "the key index was lost while it was built");
+        if (this.index !== index) throw new TableError("Io", "the key index was lost while it was being built");
         index.found(rows.filter((row: TableChange) => !touched.has(`${row.group}/${row.key}`)));
         index.setNote(BUILT_TO, position);
         await index.room();

@@ -156,7 +156,7 @@ export class LocalDrive implements Drive {
           });
     // Must come before tmp is replaced. MinIO empties tmp at its start, and the index's mark with it.
     const unmarked = (await index?.readMark()) === false ? await markForeign(files) : 0;
-    if (unmarked !== 0) warn(files.error("note that another server has used the drive", unmarked).message);
+    if (unmarked !== 0) warn(files.error("record that another server has used the drive", unmarked).message);
     const log = await DriveLog.open({
       files,
       disk,
@@ -275,7 +275,7 @@ export class LocalDrive implements Drive {
     const { error, failedStep } = await this.disk.run([step.stat(this.files.system), step.mkdir(directory)]);
     if (error !== 0 && failedStep === 0) return bad(this.files.away(error));
     if (error === Errno.EEXIST && (await this.disk.run([step.stat(`${directory}/.`)], true)).error === Errno.ENOTDIR)
-      return bad(new DriveError("Denied", `${this.endpoint}: a file lies where the bucket ${bucket} is to be`));
+      return bad(new DriveError("Denied", `${this.endpoint}: a file is in the way of the bucket ${bucket}`));
     if (error !== 0) return this.files.outcome(`make bucket ${bucket}`, error);
     return this.files.outcome("sync", await this.groupSync.sync());
   }
@@ -461,7 +461,7 @@ export class LocalDrive implements Drive {
     if (error === 0) return good(true);
     await hold.release();
     if (error === Errno.ENOENT || error === Errno.ENOTDIR) return good(false);
-    return bad(this.files.error("look at a data directory", error));
+    return bad(this.files.error("stat a data directory", error));
   }
   async release(key: ObjectPath): Promise<DriveOutcome<void>> {
     await this.log.commits.held.release(nameOf(key));

@@ -171,7 +171,7 @@ export class LocalMaintenance implements DriveMaintenance {
     const statBuffer = new BigUint64Array(new ArrayBuffer(1024));
     const { error } = await this.disk.run([step.stat(path, new Uint8Array(statBuffer.buffer))], true);
     if (error === Errno.ENOENT || error === Errno.ENOTDIR) return await this.files.absent();
-    if (error !== 0) return bad(this.files.error("look at a data directory", error));
+    if (error !== 0) return bad(this.files.error("stat a data directory", error));
     const entries = await this.files.readDirectory(path);
     if (!entries.ok) return entries;
     const onlyParts = entries.value.every((entry) => !entry.isDirectory && /^part\.\d{1,5}$/.test(entry.name));
@@ -182,7 +182,9 @@ export class LocalMaintenance implements DriveMaintenance {
     const state = await this.options.read(key);
     if (!state.ok) return state;
     if (this.options.isHeld(key) || dataDirsIn(state.value).has(name))
-      return bad(new DriveError("NotEmpty", `${this.files.endpoint}: ${nameOf(key)} is read, or refers to ${name}`));
+      return bad(
+        new DriveError("NotEmpty", `${this.files.endpoint}: ${nameOf(key)} is being read, or refers to ${name}`),
+      );
     return await this.files.discardDirectory(key, name);
   }
 

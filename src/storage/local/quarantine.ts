@@ -84,7 +84,7 @@ export class Quarantine {
     const entries = await this.files.readDirectory(from);
     if (!entries.ok) return entries.error.code === "NotFound" ? good(undefined) : entries;
     const made = await this.files.disk.run([step.mkdir(to, Ignore.eexist)]);
-    if (made.error !== 0) return bad(this.files.error("make a folder of quarantine", made.error));
+    if (made.error !== 0) return bad(this.files.error("create a quarantine directory", made.error));
     const names = entries.value.filter((entry) => !entry.isDirectory).map(({ name }) => name);
     for (let at = 0; at < names.length; at += LINKS_AT_ONCE) {
       const steps = names

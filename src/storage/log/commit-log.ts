@@ -343,7 +343,7 @@ export class CommitLog {
     const { endpoint, health } = this.options;
     const failure = new DriveError(
       "ReadOnly",
-      `${endpoint}: another process has taken the drive; this one writes no more to it`,
+      `${endpoint}: another process has taken over the drive; this one has stopped writing to it`,
     );
     health.end(failure);
     return failure;
@@ -352,7 +352,7 @@ export class CommitLog {
   /** Fails the log after a failed fsync, because the on-disk state is unknown. So is the outcome of this batch. */
   private lose(errno: number): DriveError {
     const { endpoint, health } = this.options;
-    const words = `the commit log cannot be synced: ${errnoWords(errno)}. The drive takes no writes until it can be opened anew, which is tried; reads go on`;
+    const words = `the commit log cannot be synced: ${errnoWords(errno)}. The drive rejects writes until it is reopened, which is retried automatically; reads continue`;
     health.end(new DriveError("ReadOnly", `${endpoint}: ${words}`, { endpoint, errno }));
     return new DriveError("Io", `${endpoint}: sync the commit log: ${errnoWords(errno)}`, { endpoint, errno });
   }
@@ -378,8 +378,8 @@ export class CommitLog {
     const { endpoint, health } = this.options;
     const isFull = errno === Errno.ENOSPC || errno === Errno.EDQUOT;
     const isTemporary = isFull || errno === Errno.EROFS;
-    const until = isTemporary ? "it can be written again" : "it can be opened anew, which is tried";
-    const words = `the commit log cannot be written: ${errnoWords(errno)}. The drive takes no writes until ${until}; reads go on. To mend it, ${errnoRemedy(errno)}`;
+    const until = isTemporary ? "it is writable again" : "it is reopened, which is retried automatically";
+    const words = `the commit log cannot be written: ${errnoWords(errno)}. The drive rejects writes until ${until}; reads continue. To fix this, ${errnoRemedy(errno)}`;
     const failure = new DriveError(isFull ? "NoSpace" : "ReadOnly", `${endpoint}: ${words}`, { endpoint, errno });
     if (isTemporary) health.suspend(failure, attempt);
     else health.end(failure);

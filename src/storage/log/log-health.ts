@@ -100,6 +100,6 @@ export class LogHealth {
     this.failure = null;
     this.attempt = null;
     this.stopTimer?.();
-    this.options.warn(`${this.options.endpoint}: takes writes again`);
+    this.options.warn(`${this.options.endpoint}: accepting writes again`);
   }
 }

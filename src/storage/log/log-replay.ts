@@ -94,7 +94,7 @@ class LogReader {
       if (header === null || header.sequence !== this.expected) return from + at;
       const decoded = decodeBody(bytes, at, header);
       if (decoded === null) {
-        this.damage = `the record ${header.sequence} in segment-${segment.index} is of a kind that this version does not know`;
+        this.damage = `record ${header.sequence} in segment-${segment.index} has a type that this version does not know`;
         return from + at;
       }
       const more = this.each({ ...decoded, sequence: header.sequence, segment, offset: from + at });
@@ -130,7 +130,7 @@ class LogReader {
       if (rest === "nothing") continue;
       torn.push(segment);
       if (rest === "later")
-        this.damage ??= `the record ${this.expected} is damaged or missing, and later ones are there (segment-${segment.index})`;
+        this.damage ??= `record ${this.expected} is damaged or missing, but later records exist (segment-${segment.index})`;
     }
     return torn;
   }

@@ -58,7 +58,7 @@ export interface RepairReport {
 export async function repairLog(options: RepairOptions): Promise<RepairReport> {
   const { disk, root, size } = options;
   const format = await disk.run([step.stat(`${root}/${SYSTEM_BUCKET}/format.json`)]);
-  if (format.error !== 0) fail(root, "there is no format.json: this is no drive of a deployment", format.error);
+  if (format.error !== 0) fail(root, "there is no format.json: this is not a formatted drive", format.error);
   const intact = {
     drive: root,
     damage: null,
@@ -148,7 +148,7 @@ class Repair {
       const bytes = segments.get(segment) ?? (await readSegment(this.options.disk, segment)).bytes;
       segments.set(segment, bytes);
       const decoded = decodeRecord(bytes, offset, mark);
-      if (decoded === null) fail(this.options.root, "the log changes while it is repaired: is a server running?", 0);
+      if (decoded === null) fail(this.options.root, "the log changed during the repair: is a server running?", 0);
       await each(bytes.subarray(offset, end), decoded.record, place);
       this.options.onProgress?.(index + 1, found.records.length);
     }
@@ -183,7 +183,7 @@ class Repair {
     const first = await this.writeSegments(found);
     await this.moveAside(movedTo);
     // The key index may have seen more or fewer changes than the log now has.
-    await this.must("put away the mark of the key index", [
+    await this.must("remove the mark of the key index", [
       step.unlink(`${root}/${SYSTEM_BUCKET}/tmp/sherd-index`, Ignore.any),
       step.syncfs(root),
     ]);

@@ -146,7 +146,7 @@ function readOldRecord(reader: MsgpackReader): PartRecord {
     if (reader.arrayHeader() !== 1) throw new FormatError("part record: not exactly one part");
     // The part itself must be a map: an array here would recurse.
     if ((reader.peek() & 0xf0) === 0x80) part = readPartRecord(reader);
-    else throw new FormatError("part record: part is no map");
+    else throw new FormatError("part record: part is not a map");
   }
   if (part === null) throw new FormatError("part record: no part");
   return part;

@@ -127,6 +127,6 @@ test("a part that is sent again during its heal is not mixed into the rebuilt sh
   };
   const at = { bucket: SYSTEM_BUCKET, path: pathOf(upload) };
   const healing = healKey(pools.allSets[0] as ErasureSet, at, pools.locks, { deep: false });
-  expect(await all.time.finish(healing.catch((error: Error) => error.message))).toContain("a part was sent again");
+  expect(await all.time.finish(healing.catch((error: Error) => error.message))).toContain("a part was uploaded again");
   await expectWhole(all, upload, "b2");
 });

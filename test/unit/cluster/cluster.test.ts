@@ -98,7 +98,7 @@ test("nodes find themselves among the hosts, and ask each other", async () => {
   const answers = await Promise.all(first.others.map((peer) => peer.ask(PEER_TOPIC.changes, new Uint8Array(7))));
   expect(answers.map((answer) => (answer.ok ? new TextDecoder().decode(answer.value) : answer.error.message))).toEqual([
     `7 of ${hosts[0]?.name}`,
-    "nobody answers about topic 1 yet",
+    "no handler for topic 1 yet",
   ]);
   await leave(nodes);
 });
@@ -141,8 +141,8 @@ test("a node with another shape or another deployment is refused, one with other
   await until(() => first.node(hosts[3]?.name as string).isConnected && nodes[0].lines.length >= 5);
   expect(first.others.map(({ isConnected }) => isConnected)).toEqual([false, false, true]);
   const said = nodes[0].lines.join("\n");
-  expect(said).toContain("its arguments name 8 drives in sets of 8, those here 4 drives in sets of 4");
-  expect(said).toContain("its drives belong to deployment d2, those here to d1");
+  expect(said).toContain("it is configured with 8 drives in sets of 8, this node with 4 drives in sets of 4");
+  expect(said).toContain("its drives belong to deployment d2, the local drives to d1");
   expect(said).toContain("region: us-east-1 here, eu-1 there");
   expect(first.otherNodes().map(({ isUnlike }) => isUnlike)).toEqual([false, false, true]);
   await leave(nodes);

@@ -190,7 +190,7 @@ test("a node is asked a question, and every question ends", async () => {
     });
     return answer.ok ? new TextDecoder().decode(answer.value) : `${answer.error.code}: ${answer.error.message}`;
   };
-  expect(await ask("early")).toBe("Faulty: nobody answers about topic 1 yet");
+  expect(await ask("early")).toBe("Faulty: no handler for topic 1 yet");
   answers.set(PEER_TOPIC.changes, async (request, from) => {
     const text = new TextDecoder().decode(request);
     if (text === "throw") throw new Error("it cannot be read");
@@ -200,9 +200,9 @@ test("a node is asked a question, and every question ends", async () => {
   expect(await ask("request")).toBe("question of n1:9000");
   expect(await ask("throw")).toBe("Faulty: it cannot be read");
   const hanging = Array.from({ length: 64 }, () => ask("hang"));
-  expect(await ask("one more")).toBe("Faulty: 64 questions are being answered already");
+  expect(await ask("one more")).toBe("Faulty: 64 requests are already in flight");
   await clock.pass(6_500);
-  expect(new Set(await Promise.all(hanging))).toEqual(new Set(["Timeout: question 1 did not answer in time"]));
+  expect(new Set(await Promise.all(hanging))).toEqual(new Set(["Timeout: request 1 timed out"]));
 });
 
 test("the drives of a silent node hang after a moment, and are away after two seconds", async () => {

@@ -422,7 +422,7 @@ test.each([
     expect((await call).ok).toBe(false);
   expect(await tagAt(drive, "key")).toBe("kept");
   expect(drive.state).toBe("suspect");
-  expect(drive.writeFailure?.message).toContain("reads go on");
+  expect(drive.writeFailure?.message).toContain("reads continue");
   expect(said).toHaveLength(1);
 });
 
@@ -443,7 +443,7 @@ test.each([
   expect(drive.state).toBe("suspect");
   lift();
   await clock.advance(6_000); // nobody asks
-  expect([drive.state, said.length, said[1]]).toEqual(["ok", 2, `${ROOT}: takes writes again`]);
+  expect([drive.state, said.length, said[1]]).toEqual(["ok", 2, `${ROOT}: accepting writes again`]);
   await write(drive, "after", 30n, "kept");
   for (const now of [drive, await openDrive(disk.afterCrash(1, "any"))]) {
     expect({ key: await tagAt(now, "key"), after: await tagAt(now, "after") }).toEqual({ key: "kept", after: "kept" });
@@ -511,7 +511,7 @@ async function brokenPass(): Promise<Awaited<ReturnType<typeof opened>> & { read
 
 test("a sync of the tree that failed is not believed a second time, in the middle of a pass either", async () => {
   const { drive, disk, stamp } = await brokenPass();
-  expect(drive.writeFailure?.message).toContain("until sherd is started again");
+  expect(drive.writeFailure?.message).toContain("until sherd is restarted");
   const later = await drive.commit(keyOf("later"), put(stamp, "x"), terms(stamp));
   expect(later.ok ? "ok" : later.error.code).toBe("ReadOnly");
   for (let seed = 1; seed <= 5; seed++) {
@@ -601,7 +601,7 @@ test("a drive without the data of a commit does not count as its holder, nor aft
   expect(await drive.flush()).toBe(false); // its record stays
   const after = disk.afterCrash(1, "any");
   const still = after.fail({ prefix: `${ROOT}/bucket`, effect: Errno.EIO, ops: [Op.rename] });
-  await expect(openDrive(after)).rejects.toThrow("bring data of bucket/a"); // nor does it begin without them
+  await expect(openDrive(after)).rejects.toThrow("move data of bucket/a"); // nor does it begin without them
   still();
   const crashed = await openDrive(after);
   expect(must(await crashed.read(keyOf("a"))).prev).not.toBeNull(); // the replay brought them

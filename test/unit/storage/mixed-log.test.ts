@@ -77,7 +77,7 @@ test("a start on another owner's records overwrites none, and names the command"
   expect(started.writeFailure?.message).toContain("two servers wrote it at the same time");
   expect(started.writeFailure?.message).toContain("sherd drive repair");
   await started.close();
-  expect(repairText(await repair(after))).toContain("one wrote over the other's");
+  expect(repairText(await repair(after))).toContain("one server overwrote the other's");
   const again = await openDrive(after, { warn: () => undefined });
   expect({ writeFailure: again.writeFailure, tag: await tagAt(again, "b8") }).toEqual({
     writeFailure: null,

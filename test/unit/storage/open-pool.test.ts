@@ -117,7 +117,7 @@ test("swapped drives are not used, and their right places are named", async () =
   const opening = await open(disk, { paths: ["/d1", "/d3", "/d2", "/d4"] });
   expect(used(opening)).toEqual([true, false, false, true]);
   expect(opening.words).toContain("/d3 is not used");
-  expect(opening.words).toContain("in the place of another drive, /d2");
+  expect(opening.words).toContain("in the position of another drive, /d2");
   expect(opening.words).toContain("check the order of the arguments and the mounts");
 });
 
@@ -162,7 +162,7 @@ test("beside formatted drives an empty one on the root file system is used only 
   const absent = await open(disk, { paths });
   expect({ used: used(absent), words: absent.words }).toEqual({
     used: [true, true, true, false],
-    words: expect.stringContaining("there is no folder /mnt4"),
+    words: expect.stringContaining("the directory /mnt4"),
   });
   await disk.run([step.mkdir("/mnt4")]);
   const opening = await open(disk, { paths });
@@ -189,7 +189,7 @@ test("an unreadable drive is left out with a message", async () => {
   disk.fail({ prefix: "/d2", effect: Errno.EIO });
   const opening = await open(disk);
   expect(used(opening)).toEqual([true, false, true, true]);
-  expect(opening.words).toContain("the disk cannot be read or written (EIO): see what the kernel says");
+  expect(opening.words).toContain("input/output error (EIO): check the kernel log");
 });
 
 test("a drive with an invalid format.json is left out with a message", async () => {
@@ -207,7 +207,7 @@ test("an empty drive counts as a replacement until its rebuild is done, also aft
   const lift = disk.fail({ prefix: "/d3", effect: Errno.EROFS });
   const readOnly = await open(disk);
   expect(used(readOnly)).toEqual([true, true, false, true]);
-  expect(readOnly.words).toContain("it is mounted read-only (EROFS)");
+  expect(readOnly.words).toContain("read-only file system (EROFS)");
   lift();
   for (let start = 0; start < 2; start++) expect((await open(disk)).pool?.replaced).toEqual([2]);
 });
@@ -221,7 +221,7 @@ test("an empty drive is left alone while too few others are whole to rebuild it,
   disk.wipe("/d2"); // before the others were rebuilt
   const opening = await open(disk);
   expect(used(opening)).toEqual([true, false, true, true]);
-  expect(opening.words).toContain("/d2 is not used: it is empty, and too few drives of its set are whole");
+  expect(opening.words).toContain("/d2 is not used: it is empty, and too few drives of its set are intact");
   expect(disk.tree("/d2")).toEqual([]);
   expect((await open(disk, { acceptLoss: true })).pool?.replaced).toEqual([1, 2, 3]);
 });
@@ -255,11 +255,11 @@ test("no drive is formatted inside or around another", async () => {
   const inside = await open(disk, { paths: ["/d1/photos"] });
   expect({ refused: inside.refused, words: inside.words }).toEqual({
     refused: "WrongDrive",
-    words: expect.stringContaining("inside of the drive /d1"),
+    words: expect.stringContaining("inside the drive /d1"),
   });
   const around = SimulatedDisk.create(codec, 1, ["/mnt"]);
   expect((await open(around, { paths: ["/mnt/a", "/mnt/b"] })).refused).toBe("");
-  expect((await open(around, { paths: ["/mnt"] })).words).toContain("has drives inside, such as /mnt/a");
+  expect((await open(around, { paths: ["/mnt"] })).words).toContain("contains drives, such as /mnt/a");
   expect(nestedPaths(["/a", "/ab", "/b/c"])).toBeNull();
   expect(nestedPaths(["/b/c/d", "/a", "/b"])).toEqual(["/b", "/b/c/d"]);
 });
@@ -281,7 +281,7 @@ test("a drive that does not answer delays a start only briefly, and is closed if
     expect({ ops, used: used(start), words: start.words }).toEqual({
       ops,
       used: [true, false, true, true],
-      words: "/d2 is not used: it does not answer. It is used as soon as it does",
+      words: "/d2 is not used: it is not responding. It will be used as soon as it does",
     });
     expect(ms).toBeLessThanOrEqual(SILENT_MS + 2_000);
     lift();
@@ -341,7 +341,7 @@ test("drives of other nodes count by what their nodes find there, and are left t
     () => ({ ...format, format: { ...format.format, driveId: opened?.drives[0]?.id } }) as FormatReading,
   );
   expect((await open(disk.fork(1), { others: swapped })).words).toContain(
-    "/d4 is not used: it is in the place of another drive, /d1",
+    "/d4 is not used: it is in the position of another drive, /d1",
   );
 });
 
