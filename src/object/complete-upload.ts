@@ -16,7 +16,7 @@ import {
 } from "../codec/checksum.ts";
 import type { StoredVersion, UploadPart } from "../erasure/store.ts";
 import { encryptionInfo } from "./coding/content.ts";
-import { completionCoding, shownPartEtags } from "./coding/upload-coding.ts";
+import { completionCoding, isCiphertextUpload, shownPartEtags } from "./coding/upload-coding.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { checksumOfParts } from "./context/default-checksum.ts";
 import { ObjectError } from "./context/errors.ts";
@@ -24,6 +24,7 @@ import { expiryOfNew, expiryOfVersion } from "./context/expiry.ts";
 import { etagForConditions } from "./context/known-etag.ts";
 import { checkKey } from "./context/names.ts";
 import { encryptionKind } from "./context/object-key.ts";
+import { alreadyHere, isNew } from "./context/replica-rules.ts";
 import type { Checksum, ChecksumType, CompleteUploadRequest, PutObjectResult, VersionInfo } from "./context/types.ts";
 import { BUCKET_CREATED_KEY } from "./context/upload-owner.ts";
 import { ACTUAL_SIZE_KEY, actualSize } from "./context/version-info.ts";
@@ -33,8 +34,8 @@ import {
   CHECKSUM_TYPE_KEY,
   noSuchUpload,
   OWN_CHECKSUM_KEY,
+  ownUploadOf,
   uploadChecksum,
-  uploadOf,
 } from "./multipart.ts";
 import { demandReplaceable, readsForWrite } from "./object-lock.ts";
 import { demandConditions, NULL_VERSION, OBJECT_BYTES_MAX } from "./put-object.ts";
@@ -57,18 +58,22 @@ export async function completeUpload(ctx: ObjectContext, request: CompleteUpload
   } catch (error) {
     const { key, uploadId } = request;
     const version = await ctx.store.completedVersion(bucket.name, key, uploadId);
-    if (version === null) throw error;
+    if (version === null) {
+      if (request.replica !== undefined && error instanceof ObjectError && error.code === "PreconditionFailed")
+        await discard(ctx, request);
+      throw error;
+    }
     if (!isMadeOf(version, request)) throw noSuchUpload(request);
     return await answerAgain(ctx, bucket, request, version);
   }
 }
 
 /** Whether the request lists exactly the parts of the version. Any other one is not a retry, and its upload is gone. */
-function isMadeOf(version: StoredVersion, { parts, objectSizeBytes }: CompleteUploadRequest): boolean {
+function isMadeOf(version: StoredVersion, { parts, objectSizeBytes, replica }: CompleteUploadRequest): boolean {
   return (
     parts.length === version.parts.length &&
     parts.every(({ partNumber, etag }, i) => partNumber === version.parts[i]?.number && HEX.test(etag)) &&
-    multipartEtag(parts) === version.metaUsr.get("etag") &&
+    (replica?.etag || multipartEtag(parts)) === version.metaUsr.get("etag") &&
     (objectSizeBytes === null || objectSizeBytes === actualSize(version))
   );
 }
@@ -106,8 +111,14 @@ async function answerAgain(
   };
 }
 
+/** The sender of a replica that is here already takes the refusal for success, and does not abort its upload. */
+async function discard(ctx: ObjectContext, { bucket, key, uploadId }: CompleteUploadRequest): Promise<void> {
+  const state = await ctx.store.openUpload(bucket, key, uploadId);
+  if (state !== null) await ctx.store.abortUpload(state.ref);
+}
+
 async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUploadRequest): Promise<PutObjectResult> {
-  const state = await uploadOf(ctx, request);
+  const state = await ownUploadOf(ctx, request);
   const declared = uploadChecksum(state);
   demandType(request, declared);
   const versionId = state.versionId === NULL_VERSION ? null : state.versionId;
@@ -124,7 +135,8 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
   const sizeBytes = parts.reduce((sum, p) => sum + p.actualBytes, 0);
   demandSize(request, sizeBytes);
   using write = await beginWrite(ctx, bucket, request, sizeBytes);
-  const etag = multipartEtag(parts);
+  const { replica } = request;
+  const etag = replica?.etag || multipartEtag(parts);
   const kept = declared ?? checksumOfParts(ctx, parts);
   const record = kept === null ? null : foldChecksums(ctx, parts, kept);
   if (declared !== null) demandChecksum(request, record);
@@ -136,16 +148,20 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
   metaSys.set(ACTUAL_SIZE_KEY, new TextEncoder().encode(String(sizeBytes)));
   using coding = await completionCoding(ctx, state, request.customerKey);
   for (const [name, value] of coding?.crcEntry(ctx, record) ?? []) metaSys.set(name, value);
+  if (replica !== undefined && isCiphertextUpload(state))
+    for (const [name, value] of replica.sealedChecksum) metaSys.set(name, value);
   const etagOf = await etagForConditions(ctx, request, request.conditions);
   const { after } = await write.complete({
     ref: state.ref,
     versionId: state.versionId,
     parts,
-    reads: readsForWrite(bucket, state.versionId, request.conditions),
+    reads: replica === undefined ? readsForWrite(bucket, state.versionId, request.conditions) : "latest",
     decide(current, versionOf, staged) {
+      if (replica !== undefined && !isNew({ ...state, ...replica }, versionOf(state.versionId, true)))
+        throw alreadyHere();
       demandConditions(request.conditions, current, etagOf);
       demandReplaceable(ctx, state.versionId, versionOf);
-      return { kind: "put", versionId: state.versionId, staged, metaUsr, metaSys };
+      return { kind: "put", versionId: state.versionId, staged, metaUsr, metaSys, modTimeNs: replica?.modTimeNs };
     },
   });
   const checksum: Checksum | null =
@@ -196,7 +212,7 @@ function pickParts(
         "The list of parts was not in ascending order. Parts must be ordered by part number.",
         { uploadId: request.uploadId },
       );
-    if (declared !== null) demandPartChecksum(declared, asked);
+    if (declared !== null && request.replica === undefined) demandPartChecksum(declared, asked);
     const part = byNumber.get(asked.partNumber);
     // A part lacks the listed checksum if it was sent to a presigned URL, whose query had it.
     const known = asked.checksum === null ? undefined : part?.checksums.get(asked.checksum.algorithm);
@@ -210,7 +226,8 @@ function pickParts(
     }
     picked.push(part);
   }
-  for (const part of picked.slice(0, -1)) {
+  // A replica has the parts of its source, whatever the limits are there.
+  for (const part of request.replica === undefined ? picked.slice(0, -1) : []) {
     if (part.actualBytes < PART_BYTES_MIN)
       throw new ObjectError("EntityTooSmall", "Your proposed upload is smaller than the minimum allowed size", {
         etag: part.etag,

@@ -13,6 +13,7 @@ import { notFound, ObjectError } from "./context/errors.ts";
 import { demandAlive, expiryOfVersion } from "./context/expiry.ts";
 import { checkKey } from "./context/names.ts";
 import { isNotModified, judgeRead, preconditionFailed } from "./context/precondition.ts";
+import { replicationStatusOf } from "./context/replication-meta.ts";
 import type { OpenedObject, OpenObjectRequest, VersionInfo } from "./context/types.ts";
 import { modTimeMs } from "./context/version-info.ts";
 
@@ -106,6 +107,7 @@ export function demandVisible(version: StoredVersion, versionId: string | undefi
       versionId: version.versionId,
       modTimeNs: version.modTimeNs,
       named: versionId !== undefined,
+      replication: replicationStatusOf(version.metaSys),
     },
   );
 }

@@ -2,6 +2,7 @@
  * Operations on one multipart upload except CompleteMultipartUpload: create, upload or copy a part, list parts, abort.
  * Throws ObjectError. Source: docs/s3.md §4.5, §3.3.
  */
+import type { Bucket } from "../bucket/catalog.ts";
 import { abortOf } from "../bucket/lifecycle.ts";
 import { modeOf } from "../bucket/versioning.ts";
 import {
@@ -14,14 +15,15 @@ import {
 import { QuorumError } from "../core/quorum-error.ts";
 import type { UploadPart, UploadState } from "../erasure/store.ts";
 import { CopiedBody } from "./coding/copied-body.ts";
-import { newCoding, stageContent } from "./coding/new-coding.ts";
-import { shownPartEtags, uploadCoding } from "./coding/upload-coding.ts";
+import { type Coding, newCoding, stageContent } from "./coding/new-coding.ts";
+import { isCiphertextUpload, sealedPlainSize, shownPartEtags, uploadCoding } from "./coding/upload-coding.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { partChecksums, withChecksum } from "./context/default-checksum.ts";
 import { ObjectError } from "./context/errors.ts";
 import { checkKey } from "./context/names.ts";
 import { preconditionFailed } from "./context/precondition.ts";
 import { takeRoom } from "./context/quota.ts";
+import { REPLICA_KEY } from "./context/replication-meta.ts";
 import type {
   CreateUploadRequest,
   CreateUploadResult,
@@ -51,32 +53,40 @@ const PARTS_READ_MIN = 64;
 export async function createUpload(ctx: ObjectContext, request: CreateUploadRequest): Promise<CreateUploadResult> {
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);
-  const { checksumAlgorithm } = request;
-  const checksumType = typeOf(checksumAlgorithm, request.checksumType);
+  typeOf(request.checksumAlgorithm, request.checksumType); // before the KMS is asked
   const metaUsr = userMetadata(new Map([...request.metadata, ...lockOfNewVersion(ctx, bucket, request.lock)]), {
     etag: "",
     tagging: request.tagging,
     storageClass: request.storageClass,
   });
-  const internal = new Map(request.internal);
+  const versionId = modeOf(bucket.versioning, request.key) === "enabled" ? ctx.rng.uuid() : NULL_VERSION;
+  const contentType = metaUsr.get("content-type") ?? "";
+  const content = { place: request, bucket, contentType, sizeBytes: 0, encryption: request.encryption };
+  using coding = await newCoding(ctx, content, true);
+  return await beginUpload(ctx, bucket, { ...request, versionId, metaUsr }, coding);
+}
+
+type NewUpload = Omit<CreateUploadRequest, "metadata" | "tagging" | "lock"> & {
+  readonly versionId: string;
+  readonly metaUsr: ReadonlyMap<string, string>;
+};
+
+/** Stores an upload whose version id, metadata and coding are decided. */
+export async function beginUpload(
+  ctx: ObjectContext,
+  bucket: Bucket,
+  request: NewUpload,
+  coding: Coding,
+): Promise<CreateUploadResult> {
+  const { checksumAlgorithm, versionId } = request;
+  const checksumType = typeOf(checksumAlgorithm, request.checksumType);
+  const [metaUsr, internal] = [new Map(request.metaUsr), new Map(request.internal)];
   if (checksumAlgorithm !== null && !isKnownToMinio(checksumAlgorithm))
     internal.set(OWN_CHECKSUM_KEY, Buffer.from(checksumAlgorithm));
   else if (checksumAlgorithm !== null && checksumType !== null) {
     metaUsr.set(CHECKSUM_KEY, checksumAlgorithm);
     metaUsr.set(CHECKSUM_TYPE_KEY, checksumType);
   }
-  const versionId = modeOf(bucket.versioning, request.key) === "enabled" ? ctx.rng.uuid() : NULL_VERSION;
-  using coding = await newCoding(
-    ctx,
-    {
-      place: request,
-      bucket,
-      contentType: metaUsr.get("content-type") ?? "",
-      sizeBytes: 0,
-      encryption: request.encryption,
-    },
-    true,
-  );
   const state = await ctx.store.createUpload({
     bucket: request.bucket,
     key: request.key,
@@ -117,6 +127,19 @@ export async function uploadOf(
   const bucket = await bucketOf(ctx, target.bucket);
   const state = await ctx.store.openUpload(target.bucket, target.key, target.uploadId);
   if (state === null || !belongsTo(bucket, state)) throw noSuchUpload(target);
+  return state;
+}
+
+/**
+ * Like `uploadOf`, for a request that adds to the upload or completes it. Replication and clients cannot continue each
+ * other's uploads: a client would get a replica without the right to replicate.
+ */
+export async function ownUploadOf(
+  ctx: ObjectContext,
+  target: ObjectTarget & { readonly uploadId: string },
+): Promise<UploadState> {
+  const state = await uploadOf(ctx, target);
+  if (state.metaSys.has(REPLICA_KEY) !== (target.origin === "replica")) throw noSuchUpload(target);
   return state;
 }
 
@@ -177,7 +200,7 @@ export async function uploadPart(ctx: ObjectContext, request: UploadPartRequest)
 }
 
 async function takePart(ctx: ObjectContext, request: UploadPartRequest): Promise<StoredPartInfo> {
-  return await storePart(ctx, await uploadOf(ctx, request), request);
+  return await storePart(ctx, await ownUploadOf(ctx, request), request);
 }
 
 async function storePart(
@@ -186,7 +209,8 @@ async function storePart(
   request: Omit<UploadPartRequest, "uploadId"> & LongWrite,
 ): Promise<StoredPartInfo> {
   const declared = uploadChecksum(state);
-  demandAlgorithm(declared, request.body.declares);
+  // The source of a replica may not have kept the checksums of its parts.
+  if (request.origin !== "replica" || request.body.declares !== null) demandAlgorithm(declared, request.body.declares);
   const wanted = declared?.algorithm ?? ctx.defaultChecksum;
   const body = wanted === null ? request.body : withChecksum(request.body, wanted);
   if (body.sizeBytes > OBJECT_BYTES_MAX)
@@ -194,6 +218,7 @@ async function storePart(
   // Complete reserves the room. A part that does not fit even alone is refused now: a full bucket takes no data.
   (await takeRoom(ctx, await bucketOf(ctx, request.bucket), body.sizeBytes))[Symbol.dispose]();
 
+  const actualBytes = isCiphertextUpload(state) ? sealedPlainSize(body.sizeBytes) : body.sizeBytes;
   using coding = await uploadCoding(ctx, state, request.customerKey);
   request.onAccepted?.({ versionId: null, encryption: coding.encryption });
   await using content = await stageContent(
@@ -220,7 +245,7 @@ async function storePart(
     number: request.partNumber,
     etag: etag.stored,
     sizeBytes: content.staged.sizeBytes,
-    actualBytes: body.sizeBytes,
+    actualBytes,
     checksums:
       declared !== null && checksum !== null
         ? new Map([[checksum.algorithm, checksum.value]])
@@ -271,7 +296,7 @@ function demandWithin(range: { readonly first: number; readonly last: number }, 
 }
 
 async function copyPart(ctx: ObjectContext, request: UploadPartCopyRequest): Promise<UploadPartCopyResult> {
-  const state = await uploadOf(ctx, request);
+  const state = await ownUploadOf(ctx, request);
   await using source = await openSource(ctx, request.source);
   const { sizeBytes } = source.info;
   const range = request.range ?? { first: 0, last: sizeBytes - 1 };

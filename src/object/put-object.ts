@@ -94,7 +94,8 @@ function demandAdmissible(bucket: Bucket, { body, lock }: PutObjectRequest): voi
   demandLockable(bucket, lock);
 }
 
-function fullChecksum({ algorithm, value }: { algorithm: ChecksumName; value: string }): ChecksumRecord {
+/** Returns the stored form of the checksum of a version that was written in one piece. */
+export function fullChecksum({ algorithm, value }: { algorithm: ChecksumName; value: string }): ChecksumRecord {
   return {
     algorithm,
     type: "FULL_OBJECT",

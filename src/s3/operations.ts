@@ -8,7 +8,7 @@
 
 import { WRITE_OFFSET } from "./call/headers.ts";
 import type { Operation, OperationFacts, Target } from "./call/operation.ts";
-import { isReplicated, refuseReplica } from "./call/replica.ts";
+import { isReplicated } from "./call/replica.ts";
 import { getBucketAcl, getObjectAcl, putBucketAcl, putObjectAcl } from "./operations/acl-operations.ts";
 import { deleteBucketEncryption, putBucketEncryption } from "./operations/bucket-encryption.ts";
 import {
@@ -77,6 +77,15 @@ import {
   putOwnershipControls,
   putPublicAccessBlock,
 } from "./operations/public-access.ts";
+import {
+  completeReplica,
+  replicateDelete,
+  replicated,
+  replicateObject,
+  replicatePart,
+  replicateSettings,
+  replicateUpload,
+} from "./operations/replica-operations.ts";
 import { selectObjectContent } from "./operations/select-operations.ts";
 import {
   deleteBucketReplication,
@@ -103,6 +112,7 @@ import {
   toRetain,
   toTag,
 } from "./rights/operation-rights.ts";
+import { toReplicate } from "./rights/replica-rights.ts";
 
 /** Columns of a row that differ from the defaults in `op`. */
 type Columns = Partial<Pick<Operation, "query" | "header" | "action" | "rights"> & OperationFacts>;
@@ -363,16 +373,33 @@ function rowsOf(target: Target): Map<string, Operation[]> {
   );
 }
 
-/**
- * Operations for requests in which another server replicates an object, by method. They take precedence over
- * OPERATIONS.
- */
-const REPLICATED: ReadonlyMap<string, Operation> = new Map(
-  ["PUT", "POST", "DELETE"].map((method) => {
-    const action = method === "DELETE" ? "s3:DeleteObject" : "s3:PutObject";
-    return [method, op("ReplicateObject", method, "object", refuseReplica, { action, streams: true })];
-  }),
-);
+/** Requests in which another server replicates an object. They take precedence over OPERATIONS. */
+const REPLICATED: readonly Operation[] = [
+  replica("ReplicatePart", "PUT", replicatePart, { query: ["partNumber", "uploadId"], streams: true }),
+  replica("CompleteReplica", "POST", completeReplica, { query: ["uploadId"] }),
+  replica("ReplicateUpload", "POST", replicateUpload, { query: ["uploads"] }),
+  replica("ReplicateSettings", "PUT", replicateSettings, { header: "x-amz-copy-source" }),
+  replica("ReplicateObject", "PUT", replicateObject, { streams: true }),
+  replica("ReplicateDelete", "DELETE", replicateDelete, { action: "s3:ReplicateDelete" }),
+];
+function replica(name: string, method: string, run: Parameters<typeof replicated>[0], columns: Columns): Operation {
+  return op(name, method, "object", replicated(run), { action: "s3:ReplicateObject", rights: toReplicate, ...columns });
+}
+
+/** A request with another sub-resource, such as the abort of an upload, is an ordinary one. */
+function replicatedOperation(
+  method: string,
+  query: ReadonlyMap<string, string>,
+  headers: ReadonlyMap<string, string>,
+): Operation | undefined {
+  const isPlain = [...query].every(([key, value]) => !mayMeanMore("object", key, value));
+  return REPLICATED.find(
+    (row) =>
+      row.method === method &&
+      (row.header === null || headers.has(row.header)) &&
+      (row.query.length === 0 ? isPlain : hasKeys(query, row.query) && !headers.has("x-amz-copy-source")),
+  );
+}
 
 /** Query keys that a plain PUT or DELETE can have, also without a value. */
 const HARMLESS = /^(x-id|versionId|X-Amz-.*|AWSAccessKeyId|Signature|Expires|response-.*)$/i;
@@ -413,7 +440,10 @@ export function findOperation(
 ): Operation | "not-implemented" | null {
   const rows = ROWS[target].get(method);
   if (rows === undefined) return null;
-  if (target === "object" && method !== "GET" && isReplicated(headers)) return REPLICATED.get(method) ?? null;
+  if (target === "object" && method !== "GET" && isReplicated(headers)) {
+    const row = replicatedOperation(method, query, headers);
+    if (row !== undefined) return row;
+  }
   for (const row of rows) {
     if (query.size === 0 && row.query.length > 0) continue;
     if (row.header !== null && !headers.has(row.header) && !isHoisted(query, row.header)) continue;

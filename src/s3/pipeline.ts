@@ -172,6 +172,8 @@ class S3Surface implements Surface {
     const status = errorStatusOf(code);
     const headers: (readonly [string, string])[] = [...this.commonHeaders];
     if (error instanceof ObjectError) headers.push(...objectErrorHeaders(error));
+    // It tells a sender that this is sherd, also behind a proxy that replaces the Server header.
+    if (code === "ReplicationPermissionCheck") headers.push(["x-sherd-replication", "1"]);
     if (status === 503 || status === 429) headers.push(["Retry-After", "60"]);
     const refusal = { status, code, headers, error, about: { bucket, key } };
     if (request.method === "HEAD" || status === 304) {
@@ -367,6 +369,8 @@ function objectErrorHeaders(error: ObjectError): [string, string][] {
     const versionId = String(error.detail["versionId"]);
     const headers: [string, string][] = [["x-amz-delete-marker", "true"]];
     headers.push(["x-amz-version-id", versionId]);
+    const { replication } = error.detail;
+    if (typeof replication === "string") headers.push(["x-minio-replication-deletemarker-status", replication]);
     const modTime = error.detail["modTimeNs"];
     if (error.detail["named"] === true && typeof modTime === "bigint")
       headers.push(["Last-Modified", new Date(Number(modTime / 1_000_000n)).toUTCString()]);

@@ -5,6 +5,7 @@
 import { mapLimit } from "../../core/map-limit.ts";
 import type { StoredVersion } from "../../erasure/store.ts";
 import type { ObjectContext } from "../context/context.ts";
+import { replicationStatusOf } from "../context/replication-meta.ts";
 import type { EncryptionInfo, ListedObject } from "../context/types.ts";
 import { TAGGING_KEY } from "../context/version-info.ts";
 import { encryptionInfo } from "./content.ts";
@@ -38,8 +39,9 @@ export async function listedMetadataOf(
 }
 
 function shown({ metaUsr, metaSys, dataShards, parityShards }: StoredVersion): ListedMetadata {
+  const status = replicationStatusOf(metaSys);
   return {
-    metadata: metaUsr,
+    metadata: status === null ? metaUsr : new Map(metaUsr).set("X-Amz-Replication-Status", status),
     tagging: metaUsr.get(TAGGING_KEY) ?? "",
     encryption: encryptionInfo(metaSys, undefined),
     dataShards,

@@ -2,12 +2,27 @@
  * Opens the coding of an upload that is in progress: for a new part, for the ETags of parts, and for the checksum of
  * the whole object. Source: docs/s3.md §4.14, docs/format.md §5.13, §6.
  */
+
+import { plainSize } from "../../codec/dare.ts";
 import type { UploadPart, UploadState } from "../../erasure/store.ts";
 import type { ObjectContext } from "../context/context.ts";
 import { ObjectError } from "../context/errors.ts";
 import { encryptionKind, isSealedEtag, opaqueEtag, openObjectKey, shownEtag } from "../context/object-key.ts";
+import { REPLICA_KEY } from "../context/replication-meta.ts";
 import { encryptionInfo } from "./content.ts";
 import { Coding, uploadIsCompressed } from "./new-coding.ts";
+
+/** Whether the upload is that of a replica with SSE-C, whose parts arrive encrypted and are stored as they are. */
+export function isCiphertextUpload({ metaSys }: UploadState): boolean {
+  return metaSys.has(REPLICA_KEY) && encryptionKind(metaSys) === "SSE-C";
+}
+
+/** Returns the size of the plaintext in bytes. Throws InvalidRequest if no ciphertext can have this size. */
+export function sealedPlainSize(sealedBytes: number): number {
+  const sizeBytes = plainSize(sealedBytes);
+  if (sizeBytes === null) throw new ObjectError("InvalidRequest", "The body does not have the size of encrypted data.");
+  return sizeBytes;
+}
 
 /** Returns the coding for a part. Throws ObjectError if the client's key is missing, wrong, or not needed. */
 export async function uploadCoding(
@@ -23,7 +38,7 @@ export async function uploadCoding(
       "The encryption parameters are not those that the upload was started with.",
     );
   const compressed = uploadIsCompressed(metaSys);
-  if (kind === null) return new Coding(null, compressed, null, new Map());
+  if (kind === null || isCiphertextUpload(state)) return new Coding(null, compressed, null, new Map());
   const key = await openObjectKey(ctx.transforms, ref, metaSys, customerKey ?? null);
   return new Coding(key, compressed, encryptionInfo(metaSys, customerKey), new Map());
 }

@@ -31,6 +31,7 @@ export type ObjectErrorCode =
   | "InvalidWriteOffset"
   | "EncryptionMismatch"
   | "Conflict"
+  | "ClockAhead"
   | "InvalidTag"
   | "BadDigest"
   | "ChecksumMismatch"

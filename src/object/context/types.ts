@@ -372,6 +372,13 @@ export interface ListPartsResult {
   readonly checksumType: ChecksumType | null;
 }
 export interface CompleteUploadRequest extends ObjectTarget, LongWrite {
+  /** What a replica keeps of its source. `etag`: "" = that of the parts. */
+  readonly replica?: {
+    readonly modTimeNs: bigint;
+    readonly etag: string;
+    /** MetaSys entries with the encrypted checksum, for SSE-C. */
+    readonly sealedChecksum: ReadonlyMap<string, Uint8Array>;
+  };
   readonly customerKey?: Uint8Array | undefined;
   readonly uploadId: string;
   readonly parts: readonly {

@@ -5,6 +5,7 @@
 import { isTagText, TAG_KEY_MAX, TAG_VALUE_MAX } from "../../bucket/tagging.ts";
 import { checksumAlgorithmOf } from "../../codec/checksum.ts";
 import { type Header, headerValue } from "../../http/response.ts";
+import { replicationStatusOf } from "../../object/context/replication-meta.ts";
 import type { ChecksumName, ChecksumType, Conditions, NewMetadata, VersionInfo } from "../../object/context/types.ts";
 import { REDIRECT_LOCATION_KEY } from "../../object/context/version-info.ts";
 import { PART_NUMBER_MAX } from "../../object/multipart.ts";
@@ -332,6 +333,8 @@ export function objectHeaders(info: VersionInfo): Header[] {
   if (id !== null) headers.push(["x-amz-version-id", id]);
   if (info.storageClass !== "STANDARD") headers.push(["x-amz-storage-class", info.storageClass]);
   if (info.tagging !== "") headers.push(["x-amz-tagging-count", String(decodeTags(info.tagging).length)]);
+  const replication = replicationStatusOf(info.internal) ?? info.metadata.get("X-Amz-Replication-Status");
+  if (replication !== undefined) headers.push(["x-amz-replication-status", toWire(replication)]);
   for (const name of info.metadata.keys()) {
     const value = info.metadata.get(name) as string;
     const lower = name.toLowerCase();
@@ -347,7 +350,7 @@ export function objectHeaders(info: VersionInfo): Header[] {
 function isShown(lower: string): boolean {
   if (!lower.startsWith("x-")) return false;
   if (/^x-(amz|minio)-meta-/.test(lower)) return !lower.startsWith("x-amz-meta-x-amz-unencrypted-content-");
-  return /^x-amz-(replication-status|restore|object-lock-.*|website-redirect-location)$/.test(lower);
+  return /^x-amz-(restore|object-lock-.*|website-redirect-location)$/.test(lower);
 }
 
 export function checksumHeaders(

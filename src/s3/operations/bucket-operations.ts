@@ -21,7 +21,6 @@ import { hasObjectLock } from "../../object/object-lock.ts";
 import { getTagging, putTagging } from "../../object/tagging.ts";
 import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
 import { checkTags, encodeTags, isoDate, versionIdFrom } from "../call/headers.ts";
-import { refuseTargetClient } from "../call/replica.ts";
 import { readDocument, readXmlRequest, xmlOf } from "../call/request-body.ts";
 import { demandTagging, visibleBuckets } from "../rights/authorize.ts";
 import { ownerNode } from "../rights/owners.ts";
@@ -175,7 +174,6 @@ export async function getBucketLocation(call: Call): Promise<Reply> {
 }
 
 export async function getBucketVersioning(call: Call): Promise<Reply> {
-  refuseTargetClient(call);
   const versioning = await versioningOf(call.objects, call.bucket);
   const nodes: (XmlNode | null)[] = [
     versioning.status === "" ? null : ["Status", versioning.status],

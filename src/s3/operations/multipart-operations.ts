@@ -4,7 +4,16 @@
 import { CHECKSUM_ALGORITHMS, checksumAlgorithmOfHeader, isChecksum } from "../../codec/checksum.ts";
 import { encodeS3 } from "../../core/sigv4.ts";
 import { completeUpload as complete } from "../../object/complete-upload.ts";
-import type { Checksum, ChecksumName, PartInfo, VersionInfo } from "../../object/context/types.ts";
+import type { ObjectContext } from "../../object/context/context.ts";
+import type {
+  Checksum,
+  ChecksumName,
+  CompleteUploadRequest,
+  CreateUploadResult,
+  Origin,
+  PartInfo,
+  VersionInfo,
+} from "../../object/context/types.ts";
 import { openObject } from "../../object/get-object.ts";
 import { listUploads } from "../../object/list-uploads.ts";
 import {
@@ -58,6 +67,11 @@ export async function createMultipartUpload(call: Call): Promise<Reply> {
     checksumAlgorithm: checksumNameFrom(call.parameter("x-amz-checksum-algorithm")),
     checksumType: checksumTypeFrom(call.parameter("x-amz-checksum-type")),
   });
+  return uploadCreated(call, result);
+}
+
+/** Returns the response to CreateMultipartUpload. */
+export function uploadCreated(call: Call, result: CreateUploadResult): Reply {
   const document = xmlDocument("InitiateMultipartUploadResult", [
     ["Bucket", call.bucket],
     ["Key", call.key],
@@ -78,9 +92,15 @@ function uploadIdOf(call: Call): string {
   return call.query.get("uploadId") ?? "";
 }
 
-export async function uploadPart(call: Call): Promise<Reply> {
+export function uploadPart(call: Call): Promise<Reply> {
+  return uploadPartWith(call, call.objects, "client");
+}
+
+/** UploadPart for a client or for replication. */
+export async function uploadPartWith(call: Call, objects: ObjectContext, origin: Origin): Promise<Reply> {
   refuseUnsupported(call);
-  const result = await upload(call.objects, {
+  const result = await upload(objects, {
+    origin,
     bucket: call.bucket,
     key: call.key,
     by: call,
@@ -178,7 +198,16 @@ function partNode(part: PartInfo): XmlNode {
   ];
 }
 
-export async function completeMultipartUpload(call: Call): Promise<Reply> {
+export function completeMultipartUpload(call: Call): Promise<Reply> {
+  return completeWith(call, call.objects, {});
+}
+
+/** CompleteMultipartUpload. `overrides` replace what the request says; replication uses them. */
+export async function completeWith(
+  call: Call,
+  objects: ObjectContext,
+  overrides: Partial<CompleteUploadRequest>,
+): Promise<Reply> {
   refuseLockHeaders(call);
   const body = await readDocument(call, COMPLETE_DOCUMENT_BYTES_MAX, "object");
   const listed = body.length === 0 ? [] : await partsFrom(call, await xmlOf(call, body, "CompleteMultipartUpload"));
@@ -190,7 +219,7 @@ export async function completeMultipartUpload(call: Call): Promise<Reply> {
         ? `Value for x-amz-mp-object-size header is less than zero: '${size}'`
         : "Value for x-amz-mp-object-size header is invalid.",
     );
-  const result = await complete(call.objects, {
+  const result = await complete(objects, {
     bucket: call.bucket,
     key: call.key,
     by: call,
@@ -202,6 +231,7 @@ export async function completeMultipartUpload(call: Call): Promise<Reply> {
     checksumType: checksumTypeFrom(call.parameter("x-amz-checksum-type")),
     objectSizeBytes: size === undefined ? null : Number(size),
     onAccepted: (write) => call.keepAlive(writeHeaders(write)),
+    ...overrides,
   });
   const { checksum } = result;
   const value = checksum === null ? null : shownValue(checksum);

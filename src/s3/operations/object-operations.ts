@@ -59,7 +59,7 @@ import { lockFrom } from "../call/lock-headers.ts";
 import { refuseChosenVersion } from "../call/replica.ts";
 import { readXmlRequest, requestBody } from "../call/request-body.ts";
 import { isVeeamDocument, veeamDocument } from "../call/veeam-documents.ts";
-import { bypassAsked, demandDeletion } from "../rights/authorize.ts";
+import { bypassAsked, demandDeletion, onObject } from "../rights/authorize.ts";
 import { errorCodeOf, errorMessageOf } from "../wire/error-reply.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { child, childrenOf, childText, type XmlNode, xmlDocument } from "../wire/xml.ts";
@@ -132,6 +132,12 @@ async function storedOrVeeam(call: Call, withBody: boolean): Promise<Reply | nul
   }
 }
 
+/** A replicating server asks for the tags with its HEAD, to compare them with its own. */
+async function showsTags({ request, access, bucket, key, query }: Call): Promise<boolean> {
+  if (request.headers.get("x-amz-tagging-directive") !== "ACCESS") return false;
+  return await access.may(onObject("s3:GetObjectTagging", bucket, key, query.get("versionId")));
+}
+
 async function serveObject(call: Call, withBody: boolean): Promise<Reply | null> {
   const archive = askedArchive(call, call.key);
   if (archive !== null)
@@ -150,6 +156,7 @@ async function serveObject(call: Call, withBody: boolean): Promise<Reply | null>
   const { info } = opened;
   const headers = objectHeaders(info);
   if (opened.isVersioned && info.versionId === "null") headers.push(["x-amz-version-id", "null"]);
+  if (info.tagging !== "" && (await showsTags(call))) headers.push(["x-amz-tagging", info.tagging]);
   const expiration = expirationHeader(opened.expiry);
   if (expiration !== null) headers.push(["x-amz-expiration", expiration]);
   const part = partNumber === null ? null : partOf(info, partNumber);

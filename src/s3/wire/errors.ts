@@ -125,6 +125,7 @@ export const S3_ERRORS = {
   RequestTimeTooSkewed: row(403, "The difference between the request time and the current time is too large."),
   RequestTimeout: row(503, "A timeout occurred while trying to process the request, please reduce your request rate."),
   ServerSideEncryptionConfigurationNotFoundError: row(404, "The server side encryption configuration was not found"),
+  ReplicationPermissionCheck: row(400, "The caller may replicate to this bucket. Nothing was written."),
   ServiceUnavailable: row(503, "A service that the request needs cannot be reached, please try again."),
   SignatureDoesNotMatch: row(
     403,
@@ -221,6 +222,7 @@ export const OBJECT_ERRORS = {
   ObjectTampered: "XMinioObjectTampered",
   KmsNotConfigured: "NotImplemented",
   KmsKeyNotFound: "KMS.NotFoundException",
+  ClockAhead: "ServiceUnavailable",
   KmsUnavailable: "ServiceUnavailable",
 } as const satisfies Record<ObjectErrorCode, S3Code>;
 

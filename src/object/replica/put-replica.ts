@@ -1,0 +1,183 @@
+/**
+ * Stores a version that another site sends, in one piece or as an upload. It keeps its id, time, ETag and checksum.
+ * The bucket's default retention and the default checksum do not apply: the copy must equal its source (ADR 0078).
+ */
+import type { Bucket } from "../../bucket/catalog.ts";
+import { type ChecksumName, type ChecksumType, DIGEST } from "../../codec/checksum.ts";
+import type { StoredVersion, VersionChange } from "../../erasure/store.ts";
+import { Coding, newCoding, stageContent } from "../coding/new-coding.ts";
+import { sealedPlainSize } from "../coding/upload-coding.ts";
+import { bucketOf, type ObjectContext } from "../context/context.ts";
+import { ObjectError } from "../context/errors.ts";
+import { checkKey } from "../context/names.ts";
+import { opaqueEtag } from "../context/object-key.ts";
+import {
+  alreadyHere,
+  demandVersioned,
+  isNew,
+  isSameObject,
+  mergedSettings,
+  type ReplicaId,
+} from "../context/replica-rules.ts";
+import { replicaEntries, SETTING_NAMES, SETTINGS, timeEntry } from "../context/replication-meta.ts";
+import type { CreateUploadResult, Encryption, EncryptionInfo, ObjectBody } from "../context/types.ts";
+import { userMetadata } from "../context/version-info.ts";
+import { beginUpload } from "../multipart.ts";
+import { demandReplaceable } from "../object-lock.ts";
+import { fullChecksum, NULL_VERSION, OBJECT_BYTES_MAX } from "../put-object.ts";
+import { beginWrite, VersionWrite } from "../write-version.ts";
+import { demandLockableSettings, type ReplicaTarget, type SentSettings, timedSettings } from "./replica-changes.ts";
+
+/** Above this size the key is read before the body, so that a repeated request is refused without its data. */
+const UNCHECKED_BYTES_MAX = 1024 * 1024;
+
+export interface NewReplica extends ReplicaTarget {
+  /** Content headers and user metadata, under their stored names. */
+  readonly metadata: ReadonlyMap<string, string>;
+  readonly settings: SentSettings;
+  readonly storageClass: string;
+  /** If absent, the bucket's default applies. */
+  readonly encryption: Encryption | undefined;
+  /** For SSE-C: the MetaSys entries with the sealed key. The body is then ciphertext, and is stored as it comes. */
+  readonly seal: ReadonlyMap<string, Uint8Array> | null;
+}
+
+export interface PutReplicaRequest extends NewReplica, ReplicaId {
+  /** The ETag at the source; "" = the MD5 of the body. */
+  readonly etag: string;
+  readonly body: ObjectBody;
+}
+
+/**
+ * Returns the ETag and the encryption that clients see. Throws PreconditionFailed if the version is not new; its
+ * settings are merged then, because a sender may have changed them between two attempts.
+ */
+export async function putReplica(
+  ctx: ObjectContext,
+  request: PutReplicaRequest,
+): Promise<{ readonly etag: string; readonly encryption: EncryptionInfo | null }> {
+  const { body, versionId, modTimeNs, seal } = request;
+  const bucket = await admit(ctx, request);
+  if (body.sizeBytes > OBJECT_BYTES_MAX)
+    throw new ObjectError("EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.");
+  if (body.sizeBytes > UNCHECKED_BYTES_MAX || bucket.metadata.documents.quota.length > 0)
+    await refuseKnown(ctx, bucket, request);
+  const sizeBytes = seal === null ? body.sizeBytes : sealedPlainSize(body.sizeBytes);
+  using write = await beginWrite(ctx, bucket, { ...request, origin: "replica" }, sizeBytes);
+  using coding = await codingOf(ctx, bucket, request, sizeBytes);
+  await using content = await stageContent(
+    ctx,
+    {
+      bucket: request.bucket,
+      key: request.key,
+      body,
+      sizeBytes: body.sizeBytes,
+      ...(seal === null ? {} : { clientBytes: () => sizeBytes }),
+      digests: body.digests | DIGEST.md5,
+      storageClass: request.storageClass,
+      inline: versionId === NULL_VERSION ? "unversioned" : "versioned",
+      signal: request.by.signal,
+    },
+    coding,
+  );
+  body.verify(content.digests);
+  const etag = keptEtag(request, coding.etag(ctx, content.digests.md5));
+  const checksum = seal === null ? body.checksum() : null;
+  const record = checksum === null ? null : fullChecksum(checksum);
+  const { metaUsr, internal } = metadataOf(ctx, request, etag.stored);
+  const metaSys = coding.versionMeta(ctx, { internal, sizeBytes, record });
+  const change = await write.commit({ versionId }, (_, versionOf) => {
+    const held = versionOf(versionId, true);
+    if (held !== null && !isNew(request, held)) return mergeInto(ctx, held, request);
+    demandReplaceable(ctx, versionId, versionOf);
+    return { kind: "put", versionId, modTimeNs, staged: content.staged, metaUsr, metaSys };
+  });
+  if (change?.kind !== "put") throw alreadyHere();
+  return { etag: etag.shown, encryption: coding.encryption };
+}
+
+export interface ReplicaUploadRequest extends NewReplica {
+  readonly checksumAlgorithm: ChecksumName | null;
+  readonly checksumType: ChecksumType | null;
+}
+
+/**
+ * Begins the upload of a replica. Its time and ETag come with the Complete, so a null version is only compared then.
+ * Throws like `putReplica`.
+ */
+export async function createReplicaUpload(
+  ctx: ObjectContext,
+  request: ReplicaUploadRequest,
+): Promise<CreateUploadResult> {
+  const bucket = await admit(ctx, request);
+  if (request.versionId !== NULL_VERSION) await refuseKnown(ctx, bucket, request);
+  using coding = await codingOf(ctx, bucket, request, null);
+  const checksum = request.seal === null ? {} : { checksumAlgorithm: null, checksumType: null };
+  return await beginUpload(ctx, bucket, { ...request, ...checksum, ...metadataOf(ctx, request, "") }, coding);
+}
+
+async function admit(ctx: ObjectContext, request: NewReplica): Promise<Bucket> {
+  checkKey(request.key);
+  const bucket = await bucketOf(ctx, request.bucket);
+  demandVersioned(bucket, request.versionId);
+  demandLockableSettings(bucket, request.settings);
+  return bucket;
+}
+
+type Arriving = NewReplica & Partial<ReplicaId>;
+
+/** Throws PreconditionFailed, after merging its settings, if the version is not new. */
+async function refuseKnown(ctx: ObjectContext, bucket: Bucket, request: Arriving): Promise<void> {
+  const { versionId, modTimeNs = 0n } = request;
+  let isKnown = false;
+  await new VersionWrite(ctx, bucket, { ...request, origin: "replica" }).commit({ versionId }, (_, versionOf) => {
+    const held = versionOf(versionId, true);
+    isKnown = !isNew({ versionId, modTimeNs }, held);
+    return held !== null && isKnown ? mergeInto(ctx, held, request) : null;
+  });
+  if (isKnown) throw alreadyHere();
+}
+
+function mergeInto(ctx: ObjectContext, held: StoredVersion, request: Arriving): VersionChange | null {
+  const { versionId, modTimeNs = held.modTimeNs } = request;
+  if (!isSameObject({ versionId, modTimeNs }, held)) return null;
+  return mergedSettings(held, timedSettings(request.settings, held.modTimeNs), ctx.time.nowMs());
+}
+
+/** `sizeBytes`: null for an upload. Ciphertext must be neither compressed nor encrypted again. */
+function codingOf(
+  ctx: ObjectContext,
+  bucket: Bucket,
+  request: NewReplica,
+  sizeBytes: number | null,
+): Coding | Promise<Coding> {
+  if (request.seal !== null) return new Coding(null, false, null, request.seal);
+  const contentType = request.metadata.get("content-type") ?? "";
+  const content = { place: request, bucket, contentType, sizeBytes: sizeBytes ?? 0, encryption: request.encryption };
+  return newCoding(ctx, content, sizeBytes === null);
+}
+
+/** A sealed ETag is only kept beside the key that sealed it. */
+function keptEtag(
+  { etag, seal }: PutReplicaRequest,
+  own: { readonly stored: string; readonly shown: string },
+): { readonly stored: string; readonly shown: string } {
+  const shown = opaqueEtag(etag);
+  return etag === "" || shown === own.shown ? own : { stored: seal === null ? shown : etag, shown };
+}
+
+function metadataOf(
+  ctx: ObjectContext,
+  { metadata, settings, storageClass }: NewReplica,
+  etag: string,
+): { readonly metaUsr: Map<string, string>; readonly internal: Map<string, Uint8Array> } {
+  const metaUsr = userMetadata(metadata, { etag, tagging: "", storageClass });
+  metaUsr.set("X-Amz-Replication-Status", "REPLICA"); // as MinIO stores it
+  const internal = replicaEntries(ctx.clock.nowNs());
+  for (const name of SETTING_NAMES) {
+    const { values, timeNs } = settings[name];
+    for (const [i, entry] of SETTINGS[name].names.entries()) if (values[i]) metaUsr.set(entry, values[i]);
+    if (timeNs !== null) internal.set(SETTINGS[name].timeKey, timeEntry(timeNs));
+  }
+  return { metaUsr, internal };
+}

@@ -1,0 +1,137 @@
+/**
+ * Applies the changes without data that another site sends: tags and locks, delete markers, and purges (deletes of a
+ * version). All of them may be repeated. The rules are in context/replica-rules.ts. Times are ns since 1970.
+ */
+import type { Bucket } from "../../bucket/catalog.ts";
+import type { StoredVersion, VersionChange } from "../../erasure/store.ts";
+import { bucketOf, type ObjectContext } from "../context/context.ts";
+import { notFound, ObjectError } from "../context/errors.ts";
+import { checkKey } from "../context/names.ts";
+import { isNew, isSameObject, mergedSettings, type ReplicaId, resistsPurge } from "../context/replica-rules.ts";
+import {
+  PURGE_STATUS_KEY,
+  PURGE_TIME_KEY,
+  replicaEntries,
+  SETTINGS,
+  type SettingName,
+  type Settings,
+  statusesOf,
+  timeEntry,
+  timeOf,
+  tombstoneOf,
+} from "../context/replication-meta.ts";
+import type { ObjectTarget } from "../context/types.ts";
+import { demandReplaceable, hasObjectLock, locked } from "../object-lock.ts";
+import { NULL_VERSION } from "../put-object.ts";
+import { VersionWrite } from "../write-version.ts";
+
+const NS_PER_MS = 1_000_000n;
+
+export interface ReplicaTarget extends ObjectTarget {
+  /** A UUID or "null". */
+  readonly versionId: string;
+}
+
+/** Settings as a request carries them. A setting without a time has that of its version. */
+export type SentSettings = Readonly<
+  Record<SettingName, { readonly values: readonly string[]; readonly timeNs: bigint | null }>
+>;
+
+/** Fills in the version's time where a setting has none. */
+export function timedSettings(sent: SentSettings, modTimeNs: bigint): Settings {
+  const timed = (name: SettingName) => ({ values: sent[name].values, timeNs: sent[name].timeNs ?? modTimeNs });
+  return { tags: timed("tags"), retention: timed("retention"), legalHold: timed("legalHold") };
+}
+
+/** Throws if the settings have a lock that the bucket would not enforce. */
+export function demandLockableSettings(bucket: Bucket, { retention, legalHold }: SentSettings): void {
+  if ([...retention.values, ...legalHold.values].some((value) => value !== "") && !hasObjectLock(bucket))
+    throw new ObjectError("InvalidRequest", "Bucket is missing Object Lock Configuration", { bucket: bucket.name });
+}
+
+async function writeOf(ctx: ObjectContext, request: ReplicaTarget): Promise<[VersionWrite, Bucket]> {
+  checkKey(request.key);
+  const bucket = await bucketOf(ctx, request.bucket);
+  return [new VersionWrite(ctx, bucket, { ...request, origin: "replica" }), bucket];
+}
+
+/**
+ * Merges tags, retention and hold into a version, each by its own time. It needs no encryption key. Throws
+ * NoSuchVersion if the version has not arrived, so that the sender puts it.
+ */
+export async function mergeSettings(
+  ctx: ObjectContext,
+  request: ReplicaTarget & ReplicaId & { readonly settings: SentSettings },
+): Promise<void> {
+  const { versionId, settings } = request;
+  const [write, bucket] = await writeOf(ctx, request);
+  demandLockableSettings(bucket, settings);
+  await write.commit({ versionId }, (held) => {
+    if (held === null || isNew(request, held)) throw notFound(versionId);
+    if (!isSameObject(request, held)) return null;
+    return mergedSettings(held, timedSettings(settings, held.modTimeNs), ctx.time.nowMs());
+  });
+}
+
+/**
+ * Stores a delete marker. MinIO sends the same request to remove a marker, but with the time of that removal. So a
+ * request with the marker's own time is a repetition, and one with another millisecond is a purge.
+ */
+export async function receiveMarker(ctx: ObjectContext, request: ReplicaTarget & ReplicaId): Promise<void> {
+  const { versionId, modTimeNs } = request;
+  const [write, bucket] = await writeOf(ctx, request);
+  if (bucket.versioning.status === "")
+    throw new ObjectError("InvalidArgument", "A bucket without versioning cannot keep a delete marker.");
+  await write.commit({ versionId }, (_, versionOf) => {
+    const held = versionOf(versionId, true);
+    if (held === null || isNew(request, held)) {
+      demandReplaceable(ctx, versionId, versionOf);
+      return { kind: "delete-marker", versionId, modTimeNs, metaSys: replicaEntries(ctx.clock.nowNs()) };
+    }
+    const isRepeated = held.modTimeNs / NS_PER_MS === modTimeNs / NS_PER_MS;
+    if (isRepeated || versionId === NULL_VERSION || !held.isDeleteMarker || held.isPurged) return null;
+    return tombstoneFor(ctx, { ...held, holdEndNs: null }, held);
+  });
+}
+
+export interface PurgeRequest extends ReplicaTarget, ReplicaId {
+  /** When the version's legal hold was lifted at the source; null = it had none, or the sender does not say. */
+  readonly holdEndNs: bigint | null;
+}
+
+/**
+ * Deletes a version or a marker, and returns whether it was a marker. A null version that is newer than `modTimeNs`
+ * stays. A tombstone is left even for an unknown id, because the version may still be on its way. Throws ObjectLocked.
+ */
+export async function receivePurge(ctx: ObjectContext, request: PurgeRequest): Promise<boolean> {
+  const { versionId, modTimeNs, holdEndNs } = request;
+  const [write, bucket] = await writeOf(ctx, request);
+  const change = await write.commit({ versionId }, (_, versionOf) => {
+    const held = versionOf(versionId, true);
+    if (held?.isPurged === true && !isNew(request, held))
+      return { kind: "patch", versionId, metaSys: new Map([[PURGE_TIME_KEY, timeEntry(ctx.clock.nowNs())]]) };
+    if (held !== null && versionId === NULL_VERSION && held.modTimeNs > modTimeNs) return null;
+    if (held?.isPurged === false && resistsPurge(held, holdEndNs, ctx.time.nowMs())) throw locked(held);
+    // Such a bucket has no replication rules. Its only sender is an import, whose requests do not overtake each other.
+    if (bucket.versioning.status === "") return held === null ? null : { kind: "delete-version", versionId };
+    return tombstoneFor(ctx, request, held);
+  });
+  return change?.before?.isDeleteMarker === true;
+}
+
+/** The tombstone of a null version takes the sender's time, so that it also stops older versions that are still to come. */
+function tombstoneFor(
+  ctx: ObjectContext,
+  { versionId, modTimeNs, holdEndNs }: Pick<PurgeRequest, "versionId" | "modTimeNs" | "holdEndNs">,
+  held: StoredVersion | null,
+): VersionChange {
+  const metaSys = held?.metaSys ?? new Map<string, Uint8Array>();
+  const ownHoldNs = timeOf(metaSys, SETTINGS.legalHold.timeKey);
+  return tombstoneOf({
+    versionId,
+    modTimeNs: held === null || versionId === NULL_VERSION ? modTimeNs : held.modTimeNs,
+    holdTimeNs: holdEndNs === null || (ownHoldNs ?? 0n) > holdEndNs ? ownHoldNs : holdEndNs,
+    statuses: statusesOf(metaSys, PURGE_STATUS_KEY),
+    nowNs: ctx.clock.nowNs(),
+  });
+}

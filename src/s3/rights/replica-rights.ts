@@ -1,0 +1,41 @@
+/**
+ * The permissions that a replicated write needs: those of the same write by a client, and `s3:ReplicateObject` or
+ * `s3:ReplicateDelete`. Source: docs/s3.md §4.18.
+ */
+import { denied } from "../auth/access.ts";
+import type { Call } from "../call/call.ts";
+import type { Rights } from "../call/operation.ts";
+import { SETTING_TIMES, SOURCE_MARKER } from "../call/replica.ts";
+import { onObject } from "./authorize.ts";
+
+const MUST_BE_SIGNED = /^x-(?:minio-source-|minio-replication-|sherd-)/;
+
+/** Rights for every row of the table of replicated operations. */
+export const toReplicate: Rights = (call) => {
+  const { bucket, key, request } = call;
+  const has = (...names: string[]): boolean => names.some((name) => request.headers.has(name));
+  const wanted = (request.method === "DELETE" ? ["s3:ReplicateDelete"] : ["s3:ReplicateObject", "s3:PutObject"]).map(
+    (action) => onObject(action, bucket, key),
+  );
+  if (request.method === "DELETE") {
+    const isMarker = request.headers.get(SOURCE_MARKER) === "true";
+    wanted.push(onObject("s3:DeleteObject", bucket, key, isMarker ? undefined : call.query.get("versionId")));
+  }
+  if (has("x-amz-tagging", "x-amz-copy-source", SETTING_TIMES.tags))
+    wanted.push({ anyOf: ["s3:ReplicateTags", "s3:PutObjectTagging"], bucket, key });
+  if (has("x-amz-object-lock-mode", "x-amz-object-lock-retain-until-date", SETTING_TIMES.retention))
+    wanted.push(onObject("s3:PutObjectRetention", bucket, key));
+  if (has("x-amz-object-lock-legal-hold", SETTING_TIMES.legalHold))
+    wanted.push(onObject("s3:PutObjectLegalHold", bucket, key));
+  return wanted;
+};
+
+/**
+ * Throws AccessDenied unless the signature covers the headers of replication. Otherwise the holder of a presigned URL
+ * could add them, and use the signer's right to replicate: to backdate a version, or to pass a GOVERNANCE retention.
+ */
+export function demandSignedReplication({ identity, request }: Call): void {
+  if (identity.isPresigned || identity.signatureVersion !== "AWS4-HMAC-SHA256") throw denied();
+  const signed = /SignedHeaders=([^,\s]*)/.exec(request.headers.get("authorization") ?? "")?.[1]?.split(";") ?? [];
+  for (const name of request.headers.keys()) if (MUST_BE_SIGNED.test(name) && !signed.includes(name)) throw denied();
+}
