@@ -3,7 +3,7 @@
  * Source: docs/s3.md §1.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { type S3Server, startServer, texts } from "./server.ts";
+import { type S3Server, startServer } from "./server.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
@@ -117,46 +117,20 @@ test("methods that S3 does not define for a resource are refused", async () => {
   expect(await statusOf("POST", "/bucket", "")).toBe(405);
 });
 
-/** Requests as a MinIO server sends them to a target. */
 const ID = "a6bf8fd7-39aa-4bb9-8bd1-237987991459";
-const REQUEST = { "x-minio-source-replication-request": "true" };
-const REPLICA = { "x-amz-replication-status": "REPLICA" };
-const SOURCE = { "x-minio-source-mtime": "2026-12-19T02:12:12.903873587Z", "x-minio-source-etag": "0".repeat(32) };
+const SOURCE = { "x-minio-source-mtime": "2024-12-19T02:12:12.903873587Z", "x-minio-source-etag": "0".repeat(32) };
 test.each([
-  ["a version with its id", "PUT", `versionId=${ID}`, { ...REPLICA, ...SOURCE, ...REQUEST }],
-  ["an id alone", "PUT", `versionId=${ID}`, {}],
-  ["the null version", "PUT", "versionId=null", {}],
-  [
-    "changed tags",
-    "PUT",
-    `versionId=${ID}`,
-    { ...REPLICA, ...REQUEST, "x-amz-copy-source": `bucket/k?versionId=${ID}` },
-  ],
-  ["a copy with an id", "PUT", `versionId=${ID}`, { "x-amz-copy-source": "bucket/k" }],
-  ["an upload", "POST", `uploads=&versionId=${ID}`, REPLICA],
-  ["an upload with an id alone", "POST", `uploads=&versionId=${ID}`, {}],
-  ["a part", "PUT", "partNumber=1&uploadId=x", REQUEST],
-  ["the end of an upload", "POST", "uploadId=x", { ...SOURCE, ...REQUEST }],
-  ["a delete marker", "DELETE", `versionId=${ID}`, { ...REPLICA, ...REQUEST, "x-minio-source-deletemarker": "true" }],
-  ["a deleted version", "DELETE", `versionId=${ID}`, { ...REPLICA, ...REQUEST }],
-  ["the question for rights", "PUT", `versionId=${ID}`, { "x-minio-source-replication-check": "true" }],
-])("what MinIO replicates is refused: %s", async (_, method, query, headers) => {
-  const chunked = { chunkBytes: 16, signed: true, trailer: null };
-  for (const form of method === "PUT" ? [{}, { chunked }] : [{}]) {
-    const answer = await s3.call(method, "/bucket/k", { query, headers, body: "replicated", ...form });
-    expect({ status: answer.status, code: answer.code }).toEqual({ status: 501, code: "NotImplemented" });
-    expect(answer.text).toContain("replication target");
-  }
+  ["a put", "PUT", `versionId=${ID}`, {}],
+  ["the null version", "PUT", "versionId=null", SOURCE],
+  ["a copy", "PUT", `versionId=${ID}`, { "x-amz-copy-source": "bucket/k" }],
+  ["an upload", "POST", `uploads=&versionId=${ID}`, {}],
+])("a client cannot choose the id of a version: %s", async (_, method, query, headers) => {
+  const answer = await s3.call(method, "/bucket/k", { query, headers });
+  expect({ status: answer.status, code: answer.code }).toEqual({ status: 400, code: "InvalidArgument" });
   expect((await s3.call("GET", "/bucket/k")).text).toBe("content");
 });
 
-test("a MinIO server that checks for a replication target is refused with the reason, and no other client is", async () => {
-  const headers = {
-    "user-agent": "MinIO (linux; amd64) minio-go/v7.0.91 minio-replication-target/R arn:minio:replication::i:b",
-  };
-  const asked = await s3.call("GET", "/bucket", { query: "versioning=", headers });
-  expect([asked.status, texts(asked.text, "Message")[0]]).toEqual([501, expect.stringContaining("version ids")]);
-  expect(await statusOf("GET", "/bucket", "versioning=")).toBe(200);
+test("headers that ordinary clients share with replication have no effect", async () => {
   expect((await s3.call("PUT", "/bucket/mirrored", { body: "x", headers: SOURCE })).status).toBe(200);
   expect((await s3.call("PUT", "/bucket/mirrored", { body: "x", query: "versionId=" })).status).toBe(200);
   expect((await s3.call("GET", "/bucket/k", { headers: { "x-minio-source-proxy-request": "true" } })).text).toBe(

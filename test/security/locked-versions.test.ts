@@ -87,6 +87,10 @@ const ATTACKS: readonly (readonly [string, () => Promise<unknown>])[] = [
         headers: { "x-minio-source-replication-request": "true", "x-minio-source-deletemarker": "true" },
       }),
   ],
+  [
+    "a replicated purge",
+    () => ask("DELETE", "/k", `versionId=${version}`, { headers: { "x-minio-source-replication-request": "true" } }),
+  ],
 ];
 
 test.each(ATTACKS)("%s leaves a locked version as it was", async (_, attack) => {

@@ -119,7 +119,7 @@ export async function receivePurge(ctx: ObjectContext, request: PurgeRequest): P
   return change?.before?.isDeleteMarker === true;
 }
 
-/** The tombstone of a null version takes the sender's time, so that it also stops older versions that are still to come. */
+/** The tombstone of a null version takes the sender's time, so that it also stops older versions that arrive late. */
 function tombstoneFor(
   ctx: ObjectContext,
   { versionId, modTimeNs, holdEndNs }: Pick<PurgeRequest, "versionId" | "modTimeNs" | "holdEndNs">,

@@ -53,13 +53,13 @@ test("metadata and content headers are shown, and internal ones and those of enc
     partChecksums: [],
   };
   expect(objectHeaders(info).slice(3)).toEqual([
+    ["x-amz-replication-status", "COMPLETED"],
     ["Content-Type", "text/plain"],
     ["Expires", "never"],
     ["x-amz-meta-color", "blue"],
     ["x-minio-meta-size", "5"],
     ["x-amz-object-lock-mode", "GOVERNANCE"],
     ["x-amz-website-redirect-location", "/there"],
-    ["x-amz-replication-status", "COMPLETED"],
     ["x-amz-restore", "r"],
   ]);
 });
