@@ -30,22 +30,32 @@ export function completionFor(shell: Shell, rows: readonly OptionRow[]): string 
 const firstWords = (commands: readonly Completed[]): string[] => [
   ...new Set(commands.map(({ name }) => name.split(" ")[0] as string)),
 ];
-const ofDrive = (commands: readonly Completed[]): string =>
-  commands.flatMap(({ name }) => name.split(" ").slice(1)).join(" ");
+const secondWords = (commands: readonly Completed[], first: string): string[] =>
+  commands.flatMap(({ name }) => (name.startsWith(`${first} `) ? name.split(" ").slice(1) : []));
+/** Returns the first words that need a second one, each with these second words. */
+const groupsOf = (commands: readonly Completed[]): [first: string, seconds: string][] =>
+  firstWords(commands)
+    .map((first): [string, string] => [first, secondWords(commands, first).join(" ")])
+    .filter(([, seconds]) => seconds !== "");
+const purposeOf = (commands: readonly Completed[], first: string): string =>
+  commands.find(({ name }) => name === first)?.purpose ?? secondWords(commands, first).join(", ");
 
 function bash(commands: readonly Completed[]): string {
   const cases = commands.map(({ name, flags, words }) => {
     const names = flags.map(({ flag }) => `--${flag}`);
     return `    "${name}") flags="${[...names, "--help"].join(" ")}" ${words === null ? "folders=yes" : `words="${words.join(" ")}"`} ;;`;
   });
+  const groups = groupsOf(commands);
   return `# sherd completion bash
 _sherd() {
   local current=\${COMP_WORDS[COMP_CWORD]} command=\${COMP_WORDS[1]} flags="--help" words="" folders=""
-  if [ "$command" = drive ] && [ "$COMP_CWORD" -gt 2 ]; then command="drive \${COMP_WORDS[2]}"; fi
+  case $command in
+    ${groups.map(([first]) => first).join("|")}) if [ "$COMP_CWORD" -gt 2 ]; then command="$command \${COMP_WORDS[2]}"; fi ;;
+  esac
   if [ "$COMP_CWORD" = 1 ]; then command=""; fi
   case $command in
     "") words="${[...firstWords(commands), "help", "version"].join(" ")}" ;;
-    drive) words="${ofDrive(commands)}" ;;
+${groups.map(([first, seconds]) => `    ${first}) words="${seconds}" ;;`).join("\n")}
 ${cases.join("\n")}
   esac
   case $current in
@@ -67,10 +77,11 @@ const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
 function zsh(commands: readonly Completed[]): string {
   const described = (word: string, help: string): string => quoted(`${word}:${help.replaceAll(":", "\\:")}`);
-  const purposes = firstWords(commands).map((word) => {
-    const row = commands.find(({ name }) => name === word);
-    return `    ${described(word, row?.purpose ?? `${ofDrive(commands).replaceAll(" ", ", ")}: commit logs`)}`;
-  });
+  const purposes = firstWords(commands).map((word) => `    ${described(word, purposeOf(commands, word))}`);
+  const groups = groupsOf(commands).map(
+    ([first, seconds]) =>
+      `    ${first}) if (( CURRENT == 3 )); then compadd ${seconds}; return; fi; command="${first} $words[3]" ;;`,
+  );
   const cases = commands.map(({ name, flags, words }) => {
     const lines = flags.map(({ flag, help }) => `      ${described(`--${flag}`, help)}`);
     return [
@@ -91,10 +102,9 @@ _sherd() {
 ${purposes.join("\n")}
   )
   if (( CURRENT == 2 )); then _describe command commands; return; fi
-  if [[ $command = drive ]]; then
-    if (( CURRENT == 3 )); then compadd ${ofDrive(commands)}; return; fi
-    command="drive $words[3]"
-  fi
+  case $command in
+${groups.join("\n")}
+  esac
   case $command in
 ${cases.join("\n")}
   esac
@@ -110,11 +120,12 @@ if [[ $funcstack[1] = _sherd ]]; then _sherd "$@"; else compdef _sherd sherd; fi
 
 function fish(commands: readonly Completed[]): string {
   const lines = firstWords(commands).map((word) => {
-    const purpose = commands.find(({ name }) => name === word)?.purpose ?? "commit logs";
-    return `complete -c sherd -n __fish_use_subcommand -a ${word} -d ${quoted(purpose)}`;
+    return `complete -c sherd -n __fish_use_subcommand -a ${word} -d ${quoted(purposeOf(commands, word))}`;
   });
-  const second = `__fish_seen_subcommand_from ${ofDrive(commands)}`;
-  lines.push(`complete -c sherd -n '__fish_seen_subcommand_from drive; and not ${second}' -a '${ofDrive(commands)}'`);
+  for (const [first, seconds] of groupsOf(commands)) {
+    const isNext = `__fish_seen_subcommand_from ${first}; and not __fish_seen_subcommand_from ${seconds}`;
+    lines.push(`complete -c sherd -n '${isNext}' -a '${seconds}'`);
+  }
   for (const { name, flags, words } of commands) {
     const seen = name.split(" ").map((word) => `__fish_seen_subcommand_from ${word}`);
     const when = `complete -c sherd -n '${seen.join("; and ")}'`;
