@@ -4,12 +4,13 @@
  */
 import { isTagText, TAG_KEY_MAX, TAG_VALUE_MAX } from "../../bucket/tagging.ts";
 import { checksumAlgorithmOf } from "../../codec/checksum.ts";
+import { decodeMetadata, headerText } from "../../core/formats/rfc2047.ts";
 import { type Header, headerValue } from "../../http/response.ts";
 import { replicationStatusOf } from "../../object/context/replication-meta.ts";
 import type { ChecksumName, ChecksumType, Conditions, NewMetadata, VersionInfo } from "../../object/context/types.ts";
 import { REDIRECT_LOCATION_KEY } from "../../object/context/version-info.ts";
 import { PART_NUMBER_MAX } from "../../object/multipart.ts";
-import { decodeTags, tagsOfHeader, utf8OrLatin1 } from "../wire/header-text.ts";
+import { decodeTags, tagsOfHeader } from "../wire/header-text.ts";
 import { parseQuery } from "../wire/query.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import type { Call } from "./call.ts";
@@ -71,7 +72,7 @@ export function metadataFrom(call: Call): Map<string, string> {
   for (const name of KEPT) {
     const value = name === "content-type" ? call.parameter(name) : headers.get(name);
     if (value === undefined) continue;
-    const text = textOf(value);
+    const text = headerText(value);
     const kept = name === "content-encoding" ? withoutAwsChunked(text) : text;
     if (kept !== "") metadata.set(name, kept);
   }
@@ -96,7 +97,7 @@ function isUserMetadata(name: string): boolean {
 function addUserMetadata(metadata: Map<string, string>, name: string, value: string): number {
   if (!/^[!#$%&'*+\-.^_`|~0-9a-z]+$/.test(name))
     throw invalidArgument("A metadata name contains characters that are not allowed in header names.", name);
-  const text = fromWire(value);
+  const text = decodeMetadata(value);
   metadata.set(canonicalHeader(name), text);
   return name.length + Buffer.byteLength(text);
 }
@@ -134,27 +135,6 @@ export function memberMetadata(fields: ReadonlyMap<string, string>): Map<string,
   return metadata;
 }
 
-/** Decodes user metadata. Clients send UTF-8, either raw or encoded by RFC 2047. */
-function fromWire(value: string): string {
-  const text = textOf(value);
-  return text.includes("=?") ? decodeRfc2047(text) : text;
-}
-/**
- * Decodes a header value as UTF-8, or as Latin-1 if it is not valid UTF-8. Header values arrive with one character for
- * each byte.
- */
-function textOf(value: string): string {
-  return /[\u0080-\u00ff]/.test(value) ? utf8OrLatin1(value) : value;
-}
-function decodeRfc2047(text: string): string {
-  return text.replace(/=\?utf-8\?([qb])\?([^?]*)\?=(?:\s+(?==\?))?/gi, (_, coding: string, data: string) => {
-    if (coding.toLowerCase() === "b") return Buffer.from(data, "base64").toString("utf8");
-    const raw = data
-      .replaceAll("_", " ")
-      .replace(/=([0-9A-F]{2})/gi, (__, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));
-    return Buffer.from(raw, "latin1").toString("utf8");
-  });
-}
 /** Encodes user metadata. As in MinIO, text that is not ASCII is Q-encoded (RFC 2047). */
 export function toWire(text: string): string {
   if (/^[\u0020-\u007e]*$/.test(text)) return text;
@@ -445,7 +425,7 @@ export function copySourceFrom(header: string): CopySource {
 function decodedSource(path: string): string {
   try {
     const text = path.indexOf("/", 1) < 0 ? path.replaceAll("+", " ") : path;
-    return decodeURIComponent(/[\u0080-\u00ff]/.test(text) ? utf8OrLatin1(text) : text);
+    return decodeURIComponent(headerText(text));
   } catch (cause) {
     throw invalidArgument("The copy source is not URL-encoded UTF-8.", COPY_SOURCE, path, cause);
   }

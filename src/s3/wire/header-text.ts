@@ -3,6 +3,7 @@
  */
 
 import { isTagText } from "../../bucket/tagging.ts";
+import { headerText } from "../../core/formats/rfc2047.ts";
 import { parseQuery } from "./query.ts";
 import { WireError } from "./wire-error.ts";
 
@@ -12,7 +13,7 @@ import { WireError } from "./wire-error.ts";
  */
 export function tagsOfHeader(value: string): [string, string][] {
   try {
-    const tags = decodeTags(/[^\0-\u007f]/.test(value) && !/[^\0-\u00ff]/.test(value) ? utf8OrLatin1(value) : value);
+    const tags = decodeTags(/[^\0-\u007f]/.test(value) && !/[^\0-\u00ff]/.test(value) ? headerText(value) : value);
     const isGood = tags.every(([key, text]) => key !== "" && isTagText(key) && isTagText(text));
     if (isGood && new Set(tags.map(([key]) => key)).size === tags.length) return tags;
   } catch (cause) {
@@ -32,11 +33,4 @@ function badTagging(value: string, cause?: unknown): WireError {
 
 export function decodeTags(tagging: string): [string, string][] {
   return parseQuery(tagging);
-}
-
-/** Decodes a value that has one character for each byte. If it is not valid UTF-8, it stays as it is. */
-export function utf8OrLatin1(value: string): string {
-  const bytes = Buffer.from(value, "latin1");
-  const text = bytes.toString("utf8");
-  return text.includes("\ufffd") ? value : text;
 }
