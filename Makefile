@@ -3,7 +3,7 @@ export PATH := $(CURDIR)/.tools/bin:$(CURDIR)/node_modules/.bin:$(PATH)
 # What image and deb are for: amd64 or arm64. Each is built on both.
 ARCH ?= $(if $(filter aarch64 arm64,$(shell uname -m)),arm64,amd64)
 .PHONY: run unit test test-busy check build image deb release packages bench model sim sim-cluster sim-planted fuzz fuzz-native native crash memory memory-limit \
-	cluster compat differential s3-tests coverage ci setup reference format clean
+	cluster compat differential interop s3-tests coverage ci setup reference format clean
 
 run: build ## a server on ./data{1...4}; NODES=4: four that are one store, on ports 9000 to 9003
 	@NODES=$(NODES) scripts/run.sh
@@ -80,6 +80,9 @@ compat: build ## real clients and MinIO's drives against dist/sherd; SUITES="aws
 
 differential: setup ## the same requests to sherd and to MinIO (`minio` on the PATH, or MINIO=FILE): SEED=n, SEEDS=n (3), ONLY=regex, VERBOSE=1
 	@scripts/codec.sh && MINIO='$(MINIO)' SEED=$(SEED) SEEDS=$(SEEDS) ONLY='$(ONLY)' VERBOSE=$(VERBOSE) bun test/differential/main.ts
+
+interop: setup ## import from a real MinIO (`minio` on the PATH, or MINIO=FILE)
+	@scripts/codec.sh && MINIO='$(MINIO)' IMPORT_FROM=minio scripts/test-summary.sh test/s3/import.test.ts
 
 s3-tests: build ## ceph's s3-tests against dist/sherd: S3TESTS_DIR names a checkout, ARGS="-k acl" picks some
 	@test/compat/s3-tests/run.sh $(ARGS)

@@ -46,6 +46,7 @@ step compat
 step compat NODES=4 SUITES="boto3 aws-sdk minio-js mc"
 if command -v minio > /dev/null; then
   step differential SEEDS=1
+  step interop
 else
   echo "skip minio: not installed" && echo "0 0 1" >> "$work/sums"
 fi

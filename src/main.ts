@@ -16,6 +16,7 @@ import { KmsError } from "./kms/kms.ts";
 import type { CommandRuntime, OnDrives } from "./node/commands/command.ts";
 import { flush } from "./node/commands/flush.ts";
 import { heal } from "./node/commands/heal.ts";
+import { importOrVerify } from "./node/commands/import.ts";
 import { lost } from "./node/commands/lost.ts";
 import { plan } from "./node/commands/plan.ts";
 import { quarantine } from "./node/commands/quarantine.ts";
@@ -59,6 +60,11 @@ async function main(): Promise<void> {
     case "lost":
       holdProcess();
       exitFlushed(await lost(command, runtimeOf(command), print));
+      return;
+    case "import":
+    case "replicate verify":
+      holdProcess();
+      exitFlushed(await importOrVerify(command, runtimeOf(command), print, interruption()));
       return;
     case "plan":
     case "heal":
@@ -121,6 +127,13 @@ function runtimeOf({ options, name }: Extract<Command, { options: ServerOptions 
     refusesNew: name !== "server",
     driveWaitMs: options.driveWaitMs ?? driveWaitMs(name, options.drainTimeoutMs),
   };
+}
+
+/** Returns a signal that the first SIGINT or SIGTERM aborts. A second one ends the process. */
+function interruption(): AbortSignal {
+  const controller = new AbortController();
+  for (const signal of ["SIGTERM", "SIGINT"] as const) process.once(signal, () => controller.abort());
+  return controller.signal;
 }
 
 async function serve(command: OnDrives): Promise<void> {

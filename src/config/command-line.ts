@@ -4,9 +4,11 @@ import { completionFor, SHELLS } from "./completion.ts";
 import { endpointsOf, otherDrives, refuseQuotedVariables } from "./endpoint-arguments.ts";
 import { type Environment, type ReadSettingFile, withSettingFiles } from "./environment-files.ts";
 import { commandHelp, shortHelp } from "./help-text.ts";
+import { twoOperandsOf } from "./import-options.ts";
 import { flagWithoutEffect, isSizeOfLogFile } from "./minio-flags.ts";
 import { nearestOrHelp } from "./nearest-name.ts";
 import { type GivenFlags, OPTION_ROWS, type OptionName, readOptions, type ServerOptions } from "./options.ts";
+import type { RemoteOperand } from "./remote-operand.ts";
 import { UsageError } from "./usage-error.ts";
 
 interface OnDrives {
@@ -20,6 +22,12 @@ export type Command =
   | ({ readonly name: "server"; readonly otherDrives: string | null } & OnDrives)
   | ({ readonly name: "plan" | "heal" | "quarantine" | "drive flush" | "drive repair" } & OnDrives)
   | { readonly name: "lost"; readonly options: ServerOptions; readonly url: URL }
+  | {
+      readonly name: "import" | "replicate verify";
+      readonly options: ServerOptions;
+      readonly from: RemoteOperand;
+      readonly to: RemoteOperand;
+    }
   | { readonly name: "codec"; readonly options: ServerOptions }
   /** Text to print on standard output. */
   | { readonly name: "text"; readonly text: string }
@@ -89,7 +97,8 @@ const ROWS = OPTION_ROWS.map(([, option]) => option);
 function helpFor(positional: readonly string[]): string {
   const [first, second] = positional[0] === "help" ? positional.slice(1) : positional;
   const name = [`${first} ${second}`, first].find((typed) => typed !== undefined && Object.hasOwn(COMMANDS, typed));
-  if (name === undefined && first !== undefined && first !== "drive" && positional[0] === "help")
+  const isGroup = Object.keys(COMMANDS).some((command) => command.startsWith(`${first} `));
+  if (name === undefined && first !== undefined && !isGroup && positional[0] === "help")
     throw unknownCommand(first, [first]);
   return name === undefined ? shortHelp() : commandHelp(name as CommandName, ROWS);
 }
@@ -125,6 +134,19 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
       if (url === null || !["http:", "https:"].includes(url.protocol))
         throw new UsageError("sherd lost needs the address of one node: for example sherd lost http://127.0.0.1:9000");
       return { name, options: readOptions(given, env), url };
+    }
+    case "import": {
+      const options = readOptions(given, env);
+      return { name, options, ...twoOperandsOf(name, rest, options, { env, read }) };
+    }
+    case "replicate": {
+      if (rest[0] !== "verify") throw new UsageError("usage: sherd replicate verify A B");
+      const options = readOptions(given, env);
+      return {
+        name: "replicate verify",
+        options,
+        ...twoOperandsOf("replicate verify", rest.slice(1), options, { env, read }),
+      };
     }
     case "codec":
       if (rest.length > 0) throw new UsageError(`sherd codec takes no arguments; found "${rest[0]}"`);

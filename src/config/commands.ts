@@ -44,6 +44,25 @@ export const COMMANDS = {
     examples: ["sherd lost http://127.0.0.1:9000", "sherd lost --json https://node1:9000"],
     failure: "versions are lost, or the server or one of its sets could not be queried",
   },
+  import: {
+    purpose: "copy identities, buckets and all versions from a running MinIO, or the objects of any S3 server",
+    operands: "FROM TO",
+    flags: ["follow", "final", "since", "workers", "json", "certs-dir"],
+    examples: [
+      "sherd import old new",
+      "sherd import --follow old new",
+      "sherd import --final old new",
+      "sherd import https://s3.eu-west-1.amazonaws.com/photos new/photos",
+    ],
+    failure: "something was not moved, or the command was interrupted; run it again to continue",
+  },
+  "replicate verify": {
+    purpose: "compare two buckets or servers, version by version; changes nothing",
+    operands: "A B",
+    flags: ["deep", "workers", "json", "certs-dir"],
+    examples: ["sherd replicate verify one/photos two/photos", "sherd replicate verify --deep old new"],
+    failure: "there are differences, or a server could not be read",
+  },
   quarantine: {
     purpose: "list, restore or remove versions that were quarantined because too few drives have them",
     operands: "ENDPOINT…",

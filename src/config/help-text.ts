@@ -11,6 +11,11 @@ export const OTHER_VARIABLES = [
   ["NO_COLOR", "disable coloured output"],
 ] as const;
 
+const SERVER_OPERANDS = [
+  "Each operand is ALIAS[/BUCKET[/PREFIX]] with an alias of mc (its configuration or MC_HOST_ALIAS), or a URL with",
+  "such a path. For URLs set SHERD_FROM_ACCESS_KEY and SHERD_FROM_SECRET_KEY, and the same with TO for the second.",
+];
+
 const ENDPOINTS =
   "An endpoint is a drive's directory; {1...4} expands to 1 2 3 4. With ellipses, each argument is a pool.";
 
@@ -43,6 +48,7 @@ export function commandHelp(name: CommandName, rows: readonly OptionRow[]): stri
     "",
     `Usage: sherd ${name} [FLAGS]${operands === "" ? "" : ` ${operands}`}`,
     ...(operands.includes("ENDPOINT") ? ["", ENDPOINTS] : []),
+    ...(command.flags.includes("workers") ? ["", ...SERVER_OPERANDS] : []),
     "",
     "Examples:",
     ...examples.map((example) => `  ${example}`),

@@ -8,6 +8,7 @@ import { CLUSTER_OPTIONS } from "./cluster-options.ts";
 import { IDENTITY_VARIABLE, ignoredEnvironment, refuseUnknownVariables } from "./environment.ts";
 import type { Environment } from "./environment-files.ts";
 import { FRONT_OPTIONS } from "./front-options.ts";
+import { IMPORT_OPTIONS } from "./import-options.ts";
 import { MAINTENANCE_OPTIONS } from "./maintenance-options.ts";
 import { type OptionRow, row } from "./option-row.ts";
 import {
@@ -264,6 +265,7 @@ const OPTIONS = {
     value: "ID",
     help: "for `sherd quarantine`: delete this version permanently",
   }),
+  ...IMPORT_OPTIONS,
   ...PROTECTION_OPTIONS,
   connectionsMax: row({
     flag: null,

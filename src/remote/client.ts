@@ -6,7 +6,8 @@
  */
 import { assert } from "../core/assert.ts";
 import { FormatError } from "../core/format-error.ts";
-import { parseXmlDocument, textOf, type XmlElement } from "../core/formats/xml.ts";
+import { textOf, type XmlElement } from "../core/formats/xml.ts";
+import { readXml } from "../core/formats/xml-reader.ts";
 import { messageOf } from "../core/message-of.ts";
 import {
   canonicalQuery,
@@ -143,7 +144,7 @@ export class RemoteClient {
   }
 
   /** Like `call`, for a response that is an XML document with this root. */
-  async callXml(request: RemoteRequest, root: string): Promise<WholeResponse & { readonly xml: XmlElement }> {
+  async callXml(request: RemoteRequest, root: string | RegExp): Promise<WholeResponse & { readonly xml: XmlElement }> {
     const response = await this.call(request);
     const xml = documentIn(response.body, root);
     if (xml !== null) return { ...response, xml };
@@ -339,10 +340,11 @@ function pathOf(resource: Resource): { readonly signed: string; readonly sent: s
   return { signed, sent: key.includes("/") ? `${base}/${encodeS3(key, false)}` : `${base}%2F${key}` };
 }
 
-function documentIn(body: Buffer, root: string): XmlElement | null {
+function documentIn(body: Buffer, root: string | RegExp): XmlElement | null {
   try {
     // Servers keep a slow response alive with white space, also before the XML declaration.
-    return parseXmlDocument(body.subarray(Math.max(0, body.indexOf("<"))), root);
+    const xml = readXml(body.toString("utf8", Math.max(0, body.indexOf("<"))));
+    return (typeof root === "string" ? xml.name === root : root.test(xml.name)) ? xml : null;
   } catch (error) {
     if (error instanceof FormatError) return null;
     throw error;

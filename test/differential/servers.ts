@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { callAt, KEYS, type S3Server, startServer } from "../s3/server.ts";
 
-export type Server = Pick<S3Server, "call" | "stop">;
+export type Server = Pick<S3Server, "call" | "stop" | "port">;
 
 const SETTINGS = { MINIO_KMS_SECRET_KEY: `test-key:${Buffer.alloc(32, 7).toString("base64")}` };
 
@@ -17,7 +17,7 @@ export function startSherd(): Promise<Server> {
   return startServer(SETTINGS);
 }
 
-export async function startMinio(program: string): Promise<Server> {
+export async function startMinio(program: string, environment: Readonly<Record<string, string>> = {}): Promise<Server> {
   const root = mkdtempSync(join(tmpdir(), "sherd-differential-"));
   const at = { host: "127.0.0.1", port: freePort() };
   const child = Bun.spawn([program, "server", "--quiet", "--address", `${at.host}:${at.port}`, `${root}/d{1...4}`], {
@@ -30,11 +30,13 @@ export async function startMinio(program: string): Promise<Server> {
       MINIO_CI_CD: "1",
       MINIO_BROWSER: "off",
       MINIO_UPDATE: "off",
+      ...environment,
     },
     stdout: "ignore",
     stderr: Bun.file(join(root, "log")),
   });
   const server: Server = {
+    port: at.port,
     call: (method, path, options = {}) =>
       callAt(at, method, path, options).catch(async (error: unknown) => {
         if (child.exitCode === null && child.signalCode === null) throw error;

@@ -40,12 +40,12 @@ const root = join(top, "1/2/3/4");
 const options = peerOptions([await clusterKey(SECRET)]);
 
 /** Everything but the drives, with what shows a change, a link or a rename. */
-function outsideOf(folder: string, drives: readonly string[]): string[] {
+function runtimeOf(folder: string, drives: readonly string[]): string[] {
   return readdirSync(folder).flatMap((name) => {
     const path = join(folder, name);
     if (drives.includes(path)) return [];
     const facts = statSync(path, { bigint: true });
-    return [`${path} ${facts.nlink} ${facts.ctimeNs}`, ...(facts.isDirectory() ? outsideOf(path, drives) : [])];
+    return [`${path} ${facts.nlink} ${facts.ctimeNs}`, ...(facts.isDirectory() ? runtimeOf(path, drives) : [])];
   });
 }
 
@@ -156,7 +156,7 @@ test("no call of a peer ends a node, or touches a file outside of its drives", a
   nodes.spawn(1, { program });
   await nodes.start(2);
   await nodes.said(1, "listening", "");
-  const before = outsideOf(top, drives);
+  const before = runtimeOf(top, drives);
   for (const path of ["/bucket", "/bucket/a/k%C3%A9y"])
     while ((await nodes.client(1).put(path, "")).status === 503) await Bun.sleep(50);
 
@@ -191,5 +191,5 @@ test("no call of a peer ends a node, or touches a file outside of its drives", a
   await nodes.start(1);
   expect((await nodes.client(1).get("/bucket", "versions=")).status).not.toBe(0);
   expect(await Promise.all(nodes.numbers.map((number) => nodes.node(number).stop()))).toEqual([0, 0]);
-  expect(outsideOf(top, drives)).toEqual(before);
+  expect(runtimeOf(top, drives)).toEqual(before);
 });

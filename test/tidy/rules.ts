@@ -30,6 +30,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   erasure: ["core", "sys", "observe", "codec", "storage"],
   kms: ["core", "sys", "codec"],
   remote: ["core", "sys", "codec"],
+  migration: ["core", "remote"],
   bucket: ["core", "sys", "observe", "erasure"],
   iam: ["core", "sys", "http", "observe", "codec", "kms", "erasure"],
   object: ["core", "sys", "observe", "codec", "kms", "erasure", "bucket"],

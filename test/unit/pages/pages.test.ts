@@ -16,7 +16,9 @@ const sources = filesOf("src/**/*.ts");
 const pages = [...filesOf("*.md"), ...filesOf("docs/**/*.md")];
 /** Pages for those who run sherd, not for those who change it. */
 const forUsers = pages.filter(({ path }) =>
-  /^README|^docs\/(?:run|operations)\/|^docs\/(?:first-steps|migrate|compat|durab|encr|ident|secur)/.test(path),
+  /^README|^docs\/(?:run|operations)\/|^docs\/(?:first-steps|import|second-site|migrate|compat|durab|encr|ident|secur)/.test(
+    path,
+  ),
 );
 
 test.each([...(await referencePages())])("%s is what `make reference` makes from the sources", (path, text) => {
@@ -58,6 +60,11 @@ test("messages that tables of the pages explain are in the sources", () => {
   expect(missing).toEqual([]);
 });
 
+/** The aliases of `mc` that the pages use. */
+const ALIASES = Object.fromEntries(
+  ["old", "new", "one", "two"].map((name) => [`MC_HOST_${name}`, `http://a:b@${name}`]),
+);
+
 test("commands and settings that the pages name exist", () => {
   const wrong: string[] = [];
   const settings = readFileSync(join(ROOT, "docs/reference/settings.md"), "utf8");
@@ -69,7 +76,7 @@ test("commands and settings that the pages name exist", () => {
       const words = [...typed.replace(/;.*/, "").matchAll(/'([^']*)'|(\S+)/g)].map(
         ([, quoted, plain]) => quoted ?? plain ?? "",
       );
-      const command = parseCommandLine(words, {});
+      const command = parseCommandLine(words, ALIASES);
       if (command.name === "error") wrong.push(`${path}: sherd ${typed}: ${command.message}`);
     }
   }

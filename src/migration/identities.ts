@@ -1,0 +1,113 @@
+/**
+ * Copies users, groups, policies and access keys through the admin API's export and import. Only entries that differ
+ * are sent. Nothing is removed at the target: what only it has is noted. Throws RemoteError.
+ */
+import { unzipSync, zipSync } from "fflate";
+import { z } from "zod";
+import { RemoteError } from "../remote/errors.ts";
+import type { Tally } from "./report.ts";
+import { fetchBody, type Server } from "./server.ts";
+
+const FOLDER = "iam-assets/";
+const ARCHIVE_BYTES_MAX = 256 * 1024 * 1024;
+/** The target commits each entry, and responds after the last one. */
+const ENTRIES_PER_REQUEST = 200;
+/** MinIO's site replication owns this key, which has all rights. */
+const SITE_ACCOUNT = "site-replicator-0";
+
+const ENTRIES = z.record(z.string(), z.record(z.string(), z.unknown()));
+const FAILURES = z.object({
+  failed: z.record(z.string(), z.array(z.object({ name: z.string(), error: z.string() })).nullable()).default({}),
+});
+type Entry = Readonly<Record<string, unknown>>;
+type Entries = ReadonlyMap<string, Entry>;
+
+/** In the order of their dependencies. `fields` are those that are compared. */
+const FILES = [
+  { file: "policies.json", noun: "policy", fields: ["Statement"] },
+  { file: "users.json", noun: "user", fields: ["secretKey", "status"] },
+  { file: "groups.json", noun: "group", fields: ["members", "status"] },
+  {
+    file: "svcaccts.json",
+    noun: "access key",
+    fields: ["parent", "secretKey", "sessionPolicy", "status", "name", "description", "expiration"],
+  },
+  { file: "user_mappings.json", noun: "policies of user", fields: ["policy"] },
+  { file: "group_mappings.json", noun: "policies of group", fields: ["policy"] },
+  { file: "stsuser_mappings.json", noun: "policies of external user", fields: ["policy"] },
+] as const;
+
+/** `onlyNew`: entries that the target has are left as they are, because they may have been changed there. */
+export async function copyIdentities(from: Server, to: Server, onlyNew: boolean, tally: Tally): Promise<void> {
+  const [source, target] = await Promise.all([exportOf(from), exportOf(to)]);
+  for (const { file, noun, fields } of FILES) {
+    const wanted = new Map(source(file));
+    const present = target(file);
+    if (file === "svcaccts.json") wanted.delete(SITE_ACCOUNT);
+    const essence = (entry: Entry): string => canonical(fields.map((field) => ({ [field]: entry[field] })));
+    const changed = [...wanted].filter(([name, entry]) => {
+      const there = present.get(name);
+      return there === undefined || (!onlyNew && essence(there) !== essence(entry));
+    });
+    let failed = 0;
+    for (let at = 0; at < changed.length; at += ENTRIES_PER_REQUEST)
+      for (const { name, error } of await importEntries(to, file, changed.slice(at, at + ENTRIES_PER_REQUEST))) {
+        tally.problem(`${noun} ${name}`, error);
+        failed++;
+      }
+    tally.add("identities", wanted.size - failed);
+    for (const [name, entry] of present) {
+      const members = new Set(membersOf(wanted.get(name)));
+      if (!wanted.has(name)) tally.note(`${noun} ${name}`, `only ${to.name} has it; remove it there if it is obsolete`);
+      else
+        for (const member of membersOf(entry).filter((one) => !members.has(one)))
+          tally.note(`${noun} ${name}`, `${member} is a member only at ${to.name}`);
+    }
+  }
+}
+
+function membersOf(entry: Entry | undefined): string[] {
+  return Array.isArray(entry?.["members"]) ? entry["members"].map(String) : [];
+}
+
+async function exportOf(server: Server): Promise<(file: string) => Entries> {
+  const archive = await fetchBody(server, { method: "GET", path: "/minio/admin/v3/export-iam" }, ARCHIVE_BYTES_MAX);
+  try {
+    const unpacked = unzipSync(archive, { filter: ({ originalSize }) => originalSize <= ARCHIVE_BYTES_MAX });
+    const files = new Map<string, Entries>();
+    for (const { file } of FILES) {
+      const text = Buffer.from(unpacked[FOLDER + file] ?? []).toString() || "null";
+      files.set(file, new Map(Object.entries(ENTRIES.parse(JSON.parse(text) ?? {}))));
+    }
+    return (file) => files.get(file) ?? new Map();
+  } catch {
+    // Without its cause: a parser's message could quote a secret key.
+    throw new RemoteError("BadResponse", `the identities that ${server.name} exports cannot be read`);
+  }
+}
+
+async function importEntries(
+  to: Server,
+  file: string,
+  entries: readonly (readonly [string, Entry])[],
+): Promise<{ readonly name: string; readonly error: string }[]> {
+  const body = zipSync({ [FOLDER + file]: Buffer.from(JSON.stringify(Object.fromEntries(entries))) }, { level: 0 });
+  const response = await fetchBody(to, {
+    method: "PUT",
+    path: "/minio/admin/v3/import-iam-v2",
+    body,
+    timeoutMs: 300_000,
+  });
+  const { failed } = FAILURES.parse(JSON.parse(response.toString()));
+  return Object.values(failed).flatMap((failures) => failures ?? []);
+}
+
+/** Writes JSON so that order, empty values and a list of one make no difference, as they make none in a policy. */
+function canonical(value: unknown): string {
+  if (Array.isArray(value)) return value.length === 1 ? canonical(value[0]) : value.map(canonical).sort().join(",");
+  if (typeof value !== "object" || value === null)
+    return value === null || value === undefined || value === "" ? "" : JSON.stringify(value);
+  const fields = Object.entries(value).map(([name, field]) => [JSON.stringify(name), canonical(field)]);
+  const texts = fields.filter(([, text]) => text !== "").map(([name, text]) => `${name}:[${text}]`);
+  return texts.length === 0 ? "" : `{${texts.sort().join(",")}}`;
+}

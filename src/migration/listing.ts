@@ -1,0 +1,165 @@
+/**
+ * Lists the versions of a bucket key by key, and merges two such listings. Memory is bounded by one page and the
+ * versions of one key. Throws RemoteError.
+ */
+import { firstChild, textOf, type XmlElement } from "../core/formats/xml.ts";
+import { compareKeys } from "../core/key-order.ts";
+import { RemoteError } from "../remote/errors.ts";
+import { bareEtag } from "../remote/replica.ts";
+import { type Place, withRetries } from "./server.ts";
+import { settingsText } from "./version-details.ts";
+
+export interface ListedVersion {
+  readonly versionId: string;
+  readonly isMarker: boolean;
+  readonly modTimeMs: number;
+  /** Empty for a marker. */
+  readonly etag: string;
+  readonly size: number;
+  /** Tags, retention and hold as `settingsText` gives them. Null if the listing does not show them. */
+  readonly settings: string | null;
+}
+
+export interface ListedKey {
+  readonly key: string;
+  /** Newest first. */
+  readonly versions: readonly ListedVersion[];
+}
+
+export interface KeyPair {
+  readonly key: string;
+  readonly a: readonly ListedVersion[];
+  readonly b: readonly ListedVersion[];
+}
+
+/** "current" lists what a GET would return, each object as the version "null". All S3 servers can do that. */
+export type Scope = "versions" | "current";
+
+type Query = Record<string, string | undefined>;
+
+export function listKeys(place: Place, scope: Scope): AsyncGenerator<ListedKey> {
+  return keysOf(place, scope, { prefix: place.prefix });
+}
+
+export async function isEmpty(place: Place, scope: Scope): Promise<boolean> {
+  const { page } = await readPage(place, scope, { prefix: place.prefix, "max-keys": "2" });
+  return !page.children.some(isEntry) && textOf(page, "IsTruncated") !== "true";
+}
+
+/** Returns the versions that one key has now. */
+export async function listKey(place: Place, scope: Scope, key: string): Promise<readonly ListedVersion[]> {
+  // The key is the first of all that begin with it.
+  for await (const listed of keysOf(place, scope, { prefix: key, delimiter: "/", "max-keys": "100" }))
+    return listed.key === key ? listed.versions : [];
+  return [];
+}
+
+/**
+ * Pairs the keys of two listings. If a server lists a key out of order, that key comes twice, each time with one side
+ * empty. So callers list a key again before they trust a difference.
+ */
+export async function* mergeKeys(a: AsyncIterator<ListedKey>, b: AsyncIterator<ListedKey>): AsyncGenerator<KeyPair> {
+  const next = async (keys: AsyncIterator<ListedKey>): Promise<ListedKey | undefined> => (await keys.next()).value;
+  let [inA, inB] = await Promise.all([next(a), next(b)]);
+  for (let first = inA ?? inB; first !== undefined; first = inA ?? inB) {
+    const key = inB !== undefined && compareKeys(inB.key, first.key) < 0 ? inB.key : first.key;
+    yield { key, a: inA?.key === key ? inA.versions : [], b: inB?.key === key ? inB.versions : [] };
+    [inA, inB] = await Promise.all([inA?.key === key ? next(a) : inA, inB?.key === key ? next(b) : inB]);
+  }
+}
+
+async function* keysOf(place: Place, scope: Scope, filter: Query): AsyncGenerator<ListedKey> {
+  let current = null as { key: string; versions: ListedVersion[] } | null;
+  for (let position: Query | null = {}; position !== null; ) {
+    const { page, hasSettings } = await readPage(place, scope, { ...filter, ...position });
+    const decode = textOf(page, "EncodingType") === "url" ? decodeKey : (text: string) => text;
+    for (const entry of page.children.filter(isEntry)) {
+      const key = decode(firstChild(entry, "Key")?.text ?? "");
+      if (current?.key !== key) {
+        if (current !== null) yield current;
+        current = { key, versions: [] };
+      }
+      current.versions.push(versionOf(entry, hasSettings));
+    }
+    // With a delimiter a page may hold nothing but folders, which come after the one key that is looked for.
+    if (filter["delimiter"] !== undefined && !page.children.some(isEntry) && firstChild(page, "CommonPrefixes")) break;
+    position = nextPosition(place, page, position, decode);
+  }
+  if (current !== null) yield current;
+}
+
+async function readPage(
+  place: Place,
+  scope: Scope,
+  position: Query,
+): Promise<{ page: XmlElement; hasSettings: boolean }> {
+  const { client, bucket, signal } = place;
+  const read = async (hasSettings: boolean) => {
+    const query = {
+      ...(scope === "versions" ? { versions: "" } : { "list-type": "2" }),
+      ...position,
+      "encoding-type": "url",
+      metadata: hasSettings ? "true" : undefined,
+    };
+    const root = scope === "versions" ? "ListVersionsResult" : "ListBucketResult";
+    const { xml } = await withRetries(place, () =>
+      client.callXml({ method: "GET", bucket, query, signal, timeoutMs: 600_000 }, root),
+    );
+    return { page: xml, hasSettings };
+  };
+  if (place.kind === "s3") return await read(false);
+  // MinIO makes element names of metadata names, so one odd name spoils the XML of its page.
+  return await read(true).catch((error: unknown) =>
+    error instanceof RemoteError && error.code === "BadResponse" ? read(false) : Promise.reject(error),
+  );
+}
+
+function nextPosition(place: Place, page: XmlElement, last: Query, decode: (text: string) => string): Query | null {
+  if (textOf(page, "IsTruncated") !== "true") return null;
+  const next: Query =
+    page.name === "ListBucketResult"
+      ? { "continuation-token": textOf(page, "NextContinuationToken") || undefined }
+      : {
+          "key-marker": decode(firstChild(page, "NextKeyMarker")?.text ?? "") || undefined,
+          "version-id-marker": textOf(page, "NextVersionIdMarker") || undefined,
+        };
+  if (Object.values(next)[0] === undefined || JSON.stringify(next) === JSON.stringify(last))
+    throw new RemoteError("BadResponse", `the listing of ${place.name}/${place.bucket} does not advance`);
+  return next;
+}
+
+function isEntry({ name }: XmlElement): boolean {
+  return name === "Version" || name === "DeleteMarker" || name === "Contents";
+}
+
+function decodeKey(text: string): string {
+  try {
+    return decodeURIComponent(text.replaceAll("+", " "));
+  } catch (cause) {
+    throw new RemoteError("BadResponse", `a listing has the key ${JSON.stringify(text)}, which is not UTF-8`, {
+      cause,
+    });
+  }
+}
+
+function versionOf(entry: XmlElement, hasSettings: boolean): ListedVersion {
+  const isMarker = entry.name === "DeleteMarker";
+  const metadata = firstChild(entry, "UserMetadata");
+  const fields = new Map(metadata?.children.map(({ name, text }) => [name.toLowerCase(), text]));
+  fields.set("x-amz-tagging", textOf(entry, "UserTags") ?? "");
+  const modTimeMs = Date.parse(textOf(entry, "LastModified") ?? "");
+  if (Number.isNaN(modTimeMs)) throw new RemoteError("BadResponse", "a listing has a version without a time");
+  return {
+    versionId: textOf(entry, "VersionId") || "null",
+    isMarker,
+    modTimeMs,
+    etag: isMarker ? "" : bareEtag(textOf(entry, "ETag")),
+    size: isMarker ? 0 : Number(textOf(entry, "Size")),
+    settings: isMarker ? "" : hasSettings && metadata !== undefined ? settingsText(fields) : null,
+  };
+}
+
+/** Whether two versions have the same content, as far as a listing tells. */
+export function hasSameContent(a: ListedVersion, b: ListedVersion): boolean {
+  return a.isMarker === b.isMarker && a.etag === b.etag && a.size === b.size;
+}

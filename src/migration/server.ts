@@ -1,0 +1,131 @@
+/** The servers and buckets that an import or a comparison works on, and how their requests are retried. */
+import { OperatingError } from "../core/errors.ts";
+import { allChildren, firstChild, textOf } from "../core/formats/xml.ts";
+import type { RemoteClient, RemoteRequest } from "../remote/client.ts";
+import { isRefusal, RemoteError } from "../remote/errors.ts";
+import type { TargetKind } from "../remote/replica.ts";
+
+/** With these waits a request outlasts a restart of its server. */
+const BACKOFF_MS = [250, 1_000, 2_000, 5_000, 10_000, 20_000];
+
+/** Ends a command. Failures of single keys are reported instead, and the command goes on. */
+export class MigrationError extends OperatingError<"CannotConnect" | "NoSuchBucket" | "WrongTarget" | "Offline"> {}
+
+export interface Server {
+  /** As the user wrote it. */
+  readonly name: string;
+  readonly client: RemoteClient;
+  readonly kind: TargetKind;
+  /** Ends all requests and waits. */
+  readonly signal: AbortSignal;
+}
+
+/** The keys of a bucket that begin with `prefix`. */
+export interface Place extends Server {
+  readonly bucket: string;
+  readonly prefix: string;
+}
+
+/** Runs `attempt` again after each retryable RemoteError, for about 40 s. */
+export async function withRetries<T>({ client, signal }: Server, attempt: () => Promise<T>): Promise<T> {
+  for (const waitMs of BACKOFF_MS) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!(error instanceof RemoteError) || !error.isRetryable) throw error;
+      await client.clock.sleep(Math.max(waitMs, Math.min(error.retryAfterMs ?? 0, 60_000)), signal);
+    }
+  }
+  return await attempt();
+}
+
+/** Returns the body of the response. Throws RemoteError. */
+export async function fetchBody(server: Server, request: RemoteRequest, bytesMax?: number): Promise<Buffer> {
+  return (await withRetries(server, () => server.client.call({ ...request, signal: server.signal }, bytesMax))).body;
+}
+
+/**
+ * Checks the address and the credentials, and finds the server's region and kind. `bucket` may be empty. It does not
+ * retry, so that a typing error is reported at once. Throws MigrationError.
+ */
+export async function connect(
+  given: Omit<Server, "kind"> & { readonly bucket: string; readonly credentialsFrom: string },
+): Promise<Server> {
+  const { name, bucket, signal } = given;
+  const resource = bucket === "" ? { path: "/" } : { bucket, query: { "max-keys": "1" } };
+  const greet = (client: RemoteClient): Promise<ReadonlyMap<string, string>> =>
+    client.call({ ...resource, method: "GET", signal, timeoutMs: 20_000 }).then(
+      ({ headers }) => headers,
+      (error: unknown) =>
+        isRefusal(error, 404) && error.s3Code === "NoSuchBucket" ? error.headers : Promise.reject(error),
+    );
+  let { client } = given;
+  try {
+    const headers = await greet(client).catch((error: unknown) => {
+      const region = isRefusal(error, 400) ? expectedRegion(error) : undefined;
+      if (region === undefined) throw error;
+      client = client.inRegion(region);
+      return greet(client);
+    });
+    return { name, client, signal, kind: kindOf(headers) };
+  } catch (cause) {
+    if (!(cause instanceof RemoteError)) throw cause;
+    const advice = cause.status === 403 ? `; check ${given.credentialsFrom}` : "";
+    throw new MigrationError("CannotConnect", `${name}: ${cause.message}${advice}`, {}, { cause });
+  }
+}
+
+function expectedRegion(error: RemoteError): string | undefined {
+  return error.headers.get("x-amz-bucket-region") ?? /expecting '([\w-]+)'/.exec(error.message)?.[1];
+}
+
+/** A proxy may have replaced the Server header, so the form of the request id counts too: MinIO's has 16 hex digits. */
+function kindOf(headers: ReadonlyMap<string, string>): TargetKind {
+  const server = headers.get("server") ?? "";
+  if (server.startsWith("sherd")) return "sherd";
+  const hasMinioIds =
+    /^[0-9A-F]{16}$/.test(headers.get("x-amz-request-id") ?? "") &&
+    /^[0-9a-f]{64}$/.test(headers.get("x-amz-id-2") ?? "");
+  return server.startsWith("MinIO") || hasMinioIds ? "minio" : "s3";
+}
+
+/** Returns the names of all buckets. */
+export async function listBuckets(server: Server): Promise<string[]> {
+  const names: string[] = [];
+  let token: string | undefined;
+  do {
+    const request = {
+      method: "GET",
+      path: "/",
+      query: { "continuation-token": token },
+      signal: server.signal,
+    } as const;
+    const { xml } = await withRetries(server, () => server.client.callXml(request, "ListAllMyBucketsResult"));
+    for (const bucket of allChildren(firstChild(xml, "Buckets") ?? xml, "Bucket"))
+      names.push(textOf(bucket, "Name") ?? "");
+    token = textOf(xml, "ContinuationToken");
+  } while (token);
+  return names;
+}
+
+export async function hasBucket(place: Place): Promise<boolean> {
+  try {
+    await fetchBody(place, { method: "HEAD", bucket: place.bucket });
+    return true;
+  } catch (error) {
+    if (isRefusal(error, 404)) return false;
+    throw error;
+  }
+}
+
+/** Returns the server's time of day in ms, rounded down to a second. */
+export async function serverTimeMs(server: Server): Promise<number> {
+  const { client, signal } = server;
+  const { headers } = await client
+    .call({ method: "HEAD", path: "/minio/health/live", signal })
+    .catch((error: unknown) => {
+      if (error instanceof RemoteError) return error;
+      throw error;
+    });
+  return Date.parse(headers.get("date") ?? "") || client.clock.nowMs();
+}

@@ -1,0 +1,16 @@
+/** Makes the client for a server that an operand of a command names. */
+import { trustStoreOf } from "../../background/certificate-watch.ts";
+import type { ServerOptions } from "../../config/options.ts";
+import type { RemoteOperand } from "../../config/remote-operand.ts";
+import { RemoteClient } from "../../remote/client.ts";
+import { fetchTransport } from "../../sys/net/transport.ts";
+import type { CommandRuntime } from "./command.ts";
+
+/** The client trusts the authorities of the system, of `--certs-dir` and of `mc`. */
+export function clientOf(operand: RemoteOperand, options: ServerOptions, runtime: CommandRuntime): RemoteClient {
+  const trust = operand.caFolders.reduce((store, folder) => store.with(folder), trustStoreOf(options, runtime));
+  return new RemoteClient(
+    { origin: operand.origin, region: options.region, credentials: operand.credentials },
+    { transport: fetchTransport(trust), clock: runtime.clock },
+  );
+}

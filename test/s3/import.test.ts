@@ -1,0 +1,219 @@
+/**
+ * `sherd import` and `sherd replicate verify`, as commands against two real servers. The source is sherd, or with
+ * IMPORT_FROM=minio a real MinIO (`make interop`).
+ */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { createHash } from "node:crypto";
+import { PROGRAM } from "../cluster/program.ts";
+import { findMinio, type Server, startMinio, startSherd } from "../differential/servers.ts";
+import { AdminClient } from "./admin-client.ts";
+import { type Answer, KEYS, md5 } from "./server.ts";
+
+const IS_MINIO = process.env["IMPORT_FROM"] === "minio";
+const MIB = 1024 * 1024;
+const LOCK = {
+  "x-amz-object-lock-mode": "GOVERNANCE",
+  "x-amz-object-lock-retain-until-date": "2099-01-02T03:04:05.000Z",
+};
+const BYPASS = { "x-amz-bypass-governance-retention": "true" };
+// MinIO cannot store the others.
+const ODD_KEYS = [
+  "100%",
+  "%2E%2E/x",
+  "ü +&?#=",
+  "dir/",
+  "dir-",
+  "dir/a",
+  ...(IS_MINIO ? [] : ["..", "../plain/x", "a//b", "/a"]),
+];
+const LIFECYCLE =
+  "<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status><Filter><Prefix>tmp/</Prefix></Filter>" +
+  "<Expiration><Days>9</Days></Expiration></Rule></LifecycleConfiguration>";
+let from: Server;
+let to: Server;
+
+const tagging = (value: string): string =>
+  `<Tagging><TagSet><Tag><Key>k</Key><Value>${value}</Value></Tag></TagSet></Tagging>`;
+const versioning = (status: string): string =>
+  `<VersioningConfiguration><Status>${status}</Status></VersioningConfiguration>`;
+const idOf = ({ headers }: Answer): string => headers.get("x-amz-version-id") ?? "";
+
+async function send(
+  server: Server,
+  method: string,
+  target: string,
+  body = "",
+  more: Record<string, string> = {},
+): Promise<Answer> {
+  const [path = "", query = ""] = target.split("?");
+  const headers = body === "" ? more : { ...more, "content-md5": md5(body).toString("base64") };
+  const answer = await server.call(method, path, { query, headers, body });
+  if (answer.status >= 300) throw new Error(`${method} ${target}: ${answer.status} ${answer.text}`);
+  return answer;
+}
+
+/** Uploads the parts 2 and 7, with a composite checksum. */
+async function multipart(path: string, headers: Record<string, string>): Promise<void> {
+  const created = await send(from, "POST", `${path}?uploads=`, "", {
+    ...headers,
+    "x-amz-checksum-algorithm": "SHA256",
+  });
+  const uploadId = /<UploadId>([^<]*)/.exec(created.text)?.[1];
+  let parts = "";
+  for (const [number, body] of [
+    [2, "a".repeat(5 * MIB)],
+    [7, "tail"],
+  ] as const) {
+    const sum = createHash("sha256").update(body).digest("base64");
+    const part = await send(from, "PUT", `${path}?partNumber=${number}&uploadId=${uploadId}`, body, {
+      "x-amz-checksum-sha256": sum,
+    });
+    parts += `<Part><PartNumber>${number}</PartNumber><ETag>${part.headers.get("etag")}</ETag><ChecksumSHA256>${sum}</ChecksumSHA256></Part>`;
+  }
+  await send(
+    from,
+    "POST",
+    `${path}?uploadId=${uploadId}`,
+    `<CompleteMultipartUpload>${parts}</CompleteMultipartUpload>`,
+  );
+}
+
+function start(...args: string[]) {
+  const host = ({ port }: Server): string => `http://${KEYS.user}:${KEYS.secret}@127.0.0.1:${port}`;
+  const env = {
+    MC_HOST_old: host(from),
+    MC_HOST_new: host(to),
+    MC_HOST_wrong: host(to).replace(KEYS.secret, "wrong-secret"),
+  };
+  return Bun.spawn([...PROGRAM, ...args], { env, stdout: "pipe", stderr: "pipe" });
+}
+
+async function sherd(...args: string[]): Promise<{ code: number; text: string }> {
+  const child = start(...args);
+  const [out, errors, code] = await Promise.all([child.stdout.text(), child.stderr.text(), child.exited]);
+  return { code, text: out + errors };
+}
+
+const succeeded = (text: string) => ({ code: 0, text: expect.stringContaining(text) });
+
+beforeAll(async () => {
+  [from, to] = await Promise.all([IS_MINIO ? startMinio(findMinio() ?? "minio") : startSherd(), startSherd()]);
+});
+afterAll(() => Promise.all([from.stop(), to.stop()]));
+
+test("a whole server is imported with identities, settings and all versions, and is then found equal", async () => {
+  const admin = new AdminClient(from);
+  await admin.call("PUT", "add-user", {
+    query: "accessKey=alice",
+    sealed: { secretKey: "alice-secret", status: "enabled" },
+  });
+  await admin.call("PUT", "set-user-or-group-policy", { query: "isGroup=false&policyName=readonly&userOrGroup=alice" });
+  await admin.call("PUT", "add-service-account", {
+    sealed: { targetUser: "alice", accessKey: "alices-key", secretKey: "keys-secret" },
+  });
+  await send(from, "PUT", "/plain");
+  await send(from, "PUT", "/plain?lifecycle=", LIFECYCLE);
+  await send(from, "PUT", "/plain?tagging=", tagging("bucket"));
+  await Promise.all(
+    ODD_KEYS.map((key) =>
+      send(from, "PUT", `/plain/${encodeURIComponent(key).replaceAll("%2F", "/")}`, key.endsWith("/") ? "" : key),
+    ),
+  );
+  await send(from, "PUT", "/plain/all", "x", {
+    "content-encoding": "gzip",
+    "x-amz-meta-a": "=?UTF-8?q?gr=C3=BCn?=",
+    "x-amz-tagging": "b=1%202&a=%2B",
+  });
+  await send(from, "PUT", "/plain/sealed", "x".repeat(MIB), {
+    "x-amz-server-side-encryption": "aws:kms",
+    "x-amz-server-side-encryption-aws-kms-key-id": "test-key",
+  });
+  await multipart("/plain/parts", { "x-amz-server-side-encryption": "AES256" });
+  await send(from, "PUT", "/locked", "", { "x-amz-bucket-object-lock-enabled": "true" });
+  await Promise.all(Array.from({ length: 12 }, (_, i) => send(from, "PUT", "/locked/many", `v${i}`)));
+  await send(from, "DELETE", "/locked/many");
+  await send(from, "PUT", "/locked/held", "x", { ...LOCK, "x-amz-object-lock-legal-hold": "ON" });
+  await send(from, "PUT", "/suspended");
+  await send(from, "PUT", "/suspended?versioning=", versioning("Enabled"));
+  await send(from, "PUT", "/suspended/k", "with an id");
+  await send(from, "PUT", "/suspended?versioning=", versioning("Suspended"));
+  await send(from, "PUT", "/suspended/k", "null");
+  await send(from, "PUT", "/suspended/gone", "null");
+  await send(from, "DELETE", "/suspended/gone");
+
+  expect(await sherd("import", "old", "new")).toEqual(succeeded(`0 equal, ${ODD_KEYS.length + 20} copied`));
+  expect(await sherd("replicate", "verify", "--deep", "old", "new")).toEqual(succeeded("no difference"));
+  const keys = { user: "alices-key", secret: "keys-secret", region: "us-east-1" };
+  expect((await to.call("GET", "/plain/parts", { keys, query: "partNumber=7" })).text).toBe("tail");
+  expect((await to.call("PUT", "/plain/denied", { keys })).status).toBe(403);
+  expect((await send(to, "HEAD", "/plain/sealed")).headers.get("x-amz-server-side-encryption")).toBe("aws:kms");
+  const sum = async (server: Server) =>
+    (await send(server, "HEAD", "/plain/parts", "", { "x-amz-checksum-mode": "ENABLED" })).headers.get(
+      "x-amz-checksum-sha256",
+    );
+  expect(await sum(to)).toBe((await sum(from)) ?? "none");
+  expect((await send(to, "GET", "/plain?tagging=")).text).toContain("bucket");
+  expect((await to.call("GET", "/plain", { query: "lifecycle=" })).status).toBe(404);
+});
+
+test("verify names each later change, and --final applies them without touching what clients wrote here", async () => {
+  await send(from, "PUT", "/plain/all", "overwritten");
+  await send(from, "DELETE", "/plain/dir-");
+  await send(from, "PUT", "/plain/sealed?tagging=", tagging("new"));
+  const held = idOf(await send(from, "HEAD", "/locked/held"));
+  await send(from, "PUT", "/locked/held?legal-hold=", "<LegalHold><Status>OFF</Status></LegalHold>");
+  await send(from, "DELETE", `/locked/held?versionId=${held}`, "", BYPASS);
+  const marker = /<DeleteMarker>.*?<VersionId>([^<]*)/.exec((await send(from, "GET", "/locked?versions=")).text)?.[1];
+  await send(from, "DELETE", `/locked/many?versionId=${marker}`);
+  await send(from, "PUT", "/plain/both", "older");
+  await send(to, "PUT", "/plain/both", "newer");
+  await send(to, "PUT", "/plain/native", "x");
+
+  const found = await sherd("replicate", "verify", "old", "new");
+  expect(found.code).toBe(1);
+  for (const line of [
+    '"plain/all": the sizes differ',
+    '"plain/dir-": missing at old/plain',
+    '"plain/sealed": the tags differ',
+    `version ${held}: missing`,
+  ])
+    expect(found.text).toContain(line);
+  const final = await sherd("import", "--final", "old", "new");
+  expect(final).toEqual(succeeded("1 with new tags or locks, 1 skipped, 3 removed, 1 only at new"));
+  expect((await send(to, "GET", "/plain/all")).text).toBe("overwritten");
+  expect((await send(to, "GET", "/plain/both")).text).toBe("newer");
+  expect((await send(to, "GET", "/locked/many")).text).toBe((await send(from, "GET", "/locked/many")).text);
+  expect((await send(to, "GET", "/plain?lifecycle=")).text).toContain("tmp/");
+});
+
+test("--follow copies what is written while it runs, and --since does not bring back what clients deleted here", async () => {
+  await send(from, "PUT", "/live");
+  await send(from, "PUT", "/live/first", "1");
+  const follower = start("import", "--follow", "old/live", "new");
+  let text = "";
+  for await (const block of follower.stdout.values({ preventCancel: true }))
+    if ((text += Buffer.from(block).toString()).includes("Up to date")) break;
+  if (IS_MINIO) {
+    await send(from, "PUT", "/live/by%20event%2B", "2");
+    while ((await to.call("HEAD", "/live/by%20event%2B")).status !== 200) await Bun.sleep(20);
+  }
+  follower.kill("SIGINT");
+  expect(await follower.exited).toBe(0);
+
+  await send(to, "DELETE", "/live/first");
+  await send(from, "PUT", "/live/last", "3");
+  const since = /last<\/Key>.*?<LastModified>([^<]*)/.exec((await send(from, "GET", "/live")).text)?.[1] ?? "";
+  expect(await sherd("import", "--final", "--since", since, "old/live", "new")).toEqual(succeeded("1 skipped"));
+  expect([(await to.call("HEAD", "/live/first")).status, (await to.call("HEAD", "/live/last")).status]).toEqual([
+    404, 200,
+  ]);
+});
+
+test("an empty source removes nothing, and wrong credentials are named without the secret", async () => {
+  await send(from, "PUT", "/empty");
+  expect(await sherd("import", "--final", "old/empty", "new/live")).toEqual(succeeded("nothing is removed"));
+  await send(to, "HEAD", "/live/last");
+  const denied = await sherd("import", "old", "wrong");
+  expect(denied).toEqual({ code: 1, text: expect.stringContaining("check MC_HOST_wrong") });
+  expect(denied.text).not.toContain("wrong-secret");
+});
