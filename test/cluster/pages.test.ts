@@ -45,6 +45,8 @@ sherd() {
   # A server of a reader has the same address after a restart.
   if [ -f mc/config.json ]; then sed -i "s#$before\\\\b#$URL#" mc/config.json; fi
 }
+# Pages stop the server before they delete its drives. A running server would create files while rm empties them.
+rm() { case "$*" in *data*) stop ;; esac; command rm "$@"; }
 make() { if [ "$1" = run ]; then sherd server './data{1...4}'; fi; }
 mc() { "$SHERD_COMPAT_MC" --config-dir "$PWD/mc" "$@"; }
 `;

@@ -66,6 +66,8 @@ BY_DESIGN="$BY_DESIGN"'|^FAIL [[](get|head)[]] .* header[.]x-amz-version-id: exp
 BY_DESIGN="$BY_DESIGN"'|^FAIL [[]uploads[]] .*[.]StorageClass: expected null got "STANDARD"$'
 BY_DESIGN="$BY_DESIGN"'|^FAIL [[]uploads[]] .*[.]Checksum(Algorithm|Type): expected null got "[(]absent[)]"$'
 BY_DESIGN="$BY_DESIGN"'|^FAIL [[]tagging[]] [^ ]*/tags/utf8: tagging[.](code|root|status|xml): expected ("InvalidTag"|"[(]absent[)]"|400) got '
+# Uploads that MinIO left in a decommissioned pool, and no longer shows, can still be completed.
+BY_DESIGN="$BY_DESIGN"'|^FAIL [[]uploads[]] spread: (ListMultipartUploads prefix=held/.*: expected [[][]] got |ListParts .*: expected (404|"NoSuchUpload"|"[(]absent[)]") got )'
 summed() {
   awk -v pattern="$BY_DESIGN" '
     $0 ~ pattern { excused++; next }
