@@ -8,6 +8,7 @@
  * period. Nothing readable is removed.
  */
 import { forEachLimit } from "../core/map-limit.ts";
+import { recheckUnlessLost } from "../erasure/list/stale-rows.ts";
 import type { HintStore } from "../erasure/repair/hint-store.ts";
 import type { Dangling } from "../erasure/repair/inspect-key.ts";
 import { removeOrphans, removeStaleUploads } from "../erasure/repair/orphans.ts";
@@ -216,6 +217,7 @@ export class ScanJob implements Job {
         if (!verified.ok || verified.value === null) break;
         await pass.pace(1 + verified.value.keys);
         rows += verified.value.repaired;
+        for (const key of verified.value.vanished) if (await recheckUnlessLost(this.set, bucket, key)) rows++;
         after = verified.value.last;
       }
     }

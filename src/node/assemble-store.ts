@@ -127,7 +127,6 @@ export async function assembleStore(
   const resources = resourcesOf(deps, settings, {
     damage: deps.damage ?? healQueue,
     background,
-    hasSeveralPools: layouts.length > 1,
   });
   const syncs = new GroupSyncs(disk);
   const driveDeps: DriveDeps = { ...deps, syncs, warn: (message) => log.warn("drive", { message }) };
@@ -217,7 +216,7 @@ async function warnAboutDoubts(closed: readonly LocalDrive[], log: Log): Promise
 function resourcesOf(
   deps: StoreDeps,
   settings: StoreSettings,
-  by: Pick<SetResources, "damage" | "background" | "hasSeveralPools">,
+  by: Pick<SetResources, "damage" | "background">,
 ): SetResources {
   const { codec, disk, clock, rng, log } = deps;
   const blocks = new BlockPool(settings.writeBytesMax, (bytes) => codec.diskMemory(bytes), deps.nextTurn);

@@ -1,7 +1,11 @@
 /** A committed version with fewer than k shards is lost, not absent: it is listed, and reading it says so. */
 import { expect, test } from "bun:test";
+import { recheckPrefix } from "../../src/erasure/list/stale-rows.ts";
 import { healKey } from "../../src/erasure/repair/heal-version.ts";
+import type { IndexOptions } from "../../src/storage/index/drive-index.ts";
+import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
 import { clock, codec } from "./managed-store.ts";
+import { MemoryTables } from "./memory-tables.ts";
 import { seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import {
@@ -9,6 +13,7 @@ import {
   getBytes,
   listRequest,
   mounts,
+  NO_SIGNAL,
   putBytes,
   type SimulatedStore,
   simulatedStore,
@@ -20,11 +25,15 @@ const BODIES = { inline: Buffer.alloc(900, "small"), files: Buffer.alloc(700_000
 const NEWER = "5bd2f0c1-7a0e-4c0e-9d55-0f3a8c1e2b44";
 
 /** A set of 4 + 2 with the object `k`. `open` starts the store anew, without the drives at these positions. */
-async function setWith(body: Buffer) {
+async function setWith(body: Buffer, index?: IndexOptions) {
   const disk = SimulatedDisk.create(codec, 1, DRIVES);
   let seed = 0;
-  const open = (without: readonly number[] = []): Promise<SimulatedStore> =>
-    simulatedStore(codec, disk, { clock, rng: seededRng(++seed) }, { pools: [DRIVES], parity: 2, without });
+  const open = async (without: readonly number[] = []): Promise<SimulatedStore> => {
+    const runtime = { clock, rng: seededRng(++seed), ...(index === undefined ? {} : { index }) };
+    const store = await simulatedStore(codec, disk, runtime, { pools: [DRIVES], parity: 2, without });
+    for (const drive of store.drives) await drive?.indexed();
+    return store;
+  };
   const store = await open();
   await store.pools.makeBucket("bucket");
   await putBytes(store.pools, "k", body);
@@ -84,8 +93,38 @@ test("a lost version does not keep the other versions of its key from being heal
   expect(await getBytes((await open([4, 5])).pools, "k")).toEqual(BODIES.inline);
 });
 
+function newIndex(): IndexOptions {
+  return { tables: new MemoryTables(), clock, summaries: new SummaryCache(), warn: () => undefined };
+}
+
+test.each(Object.entries(BODIES))(
+  "%s: one of six copies is lost, not absent, also after a recheck",
+  async (_, body) => {
+    const { open, removeFrom } = await setWith(body, newIndex());
+    removeFrom(DRIVES.slice(1));
+    const store = await open();
+    await recheckPrefix(store.set, { bucket: "bucket", prefix: "k" }, NO_SIGNAL);
+    expect(await store.pools.removeBucket("bucket")).toBe("not-empty");
+    expect(await shown(store)).toEqual({ read: "ShardsLost", listed: ["k"] });
+    const healed = await healKey(store.set, KEY, store.pools.locks, { deep: false });
+    expect(healed).toMatchObject({ healed: [1, 2, 3, 4, 5], lost: [{ versionId: "null" }] });
+    await deleteKey(store.pools, "k");
+    expect(await shown(store)).toEqual({ read: "absent", listed: [] });
+  },
+);
+
+test("a version whose xl.meta is damaged or gone on most drives is recovered from their shard files", async () => {
+  const { disk, open } = await setWith(BODIES.files, newIndex());
+  for (const drive of DRIVES.slice(1, 4)) disk.discard(`${drive}/bucket/k/xl.meta`);
+  for (const drive of DRIVES.slice(4)) disk.cut(`${drive}/bucket/k/xl.meta`, 20);
+  const store = await open();
+  expect(await shown(store)).toEqual({ read: "ShardsLost", listed: ["k"] });
+  await healKey(store.set, KEY, store.pools.locks, { deep: false });
+  expect(await getBytes(store.pools, "k")).toEqual(BODIES.files);
+});
+
 test("the copies on drives that missed a removal are not taken for a lost version", async () => {
-  const { open } = await setWith(BODIES.inline);
+  const { open } = await setWith(BODIES.inline, newIndex());
   const remover = await open([0, 1]);
   await deleteKey(remover.pools, "k");
   await remover.close();

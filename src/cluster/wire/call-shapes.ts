@@ -151,10 +151,11 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   verifyIndex: {
     number: 54,
     args: [name, text, count],
-    response: nullable(record({ keys: count, repaired: count, last: nullable(text) })),
+    response: nullable(record({ keys: count, repaired: count, vanished: list(text), last: nullable(text) })),
   },
   indexMissing: { number: 55, args: [name, list(path)], response: count },
   recheckRow: { number: 71, args: [name, text], response: flag },
+  vanishedFile: { number: 90, args: [objectPath], answer: nullable(text) },
   checkIndex: { number: 56, args: [], response: flag },
   dataDirectory: {
     number: 57,

@@ -3,8 +3,13 @@
  * directories left by a key without an xl.meta. The index is a cache; each drive's tree is authoritative. Drives that
  * fail or hang are left to the scanner (ADR 0007).
  */
+
+import { QuorumError } from "../../core/quorum-error.ts";
 import type { Drive, ObjectPath } from "../../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
+import { readKey } from "../protocol/read-version.ts";
+import { placeOf } from "../read/locate.ts";
+import { isBeyondReading, isOfDamage } from "../repair/clear-damage.ts";
 import { namesInTime } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { isOnline } from "../set/health.ts";
@@ -25,6 +30,22 @@ export async function recheckRow(set: ErasureSet, bucket: string, key: string): 
     },
   );
   return wasWrong;
+}
+
+/**
+ * As `recheckRow`, for a key that has not been read. If it exists, its rows may be all that proves it, so they are left
+ * to the heal that gives the drives their xl.meta again.
+ */
+export async function recheckUnlessLost(set: ErasureSet, bucket: string, key: string): Promise<boolean> {
+  const path = await placeOf({ setsOf: () => [set] }, bucket, key);
+  try {
+    const { merged } = await readKey(set, path, true);
+    if (merged.versions.length + merged.undecided.length > 0) return false;
+  } catch (error) {
+    if (!(error instanceof QuorumError)) throw error;
+    if (!isOfDamage(error) || !(await isBeyondReading([set], path))) return false;
+  }
+  return await recheckRow(set, bucket, key);
 }
 
 /**
@@ -49,11 +70,12 @@ export async function recheckPrefix(
   signal: AbortSignal,
 ): Promise<void> {
   if (bucket === SYSTEM_BUCKET) return;
-  if (prefix !== "") await recheckRow(set, bucket, prefix);
+  if (prefix !== "") await recheckUnlessLost(set, bucket, prefix);
   const verify = async (drive: Drive | null): Promise<void> => {
     for (let after: string | null = prefix; drive !== null && isOnline(drive) && after?.startsWith(prefix) === true; ) {
       signal.throwIfAborted();
       const verified = await drive.maintenance.verifyIndex(bucket, after, ROWS_AT_ONCE);
+      for (const key of (verified.ok && verified.value?.vanished) || []) await recheckUnlessLost(set, bucket, key);
       after = verified.ok ? (verified.value?.last ?? null) : null;
     }
   };

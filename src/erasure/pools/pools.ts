@@ -19,10 +19,11 @@ import {
   type Stamp,
 } from "../../storage/drive/drive.ts";
 import { dataDirectoryName, storedAs } from "../../storage/drive/key-path.ts";
+import { isUploadKey } from "../../storage/drive/paths.ts";
 import { bucketUsage } from "../list/bucket-usage.ts";
 import { listPage } from "../list/list-page.ts";
 import { pageOverPools } from "../list/removed-meanwhile.ts";
-import { clearAfterDelete, recheckAfterMiss, recheckRow, removeLeftoversBelow } from "../list/stale-rows.ts";
+import { clearAfterDelete, recheckAfterMiss, recheckUnlessLost, removeLeftoversBelow } from "../list/stale-rows.ts";
 import { Overtaken, writeOnRead } from "../protocol/commit-version.ts";
 import { readLocked, whenDecided } from "../protocol/when-decided.ts";
 import {
@@ -123,6 +124,9 @@ export class Pools implements Store {
   constructor(readonly options: PoolsOptions) {
     this.layout = options.layout ?? new KnownLayout();
     this.everySet = options.pools.flatMap((pool) => pool.sets);
+    // A view of one pool shares its sets with the whole store, and must not unlink them.
+    for (const set of options.pools.length > 1 ? this.everySet : NO_SETS)
+      set.otherPoolsOf = (key) => (isUploadKey(key) ? NO_SETS : this.setsOf(key).filter((other) => other !== set));
     this.uploads = new Uploads(this, options);
     this.chooser = new PoolChooser((set) => ({ state: this.stateOf(set), setCount: this.poolOf(set).sets.length }));
     this.followLayout();
@@ -210,7 +214,8 @@ export class Pools implements Store {
       const [first] = (await this.list({ ...request, after: "", signal: NO_SIGNAL })).entries;
       if (first === undefined) return false;
       const sets = this.setsOf(await placeOf(this, bucket, first.key));
-      if (!(await Promise.all(sets.map((set) => recheckRow(set, bucket, first.key)))).includes(true)) return true;
+      if (!(await Promise.all(sets.map((set) => recheckUnlessLost(set, bucket, first.key)))).includes(true))
+        return true;
     }
   }
 

@@ -13,22 +13,13 @@ import { compareKeys } from "../../core/key-order.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type DriveOutcome, nameOf, type ObjectPath, type PartNumbers } from "../../storage/drive/drive.ts";
 import { dataDirectoryName } from "../../storage/drive/key-path.ts";
-import {
-  decodeUploadId,
-  encodeUploadId,
-  SYSTEM_BUCKET,
-  uploadDirName,
-  uploadInitiatedNs,
-  uploadParent,
-  uploadPath,
-} from "../../storage/drive/paths.ts";
+import { decodeUploadId, encodeUploadId, SYSTEM_BUCKET, uploadDirName, uploadInitiatedNs, uploadParent, uploadPath } from "../../storage/drive/paths.ts";
 import { encodePartMeta } from "../../storage/xl-meta/part-meta.ts";
 import { INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { decodeVersion, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import { commitChange } from "../protocol/commit-version.ts";
 import { Contention } from "../protocol/contention.ts";
-import { findVersion, locateKey, placeOf, storedVersion } from "../read/locate.ts";
-import { isBeyondReading, isOfDamage } from "../repair/clear-damage.ts";
+import { placeOf, storedVersion, type PlacedVersion } from "../read/locate.ts";
 import { UPLOAD_ENDED } from "../repair/heal-upload.ts";
 import { agreedParts, type DriveParts, layoutOf, type UploadPlace, verifyUnchanged } from "../repair/upload-parts.ts";
 import { namesInTime } from "../set/directory-names.ts";
@@ -37,20 +28,12 @@ import { pollDrives } from "../set/query-drives.ts";
 import { deleteQuorum, writeQuorum } from "../set/quorum.ts";
 import { parityFor } from "../set/redundancy.ts";
 import { writeToQuorum } from "../set/write-to-drives.ts";
-import type {
-  Committed,
-  CompleteRequest,
-  Staged,
-  Store,
-  StoredVersion,
-  UploadPart,
-  UploadRef,
-  UploadState,
-} from "../store.ts";
+import type { Committed, CompleteRequest, Staged, Store, StoredVersion, UploadPart, UploadRef, UploadState } from "../store.ts";
 import { putChanges, quorumsWithoutShards } from "../write/change-version.ts";
 import { isCodingOf, type StagedShards } from "../write/staged-shards.ts";
 import type { PoolsOptions, UploadHost } from "./pool-layout.ts";
 import { stageUpload } from "./stage-upload.ts";
+import { findListedUpload, findUpload } from "./find-upload.ts";
 
 const BUCKET_KEY = "x-minio-internal-sherd-upload-bucket";
 const KEY_KEY = "x-minio-internal-sherd-upload-key";
@@ -149,8 +132,8 @@ export class Uploads {
     if (uploadDir === null) return null;
     const path = uploadPath(bucket, key, uploadDir);
     for (const set of this.pools.setsOf(await placeOf(this.pools, bucket, key))) {
-      const state = await this.readUpload(set, { bucket, key, uploadId, path });
-      if (state !== null) return state;
+      const found = this.ended.has(path) ? undefined : await findUpload(this.pools, set, systemKey(path));
+      if (found !== undefined) return stateOf(found, { bucket, key, uploadId, path });
     }
     return null;
   }
@@ -167,41 +150,6 @@ export class Uploads {
       if (isCodingOf(version.dataDir, dataDir)) return version;
     }
     return null;
-  }
-
-  private async readUpload(
-    set: ErasureSet,
-    upload: { bucket: string; key: string; uploadId: string; path: string },
-  ): Promise<UploadState | null> {
-    if (this.ended.has(upload.path)) return null;
-    const located = await locateKey([set], systemKey(upload.path));
-    const found = findVersion(located, undefined);
-    if (found === undefined) return null;
-    const version = storedVersion(found.reading, found.merged, { isLatest: true, versionCount: 1 });
-    const holder = present(found.merged.holders[0], "a holder");
-    const body = decodeVersion(
-      present(found.reading.metas[holder]?.find(version.versionId), "the upload's version").body,
-    );
-    if (body.type !== 1) return null;
-    const metaSys = new Map(
-      [...version.metaSys].filter(([name]) => name !== BUCKET_KEY && name !== KEY_KEY && name !== INLINE_DATA_KEY),
-    );
-    const place: UploadPlace = {
-      set,
-      path: upload.path,
-      dataDir: body.dataDir,
-      k: body.dataShards,
-      parity: body.parityShards,
-      dist: (body as ObjectVersion).distribution,
-    };
-    const uploadDir = upload.path.slice(upload.path.lastIndexOf("/") + 1);
-    return {
-      ref: { bucket: upload.bucket, key: upload.key, uploadId: upload.uploadId, handle: place },
-      initiatedNs: uploadInitiatedNs(uploadDir) ?? version.modTimeNs,
-      versionId: version.versionId,
-      metaUsr: version.metaUsr,
-      metaSys,
-    };
   }
 
   /** See Store.listUploads. */
@@ -252,7 +200,7 @@ export class Uploads {
   private async learnName(set: ErasureSet, parent: string): Promise<Named | null> {
     for (const uploadDir of await namesInTime(set, SYSTEM_BUCKET, `multipart/${parent}`)) {
       const path = `multipart/${parent}/${uploadDir}`;
-      const named = await this.nameOf(set, path).catch((error: unknown) => skipDestroyed(set, path, error));
+      const named = await this.nameOf(set, path);
       if (named === null) continue;
       this.names.set(parent, named);
       return named;
@@ -266,8 +214,8 @@ export class Uploads {
       await pause();
       const uploadId = encodeUploadId(this.options.deploymentId, uploadDir);
       const path = `multipart/${parent}/${uploadDir}`;
-      const reading = this.readUpload(set, { bucket, key, uploadId, path });
-      const state = await reading.catch((error: unknown) => skipDestroyed(set, path, error));
+      const found = this.ended.has(path) ? undefined : await findListedUpload(set, systemKey(path));
+      const state = found === undefined ? null : stateOf(found, { bucket, key, uploadId, path });
       if (state !== null) yield state;
     }
   }
@@ -275,7 +223,7 @@ export class Uploads {
   /** Null: there is no such upload, or it does not record its name. */
   private async nameOf(set: ErasureSet, path: string): Promise<Named | null> {
     if (this.ended.has(path)) return null;
-    const found = findVersion(await locateKey([set], systemKey(path)), undefined);
+    const found = await findListedUpload(set, systemKey(path));
     if (found === undefined) return null;
     const { metaSys } = storedVersion(found.reading, found.merged, { isLatest: true, versionCount: 1 });
     const [bucket, key] = [metaSys.get(BUCKET_KEY), metaSys.get(KEY_KEY)];
@@ -435,6 +383,36 @@ export class Uploads {
   }
 }
 
+/** Null: the xl.meta is not that of an upload. */
+function stateOf(found: PlacedVersion, upload: Named & { uploadId: string; path: string }): UploadState | null {
+  const { set } = found;
+  const version = storedVersion(found.reading, found.merged, { isLatest: true, versionCount: 1 });
+  const holder = present(found.merged.holders[0], "a holder");
+  const body = decodeVersion(
+    present(found.reading.metas[holder]?.find(version.versionId), "the upload's version").body,
+  );
+  if (body.type !== 1) return null;
+  const metaSys = new Map(
+    [...version.metaSys].filter(([name]) => name !== BUCKET_KEY && name !== KEY_KEY && name !== INLINE_DATA_KEY),
+  );
+  const place: UploadPlace = {
+    set,
+    path: upload.path,
+    dataDir: body.dataDir,
+    k: body.dataShards,
+    parity: body.parityShards,
+    dist: (body as ObjectVersion).distribution,
+  };
+  const uploadDir = upload.path.slice(upload.path.lastIndexOf("/") + 1);
+  return {
+    ref: { bucket: upload.bucket, key: upload.key, uploadId: upload.uploadId, handle: place },
+    initiatedNs: uploadInitiatedNs(uploadDir) ?? version.modTimeNs,
+    versionId: version.versionId,
+    metaUsr: version.metaUsr,
+    metaSys,
+  };
+}
+
 /**
  * Moves a staged part into its upload. `holders`: the drives that stored it. Throws QuorumError below the write quorum.
  */
@@ -466,15 +444,6 @@ export function initiatedNsOf(uploadId: string): bigint | null {
 /** An upload without a quorum does not end a sweep. The scanner removes it later as stale. */
 function skipUnavailable(error: unknown): void {
   if (!(error instanceof QuorumError)) throw error;
-}
-
-/**
- * Listings omit an upload whose xl.meta is corrupt beyond repair: it cannot be continued, and since the uploads of all
- * buckets share one directory it would fail every listing. Any other error is thrown. The scanner removes it as stale.
- */
-async function skipDestroyed(set: ErasureSet, path: string, error: unknown): Promise<null> {
-  if (isOfDamage(error) && (await isBeyondReading([set], systemKey(path)))) return null;
-  throw error;
 }
 
 function systemKey(path: string): ObjectPath {

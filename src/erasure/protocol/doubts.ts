@@ -135,7 +135,7 @@ export function mayRollForward(state: KeyState, { prev }: KeyState): boolean {
 }
 
 /** A drive that has forgotten the stamp of a change of metadata still has it in the version. */
-function lastChange({ stamp, meta }: Pick<KeyState, "stamp" | "meta">): Stamp {
+export function lastChange({ stamp, meta }: Pick<KeyState, "stamp" | "meta">): Stamp {
   return versionsOf(meta).reduce((most, version) => later(most, changedAt(version)), stamp);
 }
 

@@ -5,12 +5,19 @@
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { KeyState, ObjectPath } from "../../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
+import { fingerprint } from "../../storage/index/index-row.ts";
 import { readMeta, type XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { deleteQuorum, readQuorum } from "../set/quorum.ts";
 import { doubtQuorum, judgeDoubts } from "./doubts.ts";
 import { type Merged, type MergedVersion, mergeVersions, type View } from "./merge-versions.ts";
+
+/** What a drive shows of a key. */
+export interface ReadState extends KeyState {
+  /** The fingerprint of the xl.meta that the drive has lost, if it was asked for that (vanished-copies.ts). */
+  readonly vanished?: string;
+}
 
 export interface KeyReading {
   readonly key: ObjectPath;
@@ -136,7 +143,7 @@ function isSame(a: XlHeader, b: XlHeader): boolean {
 export function judgeKey(
   set: SetShape,
   key: ObjectPath,
-  states: readonly (KeyState | undefined)[],
+  states: readonly (ReadState | undefined)[],
   behind: ReadonlySet<number> | null,
 ): Judged {
   const verdict = judgeDoubts(states, (state) => doubtQuorum(state, set.size, set.dataShards), set.isShared);
@@ -160,7 +167,8 @@ export function judgeKey(
   const unresponsive = set.size - answers;
   const smallest = copiesMin(set, key);
   const replaced = [...set.rebuilding].filter((position) => states[position] === undefined);
-  const merged = withoutStale(set, mergeVersions(views, set.size, set.dataShards, replaced.length), views);
+  const losses = { replaced: replaced.length, files: vanishedFiles(states, views) };
+  const merged = withoutStale(set, mergeVersions(views, set.size, set.dataShards, losses), views);
   const isDamaged = views.length < states.filter((s) => s !== undefined).length;
   if (merged.versions.length === 0 && unresponsive >= smallest) {
     const corrupt = states.filter((state) => state !== undefined).length - answers;
@@ -170,6 +178,14 @@ export function judgeKey(
   }
   const reading = { key, states, metas, merged, highest, rolledBack: verdict.rollBack, replaced, partial: false };
   return { reading, isDamaged };
+}
+
+/** For each drive that has lost its xl.meta, the copy of it that another drive still has. */
+function vanishedFiles(states: readonly (ReadState | undefined)[], views: readonly View[]): readonly XlMeta[] {
+  const lost = states.flatMap((state) => state?.vanished ?? []);
+  if (lost.length === 0) return [];
+  const files = new Map(views.flatMap(({ meta }) => (meta === null ? [] : [[fingerprint(meta), meta] as const])));
+  return lost.flatMap((print) => files.get(print) ?? []);
 }
 
 /**

@@ -25,6 +25,15 @@ export function versionName(header: XlHeader): string {
   return `${header.versionId} ${header.type} ${header.born}`;
 }
 
+/** What the drives are known to have lost. */
+export interface Losses {
+  /** How many of the drives without a view came back empty. */
+  readonly replaced: number;
+  /** For each drive whose xl.meta is gone or damaged, what it held. The drive counts as a holder without a shard. */
+  readonly files: readonly XlMeta[];
+}
+const NO_LOSSES: Losses = { replaced: 0, files: [] };
+
 export interface MergedVersion {
   readonly header: XlHeader;
   /** Drives that hold this version with this signature. */
@@ -53,10 +62,18 @@ export interface Merged {
  * last change wins.
  *
  * A drive that is behind corroborates others but proves nothing alone. What it holds may never have been committed, and
- * what it lacks may have been, because it may have overwritten an unreadable `xl.meta`. `replaced`: how many of the
- * drives without a view were replaced by empty ones.
+ * what it lacks may have been, because it may have overwritten an unreadable `xl.meta`.
  */
-export function mergeVersions(views: readonly View[], drives: number, defaultData: number, replaced = 0): Merged {
+export function mergeVersions(
+  views: readonly View[],
+  drives: number,
+  defaultData: number,
+  { replaced, files }: Losses = NO_LOSSES,
+): Merged {
+  const vanished = Map.groupBy(
+    files.flatMap(({ versions }) => versions),
+    ({ header }) => versionName(header),
+  );
   const unresponsive = drives - views.length;
   const groups = new Map<string, Vote[]>();
   for (const { meta, drive, isBehind = false } of views) {
@@ -70,18 +87,18 @@ export function mergeVersions(views: readonly View[], drives: number, defaultDat
   const accepted = new Map<string, MergedVersion>();
   const undecided: XlHeader[] = [];
   const dropped: XlHeader[] = [];
-  for (const votes of groups.values()) {
+  for (const [name, votes] of groups) {
+    const had = votes.length + (vanished.get(name)?.length ?? 0);
     const { header, holders } = lastChanged(votes);
     const needed = versionQuorum(header, drives, defaultData);
-    const isShort = votes.length < Math.min(needed, readQuorum(drives));
+    const isShort = had < Math.min(needed, readQuorum(drives));
     if (
       votes.every((vote) => vote.isBehind) ||
-      (isShort && !isLeftByLoss(votes, views, { needed, replaced, drives }))
+      (isShort && !isLeftByLoss(votes, views, { needed, replaced, drives, had }))
     ) {
       dropped.push(header);
-      const inconclusive =
-        unresponsive + views.filter(({ drive, isBehind }) => isBehind === true && !holds(votes, drive)).length;
-      if (votes.length + inconclusive >= ackQuorum(header, drives, defaultData)) undecided.push(header);
+      const inconclusive = unresponsive + views.filter(({ drive, isBehind }) => isBehind === true && !holds(votes, drive)).length;
+      if (had + inconclusive >= ackQuorum(header, drives, defaultData)) undecided.push(header);
       continue;
     }
     const other = accepted.get(header.versionId);
@@ -105,10 +122,10 @@ export function mergeVersions(views: readonly View[], drives: number, defaultDat
 function isLeftByLoss(
   votes: readonly Vote[],
   views: readonly View[],
-  { needed, replaced, drives }: Readonly<Record<"needed" | "replaced" | "drives", number>>,
+  { needed, replaced, drives, had }: Readonly<Record<"needed" | "replaced" | "drives" | "had", number>>,
 ): boolean {
   const [{ version }] = votes as readonly [Vote];
-  if (views.length + replaced < drives || votes.length + replaced <= needed || !hasShards(version)) return false;
+  if (views.length + replaced < drives || had + replaced <= needed || !hasShards(version)) return false;
   return views.every(({ drive, stamp }) => holds(votes, drive) || stamp < version.header.born);
 }
 

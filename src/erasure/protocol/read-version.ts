@@ -3,7 +3,6 @@
  * suffices. Otherwise it queries all, and judge-key.ts decides. A hung drive is waited for only if the others are
  * inconclusive. Throws QuorumError without a quorum. Never writes.
  */
-
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
 import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
@@ -11,6 +10,7 @@ import type { PendingCall } from "../set/drive-timeouts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum, readQuorum, writeQuorum } from "../set/quorum.ts";
 import { agreeing, InDoubt, judgeKey, type KeyReading, Restless } from "./judge-key.ts";
+import { addVanished } from "./vanished-copies.ts";
 
 const REREADS_MAX = 16;
 const POLL_MS = 5;
@@ -51,7 +51,10 @@ async function readEach(set: ErasureSet, key: ObjectPath, by: typeof judge): Pro
   const states = noStates(set);
   const order = readOrder(set, key);
   await awaitSlow(set, await query(set, key, order, { into: states, how: plainRead }), states);
-  return agreed(set, key, order, states) ?? (await settled(set, by(set, key, states), plainRead, by));
+  const same = agreed(set, key, order, states);
+  if (same !== null) return same;
+  await addVanished(set, key, states);
+  return await settled(set, by(set, key, states), plainRead, by);
 }
 
 /** The number of drives that are queried first: enough for a quorum. */
@@ -119,6 +122,8 @@ async function verdict(set: ErasureSet, pending: ReadState): Promise<KeyReading>
     if (early !== null) return early;
     await awaitSlow(set, slow, states);
   }
+  const asking = addVanished(set, key, states);
+  if (asking !== null) await asking;
   return await settled(set, judge(set, key, states), how);
 }
 
@@ -131,6 +136,7 @@ async function withoutSlow(set: ErasureSet, { key, states: first, how }: ReadSta
   const responding = [...first.keys()].filter((position) => first[position] !== undefined);
   let [before, states]: [readonly (KeyState | undefined)[] | null, (KeyState | undefined)[]] = [null, first];
   for (let reread = 0; reread <= REREADS_MAX; reread++) {
+    await addVanished(set, key, states);
     const found = tryToJudge(set, key, states);
     const isStable = before?.every((state, i) => isUnchanged(state, states[i])) === true;
     if (found instanceof InDoubt && set.isShared && responding.length >= deleteQuorum(set.size)) throw found;
@@ -215,6 +221,7 @@ async function rereadUntilStable(set: ErasureSet, first: KeyReading, how: Ask, b
       slow.length > 0 && by === judge ? await withoutSlow(set, { key, states, how, slow, needed: 0 }) : null;
     if (early !== null) return early;
     await awaitSlow(set, slow, states);
+    await addVanished(set, key, states);
     const now = by(set, key, states);
     const isSame = states.every((state, i) => isUnchanged(state, before.states[i]));
     if (isSame || !mayBeChanging(set, now)) return now;

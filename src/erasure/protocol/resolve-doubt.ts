@@ -6,21 +6,13 @@
  */
 import { good } from "../../core/fan-out.ts";
 import type { Locks } from "../../core/locks.ts";
-import {
-  type Drive,
-  type DriveOutcome,
-  type FenceAnswer,
-  type KeyState,
-  nameOf,
-  type ObjectPath,
-  type Stamp,
-} from "../../storage/drive/drive.ts";
+import { type Drive, type DriveOutcome, type FenceAnswer, type KeyState, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import type { Committed } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { readQuorum } from "../set/quorum.ts";
+import { readQuorum, deleteQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
-import { doubtCopies, doubtQuorum, evidenceOf, hasRival, mayRollForward, removedBy, roundsOf } from "./doubts.ts";
+import { doubtCopies, doubtQuorum, evidenceOf, hasRival, mayRollForward, removedBy, roundsOf, lastChange } from "./doubts.ts";
 import { type RollForward, rollForwardDrives } from "./roll-forward.ts";
 
 export type Resolution = "settled" | "restored" | "clear" | "waiting";
@@ -148,18 +140,32 @@ async function rollForward(set: ErasureSet, completion: RollForward, votes: Vote
   const { key, fence, answers, doubt } = completion;
   const { holders, quorum, takers, without } = votes;
   if (holders < doubtCopies(doubt, set.size, set.dataShards)) return false;
-  // A write to another pool may have fenced a majority without seeing this operation, and depends on its absence.
-  if (set.resources.hasSeveralPools && holders < readQuorum(set.size)) return false;
   // Drives that lack a version count as holders of its removal, even after its writer has rolled that back.
   if (takers.length === 0) return false;
   const isAble = (response: DriveOutcome<FenceAnswer> | undefined): boolean =>
     response?.ok === true && takers.some((holder) => mayRollForward(response.value.state, holder));
   const able = without.filter((position) => isAble(answers[position]));
   const wanted = quorum - holders;
-  if (able.length < wanted || (wanted > 0 && (await rollForwardDrives(set, completion, able, wanted)) < wanted))
-    return false;
+  if (able.length < wanted) return false;
+  if (holders < readQuorum(set.size) && !(await isNewestOfAllPools(set, completion))) return false;
+  if (wanted > 0 && (await rollForwardDrives(set, completion, able, wanted)) < wanted) return false;
   if (!roundsOf(takers, quorum).needsPrecommit) return true;
   return await precommit(set, key, { fence, stamp: doubt.stamp, quorum });
+}
+
+/**
+ * A write to another pool may have fenced a majority of this set without seeing an operation that few drives have, and
+ * rests on its absence. True: no other pool has such a write, and none that is in flight can commit any more.
+ */
+async function isNewestOfAllPools(set: ErasureSet, { key, fence, doubt }: RollForward): Promise<boolean> {
+  for (const other of set.otherPoolsOf(key)) {
+    const answers = await callDrives(other, (drive) => drive.fence(key, fence));
+    const states = answers.flatMap((answer) => (answer.ok ? [answer.value.state] : []));
+    const fenced = states.filter(({ promised, isIncomplete }) => promised >= fence && isIncomplete !== true);
+    if (fenced.length < deleteQuorum(other.size) || states.some((state) => lastChange(state) > doubt.stamp))
+      return false;
+  }
+  return true;
 }
 
 /**

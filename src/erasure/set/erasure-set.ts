@@ -2,7 +2,6 @@
  * ErasureSet: the N drives over which an object is spread, in the order of format.json. It owns the parity of new
  * objects, and the state that reads, writes and repairs of one set share.
  */
-
 import type { Codec } from "../../codec/native.ts";
 import { assert } from "../../core/assert.ts";
 import type { ContendedKeys } from "../../core/contended-keys.ts";
@@ -68,8 +67,6 @@ export interface SetResources {
    * `optimize=availability`. Otherwise parity is added only where the spare shards need it.
    */
   readonly parityGrows?: boolean;
-  /** Whether the store has more than one pool, so that writes to other pools fence keys in this set. */
-  readonly hasSeveralPools: boolean;
 }
 
 /** A write that is acknowledged but not yet settled on every drive. */
@@ -102,6 +99,8 @@ export class ErasureSet {
   readonly hints: HintSink | null;
   /** Keys whose writes queue with those of other nodes; null = there are no other nodes. */
   contended: ContendedKeys | null = null;
+  /** The sets of a key in the other pools. Writes there fence the key in this set. */
+  otherPoolsOf: (key: ObjectPath) => readonly ErasureSet[] = () => [];
   /** The last unsettled write of each key. The key's next commit carries its SETTLE. */
   readonly unsettled = new Map<string, Unsettled>();
   /** Counts acknowledged commits to which drives have not yet responded. */

@@ -65,6 +65,7 @@ export const MAINTENANCE_CALLS = {
   verifyIndex: "unhurried",
   indexMissing: "unhurried",
   recheckRow: "timed",
+  vanishedFile: "timed",
   checkIndex: "aside",
 
   dataDirectory: "timed",

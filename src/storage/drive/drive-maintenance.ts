@@ -26,6 +26,11 @@ export interface IndexVerified {
   readonly keys: number;
   /** The number of rows that differed from the tree and were corrected. */
   readonly repaired: number;
+  /**
+   * The keys that have a row and no readable xl.meta. Their rows are kept, because they may be the only proof
+   * that a version is lost. `recheckRow` corrects them.
+   */
+  readonly vanished: readonly string[];
   readonly last: string | null;
 }
 
@@ -69,6 +74,8 @@ export interface DriveMaintenance {
   indexMissing(bucket: string, paths: readonly string[]): Promise<DriveOutcome<number>>;
   /** Compares the row of a key with the tree if the index has one, and corrects it. Returns whether it was wrong. */
   recheckRow(bucket: string, key: string): Promise<DriveOutcome<boolean>>;
+  /** If the index has a row of the key and its xl.meta is gone or damaged: the fingerprint of that file. Else null. */
+  vanishedFile(key: ObjectPath): Promise<DriveOutcome<string | null>>;
   /** Reads the whole index file. Returns false if it is corrupt; it is then rebuilt. */
   checkIndex(): Promise<DriveOutcome<boolean>>;
 

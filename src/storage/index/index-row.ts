@@ -29,6 +29,8 @@ const FIELD = "\u001f";
 const OLDER_CHARACTERS_MAX = 16_384;
 const UNKNOWN = "?";
 
+const UNREADABLE = "unreadable";
+
 export interface IndexedKey {
   /** The number of versions that clients may see; the first is `latest`. */
   readonly versionCount: number;
@@ -48,7 +50,7 @@ export function indexRow(
   const name = { group: key.bucket, key: decodeKey(key.path) };
   if (meta === "absent") return { ...name, value: null, own: "", extra: null, counts: [] };
   if (meta === "unreadable") {
-    const value = [`unreadable ${stamp}`, 0, 0, UNKNOWN].join(FIELD);
+    const value = [`${UNREADABLE} ${stamp}`, 0, 0, UNKNOWN].join(FIELD);
     return { ...name, value, own: stamp.toString(), extra: null, counts: [] };
   }
   const own = stamp.toString();
@@ -106,6 +108,16 @@ function sameVersionsAs({ versions }: XlMeta): (other: XlMeta) => boolean {
     });
 }
 
+/** False for the row of a key whose xl.meta is absent or cannot be decoded. */
+export function isOfReadableFile(value: string | null): boolean {
+  return value !== null && !value.startsWith(`${UNREADABLE} `);
+}
+
+/** The fingerprint in the value of a row. */
+export function fingerprintIn(value: string): string {
+  return value.slice(0, value.indexOf(FIELD));
+}
+
 const COUNT_AT = 2;
 const LATEST_AT = 3;
 
@@ -149,7 +161,7 @@ function olderText(older: readonly Summarized[]): string | null {
 }
 
 /** A hash over what drives must agree on: id, time, type and signature of every version, free versions included. */
-function fingerprint(meta: XlMeta): string {
+export function fingerprint(meta: XlMeta): string {
   let text = "";
   for (const { header } of meta.versions)
     text += `${header.versionId} ${header.modTime} ${header.type} ${header.signature} `;

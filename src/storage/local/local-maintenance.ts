@@ -17,7 +17,7 @@ import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { GroupSync } from "../files/group-sync.ts";
 import type { DriveIndex } from "../index/drive-index.ts";
-import { indexRow } from "../index/index-row.ts";
+import { fingerprintIn, indexRow, isOfReadableFile } from "../index/index-row.ts";
 import { answerRange, verifyRange } from "../index/index-verify.ts";
 import { isUuidText } from "../xl-meta/uuid.ts";
 import { readMeta } from "../xl-meta/xl-meta.ts";
@@ -91,13 +91,18 @@ export class LocalMaintenance implements DriveMaintenance {
     if (index === null || slice === null) return good(null);
     const names = slice.rows.map(({ key }) => key);
     const range = { bucket, after, last: slice.resume };
+    let vanished: readonly string[] = [];
     const repaired = await this.correctRows(index, bucket, names, (keys, rows) => {
       const checked = new Set(rows.map(({ key }) => key));
       const held = rows.flatMap(({ key, value }) => (value === null ? [] : [{ key, value }]));
       const wrong = new Set(verifyRange(keys, range, held).flatMap(({ key }) => (checked.has(key) ? [key] : [])));
-      return rows.filter(({ key }) => wrong.has(key));
+      const differing = rows.filter(({ key }) => wrong.has(key));
+      vanished = differing.filter(({ value }) => !isOfReadableFile(value)).map(({ key }) => key);
+      return differing.filter(({ value }) => isOfReadableFile(value));
     });
-    return repaired.ok ? good({ keys: names.length, repaired: repaired.value, last: slice.resume }) : repaired;
+    return repaired.ok
+      ? good({ keys: names.length, repaired: repaired.value, vanished, last: slice.resume })
+      : repaired;
   }
 
   async indexMissing(bucket: string, paths: readonly string[]): Promise<DriveOutcome<number>> {
@@ -125,6 +130,18 @@ export class LocalMaintenance implements DriveMaintenance {
       rows.filter(({ value }) => value !== keys.valueOf(bucket, key)),
     );
     return repaired.ok ? good(repaired.value > 0) : repaired;
+  }
+
+  async vanishedFile(key: ObjectPath): Promise<DriveOutcome<string | null>> {
+    const { index, lock, read } = this.options;
+    const rowOf = async () => (await index?.consult((keys) => keys.valueOf(key.bucket, decodeKey(key.path)))) ?? null;
+    if ((await rowOf()) === null) return good(null);
+    using _ = await lock(key); // a commit changes the file and the row one after the other
+    const state = await read(key);
+    if (!state.ok) return state;
+    const row = await rowOf();
+    const isVanished = state.value.prev === null && typeof readMeta(state.value.meta) === "string";
+    return good(isVanished && row !== null ? fingerprintIn(row) : null);
   }
 
   async checkIndex(): Promise<DriveOutcome<boolean>> {

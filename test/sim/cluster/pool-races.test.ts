@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
-import { listRequest } from "../simulated-store.ts";
-import { DELAYED, key, LOST, PATH, Race, REFUSED } from "./race.ts";
+import { listRequest, putBytes } from "../simulated-store.ts";
+import { DELAYED, key, LOST, PATH, Race, REFUSED, UNANSWERED } from "./race.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec();
@@ -221,5 +221,25 @@ test.each(["", "/"])(
       true,
       moved,
     ]);
+  },
+);
+
+test.each(["remove", "tag", "mark"] as const)(
+  "three nodes: a node that dies in a %s leaves the key usable",
+  async (what) => {
+    const at = await TwoPools.open(3, 4);
+    const { all, clients } = at;
+    at.aim(1, 0);
+    await at.put(1);
+    // The change reaches nodes 1 and 2, so it may have been acknowledged.
+    at.in(0).disturb(1, "commit", [5, 6], LOST);
+    at.disturb(1, "settle", [1, 2, 3, 4], LOST);
+    at.disturb(1, "commit", [1, 2], UNANSWERED);
+    const doing = { node: 1, key };
+    await at.run(what === "tag" ? clients.tag(doing, 7) : clients[what](doing));
+    all.node(1).kill();
+    const { pools } = all.store(3);
+    expect((await all.time.finish(pools.list(listRequest()))).entries).toHaveLength(what === "tag" ? 1 : 0);
+    await all.time.finish(putBytes(pools, key, Buffer.from("new")));
   },
 );

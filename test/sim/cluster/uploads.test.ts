@@ -6,6 +6,7 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { bad } from "../../../src/core/fan-out.ts";
 import type { Pools } from "../../../src/erasure/pools/pools.ts";
+import type { UploadRef } from "../../../src/erasure/store.ts";
 import { DriveError } from "../../../src/storage/drive/drive.ts";
 import { Errno, Op } from "../../../src/sys/disk.ts";
 import { getBytes } from "../simulated-store.ts";
@@ -92,4 +93,21 @@ test("a Complete whose outcome was unknown can be repeated on another node at on
   expect(await all.time.finish(first)).toBe("OutcomeUnknown");
   expect(await all.time.finish(completeUpload(on(3), upload))).toBe(true);
   expect(await all.time.finish(content(on(4)))).toBe("a2");
+});
+
+test.each(["creation", "removal"])("a node that dies in the %s of an upload fails no listing", async (step) => {
+  const all = await SimulatedCluster.start(codec, 1, { ...FOUR, nodes: 3, drivesEach: 2, parity: 3 });
+  const { pools } = all.store(1);
+  const id = await all.time.finish(beginUpload(pools, key));
+  const upload = await all.time.finish(pools.openUpload("bucket", key, id));
+  const never = (): Promise<never> => new Promise(() => undefined);
+  const drives = pools.allSets[0]?.drives ?? [];
+  for (const drive of drives.slice(4)) Object.assign(drive ?? {}, { commit: never, removeUpload: never });
+  for (const drive of drives) Object.assign(drive ?? {}, { fence: never, settle: never });
+  for (const drive of drives) Object.assign(drive?.node ?? {}, { settle: never });
+  (step === "creation" ? beginUpload(pools, "other") : pools.abortUpload(upload?.ref as UploadRef)).catch(String);
+  await all.time.pass(50);
+  all.node(1).kill();
+  const listed = await all.time.finish(Array.fromAsync(all.store(2).pools.listUploads("bucket", "")));
+  expect(listed.map(({ ref }) => ref.key)).toContain(key);
 });

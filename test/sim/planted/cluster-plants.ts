@@ -478,7 +478,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: pools: help from few drives",
     file: "src/erasure/protocol/resolve-doubt.ts",
-    find: "set.resources.hasSeveralPools && holders < readQuorum(set.size)",
+    find: "holders < readQuorum(set.size) && !(await isNewestOfAllPools(set, completion))",
     replace: "false",
     by: POOLS,
     test: "a removal that few",

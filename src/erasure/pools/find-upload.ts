@@ -1,0 +1,52 @@
+/** Reads the xl.meta of an open upload on its set. Throws QuorumError. */
+import { QuorumError } from "../../core/quorum-error.ts";
+import type { ObjectPath } from "../../storage/drive/drive.ts";
+import { agreeing } from "../protocol/judge-key.ts";
+import { whenDecided } from "../protocol/when-decided.ts";
+import { combine, findVersion, locateKey, type PlacedVersion } from "../read/locate.ts";
+import { isBeyondReading, isOfDamage } from "../repair/clear-damage.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+import { pollDrives } from "../set/query-drives.ts";
+import type { UploadHost } from "./pool-layout.ts";
+
+/** For a request that uses the upload. A creation that is in doubt is resolved first. Undefined: there is none. */
+export async function findUpload(
+  { locks, background }: UploadHost,
+  set: ErasureSet,
+  key: ObjectPath,
+): Promise<PlacedVersion | undefined> {
+  const sets = [set];
+  const by = { locks, background, allSets: sets, setsOf: () => sets, isShared: set.isShared, hasSeveralPools: false };
+  return findVersion(await whenDecided(by, null, () => locateKey(sets, key)), undefined);
+}
+
+/**
+ * For a listing. The uploads of all buckets share one folder, so one upload without a verdict must not fail it. An
+ * upload that may exist, because a node died while it created or removed it, is listed. One whose xl.meta is damaged
+ * beyond repair is not: nobody can continue it, and the scanner removes it as stale.
+ */
+export async function findListedUpload(set: ErasureSet, key: ObjectPath): Promise<PlacedVersion | undefined> {
+  try {
+    return findVersion(await locateKey([set], key), undefined);
+  } catch (error) {
+    if (!(error instanceof QuorumError)) throw error;
+    if (isOfDamage(error) && (await isBeyondReading([set], key))) return undefined;
+    const copy = await anyCopy(set, key);
+    if (copy === undefined) throw error;
+    return copy;
+  }
+}
+
+async function anyCopy(set: ErasureSet, key: ObjectPath): Promise<PlacedVersion | undefined> {
+  let found: PlacedVersion | undefined;
+  await pollDrives(
+    set,
+    (drive) => drive.read(key),
+    (_, answer) => {
+      if (!answer.ok) return;
+      const reading = agreeing(set, key, new Array(set.size).fill({ ...answer.value, prev: null }), set.size);
+      found ??= reading === null ? undefined : combine([set], [reading]).versions[0];
+    },
+  );
+  return found;
+}

@@ -1,0 +1,51 @@
+/**
+ * Tells a lost version from the leftover of a delete (docs/protocol.md §3.3, ADR 0075). In both cases few drives have
+ * it. But a delete also removes the key's row from a drive's index, and the loss of a file does not.
+ */
+import type { DriveOutcome, KeyState, ObjectPath } from "../../storage/drive/drive.ts";
+import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
+import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+import { readQuorum } from "../set/quorum.ts";
+import type { ReadState } from "./judge-key.ts";
+
+/**
+ * If only a minority of the drives has an xl.meta of the key, asks the others what they should have, and adds their
+ * answers to `states`. Null: no drive has to be asked.
+ */
+export function addVanished(set: ErasureSet, key: ObjectPath, states: (ReadState | undefined)[]): Promise<void> | null {
+  if (key.bucket === SYSTEM_BUCKET) return null; // it has no index
+  const holders = states.filter((state) => state?.prev === null && hasFile(state)).length;
+  const needed = readQuorum(set.size) - holders;
+  if (holders === 0 || needed <= 0) return null;
+  const without = [...states.keys()].filter((i) => states[i]?.prev === null && !hasFile(states[i]));
+  return without.length === 0 ? null : askIndexes(set, key, states, { without, needed });
+}
+
+function hasFile({ meta }: KeyState): boolean {
+  return meta !== null && isReadable(meta);
+}
+
+async function askIndexes(
+  set: ErasureSet,
+  key: ObjectPath,
+  states: (ReadState | undefined)[],
+  { without, needed }: { readonly without: readonly number[]; readonly needed: number },
+): Promise<void> {
+  let found = 0;
+  const take = (position: number, answer: DriveOutcome<string | null>): void => {
+    if (!answer.ok)
+      states[position] = undefined; // its lack of the file proves nothing
+    else if (answer.value !== null) {
+      states[position] = { ...(states[position] as KeyState), vanished: answer.value };
+      found++;
+    }
+  };
+  const asked = without.flatMap((position) => {
+    const answer = set.drives[position]?.maintenance.vanishedFile(key);
+    return answer === undefined ? [] : [{ position, answer }];
+  });
+  const slow = await set.readTimeout.hear(asked, take);
+  const mayDecide = found < needed && found + slow.length >= needed;
+  if (mayDecide) for (const { position, answer } of slow) take(position, await answer);
+}
