@@ -306,6 +306,7 @@ async function openPools(
       "every pool of the command line is drained: name the pools that took their objects",
     );
   const pools = new Pools({ deploymentId: deploymentId ?? "", background, pools: opened, layout });
+  pools.linkSets();
   return { pools, sets: all, reports };
 }
 

@@ -124,7 +124,9 @@ function sherd(cwd: string, args: readonly string[]): { readonly text: string; r
 
 test("a version on a single drive is quarantined, listed, put back, and dropped by an operator", async () => {
   const cwd = await filled("quarantine");
-  for (const drive of ["d2", "d3", "d4"]) rmSync(join(cwd, drive, "bucket/dir"), { recursive: true });
+  // Without their indexes the drives look as if they had taken a delete.
+  for (const drive of ["d2", "d3", "d4"])
+    for (const path of ["bucket/dir", ".minio.sys/sherd/index.db"]) rmSync(join(cwd, drive, path), { recursive: true });
   const shard = readFileSync(partOf(cwd, "d1", "dir/big"));
   expect(sherd(cwd, [])).toEqual({ text: "nothing is in quarantine\n", code: 0 });
   {

@@ -222,7 +222,7 @@ test("drives with different operations in doubt are all decided at start", async
   }
 });
 
-test("a write whose data a drive could not rename is whole or absent after a restart", async () => {
+test("a write whose data a drive could not rename is rolled back, also after a restart", async () => {
   const shape = { pools: [["/d1", "/d2", "/d3"]], parity: 1, reducedParity: 1, inlineBytesMax: 0 };
   for (const seed of [70, 71]) {
     const disk = SimulatedDisk.create(codec, seed, ["/d1", "/d2", "/d3"]);
@@ -232,12 +232,12 @@ test("a write whose data a drive could not rename is whole or absent after a res
       disk.fail({ prefix: "/d1/bucket", effect: Errno.EROFS, ops: [Op.mkdirPath, Op.rename] }),
       disk.fail({ prefix: "/d3/.minio.sys/sherd/log", effect: Errno.ENOSPC }),
     ];
-    expect(await outcomeOf(putBytes(pools, "k", BIG))).toBe("OutcomeUnknown");
+    expect(await outcomeOf(putBytes(pools, "k", BIG))).toBe("StorageFull");
     for (const lift of lifts) lift();
     await pools.background.idle();
     const again = await simulatedStore(codec, disk.fork(2), { clock, rng: seededRng(71) }, shape);
     const got = await getBytes(again.pools, "k");
-    expect(got === null || isSame(got, BIG)).toBe(true);
+    expect(got).toBeNull();
   }
 });
 
@@ -395,4 +395,16 @@ test("a reader that never ends does not prevent the removal of an empty bucket",
   expect(await pools.statBucket("bucket")).toBeNull();
   const reading = reader?.stream({ write: () => Promise.resolve() }, 0, BIG.length);
   expect(await outcomeOf(Promise.resolve(reading))).toBe("ShardsLost");
+});
+
+test("a write that five of sixteen drives cannot move into place is coded again for the others", async () => {
+  const drives = mounts(16);
+  const disk = SimulatedDisk.create(codec, 1, drives);
+  const { pools } = await simulatedStore(codec, disk, { clock, rng: seededRng(1) }, { pools: [drives], parity: 4 });
+  await pools.makeBucket("bucket");
+  for (const prefix of drives.slice(1, 6)) disk.fail({ prefix, ops: [Op.rename], effect: Errno.EIO });
+  for (const body of [Buffer.alloc(2_000_000, "first"), Buffer.alloc(2_000_000, "second")]) {
+    await putBytes(pools, "k", body);
+    expect(await getBytes(pools, "k")).toEqual(body);
+  }
 });

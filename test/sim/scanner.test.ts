@@ -5,6 +5,7 @@ import type { MaintenanceJobs } from "../../src/background/maintenance-jobs.ts";
 import { quarantineText } from "../../src/background/quarantine-report.ts";
 import type { ScannerTotals } from "../../src/background/scanner.ts";
 import { good } from "../../src/core/fan-out.ts";
+import { recheckRow } from "../../src/erasure/list/stale-rows.ts";
 import { healKey } from "../../src/erasure/repair/heal-version.ts";
 import { restoreQuarantined } from "../../src/erasure/repair/quarantine-version.ts";
 import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
@@ -224,13 +225,21 @@ test("a round finds a damaged index file, which is rebuilt", async () => {
 
 // ---- quarantine
 
-/** A key that only the first drive has, as a loss of the others leaves it. */
+/** A key that only the first drive has, and that no index of the others knows: as a delete that it missed leaves it. */
 async function dangling(seed: number, path: string): Promise<Scanned> {
   const store = await filled(seed);
   const { disk } = store;
   for (const drive of DRIVES.slice(1)) await disk.run([step.removeTree(`${drive}/bucket/${path}`)]);
+  await recheckRow(store.set, "bucket", path);
   return store;
 }
+
+test("a version that most drives have lost is not quarantined", async () => {
+  const store = await filled(10);
+  for (const drive of DRIVES.slice(1)) await store.disk.run([step.removeTree(`${drive}/bucket/big`)]);
+  for (let i = 0; i < 3; i++) expect((await store.scan()).quarantined).toBe(0);
+  await expect(getBytes(store.pools, "big")).rejects.toMatchObject({ code: "ShardsLost" });
+});
 
 for (const path of ["big", "small"]) {
   test(`a version on too few drives is quarantined when it was seen twice, and can be put back: ${path}`, async () => {
@@ -266,6 +275,7 @@ test("a quarantined version can be read again when another drive with a shard of
   const aside = `/d2/aside`;
   await disk.run([step.rename("/d2/bucket/big", aside)]);
   for (const drive of ["/d3", "/d4"]) await disk.run([step.removeTree(`${drive}/bucket/big`)]);
+  await recheckRow(set, "bucket", "big");
   await store.scan();
   expect((await store.scan()).quarantined).toBe(1);
   await flush(store);

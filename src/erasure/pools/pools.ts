@@ -19,7 +19,7 @@ import {
   type Stamp,
 } from "../../storage/drive/drive.ts";
 import { dataDirectoryName, storedAs } from "../../storage/drive/key-path.ts";
-import { isUploadKey } from "../../storage/drive/paths.ts";
+import { isUploadKey, SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { bucketUsage } from "../list/bucket-usage.ts";
 import { listPage } from "../list/list-page.ts";
 import { pageOverPools } from "../list/removed-meanwhile.ts";
@@ -74,6 +74,7 @@ import type {
 } from "../store.ts";
 import { changeOld, putDeleteMarker, putVersion, removeVersions, Underreplicated } from "../write/change-version.ts";
 import { madeRedundant, StagedShards } from "../write/staged-shards.ts";
+import { addParity } from "./add-parity.ts";
 import { bucketDirectoryTime, listBucketDirectories } from "./bucket-directories.ts";
 import { Documents } from "./documents.ts";
 import { isAsked, KnownLayout, type PoolState } from "./layout.ts";
@@ -124,9 +125,6 @@ export class Pools implements Store {
   constructor(readonly options: PoolsOptions) {
     this.layout = options.layout ?? new KnownLayout();
     this.everySet = options.pools.flatMap((pool) => pool.sets);
-    // A view of one pool shares its sets with the whole store, and must not unlink them.
-    for (const set of options.pools.length > 1 ? this.everySet : NO_SETS)
-      set.otherPoolsOf = (key) => (isUploadKey(key) ? NO_SETS : this.setsOf(key).filter((other) => other !== set));
     this.uploads = new Uploads(this, options);
     this.chooser = new PoolChooser((set) => ({ state: this.stateOf(set), setCount: this.poolOf(set).sets.length }));
     this.followLayout();
@@ -152,6 +150,16 @@ export class Pools implements Store {
   /** The state of the set's pool, as far as this node knows. */
   stateOf(set: ErasureSet): PoolState {
     return this.layout.stateOf(this.poolOf(set));
+  }
+
+  /** Makes the sets act as parts of this store. A view of one pool shares them with the store, and does not call it. */
+  linkSets(): void {
+    for (const set of this.everySet) {
+      set.otherPoolsOf = (key) => (isUploadKey(key) ? NO_SETS : this.setsOf(key).filter((other) => other !== set));
+      set.rolledForward.listen(({ key, stamp }) => {
+        if (key.bucket !== SYSTEM_BUCKET) this.background.track(addParity(this, set, key, stamp), key.bucket);
+      });
+    }
   }
 
   get isShared(): boolean {

@@ -32,14 +32,25 @@ export async function recommit(
     return put;
   };
   try {
-    await (put.staged as StagedShards).makeRedundant();
-    return (await commit({ bucket, key, reads: "latest", decide, signal: NO_SIGNAL })) ?? committed;
+    // The shards cannot be read if the version has been replaced since, which is no failure.
+    const failure = await (put.staged as StagedShards).makeRedundant().then(() => null, asQuorumError);
+    const decideNow: CommitRequest["decide"] = (latest, versionOf) => {
+      const change = decide(latest, versionOf);
+      if (change !== null && failure !== null) throw failure;
+      return change;
+    };
+    return (await commit({ bucket, key, reads: "latest", decide: decideNow, signal: NO_SIGNAL })) ?? committed;
   } catch (error) {
     if (error instanceof Underreplicated && error !== first && attempts > 1)
       return await recommit({ bucket, key }, error, commit, attempts - 1);
     if (!(error instanceof QuorumError) || error instanceof Underreplicated) throw error;
     throw new QuorumError("OutcomeUnknown", `${first.message}: ${error.message}`, error.detail);
   }
+}
+
+function asQuorumError(error: unknown): QuorumError {
+  if (error instanceof QuorumError) return error;
+  throw error;
 }
 
 /** The stamp of the last change of a version's metadata, as text; "" = there was none. */

@@ -13,13 +13,21 @@ import { compareKeys } from "../../core/key-order.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type DriveOutcome, nameOf, type ObjectPath, type PartNumbers } from "../../storage/drive/drive.ts";
 import { dataDirectoryName } from "../../storage/drive/key-path.ts";
-import { decodeUploadId, encodeUploadId, SYSTEM_BUCKET, uploadDirName, uploadInitiatedNs, uploadParent, uploadPath } from "../../storage/drive/paths.ts";
+import {
+  decodeUploadId,
+  encodeUploadId,
+  SYSTEM_BUCKET,
+  uploadDirName,
+  uploadInitiatedNs,
+  uploadParent,
+  uploadPath,
+} from "../../storage/drive/paths.ts";
 import { encodePartMeta } from "../../storage/xl-meta/part-meta.ts";
 import { INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { decodeVersion, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import { commitChange } from "../protocol/commit-version.ts";
 import { Contention } from "../protocol/contention.ts";
-import { placeOf, storedVersion, type PlacedVersion } from "../read/locate.ts";
+import { type PlacedVersion, placeOf, storedVersion } from "../read/locate.ts";
 import { UPLOAD_ENDED } from "../repair/heal-upload.ts";
 import { agreedParts, type DriveParts, layoutOf, type UploadPlace, verifyUnchanged } from "../repair/upload-parts.ts";
 import { namesInTime } from "../set/directory-names.ts";
@@ -28,12 +36,21 @@ import { pollDrives } from "../set/query-drives.ts";
 import { deleteQuorum, writeQuorum } from "../set/quorum.ts";
 import { parityFor } from "../set/redundancy.ts";
 import { writeToQuorum } from "../set/write-to-drives.ts";
-import type { Committed, CompleteRequest, Staged, Store, StoredVersion, UploadPart, UploadRef, UploadState } from "../store.ts";
+import type {
+  Committed,
+  CompleteRequest,
+  Staged,
+  Store,
+  StoredVersion,
+  UploadPart,
+  UploadRef,
+  UploadState,
+} from "../store.ts";
 import { putChanges, quorumsWithoutShards } from "../write/change-version.ts";
 import { isCodingOf, type StagedShards } from "../write/staged-shards.ts";
+import { findListedUpload, findUpload } from "./find-upload.ts";
 import type { PoolsOptions, UploadHost } from "./pool-layout.ts";
 import { stageUpload } from "./stage-upload.ts";
-import { findListedUpload, findUpload } from "./find-upload.ts";
 
 const BUCKET_KEY = "x-minio-internal-sherd-upload-bucket";
 const KEY_KEY = "x-minio-internal-sherd-upload-key";

@@ -316,6 +316,7 @@ export function judgeCommit(votes: readonly CommitVote[], quorum: number): Commi
 
 /** Maps a drive's error during a commit to a vote: could the drive have changed anything? */
 export function voteOfError(error: DriveError): CommitVote {
+  if (error.detail["isRolledBack"] === true) return "untouched";
   switch (error.code) {
     case "NoSpace":
     case "ReadOnly":

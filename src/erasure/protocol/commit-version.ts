@@ -286,7 +286,9 @@ function failureOf(
   const accepted = votes.filter((v) => v === "accepted").length;
   const full = outcomes.some((o) => o?.ok === false && o.error.code === "NoSpace");
   const needed = plan.fastQuorum ?? plan.quorum;
-  const words = `${accepted} of ${needed} needed drives accepted the write${reasons.words}`;
+  const refusals = outcomes.flatMap((o) => (o?.ok === true && o.value?.accepted === false ? [o.value.reason] : []));
+  const blocked = refusals.includes("doubt") ? "; an earlier write of the key is in doubt" : "";
+  const words = `${accepted} of ${needed} needed drives accepted the write${reasons.words}${blocked}`;
   const detail = {
     accepted,
     needed,

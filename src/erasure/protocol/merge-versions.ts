@@ -97,7 +97,8 @@ export function mergeVersions(
       (isShort && !isLeftByLoss(votes, views, { needed, replaced, drives, had }))
     ) {
       dropped.push(header);
-      const inconclusive = unresponsive + views.filter(({ drive, isBehind }) => isBehind === true && !holds(votes, drive)).length;
+      const inconclusive =
+        unresponsive + views.filter(({ drive, isBehind }) => isBehind === true && !holds(votes, drive)).length;
       if (had + inconclusive >= ackQuorum(header, drives, defaultData)) undecided.push(header);
       continue;
     }

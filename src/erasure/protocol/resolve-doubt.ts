@@ -6,13 +6,30 @@
  */
 import { good } from "../../core/fan-out.ts";
 import type { Locks } from "../../core/locks.ts";
-import { type Drive, type DriveOutcome, type FenceAnswer, type KeyState, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
+import {
+  type Drive,
+  type DriveOutcome,
+  type FenceAnswer,
+  type KeyState,
+  nameOf,
+  type ObjectPath,
+  type Stamp,
+} from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import type { Committed } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { readQuorum, deleteQuorum } from "../set/quorum.ts";
+import { deleteQuorum, readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
-import { doubtCopies, doubtQuorum, evidenceOf, hasRival, mayRollForward, removedBy, roundsOf, lastChange } from "./doubts.ts";
+import {
+  doubtCopies,
+  doubtQuorum,
+  evidenceOf,
+  hasRival,
+  lastChange,
+  mayRollForward,
+  removedBy,
+  roundsOf,
+} from "./doubts.ts";
 import { type RollForward, rollForwardDrives } from "./roll-forward.ts";
 
 export type Resolution = "settled" | "restored" | "clear" | "waiting";
@@ -73,6 +90,8 @@ async function decide(set: ErasureSet, key: ObjectPath, doubt: KeyState, highest
   if (kind === "waiting" && (await rollForward(set, fenced, votes))) kind = "settled";
   else if (kind === "restored" && !(await rollBack(set, fenced))) kind = "waiting";
   set.trace(TRACED[kind], key, stamp);
+  if (kind === "settled" && votes.kind === "waiting" && answers.some(({ ok }) => !ok))
+    set.rolledForward.emit({ key, stamp });
   return { kind, stamp, removed };
 }
 

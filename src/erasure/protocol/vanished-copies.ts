@@ -42,10 +42,10 @@ async function askIndexes(
     }
   };
   const asked = without.flatMap((position) => {
-    const answer = set.drives[position]?.maintenance.vanishedFile(key);
-    return answer === undefined ? [] : [{ position, answer }];
+    const response = set.drives[position]?.maintenance.vanishedFile(key);
+    return response === undefined ? [] : [{ position, response }];
   });
-  const slow = await set.readTimeout.hear(asked, take);
+  const slow = await set.readTimeout.collect(asked, take);
   const mayDecide = found < needed && found + slow.length >= needed;
-  if (mayDecide) for (const { position, answer } of slow) take(position, await answer);
+  if (mayDecide) for (const { position, response } of slow) take(position, await response);
 }

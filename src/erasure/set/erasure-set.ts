@@ -5,6 +5,7 @@
 import type { Codec } from "../../codec/native.ts";
 import { assert } from "../../core/assert.ts";
 import type { ContendedKeys } from "../../core/contended-keys.ts";
+import { Emitter } from "../../core/emitter.ts";
 import { bad, fanOut } from "../../core/fan-out.ts";
 import type { BlockPool } from "../../core/memory/block-pool.ts";
 import type { SlowSenders } from "../../core/memory/slow-senders.ts";
@@ -101,6 +102,8 @@ export class ErasureSet {
   contended: ContendedKeys | null = null;
   /** The sets of a key in the other pools. Writes there fence the key in this set. */
   otherPoolsOf: (key: ObjectPath) => readonly ErasureSet[] = () => [];
+  /** Emits the writes that a resolver has rolled forward while drives were offline. They may lack spare shards. */
+  readonly rolledForward = new Emitter<{ readonly key: ObjectPath; readonly stamp: Stamp }>();
   /** The last unsettled write of each key. The key's next commit carries its SETTLE. */
   readonly unsettled = new Map<string, Unsettled>();
   /** Counts acknowledged commits to which drives have not yet responded. */

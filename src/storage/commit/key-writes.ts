@@ -169,7 +169,20 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const applied = decideCommit(state, change, terms);
     if (applied === "damaged") return bad(this.damaged(key));
     if (typeof applied === "string") return await this.refuse(key, terms.stamp, state, applied);
-    return await this.accept(key, change, { state, terms, applied });
+    const answer = await this.accept(key, change, { state, terms, applied });
+    return answer.ok || change.kind !== "put" ? answer : bad(await this.undoUnplaced(key, terms.stamp, answer.error));
+  }
+
+  /**
+   * Rolls back a put whose record is durable and whose data could not be moved. No reader has seen it here, because the
+   * key has been locked since. Left in doubt, it would keep the drive from voting on the key.
+   */
+  private async undoUnplaced(key: ObjectPath, stamp: Stamp, error: DriveError): Promise<DriveError> {
+    const name = nameOf(key);
+    const isRecorded = (): boolean => this.parts.overlay.get(name)?.stamp === stamp;
+    if (!isRecorded()) return error;
+    await this.restoreLocked(key, name, stamp, stamp);
+    return isRecorded() ? error : new DriveError(error.code, error.message, { ...error.detail, isRolledBack: true });
   }
 
   private damaged(key: ObjectPath): DriveError {

@@ -117,7 +117,7 @@ test("a create that half of the drives took is not finished after a create in an
   expect((await at.versionsByPool()).reduce((sum, count) => sum + count)).toBe(1);
 });
 
-test("a removal that few drives took is not finished between the fence and the commit of a PUT on a condition", async () => {
+test("a removal that few drives took is finished only after it has fenced out a PUT on a condition", async () => {
   const at = await TwoPools.open(6);
   const six = [...ALL, 5, 6];
   at.aim(1, 0);
@@ -137,7 +137,7 @@ test("a removal that few drives took is not finished between the fence and the c
   await at.get(4);
   await commit();
   await at.get(4);
-  at.expect("ok unknown ok 1 2");
+  at.expect("ok unknown refused 0 0");
 });
 
 test.each(["a patch", "a delete marker", "a Complete"] as const)("%s fences the other pool", async (what) => {

@@ -9,7 +9,7 @@ import type { Pools } from "../../../src/erasure/pools/pools.ts";
 import { readKey } from "../../../src/erasure/protocol/read-version.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
-import type { UploadState } from "../../../src/erasure/store.ts";
+import type { StoredVersion, UploadState } from "../../../src/erasure/store.ts";
 import { type Drive, DriveError, type ObjectPath } from "../../../src/storage/drive/drive.ts";
 import { Errno } from "../../../src/sys/disk.ts";
 import { deleteKey, getBytes, listRequest, putBytes } from "../simulated-store.ts";
@@ -254,4 +254,19 @@ test("writers that refuse each other do not wait for a drive that hangs, and log
   expect(Math.max(...(await all.time.finish(Promise.all([1, 2, 3].map(writer)))))).toBeLessThan(3_000);
   for (const event of ["write refused", "fence", "roll back"])
     expect(all.log.join()).toMatch(new RegExp(`"debug","event":"${event}","key":"bucket/k","stamp":"\\d{19}"`));
+});
+
+test.each([SMALL, LARGE])("a write that a resolver finishes gets spare shards without its node", async (body) => {
+  const all = await start();
+  const never = (): Promise<never> => new Promise(() => undefined);
+  for (const drive of (all.store(4).pools.allSets[0] as ErasureSet).drives)
+    for (const callee of [drive, drive?.node]) Object.assign(callee ?? {}, { settle: never });
+  await all.time.finish(putBytes(all.store(4).pools, key, body));
+  const { modTimeNs } = (await all.time.finish(all.store(4).pools.readVersion("bucket", key))) as StoredVersion;
+  all.node(4).kill();
+  await all.time.finish(all.store(1).pools.list(listRequest()));
+  await all.time.pass(2_000);
+  all.node(2).disk.fail({ prefix: "/n2d1", effect: Errno.EIO });
+  await expectReadable(all, body, 0);
+  expect(await all.time.finish(all.store(3).pools.readVersion("bucket", key))).toMatchObject({ modTimeNs });
 });

@@ -580,13 +580,14 @@ test("after a failed sync operations in flight stay unanswered, and later writes
   expect(later.ok ? "ok" : later.error.code).toBe("ReadOnly");
 });
 
-test("data that cannot be renamed into place after their record is durable are no clean refusal", async () => {
+test("data that cannot be renamed into place after their record is durable are rolled back", async () => {
   const { drive, disk } = await opened();
   must(await drive.stageWhole("op", "00000000-0000-4000-8000-000000000001", 1, new Uint8Array(100)));
   disk.fail({ prefix: `${ROOT}/bucket`, effect: Errno.ENOSPC, ops: [Op.mkdirPath, Op.rename] });
   const change = { ...put(20n, "x"), data: { kind: "staged", op: "op" } } as const;
   const outcome = await drive.commit(keyOf("a"), change as Change, terms(20n));
-  expect(outcome.ok ? "ok" : outcome.error.code).toBe("Io");
+  expect(outcome).toMatchObject({ error: { code: "Io", detail: { isRolledBack: true } } });
+  expect(must(await drive.read(keyOf("a")))).toMatchObject({ meta: null, prev: null, promised: 20n });
 });
 
 test("a drive without the data of a commit does not count as its holder, nor after a restart", async () => {
@@ -596,7 +597,8 @@ test("a drive without the data of a commit does not count as its holder, nor aft
   must(await drive.stageWhole("op", DATA, 1, new Uint8Array(100)));
   const lift = disk.fail({ prefix: `${ROOT}/bucket`, effect: Errno.EIO, ops: [Op.rename] });
   const change = { ...put(20n, "x"), data: { kind: "staged", op: "op" } } as const;
-  expect((await drive.commit(keyOf("a"), change as Change, terms(20n))).ok).toBe(false);
+  must(await drive.fence(keyOf("a"), 21n));
+  expect((await drive.rollForward(keyOf("a"), 21n, 20n, change as Change)).ok).toBe(false);
   expect([(await drive.read(keyOf("a"))).ok, (await drive.settle(keyOf("a"), 20n)).ok]).toEqual([false, false]);
   expect(await drive.flush()).toBe(false); // its record stays
   const after = disk.afterCrash(1, "any");
