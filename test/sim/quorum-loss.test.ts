@@ -321,7 +321,7 @@ test("a bucket that gets an object during its removal stays whole on every drive
 test("a delete that the pool with a stale copy refuses changes nothing; one that succeeds leaves no copy", async () => {
   const shape: StoreShape = { pools: [mounts(4, "a"), mounts(4, "b")] };
   const { disk, pools, sets } = await fresh(11, shape);
-  for (const [i, bytes] of [NEW, OLD].entries()) {
+  for (const [i, bytes] of [...[NEW, OLD].entries()].reverse()) {
     // The first pool has the newest, the second a stale copy that a move left behind.
     const alone = { ...pools.options, pools: [pools.options.pools[i] as (typeof pools.options.pools)[number]] };
     const modTimeNs = BigInt(1_700_000_000_000_000_000 - i);
@@ -343,7 +343,7 @@ test("a delete reaches a stale copy that only a drive which does not answer woul
   const shape: StoreShape = { pools: [mounts(3, "a"), mounts(3, "b")], parity: 1, reducedParity: 1 };
   const { disk, pools, drives } = await fresh(12, shape);
   const lag = disk.fail({ prefix: mounts(3, "b")[2] as string, effect: Errno.EROFS });
-  for (const [i, bytes] of [NEW, OLD].entries()) {
+  for (const [i, bytes] of [...[NEW, OLD].entries()].reverse()) {
     const alone = { ...pools.options, pools: [pools.options.pools[i] as (typeof pools.options.pools)[number]] };
     await putInto(alone, bytes, BigInt(1_700_000_000_000_000_000 - i));
   }

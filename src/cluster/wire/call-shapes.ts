@@ -155,7 +155,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   },
   indexMissing: { number: 55, args: [name, list(path)], response: count },
   recheckRow: { number: 71, args: [name, text], response: flag },
-  vanishedFile: { number: 90, args: [objectPath], answer: nullable(text) },
+  vanishedFile: { number: 90, args: [objectPath], response: nullable(text) },
   checkIndex: { number: 56, args: [], response: flag },
   dataDirectory: {
     number: 57,

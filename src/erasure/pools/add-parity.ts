@@ -10,6 +10,7 @@ import { shardSources } from "../protocol/shard-sources.ts";
 import { type PlacedVersion, storedVersion } from "../read/locate.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { spareMin } from "../set/quorum.ts";
+import { ReadPin } from "../set/read-pin.ts";
 import { countAvailable, parityFor } from "../set/redundancy.ts";
 import type { CommitRequest, StoredVersion } from "../store.ts";
 import { madeRedundant, StagedShards } from "../write/staged-shards.ts";
@@ -23,7 +24,7 @@ const NO_SIGNAL = new AbortController().signal;
  */
 export async function addParity(host: UploadHost, set: ErasureSet, key: ObjectPath, stamp: Stamp): Promise<void> {
   try {
-    using _ = set.pin(key);
+    using _ = new ReadPin([set], key);
     const located = await host.locate(key);
     const found = located.versions.find((placed) => placed.set === set && placed.merged.header.born === stamp);
     if (found === undefined) return;
