@@ -108,7 +108,7 @@ export class Cluster implements Peers {
     if (own === undefined)
       throw new ClusterError(
         "NoSuchNode",
-        `--node ${ownName} is not among the hosts of the drives: ${hosts.map(({ name }) => name).join(", ")}`,
+        `--node ${ownName} is not one of the hosts in the arguments: ${hosts.map(({ name }) => name).join(", ")}`,
       );
     own.isSelf = true;
   }

@@ -35,7 +35,7 @@ const PROOF_MS = 5_000;
 const HARD = { N: 65_536, r: 8, p: 1, maxmem: 128 * 1024 * 1024 } as const;
 
 const OTHER_PROTOCOL = "it does not speak this protocol: it is a proxy, a single server or another version of sherd";
-const OTHER_SECRET = "it does not have the same cluster secret";
+const OTHER_SECRET = "cluster secret mismatch";
 
 export interface ClusterKey {
   readonly bytes: Uint8Array;

@@ -140,11 +140,11 @@ export class RequestBody implements ByteSource {
   }
 
   clientLeft(): void {
-    if (!this.isComplete) this.fail(new HttpError("ClientGone", "the client went away in the middle of its body"));
+    if (!this.isComplete) this.fail(new HttpError("ClientGone", "the client disconnected while sending the body"));
   }
 
   private timeOut({ deadlineMs }: DeadlineWatch): void {
-    this.fail(new HttpError("BodyTimeout", `the request body stopped for ${deadlineMs} ms`));
+    this.fail(new HttpError("BodyTimeout", `the request body stalled for ${deadlineMs} ms`));
   }
 
   private fail(error: HttpError): void {

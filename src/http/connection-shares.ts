@@ -121,10 +121,7 @@ export class ConnectionShares {
     const most = this.most(siblings);
     const [oldest] = most;
     if (oldest === undefined || most.size <= 2 * siblings.size) return false;
-    this.cutOff?.(
-      this.addressOf(oldest),
-      `it has ${most.size} connections with requests under way, and others have few`,
-    );
+    this.cutOff?.(this.addressOf(oldest), `it has ${most.size} busy connections, far more than other clients`);
     oldest.close();
     return true;
   }

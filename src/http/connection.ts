@@ -119,7 +119,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
   }
 
   drop(): void {
-    this.rules.cutOff({ user: "", address: this.network }, "others need the memory that its requests hold");
+    this.rules.cutOff({ user: "", address: this.network }, "other requests need the memory that it holds");
     this.close();
   }
 

@@ -118,8 +118,8 @@ function bindAll(port: number): Bound {
 const codeOf = (error: unknown): string => (error as { readonly code?: string }).code ?? "";
 
 const LISTEN_ERRORS: Readonly<Record<string, string>> = {
-  EADDRINUSE: "another program listens there (EADDRINUSE): end it, or choose another port",
-  EACCES: "ports below 1024 are for root, or need CAP_NET_BIND_SERVICE (EACCES)",
+  EADDRINUSE: "address already in use (EADDRINUSE): stop the other program, or choose another port",
+  EACCES: "ports below 1024 need root or CAP_NET_BIND_SERVICE (EACCES)",
   EADDRNOTAVAIL: "this machine has no such address (EADDRNOTAVAIL)",
 };
 
@@ -127,5 +127,5 @@ function cannotListen(host: string, port: number, error: unknown): HttpError {
   const isName = host !== "" && isIP(host) === 0;
   const other = isName ? "the name cannot be resolved" : messageOf(error);
   const words = LISTEN_ERRORS[codeOf(error)] ?? other;
-  return new HttpError("CannotListen", `--address ${host}:${port} cannot be listened on: ${words}`, { host, port });
+  return new HttpError("CannotListen", `cannot listen on --address ${host}:${port}: ${words}`, { host, port });
 }

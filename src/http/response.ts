@@ -172,7 +172,7 @@ export class Responder implements HttpResponder, ByteSink {
 
   start(status: number, headers: HeaderList, length: number | null): ByteSink {
     const { carrier, request } = this;
-    if (this.headSent) throw new Error("a request was answered twice");
+    if (this.headSent) throw new Error("a response was started twice");
     let text = statusLine(status);
     for (const [name, value] of headers)
       if (HEADER_NAME.test(name))
@@ -260,7 +260,7 @@ export class Responder implements HttpResponder, ByteSink {
   /** Writes a part of the body after `start`. */
   async write(bytes: Uint8Array): Promise<void> {
     if (this.bytesSent + bytes.length > (this.bodyBytes ?? Number.POSITIVE_INFINITY))
-      throw new Error("a body is longer than its head says");
+      throw new Error("the body exceeds its Content-Length");
     if (this.isOnProbation && this.bytesSent >= PROBATION.untilBytes) this.limitUnsent(0);
     for (let rest = bytes; rest.length > 0; ) {
       if (this.turnStart !== null && this.rules.slowClients.isScarce)
@@ -307,7 +307,7 @@ export class Responder implements HttpResponder, ByteSink {
   private give(bytes: Uint8Array): boolean {
     const { carrier, unsentHead } = this;
     const { socket } = carrier;
-    if (carrier.isClosed || this.isOver) throw new HttpError("ClientGone", "the client went away");
+    if (carrier.isClosed || this.isOver) throw new HttpError("ClientGone", "the client disconnected");
     if (this.bytesSent === 0) this.firstByteMs = this.rules.elapsedMs();
     this.bytesSent += bytes.length;
     this.unsentHead = "";
@@ -355,7 +355,7 @@ export class Responder implements HttpResponder, ByteSink {
       const look = (waitedMs: number, lendings: number): void => {
         if (waitedMs >= stallMs) stalled();
         else if (waitedMs > 0 && slowClients.isStuck(this.client, lendings)) {
-          const why = `it read nothing for ${waitedMs} ms, and others waited for the memory of its answer`;
+          const why = `it read nothing for ${waitedMs} ms while other requests waited for its response's memory`;
           this.rules.cutOff(this.client, why);
           cut(why);
         } else {
@@ -370,7 +370,7 @@ export class Responder implements HttpResponder, ByteSink {
           slowClients.begin(giveWay, this.client);
         }, SLOW.timeoutMs);
       else look(0, 0);
-      carrier.onDrain = () => settle(carrier.isClosed ? new HttpError("ClientGone", "the client went away") : null);
+      carrier.onDrain = () => settle(carrier.isClosed ? new HttpError("ClientGone", "the client disconnected") : null);
     });
   }
 }

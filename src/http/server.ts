@@ -371,7 +371,7 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, Asked {
    * more than all other objects of a request.
    */
   throwIfAborted(): void {
-    if (this.response.clientLeft) throw new HttpError("ClientGone", "the client went away");
+    if (this.response.clientLeft) throw new HttpError("ClientGone", "the client disconnected");
   }
 }
 

@@ -167,7 +167,7 @@ async function whyIncomplete(directory: string, hasOthers: boolean): Promise<str
   } catch (error) {
     const { code } = error as { readonly code?: string };
     if (code === "ENOENT") return null;
-    if (code === "ENOTDIR") return "is a file; the folder that holds the certificates is meant";
+    if (code === "ENOTDIR") return "is a file; pass the directory that contains the certificates";
     throw new CertificateError(
       "NotReadable",
       `--certs-dir ${directory} cannot be read (${code}); ${ownerInWords(directory)}`,
@@ -177,11 +177,11 @@ async function whyIncomplete(directory: string, hasOthers: boolean): Promise<str
   if (one.length === 2) return `${CERT_FILE} and ${KEY_FILE} cannot both be read as files`;
   if (one.length === 1) return `there is ${one[0]}, and no ${one[0] === KEY_FILE ? CERT_FILE : KEY_FILE}`;
   if (names.includes("tls.crt") && names.includes("tls.key"))
-    return `tls.crt and tls.key are to be called ${CERT_FILE} and ${KEY_FILE}`;
+    return `tls.crt and tls.key must be named ${CERT_FILE} and ${KEY_FILE}`;
   const key = names.find((name) => OTHER_KEY.test(name));
-  if (key !== undefined) return `${key} and its certificate are to be called ${KEY_FILE} and ${CERT_FILE}`;
+  if (key !== undefined) return `${key} and its certificate must be named ${KEY_FILE} and ${CERT_FILE}`;
   return hasOthers
-    ? `its sub-folders have certificates; ${CERT_FILE} and ${KEY_FILE} are needed in the folder itself, too`
+    ? `its subdirectories have certificates; ${CERT_FILE} and ${KEY_FILE} are also needed in the directory itself`
     : null;
 }
 
@@ -246,7 +246,7 @@ async function readPair(folder: string, password: string | null): Promise<Certif
     // createSecureContext accepts an empty key, but then every handshake fails.
     const opened = orNull(() => createPrivateKey(key));
     if (opened === null) return no(`${KEY_FILE} does not contain a complete private key in PEM form`);
-    if (!leaf.checkPrivateKey(opened)) return no(`${KEY_FILE} does not belong to ${CERT_FILE}`);
+    if (!leaf.checkPrivateKey(opened)) return no(`${KEY_FILE} does not match ${CERT_FILE}`);
     createSecureContext({ cert, key }); // throws for a pair that TLS cannot use
     return { folder, cert, key, leaf };
   } catch (error) {

@@ -39,7 +39,7 @@ export function dialUpgrade(
     resolve(bad(new HttpError("Unreachable", `${host}:${port}: ${why}`, { host, port })));
     ending.abort();
   };
-  const stop = after(() => fail("it does not answer"));
+  const stop = after(() => fail("it is not responding"));
   const connected = (socket: Socket): void => {
     if (ending.signal.aborted) socket.close();
     else resolve(good(new SocketConnection(socket, [])));

@@ -43,10 +43,7 @@ export async function inspectPools(
     );
   const nested = first === undefined ? null : nestedPaths(seen.flatMap(ownPaths));
   if (nested !== null)
-    throw new StartError(
-      "SameDriveTwice",
-      `${nested[1]} lies inside of ${nested[0]}: a drive must not contain another`,
-    );
+    throw new StartError("SameDriveTwice", `${nested[1]} is inside ${nested[0]}: a drive must not contain another`);
   const later = first === undefined ? undefined : seen.slice(seen.indexOf(first)).find((one) => !isNew(one));
   if (first === undefined || later === undefined) return seen;
   throw new StartError(

@@ -13,7 +13,7 @@ export interface SubSystem {
   readonly hasTargets: boolean;
 }
 
-const KEPT = " (kept for MinIO, without effect here)";
+const KEPT = " (stored for MinIO, not used by sherd)";
 
 function keysFrom(text: string): Readonly<Record<string, string>> {
   const pairs = text.split(" ").map((pair): [string, string] => {

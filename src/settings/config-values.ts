@@ -117,15 +117,15 @@ const KINDS: Readonly<Record<string, Kind>> = {
     "unsafe-url",
   ),
   "site.region": {
-    what: "letters, digits, - and _, a letter first",
+    what: "letters, digits, - and _, starting with a letter",
     takes: (value) => /^[A-Za-z][A-Za-z0-9_-]{1,63}$/.test(value),
   },
   "site.name": {
-    what: "small letters, digits and -, a letter first",
+    what: "lower-case letters, digits and -, starting with a letter",
     takes: (value) => /^[a-z][a-z0-9-]{1,63}$/.test(value),
   },
   "etcd.endpoints": listOf(HTTP_URL),
-  "identity_ldap.server_addr": { what: "a host, with its port or without", takes: (value) => isHost(value, false) },
+  "identity_ldap.server_addr": { what: "a host with an optional port", takes: (value) => isHost(value, false) },
   "notify_amqp.url": urlOf("amqp:", "amqps:"),
   "notify_amqp.delivery_mode": whole(0, 2),
   "notify_mqtt.broker": urlOf("tcp:", "ssl:", "tls:", "ws:", "wss:"),

@@ -93,24 +93,24 @@ export function driveTrouble(path: string): string | null {
 /** Why a drive with format "fs" is refused. */
 export const FILE_SYSTEM_MODE =
   "it is in MinIO's old file system mode (one copy of each object as a plain file), which MinIO itself has not read " +
-  "since October 2022: start a MinIO from before that, and copy its buckets to a new folder with `mc mirror`";
+  "since October 2022: start a MinIO from before that, and copy its buckets to a new directory with `mc mirror`";
 
 function troubleOf(code: string, path: string, subject: string): string {
   if (code === "EACCES" || code === "EPERM")
     return (
-      `${subject} may not be read and written: ${ownerInWords(path)}; ` +
+      `${subject} is not readable and writable: ${ownerInWords(path)}; ` +
       "run sherd as the owner, or give the drive to this user with chown -R"
     );
   return TROUBLES[code] ?? `${subject} cannot be used: ${code}`;
 }
 
 const TROUBLES: Readonly<Record<string, string>> = {
-  ENOTDIR: "it is a file, or below one; a drive is a folder",
-  EROFS: "its file system is mounted read-only: mount it for writing, and look at the kernel's log, which may say why",
-  EIO: "the device reports errors: look at the kernel's log, and replace the drive",
+  ENOTDIR: "not a directory",
+  EROFS: "its file system is mounted read-only: check the kernel log for the cause, and remount it writable",
+  EIO: "the device reports errors: check the kernel log, and replace the drive",
   ENOTCONN: "its file system is disconnected: mount it again",
   ESTALE: "its file system was replaced: mount it again",
-  ELOOP: "its symbolic links lead in a circle",
+  ELOOP: "too many levels of symbolic links",
 };
 
 function isFileSystemMode(path: string): boolean {

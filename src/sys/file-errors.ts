@@ -12,7 +12,7 @@ export function ownerInWords(path: string): string {
     const facts = statSync(path);
     return `it belongs to ${facts.uid}:${facts.gid} with mode ${(facts.mode & 0o7777).toString(8)}, and ${us}`;
   } catch (error) {
-    return `a folder above it may not be entered (${(error as { readonly code?: string }).code}), and ${us}`;
+    return `a parent directory is not accessible (${(error as { readonly code?: string }).code}), and ${us}`;
   }
 }
 

@@ -18,7 +18,7 @@ export function readSettingFile(path: string): FoundSettingFile {
   try {
     descriptor = openSync(path, "r");
     if (fstatSync(descriptor).isDirectory())
-      return unreadable("is a folder; container engines create one if the file to be mounted does not exist");
+      return unreadable("is a directory; container engines create one if the file to be mounted does not exist");
     const bytes = Buffer.alloc(BYTES_MAX + 1);
     let length = 0;
     for (let more = 1; more > 0 && length < bytes.length; length += more)
@@ -28,7 +28,7 @@ export function readSettingFile(path: string): FoundSettingFile {
   } catch (error) {
     const { code } = error as { readonly code?: string };
     if (code === "ENOENT") return { kind: "absent" };
-    if (code === "EACCES" || code === "EPERM") return unreadable(`may not be read by this user; ${ownerInWords(path)}`);
+    if (code === "EACCES" || code === "EPERM") return unreadable(`is not readable by this user; ${ownerInWords(path)}`);
     if (code === "ERR_ENCODING_INVALID_ENCODED_DATA") return unreadable("is not in UTF-8");
     return unreadable(`cannot be read: ${code ?? String(error)}`);
   } finally {

@@ -22,7 +22,7 @@ export class Supervisor {
   }
 
   stopping(): void {
-    this.goOn("STOPPING=1\nSTATUS=Stopping: requests in flight finish");
+    this.goOn("STOPPING=1\nSTATUS=Stopping: finishing requests in flight");
   }
 
   private goOn(state: string): void {

@@ -75,7 +75,7 @@ test("a port in use gives one line of text and exit code 1", async () => {
   await using server = await ServerProcess.start({ cwd: root });
   const { code, error } = run(["server", "--address", new URL(server.url).host, "./e{1...4}"]);
   expect([code, error.trim().split("\n").length]).toEqual([1, 1]);
-  expect(error).toContain("cannot be listened on");
+  expect(error).toContain("cannot listen on");
   expect(error).toContain("choose another port");
 });
 

@@ -55,7 +55,7 @@ test("four nodes: one dies and returns, all stop and start, one has another secr
 
   // With another secret it is nobody's node.
   nodes.spawn(3, { env: { SHERD_CLUSTER_SECRET: "another secret" } });
-  expect(await nodes.said(3, "node not connected", "does not have the same cluster secret")).not.toBeNull();
+  expect(await nodes.said(3, "node not connected", "cluster secret mismatch")).not.toBeNull();
   const alone = await nodes.client(3).get("/bucket/small");
   expect([alone.status, alone.text]).toEqual([503, expect.stringContaining("the node is starting")]);
   expect(await nodes.node(3).stop()).toBe(0);

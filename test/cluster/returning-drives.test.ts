@@ -103,7 +103,7 @@ test("existing folders on the root file system are neither formatted nor written
     const { code, words } = await start();
     expect({ code, words }).toEqual({
       code: 1,
-      words: expect.stringContaining("not formatted: ./m1, ./m2, ./m3. Are these drives not mounted?"),
+      words: expect.stringContaining("not formatted: ./m1, ./m2, ./m3. Are these drives mounted?"),
     });
     expect(words).toContain("--allow-root-drive");
   }

@@ -94,7 +94,7 @@ test("T13, T17: root's password makes nobody a node, no request is upgraded, and
   const guessing = peerOptions([await clusterKey("a guess")]);
   for (let i = 0; i < 50; i++)
     expect((await dialNode(new RemoteNode(guessing), { ...addressOf(2), trust: null }, guessing)).ok).toBe(false);
-  expect(await nodes.said(2, "node connection refused", "the same cluster secret")).not.toBeNull();
+  expect(await nodes.said(2, "node connection refused", "cluster secret mismatch")).not.toBeNull();
   expect(nodes.node(2).lines.filter((line) => line.includes("node connection refused")).length).toBeLessThan(50);
   const metrics = await (await fetch(`${nodes.urlOf(2)}/minio/v2/metrics/cluster`)).text();
   expect(Number(/^sherd_node_connections_refused_total\S* (\d+)/m.exec(metrics)?.[1])).toBeGreaterThanOrEqual(100);

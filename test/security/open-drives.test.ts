@@ -97,7 +97,7 @@ test("`sherd plan` says both and changes nothing", async () => {
     options: command.options,
   };
   const { text } = await planAdvice([{ argument: "./d", drives: [path], setSize: 1 }], deps);
-  expect(text).toContain(`can read keys and passwords in .minio.sys on ${path}: a start closes it`);
+  expect(text).toContain(`can read keys and passwords in .minio.sys on ${path}: startup will restrict access`);
   expect(text).toContain(`chmod o-rwx ${path}`);
   expect([path, join(path, ".minio.sys"), join(path, "bucket")].map(permissions)).toEqual([0o755, 0o755, 0o755]);
 });

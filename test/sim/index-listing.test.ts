@@ -327,10 +327,10 @@ test("a listing that finds nothing to show ends when its client has gone", async
   let looks = 0;
   const signal = {
     throwIfAborted(): void {
-      if (++looks === 3) throw new Error("the client went away");
+      if (++looks === 3) throw new Error("the client disconnected");
     },
   };
   const page = store.pools.list(listRequest({ limit: 1, signal }));
-  expect(await page.catch((error: unknown) => String(error))).toContain("the client went away");
+  expect(await page.catch((error: unknown) => String(error))).toContain("the client disconnected");
   expect(looks).toBe(3);
 });

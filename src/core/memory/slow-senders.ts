@@ -67,7 +67,7 @@ export class SlowSenders {
         silent.watch(waiting);
         return;
       }
-      const why = `nothing of the body came for ${SILENT_MS} ms, and others waited for its memory`;
+      const why = `the request body stalled for ${SILENT_MS} ms while other requests waited for its memory`;
       deps.gaveUp(client, why);
       reject(new SilentClientError("SilentClient", why));
     });

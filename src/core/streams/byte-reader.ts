@@ -14,7 +14,7 @@ export class ByteReader {
     for (let done = 0; done < into.length; ) {
       if (this.at === this.piece.length && !(await this.more())) {
         if (done === 0) return false;
-        throw new FormatError("the data end too early");
+        throw new FormatError("unexpected end of data");
       }
       const take = Math.min(into.length - done, this.piece.length - this.at);
       into.set(this.piece.subarray(this.at, this.at + take), done);
@@ -26,13 +26,13 @@ export class ByteReader {
 
   /** Fills `into`. Throws FormatError if the source ends before that. */
   async demand(into: Uint8Array): Promise<Uint8Array> {
-    if (into.length > 0 && !(await this.fill(into))) throw new FormatError("the data end too early");
+    if (into.length > 0 && !(await this.fill(into))) throw new FormatError("unexpected end of data");
     return into;
   }
 
   async skip(bytes: number): Promise<void> {
     for (let left = bytes; left > 0; ) {
-      if (this.at === this.piece.length && !(await this.more())) throw new FormatError("the data end too early");
+      if (this.at === this.piece.length && !(await this.more())) throw new FormatError("unexpected end of data");
       const take = Math.min(left, this.piece.length - this.at);
       this.at += take;
       left -= take;

@@ -27,7 +27,7 @@ export function pipeContent(reader: Streamed, offset: number, length: number): P
     resume?.();
   };
   const write = async (bytes: Uint8Array): Promise<void> => {
-    if (isClosed) throw new Ended("nobody reads on");
+    if (isClosed) throw new Ended("the reader was closed");
     const handed = Promise.withResolvers<void>();
     ready = bytes;
     taken = handed;
@@ -64,7 +64,7 @@ export function pipeContent(reader: Streamed, offset: number, length: number): P
     },
     async [Symbol.asyncDispose]() {
       isClosed = true;
-      taken?.reject(new Ended("nobody reads on")); // has no effect if the chunk was released
+      taken?.reject(new Ended("the reader was closed")); // has no effect if the chunk was released
       await running;
     },
   };

@@ -51,7 +51,7 @@ export async function planAdvice(pools: readonly PlannedPool[], deps: PlanDeps):
     if (obstacle !== null) obstacles.push(obstacle);
   }
   const deployments = new Set(judged.flatMap(({ deploymentId }) => (deploymentId === null ? [] : [deploymentId])));
-  if (deployments.size > 1) obstacles.push("the pools are of different deployments");
+  if (deployments.size > 1) obstacles.push("the pools belong to different deployments");
   const isNew = judged.every((pool) => pool.isNew);
   const refused = isNew ? await deps.whyNotFormatted(found.map(({ path }) => path)) : null;
   if (refused !== null) obstacles.push(refused);
@@ -93,14 +93,14 @@ function openOf(drives: readonly (FoundDrive & { readonly path: string })[]): st
   const buckets = drives.filter((drive) => drive.hasOpenBuckets).map(({ path }) => path);
   const closed =
     `other users of this machine can read keys and passwords in .minio.sys on ${shortPaths(keys)}: ` +
-    "a start closes it";
+    "startup will restrict access";
   return [...(keys.length > 0 ? [closed] : []), ...(buckets.length > 0 ? [openDrivesText(buckets)] : [])];
 }
 
 function advice(notes: readonly string[], obstacles: readonly string[], isNew: boolean): PlanAdvice {
   const isPossible = obstacles.length === 0;
   const [good, bad] = isNew
-    ? ["new drives: a start formats them", "a start refuses these drives:"]
+    ? ["new drives: they will be formatted at startup", "startup would reject these drives:"]
     : ["can be taken over", "cannot be taken over as it is:"];
   const last = isPossible ? [good] : [bad, ...obstacles.map((why) => `  ${why}`)];
   return { text: `${[...notes, ...last].join("\n")}\n`, isPossible };

@@ -40,8 +40,8 @@ export interface Advice {
 
 /** Ignored settings without which the server would let in other people than MinIO did. */
 const OBSTACLES: ReadonlyMap<string, string> = new Map([
-  ["policy_plugin", "a policy plug-in decides who may do what (policy_plugin); without it more would be allowed"],
-  ["policy_opa", "an OPA server decides who may do what (policy_opa); without it more would be allowed"],
+  ["policy_plugin", "authorization uses a policy plug-in (policy_plugin); ignoring it would allow more access"],
+  ["policy_opa", "authorization uses an OPA server (policy_opa); ignoring it would allow more access"],
   ["etcd", "users and policies are kept in etcd, where this release does not read them"],
 ]);
 
@@ -55,7 +55,7 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
   const config = await configurationOf(takeover, obstacles);
   for (const [path, words] of IGNORED_DOCUMENTS)
     if (sets.flat().some((drive) => files.names(`${drive}/.minio.sys/${path}`).includes("xl.meta"))) config.push(words);
-  if (config.length > 0) notes.push(`stored and without effect here: ${config.join(", ")}`);
+  if (config.length > 0) notes.push(`stored but not applied by sherd: ${config.join(", ")}`);
   const away = awayPools(poolsOf(takeover), poolArguments);
   if (away.length > 0)
     obstacles.push(
@@ -74,7 +74,7 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
   notes.push(`${buckets.length} bucket${buckets.length === 1 ? "" : "s"}`);
   for (const bucket of buckets) {
     const unused = unusedSettings(takeover, bucket);
-    if (unused.length > 0) notes.push(`bucket ${bucket}: ${unused.join(", ")} stored, and without effect here`);
+    if (unused.length > 0) notes.push(`bucket ${bucket}: ${unused.join(", ")} stored but not applied by sherd`);
   }
   await adviseObjects(takeover, sampleOf(takeover, buckets, takeover.onProgress ?? (() => undefined)), {
     notes,
@@ -93,13 +93,13 @@ async function adviseObjects(
   for (const [keyId, { place, metaSys }] of encrypted) {
     const example = `such as ${place.bucket}/${place.key}`;
     if (kms === null) {
-      const more = "but none is configured: set the MINIO_KMS_… variables of MinIO";
+      const more = "but none is configured: set the MINIO_KMS_… variables that MinIO had";
       if (obstacles.length === 0) obstacles.push(`objects are encrypted by a KMS (${example}), ${more}`);
       continue;
     }
     try {
       (await openObjectKey({ kms, codec }, place, metaSys, null)).fill(0);
-      notes.push(`objects are encrypted with the master key ${keyId}, and it is there`);
+      notes.push(`objects are encrypted with the master key ${keyId}, which is available`);
     } catch (error) {
       if (!(error instanceof ObjectError)) throw error;
       obstacles.push(`objects are encrypted with the master key ${keyId} (${example}): ${error.message}`);
@@ -111,7 +111,7 @@ async function adviseObjects(
     obstacles.push(`some objects are in a form that this release cannot read, or are damaged (such as ${unreadable})`);
   if (releaseMs !== null) {
     const date = new Date(releaseMs).toISOString().slice(0, 10);
-    const untried = releaseMs > TRIED_MS ? ": newer than all that were tried, so compare what it shows" : "";
+    const untried = releaseMs > TRIED_MS ? ": newer than any tested release, so compare an inventory" : "";
     notes.push(`written by MinIO, last by a release of ${date}${untried}`);
   }
 }
@@ -136,7 +136,9 @@ async function configurationOf({ codec, files, sets, seal }: Takeover, obstacles
   } catch (error) {
     const why = messageOf(error).replace(/(?<![.\s])[.\s]+$/, "");
     const isTold = error instanceof SealError && error.code === "NoKey";
-    const more = isTold ? "" : ". They open with the MINIO_KMS_… variables and the root credentials that MinIO had";
+    const more = isTold
+      ? ""
+      : ". Decrypting them needs the MINIO_KMS_… variables and the root credentials that MinIO had";
     obstacles.push(`users and settings cannot be read: ${why}${more}`);
     return [];
   }

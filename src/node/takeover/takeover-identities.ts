@@ -50,7 +50,7 @@ export async function adviseIdentities(
     // Users of LDAP have names with an equals sign.
     if (parent === "" || parent === by.rootUser || users.includes(parent) || parent.includes("=")) continue;
     notes.push(
-      `${counted(count, "access key")} of ${parent}, which is no user here: if it was MinIO's root, ` +
+      `${counted(count, "access key")} of ${parent}, which is not a user here: if it was MinIO's root, ` +
         "set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD as MinIO had them",
     );
   }

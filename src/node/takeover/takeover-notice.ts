@@ -89,7 +89,7 @@ async function logIgnoredSettings({ objects, config, log }: NoticeDeps, stop: Ab
   await check({}, async () => {
     for (const { name: bucket } of await store.listBuckets()) {
       if (stop.aborted) break;
-      if (lines > BUCKET_LINES_MAX) return ["perhaps those of more buckets: see `sherd plan`"];
+      if (lines > BUCKET_LINES_MAX) return ["more buckets may be affected: see `sherd plan`"];
       await check({ bucket }, () => ignoredIn(store, bucket));
       await clock.yieldNow();
     }

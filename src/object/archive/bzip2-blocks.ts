@@ -111,7 +111,7 @@ class BitReader {
   /** Reads up to 24 bits. */
   async take(bits: number): Promise<number> {
     while (this.heldBits < bits && this.at === this.buffer.length)
-      if (!(await this.more())) throw new FormatError("the data end too early");
+      if (!(await this.more())) throw new FormatError("unexpected end of data");
     if (this.heldBits + 8 * (this.buffer.length - this.at) < bits) await this.ready(4);
     return this.now(bits);
   }
@@ -125,7 +125,7 @@ class BitReader {
   now(bits: number): number {
     while (this.heldBits < bits) {
       const byte = this.buffer[this.at++];
-      if (byte === undefined) throw new FormatError("the data end too early");
+      if (byte === undefined) throw new FormatError("unexpected end of data");
       this.held = (this.held << 8) | byte;
       this.heldBits += 8;
     }

@@ -96,5 +96,5 @@ async function s2({ transforms, client }: UnpackDeps, source: ByteSource, sink: 
   const everything = { skip: 0, left: Number.POSITIVE_INFINITY };
   const decompress = new DecompressSink(transforms.jobs, sink, memory.bytes, everything);
   for (let chunk = await source.next(); chunk !== null; chunk = await source.next()) await decompress.write(chunk);
-  if (!decompress.isBetweenChunks) throw new FormatError("the data end too early");
+  if (!decompress.isBetweenChunks) throw new FormatError("unexpected end of data");
 }

@@ -8,7 +8,7 @@ export async function flushDrives(drives: readonly LocalDrive[]): Promise<string
   const left: string[] = [];
   for (const drive of drives) {
     if (await drive.flush()) continue;
-    left.push(drive.writeFailure?.message ?? `${drive.endpoint}: an operation is in doubt until more drives are back`);
+    left.push(drive.writeFailure?.message ?? `${drive.endpoint}: a write is in doubt until more drives are back`);
   }
   return left;
 }

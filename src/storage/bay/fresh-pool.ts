@@ -37,7 +37,7 @@ export async function whyNotMounted(roots: readonly Root[]): Promise<string | nu
       existing.push(root);
   if (existing.length > 0) {
     const which = existing.map(({ endpoint }) => endpoint).join(", ");
-    const words = `on the root file system and not formatted: ${which}. Are these drives not mounted? Nothing was written`;
+    const words = `on the root file system and not formatted: ${which}. Are these drives mounted? Nothing was written`;
     return `${words}. Mount them and start again. To store data there anyway, start with --allow-root-drive (or MINIO_CI_CD=1), or name directories that do not exist yet, which will be created`;
   }
   // For example `/mnt/disk1/data`, each in its own empty directory. New sibling directories are taken to be a test
@@ -45,7 +45,7 @@ export async function whyNotMounted(roots: readonly Root[]): Promise<string | nu
   const below = roots.filter(({ mount }) => mount === "below empty folder");
   if (below.length < 2 || new Set(below.map(({ above }) => above)).size < below.length) return null;
   const which = below.map(({ above }) => above).join(", ");
-  return `empty directories on the root file system: ${which}. Are the drives not mounted there? Nothing was written. Mount them and start again. To store data there anyway, start with --allow-root-drive (or MINIO_CI_CD=1)`;
+  return `empty directories on the root file system: ${which}. Are the drives mounted? Nothing was written. Mount them and start again. To store data there anyway, start with --allow-root-drive (or MINIO_CI_CD=1)`;
 }
 
 /**

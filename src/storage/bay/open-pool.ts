@@ -70,7 +70,7 @@ export async function inspectPool(options: Omit<OpenPoolOptions, "deploymentId">
     if (verdict.kind === "fatal")
       throw new StartError(
         "BadFormat",
-        `${verdict.reason}: give the arguments that the deployment was started with, every drive in its place`,
+        `${verdict.reason}: pass the deployment's original arguments, with the drives in the same order`,
       );
     if (verdict.kind === "fresh") await refuseFresh(options, roots);
     if (verdict.kind !== "wait") return { roots, verdict };
@@ -193,8 +193,8 @@ const UNRESPONSIVE = "it is not responding. It will be used as soon as it does";
 function troublesOf(roots: readonly Root[]): string {
   const reasons = roots.flatMap(({ endpoint, isSilent, trouble, reading, mount, device }) => {
     const isAbsent =
-      device < 0 && reading.kind === "unformatted" ? "the directory does not exist: is its drive not mounted?" : null;
-    const isEmpty = mount === "root" ? "it is empty and on the root file system: is its drive not mounted?" : null;
+      device < 0 && reading.kind === "unformatted" ? "the directory does not exist: is the drive mounted?" : null;
+    const isEmpty = mount === "root" ? "it is empty and on the root file system: is the drive mounted?" : null;
     const words = isSilent ? "it is not responding" : (trouble ?? isAbsent ?? isEmpty);
     const why = reading.kind === "corrupt" ? reading.reason : words;
     return why === null ? [] : [`${endpoint}: ${why}`];

@@ -106,15 +106,15 @@ export function refusalText(
 function objectionTo(deps: DriveDeps, root: Root, pool: Pool): string | null {
   const unmounted = unmountedIn(deps, root, pool);
   if (unmounted !== null || pool.canRebuild || deps.acceptLoss === true) return unmounted;
-  return "it is empty, and too few drives of its set are intact to rebuild it: mount the drive that belongs there, or bring the others back. If they are lost for good, start with --accept-loss";
+  return "it is empty, and too few drives of its set are intact to rebuild it: mount the drive that belongs there, or bring the others back. If they are permanently lost, start with --accept-loss";
 }
 
 function unmountedIn({ allowRootDrive }: DriveDeps, { mount, path }: Root, { isStarting }: Pool): string | null {
   if (mount === "mounted" || mount === "below new mount") return null;
   if (allowRootDrive && (mount === "root" || isStarting)) return null;
   if (mount !== "root")
-    return `the directory ${path} does not exist: is its drive not mounted? Mount it. If it is mounted, create the directory, and the drive is rebuilt there`;
-  return "it is empty and on the root file system while the other drives are formatted: is its drive not mounted? Mount it; if it is meant to be there, start with --allow-root-drive";
+    return `the directory ${path} does not exist: is the drive mounted? Mount it. If it is mounted, create the directory, and the drive is rebuilt there`;
+  return "it is empty and on the root file system while the other drives are formatted: is the drive mounted? Mount it; if it is meant to be there, start with --allow-root-drive";
 }
 
 /**

@@ -319,7 +319,7 @@ async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>
   const isLost = found === "damaged" || (found === null && segments.all.length > 0);
   const note = found === null || found === "damaged" ? fresh : found;
   const isMixed = await hadTwoOwners(disk, files.root, noteFile.slots);
-  const damage = isLost ? "its checkpoint note cannot be read" : isMixed ? TWO_OWNERS : null;
+  const damage = isLost ? "its checkpoint file cannot be read" : isMixed ? TWO_OWNERS : null;
   return good({
     note,
     noteFile,

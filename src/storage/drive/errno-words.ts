@@ -10,7 +10,7 @@ interface Meaning {
   readonly remedy: string;
 }
 
-const PERMISSIONS = "give the drive to the user that sherd runs as (chown -R)";
+const PERMISSIONS = "make sherd's user the owner of the drive (chown -R)";
 const LOOK_AT_DISK = "check the kernel log (dmesg) and the disk (smartctl -a), and replace the disk if it is failing";
 const MOUNT_AGAIN = "unmount it and mount it again";
 const SERVER_OF_MOUNT = "check that the file server is reachable";

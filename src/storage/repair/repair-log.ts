@@ -91,9 +91,9 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
 type FoundNote = Awaited<ReturnType<NoteFile["read"]>>;
 
 async function damageOf(disk: Disk, segments: LogSegments, note: FoundNote): Promise<string | null> {
-  if (note === null) return segments.all.length > 0 ? "its checkpoint note is missing" : null;
-  if (note === "damaged") return "its checkpoint note cannot be read";
-  if (typeof note === "number") return `its checkpoint note cannot be read: ${errnoWords(note)}`;
+  if (note === null) return segments.all.length > 0 ? "its checkpoint file is missing" : null;
+  if (note === "damaged") return "its checkpoint file cannot be read";
+  if (typeof note === "number") return `its checkpoint file cannot be read: ${errnoWords(note)}`;
   const end = await readLog(disk, segments, note, () => undefined);
   return typeof end === "number" ? `a part of it cannot be read: ${errnoWords(end)}` : end.damage;
 }
@@ -196,7 +196,7 @@ class Repair {
       offset: 0,
       mark: found.mark,
     });
-    if (noted !== 0) fail(root, "the checkpoint note cannot be written", noted);
+    if (noted !== 0) fail(root, "the checkpoint file cannot be written", noted);
     await this.must("sync", [step.syncfs(root)]);
     return done;
   }
@@ -210,7 +210,7 @@ class Repair {
     const { note, noteFile } = this.before;
     if (!isMixed || note?.isClean !== true || (await hadTwoOwners(disk, root, noteFile.slots))) return;
     const noted = await noteFile.write({ ...note, session: rng.uuid() });
-    if (noted !== 0) fail(root, "the checkpoint note cannot be written", noted);
+    if (noted !== 0) fail(root, "the checkpoint file cannot be written", noted);
   }
 
   /**
@@ -264,7 +264,7 @@ class Repair {
     const note = new Uint8Array(new ArrayBuffer(16 * 1024));
     const read = await disk.run([step.readFile(`${directory}/checkpoint`, note)]);
     if (read.error === 0)
-      await this.must("copy the checkpoint note", [
+      await this.must("copy the checkpoint file", [
         step.writeFile(`${movedTo}/checkpoint`, note.subarray(0, read.results[0]), { sync: true }),
       ]);
     const names = this.before.segments.all.map(({ index }) => `segment-${index}`);

@@ -19,7 +19,7 @@ export function fetchJson(
     try {
       return JSON.parse(text);
     } catch (cause) {
-      throw new FetchError("BadAnswer", `${url} does not answer with JSON`, {}, { cause });
+      throw new FetchError("BadAnswer", `${url} did not return JSON`, {}, { cause });
     }
   };
 }
@@ -35,7 +35,7 @@ async function fetchText(
     const answer = await fetch(url, { headers, tls, signal: AbortSignal.timeout(limits.timeoutMs) });
     if (!answer.ok) throw new FetchError("BadAnswer", `${url} answers ${answer.status}`);
     const text = await boundedText(answer, limits.bytesMax);
-    if (text === null) throw new FetchError("BadAnswer", `${url} answers with too much`);
+    if (text === null) throw new FetchError("BadAnswer", `${url} returned too large a response`);
     return text;
   } catch (cause) {
     if (cause instanceof FetchError) throw cause;

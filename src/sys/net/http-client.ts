@@ -89,7 +89,7 @@ async function request(method: string, url: string, options: HttpRequestOptions,
     body = await boundedText(answer, ANSWER_BYTES_MAX);
   } catch (cause) {
     const reason = messageOf(cause);
-    throw new HttpClientError("Unreachable", `${new URL(url).host} is not reached: ${reason}`, {}, { cause });
+    throw new HttpClientError("Unreachable", `${new URL(url).host} is unreachable: ${reason}`, {}, { cause });
   }
   if (body === null) throw tooLarge(url);
   return { status: answer.status, body };
@@ -108,8 +108,5 @@ export async function boundedText({ body }: Response, bytesMax: number): Promise
 }
 
 function tooLarge(url: string): HttpClientError {
-  return new HttpClientError(
-    "AnswerTooLarge",
-    `${new URL(url).host} answers with more than ${ANSWER_BYTES_MAX} bytes.`,
-  );
+  return new HttpClientError("AnswerTooLarge", `${new URL(url).host} returned more than ${ANSWER_BYTES_MAX} bytes.`);
 }

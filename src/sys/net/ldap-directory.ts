@@ -84,7 +84,7 @@ async function asking<T>(options: LdapOptions, trust: TrustStore, work: (client:
   } catch (cause) {
     if (cause instanceof LdapError) throw cause;
     const why = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
-    throw new LdapError("Unreachable", `The LDAP server cannot be asked: ${why}`, {}, { cause });
+    throw new LdapError("Unreachable", `The LDAP server cannot be queried: ${why}`, {}, { cause });
   } finally {
     await client.unbind();
   }

@@ -20,7 +20,7 @@ export function openedPrivateKey(pem: string, password: string | null, variable:
         "the encryption of the private key is not supported: convert the key with " +
           "`openssl pkcs8 -topk8 -v2 aes-256-cbc -v2prf hmacWithSHA256`",
       );
-    throw closed(`the private key is encrypted, and not with the password of ${variable}`);
+    throw closed(`the private key cannot be decrypted with the password in ${variable}`);
   }
 }
 

@@ -73,7 +73,7 @@ describe("drives of MinIO", () => {
     const own = await plan(drives, env);
     expect(own.text).toContain("4 users, 2 groups, 2 policies, 4 access keys\n");
     expect(own.text).not.toContain("set MINIO_ROOT_USER");
-    expect((await plan(drives)).text).toContain("1 access key of root-s4, which is no user here");
+    expect((await plan(drives)).text).toContain("1 access key of root-s4, which is not a user here");
   });
 
   test("are taken over with all their pools only", async () => {
@@ -95,7 +95,7 @@ describe("drives of MinIO", () => {
     const [first, second, ...gone] = drivesOf("repl");
     for (const drive of gone) rmSync(drive, { recursive: true });
     const { text, isPossible } = await plan([first as string, second as string, ...gone]);
-    expect(text).toContain("bucket replicated: replication, targets of replication stored, and without effect here");
+    expect(text).toContain("bucket replicated: replication, targets of replication stored but not applied by sherd");
     expect(text).toEndWith("can be taken over\n");
     expect(isPossible).toBe(true);
   });
@@ -109,8 +109,11 @@ test("a drive in file system mode, a file and new drives are told apart", async 
   const old = await plan([folder]);
   expect([old.isPossible, inspectDrive(folder).state]).toEqual([false, "in file system mode"]);
   expect(old.text).toContain("mc mirror");
-  expect((await plan([join(folder, ".minio.sys/format.json")])).text).toContain("it is a file");
-  expect(await plan([join(root, "new")])).toEqual({ text: "new drives: a start formats them\n", isPossible: true });
-  const text = "a start refuses these drives:\n  they are not mounted\n";
+  expect((await plan([join(folder, ".minio.sys/format.json")])).text).toContain("not a directory");
+  expect(await plan([join(root, "new")])).toEqual({
+    text: "new drives: they will be formatted at startup\n",
+    isPossible: true,
+  });
+  const text = "startup would reject these drives:\n  they are not mounted\n";
   expect(await plan([join(root, "new")], {}, "they are not mounted")).toEqual({ text, isPossible: false });
 });

@@ -163,7 +163,7 @@ test("a node of another deployment is dropped when the drives here are read afte
 test("a node that cannot reach itself is told which host it is", async () => {
   const nodes = [await listening(), await listening()] as const;
   const hosts = nodes.map(({ host }) => host);
-  expect(() => join(nodes[0], hosts, { ownName: "elsewhere:9000" })).toThrow("is not among the hosts");
+  expect(() => join(nodes[0], hosts, { ownName: "elsewhere:9000" })).toThrow("is not one of the hosts");
   const cluster = join(nodes[0], hosts, { ownName: hosts[0]?.name as string });
   nodes[0].cluster = null; // nobody reaches it
   await cluster.start();

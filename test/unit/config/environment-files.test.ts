@@ -75,7 +75,7 @@ describe("credentials in files", () => {
     ["MINIO_ROOT_PASSWORD_FILE", "/gone", {}, "there is no file /gone"],
     ["MINIO_ROOT_PASSWORD_FILE", "pasword", {}, "there is no file pasword, nor /run/secrets/pasword"],
     ["MINIO_ROOT_PASSWORD_FILE", "/p", { "/p": " \n" }, "the file /p is empty"],
-    ["MINIO_ROOT_PASSWORD_FILE", "/p", { "/p": { kind: "unreadable", why: "is a folder" } }, "/p is a folder"],
+    ["MINIO_ROOT_PASSWORD_FILE", "/p", { "/p": { kind: "unreadable", why: "is a directory" } }, "/p is a directory"],
     ["MINIO_ROOT_PASSWORD_FILE", "/p", { "/p": "only-one-half" }, "set SHERD_ROOT_USER too"],
     ["MINIO_ROOT_USER_FILE", "/p", { "/p": "two\nlines" }, "control characters"],
     ["MINIO_KMS_SECRET_KEY_FILE", "/gone", {}, "there is no file /gone"],

@@ -32,9 +32,9 @@ test("a folder without a pair for the server means plain HTTP", async () => {
 test.each([
   [{ "public.crt": "plain.crt" }, "there is public.crt, and no private.key"],
   [{ "private.key": "plain.key" }, "there is private.key, and no public.crt"],
-  [{ "tls.crt": "plain.crt", "tls.key": "plain.key" }, "are to be called public.crt and private.key"],
-  [{ "fullchain.pem": "plain.crt", "privkey.pem": "plain.key" }, "privkey.pem and its certificate are to be called"],
-  [{ "Public.crt": "plain.crt", "Private.key": "plain.key" }, "Private.key and its certificate are to be called"],
+  [{ "tls.crt": "plain.crt", "tls.key": "plain.key" }, "must be named public.crt and private.key"],
+  [{ "fullchain.pem": "plain.crt", "privkey.pem": "plain.key" }, "privkey.pem and its certificate must be named"],
+  [{ "Public.crt": "plain.crt", "Private.key": "plain.key" }, "Private.key and its certificate must be named"],
 ] as const)("%j is a mistake, not plain HTTP", async (files, words) => {
   await expect(CertificateFolder.open(folder(`half-${Object.keys(files)[0]}`, files))).rejects.toThrow(words);
 });
@@ -42,7 +42,7 @@ test.each([
 test("certificates for further names without a main one are refused", async () => {
   const path = folder("further", {});
   folder("further/a.test", { "public.crt": "plain.crt", "private.key": "plain.key" });
-  await expect(CertificateFolder.open(path)).rejects.toThrow("needed in the folder itself");
+  await expect(CertificateFolder.open(path)).rejects.toThrow("needed in the directory itself");
 });
 
 test.each([
@@ -53,7 +53,9 @@ test.each([
   openssl(...command, "-out", name);
   const path = folder(`encrypted-${command[0]}`, { "public.crt": "plain.crt", "private.key": name });
   expect((await CertificateFolder.open(path, "opensesame"))?.folder.main.leaf.subject).toContain("a.test");
-  await expect(CertificateFolder.open(path, "wrong")).rejects.toThrow("not with the password of MINIO_CERT_PASSWD");
+  await expect(CertificateFolder.open(path, "wrong")).rejects.toThrow(
+    "cannot be decrypted with the password in MINIO_CERT_PASSWD",
+  );
   await expect(CertificateFolder.open(path)).rejects.toThrow("is encrypted, and MINIO_CERT_PASSWD is not set");
 });
 
@@ -71,7 +73,7 @@ test("a broken pair and an empty key are refused with a reason", async () => {
   expect(await words("no-key", "plain.crt", "nothing")).toContain(
     "private.key does not contain a complete private key",
   );
-  expect(await words("others", "plain.crt", "other.key")).toContain("private.key does not belong to public.crt");
+  expect(await words("others", "plain.crt", "other.key")).toContain("private.key does not match public.crt");
 });
 
 test("authorities that say nothing do not leave the choice to the system's", async () => {

@@ -153,7 +153,7 @@ test("drives of another layout are refused with both numbers", async () => {
   const { refused, words } = await open(disk, { paths: ["/d1", "/d2"] });
   expect(refused).toBe("BadFormat");
   expect(words).toContain("describes 4 drives, the command line 2");
-  expect(words).toContain("give the arguments that the deployment was started with");
+  expect(words).toContain("pass the deployment's original arguments");
 });
 
 test("beside formatted drives an empty one on the root file system is used only if that is allowed", async () => {
@@ -167,7 +167,7 @@ test("beside formatted drives an empty one on the root file system is used only 
   await disk.run([step.mkdir("/mnt4")]);
   const opening = await open(disk, { paths });
   expect(used(opening)).toEqual([true, true, true, false]);
-  expect(opening.words).toContain("is its drive not mounted?");
+  expect(opening.words).toContain("is the drive mounted?");
   expect(opening.words).toContain("--allow-root-drive");
   expect(disk.tree("/mnt4")).toEqual([]);
   const allowed = await open(disk, { paths, allowRootDrive: true });

@@ -22,7 +22,7 @@ test("an unusable file is refused with a reason, and a missing one is absent", (
   writeFileSync(join(root, "large"), Buffer.alloc(2 ** 20 + 1, "x"));
   const why = ["folder", "utf-16", "large"].map((name) => readSettingFile(join(root, name)));
   expect(why.map((found) => (found.kind === "unreadable" ? found.why : found.kind))).toEqual([
-    expect.stringContaining("is a folder"),
+    expect.stringContaining("is a directory"),
     "is not in UTF-8",
     expect.stringContaining("more than 1 MiB"),
   ]);
