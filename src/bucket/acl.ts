@@ -93,7 +93,7 @@ export function byAccount({ owner, grants }: Acl, accountOf: (id: string) => str
 
 /**
  * Whether the list grants `permission` to an account. "" is the anonymous caller. With `ignorePublic`, grants to
- * everybody do not count.
+ * everyone do not count.
  */
 export function allows(acl: Acl, permission: Permission, account: string, ignorePublic: boolean): boolean {
   if (account === acl.owner && (permission === "READ_ACP" || permission === "WRITE_ACP")) return true;

@@ -1,6 +1,6 @@
 /**
- * BucketCache: the settings of buckets as they were last read, bounded in bytes. An entry stays until the bucket is
- * changed or the room is needed. The catalog decides how old an entry may be for which purpose.
+ * BucketCache holds bucket settings as they were last read, up to a limit in bytes. An entry stays until the bucket
+ * changes or it is evicted. The catalog decides how stale an entry may be for each purpose.
  */
 
 /** Bytes of the objects around the documents of one bucket, and bytes of parsed settings per byte of a document. */
@@ -10,7 +10,7 @@ const PARSED_FACTOR = 4;
 export interface CacheEntry<B> {
   /** Null until the first read has succeeded. */
   bucket: B | null;
-  /** When the read that gave `bucket` began, and when the last read began, in ms of the monotonic clock. */
+  /** When the read that returned `bucket` started, and when the last attempt started, in monotonic ms. */
   readMs: number;
   triedMs: number;
   /** The read in progress, which concurrent lookups share. */

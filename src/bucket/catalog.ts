@@ -1,10 +1,10 @@
 /**
- * BucketCatalog reads and changes buckets and their metadata files. A bucket exists if its metadata file does, and its
- * directories follow the file. Old buckets of MinIO have directories only: they exist too, with the defaults. Each
- * change starts from what is on the drives. Source: docs/format.md §7.2.
+ * BucketCatalog reads and changes buckets and their metadata files. A bucket exists if its metadata file does; its
+ * directories are derived state. Old MinIO buckets have only directories, and exist with default settings. Every change
+ * starts from the state on the drives. Source: docs/format.md §7.2.
  *
- * Settings are read again after FRESH_MS. If that fails, the cached ones stay in use as long as the change register
- * proves that no change of them was acknowledged since (ADR 0070). Settings are never guessed: without cached ones a
+ * Settings are reread after FRESH_MS. If that fails, the cached ones stay in use as long as the change register proves
+ * that no change to them has been acknowledged since (ADR 0070). Settings are never guessed: without a cached copy, a
  * lookup throws UnreadableBucket.
  */
 
@@ -48,13 +48,13 @@ const LISTED_MS = 10 * 60_000;
 const CACHE_BYTES_DEFAULT = 128 * 1024 * 1024;
 const READS_AT_ONCE = 16;
 const WARN_EVERY_MS = 60_000;
-/** Own documents that decide who may do what. */
+/** The sherd-specific documents that affect authorization. */
 const ACCESS_DOCUMENTS = ["acl", "publicAccessBlock", "ownershipControls"] as const;
-/** Other requests may be in the way of a removal so often. */
+/** Attempts for a bucket deletion that conflicts with other requests. */
 const REMOVE_ATTEMPTS = 4;
-/** Among several nodes, drives may first have to be given removals that they missed. */
+/** A cluster needs more, because drives may first have to replay deletes that they missed. */
 const REMOVE_ATTEMPTS_SHARED = 8;
-/** Doubles with each attempt. */
+/** Initial backoff, doubled on each attempt. */
 const REMOVE_PAUSE_MS = 25;
 
 export interface Bucket {
@@ -75,8 +75,8 @@ export interface Bucket {
 export interface SettingsTarget {
   readonly name: string;
   /**
-   * Called inside of the change, with the bucket as it is on the drives. Throws if the caller may not change it. So a
-   * request that was admitted by a bucket policy cannot overwrite the policy that has just revoked its right.
+   * Called inside the change, with the bucket as stored on the drives. Throws if the caller may not change it. This
+   * stops a request that a bucket policy admitted from overwriting the policy that has just revoked its permission.
    */
   readonly confirm?: ((current: Bucket) => Promise<void> | void) | undefined;
 }
@@ -88,7 +88,7 @@ export interface ListedBucket {
   readonly settings: Bucket | null;
 }
 
-/** The settings of a bucket cannot be read: too few drives of their set answer, or the file is damaged. */
+/** A bucket's settings cannot be read: their set has no read quorum, or the file is corrupt. */
 export class UnreadableBucket extends QuorumError {
   /** True if waiting for drives will not help. */
   readonly isDamaged: boolean;
@@ -107,18 +107,18 @@ export class UnreadableBucket extends QuorumError {
 export interface CatalogOptions {
   readonly log?: Log;
   readonly cacheBytes?: number;
-  /** Whether changed buckets are read at once, so that their settings are in memory when their set is lost. */
+  /** Whether changed buckets are prefetched, so that their settings are cached if their set becomes unavailable. */
   readonly readsAhead?: boolean;
 }
 
-/** What operations on objects and buckets use of the catalog. */
+/** The part of the catalog that object and bucket operations use. */
 export type Buckets = Omit<BucketCatalog, never>;
 
 export class BucketCatalog {
   private readonly cache: BucketCache<Bucket>;
-  /** Saves removals of this process from overtaking each other. */
+  /** Serializes this process's deletions of one bucket, so that they do not conflict. */
   private readonly removing = processLocks();
-  /** Buckets that are still to be read ahead; null stands for all. */
+  /** Buckets still to be prefetched. Null stands for all. */
   private readonly unread = new Set<string | null>();
   private readingAhead: Promise<void> | null = null;
   private isStopped = false;
@@ -135,13 +135,13 @@ export class BucketCatalog {
     this.readAhead(null);
   }
 
-  /** Ends the reading in the background. */
+  /** Stops prefetching. */
   async stop(): Promise<void> {
     this.isStopped = true;
     await this.readingAhead;
   }
 
-  /** Forgets the buckets of changed documents; null = all. */
+  /** Invalidates the buckets that these changed documents belong to. Null invalidates all. */
   private forget(paths: readonly string[] | null): void {
     if (paths === null) {
       this.cache.clear();
@@ -155,7 +155,7 @@ export class BucketCatalog {
     }
   }
 
-  /** Lets all nodes know that the bucket has changed. `revokes`: also waits for those that do not answer. */
+  /** Notifies all nodes that the bucket has changed. With `revokes`, also waits out the caches of unreachable nodes. */
   private async announce(name: string, revokes = false): Promise<void> {
     this.forget([documentPath(name)]);
     await this.register.announce([documentPath(name)], revokes);
@@ -200,7 +200,7 @@ export class BucketCatalog {
 
   private async refresh(name: string, entry: CacheEntry<Bucket>): Promise<Bucket | null> {
     const beganMs = this.clock.elapsedMs();
-    // A change that is announced during the read removes the entry: neither it nor the read may be cached then.
+    // A change announced during the read removes the entry. The result of the read must then not be cached.
     const isCurrent = (): boolean => this.cache.get(name) === entry;
     try {
       const bucket = await this.load(name, entry.bucket);
@@ -252,7 +252,7 @@ export class BucketCatalog {
     }
   }
 
-  // ---- making and removing: the metadata file decides, whoever else makes or removes the bucket at the same time
+  // ---- creating and deleting: the metadata file arbitrates between concurrent creates and deletes
 
   /** Creates a bucket with its first documents. Returns false if it exists. */
   async create(
@@ -270,7 +270,7 @@ export class BucketCatalog {
       current === null && (await this.store.statBucket(name)) === null ? bytes : current,
     );
     if (made === null) {
-      if ((await this.store.statBucket(name)) === null) await this.keep(name); // its creation was cut short
+      if ((await this.store.statBucket(name)) === null) await this.keep(name); // its creation was interrupted
       return false;
     }
     if (own.size > 0) await this.store.writeDocument(ownDocumentsPath(name), encodeOwnDocuments(own, now));
@@ -290,7 +290,7 @@ export class BucketCatalog {
       const emptied = await this.store.removeBucket(name, renewed.modTimeNs);
       if (emptied === "not-empty") return emptied;
       if (emptied === "in-use") continue;
-      // Who writes to the bucket meanwhile, or removes it too, has renewed the file.
+      // A concurrent write to the bucket, or a concurrent delete, has rewritten the file, and must win.
       const removed = await this.store.changeDocument(documentPath(name), (current, modTimeNs) =>
         modTimeNs === renewed.modTimeNs ? null : current,
       );
@@ -301,12 +301,12 @@ export class BucketCatalog {
       await this.announce(name);
       return "gone";
     }
-    return "not-empty"; // something that no listing shows, or somebody writes all the time
+    return "not-empty"; // it holds something that no listing shows, or is written to continuously
   }
 
   /**
-   * Removes an empty bucket whose settings are damaged. The settings go last: directories without them would pass for
-   * an old bucket of MinIO, without policy and object lock.
+   * Deletes an empty bucket whose settings are corrupt. The settings are deleted last, because directories without them
+   * would look like an old MinIO bucket, with no policy or object lock.
    */
   private async removeDamaged(name: string): Promise<"gone" | "not-empty"> {
     const discardOwn = await this.store.prepareDiscard(ownDocumentsPath(name));
@@ -331,8 +331,8 @@ export class BucketCatalog {
   }
 
   /**
-   * Makes the directories of a bucket again, if drives refused a write because they have none: another request removes
-   * the bucket, or its creation was cut short. Returns false if the bucket does not exist.
+   * Recreates a bucket's directories after drives rejected a write for lack of them, which happens if a concurrent
+   * request is deleting the bucket or its creation was interrupted. Returns false if the bucket does not exist.
    */
   async keep(name: string): Promise<boolean> {
     const renewed = await this.renew(name);
@@ -342,8 +342,8 @@ export class BucketCatalog {
   }
 
   /**
-   * Writes the metadata file anew, so that a removal under way fails. Returns the creation time in it, and when it was
-   * written. Null: there is no such bucket.
+   * Rewrites the metadata file, so that a concurrent deletion fails. Returns the bucket's creation time and the time of
+   * the write, or null if there is no such bucket.
    */
   private async renew(name: string): Promise<{ readonly created: bigint; readonly modTimeNs: bigint } | null> {
     let created = GO_ZERO_TIME;
@@ -369,7 +369,7 @@ export class BucketCatalog {
     own: OwnDocuments = new Map(),
   ): Promise<void> {
     const comes = [...own.values()].some((ownDocument) => ownDocument.length > 0);
-    // Only the first write is confirmed: it may take away the very right that the second one would need.
+    // Only the first write is authorized again, because it may revoke the very permission that the second would need.
     const { name } = target;
     if (comes) await this.changeOwn(target, own);
     await this.changeMetadata(comes ? { name } : target, ({ metadata }) =>
@@ -450,8 +450,8 @@ export class BucketCatalog {
   }
 
   /**
-   * The bucket with this metadata file; null = there is no such bucket. `before`: an earlier state, whose lifecycle
-   * rules are not parsed again if they are the same.
+   * Builds the bucket from its metadata file, or returns null if it does not exist. If `before`, an earlier state, has
+   * the same lifecycle rules, they are not parsed again.
    */
   private async bucketIn(
     name: string,
@@ -462,8 +462,9 @@ export class BucketCatalog {
     const hasTime = stored !== null && stored.created !== GO_ZERO_TIME;
     const directoryNs = hasTime ? null : await this.store.statBucket(name);
     if (stored === null && directoryNs === null) return null;
-    // A removal takes the directories before the file, and a creation writes the file first. So a copy of the file of a
-    // bucket with directories is no leftover of a removal, and the defaults would drop its policy and object lock.
+    // A deletion removes the directories before the file, and a creation writes the file first. So if the directories
+    // exist, a stray copy of the file is not left over from a deletion, and using the defaults would drop the bucket's
+    // policy and object lock.
     if (stored === null && (await this.store.hasStrayCopy(documentPath(name))))
       throw new QuorumError("ReadQuorum", `${documentPath(name)} is missing on most drives`, { isDamaged: true });
     const createdNs = hasTime ? stored.created : (directoryNs ?? 0n);
@@ -480,8 +481,8 @@ export class BucketCatalog {
   }
 
   /**
-   * Reads the own documents. If too few drives answer to tell whether the file exists, the metadata decide: only if
-   * they name own documents is the error thrown.
+   * Reads the sherd-specific documents. If too few drives respond to tell whether the file exists, the error is thrown
+   * only if the metadata says that the bucket has such documents.
    */
   private async readOwnDocuments(name: string, metadata: BucketMetadataFile): Promise<Uint8Array | null> {
     try {

@@ -1,6 +1,6 @@
 /**
- * The notification document: names the queues that are told of events in a bucket. Queues are named by ARNs, which the
- * server must know. Topics and functions exist on AWS only. Source: docs/s3.md §4.16.
+ * The notification configuration, which names the queues that receive a bucket's events. Queues are identified by ARNs
+ * that the server must know. Topics and functions exist only on AWS. Source: docs/s3.md §4.16.
  */
 import { allChildren, firstChild, textOf, type XmlContent, type XmlElement } from "../core/formats/xml.ts";
 import { DocumentError, invalidElement, malformed } from "./document-error.ts";
@@ -92,7 +92,7 @@ function filterOf(element: XmlElement): { prefix: string; suffix: string } {
   return found;
 }
 
-/** Throws if two queues would be told of the same event. */
+/** Throws if two queues would receive the same event. */
 function demandDisjoint(queues: readonly Queue[]): void {
   for (const [i, a] of queues.entries())
     for (const b of queues.slice(0, i)) {

@@ -1,6 +1,6 @@
 /**
- * Object lock: retention and legal hold of a version, and the default retention of a bucket. Times are in ms since
- * 1970. Source: docs/s3.md §4.11, docs/format.md §5.10.
+ * Object lock: retention and legal hold of a version, and the default retention of a bucket. Times are in ms since the
+ * Unix epoch. Source: docs/s3.md §4.11, docs/format.md §5.10.
  */
 
 import { firstChild, textOf, type XmlElement } from "../core/formats/xml.ts";
@@ -40,8 +40,8 @@ export function legalHoldOf(metadata: ReadonlyMap<string, string>): "ON" | "OFF"
 }
 
 /**
- * Whether the lock forbids to remove the version. `bypass` says that the caller asked to override GOVERNANCE and may do
- * so.
+ * Whether the lock forbids deleting the version. `bypass` means that the caller asked to override GOVERNANCE and is
+ * allowed to.
  */
 export function isProtected(metadata: ReadonlyMap<string, string>, nowMs: number, bypass: boolean): boolean {
   if (legalHoldOf(metadata) === "ON") return true;
@@ -167,7 +167,7 @@ export function lockMetadata(configuration: Uint8Array, wish: LockWish, nowMs: n
 }
 
 /**
- * Whether a version's retention may change to `next`, or be removed if that is null. Anybody may extend it. Only
+ * Whether a version's retention may change to `next`, or be removed if that is null. Anyone may extend it. Only
  * GOVERNANCE can be shortened, removed or replaced, by callers who may bypass it.
  */
 export function mayChangeRetention(

@@ -1,13 +1,14 @@
 /**
- * Reads and writes the documents of a bucket that MinIO does not know, such as CORS rules, website and ownership.
+ * Reads and writes a bucket's "own documents": the sherd-specific settings that MinIO does not know, such as CORS
+ * rules, website and ownership.
  *
- * MinIO drops unknown keys when it writes `.metadata.bin`. The documents are therefore in a file beside it,
- * `buckets/<bucket>/.sherd-documents.json`, which MinIO ignores and removes with the bucket. The file holds the
- * bucket's creation time. If a bucket was removed and created again while a drive was away, the old file on that drive
- * does not apply to the new bucket.
+ * MinIO drops unknown keys when it writes `.metadata.bin`. These documents are therefore in a file next to it,
+ * `buckets/<bucket>/.sherd-documents.json`, which MinIO ignores and removes with the bucket. The file records the
+ * bucket's creation time, so that if the bucket was deleted and recreated while a drive was offline, the old file on
+ * that drive does not apply to the new bucket.
  *
- * Documents are UTF-8. Names from newer releases are kept. Throws FormatError, because an unreadable document may have
- * forbidden something.
+ * Documents are UTF-8. Names from newer releases are preserved. Throws FormatError, because an unreadable document may
+ * have contained a restriction.
  */
 import { FormatError } from "../core/format-error.ts";
 import { GO_ZERO_TIME } from "../core/formats/go-time.ts";

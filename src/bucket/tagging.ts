@@ -11,7 +11,7 @@ import { storedDocument } from "./stored-document.ts";
 const TAGS_MAX = 50;
 export const TAG_KEY_MAX = 128;
 export const TAG_VALUE_MAX = 256;
-/** Letters, digits and blanks of all languages, and a few punctuation marks. */
+/** Letters, digits and separators of all languages, and a few punctuation marks. */
 const TEXT = /^[\p{L}\p{M}\p{N}\p{Z}+\-=._:/@]*$/u;
 
 export function isTagText(text: string): boolean {

@@ -6,7 +6,7 @@ export interface Cancellation {
   throwIfAborted(): void;
   /** The client that is waiting for the result. Undefined for the server's own work. */
   readonly client?: Client | undefined;
-  /** Reports how many bytes the work holds in memory outside of pools. They count against the client's share. */
+  /** Reports how many bytes the work holds in memory outside pools. They count against the client's share. */
   holds?(bytes: number): void;
   /** Resolves in an event loop turn that has the budget to parse this many bytes. Throws if the work is cancelled. */
   turnToParse?(bytes: number): Promise<void>;

@@ -73,7 +73,7 @@ function canonicalValue(name: string, header: string | undefined, hoisted?: Read
   return name === "expect" ? "100-continue" : "";
 }
 
-/** Returns the headers that are in the query, as in presigned URLs. Of repeated ones the first counts. */
+/** Returns the headers that are in the query, as in presigned URLs. Among repeated ones, the first wins. */
 function hoistedValues({ query }: Pick<SignedParts, "query">): ReadonlyMap<string, string> {
   return new Map(query.map(([name, value]) => [name.toLowerCase(), value] as const).reverse());
 }
@@ -82,7 +82,7 @@ function collapse(value: string): string {
   return value.trim().replace(/\s+/gu, " ");
 }
 /**
- * Collapses white space of a value that is not ASCII. White space is recognized in the decoded text. The result has one
+ * Collapses whitespace of a value that is not ASCII. Whitespace is recognized in the decoded text. The result has one
  * character for each byte (Latin-1), because the signature covers bytes.
  */
 function collapseBytes(value: string, isText: boolean): string {

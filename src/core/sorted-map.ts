@@ -5,7 +5,7 @@
  */
 import { compareKeys } from "./key-order.ts";
 
-/** The most new keys that stay unsorted. Sorting so many takes a quarter of a millisecond. */
+/** The most new keys that stay unsorted. Sorting this many takes a quarter of a millisecond. */
 const LATE_MAX = 512;
 /** The most deleted keys that stay in the two lists. */
 const GONE_MAX = 256;

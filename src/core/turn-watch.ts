@@ -16,7 +16,7 @@ export const MACHINE = "machine";
 
 export interface WatchDeps {
   elapsedMs(): number;
-  /** Processor time used by the thread. */
+  /** CPU time used by the thread. */
   cpuMs(): number;
   /** Calls `run` after `ms`. The returned function cancels the call. */
   after(ms: number, run: () => void): () => void;
@@ -27,7 +27,7 @@ export class TurnWatch {
   working = "";
   /** Time of the last event, or NaN while the timer is stopped. */
   private lastMs = Number.NaN;
-  /** Processor time at the last beat. */
+  /** CPU time at the last beat. */
   private lastCpuMs = 0;
   private quietBeats = 0;
   private stopTimer: (() => void) | null = null;

@@ -385,7 +385,7 @@ function joined(before: string, bytes: Uint8Array | null, after: string): Uint8A
 }
 
 function ignored(): void {
-  /* deliberately nothing: a writer gets the error from `write` */
+  /* intentionally empty: a writer gets the error from `write` */
 }
 
 export interface HttpResponder {

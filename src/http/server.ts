@@ -133,7 +133,7 @@ interface ServingOptions extends HttpServerOptions, ConnectionRules, AnswerRules
 }
 export interface RunningServer {
   readonly port: number;
-  /** Makes new handshakes use the folder's current main certificate. */
+  /** Makes new handshakes use the directory's current main certificate. */
   certificatesRenewed(): void;
   /**
    * Stops accepting connections, answers new requests with 503, and waits up to `timeoutMs` for those in flight.
@@ -376,5 +376,5 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, Asked {
 }
 
 function ignored(): void {
-  /* deliberately nothing: the default for an optional callback */
+  /* intentionally empty: the default for an optional callback */
 }

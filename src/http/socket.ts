@@ -92,5 +92,5 @@ export function freeReceived(bytes: Uint8Array): void {
 }
 
 function ignored(): void {
-  /* deliberately nothing */
+  /* intentionally empty */
 }

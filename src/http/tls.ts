@@ -65,7 +65,7 @@ export class CertificateFolder {
   authorities: readonly string[] | null = null;
 
   /**
-   * Reads the folder. `password` decrypts the private keys. Returns null if there is nothing that looks like a
+   * Reads the directory. `password` decrypts the private keys. Returns null if there is nothing that looks like a
    * certificate.
    */
   static async open(
@@ -85,7 +85,7 @@ export class CertificateFolder {
   }
 
   /**
-   * The pair in the folder itself. It is used for clients that send no server name, and for names that no other pair
+   * The pair in the directory itself. It is used for clients that send no server name, and for names that no other pair
    * has.
    */
   get main(): CertificatePair {
@@ -147,7 +147,7 @@ export class CertificateFolder {
   private async folders(): Promise<string[]> {
     const found = [this.directory];
     for (const name of (await readdir(this.directory).catch(() => [])).sort()) {
-      // Kubernetes keeps the files of a mounted secret in folders whose names begin with "..".
+      // Kubernetes keeps the files of a mounted secret in directories whose names begin with "..".
       if (name === "CAs" || name.startsWith("..")) continue;
       const path = join(this.directory, name);
       if (this.known.has(path) ? await isFolder(path) : (await stampOf(path)) !== null) found.push(path);
@@ -157,8 +157,8 @@ export class CertificateFolder {
 }
 
 /**
- * Returns what is wrong if the folder has signs of a certificate but no usable pair, or null if it has none. Otherwise
- * a mistake in a file name would make the server speak plain HTTP.
+ * Returns what is wrong if the directory has signs of a certificate but no usable pair, or null if it has none.
+ * Otherwise a mistake in a file name would make the server speak plain HTTP.
  */
 async function whyIncomplete(directory: string, hasOthers: boolean): Promise<string | null> {
   let names: readonly string[];

@@ -14,11 +14,11 @@ export interface Spender {
 }
 
 export interface Adaptation {
-  /** Processor time that a turn may take, in ms. */
+  /** CPU time that a turn may take, in ms. */
   readonly turnMs: number;
   /** The minimum budget, which is also used for the first turn after a pause. */
   readonly bytesMin: number;
-  /** Processor time of this thread so far, in ms. */
+  /** CPU time of this thread so far, in ms. */
   cpuMs(): number;
   elapsedMs(): number;
 }
@@ -28,7 +28,7 @@ const PAUSE_MS = 200;
 
 export class TurnBudget {
   private allowed: number;
-  /** Processor time at the first work of this turn. */
+  /** CPU time at the first work of this turn. */
   private beganCpuMs = 0;
   private usedUpMs = Number.NEGATIVE_INFINITY;
   private spent = 0;

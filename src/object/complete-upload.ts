@@ -1,6 +1,6 @@
 /**
- * CompleteMultipartUpload turns the listed parts into one version. If a client repeats the request after the upload was
- * completed, on any node, it gets the same answer again while the version exists. Source: docs/s3.md §4.5, §3.3;
+ * CompleteMultipartUpload turns the listed parts into one version. It is idempotent: a retry after the upload has
+ * completed, on any node, gets the same response for as long as the version exists. Source: docs/s3.md §4.5, §3.3;
  * docs/format.md §6.4.
  */
 import { createHash } from "node:crypto";
@@ -68,7 +68,7 @@ export async function completeUpload(ctx: ObjectContext, request: CompleteUpload
   }
 }
 
-/** Whether the request lists exactly the parts of the version. Any other one is not a retry, and its upload is gone. */
+/** Whether the request lists exactly the parts of the version. If not, it is not a retry, and its upload is gone. */
 function isMadeOf(version: StoredVersion, { parts, objectSizeBytes, replica }: CompleteUploadRequest): boolean {
   return (
     parts.length === version.parts.length &&
@@ -88,7 +88,10 @@ function hasOtherChecksums({ checksum, partChecksums }: VersionInfo, request: Co
   );
 }
 
-/** The answer of the request that made the version. Without the client's key it has no checksum of SSE-C objects. */
+/**
+ * Reconstructs the response of the request that created the version. Without the client's key, an SSE-C object's
+ * checksum is omitted.
+ */
 async function answerAgain(
   ctx: ObjectContext,
   bucket: Bucket,

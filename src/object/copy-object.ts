@@ -63,7 +63,7 @@ export async function copyObject(ctx: ObjectContext, request: CopyObjectRequest)
   const algorithm = request.checksumAlgorithm ?? info.checksum?.algorithm ?? "CRC64NVME";
   await using body = new CopiedBody(source, 0, info.sizeBytes, algorithm);
   const { by, conditions, encryption, internal, key, lock } = request;
-  const nullId = modeOf(bucket.versioning, key) === "suspended" ? NULL_VERSION : null; // a copy's answer shows it
+  const nullId = modeOf(bucket.versioning, key) === "suspended" ? NULL_VERSION : null; // a copy's response shows it
   const sourceVersionId = info.versionId === NULL_VERSION ? null : info.versionId;
   const made = await putObject(ctx, {
     onAccepted: (write) => request.onAccepted?.({ ...write, versionId: write.versionId ?? nullId, sourceVersionId }),

@@ -114,9 +114,9 @@ export type VersionDeletion = DeleteObjectRequest & { readonly versionId: string
 export type DeletionOutcome = DeleteObjectResult | OperatingError<string>;
 
 /**
- * Does for each request what `deleteObject` does, but usually in one commit (ADR 0063). They must have the same bucket
- * and key. Rights, conditions and object locks are judged for each version, and one that is refused does not keep the
- * others. Returns the outcome of every request.
+ * Like `deleteObject` for each request, but usually in a single commit (ADR 0063). All requests must have the same
+ * bucket and key. Permissions, conditions and object locks are checked per version, and a rejected version does not
+ * block the others. Returns the outcome of every request.
  */
 export async function deleteVersions(
   ctx: ObjectContext,
@@ -127,14 +127,14 @@ export async function deleteVersions(
   try {
     while (batch.pending.size > 0) await batch.commitSome();
   } catch (error) {
-    // A single deletion knows how to get past a damaged key.
+    // Fall back to single deletes, which can handle a damaged key.
     for (const request of [...batch.pending.keys()])
       batch.end(request, isOfDamage(error) ? await deleteObject(ctx, request).catch(asOutcome) : asOutcome(error));
   }
   return batch.outcomes;
 }
 
-/** As a Permit it stands for those of all pending requests. */
+/** A batch of deletes. As a Permit, it represents the permits of all pending requests. */
 class Batch implements Permit {
   readonly outcomes = new Map<VersionDeletion, DeletionOutcome>();
   readonly pending = new Map<VersionDeletion, EtagOf>();
@@ -163,13 +163,13 @@ class Batch implements Permit {
       await request.by.permit?.renew().catch((error: unknown) => this.end(request, asOutcome(error)));
   }
 
-  /** Makes one commit at most, and ends one request at least. */
+  /** Makes at most one commit, and finishes at least one request. */
   async commitSome(): Promise<void> {
     const { bucket, key, by, origin, versionId } = this.pending.keys().next().value as VersionDeletion;
     checkKey(key);
     const target = { bucket, key, origin, by: { accessKey: by.accessKey, signal: by.signal, permit: this } };
     const write = new VersionWrite(this.ctx, await bucketOf(this.ctx, bucket), target);
-    // The key may be read several times. Only the verdicts on the last reading count.
+    // The key may be read several times. Only the decisions based on the last read count.
     let allowed = new Map<VersionDeletion, StoredVersion>();
     let unchanged = new Map<VersionDeletion, DeletionOutcome>();
     const change = await write.commit({ versionId }, (_, versionOf) => {

@@ -18,8 +18,8 @@ import type {
 import { hasObjectLock } from "./object-lock.ts";
 
 /**
- * Returns the name after which a page begins. If the marker is inside of a common prefix, the page before has shown
- * that prefix, so that the page begins after all of it. The parameter `start-after` of ListObjectsV2 is not such a
+ * Returns the name after which a page starts. If the marker is inside a common prefix, the previous page has already
+ * shown that prefix, so this page starts after all of it. The ListObjectsV2 parameter `start-after` is not such a
  * marker.
  */
 export function behindMarker(
@@ -31,7 +31,7 @@ export function behindMarker(
   return at < 0 ? marker : marker.slice(0, at + delimiter.length);
 }
 
-/** A full page takes milliseconds to find, and as many to write out. So listings take turns with other long work. */
+/** A full page takes milliseconds to collect and as long again to serialize, so listings yield to other work first. */
 async function pageOf({ clock, store }: ObjectContext, request: ListRequest): Promise<ListPage> {
   await clock.yieldNow();
   request.signal.throwIfAborted();

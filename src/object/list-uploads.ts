@@ -22,7 +22,7 @@ interface Entry extends Place {
   readonly upload: UploadInfo | null;
 }
 
-/** `pause` lets other requests run, and throws if the client has gone. */
+/** `pause` yields to other requests, and throws if the client has disconnected. */
 export async function listUploads(
   ctx: ObjectContext,
   request: ListUploadsRequest,
@@ -59,8 +59,8 @@ export async function listUploads(
 }
 
 /**
- * The upload that the markers name; null = they name none. It may have ended since the page before. Its id contains the
- * time when it began, by which the other uploads of the key are ordered.
+ * The upload that the markers name; null = they name none. It may have ended since the previous page. Its id contains
+ * the time when it began, by which the other uploads of the key are ordered.
  */
 async function markerOf(
   ctx: ObjectContext,

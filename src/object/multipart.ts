@@ -215,7 +215,8 @@ async function storePart(
   const body = wanted === null ? request.body : withChecksum(request.body, wanted);
   if (body.sizeBytes > OBJECT_BYTES_MAX)
     throw new ObjectError("EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.");
-  // Complete reserves the room. A part that does not fit even alone is refused now: a full bucket takes no data.
+  // The quota is reserved by Complete. A part that would not fit even alone is rejected now, so that a full bucket
+  // accepts no data.
   (await takeRoom(ctx, await bucketOf(ctx, request.bucket), body.sizeBytes))[Symbol.dispose]();
 
   const actualBytes = isCiphertextUpload(state) ? sealedPlainSize(body.sizeBytes) : body.sizeBytes;

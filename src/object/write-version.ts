@@ -1,6 +1,6 @@
 /**
  * VersionWrite is the only way to create, change or remove a version. It enforces the bucket's quota and the caller's
- * current rights for all operations, and calls the commit hooks.
+ * current permissions for all operations, and calls the commit hooks.
  */
 import type { Bucket } from "../bucket/catalog.ts";
 import { present } from "../core/assert.ts";
@@ -23,7 +23,7 @@ import { isTombstone } from "./context/replication-meta.ts";
 import type { ObjectTarget, Permit } from "./context/types.ts";
 import { refuseIfInTier } from "./context/version-info.ts";
 
-/** A removal of the bucket, or a change of rights, may be in the way of a write so often. */
+/** Attempts for a write that conflicts with a bucket deletion or a permission change. */
 const ATTEMPTS = 3;
 
 /** Sends a request to the store. `decide` runs under the key's lock and passes on what the store gives it. */
@@ -38,7 +38,7 @@ type Decide<Extra extends readonly unknown[]> = (
 ) => VersionChange | null;
 
 /**
- * Reserves room in the bucket's quota for a new version. `sizeBytes` may be an upper bound. Call it before the body is
+ * Reserves room in the bucket's quota for a new version. `sizeBytes` may be an upper bound. Call before the body is
  * read. Throws QuotaExceeded.
  */
 export function beginWrite(
@@ -53,12 +53,12 @@ export function beginWrite(
     : new VersionWrite(ctx, bucket, target, room);
 }
 
-/** Something that the caller's rights depend on has changed while its write waited for the key's lock. */
+/** Something that the caller's permissions depend on has changed while its write waited for the key's lock. */
 class PermitOutdated extends Error {}
 
 /**
- * Returns a commit that is made only while the caller has the right to it. `commit` calls `guard` under the key's lock.
- * The checks may read from drives, so they run outside of it, and the commit begins again after them.
+ * Wraps a commit so that it happens only while the caller is still authorized. `commit` calls `guard` under the key's
+ * lock. The permission checks may read from drives, so they run outside the lock, and the commit is then restarted.
  */
 function withPermit<T>(permit: Permit | undefined, commit: (guard?: () => void) => Promise<T>): () => Promise<T> {
   if (permit === undefined) return commit;
@@ -67,7 +67,7 @@ function withPermit<T>(permit: Permit | undefined, commit: (guard?: () => void) 
       if (!permit.isCurrent()) await permit.renew();
       try {
         return await commit(() => {
-          // Changes that concern others must not starve this write. A revoked key throws in any attempt.
+          // Permission changes for other users must not starve this write. A revoked key throws on every attempt.
           if (!permit.isCurrent() && attempt < ATTEMPTS) throw new PermitOutdated();
         });
       } catch (error) {
@@ -118,7 +118,7 @@ export class VersionWrite implements Disposable {
     return present(change, "a completed upload");
   }
 
-  /** The one path of every change: rights, the operation's decision, the hooks, and retries. */
+  /** The one path of every change: permissions, the operation's decision, the hooks, and retries. */
   private async run<Extra extends readonly unknown[]>(
     reads: CommitRequest["reads"],
     decide: Decide<Extra>,
@@ -182,8 +182,8 @@ export class VersionWrite implements Disposable {
   }
 
   /**
-   * Commits again if drives refused it because they lack the bucket: its directories are made first. Otherwise throws
-   * the error, or NoSuchBucket if the bucket was removed.
+   * Retries a commit that drives rejected for lack of the bucket, after recreating its directories. Rethrows any other
+   * error, and throws NoSuchBucket if the bucket was deleted.
    */
   private async again<T>(first: unknown, commit: () => Promise<T>): Promise<T> {
     let error = first;

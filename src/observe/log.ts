@@ -55,7 +55,7 @@ function human(time: string, mark: string, event: string, fields: LogFields): st
   return `${time.slice(11, 19)} ${mark}${event}${words === "" ? "" : ` ${words}`}`;
 }
 
-/** Returns the text, in quotes if it has blanks or quotes. */
+/** Returns the text, in quotes if it has spaces or quotes. */
 function printable(text: string): string {
   return /[\s"]/.test(text) ? onOneLine(JSON.stringify(text)) : onOneLine(text);
 }

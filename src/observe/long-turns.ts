@@ -28,7 +28,7 @@ export class LongTurns {
   constructor(
     private readonly clock: Clock,
     private readonly log: Log,
-    /** Returns the processor time used by the thread, in ms. */
+    /** Returns the CPU time used by the thread, in ms. */
     cpuMs: () => number,
   ) {
     const deps = { elapsedMs: () => clock.elapsedMs(), after: clock.after.bind(clock), cpuMs };

@@ -1,5 +1,5 @@
 /**
- * ProcessUsage reads the resource usage of the process and the machine from Linux's /proc (see proc(5)), outside of the
+ * ProcessUsage reads the resource usage of the process and the machine from Linux's /proc (see proc(5)), outside the
  * JavaScript thread. Values that are missing or malformed are null, and their metrics are left out. Units are bytes,
  * seconds and counts.
  */

@@ -2,7 +2,7 @@
  * Defines the table of all S3 operations, in the order in which requests are matched. A row has the method, the target,
  * the query keys or the header that select the operation, the required permission, the handler and the properties in
  * which the operation differs from others. No other file compares names of operations. Operations that are not
- * supported have rows, too, which answer NotImplemented, so that no other operation takes their requests. Source:
+ * supported have rows, too, which return NotImplemented, so that no other operation takes their requests. Source:
  * docs/s3.md §1.
  */
 

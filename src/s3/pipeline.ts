@@ -1,6 +1,7 @@
 /**
  * Serves S3 requests: finds the operation, authenticates, authorizes, runs the handler, and turns errors into S3's
- * answers. Request ids, log lines and metrics are in observe/served-request.ts, because other protocols need them, too.
+ * responses. Request ids, log lines and metrics are in observe/served-request.ts, because other protocols need them,
+ * too.
  */
 import { type Bucket, UnreadableBucket } from "../bucket/catalog.ts";
 import type { CorsRule } from "../bucket/cors.ts";
@@ -114,7 +115,7 @@ class S3Surface implements Surface {
     return isBrowser ? this.answerBrowser(pairs, query, target) : this.operate(pairs, query, target);
   }
 
-  /** Answers a request from a page of another origin, a preflight request or a website's visitor. */
+  /** Serves a request from a page of another origin, a preflight request or a website's visitor. */
   private async answerBrowser(pairs: Pairs, query: ReadonlyMap<string, string>, target: Target): Promise<number> {
     const { options, served, place } = this;
     const { request, response } = served.exchange;
@@ -155,7 +156,7 @@ class S3Surface implements Surface {
     }
     this.handled = call;
     const answer = await operation.run(call);
-    if (answer === null) return 200; // the handler has sent the answer
+    if (answer === null) return 200; // the handler has sent the response
     if (call.earlyResponse?.stop() === true) await call.earlyResponse.finish(String(answer.body));
     else await response.send(answer.status, answer.headers.concat(commonHeaders), answer.body);
     return answer.status;
@@ -192,8 +193,8 @@ class S3Surface implements Surface {
 }
 
 /**
- * Whether the client looks for an error in the body of status 200. Many releases of MinIO's SDKs do not, and `mc mv`
- * would delete the source of a copy that failed. Their connection is broken instead.
+ * Whether the client checks the body of a 200 response for an error. Many releases of MinIO's SDKs do not, and `mc mv`
+ * would delete the source of a failed copy. For those clients the connection is aborted instead.
  */
 function readsLateErrors({ headers }: HttpRequest): boolean {
   return !/minio/i.test(headers.get("user-agent") ?? "");
@@ -381,14 +382,14 @@ function objectErrorHeaders(error: ObjectError): [string, string][] {
 }
 
 const SERVER = ["Server", "sherd"] as const;
-/** Headers that stop caches from mixing answers and browsers from guessing content types. */
+/** Headers that stop caches from mixing responses and browsers from guessing content types. */
 const GUARDS: HeaderList = [
   ["Vary", "Origin, Access-Control-Request-Headers, Access-Control-Request-Method"],
   ["X-Content-Type-Options", "nosniff"],
   ["X-XSS-Protection", "1; mode=block"],
 ];
 
-/** Returns the headers that all answers share, except `Server` and the request id. */
+/** Returns the headers that all responses share, except `Server` and the request id. */
 function fixedHeadersOf(options: S3Options, isTls: boolean): HeaderList {
   const headers: (readonly [string, string])[] = [["x-amz-id-2", options.hostId], ...GUARDS];
   if (isTls) headers.push(["Strict-Transport-Security", "max-age=31536000; includeSubDomains"]);
@@ -400,7 +401,7 @@ function commonHeadersOf({ fixedHeaders }: Serving, requestId: string, isTls: bo
   return [SERVER, ["x-amz-request-id", requestId], ...(isTls ? fixedHeaders.tls : fixedHeaders.plain)];
 }
 
-/** Returns the bucket, whose CORS rules the answer to a browser needs. */
+/** Returns the bucket, whose CORS rules the response to a browser needs. */
 async function bucketOfBrowser(options: S3Options, place: Place): Promise<Bucket | null> {
   return isBucketName(place.bucket) ? await options.objects.buckets.get(place.bucket) : null;
 }

@@ -29,7 +29,7 @@ import { type XmlNode, xmlDocument } from "./wire/xml.ts";
 
 const NAMESPACE = "https://sts.amazonaws.com/doc/2011-06-15/";
 const VERSION = "2011-06-15";
-/** Anybody may send so much. AWS takes tokens of 20,000 characters. */
+/** Limit for an unauthenticated body. AWS accepts tokens of 20,000 characters. */
 const BODY_BYTES_MAX = 128 * 1024;
 /** The operation's name in logs and metrics until the action is known. */
 const UNNAMED = "STS";

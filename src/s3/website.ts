@@ -39,7 +39,7 @@ export function siteOf(host: string, domains: readonly string[]): string {
   return domain === undefined ? "" : name.slice(0, -(domain.length + 1));
 }
 
-/** Answers the request and returns the status. */
+/** Serves the request and returns the status. */
 export async function serveWebsite(visit: Visit): Promise<number> {
   const { method } = visit.request;
   if (method !== "GET" && method !== "HEAD")

@@ -1,5 +1,5 @@
 /**
- * Disk is the only access to the drives' files. A task is a list of steps that run outside of the JavaScript thread,
+ * Disk is the only access to the drives' files. A task is a list of steps that run outside the JavaScript thread,
  * until one fails. The codec's thread pool runs them on a file system (`src/codec/pool.ts`), the simulator in memory.
  * Sizes and offsets are in bytes. Errors are errno values in the result; nothing is thrown.
  */
@@ -104,9 +104,9 @@ export interface Disk {
    */
   run(steps: readonly Step[], light?: boolean): Promise<DiskResult>;
   /**
-   * Reads a whole file from the page cache, without waiting. `root` is the folder of its drive. Returns the size or a
-   * negative errno. -ENOENT is returned only if the drive is there. -EAGAIN means that the read might wait: run a task
-   * instead.
+   * Reads a whole file from the page cache, without waiting. `root` is the directory of its drive. Returns the size or
+   * a negative errno. -ENOENT is returned only if the drive is there. -EAGAIN means that the read might wait: run a
+   * task instead.
    */
   readCached?(path: string, into: Uint8Array, root: string): number;
   /** Reads `bytes` bytes of an open file from the page cache. Returns all of them, or -EAGAIN. */
@@ -200,17 +200,19 @@ export const step = {
   }),
   chmod: (path: string, mode: number): Step => ({ op: Op.chmod, flags: 0, a: [path, mode] }),
   mkdir: (path: string, ignore = 0): Step => ({ op: Op.mkdir, flags: ignore, a: [path] }),
-  /** Makes a folder and its parents below `base`. `base` must exist and be a prefix of the path. */
+  /** Makes a directory and its parents below `base`. `base` must exist and be a prefix of the path. */
   mkdirPath: (path: string, base: string): Step => ({ op: Op.mkdirPath, flags: 0, a: [path, byteLength(base)] }),
   rename: (from: string, to: string, ignore = 0): Step => ({ op: Op.rename, flags: ignore, a: [from, to] }),
   link: (from: string, to: string, ignore = 0): Step => ({ op: Op.link, flags: ignore, a: [from, to] }),
   unlink: (path: string, ignore = 0): Step => ({ op: Op.unlink, flags: ignore, a: [path] }),
   rmdir: (path: string, ignore = 0): Step => ({ op: Op.rmdir, flags: ignore, a: [path] }),
-  /** Removes the folder and its parents as long as they are empty, but never `keep`. */
+  /** Removes the directory and its parents as long as they are empty, but never `keep`. */
   rmdirUp: (path: string, keep: string): Step => ({ op: Op.rmdirUp, flags: 0, a: [path, byteLength(keep)] }),
   removeTree: (path: string, ignore = 0): Step => ({ op: Op.removeTree, flags: ignore, a: [path] }),
   readdir: (path: string, into: Uint8Array): Step => ({ op: Op.readdir, flags: 0, a: [path, into, into.length] }),
-  /** Tells the file system that the sub-folders of this folder are unrelated, so that it can place them far apart. */
+  /**
+   * Tells the file system that the subdirectories of this directory are unrelated, so that it can place them far apart.
+   */
   unrelatedChildren: (path: string): Step => ({ op: Op.unrelatedChildren, flags: Ignore.any, a: [path] }),
   syncfs: (path: string): Step => ({ op: Op.syncfs, flags: 0, a: [path] }),
   readFile: (path: string, into: Uint8Array, ignore = 0): Step => ({
@@ -354,7 +356,7 @@ export const step = {
   /** Returns the offset of the first invalid log record in `bytes`. */
   sound: (bytes: Uint8Array): Step => ({ op: Op.sound, flags: 0, a: [bytes, bytes.length] }),
   /**
-   * Copies `bytes` bytes at `offset` of the register's file to `path`, and makes missing folders below `base`. With
+   * Copies `bytes` bytes at `offset` of the register's file to `path`, and makes missing directories below `base`. With
    * `tmp`, the copy is written there and renamed.
    */
   place: (

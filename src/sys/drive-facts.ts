@@ -11,7 +11,7 @@ export interface FoundDrive {
   readonly state: "formatted" | "empty" | "not there" | "in file system mode" | "not accessible";
   /** Why the directory cannot be used as a drive and how to fix it, or null if it is usable. */
   readonly trouble: string | null;
-  /** "UID:GID" of the folder, or null if it does not exist. */
+  /** "UID:GID" of the directory, or null if it does not exist. */
   readonly owner: string | null;
   /** Whether other local users can read `.minio.sys`. Startup revokes their access. */
   readonly hasOpenKeys: boolean;

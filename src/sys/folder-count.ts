@@ -1,17 +1,17 @@
-/** Counts folders for `sherd plan`, with bounded work. Changes nothing. */
+/** Counts directories for `sherd plan`, with bounded work. Changes nothing. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 
 export interface FolderKind {
-  /** Path below each sub-folder of the given folder, where counting starts. */
+  /** Path below each subdirectory of the given directory, where counting starts. */
   readonly below: string;
-  /** Folders whose names end with this are counted. Other folders are searched. */
+  /** Directories whose names end with this are counted. Other directories are searched. */
   readonly ending: string;
-  /** Counting stops at this number. The last folder is read completely, so the result can be higher. */
+  /** Counting stops at this number. The last directory is read completely, so the result can be higher. */
   readonly most: number;
 }
 
-/** Returns the number of folders, or 0 if the folder does not exist or cannot be read. */
+/** Returns the number of directories, or 0 if the directory does not exist or cannot be read. */
 export function countFolders(folder: string, { below, ending, most }: FolderKind): number {
   let count = 0;
   const left = foldersIn(folder).map((name) => join(folder, name, below));

@@ -13,7 +13,7 @@ export function descriptorsMax(): number {
   return Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Number.POSITIVE_INFINITY);
 }
 
-/** Processor time that the calling thread has used, in ms. */
+/** CPU time that the calling thread has used, in ms. */
 export function threadCpuMs(): number {
   const { user, system } = process.threadCpuUsage();
   return (user + system) / 1000;

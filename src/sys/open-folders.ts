@@ -4,21 +4,23 @@
  */
 
 /**
- * Whether anybody but the owner has access. Applies to `.minio.sys`, which holds keys, passwords and the commit log.
+ * Whether anyone but the owner has access. Applies to `.minio.sys`, which holds keys, passwords and the commit log.
  */
 export function isOpenToAny(mode: number): boolean {
   return (mode & 0o077) !== 0;
 }
 
 /**
- * Whether users outside of the owner's group can read or enter. Applies to buckets and the folders above them: an
+ * Whether users outside the owner's group can read or enter. Applies to buckets and the directories above them: an
  * operator may have let the group in on purpose.
  */
 export function isOpenToOthers(mode: number): boolean {
   return (mode & 0o005) !== 0;
 }
 
-/** Whether all users can rename folders in this one. In the top folder of a drive they could replace a bucket. */
+/**
+ * Whether all users can rename directories in this one. In the top directory of a drive they could replace a bucket.
+ */
 export function isChangedByOthers(mode: number): boolean {
   const [write, sticky] = [0o002, 0o1000];
   return (mode & write) !== 0 && (mode & sticky) === 0;

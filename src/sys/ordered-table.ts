@@ -47,7 +47,7 @@ export interface TableRange {
 export interface OrderedTable {
   /**
    * Runs several reads on one snapshot. `work` must be synchronous and free of side effects: it is repeated until all
-   * pages that it needs are in memory. Reads outside of `read` block the thread until the drive answers.
+   * pages that it needs are in memory. Reads outside `read` block the thread until the drive responds.
    */
   read<T>(work: () => T): Promise<T>;
   /** Returns rows in the order of their keys. Throws TableError. */
@@ -67,7 +67,7 @@ export interface OrderedTable {
 
 export interface Tables {
   open(path: string): Promise<OrderedTable | "absent" | "damaged">;
-  /** Makes an empty table and replaces an existing one. The folder must exist. */
+  /** Makes an empty table and replaces an existing one. The directory must exist. */
   create(path: string): Promise<OrderedTable>;
   close(): Promise<void>;
 }

@@ -19,7 +19,7 @@ export function holdProcess(): void {
   setInterval(() => undefined, FAR_MS);
 }
 
-/** Makes all files of the process private to its user: folders have mode 0700, files 0600. */
+/** Makes all files of the process private to its user: directories have mode 0700, files 0600. */
 export function keepFilesPrivate(): void {
   process.umask(0o077);
 }
@@ -39,7 +39,7 @@ export function startAgain(program: Program): never {
 /**
  * Options of the JavaScript engine, which reads them from the environment at its start (ADR 0016).
  *
- * The FTL compiler spends seconds of processor time on functions that a server runs a few thousand times, without
+ * The FTL compiler spends seconds of CPU time on functions that a server runs a few thousand times, without
  * making them faster. The thresholds delay it tenfold.
  *
  * The heap may grow by 75 % between two full collections. By default it grows to three times its size. With 50 %, every
@@ -63,7 +63,7 @@ export const ENGINE_OPTIONS = {
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "2000",
 };
 
-/** Below this memory limit the engine is tuned for memory instead of processor time. */
+/** Below this memory limit the engine is tuned for memory instead of CPU time. */
 const TIGHT_BYTES = 1024 * 1024 * 1024;
 
 /**

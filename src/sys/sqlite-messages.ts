@@ -29,7 +29,7 @@ export interface Reply {
 
 /**
  * Opens a database that only this process uses. SQLite then keeps its shared state in memory. Otherwise it would map a
- * file of the drive, and a hanging drive would block the JavaScript thread in the middle of a read.
+ * file of the drive, and a hung drive would block the JavaScript thread in the middle of a read.
  */
 export function openDatabase(path: string, mode: "read" | "write" | "create", layer = "unix-excl"): Database {
   const { SQLITE_OPEN_READONLY, SQLITE_OPEN_READWRITE, SQLITE_OPEN_CREATE, SQLITE_OPEN_URI } = constants;

@@ -48,7 +48,7 @@ export class SqliteTables implements Tables {
   private readonly writers = new Map<string, TableWriter>();
   private readonly cached: CachedReads | null;
 
-  /** Without `cached`, reads block the thread until the drive answers. `cached` has an effect on Linux only. */
+  /** Without `cached`, reads block the thread until the drive responds. `cached` has an effect on Linux only. */
   constructor(cached: CachedReads | null = null, cacheBytes = Number.POSITIVE_INFINITY) {
     this.cacheKib = Math.min(CACHE_KIB, Math.ceil(cacheBytes / 1024));
     this.cached = process.platform === "linux" ? cached : null;
@@ -90,7 +90,7 @@ export class SqliteTables implements Tables {
 }
 
 /**
- * The worker of one table, started by the first request. Each table has its own, so that a hanging drive does not stop
+ * The worker of one table, started by the first request. Each table has its own, so that a hung drive does not stop
  * the others.
  */
 class TableWriter {

@@ -390,7 +390,7 @@ export class MsgpackReader {
     return this.#lent === null ? this.bytes.subarray(from, to) : this.bytes.slice(from, to);
   }
 
-  /** Returns a reader for the msgpack inside of a byte string, without making a view of it. */
+  /** Returns a reader for the msgpack inside a byte string, without making a view of it. */
   binReader(): MsgpackReader {
     const length = this.#binLength();
     const at = this.#take(length);
@@ -513,7 +513,7 @@ export class MsgpackReader {
     }
   }
 
-  /** Skips one header or scalar. Returns how many values follow inside of it. */
+  /** Skips one header or scalar. Returns how many values follow inside it. */
   #skipOne(): number {
     const tag = this.#u8();
     if (tag <= 0x7f || tag >= 0xe0 || tag === 0xc0 || tag === 0xc2 || tag === 0xc3) return 0;

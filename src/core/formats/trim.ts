@@ -10,7 +10,7 @@ export function trimEndOf(text: string, character: string): string {
   return end === text.length ? text : text.slice(0, end);
 }
 
-/** Removes spaces and tabs at both ends. Other white space is part of a header's value. */
+/** Removes spaces and tabs at both ends. Other whitespace is part of a header's value. */
 export function trimBlanks(text: string): string {
   let [start, end] = [0, text.length];
   while (start < end && isBlank(text.charCodeAt(start))) start++;

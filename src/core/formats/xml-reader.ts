@@ -90,7 +90,7 @@ class XmlReader {
   }
 
   /**
-   * Returns a position near `end` where text can be divided: not inside of a reference, nor between the two units of a
+   * Returns a position near `end` where text can be divided: not inside a reference, nor between the two units of a
    * surrogate pair.
    */
   private cut(end: number): number {
@@ -116,7 +116,7 @@ class XmlReader {
     if (++this.markup > MARKUP_MAX) throw new FormatError("The document has too many elements.");
   }
 
-  /** Adds the text up to `end` to the current element. Outside of the root only white space is allowed. */
+  /** Adds the text up to `end` to the current element. Outside of the root only whitespace is allowed. */
   private characters(end: number): void {
     const text = this.text.slice(this.at, end);
     this.at = end;

@@ -51,7 +51,7 @@ export function writeElement(node: XmlContent | null): string {
   return `<${name}>${escapeXml(String(content))}</${name}>`;
 }
 
-/** Converts a parsed element back for writing. The text of an element without children keeps its blanks. */
+/** Converts a parsed element back for writing. The text of an element without children keeps its spaces. */
 export function contentOf(element: XmlElement): XmlContent {
   return [element.name, element.children.length > 0 ? element.children.map(contentOf) : element.text];
 }

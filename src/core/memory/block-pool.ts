@@ -209,7 +209,7 @@ export class BlockPool implements Lender {
 }
 
 function nobodyListens(): void {
-  /* deliberately nothing */
+  /* intentionally empty */
 }
 
 /** Frees the buffer now. Until a garbage collection, unused blocks of other sizes would add to the memory in use. */

@@ -162,7 +162,7 @@ function documentOf(
   return null;
 }
 
-/** A folder is a bucket if at least half of the drives of a set that are there have it, with settings or without. */
+/** A directory is a bucket if at least half of the drives of a set that are there have it, with settings or without. */
 function bucketsOf({ files, sets }: Takeover): string[] {
   const found = sets.flatMap((drives) => {
     const listed = drives.map((drive) => files.names(drive)).filter((names) => names.includes(".minio.sys"));

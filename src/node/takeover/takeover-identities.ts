@@ -7,7 +7,7 @@ import type { ConfigSeal } from "../../iam/config-seal.ts";
 import { decodeIdentity } from "../../iam/documents.ts";
 
 export interface IdentityFiles {
-  /** Names in a folder below `.minio.sys`, of all drives. */
+  /** Names in a directory below `.minio.sys`, of all drives. */
   readonly names: (folder: string) => readonly string[];
   /** A document below `.minio.sys`. Null if it is absent or too few drives have it. */
   readonly document: (path: string) => Uint8Array | null;

@@ -1,5 +1,5 @@
 /**
- * Logs at the start which stored settings have no effect, for operators who did not run `sherd plan`. It runs beside
+ * Logs at startup which stored settings have no effect, for operators who did not run `sherd plan`. It runs beside
  * the first requests and reads one bucket at a time.
  */
 import { decodeBucketMetadata } from "../../bucket/metadata-format.ts";
@@ -52,7 +52,7 @@ async function run(deps: NoticeDeps, stop: AbortSignal): Promise<void> {
   await logIgnoredSettings(deps, stop);
 }
 
-/** Whether objects may be in a remote tier. True if too few drives answer to rule it out. */
+/** Whether objects may be in a remote tier. True if too few drives respond to rule it out. */
 export async function hasTiers(store: Store): Promise<boolean> {
   try {
     return await exists(store, TIER_CONFIG_PATH);

@@ -22,7 +22,7 @@ export interface Sample {
   readonly releaseMs: number | null;
 }
 
-/** Limits for the folders that are looked at: a deployment may have millions. */
+/** Limits for the directories that are looked at: a deployment may have millions. */
 const LOOKS_MAX = 5000;
 const LOOKS_PER_BUCKET = 500;
 

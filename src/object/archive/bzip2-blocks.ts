@@ -1,5 +1,5 @@
 /**
- * Decompresses bzip2 streams. A block takes about ten milliseconds, so that the work is divided into steps and other
+ * Decompresses bzip2 streams. A block takes about ten milliseconds, so the work is divided into steps and other
  * requests run in between. It uses BZIP2_MEMORY_BYTES. The checksums of blocks and streams are verified. Throws
  * FormatError. Source: Julian Seward's bzip2 1.0.
  */
@@ -24,7 +24,7 @@ const RUN_B = 1;
 export interface Bzip2Deps {
   /** Memory of BZIP2_MEMORY_BYTES, aligned to 4. */
   readonly memory: Uint8Array;
-  /** Lets other requests run. `units` is the work since the last call: symbols, table entries and bytes. */
+  /** Yields to other requests. `units` is the work since the last call: symbols, table entries and bytes. */
   readonly yieldNow: (units: number) => Promise<void>;
 }
 
@@ -116,7 +116,7 @@ class BitReader {
     return this.now(bits);
   }
 
-  /** Loads at least so many bytes, or all that are left. */
+  /** Loads at least this many bytes, or all that are left. */
   async ready(bytes: number): Promise<void> {
     while (this.buffer.length - this.at < bytes) if (!(await this.more())) return;
   }

@@ -79,7 +79,7 @@ async function decodeFrame(reader: ByteReader, sink: ByteSink, memory: Uint8Arra
   if (frame.sizeBytes !== null && frame.sizeBytes !== total) throw new FormatError("an LZ4 frame has another size");
 }
 
-/** Decodes a block behind the window in `out`. Returns the end of its content. */
+/** Decodes a block after the window in `out`. Returns the end of its content. */
 function decoded(block: Uint8Array, out: Uint8Array, { isPlain, from }: { isPlain: boolean; from: number }): number {
   if (isPlain) {
     out.set(block, WINDOW_BYTES);

@@ -46,7 +46,7 @@ export function splitArchiveKey(key: string): { readonly archive: string; readon
 }
 
 export type Archive = Pick<OpenedObject, "info" | "stream">;
-/** Called between the steps of reading a directory. It lets other requests run, and throws to end the work. */
+/** Called between the steps of reading a directory. It yields to other requests, and throws to cancel the work. */
 export type Pause = () => Promise<void>;
 
 /** Returns the first file of this name, or null. `known` is the cache of locations. */
@@ -114,7 +114,7 @@ export async function listMembers(
   return { members: page.slice(0, limit), isTruncated: limit > 0 && page.length > limit };
 }
 
-/** Inserts a name into the sorted page if it is among the first `max`. Of equal names the first counts. */
+/** Inserts a name into the sorted page if it is among the first `max`. Among equal names, the first wins. */
 function insert(page: ListedMember[], member: ListedMember, max: number): void {
   let low = 0;
   let high = page.length;

@@ -94,7 +94,7 @@ class PlainContent implements Content {
   }
 
   close(): void {
-    /** deliberately nothing: there is no key */
+    /** intentionally empty: there is no key */
   }
 }
 
@@ -149,7 +149,7 @@ async function streamParts(
 ): Promise<void> {
   if (wanted.length === 0) return;
   const { version } = reader;
-  // All memory is acquired at once, before the erasure reader holds blocks. Otherwise reads could wait for each other.
+  // Acquire all memory at once, before the erasure reader holds blocks. Otherwise concurrent reads could deadlock.
   const packages = coding.isCompressed ? Number.POSITIVE_INFINITY : Math.ceil(wanted.length / PACKAGE_BYTES) + 1;
   const decrypting = coding.objectKey === null ? 0 : Math.min(DECRYPT_BYTES_MAX, packages * SEALED_PACKAGE_BYTES);
   const bytes = decrypting + (coding.isCompressed ? DECOMPRESS_BYTES : 0);

@@ -47,7 +47,7 @@ export class DecompressSink implements ByteSink {
     }
   }
 
-  /** Call it after the last byte. Throws if the content ended before the range did. */
+  /** Call after the last byte. Throws if the content ended before the range did. */
   end(): Promise<void> {
     if (this.range.left > 0) throw damaged();
     return Promise.resolve();

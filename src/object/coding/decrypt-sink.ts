@@ -60,7 +60,7 @@ export class DecryptSink implements ByteSink, Disposable {
     }
   }
 
-  /** Call it after the last stored byte. */
+  /** Call after the last stored byte. */
   async end(): Promise<void> {
     if (this.held > 0) await this.open();
     assert(this.left === 0, "the range is complete");

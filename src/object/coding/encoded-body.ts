@@ -35,7 +35,7 @@ export interface PlainBody {
   /** Whether `sizeBytes` is only an upper bound. */
   readonly sizeIsMax?: boolean;
   readonly digests: number;
-  /** Tells when the client has gone, and who it is. */
+  /** Identifies the client, and is cancelled when it disconnects. */
   readonly signal: Cancellation;
 }
 
@@ -113,7 +113,7 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
     }
   }
 
-  /** Returns the digests of the client's bytes. Call it after the last byte. */
+  /** Returns the digests of the client's bytes. Call after the last byte. */
   async digests(): Promise<DigestResult> {
     await Promise.all(this.digesting);
     return this.digest.final();

@@ -1,6 +1,6 @@
 /**
  * Decrypts the ETags of objects with SSE-S3 in listings. The key index has only the encrypted ETag. Decrypting it needs
- * the version's metadata and the KMS, so that results are cached.
+ * the version's metadata and the KMS, so results are cached.
  */
 import { mapLimit } from "../../core/map-limit.ts";
 import type { ObjectContext } from "../context/context.ts";

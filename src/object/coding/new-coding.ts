@@ -31,7 +31,7 @@ const NONCE_BYTES = 12;
 const NOTHING: ReadonlyMap<string, Uint8Array> = new Map();
 const COMPRESSED: ReadonlyMap<string, Uint8Array> = new Map([[COMPRESSION_KEY, Buffer.from(S2)]]);
 
-/** Objects of up to so many bytes are not compressed. */
+/** Objects of up to this many bytes are not compressed. */
 const SIZE_MIN = 4096;
 /** Extensions of formats that are compressed already. */
 const NEVER_EXTENSIONS = [".gz", ".bz2", ".rar", ".zip", ".7z", ".xz", ".mp4", ".mkv", ".mov", ".jpg", ".png", ".gif"];

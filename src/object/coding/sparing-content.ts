@@ -1,7 +1,7 @@
 /**
- * Content for a reader that may keep a piece for long and cannot begin again: a select, or a member of an archive.
- * While memory for reads is scarce, the reader gets copies, which count against its client's share. So it holds no
- * block that others wait for (ADR 0040).
+ * Content for a reader that may hold a piece for a long time and cannot restart: a Select query, or an archive member.
+ * While read memory is scarce, the reader gets copies, which count against its client's share. It therefore never holds
+ * a block that other requests are waiting for (ADR 0040).
  */
 
 import type { Cancellation } from "../../core/cancellation.ts";
@@ -19,7 +19,7 @@ export type SparingContent = Pick<Content, "info" | "inline" | "stream">;
 export function sparing(content: SparingContent, { reads }: Transforms, by: Cancellation): SparingContent {
   const { client } = by;
 
-  /** Passes the pool's own memory on, until that is scarce. Returns how many bytes that were. */
+  /** Passes the pool's blocks through without copying until the pool becomes scarce. Returns the bytes passed. */
   const lend = async (sink: ByteSink, offset: number, length: number): Promise<number> => {
     let lent = 0;
     const write = async (bytes: Uint8Array): Promise<void> => {

@@ -24,7 +24,7 @@ export function throughTransform(
     try {
       for (let chunk = await source.next(); chunk !== null; chunk = await source.next()) {
         if (transform.destroyed) return;
-        // The source reuses its chunks while the transform may still read them, so that they are copied.
+        // Copy the chunk, because the source reuses it while the transform may still be reading it.
         if (!transform.write(new Uint8Array(chunk))) await drained(transform);
       }
       transform.end();

@@ -46,7 +46,7 @@ export interface CommitHook {
    */
   beforeCommit?(proposed: ProposedChange): StoreChange;
   /**
-   * Runs once after the commit, outside of the key's lock and before the response. If it throws, the request fails
+   * Runs once after the commit, outside the key's lock and before the response. If it throws, the request fails
    * although the change is committed.
    */
   afterCommit?(change: CommittedChange): Promise<void> | void;

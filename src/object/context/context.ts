@@ -25,7 +25,7 @@ export interface ObjectContext {
   readonly transforms: Transforms;
   /** "" if none is configured. */
   readonly region: string;
-  /** Requests that complete or abort the same upload wait for each other, by the upload's id. */
+  /** Serializes requests that complete or abort the same upload, by upload id. */
   readonly ending: Locks;
   /** MinIO had remote tiers, or that is not known yet. Every overwrite then reads what it replaces. */
   hasTiers: boolean;
@@ -33,7 +33,7 @@ export interface ObjectContext {
   readonly quotas: QuotaLedger;
   /** The checksum algorithm for uploads without a checksum. null if they get none. */
   readonly defaultChecksum: ChecksumName | null;
-  /** Only in the context of one request: checks its rights inside of a change of a bucket's settings. */
+  /** Only in the context of one request: checks its permissions inside a change of a bucket's settings. */
   readonly confirm?: SettingsTarget["confirm"];
 }
 

@@ -1,7 +1,7 @@
 /**
- * Finds the ETag that clients know, for conditions of writes and deletes. For SSE-S3 it is the MD5, which is stored
- * encrypted. It is decrypted before the write takes the key's lock, because no KMS may be asked under the lock.
- * Versions that are committed in the meantime are compared by their stored ETag.
+ * Determines the client-visible ETag for conditional writes and deletes. For SSE-S3 it is the MD5, which is stored
+ * encrypted. It is decrypted before the write takes the key's lock, because the KMS must not be called under the lock.
+ * Versions committed in the meantime are compared by their stored ETag.
  */
 
 import type { StoredVersion } from "../../erasure/store.ts";

@@ -29,7 +29,7 @@ export function judgeRead(conditions: Conditions, found: Validators): FailedCond
   return null;
 }
 
-/** Whether a GET or HEAD is answered by 304. */
+/** Whether a GET or HEAD gets 304. */
 export function isNotModified(failed: FailedCondition): boolean {
   return failed === "If-None-Match" || failed === "If-Modified-Since";
 }

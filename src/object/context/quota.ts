@@ -1,8 +1,8 @@
 /**
- * Enforces quotas of buckets. What a bucket holds is summed up from the key indexes. QuotaLedger adds writes that are
- * under way. A write reserves its bytes before the sum is read, and releases them when it has committed or failed. It
- * counts only the reservations before its own. Therefore concurrent writes do not exceed the quota together, and none
- * is refused because bytes are counted twice. Source: docs/s3.md §4.23.
+ * Enforces bucket quotas. A bucket's usage is summed from the key indexes, and QuotaLedger adds the writes in flight. A
+ * write reserves its bytes before the usage is read, and releases them when it has committed or failed. It counts only
+ * reservations older than its own. Concurrent writes therefore cannot exceed the quota together, and none is rejected
+ * because bytes were counted twice. Source: docs/s3.md §4.23.
  */
 import type { Bucket } from "../../bucket/catalog.ts";
 import { quotaBytes } from "../../bucket/quota.ts";
@@ -11,7 +11,7 @@ import { ObjectError } from "./errors.ts";
 
 /** The reservation of one write. Dispose it when the write has committed or failed. */
 export interface Room extends Disposable {
-  /** Call it before the commit. From then on the sum may contain the bytes. */
+  /** Call before the commit. From then on the sum may contain the bytes. */
   committing(): void;
 }
 
@@ -108,5 +108,5 @@ async function takeRoomBelow(limit: number, ctx: QuotaDeps, bucket: Bucket, size
 /** The reservation of writes that need none: the bucket has no quota, or they add no content. */
 export const NO_ROOM: Room = { committing: nothing, [Symbol.dispose]: nothing };
 function nothing(): void {
-  /* deliberately nothing: there is nothing to count */
+  /* intentionally empty: there is nothing to count */
 }

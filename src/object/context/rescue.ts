@@ -1,7 +1,8 @@
 /**
- * Lets root get at the objects of a bucket whose settings cannot be read (ADR 0070). Only operations whose effect does
- * not depend on the settings qualify: no bucket policy binds root, and retention and legal hold are stored with each
- * version. So root can read, and if the settings are damaged for good, also delete named versions and the bucket.
+ * Gives root access to the objects of a bucket whose settings cannot be read (ADR 0070). Only operations that do not
+ * depend on the settings qualify: bucket policies never restrict root, and retention and legal hold are stored with
+ * each version. Root can therefore read objects and, if the settings are permanently damaged, also delete specific
+ * versions and the bucket.
  */
 import type { Bucket, Buckets, UnreadableBucket } from "../../bucket/catalog.ts";
 import { newBucketMetadata } from "../../bucket/metadata-format.ts";

@@ -1,6 +1,6 @@
 /**
- * Transforms has what encryption and compression need: the KMS, native threads, and memory. Reads and writes have
- * separate pools, because a copy holds a block of each and would otherwise wait for itself. The server has one
+ * Transforms holds what encryption and compression need: the KMS, native threads and memory. Reads and writes have
+ * separate pools, because a copy holds a block from each and could otherwise deadlock with itself. The server has one
  * Transforms, built in node/server.ts.
  */
 import type { Codec } from "../../codec/native.ts";
@@ -13,7 +13,7 @@ import type { Disk } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
 import { KnownMembers } from "./zip-members.ts";
 
-/** The sizes of the pools in bytes. The eighth of `unpackBytes` that one user leaves holds a stream of any format. */
+/** Pool sizes in bytes. One user leaves an eighth of `unpackBytes` free, which is enough for a stream of any format. */
 const POOL_SIZES = { readBytes: 64 * 1024 * 1024, writeBytes: 128 * 1024 * 1024, unpackBytes: 72 * 1024 * 1024 };
 
 export interface CompressionRules {

@@ -44,7 +44,7 @@ export interface ObjectBody extends ByteSource {
   readonly declares: ChecksumName | null;
   /** Called once after the last byte and before the commit. Throws if a digest or the trailer is wrong. */
   verify(digests: Digests): void;
-  /** Returns the checksum to store, or null if there is none. Call it after `verify`. */
+  /** Returns the checksum to store, or null if there is none. Call after `verify`. */
   checksum(): { readonly algorithm: ChecksumName; readonly value: string } | null;
 }
 
@@ -131,20 +131,22 @@ export interface VersionInfo {
   readonly partChecksums: readonly string[];
 }
 
-/** The user who sent a request. `signal` tells when the client has gone. */
+/** The user who sent a request. `signal` is cancelled when the client disconnects. */
 export interface Caller {
   /** null for anonymous callers. */
   readonly accessKey: string | null;
   readonly signal: Cancellation;
-  /** Absent if the caller cannot lose its rights: root, and the server itself. */
+  /** Absent if the caller cannot lose its permissions: root, and the server itself. */
   readonly permit?: Permit | undefined;
 }
 
-/** The rights by which a request was admitted. They are checked again when its change is made. */
+/** The permissions under which a request was admitted. They are checked again when its change is committed. */
 export interface Permit {
-  /** Whether nothing that the rights depend on has changed since they were checked. Throws if the key was revoked. */
+  /**
+   * Whether nothing that the permissions depend on has changed since they were checked. Throws if the key was revoked.
+   */
   isCurrent(): boolean;
-  /** Checks the rights against the present state. Throws if the caller has lost them. */
+  /** Checks the permissions against the present state. Throws if the caller has lost them. */
   renew(): Promise<void>;
 }
 
@@ -161,7 +163,7 @@ export interface ObjectTarget {
 
 /** What is known of a write once it has passed its checks, before its data are written. */
 export interface AcceptedWrite {
-  /** null if the answer names no version. */
+  /** null if the response names no version. */
   readonly versionId: string | null;
   readonly encryption: EncryptionInfo | null;
   /** The version that a copy reads. */
@@ -183,7 +185,7 @@ export interface PutObjectRequest extends ObjectTarget, NewMetadata, LongWrite {
 }
 export interface PutObjectResult {
   readonly etag: string;
-  /** null if versioning is not enabled. Then the answer has no version id. */
+  /** null if versioning is not enabled. Then the response has no version id. */
   readonly versionId: string | null;
   readonly checksum: Checksum | null;
   readonly modTimeNs: bigint;
@@ -220,7 +222,7 @@ export interface OpenedObject extends AsyncDisposable {
   readonly info: VersionInfo;
   /** When the bucket's lifecycle rules remove the version, or null. */
   readonly expiry: Due | null;
-  /** Whether the bucket is or was versioned. Then answers show the id of a null version, too. */
+  /** Whether the bucket is or was versioned. Then responses show the id of a null version, too. */
   readonly isVersioned: boolean;
   /** Writes `length` bytes from `offset` on to the sink. Throws QuorumError if they cannot be read. */
   stream(sink: ByteSink, offset: number, length: number): Promise<void>;
@@ -268,7 +270,7 @@ export interface DeleteObjectRequest extends ObjectTarget {
   readonly conditions: Conditions;
 }
 export interface DeleteObjectResult {
-  /** The removed version or the new delete marker. null if the answer has no version id. */
+  /** The removed version or the new delete marker. null if the response has no version id. */
   readonly versionId: string | null;
   readonly isDeleteMarker: boolean;
 }

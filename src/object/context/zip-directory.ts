@@ -140,7 +140,7 @@ export class DirectoryParser {
     this.held = rest.slice(at);
   }
 
-  /** Call it after the last byte. Throws if the directory is incomplete. */
+  /** Call after the last byte. Throws if the directory is incomplete. */
   end(): void {
     const { records, isZip64 } = this.place;
     if (this.held.length > 0) throw brokenArchive("the central directory ends within a record");
@@ -201,7 +201,7 @@ function withZip64(said: Numbers, extra: Uint8Array): Numbers {
   return said; // the number is exactly 0xffffffff, in an archive without zip64
 }
 
-/** Returns the length of a local header. It can differ from the directory's record, so that it must be read. */
+/** Returns the length of a local header. It can differ from the directory's record, so it must be read. */
 export function localHeaderBytes(header: Uint8Array): number {
   const view = viewOf(header);
   if (header.length < LOCAL_HEADER_BYTES || view.getUint32(0, true) !== 0x04034b50)

@@ -72,7 +72,7 @@ export class MemberCollector implements Disposable {
     private readonly done: () => void,
   ) {}
 
-  /** Adds a member. Of members with the same name the first counts. */
+  /** Adds a member. Of members with the same name the first wins. */
   add({ name, ...place }: ZipMember): void {
     if (this.members === null) return;
     const text = memberName(name);
@@ -82,7 +82,7 @@ export class MemberCollector implements Disposable {
     if (this.bytes > ARCHIVE_BYTES_MAX) this.members = null;
   }
 
-  /** Call it if the directory was read completely and is valid. */
+  /** Call if the directory was read completely and is valid. */
   finish(): void {
     if (this.members !== null) this.keep(this.members, this.bytes);
   }

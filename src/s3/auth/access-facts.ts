@@ -42,7 +42,7 @@ export class AccessFacts {
   readonly defaultOwnership: Ownership;
   /** Whether a request that names a version needs the action for versions, as on AWS. */
   readonly needsVersionActions: boolean;
-  private isTold = false;
+  private hasWarned = false;
 
   constructor(
     private readonly objects: ObjectContext,
@@ -59,10 +59,10 @@ export class AccessFacts {
   /** Returns the account of a canonical id, as it is stored or shown. */
   accountOf = (id: string): string => (this.hasAccounts || id === ANONYMOUS_ID ? id : ROOT_ACCOUNT_ID);
 
-  /** Logs a warning, once in the life of the server, when a client sends a canned ACL for a bucket without ACLs. */
+  /** Logs a warning, once per process, when a client sends a canned ACL for a bucket without ACLs. */
   listIgnored(bucket: string, canned: string): void {
-    if (this.isTold) return;
-    this.isTold = true;
+    if (this.hasWarned) return;
+    this.hasWarned = true;
     this.log.warn("x-amz-acl ignored: ACLs are disabled for this bucket", {
       bucket,
       acl: canned,
@@ -96,7 +96,7 @@ export class AccessFacts {
     };
   }
 
-  /** Compiles a policy. An invalid one may have contained denials, so it denies everything to everybody but root. */
+  /** Compiles a policy. An invalid one may have contained denials, so it denies everything to everyone but root. */
   private compiled(document: string): Policy {
     try {
       return this.policies.get(document, "resource");

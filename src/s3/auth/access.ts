@@ -45,7 +45,7 @@ export interface Wanted {
   readonly settings?: Bucket;
 }
 
-/** What is needed to judge any of the actions on one resource. */
+/** Everything needed to authorize any of the actions on one resource. */
 interface Subject {
   readonly settings: AccessSettings | null;
   readonly attached: readonly Policy[];
@@ -67,7 +67,7 @@ export class Access {
     private readonly facts: AccessFacts,
     readonly principal: Principal,
     readonly values: RequestValues,
-    /** Counts in place of the cached bucket of this name. */
+    /** Used instead of the cached bucket of this name. */
     private readonly stored: Bucket | null = null,
   ) {}
 
@@ -103,8 +103,8 @@ export class Access {
   }
 
   /**
-   * Whether the caller might be allowed one of these actions on some key of the bucket. Operations whose keys are in
-   * the body ask this before they read it. For identified callers it is true; each key is judged later.
+   * Whether the caller might be allowed one of these actions on some key in the bucket. Operations whose keys are in
+   * the body call this before reading it. It is always true for authenticated callers; each key is authorized later.
    */
   async mayBeAllowed(anyOf: Wanted["anyOf"], bucket: string): Promise<boolean> {
     if (this.principal.kind !== "anonymous") return true;

@@ -66,7 +66,7 @@ export interface ChunkSigner {
 }
 export type AuthType = "" | "REST-HEADER" | "REST-QUERY-STRING" | "POST";
 export interface Identity {
-  /** The caller when the head arrived. `call.access` has the present one. */
+  /** The caller at the time the request headers arrived. `call.access` has the current one. */
   readonly principal: Principal;
   /** The key that signed the request. Null for anonymous requests. */
   readonly found: FoundIdentity | null;
@@ -340,7 +340,7 @@ function authenticateV2(request: HttpRequest, query: Query, options: AuthOptions
 
 /**
  * Throws if a header that can change the request is not covered. Signature Version 2 covers only `x-amz-*`, so that
- * anybody who sees the request could add others.
+ * anyone who sees the request could add others.
  */
 function demandCoveredV2(request: HttpRequest): void {
   for (const name of request.headers.keys())
@@ -477,7 +477,9 @@ function explainedForm(awsAccessKeyId: string, policy: string, signature: string
   return { awsAccessKeyId, stringToSign: policy, signatureProvided: signature, stringToSignBytes: bytesOf(policy) };
 }
 
-/** Returns the beginning of a text in hexadecimal. Anybody who knows an access key can ask for this. */
+/**
+ * Returns a prefix of the text in hexadecimal. It is bounded because anyone who knows an access key can trigger this.
+ */
 function bytesOf(text: string): string {
   return (Buffer.from(text.slice(0, SHOWN_BYTES_MAX), "latin1").toString("hex").match(/../g) ?? []).join(" ");
 }

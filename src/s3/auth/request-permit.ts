@@ -1,20 +1,22 @@
 /**
- * RequestPermit remembers the checks that admitted a request, and the state that they saw. A client can hold back its
- * body, and a change can wait for a lock, so the checks are repeated when the change is made. While neither the caller
- * nor the bucket has changed, that costs two lookups in memory. Source: docs/adr/0066-rights-at-the-change.md.
+ * RequestPermit remembers the checks that admitted a request, and the state that they saw. A client can delay its body
+ * and a change can wait for a lock, so the checks are repeated at commit time. If neither the caller nor the bucket has
+ * changed, that costs two in-memory lookups. Source: docs/adr/0066-rights-at-the-change.md.
  */
 import type { Bucket, Buckets } from "../../bucket/catalog.ts";
 import type { Principal } from "../../iam/principal.ts";
 import { isBucketName } from "../../object/context/names.ts";
 import type { Permit } from "../../object/context/types.ts";
 
-/** Throws unless the caller has a right. It must read `call.access` anew each time. */
+/** Throws unless the caller has a permission. It must reread `call.access` on every call. */
 export type Check = () => Promise<void> | void;
 
 export interface PermitDeps {
   readonly bucket: string;
   readonly buckets: Buckets;
-  /** Returns the caller as it is now. Throws AccessDenied if its key has ended or has another secret. */
+  /**
+   * Returns the caller's current identity. Throws AccessDenied if its key has been revoked or its secret has changed.
+   */
   presentPrincipal(): Principal;
   /** Makes the checks that follow see this caller, and this state of the bucket if it is not null. */
   judgeAs(principal: Principal, bucket: Bucket | null): void;

@@ -1,7 +1,7 @@
 /**
- * Accepts Signature Version 4 of clients that deviate from AWS's rules for the canonical request. It is used only when
- * the signature by the rules does not match. Each variant is an encoding of the request that arrived and of no other
- * one, so that a signature never fits two different requests.
+ * Accepts Signature Version 4 from clients that deviate from AWS's rules for the canonical request. It is tried only
+ * when the standard signature does not match. Each variant encodes the received request unambiguously, so one signature
+ * never matches two different requests.
  */
 import { encodeS3, type Scope, type SignedParts, signCanonical } from "../../core/sigv4.ts";
 import { canonicalPath, sameSignature } from "./sigv4.ts";

@@ -166,8 +166,8 @@ export interface V2Parts {
 }
 
 /**
- * Returns the string to sign. `blanks` normalizes white space inside of header values; clients differ in it. Values are
- * bytes as Latin-1, and only ASCII's white space counts.
+ * Returns the string to sign. `blanks` normalizes whitespace inside header values; clients differ in it. Values are
+ * bytes as Latin-1, and only ASCII's whitespace counts.
  */
 export function stringToSignV2(parts: V2Parts, blanks: (value: string) => string = asSent): string {
   const of = (name: string): string => parts.headers.get(name) ?? "";
@@ -200,7 +200,7 @@ export function signatureV2(secretKey: string, text: string): string {
 
 /**
  * Returns all signatures that are valid for a request. Clients differ in how they encode the path, whether they
- * collapse white space in headers, and whether they add a slash to a bucket.
+ * collapse whitespace in headers, and whether they add a slash to a bucket.
  */
 export function signaturesV2(parts: V2Parts, secretKey: string): readonly string[] {
   const paths = [parts.path, canonicalPath(parts.path)];

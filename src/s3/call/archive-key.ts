@@ -8,7 +8,7 @@ import type { Call } from "./call.ts";
 export interface AskedArchive {
   /** Key of the archive. */
   readonly archive: string;
-  /** Path inside of the archive. */
+  /** Path inside the archive. */
   readonly inner: string;
 }
 

@@ -1,7 +1,7 @@
 /**
  * ChunkedReader decodes bodies in the aws-chunked encoding: `hexlen[;chunk-signature=…] CRLF data CRLF`, repeated, then
  * a chunk of length zero and trailers. It verifies the signatures of chunks and trailers. A chunk's data can be passed
- * on before its signature is verified, so that the caller must discard all data if `next` throws. Throws WireError.
+ * on before its signature is verified, so the caller must discard all data if `next` throws. Throws WireError.
  * Source: docs/s3.md §2.7.
  */
 import { createHash, type Hash } from "node:crypto";
@@ -16,7 +16,7 @@ const LINE_BYTES_MAX = 4096;
 const TRAILER_BYTES_MAX = 16 * 1024;
 const CHUNK_BYTES_MAX = 16 * 1024 * 1024;
 const TRAILING_LINE_END_BYTES_MAX = 4;
-/** Chunks of a byte cost as much as large ones: after so many others have their turn. */
+/** A one-byte chunk costs as much as a large one, so yield to other requests after this many chunks. */
 const CHUNKS_AT_ONCE = 64;
 
 export interface ChunkedOptions {

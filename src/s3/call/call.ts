@@ -1,6 +1,4 @@
-/**
- * Call is one S3 request as its handler sees it: the parsed request, the caller's identity, and the means to answer.
- */
+/** Call is one S3 request as its handler sees it: the parsed request, the caller's identity, and the response. */
 
 import type { Codec } from "../../codec/native.ts";
 import { Pace } from "../../core/pace.ts";
@@ -24,25 +22,27 @@ export interface Call extends Caller {
   readonly identity: Identity;
   /** Decides what the caller may do. */
   readonly access: Access;
-  /** Runs a check of the caller's rights now, and again when the change is made. One name is kept once. */
+  /**
+   * Runs a permission check now, and again at commit time. A later check with the same name replaces an earlier one.
+   */
   require(check: Check, name?: string): Promise<void>;
   /** For one of several keys of a request: runs the check, and returns a caller whose change depends on it alone. */
   callerFor(check: Check): Promise<Caller>;
-  /** Notes that a streamed body has ended. The object may have got other tags or grants meanwhile. */
+  /** Records that a streamed body has ended. The object's tags or grants may have changed meanwhile. */
   bodyEnded(): void;
   readonly objects: ObjectContext;
   readonly codec: Codec;
   /** The form of a PostObject request, otherwise null. */
   readonly form: PostedForm | null;
-  /** Headers that every answer has. */
+  /** Headers that every response has. */
   readonly commonHeaders: HeaderList;
   /** Null unless `keepAlive` was called. */
   readonly earlyResponse: EarlyResponse | null;
   /** Bytes that all drives of the store can hold, without parity. */
   readonly usableSpace: () => Promise<{ readonly totalBytes: number; readonly freeBytes: number }>;
   /**
-   * Says that the request is valid and that its work may take long. The handler must answer with an XML document.
-   * `headers` are those of the answer that are already known.
+   * Declares that the request is valid and may take a long time. The handler must respond with an XML document.
+   * `headers` are the response headers that are already known.
    */
   keepAlive(headers?: HeaderValues): void;
   /** Returns the key for a client's text. Leading slashes are dropped if the server is set up so. */
@@ -53,7 +53,7 @@ export interface Call extends Caller {
   digest(bytes: Uint8Array, flags: number): Digests;
 }
 
-/** The answer of a handler. Handlers that stream send the answer themselves and return null. */
+/** The response of a handler. Handlers that stream send the response themselves and return null. */
 export interface Reply {
   readonly status: number;
   readonly headers: HeaderList;
@@ -88,8 +88,8 @@ export interface PostedForm {
 }
 
 /**
- * Returns a function to call between the steps of long work. It lets other requests run when the turn has taken too
- * long, and throws if the client has gone. Most calls only read the clock.
+ * Returns a function to call between the steps of long work. It yields to other requests when the turn has taken too
+ * long, and throws if the client has disconnected. Most calls only read the clock.
  */
 export function pausesOf({ objects, request }: Pick<Call, "objects" | "request">): () => Promise<void> {
   const pace = new Pace(objects.clock);

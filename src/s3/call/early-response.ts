@@ -1,6 +1,6 @@
 /**
- * EarlyResponse keeps the client of a long operation waiting (ADR 0072). If the operation is not done after
- * KEEP_ALIVE.intervalMs, status 200 is sent, then a blank in each interval, and at last the result or the error as the
+ * EarlyResponse keeps the connection alive during a long operation (ADR 0072). If the operation has not finished after
+ * KEEP_ALIVE.intervalMs, status 200 is sent, then one space per interval, and finally the result or the error as the
  * body. Source: docs/s3.md §5.5.
  */
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
@@ -13,7 +13,7 @@ export const KEEP_ALIVE = { intervalMs: 5_000 };
 
 const HEADERS: HeaderList = [
   ["Content-Type", "application/xml"],
-  ["X-Accel-Buffering", "no"], // nginx would hold the blanks back
+  ["X-Accel-Buffering", "no"], // nginx would hold the spaces back
 ];
 
 export class EarlyResponse {
@@ -22,7 +22,7 @@ export class EarlyResponse {
   private writing: Promise<void> = Promise.resolve();
   private isStopped = false;
 
-  /** `headers`: those of the result that are known before the work begins. The others are lost if it takes long. */
+  /** `headers` are the response headers known before the work starts. The others are lost if it takes long. */
   constructor(
     private readonly response: HttpResponder,
     private readonly clock: Pick<Clock, "after">,
@@ -31,7 +31,7 @@ export class EarlyResponse {
     this.cancelTimer = this.schedule();
   }
 
-  /** Sends no more blanks. Returns whether status 200 was sent, so that `finish` must complete the response. */
+  /** Sends no more spaces. Returns whether status 200 was sent, so that `finish` must complete the response. */
   stop(): boolean {
     this.isStopped = true;
     this.cancelTimer();
@@ -47,14 +47,14 @@ export class EarlyResponse {
 
   private schedule(): () => void {
     return this.clock.after(KEEP_ALIVE.intervalMs, () => {
-      const isFirst = this.sink === null; // XML allows no blanks before the declaration
+      const isFirst = this.sink === null; // XML allows no spaces before the declaration
       this.writing = this.write(isFirst ? XML_DECLARATION : " ").then(() => {
         if (!this.isStopped && !this.response.clientLeft) this.cancelTimer = this.schedule();
       });
     });
   }
 
-  /** Never fails. The operation learns from its signal that the client has left. */
+  /** Never fails. The operation learns of a disconnect from its signal. */
   private write(text: string): Promise<void> {
     this.sink ??= this.response.start(200, [...HEADERS, ...this.headers], null);
     return this.sink.write(Buffer.from(text)).catch(() => this.response.destroy());

@@ -420,7 +420,7 @@ export function copySourceFrom(header: string): CopySource {
 }
 /**
  * Decodes the path of a copy source. An invalid escape is an error. If the slashes are escaped, too, the client encoded
- * it as a form's value, in which "+" is a blank.
+ * it as a form's value, in which "+" is a space.
  */
 function decodedSource(path: string): string {
   try {

@@ -263,7 +263,7 @@ class ExactBody implements RawBody {
 
 /**
  * Reads and verifies a whole body. With `checksumOf` "object", `x-amz-checksum-*` headers describe an object instead of
- * the body and are not compared. Throws AccessDenied if the caller has lost its rights while the body arrived.
+ * the body and are not compared. Throws AccessDenied if the caller has lost its permissions while the body arrived.
  */
 export async function readDocument(
   call: Call,
@@ -279,7 +279,7 @@ export async function readDocument(
 }
 
 /**
- * Reads an XML body and returns its root, which must have this name. Parsing a long document lets other requests run.
+ * Reads an XML body and returns its root, which must have this name. Parsing a long document yields to other requests.
  */
 export async function readXmlRequest(call: Call, bytesMax: number, root: string): Promise<XmlElement> {
   return await xmlOf(call, await readDocument(call, bytesMax), root);

@@ -94,7 +94,7 @@ export class RequestCall implements Call, PermitDeps {
     return this.knownAccess;
   }
 
-  // ---- rights at the time of the change
+  // ---- permissions at the time of the change
 
   /** Notes a check that has to hold when the change is made. The caller runs it for the first time. */
   remember(check: Check, name?: string): void {

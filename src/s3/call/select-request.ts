@@ -159,7 +159,7 @@ function scanRangeOf(root: XmlElement): ParsedSelect["scanRange"] {
   return { first, last };
 }
 
-// ---- XML elements. Delimiters can be blanks, so that text is not trimmed.
+// ---- XML elements. Delimiters can be spaces, so text is not trimmed.
 
 function required(parent: XmlElement, name: string): XmlElement {
   const element = child(parent, name);

@@ -1,6 +1,6 @@
 /**
- * The two documents of Veeam's Smart Object Storage API, from which a backup server learns how much room a repository
- * has. Every bucket has them without storing or listing them. Source: docs/s3.md §4.24.
+ * The two documents of Veeam's Smart Object Storage API, from which a backup server learns a repository's capacity.
+ * They are virtual: every bucket has them, but they are neither stored nor listed. Source: docs/s3.md §4.24.
  */
 import { createHash } from "node:crypto";
 import { quotaBytes } from "../../bucket/quota.ts";
@@ -19,7 +19,7 @@ export function isVeeamDocument(key: string): boolean {
   return key === SYSTEM || key === CAPACITY;
 }
 
-/** Answers GET and HEAD of a key for which `isVeeamDocument` holds. */
+/** Serves GET and HEAD of a key for which `isVeeamDocument` holds. */
 export async function veeamDocument(call: Call): Promise<Reply> {
   const document = call.key === SYSTEM ? systemDocument() : await capacityDocument(call);
   const headers = {

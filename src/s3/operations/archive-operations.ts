@@ -17,7 +17,7 @@ import { contentTypeOf } from "../wire/content-types.ts";
 import { WireError } from "../wire/wire-error.ts";
 
 /**
- * Answers GET or HEAD of a member. Modification time, version and conditions are those of the archive. Members have no
+ * Serves GET or HEAD of a member. Modification time, version and conditions are those of the archive. Members have no
  * ETag.
  */
 export async function serveMember(

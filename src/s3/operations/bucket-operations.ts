@@ -76,7 +76,7 @@ export async function listBuckets(call: Call): Promise<Reply> {
   );
 }
 
-/** Returns the region that clients are told. Without a configured region it is us-east-1, which clients assume. */
+/** Returns the region reported to clients. Without a configured region it is us-east-1, which clients assume. */
 function regionShown(call: Call): string {
   return call.objects.region || FIRST_REGION;
 }
@@ -257,7 +257,7 @@ export async function putBucketTagging(call: Call): Promise<Reply> {
   checkTags(tags, BUCKET_TAGS_MAX);
   const document = tags.length === 0 ? "" : xmlDocument("Tagging", [tagSet(tags)]);
   await setBucketTagging(call.objects, call.bucket, new TextEncoder().encode(document));
-  return reply(200); // AWS answers 204, but minio-js accepts only 200
+  return reply(200); // AWS returns 204, but minio-js accepts only 200
 }
 
 export async function deleteBucketTagging(call: Call): Promise<Reply> {

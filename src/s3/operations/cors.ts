@@ -1,7 +1,7 @@
 /**
  * Cross-origin resource sharing (CORS): the operations on a bucket's rules, preflight requests, and the headers that
- * browsers need on every answer. The server's rules apply to buckets without their own, as in MinIO. Source: docs/s3.md
- * §4.19.
+ * browsers need on every response. The server's rules apply to buckets without their own, as in MinIO. Source:
+ * docs/s3.md §4.19.
  */
 import type { Bucket } from "../../bucket/catalog.ts";
 import { CORS_METHODS, type CorsRule, matchCors, parseCors, storedCors } from "../../bucket/cors.ts";
@@ -63,7 +63,7 @@ function askedBy(request: HttpRequest): Asked | null {
   return { origin, method: request.headers.get("access-control-request-method") ?? request.method, headers };
 }
 
-/** Returns the headers for an answer to a browser. There are none if no rule allows its origin. */
+/** Returns the headers for a response to a browser. There are none if no rule allows its origin. */
 export function corsHeaders(request: HttpRequest, bucket: Bucket | null, global: readonly CorsRule[]): HeaderList {
   const asked = askedBy(request);
   return asked === null ? [] : headersFor(asked, bucket, global);

@@ -112,7 +112,7 @@ async function store(call: Call, member: TarMember, options: Options): Promise<v
 
 /**
  * Returns the member's modification time. A time in the future is ignored, because such a version would remain the
- * newest after later writes and deletes. Chance gives the part of a millisecond, because two writes of a key must not
+ * latest even after later writes and deletes. The sub-millisecond part is random, because two writes to a key must not
  * have the same time.
  */
 function modTimeOf({ modTimeMs }: TarMember, { clock, rng }: Call["objects"]): { readonly modTimeNs?: bigint } {

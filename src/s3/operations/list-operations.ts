@@ -44,7 +44,7 @@ export function commonParameters(call: Call, maxName = "max-keys"): Common {
   };
 }
 
-/** Encodes a name by URL rules. A blank becomes %20, because some clients do not decode "+". */
+/** Encodes a name by URL rules. A space becomes %20, because some clients do not decode "+". */
 function encodeKey(text: string): string {
   return queryEscape(text).replaceAll("+", "%20").replaceAll("%2F", "/").replaceAll("%2A", "*");
 }
@@ -184,7 +184,7 @@ async function objectPage(call: Call, common: Common, after: string, ownerXml: O
   return { xml, count: objects.length + commonPrefixes.length, isTruncated, nextAfter };
 }
 
-/** Decodes a continuation token, which is the last name of the page before in base64url. Throws InvalidArgument. */
+/** Decodes a continuation token, which is the last name of the previous page in base64url. Throws InvalidArgument. */
 export function decodeToken(token: string): string {
   const text = Buffer.from(token, "base64url").toString("utf8");
   if (text === "" || Buffer.from(text, "utf8").toString("base64url") !== trimEndOf(token, "="))

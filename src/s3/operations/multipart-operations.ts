@@ -268,7 +268,7 @@ interface ListedPart {
   readonly checksum: { readonly algorithm: ChecksumName; readonly value: string } | null;
 }
 
-/** Parses the list of parts. It can be long, so that other requests run in between. */
+/** Parses the list of parts. It can be long, so other requests run in between. */
 async function partsFrom(call: Call, root: XmlElement): Promise<ListedPart[]> {
   const pause = pausesOf(call);
   const listed: ListedPart[] = [];

@@ -122,7 +122,7 @@ export function headObject(call: Call): Promise<Reply | null> {
   return isVeeamDocument(call.key) ? storedOrVeeam(call, false) : serveObject(call, false);
 }
 
-/** An object that somebody stored under the key of one of Veeam's documents takes its place. */
+/** A stored object with the key of a Veeam document takes precedence over the virtual one. */
 async function storedOrVeeam(call: Call, withBody: boolean): Promise<Reply | null> {
   try {
     return await serveObject(call, withBody);
@@ -260,7 +260,7 @@ const OVERRIDES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Throws if an anonymous request overrides how browsers show the content: anybody could make a link that runs it as a
+ * Throws if an anonymous request overrides how browsers show the content: anyone could make a link that runs it as a
  * page. AWS refuses all overrides. Links that force a download are harmless, and common with MinIO.
  */
 function refuseOverridesOfAnonymous(call: Call): void {
@@ -510,7 +510,7 @@ function knownVersion(text: string): string | undefined {
   }
 }
 
-/** Returns the headers that answers 304 and 412 need. */
+/** Returns the headers that returns 304 and 412 need. */
 export function validatorHeaders(info: VersionInfo): [string, string][] {
   const headers: [string, string][] = [
     ["ETag", quoted(info.etag)],

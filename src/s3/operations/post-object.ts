@@ -91,7 +91,7 @@ export async function asPut(
   return { request: requestOf(request, headers, file), key, fields, identity, file };
 }
 
-/** The body of a form. Anybody can send one, so its memory and its parsing count against its client's shares. */
+/** The body of a form. It needs no authentication, so its memory and parsing are charged to the client's shares. */
 class FormBody implements ByteSource {
   /** What is being read. Only a streamed file is not kept in memory. */
   part: "fields" | "measured file" | "streamed file" = "fields";

@@ -1,5 +1,5 @@
 /**
- * Operations on a bucket's public access block and ownership setting. MinIO has neither, so that they are stored under
+ * Operations on a bucket's public access block and ownership setting. MinIO has neither, so they are stored under
  * sherd's own keys in the bucket's metadata.
  */
 import {

@@ -51,8 +51,8 @@ import { completeWith, uploadCreated, uploadPartWith } from "./multipart-operati
 const ZERO_ID = "00000000-0000-0000-0000-000000000000";
 
 /**
- * Wraps a handler with what all replicated writes share. A permission check ends here, after the rights were judged
- * and before anything is written. Senders take its error for success.
+ * Wraps a handler with what all replicated writes share. A permission check ends here, after the permissions were
+ * judged and before anything is written. Senders take its error for success.
  */
 export function replicated(handler: (call: Call) => Promise<Reply>): Operation["run"] {
   return async (call) => {

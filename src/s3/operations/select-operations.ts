@@ -1,7 +1,7 @@
 /**
- * SelectObjectContent. The answer is an event stream, whose head is sent with the first frame. An error before that is
- * answered as usual. Later errors that are the client's fault become the last frame of the stream. Source: docs/s3.md
- * §4.20.
+ * SelectObjectContent. The response is an event stream, whose head is sent with the first frame. An error before that
+ * is answered as usual. Later errors that are the client's fault become the last frame of the stream. Source:
+ * docs/s3.md §4.20.
  */
 
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
@@ -115,7 +115,7 @@ class SelectStream {
 }
 
 /**
- * Returns the last place up to `at` that is not inside of a UTF-8 character, so that each payload can be decoded alone.
+ * Returns the last place up to `at` that is not inside a UTF-8 character, so that each payload can be decoded alone.
  */
 function endOfCharacter(bytes: Uint8Array, at: number): number {
   let end = at;

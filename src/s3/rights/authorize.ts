@@ -115,8 +115,8 @@ async function demandExpectedOwner(call: Call, expected: string | undefined, buc
 }
 
 /**
- * Whether this caller may be told that a key does not exist. As on AWS, reading it tells that only to callers who may
- * list the bucket.
+ * Whether this caller may learn that a key does not exist. As on AWS, a read reveals that only to callers who may list
+ * the bucket.
  */
 export async function missingKeySeenBy(call: Call, operation: Operation): Promise<"told" | "denied"> {
   return !operation.readsObject || (await mayList(call)) ? "told" : "denied";

@@ -20,7 +20,7 @@ export function orElse(other: string): Rights {
   return ({ bucket }, { action }) => [{ anyOf: [action, other], bucket, key: "" }];
 }
 
-/** Allows every caller who is not anonymous. The answer contains only buckets that the caller may see. */
+/** Allows every caller who is not anonymous. The response contains only buckets that the caller may see. */
 export const toListBuckets: Rights = ({ access }) => {
   if (access.principal.kind === "anonymous") throw denied();
   return [];

@@ -10,7 +10,7 @@ import { onObject } from "./authorize.ts";
 
 const MUST_BE_SIGNED = /^x-(?:minio-source-|minio-replication-|sherd-)/;
 
-/** Rights for every row of the table of replicated operations. */
+/** Permissions for every row of the table of replicated operations. */
 export const toReplicate: Rights = (call) => {
   const { bucket, key, request } = call;
   const has = (...names: string[]): boolean => names.some((name) => request.headers.has(name));

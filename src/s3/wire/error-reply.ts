@@ -34,8 +34,8 @@ export function errorMessageOf(error: unknown): string {
 }
 
 /**
- * Returns the error's own message if the answer's `Message` is AWS's fixed text. undefined if it adds nothing, or if it
- * is an internal error, whose details clients must not see.
+ * Returns the error's own message if the response's `Message` is AWS's fixed text. undefined if it adds nothing, or if
+ * it is an internal error, whose details clients must not see.
  */
 function causeOf(error: unknown): string | undefined {
   const code = errorCodeOf(error);

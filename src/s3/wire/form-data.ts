@@ -235,7 +235,7 @@ class FormReader {
 }
 
 /**
- * Parses the parameters of a Content-Disposition header, by lower-case name. Of repeated names the first counts. It
+ * Parses the parameters of a Content-Disposition header, by lower-case name. Among repeated names, the first wins. It
  * takes linear time.
  */
 function parametersOf(disposition: string): ReadonlyMap<string, string> {

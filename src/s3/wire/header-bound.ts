@@ -7,7 +7,7 @@ import { WireError } from "./wire-error.ts";
 const HEADER_BYTES_MAX = 8 * 1024;
 
 /**
- * Throws MetadataTooLarge if names and values are too long together. Call it before anything else reads the headers.
+ * Throws MetadataTooLarge if names and values are too long together. Call before anything else reads the headers.
  */
 export function demandShortHeaders(headers: ReadonlyMap<string, string>): void {
   let bytes = 0;

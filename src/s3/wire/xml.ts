@@ -1,5 +1,5 @@
 /**
- * Parses and builds XML documents of requests and answers. Elements to build are nested arrays of [name, text or
+ * Parses and builds XML documents of requests and responses. Elements to build are nested arrays of [name, text or
  * children]. Text is escaped, and characters that XML 1.0 does not allow become references. Throws WireError.
  */
 import { FormatError } from "../../core/format-error.ts";

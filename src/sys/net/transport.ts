@@ -38,7 +38,7 @@ export interface TransportResponse {
 /** Resolves with the response's head, whatever its status, once `writeTo` has ended. Follows no redirects. */
 export type Transport = (request: TransportRequest) => Promise<TransportResponse>;
 
-/** The transport over sockets. Connections are kept alive, and TLS trusts the authorities of `trust`. */
+/** The transport over sockets. Connections are kept alive, and TLS trusts the CAs of `trust`. */
 export function fetchTransport(trust: TrustStore): Transport {
   return async ({ method, origin, target, headers, body, signal }) => {
     const options = {

@@ -64,7 +64,7 @@ export class TrustStore {
     private readonly paths: readonly string[],
   ) {}
 
-  /** Returns a store that also trusts this file or folder. */
+  /** Returns a store that also trusts this file or directory. */
   with(path: string): TrustStore {
     return new TrustStore(this.clock, this.system, [...this.paths, path]);
   }
@@ -85,7 +85,7 @@ export class TrustStore {
     const named = await filesIn(folders.split(":").filter((folder) => folder !== ""));
     const usual = folders === "" ? SYSTEM_FOLDERS : [];
     const own = await filesIn(this.paths);
-    // The usual folders have hundreds of links. Whatever updates them changes the folder or the bundle, too.
+    // The usual directories have hundreds of links. Whatever updates them changes the directory or the bundle, too.
     const stamp = (await Promise.all([...bundle, ...named, ...usual, ...own].map(stampOf))).join("\n");
     if (this.loaded?.stamp === stamp) return this.loaded.authorities;
 
@@ -101,7 +101,7 @@ async function firstExisting(paths: readonly string[]): Promise<string[]> {
   return [];
 }
 
-/** Replaces each folder by its entries. */
+/** Replaces each directory by its entries. */
 async function filesIn(paths: readonly string[]): Promise<string[]> {
   const entriesOf = (path: string): Promise<string[]> =>
     readdir(path).then(
