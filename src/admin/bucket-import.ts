@@ -33,7 +33,7 @@ import { AdminError } from "./errors.ts";
 import { importTargets } from "./remote-targets.ts";
 import { ARCHIVE_BYTES_MAX, unzipped } from "./zip-archive.ts";
 
-/** `objects` checks the caller's right to the setting again inside of the change. */
+/** `objects` rechecks the caller's permission for the setting inside the change. */
 type Setter = (by: { call: AdminCall; objects: ObjectContext }, bucket: string, content: Uint8Array) => Promise<void>;
 
 /**
@@ -153,7 +153,7 @@ export async function importBucketMetadata(call: AdminCall): Promise<AdminReply>
     const results: Record<string, Status | string> = {};
     buckets[name] = results;
     for (const [file, , , action] of IMPORTS) if (files.has(file)) demandOnBucket(call, name, action);
-    const refused = await told(() => demandBucket(call, name, files.has("object-lock.xml")));
+    const refused = await failureOf(() => demandBucket(call, name, files.has("object-lock.xml")));
     if (refused !== null) {
       results["error"] = refused;
       continue;
@@ -163,7 +163,7 @@ export async function importBucketMetadata(call: AdminCall): Promise<AdminReply>
       if (content === undefined) continue;
       const demand = (): void => demandOnBucket(call, name, action);
       demand();
-      const error = await told(() => set({ call, objects: call.objects(demand) }, name, content));
+      const error = await failureOf(() => set({ call, objects: call.objects(demand) }, name, content));
       results[result] = error === null ? { isSet: true } : { isSet: false, error };
     }
   }
@@ -198,7 +198,7 @@ async function demandBucket(call: AdminCall, name: string, objectLock: boolean):
 }
 
 /** Returns null if `work` succeeds, otherwise the error's message. */
-async function told(work: () => Promise<void>): Promise<string | null> {
+async function failureOf(work: () => Promise<void>): Promise<string | null> {
   try {
     await work();
     return null;

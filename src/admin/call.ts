@@ -1,7 +1,7 @@
 /**
  * AdminCall is a request to the admin API: its caller, the permission checks, and the encryption of bodies. Encrypted
- * requests and responses use the caller's secret key. Every check uses the caller's rights as they are at that moment,
- * because a client can hold back its body, and a change can wait for others. Source: docs/admin.md §1, §2.
+ * requests and responses use the caller's secret key. Every check uses the caller's current permissions, because a
+ * client can delay its body and a change can wait for other changes. Source: docs/admin.md §1, §2.
  */
 
 import type { Cancellation } from "../core/cancellation.ts";
@@ -21,7 +21,7 @@ const SEALED_BYTES_MAX = 262_272;
 export const PLAIN_BYTES_MAX = 1024 * 1024;
 
 export interface AdminRequest {
-  /** The key that signed the request, as it was when the head arrived. */
+  /** The key that signed the request, as of the time the headers arrived. */
   readonly signer: FoundIdentity;
   /** Address of the client. */
   readonly address: string;
@@ -57,7 +57,7 @@ export class AdminCall {
     readonly isKmsApi = false,
   ) {}
 
-  /** The caller as it is now. Throws AccessDenied if its key has ended or has another secret. */
+  /** The caller's current identity. Throws AccessDenied if its key has been revoked or its secret has changed. */
   get principal(): Principal {
     const found = findAgain(this.context.iam, this.request.signer);
     if (found === null) throw new AdminError("AccessDenied", "Access Denied.");
@@ -127,7 +127,7 @@ export class AdminCall {
     this.required.push(action);
   }
 
-  /** Throws unless the caller's key still counts and has the required actions. Called inside of every change. */
+  /** Throws unless the caller's key is still valid and has the required actions. Called inside every change. */
   confirm(): void {
     if (isUnrestricted(this.principal)) return;
     for (const action of this.required) this.demand(action);
@@ -135,13 +135,13 @@ export class AdminCall {
 
   // ---- changes
 
-  /** Makes changes of identities for the caller, each of which begins with `confirm`. */
+  /** A writer for identity changes on the caller's behalf. Each change starts with `confirm`. */
   get writer(): IamWriter {
     this.changesIdentities = true;
     return this.context.iam.writerFor({ user: this.ownUser, confirm: () => this.confirm() });
   }
 
-  /** Runs one change of identities. All checks that read identities belong into `work`. */
+  /** Runs one identity change. All checks that read identities must be inside `work`. */
   change<T>(work: (change: IamChange) => Promise<T>): Promise<T> {
     return this.writer.change(work);
   }
@@ -155,7 +155,7 @@ export class AdminCall {
     return { ...this.context.objects, confirm };
   }
 
-  // ---- body and answer
+  // ---- request and response bodies
 
   async body(bytesMax: number): Promise<Uint8Array> {
     const body = await this.request.body(bytesMax);

@@ -42,7 +42,7 @@ async function drivesOf({ pools, nodes }: AdminContext): Promise<JsonObject[]> {
     : drives.map((drive) => ({ ...drive, path: nodes.placeOf(String(drive["endpoint"])).path }));
 }
 
-/** As `drivesOf`. While a drive is rebuilt, the other nodes are asked how far it is. */
+/** Like `drivesOf`, but while a drive is being rebuilt it also queries the peers for the progress. */
 async function drivesWithProgress(context: AdminContext): Promise<JsonObject[]> {
   const drives = await drivesOf(context);
   if (!drives.some(({ healing }) => healing === true)) return drives;

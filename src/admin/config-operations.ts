@@ -9,7 +9,7 @@ import { demandEverything } from "./rights.ts";
 
 const HISTORY_MAX = 1000;
 
-/** Returns the check for a change that needs all rights. */
+/** Returns the check for a change that needs all permissions. */
 export function needsEverything(call: AdminCall): Confirm {
   return () => {
     call.confirm();
@@ -18,8 +18,8 @@ export function needsEverything(call: AdminCall): Confirm {
 }
 
 /**
- * Decrypts a change of the configuration. Who sets up an identity provider can give anybody any right, so that needs
- * all rights.
+ * Decrypts a configuration change. Configuring an identity provider can grant any permission to anyone, so that
+ * requires all permissions.
  */
 async function openedChange(call: AdminCall): Promise<[text: string, confirm: Confirm]> {
   const text = Buffer.from(await call.opened()).toString("utf8");

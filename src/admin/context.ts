@@ -24,7 +24,7 @@ export interface AdminContext {
   readonly clock: Clock;
   readonly rng: Rng;
   readonly server: ServerFacts;
-  /** Absent: the store has no other nodes. */
+  /** Absent on a single node. */
   readonly nodes?: NodesSeen;
   readonly peers: Peers;
   readonly nodeLocks: NodeLocks;
@@ -51,17 +51,17 @@ export interface ServerFacts {
   readonly reducedParity: number;
 }
 
-/** The other nodes of a store, as this one sees them. */
+/** The peers, as this node sees them. */
 export interface NodesSeen {
   others(): readonly {
     /** host:port */
     readonly name: string;
     readonly isConnected: boolean;
-    /** "" = it has not answered yet. */
+    /** "" if the peer has not responded yet. */
     readonly version: string;
-    /** By its own clock; 0 = it has not answered yet. */
+    /** By the peer's clock. 0 if it has not responded yet. */
     readonly startedMs: number;
   }[];
-  /** Which node has the drive, and in which folder. */
+  /** Returns the node that has the drive, and the drive's directory there. */
   placeOf(endpoint: string): { readonly node: string; readonly path: string };
 }

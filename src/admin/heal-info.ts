@@ -2,7 +2,7 @@
 import type { HealStatus } from "../background/heal/heal-status.ts";
 import type { JsonObject } from "../iam/documents.ts";
 
-/** `nowMs`: ms since 1970. */
+/** Returns the drive's entry with `heal_info` added if it is healing. `nowMs` is ms since the Unix epoch. */
 export function withHealInfo(drive: JsonObject, { drives, buckets }: HealStatus, nowMs: number): JsonObject {
   const { healing: _, ...plain } = drive;
   const { uuid, endpoint, path, pool_index, set_index, disk_index } = drive;

@@ -1,4 +1,4 @@
-/** Writes JSON of many entries in slices of time, so that other requests run in between. */
+/** Serializes large JSON documents in time slices, so that other requests can run in between. */
 import { Pace } from "../core/pace.ts";
 import type { AdminCall } from "./call.ts";
 
@@ -34,7 +34,7 @@ async function joined<T>(call: AdminCall, items: readonly T[], textOf: (item: T)
     const text = textOf(item);
     if (text !== null) texts.push(text);
   }
-  // The next step, such as encryption or the next list, begins in a turn of its own.
+  // Start the next step, such as encryption or the next list, in a new event loop turn.
   if (items.length > ENTRIES_BETWEEN_PAUSES) await call.context.clock.yieldNow();
   return texts.join(",");
 }

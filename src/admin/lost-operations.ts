@@ -12,7 +12,7 @@ const READS_AT_ONCE = 16;
 /** The number of the set among all sets, and the name of the last record. */
 const MARKER = /^(\d{1,6})\/([0-9a-f-]{0,40})$/;
 
-/** One page has records of one set. It may be empty and still have a successor. */
+/** Lists one page of lost versions. A page covers one set, and may be empty even if more pages follow. */
 export async function listLostVersions(call: AdminCall): Promise<AdminReply> {
   const [, from, after = ""] = MARKER.exec(call.optional("marker") || "0/") ?? [];
   const { allSets } = call.context.pools;

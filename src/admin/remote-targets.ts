@@ -43,7 +43,7 @@ async function changeTargets(
   change: (targets: readonly Target[], current: Bucket) => readonly Target[],
 ): Promise<void> {
   await call.context.buckets.changeDocuments(bucket, async (current) => {
-    call.confirm(); // a remote server can delay its answer to the probe
+    call.confirm(); // a remote server can delay its response to the probe
     const targets = change(await targetsOf(call, current), current);
     const json = new TextEncoder().encode(targets.length === 0 ? "" : JSON.stringify({ targets }));
     return await sealTargets(call.context.objects.transforms, bucket.name, json);

@@ -1,7 +1,7 @@
 /**
- * Finds the rights that an operation of the admin API would grant or take, and checks that the caller has them
- * (`iam/grants.ts`). Every operation that changes users, keys, groups or policies calls these functions inside of its
- * change, so that they see the state that is changed.
+ * Prevents privilege escalation: determines the permissions that an admin operation would grant or revoke, and checks
+ * that the caller has them (`iam/grants.ts`). Every operation that changes users, keys, groups or policies calls these
+ * functions inside its change, so that they see the state being changed.
  */
 import { Pace } from "../core/pace.ts";
 import { CANNED_POLICIES, CONSOLE_ADMIN } from "../iam/canned-policies.ts";
@@ -13,7 +13,7 @@ import { canonicalIdOf } from "../iam/principal.ts";
 import type { AdminCall } from "./call.ts";
 import { AdminError } from "./errors.ts";
 
-/** All rights that policies can give. */
+/** All permissions that policies can give. */
 const ALL = parsePolicy(JSON.stringify(CANNED_POLICIES.get(CONSOLE_ADMIN))).statements;
 
 function demandRight(call: AdminCall, right: Right): void {
@@ -25,12 +25,12 @@ export function demandEverything(call: AdminCall): void {
   demandRight(call, ALL);
 }
 
-/** Requires the rights in a policy document. */
+/** Requires the permissions in a policy document. */
 export function demandDocument(call: AdminCall, document: JsonObject): void {
   demandRight(call, parsePolicy(JSON.stringify(document)).statements);
 }
 
-/** Requires the rights in the named policies. Names without a policy are skipped. */
+/** Requires the permissions in the named policies. Names without a policy are skipped. */
 export function demandPoliciesNamed(call: AdminCall, names: readonly string[]): void {
   const policies = call.context.iam.known.policiesNamed([...new Set(names)]);
   demandRight(
@@ -53,7 +53,7 @@ export function holderOf({ parentUser, groups, sessionToken, claims }: StoredIde
   return { user: parentUser, groups, claims: { ...tokenClaims(sessionToken), ...claims } };
 }
 
-/** Requires all rights of a holder, including those that a disabled holder would have. */
+/** Requires all permissions of a holder, including those that a disabled holder would have. */
 export function demandRightsOf(call: AdminCall, { user, groups = [], claims = {} }: Holder): void {
   const { iam } = call.context;
   if (user === iam.options.root.accessKey) demandRight(call, "root");
@@ -61,8 +61,8 @@ export function demandRightsOf(call: AdminCall, { user, groups = [], claims = {}
 }
 
 /**
- * Requires all rights of a holder, and those that bucket policies give to it by name. For operations after which the
- * caller can act as the holder, because it knows the secret key.
+ * Requires all permissions of a holder, and those that bucket policies give to it by name. For operations after which
+ * the caller can act as the holder, because it knows the secret key.
  */
 export function demandToActAs(call: AdminCall, holder: Holder, granted: BucketStatements): void {
   demandRightsOf(call, holder);
@@ -79,7 +79,7 @@ export function demandToActAs(call: AdminCall, holder: Holder, granted: BucketSt
     `arn:aws:iam::${id}:root`,
   ]);
   const asker = { user, groups: [...state.groupsOf(user), ...groups] };
-  // A resource such as `b/${aws:username}/*` gives a user that is still to be made nothing that somebody left there.
+  // A resource such as `b/${aws:username}/*` gives a user that does not exist yet no access to existing data.
   const isKnown = state.identities.user.has(user);
   demandGivenByBuckets(
     call,
@@ -92,7 +92,8 @@ export function demandToActAs(call: AdminCall, holder: Holder, granted: BucketSt
 }
 
 /**
- * The statements of each bucket policy. Null if they were not read: a check that needs them then requires all rights.
+ * The statements of each bucket policy. Null if they were not read: a check that needs them then requires all
+ * permissions.
  */
 export type BucketStatements = readonly (readonly Statement[])[] | null;
 
@@ -112,7 +113,7 @@ export async function bucketStatements(call: AdminCall): Promise<BucketStatement
   return found;
 }
 
-/** Requires the rights in those statements of all bucket policies for which `isMeant` is true. */
+/** Requires the permissions in those statements of all bucket policies for which `isMeant` is true. */
 function demandGivenByBuckets(
   call: AdminCall,
   granted: BucketStatements,
@@ -126,8 +127,8 @@ function demandGivenByBuckets(
 }
 
 /**
- * Whether a statement chooses this user by conditions about who asks. A condition that also looks at other things
- * counts as one that holds.
+ * Whether a statement selects this user through conditions on the caller's identity. A condition that also depends on
+ * anything else is assumed to hold.
  */
 function isChosenByCondition(
   { conditions }: Statement,
@@ -154,8 +155,8 @@ function statementsOf(document: Uint8Array): readonly Statement[] {
 }
 
 /**
- * Requires the rights to remove a holder's key. Root's keys can be removed by callers who have all rights that policies
- * can give.
+ * Requires the permissions to remove a holder's key. Root's keys can be removed by callers who have all permissions
+ * that policies can give.
  */
 export function demandToRemoveKeysOf(call: AdminCall, holder: Holder): void {
   if (holder.user === call.context.iam.options.root.accessKey) demandEverything(call);
@@ -163,8 +164,8 @@ export function demandToRemoveKeysOf(call: AdminCall, holder: Holder): void {
 }
 
 /**
- * Requires the rights of a group, those that bucket policies give to it, and all rights of the members who join or
- * leave it.
+ * Requires the permissions of a group, those that bucket policies give to it, and all permissions of the members who
+ * join or leave it.
  */
 export function demandGroupRights(
   call: AdminCall,

@@ -3,7 +3,7 @@
 import type { JsonObject } from "../iam/documents.ts";
 import type { AdminContext } from "./context.ts";
 
-/** `drives`: those of all nodes. */
+/** Returns one entry per node. `drives` lists the drives of all nodes. */
 export function serverList(
   { server, clock, nodes }: AdminContext,
   drives: readonly JsonObject[],

@@ -1,6 +1,6 @@
 /**
  * ConfigDocuments reads and writes the encrypted documents in `.minio.sys/config`. Paths are relative to `.minio.sys`.
- * Throws SealError if a document cannot be decrypted, QuorumError if too few drives answer.
+ * Throws SealError if a document cannot be decrypted, QuorumError if too few drives respond.
  */
 import type { Store } from "../erasure/store.ts";
 import type { ConfigSeal } from "./config-seal.ts";
@@ -29,8 +29,8 @@ export class ConfigDocuments {
   }
 
   /**
-   * Changes a document. `change` returns what becomes of it; null = it is not there. It is called again if another
-   * request changes the document meanwhile.
+   * Read-modify-write of a document. `change` returns the new content; null means absent, both as input and as output.
+   * It is called again if another request changes the document concurrently.
    */
   async change(path: string, change: (plain: Uint8Array | null) => Promise<Uint8Array | null>): Promise<void> {
     await this.store.changeDocument(path, async (stored) => {

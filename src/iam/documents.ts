@@ -20,14 +20,14 @@ export interface StoredIdentity {
   readonly isEnabled: boolean;
   readonly parentUser: string;
   readonly groups: readonly string[];
-  /** Claims of the session token. Newer releases also store them outside of the token. */
+  /** Claims of the session token. Newer releases also store them outside the token. */
   readonly claims: JsonObject;
   readonly name: string;
   readonly description: string;
   readonly updatedNs: bigint;
   /**
-   * Tells apart users who had the same name at different times. A key has that of its user, or "" if the user has none.
-   * Undefined in documents that MinIO wrote, and for keys of root and of providers.
+   * Distinguishes users who had the same name at different times. A key carries its user's id, or "" if the user has
+   * none. Undefined in documents written by MinIO, and for keys of root and of identity providers.
    */
   readonly userId?: string | undefined;
   /** For a temporary key: replaces the signature of `sessionToken` in the token that its client has. */

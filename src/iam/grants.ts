@@ -1,18 +1,18 @@
 /**
- * Decides whether a caller may bring about a right: by making, attaching, changing or removing users, keys, groups or
- * policies. Nobody may grant more than they have. Root has every right, and only root may grant rights that only root
- * has.
+ * Decides whether a caller may grant a permission, by creating, attaching, changing or removing users, keys, groups or
+ * policies. No caller may grant more than it has. Root has every permission, and only root may grant those that only
+ * root has.
  *
- * The comparison is conservative: a right counts as covered only if that can be shown. Patterns are compared as
- * patterns. A condition of the caller's policy must also be in the right. An Allow with variables, or with a condition
- * about who asks, covers nothing, because it means another user for each who asks. Setting or lifting a Deny needs the
- * denied right. STEPS_MAX bounds the work.
+ * The comparison is conservative: a permission is covered only if that can be proved. Patterns are compared as
+ * patterns. A condition in the caller's policy must also be present in the granted permission. An Allow with variables,
+ * or with a condition on the caller's identity, covers nothing, because it means something different for each caller.
+ * Adding or removing a Deny requires the denied permission. STEPS_MAX bounds the work.
  */
 import type { Condition } from "./policy/condition.ts";
 import { LISTING_ACTIONS, type Statement } from "./policy/policy.ts";
 import { isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "./principal.ts";
 
-/** All rights of root, or the rights that the statements name. */
+/** All permissions of root, or the permissions that the statements name. */
 export type Right = "root" | readonly Statement[];
 
 const STEPS_MAX = 300_000;
@@ -123,13 +123,13 @@ function deniesSome({ actions, actionNames, resources }: Statement, piece: Piece
   );
 }
 
-/** Whether the value of a condition key depends on who asks. */
+/** Whether the value of a condition key depends on the caller's identity. */
 export function isOfCaller(key: string): boolean {
   return /^(?:aws:(?:user(?:name|id)$|groups$|principal)|jwt:|ldap:)/.test(key);
 }
 
 /**
- * Whether two conditions are equal and mean the same for everybody. Negated and optional conditions count as different,
+ * Whether two conditions are equal and mean the same for everyone. Negated and optional conditions count as different,
  * because they also hold for values that they do not name.
  */
 function isSame(a: Condition, b: Condition): boolean {

@@ -1,6 +1,6 @@
 /**
- * IamChange is one attempt to change identities. IamStore creates it while it holds its lock, so `state` stays as it is
- * between a decision and its writes. Each write goes to the drives first and to memory then. Throws IamError,
+ * IamChange is one attempt to change identities. IamStore creates it while holding its lock, so `state` does not change
+ * between a decision and its writes. Each write goes to the drives first and then to memory. Throws IamError,
  * QuorumError and WriteConflict.
  */
 
@@ -61,7 +61,7 @@ export class WriteConflict extends QuorumError {
 /** What all attempts of a change have written. */
 export interface Written {
   readonly paths: Set<string>;
-  /** Whether somebody may have lost a right. */
+  /** Whether anyone may have lost a permission. */
   revokes: boolean;
 }
 
@@ -89,7 +89,7 @@ export class IamChange implements IamWriter {
     await this.evict(kind, accessKey);
   }
 
-  /** Removes an identity without counting that as a revocation, because nobody is promised that it has ended. */
+  /** Removes an identity without treating that as a revocation, because no caller has been told that it is gone. */
   async evict(kind: IdentityKind, accessKey: string): Promise<void> {
     await this.replace(identityPath(kind, accessKey), null);
     this.state.dropIdentity(kind, accessKey);
@@ -128,7 +128,7 @@ export class IamChange implements IamWriter {
     return policies.some((name) => hasDeny(this.state.policies.get(name) ?? null));
   }
 
-  /** Replaces a document, or removes it, if it is still what this node knows. */
+  /** Compare-and-swap: replaces or removes a document if it still matches this node's copy. */
   private async replace(path: string, next: Uint8Array | null): Promise<void> {
     await this.options.documents.change(path, (stored) => {
       const isDone = stored === null && next === null;

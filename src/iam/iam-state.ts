@@ -1,6 +1,6 @@
 /**
- * IamState holds all identities, groups, policies and mappings in memory, and answers requests from there. It also maps
- * their names to document paths. Only IamStore and IamChange change it, after the change is on the drives. Source:
+ * IamState holds all identities, groups, policies and mappings in memory, and serves all lookups. It also maps their
+ * names to document paths. Only IamStore and IamChange modify it, after the change is on the drives. Source:
  * docs/format.md §7.4.
  */
 
@@ -132,7 +132,7 @@ export class IamState {
     group: new Map(),
     sts: new Map(),
   };
-  /** Is told of each change of the state, in the same turn. */
+  /** Called synchronously for each change of the state. */
   onChange: (name: DocumentName) => void = () => undefined;
 
   get identities(): Readonly<Record<IdentityKind, ReadonlyMap<string, StoredIdentity>>> {
@@ -145,7 +145,7 @@ export class IamState {
     return all.reduce((sum, { size }) => sum + size, 0);
   }
 
-  /** Takes a document in. Throws FormatError if it is damaged. */
+  /** Loads a document into the state. Throws FormatError if it is corrupt. */
   take(name: DocumentName, bytes: Uint8Array): void {
     switch (name.type) {
       case "identity": {
@@ -171,7 +171,9 @@ export class IamState {
     else this.setPolicy(name.name, null);
   }
 
-  /** Whether the stored document is the one that was taken in, by its time. Null: there is none. */
+  /**
+   * Whether the stored document is the one that was loaded, judging by its timestamp. `stored` is null if it is absent.
+   */
   knows(name: DocumentName, stored: Uint8Array | null): boolean {
     const known = this.get(name);
     const knownNs = known?.updatedNs ?? GO_ZERO_TIME;
@@ -235,8 +237,8 @@ export class IamState {
   }
 
   /**
-   * Whether the user of a key is gone. A key can outlive its user if another node made it during the removal. It must
-   * not count for a later user of the same name either.
+   * Whether a key's user is gone. A key can outlive its user if another node created it during the removal. Such a key
+   * must not become valid for a later user of the same name either.
    */
   isOrphan(key: StoredIdentity): boolean {
     const user = this.known.user.get(key.parentUser);
@@ -304,7 +306,7 @@ export class IamState {
     return this.holders[kind].get(policy) ?? [];
   }
 
-  /** Returns the names of all policies that are attached to somebody, some of them repeatedly. */
+  /** Returns the names of all policies that are attached to someone, some of them repeatedly. */
   attachedPolicies(): readonly string[] {
     return Object.values(this.holders).flatMap((byPolicy) => [...byPolicy.keys()]);
   }

@@ -1,12 +1,12 @@
 /**
- * IamStore keeps the identities of a deployment. It reads them from the drives at the start and every RELOAD_MS, takes
- * in what other nodes change, and answers from memory. Changes are made one at a time, and on a write quorum of drives
- * before they take effect in memory. Where another node has changed the same document, a change begins again.
+ * IamStore holds the identities of a deployment. It loads them from the drives at startup and every RELOAD_MS, applies
+ * changes made by peers, and serves lookups from memory. Changes are serialized, and reach a write quorum of drives
+ * before they take effect in memory. If another node has changed the same document, the change is retried.
  *
- * While the documents cannot be read, only root can sign in. Other callers get an error that says so, not that they are
- * unknown. A damaged identity is left out; a damaged policy denies everything. A damaged group or mapping might have
- * denied something, so it counts as if nothing could be read. Throws IamError, SealError and QuorumError.
- * Source: docs/adr/0066-rights-at-the-change.md.
+ * While the documents cannot be read, only root can sign in. Other callers get an error that says so, rather than
+ * "unknown user". A corrupt identity is skipped, and a corrupt policy denies everything. A corrupt group or mapping
+ * might have contained a Deny, so it is treated as if nothing could be read. Throws IamError, SealError and
+ * QuorumError. Source: docs/adr/0066-rights-at-the-change.md.
  */
 
 import { FormatError } from "../core/format-error.ts";
@@ -39,24 +39,24 @@ import type { Account, FoundIdentity, Identities } from "./principal.ts";
 import { Principals } from "./principals.ts";
 
 const RELOAD_MS = 10 * 60_000;
-/** With more documents, reloads are rarer in proportion, so that they cost the same share of the processor. */
+/** With more documents, reloads are proportionally rarer, so that they take the same share of CPU time. */
 const DOCUMENTS_PER_PERIOD = 10_000;
 const RETRY_MS = 5_000;
-/** Other nodes may be in the way of a change so often. */
+/** Attempts for a change that conflicts with other nodes' changes. */
 const ATTEMPTS = 32;
-/** A reload catches up with concurrent changes at most so many times before it takes the lock for the rest. */
+/** A reload catches up with concurrent changes at most this many times before it takes the lock for the rest. */
 const CATCH_UP_ROUNDS = 8;
 /** Held while the state is changed. At most one change waits for it, so changes of other nodes are never far behind. */
 const STATE_LOCK = "state";
-/** Held by the change that has the state or gets it next. At most one change of each user waits for it. */
+/** Held by the change that holds STATE_LOCK or gets it next. At most one change per user waits for it. */
 const QUEUE_LOCK = "queue";
 const RELOAD_LOCK = "reload";
 
 /** On whose behalf a change is made. */
 export interface Requester {
-  /** Users take turns, so that no flood of one user delays its own revocation. */
+  /** Users are served round-robin, so that a user cannot delay its own revocation by flooding the queue. */
   readonly user: string;
-  /** Called inside of the change, before each attempt. Throws if the requester has lost the right to it. */
+  /** Called inside the change, before each attempt. Throws if the requester is no longer authorized. */
   confirm(): void;
 }
 
@@ -67,9 +67,9 @@ export class IamStore implements Identities, IamWriter {
   private readonly firstLoad = Promise.withResolvers<void>();
   private why = "the identities have not been read yet";
   private readonly locks = processLocks();
-  /** Counts the times that changes of other nodes were missed. A reload that began before one does not count. */
+  /** How often peers' changes were missed. A reload that started before such a gap is discarded. */
   private gaps = 0;
-  /** Paths that have changed while a reload reads. Null if none does. */
+  /** Paths changed during the current reload. Null if no reload is running. */
   private changedDuringReload: Set<string> | null = null;
   /** Periods of RELOAD_MS that pass without a reload. */
   private periodsToSkip = 0;
@@ -101,9 +101,9 @@ export class IamStore implements Identities, IamWriter {
     return this.principals.accountByName(userName);
   }
 
-  // ---- what is known
+  // ---- current state
 
-  /** Whether anybody but root can sign in now. */
+  /** Whether anyone but root can sign in now. */
   get isLoaded(): boolean {
     return this.loaded && this.options.register.isGood;
   }
@@ -112,7 +112,7 @@ export class IamStore implements Identities, IamWriter {
     if (!this.loaded) throw this.notLoaded();
     return this.current;
   }
-  /** Resolves when the identities have been read for the first time. Null: they are in memory now. */
+  /** Resolves when the identities have been loaded for the first time. Null if they already are. */
   get firstRead(): Promise<void> | null {
     return this.loaded ? null : this.firstLoad.promise;
   }
@@ -201,10 +201,10 @@ export class IamStore implements Identities, IamWriter {
     return true;
   }
 
-  /** Reads documents that other nodes have changed; null = any may have changed. */
+  /** Rereads documents that peers have changed. Null means that any document may have changed. */
   private async takeIn(paths: readonly string[] | null): Promise<void> {
     if (paths === null) {
-      // The register goes on meanwhile. If it waited for the reload, it would miss too many changes again.
+      // Do not block the change register on the reload, or it would miss too many changes again.
       this.gaps++;
       this.loaded = false;
       this.why = "this node has missed changes of other nodes, and reads all identities again";
@@ -221,11 +221,11 @@ export class IamStore implements Identities, IamWriter {
   private async readInto(state: IamState, paths: readonly string[]): Promise<void> {
     const pace = new Pace(this.options.clock);
     await inBatches(paths, async (path) => {
-      await pace.pause(); // drives that answer from memory never end the turn
+      await pace.pause(); // drives that respond from memory would never yield to the event loop
       const name = documentName(path);
       if (name === null || this.stopped) return;
       const bytes = await this.options.documents.read(path);
-      // A damaged group or mapping throws, and what was known of it stays.
+      // A corrupt group or mapping throws, and its previous state is kept.
       if (bytes === null || name.type === "identity") state.drop(name);
       if (bytes !== null) this.take(state, name, { path, bytes });
     });
@@ -276,8 +276,8 @@ export class IamStore implements Identities, IamWriter {
   // ---- changing: the drives first, then memory
 
   /**
-   * Runs a change on the current state. Changes are serialized, so `work` must be short (see BATCH). Resolves when all
-   * nodes that answer know the change; `ChangeRegister.awaitRevocations` waits for the others.
+   * Runs a change against the current state. Changes are serialized, so `work` must be short (see BATCH). Resolves when
+   * all reachable nodes have the change; `ChangeRegister.awaitRevocations` waits for the others.
    */
   async change<T>(work: (change: IamChange) => Promise<T>, by?: Requester): Promise<T> {
     const { register } = this.options;

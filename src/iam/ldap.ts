@@ -28,7 +28,7 @@ export function ldapOptions(values: ReadonlyMap<string, string>): LdapOptions | 
 }
 
 /**
- * Writes a DN with attribute types in lower case, and without blanks around commas and equal signs. Policies are
+ * Writes a DN with attribute types in lower case, and without spaces around commas and equal signs. Policies are
  * attached to this form.
  */
 export function normalDn(dn: string): string {

@@ -1,8 +1,8 @@
 /**
- * LoginBrake limits wrong passwords: per address, per name and address, and per name. Attempts are forgiven with time.
- * A name that is attacked from many addresses leaves each address one attempt, so that its owner can still log in. An
- * attempt counts from its start, and is forgiven if the password was right. Memory is bounded; the oldest entries are
- * dropped first. Times are in milliseconds.
+ * LoginBrake rate-limits failed logins: per address, per name and address, and per name. Attempts expire over time.
+ * When a name is attacked from many addresses, each address still gets one attempt, so that the real user can log in.
+ * An attempt counts from its start, and is refunded if the password was correct. Memory is bounded; the oldest entries
+ * are dropped first. Times are in milliseconds.
  */
 import { networkOf } from "../core/formats/network-of.ts";
 
@@ -28,7 +28,7 @@ class Tries {
 
   constructor(private readonly allowance: Allowance) {}
 
-  /** Returns the attempts that are not forgiven yet, possibly a fraction. */
+  /** Returns the attempts that have not expired yet, possibly a fraction. */
   count(key: string, nowMs: number): number {
     const known = this.spent.get(key);
     return known === undefined ? 0 : Math.max(0, known.tries - (nowMs - known.atMs) / this.allowance.msForOne);
@@ -52,7 +52,7 @@ class Tries {
 }
 
 export interface Try {
-  /** Takes the attempt back. Called if the password was right, or could not be checked. */
+  /** Refunds the attempt. Called if the password was correct, or could not be checked. */
   forgive(): void;
 }
 

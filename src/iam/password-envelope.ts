@@ -1,11 +1,11 @@
 /**
  * Encrypts data with a password: salt[32] ‖ algorithm[1] ‖ nonce[8] ‖ stream. The admin API encrypts requests and
- * responses in this way with the caller's secret key. MinIO before 2021 stored its configuration so, with the root
- * credentials. All three algorithms are read; algorithm 0 is written.
+ * responses this way, with the caller's secret key. Before 2021, MinIO also stored its configuration this way, with the
+ * root credentials. All three algorithms are read; algorithm 0 is written.
  *
  * Deriving a key takes 64 MiB and 0.1 s of a thread. Callers must be authenticated first, and only DERIVATIONS_AT_ONCE
- * run at a time. Clients take turns, and nothing is derived for one that has left. Throws SealError.
- * Source: docs/admin.md §2, docs/format.md §7.5.
+ * run at a time. Clients are served round-robin, and nothing is derived for one that has disconnected. Throws
+ * SealError. Source: docs/admin.md §2, docs/format.md §7.5.
  */
 import * as nodeCrypto from "node:crypto";
 import type { CipherName } from "../codec/dare.ts";

@@ -1,6 +1,6 @@
 /**
- * Principal: the caller of a request, with all that determines its rights. Identities looks principals up in memory, so
- * that no request waits for drives to identify its caller.
+ * Principal: the caller of a request, with all that determines its permissions. Identities looks principals up in
+ * memory, so that no request waits for drives to identify its caller.
  */
 import { createHash } from "node:crypto";
 import type { Policy } from "./policy/policy.ts";
@@ -37,8 +37,8 @@ export interface FoundIdentity {
 }
 
 /**
- * Looks up again the key that signed a request. Returns null if it has ended or has another secret now. Otherwise the
- * result is the same object as `signer` as long as nothing has changed that its rights depend on.
+ * Looks up the key that signed a request again. Returns null if it has been revoked or its secret has changed.
+ * Otherwise returns the same object as `signer` for as long as nothing that its permissions depend on has changed.
  */
 export function findAgain(identities: Identities, signer: FoundIdentity): FoundIdentity | null {
   const found = identities.find(signer.principal.accessKey);

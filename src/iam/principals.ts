@@ -1,7 +1,7 @@
 /**
  * Principals builds the principal of an access key from the IAM state, with its policies compiled, and caches it until
  * the state changes. Disabled and expired keys have no principal, nor have keys whose user is gone. Keys of a disabled
- * user and members of a disabled group have one without any rights, whatever bucket policies allow. A policy that
+ * user and members of a disabled group have one without any permissions, whatever bucket policies allow. A policy that
  * cannot be parsed denies everything to its holders. Source: docs/format.md §7.4, docs/s3.md §2.10.
  */
 import type { Clock } from "../sys/clock.ts";
@@ -58,7 +58,7 @@ export class Principals implements Identities {
     state.onChange = (changed) => this.invalidate(changed);
   }
 
-  /** Drops from the caches what depends on a document. Keys come and go often, and concern nobody else. */
+  /** Invalidates the cache entries that depend on a document. Keys change often, and affect only their own entry. */
   private invalidate(changed: DocumentName): void {
     if (changed.type === "identity" && changed.kind !== "user") {
       this.kept.delete(changed.name);
@@ -170,7 +170,7 @@ export class Principals implements Identities {
   private child(kind: Exclude<IdentityKind, "user">, identity: StoredIdentity): Principal | null {
     const parent = identity.parentUser;
     const claims = { ...tokenClaims(identity.sessionToken), ...identity.claims };
-    if (parent === "" || (kind === "service" && claims["parent"] !== parent)) return null; // the key belongs to nobody
+    if (parent === "" || (kind === "service" && claims["parent"] !== parent)) return null; // the key has no owner
     const isRoots = parent === this.root.accessKey;
     if (isRoots ? identity.userId !== undefined : this.state.isOrphan(identity)) return null;
     const groups = [...new Set([...this.state.groupsOf(parent), ...identity.groups])];
@@ -239,7 +239,7 @@ export function inlineDocument(claims: JsonObject): JsonObject | null {
   }
 }
 
-/** Whether a policy has no content. A service account with such a policy has its parent's rights. */
+/** Whether a policy has no content. A service account with such a policy has its parent's permissions. */
 export function saysNothing(document: JsonObject): boolean {
   const { Version, Statement, ID, Id } = document as Record<string, unknown>;
   const isEmpty = (value: unknown): boolean => value === undefined || value === null || value === "";

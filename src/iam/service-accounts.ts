@@ -26,7 +26,7 @@ export interface NewServiceAccount {
   /** "" generates the keys. Either both are given or none. */
   readonly accessKey: string;
   readonly secretKey: string;
-  /** Null gives the account all rights of its parent. */
+  /** Null gives the account all permissions of its parent. */
   readonly inlinePolicy: JsonObject | null;
   readonly name: string;
   readonly description: string;

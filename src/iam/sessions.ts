@@ -41,7 +41,7 @@ export interface NewSession {
   readonly attach: readonly string[] | null;
   /** Whether the parent is a user of the deployment or root, who must exist when the key is stored. */
   readonly isOurs?: boolean;
-  /** Called inside of the change. Throws if the request's signer has been revoked. */
+  /** Called inside the change. Throws if the request's signer has been revoked. */
   readonly confirm?: () => void;
 }
 

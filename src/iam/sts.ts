@@ -155,7 +155,7 @@ function demandNotDenied(iam: IamStore, names: readonly string[], request: Sessi
     throw new StsError("AccessDenied", "this user does not have enough permission");
 }
 
-/** Characters of a name: the brake remembers names. */
+/** Maximum name length, because the rate limiter stores names. */
 const LDAP_NAME_MAX = 1024;
 
 export async function assumeRoleWithLdapIdentity(

@@ -71,9 +71,9 @@ export async function putUser(iam: IamWriter, accessKey: string, wanted: UserCha
 }
 
 /**
- * Removes a user with its service accounts, sessions, policies and memberships. It is disabled first, so that it gains
- * nothing when a Deny goes and adds no keys. It is removed last, so that an interrupted removal can be repeated.
- * `demand` is called in each step, and throws if the caller may not remove this user.
+ * Removes a user with its service accounts, sessions, policies and memberships. The user is disabled first, so that it
+ * gains nothing when a Deny is removed and cannot add keys. It is removed last, so that an interrupted removal can be
+ * repeated. `demand` is called at each step, and throws if the caller may not remove this user.
  */
 export async function removeUser(iam: IamWriter, accessKey: string, demand?: () => void): Promise<void> {
   const step = async (change: IamChange): Promise<boolean> => {
@@ -87,7 +87,7 @@ export async function removeUser(iam: IamWriter, accessKey: string, demand?: () 
     return true;
   };
   for (let isDone = false; !isDone; ) isDone = await iam.change(step);
-  // Keys that other nodes made meanwhile have no rights, but they would be listed.
+  // Keys that other nodes made meanwhile have no permissions, but they would be listed.
   await iam.change(async (change) => {
     if (!change.state.identities.user.has(accessKey))
       await inBatches(cleanupOf(change, accessKey, BATCH), (one) => one());

@@ -5,7 +5,7 @@ export class CountedKms implements Kms {
   succeeded = 0;
   /** Requests that the KMS answered with a refusal, for example because a master key does not exist. */
   refused = 0;
-  /** Requests that the KMS did not answer. */
+  /** Requests that the KMS did not respond. */
   failed = 0;
 
   constructor(private readonly inner: Kms) {}

@@ -1,8 +1,8 @@
 /**
- * Kms is the interface to the keeper of the master keys, which never leave it. It makes data keys, returns each in the
- * clear and sealed under a master key, and unseals them. The context is associated data that binds a sealed key to its
- * purpose. Keys have 32 bytes. Errors are KmsError, and no message contains a secret. The implementations are in this
- * folder. Source: docs/format.md §5.13, §7.5.
+ * Kms is the interface to a key management service, whose master keys never leave it. It generates data keys, returns
+ * each both in plaintext and sealed under a master key, and unseals them. The context is associated data that binds a
+ * sealed key to its purpose. Keys have 32 bytes. Errors are KmsError, and no message contains a secret. The
+ * implementations are in this directory. Source: docs/format.md §5.13, §7.5.
  */
 import { OperatingError } from "../core/errors.ts";
 

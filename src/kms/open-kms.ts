@@ -50,7 +50,7 @@ export async function openKms(options: KmsOptions, deps: OpenKmsDeps): Promise<K
   return kms;
 }
 
-/** Refuses settings for a KMS without its main setting. Somebody wants encryption and would not get it. */
+/** Rejects KMS settings whose main setting is missing, because the operator wants encryption and would not get it. */
 function refuseRemains(options: KmsOptions): void {
   const { kesKeyName, kesApiKey, kesCertFile, kesKeyFile } = options;
   if ([kesKeyName, kesApiKey, kesCertFile, kesKeyFile].some((value) => value !== null))

@@ -52,8 +52,8 @@ export interface OpenedIdentities {
   readonly config: ConfigStore;
   readonly envelope: PasswordEnvelope;
   /**
-   * Resolves if the server started while a set was lost, and the set has come back with the configuration of identity
-   * providers. Only a restart brings them into use.
+   * Resolves if the server started while a set was unavailable, and that set has come back with an identity provider
+   * configuration. Applying it needs a restart.
    */
   readonly wantsRestart: Promise<"restart">;
   /** Returns the secret key of a user who may read the metrics. */

@@ -17,11 +17,12 @@ export interface Plan {
   /** null for `*`. */
   readonly columns: readonly OutputColumn[] | null;
   /**
-   * Aggregates to update for each record. If `isAggregated`, the answer is one record after the last one of the input.
+   * Aggregates to update for each record. If `isAggregated`, the output is one record after the last one of the
+   * input.
    */
   readonly aggregates: readonly Aggregate[];
   readonly isAggregated: boolean;
-  /** The most records in the answer. */
+  /** The most records in the output. */
   readonly limit: number;
 }
 

@@ -41,13 +41,13 @@ export interface SelectProgress {
 }
 
 export interface SelectReceiver {
-  /** Takes a block of the answer. */
+  /** Takes a block of the output. */
   records(text: string): Promise<void>;
   /** Called after each piece of the input. */
   progress(progress: SelectProgress): Promise<void>;
 }
 
-/** Runs a statement and passes the answer to `receiver`. Returns the final counts. */
+/** Runs a statement and passes the output to `receiver`. Returns the final counts. */
 export async function selectObject(
   ctx: ObjectContext,
   request: SelectObjectRequest,
@@ -66,7 +66,7 @@ export async function selectObject(
     await ctx.clock.yieldNow();
     signal.throwIfAborted();
   };
-  await yieldNow(); // the drives may answer many selects at once
+  await yieldNow(); // the drives may respond to many selects at once
   const sizeBytes = opened.info.sizeBytes;
   const range = scanRangeOf(request, sizeBytes);
   const run = new SelectRun({

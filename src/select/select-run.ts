@@ -1,6 +1,6 @@
 /**
- * SelectRun evaluates a statement over input that arrives in pieces. It lets other requests run when it has worked for
- * SLICE_MS. It holds a piece of the input, a record and a block of the answer. Throws SelectError.
+ * SelectRun evaluates a statement over input that arrives in pieces. It yields to other requests after working for
+ * SLICE_MS. It holds one piece of the input, one record and one block of the output. Throws SelectError.
  */
 
 import { compileStatement, type Plan } from "./compile.ts";
@@ -31,9 +31,9 @@ export interface SelectRunOptions {
   readonly header: readonly string[] | null;
   readonly nowMs: number;
   readonly elapsedMs: () => number;
-  /** Lets other requests run. Throws if the client has gone. */
+  /** Yields to other requests. Throws if the client has disconnected. */
   readonly yieldNow: () => Promise<void>;
-  /** Takes a block of the answer. */
+  /** Takes a block of the output. */
   readonly emit: (text: string) => Promise<void>;
 }
 
@@ -42,9 +42,9 @@ const BLOCK_CHARACTERS = 64 * 1024;
 const SLICE_MS = 0.5;
 /** If a slice takes longer, the clock is read after each record. */
 const LONG_MS = 2;
-const RECORDS_BETWEEN_LOOKS = 16;
+const RECORDS_PER_CLOCK_READ = 16;
 /** After a record with more steps, the clock is read at once. */
-const STEPS_BETWEEN_LOOKS = 8 * 1024;
+const STEPS_PER_CLOCK_READ = 8 * 1024;
 /**
  * The work that all expressions may do together: STEPS_FREE, and STEPS_PER_CHARACTER for each character of the input. A
  * step is a character that an expression reads.
@@ -64,7 +64,7 @@ export class SelectRun {
   private columns: Columns | null = null;
   private headerDue: boolean;
   private answered = 0;
-  private recordsBetweenLooks = RECORDS_BETWEEN_LOOKS;
+  private recordsPerClockRead = RECORDS_PER_CLOCK_READ;
   private block = "";
   private sliceStarted = 0;
   private stepsLeft = STEPS_FREE;
@@ -134,7 +134,7 @@ export class SelectRun {
       if (this.headerDue) this.begin((this.options.input as CsvSource).header === "USE" ? [...this.row.fields] : null);
       else this.take();
       if (this.block.length >= BLOCK_CHARACTERS) await this.flush();
-      const isDue = looks % this.recordsBetweenLooks === 0 || this.row.spent > STEPS_BETWEEN_LOOKS;
+      const isDue = looks % this.recordsPerClockRead === 0 || this.row.spent > STEPS_PER_CLOCK_READ;
       if (isDue && this.isSliceOver()) await this.pause();
     }
   }
@@ -143,7 +143,7 @@ export class SelectRun {
   private isSliceOver(): boolean {
     const tookMs = this.options.elapsedMs() - this.sliceStarted;
     if (tookMs <= SLICE_MS) return false;
-    this.recordsBetweenLooks = tookMs > LONG_MS ? 1 : Math.min(2 * this.recordsBetweenLooks, RECORDS_BETWEEN_LOOKS);
+    this.recordsPerClockRead = tookMs > LONG_MS ? 1 : Math.min(2 * this.recordsPerClockRead, RECORDS_PER_CLOCK_READ);
     return true;
   }
 

@@ -36,7 +36,7 @@ export interface ConfigStoreOptions {
   readonly parityMax: number;
 }
 
-/** Called inside of a change. Throws if its caller has lost the right to it. */
+/** Called inside a change. Throws if the caller is no longer authorized. */
 export type Confirm = () => void;
 
 export class ConfigStore {
@@ -261,7 +261,7 @@ function encoded(stored: Stored): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(document));
 }
 
-/** Throws if the document is damaged, so that it is not overwritten. */
+/** Throws if the document is damaged, so it is not overwritten. */
 function parsedDocument(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(Buffer.from(bytes).toString("utf8"));

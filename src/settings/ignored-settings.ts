@@ -1,6 +1,6 @@
 /**
- * Which settings that MinIO stored have no effect in this release. `sherd plan` and the start both name them, and
- * docs/format.md §7.8 lists every field. Only names are returned, never values: those may be secrets.
+ * Lists the settings stored by MinIO that have no effect in this release. Both `sherd plan` and startup report them,
+ * and docs/format.md §7.8 lists every field. Only names are returned, never values, which may be secrets.
  */
 import { storedRules } from "../bucket/lifecycle-document.ts";
 import type { BucketMetadataFile } from "../bucket/metadata-format.ts";

@@ -112,7 +112,7 @@ export async function changeServiceAccount(call: AdminCall): Promise<AdminReply>
     ...(status === "" ? {} : { isEnabled: status === "on" || status === "enabled" }),
     ...(expiration === "" ? {} : { expiresNs }),
   };
-  // A restricted key can neither widen its own rights, nor take over another key of its owner.
+  // A restricted key can neither widen its own permissions, nor take over another key of its owner.
   const isTakeover = ({ parentUser }: StoredIdentity): boolean =>
     parentUser !== call.ownUser || call.principal.sessionPolicy !== null;
   const granted = isTakeover(demandServiceAccount(call.context.iam.state, accessKey))

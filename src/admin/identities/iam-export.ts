@@ -35,11 +35,11 @@ const MAPPING_FILES: readonly (readonly [file: string, kind: MappingKind, result
   ["stsuser_mappings.json", "sts", "stsPolicies"],
 ];
 
-/** Exports all identities. The archive contains the secret keys of all users, so the caller needs all rights. */
+/** Exports all identities. The archive contains the secret keys of all users, so the caller needs all permissions. */
 export async function exportIam(call: AdminCall): Promise<AdminReply> {
   demandEverything(call);
   const { state, options } = call.context.iam;
-  // All entries are taken in one turn, so that the files fit each other. They are written in many.
+  // Snapshot all entries synchronously, so that the files are consistent. Serializing them may then yield.
   const writers = new Map<string, () => Promise<string>>();
   const put = <T>(name: string, entries: Iterable<readonly [string, T]>, shown: (value: T) => unknown): void => {
     const taken = [...entries];
@@ -112,7 +112,7 @@ async function imported(call: AdminCall): Promise<Outcome> {
     take: (name: string, value: JsonObject) => Promise<unknown>,
   ): Promise<void> => {
     for (const [name, value] of entriesOf(files.get(FOLDER + file))) {
-      await pace.pause(); // entries that are refused wait for nothing
+      await pace.pause(); // rejected entries would otherwise never yield
       try {
         await take(name, value);
         (outcome.added[result] ??= []).push(name);

@@ -26,7 +26,7 @@ export async function addCannedPolicy(call: AdminCall): Promise<AdminReply> {
   return emptyReply();
 }
 
-/** Stores a policy if the caller has its rights, and those of the policy that it replaces. */
+/** Stores a policy if the caller has its permissions, and those of the policy that it replaces. */
 export async function storePolicy(call: AdminCall, name: string, document: JsonObject): Promise<void> {
   await call.change(async (change) => {
     call.demandNotDenied("CreatePolicy");
@@ -90,7 +90,7 @@ export async function setUserOrGroupPolicy(call: AdminCall): Promise<AdminReply>
   return emptyReply();
 }
 
-/** Two actions mean the same. Either allows, and either denies. */
+/** The two actions are synonyms: either can allow, and either can deny. */
 function demandToAttach(call: AdminCall): void {
   if (!call.may("UpdatePolicyAssociation")) call.demand("AttachUserOrGroupPolicy");
   demandAttachingNotDenied(call);
@@ -142,7 +142,7 @@ async function ldapTarget(call: AdminCall, user: string, group: string): Promise
   return { kind: "sts", name: normalDn(found.dn) };
 }
 
-// ---- who has what
+// ---- policy entities
 
 export async function policyEntities(call: AdminCall): Promise<AdminReply> {
   for (const action of ["ListGroups", "ListUsers", "ListUserPolicies"]) call.demand(action);

@@ -35,7 +35,7 @@ export async function addUser(call: AdminCall): Promise<AdminReply> {
   const granted = isSelf ? null : await bucketStatements(call);
   await call.change(async (change) => {
     call.demand("CreateUser", isSelf);
-    // A caller without admin rights can change its own secret key only.
+    // A caller without admin permissions can change its own secret key only.
     const mayChange = call.may("CreateUser");
     const isEnabled = mayChange && status !== "" ? isEnabledFrom(status) : undefined;
     const known = change.state.identities.user.get(accessKey);

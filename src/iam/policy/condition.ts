@@ -117,7 +117,7 @@ function arn(negated: boolean): Operator {
   };
 }
 
-/** Splits an ARN at its colons, but not inside of a variable such as `${aws:username}`. */
+/** Splits an ARN at its colons, but not inside a variable such as `${aws:username}`. */
 function arnFields(arnText: string): string[] {
   const fields: string[] = [];
   let from = 0;

@@ -1,7 +1,7 @@
 /**
- * Decides whether MinIO can read a bucket policy. A document that it rejects would cost it the bucket's whole metadata.
- * Such a policy is stored under sherd's own key, which MinIO ignores. In doubt the answer is no. Source: docs/s3.md
- * §4.15.
+ * Decides whether MinIO can parse a bucket policy. If it rejects the policy, it loses the bucket's entire metadata.
+ * Such a policy is therefore stored under a sherd-specific key, which MinIO ignores. When in doubt, the policy is
+ * assumed to be unreadable. Source: docs/s3.md §4.15.
  */
 import type { Condition } from "./condition.ts";
 import type { Policy, Statement } from "./policy.ts";

@@ -1,7 +1,7 @@
 /**
- * Refuses new policies with parts that can match nothing. Such a part is a mistake, and in a Deny it leaves open what
- * its author believes closed. Stored policies are not checked, so that those of MinIO keep working. Throws PolicyError.
- * Source: docs/s3.md §4.15.
+ * Rejects new policies with elements that can never match. Such an element is a mistake, and in a Deny it leaves open
+ * what the author believes is closed. Stored policies are not checked, so that MinIO's keep working. Throws
+ * PolicyError. Source: docs/s3.md §4.15.
  */
 import { Glob } from "../../core/formats/glob.ts";
 import { isObject } from "../documents.ts";
@@ -36,7 +36,10 @@ const OTHER_ACTIONS: readonly string[] = [
   ...named("s3express", "CreateSession"),
 ];
 
-/** Keys of AWS that requests here never have are among them: a condition on those means what it means there. */
+/**
+ * Includes AWS keys that requests to sherd never have. A condition on one behaves as it does on AWS when the key is
+ * absent.
+ */
 const CONDITION_KEYS: ReadonlySet<string> = new Set([
   ...named(
     "aws",
@@ -116,7 +119,10 @@ function demandKey(key: string): void {
     throw malformed(`Policy has an invalid condition key ${quoted(key)}`);
 }
 
-/** An Allow that matches nothing is noticed at its first use, and MinIO takes it. A Deny is never noticed. */
+/**
+ * An Allow that matches nothing is noticed on first use, and MinIO accepts it. A Deny that matches nothing is never
+ * noticed.
+ */
 function demandDenial({ actions, actionNames, resources, conditions }: Statement): void {
   for (const key of conditions.flatMap(({ needs }) => needs)) demandKey(key);
   if (resources === null) return;

@@ -33,7 +33,7 @@ export interface Patterns<T> {
 }
 export interface Statement {
   readonly effect: "Allow" | "Deny";
-  /** Names of principals; "*" means everybody. Null in identity policies. */
+  /** Names of principals; "*" means everyone. Null in identity policies. */
   readonly principals: Patterns<string> | null;
   /** Action patterns in lower case. */
   readonly actions: Patterns<Glob>;
@@ -43,8 +43,8 @@ export interface Statement {
   readonly resources: Patterns<PolicyText> | null;
   readonly conditions: readonly Condition[];
   /**
-   * Which actions let an Allow grant admin rights. It depends on the resource: "any action" if it covers everything,
-   * "admin actions" (`admin:…`) if it covers all buckets, "none" if it names buckets.
+   * Which actions let an Allow grant admin permissions. It depends on the resource: "any action" if it covers
+   * everything, "admin actions" (`admin:…`) if it covers all buckets, "none" if it names buckets.
    */
   readonly administersBy: "any action" | "admin actions" | "none";
 }

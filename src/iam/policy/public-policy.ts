@@ -1,5 +1,5 @@
 /**
- * Decides whether a bucket policy is public by AWS's definition: a statement allows something to everybody, and no
+ * Decides whether a bucket policy is public by AWS's definition: a statement allows something to everyone, and no
  * condition restricts it to fixed values of a key that identifies callers.
  */
 import { parseIpRange } from "../../core/formats/ip-range.ts";

@@ -1,6 +1,6 @@
 /**
- * The last part of `sherd plan`: who owns the drives, what a start would do with them, and whether a deployment of
- * MinIO can be taken over. Writes nothing.
+ * The last part of `sherd plan`: who owns the drives, what startup would do with them, and whether a MinIO deployment
+ * can be taken over. Writes nothing.
  */
 import type { Codec } from "../../codec/native.ts";
 import type { DriveFiles } from "../../erasure/read/peek-document.ts";
@@ -70,7 +70,7 @@ export async function planAdvice(pools: readonly PlannedPool[], deps: PlanDeps):
   return advice([...notes, ...takeover.notes], takeover.obstacles, false);
 }
 
-/** Returns a line for each trouble, with the drives that have it. */
+/** Returns one line per problem, listing the drives that have it. */
 function troublesOf(drives: readonly (FoundDrive & { readonly path: string })[]): string[] {
   const troubles = new Set(drives.flatMap(({ trouble }) => (trouble === null ? [] : [trouble])));
   return [...troubles].map((trouble) => {

@@ -1,5 +1,5 @@
 /**
- * Tells from the drives of a MinIO deployment what taking it over would mean: whether it needs a KMS key, which stored
+ * Determines from a MinIO deployment's drives what a takeover would involve: whether it needs a KMS key, which stored
  * settings would have no effect, and what could not be read. Writes nothing, and can run while MinIO serves the drives.
  */
 
@@ -38,14 +38,14 @@ export interface Advice {
   readonly obstacles: readonly string[];
 }
 
-/** Ignored settings without which the server would let in other people than MinIO did. */
+/** Settings that, if ignored, would give access to different callers than MinIO did. */
 const OBSTACLES: ReadonlyMap<string, string> = new Map([
   ["policy_plugin", "authorization uses a policy plug-in (policy_plugin); ignoring it would allow more access"],
   ["policy_opa", "authorization uses an OPA server (policy_opa); ignoring it would allow more access"],
   ["etcd", "users and policies are kept in etcd, where this release does not read them"],
 ]);
 
-/** The newest release of MinIO whose drives were tried. */
+/** The newest MinIO release whose drives have been tested. */
 const TRIED_MS = Date.parse("2025-10-16T00:00:00Z");
 
 export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
@@ -162,7 +162,7 @@ function documentOf(
   return null;
 }
 
-/** A directory is a bucket if at least half of the drives of a set that are there have it, with settings or without. */
+/** A directory is a bucket if at least half of a set's available drives have it, with or without settings. */
 function bucketsOf({ files, sets }: Takeover): string[] {
   const found = sets.flatMap((drives) => {
     const listed = drives.map((drive) => files.names(drive)).filter((names) => names.includes(".minio.sys"));

@@ -1,6 +1,6 @@
 /**
- * Tells from the drives of a MinIO deployment which users and access keys it has, whether the given keys open them, and
- * whose root credentials they need. Writes nothing.
+ * Determines from a MinIO deployment's drives which users and access keys it has, whether the given keys decrypt them,
+ * and which root credentials they need. Writes nothing.
  */
 import { messageOf } from "../../core/message-of.ts";
 import type { ConfigSeal } from "../../iam/config-seal.ts";

@@ -1,6 +1,6 @@
 /**
- * Looks at some objects of each bucket on the drives of a MinIO deployment: which master keys they need, which MinIO
- * wrote them, and whether this release can read them. Writes nothing.
+ * Samples some objects of each bucket on a MinIO deployment's drives: which master keys they need, which MinIO release
+ * wrote them, and whether sherd can read them. Writes nothing.
  */
 import { FormatError } from "../../core/format-error.ts";
 import { type DriveFiles, type PeekedObject, peekObject } from "../../erasure/read/peek-document.ts";
@@ -22,9 +22,9 @@ export interface Sample {
   readonly releaseMs: number | null;
 }
 
-/** Limits for the directories that are looked at: a deployment may have millions. */
-const LOOKS_MAX = 5000;
-const LOOKS_PER_BUCKET = 500;
+/** Limits on the directories that are examined, because a deployment may have millions. */
+const DIRECTORIES_MAX = 5000;
+const DIRECTORIES_PER_BUCKET = 500;
 
 /** `sets`: paths of the drives, by erasure set. `onProgress` is called after each bucket. */
 export function sampleOf(
@@ -52,12 +52,16 @@ class Sampler implements Sample {
   lookAt(bucket: string, drives: readonly string[]): void {
     const drive = drives.find((path) => this.files.names(path).includes(bucket));
     const waiting = drive === undefined ? [] : [bucket];
-    for (let i = 0; waiting.length > 0 && i < LOOKS_PER_BUCKET && this.looks < LOOKS_MAX; i++, this.looks++) {
+    for (
+      let i = 0;
+      waiting.length > 0 && i < DIRECTORIES_PER_BUCKET && this.looks < DIRECTORIES_MAX;
+      i++, this.looks++
+    ) {
       const folder = waiting.shift() as string;
       const names = this.files.names(`${drive}/${folder}`);
       if (names.includes("xl.meta") || names.includes("xl.json"))
         this.note(bucket, folder.slice(bucket.length + 1), drives);
-      else waiting.push(...names.slice(0, LOOKS_PER_BUCKET).map((name) => `${folder}/${name}`));
+      else waiting.push(...names.slice(0, DIRECTORIES_PER_BUCKET).map((name) => `${folder}/${name}`));
     }
   }
 

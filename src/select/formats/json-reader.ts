@@ -32,11 +32,11 @@ export class JsonReader {
   private ended = false;
   private expect: Expect = "value";
   private readonly stack: Frame[] = [];
-  /** Start of the current record, or -1 outside of records. */
+  /** Start of the current record, or -1 outside records. */
   private recordFrom = -1;
   private recordDepth = 0;
   private inString = false;
-  /** Start of the current member name, or -1 outside of names. */
+  /** Start of the current member name, or -1 outside names. */
   private nameFrom = -1;
   private readonly steps: readonly PathStep[];
 

@@ -1,5 +1,5 @@
 /**
- * Formats records of the answer as CSV or JSON. Their length is limited like that of input records.
+ * Formats records of the output as CSV or JSON. Their length is limited like that of input records.
  */
 import { SelectError } from "../values/errors.ts";
 import { csvText, jsonObject, RECORD_CHARACTERS_MAX, type Value } from "../values/value.ts";

@@ -40,7 +40,7 @@ export class ScanRange {
       from += at + this.delimiter.length;
       input = input.subarray(at + this.delimiter.length);
     }
-    // `from` can only be compared before the first record. Later it is inside of a record that began in the range.
+    // `from` can only be compared before the first record. Later it is inside a record that began in the range.
     if (from > this.last && !this.passed) this.finished = true;
     return this.finished ? input.subarray(0, 0) : this.upToEnd(input, from);
   }
@@ -66,7 +66,7 @@ export class ScanRange {
     return input.subarray(0, 0);
   }
 
-  /** Returns bytes that were held back because they could have begun a delimiter. Call it after the last byte. */
+  /** Returns bytes that were held back because they could have begun a delimiter. Call after the last byte. */
   rest(): Uint8Array {
     return this.started && !this.finished ? this.kept : new Uint8Array(0);
   }

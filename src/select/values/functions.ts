@@ -86,7 +86,7 @@ function substring([value, start, length]: readonly Value[]): Value {
   return SURROGATES.test(text) ? [...text].slice(from, to).join("") : text.slice(from, to);
 }
 
-/** Removes characters at one or both ends, by default blanks. */
+/** Removes characters at one or both ends, by default spaces. */
 export function trim(text: string, side: TrimSide, characters: string | null): string {
   const set = new Set(characters === null ? [" "] : [...characters]);
   const parts = SURROGATES.test(text) ? [...text] : text;

@@ -51,7 +51,7 @@ const PAIR = /[\ud800-\udbff][\udc00-\udfff]/g;
 const FIRST_SURROGATE = 0xd800;
 
 /**
- * Represents each character outside of the Basic Multilingual Plane by one unit, so that _ matches it. Lone surrogates
+ * Represents each character outside the Basic Multilingual Plane by one unit, so that _ matches it. Lone surrogates
  * serve as these units, because valid text has none. Each such character of the pattern has its own; all others share
  * the first.
  */

@@ -27,7 +27,7 @@ export class Row {
         "The SQL expression takes too many steps for a record this long.",
       );
   }
-  /** Call it before the next record is evaluated. */
+  /** Call before the next record is evaluated. */
   renew(): void {
     this.spent = 0;
   }

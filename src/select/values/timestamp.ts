@@ -87,7 +87,7 @@ export function partsOf(timestamp: Timestamp): Parts {
 const MS_OF = { day: 86_400_000, hour: 3_600_000, minute: 60_000, second: 1000 } as const;
 
 /**
- * Adds a number of units. If the month has fewer days, the result is its last day. Returns null outside of the years 1
+ * Adds a number of units. If the month has fewer days, the result is its last day. Returns null outside the years 1
  * to 9999.
  */
 export function dateAdd(part: DatePart, quantity: number, timestamp: Timestamp): Timestamp | null {

@@ -13,7 +13,7 @@ export type Struct = ReadonlyMap<string, Value>;
 export type List = readonly Value[];
 export type Value = undefined | null | boolean | number | bigint | string | Float | Timestamp | List | Struct;
 
-/** Longest record in the input or the answer. */
+/** Longest record in the input or the output. */
 export const RECORD_CHARACTERS_MAX = 1024 * 1024;
 const INT64_MAX = 2n ** 63n - 1n;
 const INT64_MIN = -(2n ** 63n);
@@ -26,7 +26,7 @@ export function integer(value: bigint): number | bigint | null {
 }
 
 /**
- * Parses an integer with an optional sign and blanks around. Returns null if the text is none, or if it needs more than
+ * Parses an integer with an optional sign and spaces around. Returns null if the text is none, or if it needs more than
  * 64 bits.
  */
 export function parseInteger(text: string): number | bigint | null {
