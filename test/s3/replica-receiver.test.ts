@@ -226,7 +226,7 @@ describe("versions", () => {
     const sent = new Sent();
     const crc = Buffer.alloc(4);
     crc.writeUInt32BE(Bun.hash.crc32("part 2part 5"));
-    const checksum = { "x-amz-checksum-algorithm": "CRC32", "x-amz-checksum-crc32": crc.toString("base64") };
+    const checksum = { "x-amz-checksum-crc32": crc.toString("base64") };
     expect((await sent.upload(checksum, { ...checksum, "x-minio-source-etag": "e-2" })).status).toBe(200);
     expect(await sent.change(tags("a=1", 11))).toBe(200);
     const { text, headers } = await sent.get();

@@ -2,7 +2,7 @@
  * Handlers for the writes that sherd or MinIO replicates to this server. They are S3's requests with `?versionId` and
  * the headers of call/replica.ts. Source: docs/s3.md §4.18.
  */
-import { checksumAlgorithmOf } from "../../codec/checksum.ts";
+import { CHECKSUM_ALGORITHMS, checksumAlgorithmOf } from "../../codec/checksum.ts";
 import { bucketOf, type ObjectContext } from "../../object/context/context.ts";
 import { opaqueEtag } from "../../object/context/object-key.ts";
 import type { ChecksumName, ChecksumType } from "../../object/context/types.ts";
@@ -76,7 +76,9 @@ export async function replicateObject(call: Call): Promise<Reply> {
 }
 
 export async function replicateUpload(call: Call): Promise<Reply> {
-  const checksumAlgorithm = checksumNameFrom(call.parameter("x-amz-checksum-algorithm"));
+  // Some releases of MinIO send the checksum without naming its algorithm.
+  const implied = CHECKSUM_ALGORITHMS.find(({ header }) => call.parameter(header))?.name;
+  const checksumAlgorithm = checksumNameFrom(call.parameter("x-amz-checksum-algorithm") ?? implied);
   const request = { ...newReplica(call, true), checksumAlgorithm, checksumType: typeOf(call, checksumAlgorithm) };
   return uploadCreated(call, await createReplicaUpload(call.objects, request));
 }
@@ -170,10 +172,11 @@ function settingsFrom(call: Call): SentSettings {
   };
 }
 
-/** MinIO sends no type. Only a composite checksum ends with the number of its parts. */
+/** MinIO may send no type. Only a composite checksum ends with the number of its parts. */
 function typeOf(call: Call, algorithm: ChecksumName | null): ChecksumType | null {
+  if (algorithm === null) return null;
   const named = checksumTypeFrom(call.parameter("x-amz-checksum-type"));
-  if (named !== null || algorithm === null) return named;
+  if (named !== null) return named;
   const { header, multipartTypes } = checksumAlgorithmOf(algorithm);
   const value = call.parameter(header) ?? "";
   return value !== "" && !/-\d+$/.test(value) && multipartTypes.includes("FULL_OBJECT") ? "FULL_OBJECT" : null;
