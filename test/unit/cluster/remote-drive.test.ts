@@ -197,7 +197,7 @@ test("a node is asked a question, and every question ends", async () => {
     if (text === "hang") await never();
     return new TextEncoder().encode(`${text} of ${from}`);
   });
-  expect(await ask("request")).toBe("question of n1:9000");
+  expect(await ask("request")).toBe("request of n1:9000");
   expect(await ask("throw")).toBe("Faulty: it cannot be read");
   const hanging = Array.from({ length: 64 }, () => ask("hang"));
   expect(await ask("one more")).toBe("Faulty: 64 requests are already in flight");

@@ -230,7 +230,7 @@ test("a key that another program changed keeps the newer version, and a warning 
   const again = await openDrive(crashed, { warn: (message) => warnings.push(message) });
   const tags = await Promise.all(["same", "newer", "older", "applied"].map((path) => tagAt(again, path)));
   expect(tags).toEqual(["second", "foreign", "second", "second"]);
-  expect(warnings.filter((w) => w.includes("newer") && w.includes("stays"))).toHaveLength(1);
+  expect(warnings.filter((w) => w.includes("newer") && w.includes("is kept"))).toHaveLength(1);
   expect(warnings).toHaveLength(2);
   await again.flush();
   expect(await tagAt(again, "newer")).toBe("foreign");
