@@ -108,13 +108,13 @@ export class CallClient implements LinkUser {
     this.link.close(reason);
   }
 
-  get isSilent(): boolean {
+  get isUnresponsive(): boolean {
     return !this.link.isOpen || this.missedHeartbeats >= MISSED.hanging;
   }
 
   stateOf(drive: number): DriveState {
     if (!this.link.isOpen) return "faulty";
-    if (this.isSilent) return "suspect";
+    if (this.isUnresponsive) return "suspect";
     return this.states[drive] ?? "faulty";
   }
 
@@ -303,7 +303,7 @@ class PendingCall implements Watched {
   late(): void {
     const { promise, resolve } = Promise.withResolvers<void>();
     const error = new DriveError("Timeout", `${this.name} timed out`);
-    error.letsGo = promise;
+    error.buffersFreed = promise;
     this.free = resolve;
     this.client.cancel(this.sent.id);
     this.sent.resolve(bad(error));

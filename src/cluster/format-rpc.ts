@@ -85,6 +85,7 @@ export interface OwnPlaces {
   prepareFormat(at: DrivePlace, format: DriveFormat): Promise<string | null>;
 }
 
+/** Registers the handlers through which peers read and prepare the formats of this node's drives. */
 export function serveFormatRpcs(peers: Peers, own: OwnPlaces): void {
   peers.answer(PEER_TOPIC.readFormat, async (request) => {
     const reading = await own.readFormat(readFrom(place, request));

@@ -133,7 +133,7 @@ export function serveNodeCall(
   begin();
   const respond = (files: Copied): void => {
     if (files === null) call.answered(DONE);
-    else if (!call.answeredWithBulk(files)) room.give(files);
+    else if (!call.completeWithBulk(files)) room.give(files);
   };
   const copied = copier.copy(drives, key, fileBytes);
   if (copied instanceof Promise) copied.then(respond, call.failed);

@@ -94,7 +94,7 @@ export class PeerNode implements Peer {
   }
   /** Whether the host responds over a direct link. */
   get isDirect(): boolean {
-    return this.via === null && this.remote.calls?.isSilent === false;
+    return this.via === null && this.remote.calls?.isUnresponsive === false;
   }
   /** Resolves when the host was dialled once. */
   get tried(): Promise<void> {

@@ -45,6 +45,7 @@ export interface ClusterKey {
 /** One or two keys: while a secret is changed, the new one and the old. */
 export type ClusterKeys = readonly [ClusterKey, ClusterKey?];
 
+/** Derives a 32-byte cluster key from a secret with scrypt, off the JavaScript thread. */
 export function clusterKey(secret: string, isOfRoot = false): Promise<ClusterKey> {
   return new Promise((resolve, reject) => {
     scrypt(secret, "sherd cluster", BYTES, HARD, (error, bytes) =>

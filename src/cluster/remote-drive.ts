@@ -7,7 +7,7 @@ import { FormatError } from "../core/format-error.ts";
 import { Semaphore } from "../core/semaphore.ts";
 import {
   type Change,
-  type CommitAnswer,
+  type CommitResponse,
   type CommitTerms,
   type Drive,
   type DriveCalls,
@@ -15,11 +15,11 @@ import {
   type DriveNode,
   type DriveOutcome,
   type DriveState,
-  letGo,
   type ObjectPath,
   type ShardFile,
   type Frame as ShardFrame,
   type ShardWriter,
+  whenBuffersFreed,
 } from "../storage/drive/drive.ts";
 import {
   type CallName,
@@ -32,7 +32,7 @@ import type { DriveMaintenance } from "../storage/drive/drive-maintenance.ts";
 import type { CallClient, Request } from "./call-client.ts";
 import type { Lanes } from "./node-calls.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./wire/call-shapes.ts";
-import { change, commitAnswer, terms } from "./wire/commit-shapes.ts";
+import { change, commitResponse, terms } from "./wire/commit-shapes.ts";
 import { BULK_BYTES_MAX, DATA_CALL, framesRequest, stagedFile, WINDOW_BYTES } from "./wire/data-calls.ts";
 import type { Frame } from "./wire/frame.ts";
 import { objectPath } from "./wire/name-shapes.ts";
@@ -83,8 +83,8 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   get state(): DriveState {
     return this.lanes.data?.isOpen === true ? (this.lanes.calls?.stateOf(this.number) ?? "faulty") : "faulty";
   }
-  get isSilent(): boolean {
-    return this.lanes.calls?.isSilent !== false || this.lanes.data?.isSilent !== false;
+  get isUnresponsive(): boolean {
+    return this.lanes.calls?.isUnresponsive !== false || this.lanes.data?.isUnresponsive !== false;
   }
 
   override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): Result {
@@ -102,7 +102,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   }
 
   /** A large inline shard travels as bulk, so that neither side copies it into fields and out of them. */
-  override commit(key: ObjectPath, changed: Change, at: CommitTerms): Promise<DriveOutcome<CommitAnswer>> {
+  override commit(key: ObjectPath, changed: Change, at: CommitTerms): Promise<DriveOutcome<CommitResponse>> {
     let sent = changed;
     let bulk: Uint8Array | null = null;
     if (changed.kind === "put" && changed.data.kind === "inline" && isBulky(changed.data.bytes)) {
@@ -120,7 +120,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
         change.write(to, sent);
         terms.write(to, at);
       },
-      read: readCommitAnswer,
+      read: readCommitResponse,
     });
   }
 
@@ -179,7 +179,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
 
   async sendInWindow<T>(lane: CallClient | null, bytes: number, request: Request<T>): Promise<DriveOutcome<T>> {
     const outcome = await this.send(lane, request);
-    const free = letGo(outcome);
+    const free = whenBuffersFreed(outcome);
     if (free === undefined) this.window.release(bytes);
     else free.then(() => this.window.release(bytes), broken);
     return outcome;
@@ -251,8 +251,8 @@ function isBulky({ length }: Uint8Array): boolean {
   return length > BULKY_FROM_BYTES && length <= BULK_BYTES_MAX;
 }
 
-function readCommitAnswer({ fields }: Frame): CommitAnswer {
-  return commitAnswer.read(fields);
+function readCommitResponse({ fields }: Frame): CommitResponse {
+  return commitResponse.read(fields);
 }
 
 function fill(frames: readonly ShardFrame[], region: Uint8Array | null, total: number): void {

@@ -1,8 +1,9 @@
 /**
  * SealedConnection encrypts and authenticates a connection between nodes that has no TLS (ADR 0068). Each write becomes
- * records, so the small frames of one turn share one tag. A record that was changed, dropped, repeated or reordered
- * closes the connection before any of its bytes is passed on.
- *   record: u32 bytes of the ciphertext (big-endian) | ciphertext | tag of 16 bytes
+ * records, so the small frames of one event-loop tick share one tag. A record that was changed, dropped, repeated or
+ * reordered closes the connection before any of its bytes is passed on.
+ *
+ * A record is: u32 bytes of the ciphertext (big-endian) | ciphertext | tag of 16 bytes.
  */
 import { createHmac } from "node:crypto";
 import type { Connection, ConnectionEnd } from "../sys/connection.ts";
@@ -199,7 +200,7 @@ export class SealedConnection implements Connection, ConnectionEnd {
   }
 }
 
-/** Returns the whole size of the record at `at`, or null if its length does not lie before `end`. */
+/** Returns the total size of the record at `at`, or null if its length field does not end before `end`. */
 function recordSize(source: Uint8Array, at: number, end: number): number | null {
   if (end - at < LENGTH_BYTES) return null;
   let length = 0;

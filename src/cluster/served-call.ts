@@ -44,7 +44,7 @@ export class ServedCall implements CommitWaiter {
   }
 
   /** False: the bulk stays with the caller. */
-  answeredWithBulk(bulk: Uint8Array): boolean {
+  completeWithBulk(bulk: Uint8Array): boolean {
     if (this.isCancelled) {
       this.answered({ ok: true, value: undefined });
       return false;
@@ -64,6 +64,7 @@ export class ServedCall implements CommitWaiter {
   };
 }
 
+/** Fails a call whose stamp is out of range (storage/drive/stamp-range.ts) with "Denied". */
 export function refuseStamp(call: ServedCall): void {
   call.answered(bad(new DriveError("Denied", "stamp out of range: before 1970, or centuries ahead")));
 }

@@ -5,7 +5,13 @@
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
 import type { SpareBuffers } from "../core/memory/spare-buffers.ts";
-import { type Drive, DriveError, type DriveOutcome, letGo, type ShardWriter } from "../storage/drive/drive.ts";
+import {
+  type Drive,
+  DriveError,
+  type DriveOutcome,
+  type ShardWriter,
+  whenBuffersFreed,
+} from "../storage/drive/drive.ts";
 import { PAGE_BYTES } from "../sys/disk.ts";
 import type { ServedCall } from "./served-call.ts";
 import { BULK_BYTES_MAX, DATA_CALL, framesRequest, HASH_BYTES, stagedFile } from "./wire/data-calls.ts";
@@ -147,7 +153,7 @@ export class ServedFiles {
       return { slot: region.subarray(end - length, end), offset: offsets[i] as number };
     });
     drive.readFrames(file, frames).then((outcome) => {
-      if (outcome.ok && call.answeredWithBulk(region)) return;
+      if (outcome.ok && call.completeWithBulk(region)) return;
       this.giveWhenFree(region, outcome);
       if (!outcome.ok) call.answered(outcome);
     }, call.failed);
@@ -155,7 +161,7 @@ export class ServedFiles {
 
   /** A hung drive may still read or write the region. */
   private giveWhenFree(region: Uint8Array, outcome: DriveOutcome<unknown>): void {
-    const free = letGo(outcome);
+    const free = whenBuffersFreed(outcome);
     if (free === undefined) this.room.give(region);
     else free.then(() => this.room.give(region), this.failed);
   }

@@ -20,6 +20,7 @@ export function framedFileBytes(partBytes: number, blockBytes: number, k: number
   return shardFileBytes(partBytes, blockBytes, k) + HASH_BYTES * Math.ceil(partBytes / blockBytes);
 }
 
+/** The byte offset of a block's frame in a shard file. `block` counts from 0. */
 export function frameOffset(block: number, blockBytes: number, k: number): number {
   return block * (HASH_BYTES + shardBytesOf(blockBytes, k));
 }

@@ -279,6 +279,7 @@ const MULTIPART = 64;
 const INCLUDES_PARTS = 128;
 const FULL_OBJECT = 512;
 
+/** Encodes the records of one metadata entry. Source: docs/format.md §5.11. */
 export function encodeChecksumRecords(records: readonly ChecksumRecord[]): Uint8Array {
   const out: number[] = [];
   for (const record of records) {
@@ -367,7 +368,7 @@ class RecordReader {
     throw new ChecksumError("MalformedChecksumRecord", "a number of the checksum record is too long");
   }
 
-  /** Returns a copy, because the record may lie in a buffer that is reused. */
+  /** Returns a copy, because the record's buffer may be reused. */
   take(count: number): Uint8Array {
     this.demand(count);
     this.at += count;

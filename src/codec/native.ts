@@ -212,7 +212,7 @@ export class Codec {
     this.symbols.sherd_limit_unsent(descriptor, bytes);
   }
 
-  /** The one Glance of this thread. */
+  /** This thread's MetaComparer. */
   get metaComparer(): MetaComparer {
     this.knownComparer ??= new MetaComparer(this);
     return this.knownComparer;

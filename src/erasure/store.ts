@@ -45,7 +45,7 @@ export interface StoredVersion {
   readonly dataDir: string;
   readonly dataShards: number;
   readonly parityShards: number;
-  /** True if the data lie in xl.meta. */
+  /** True if the data is stored in xl.meta. */
   readonly isInline: boolean;
   /** The number of versions of the key, without free versions. */
   readonly versionCount: number;
@@ -356,8 +356,8 @@ export interface Store {
   completeUpload(request: CompleteRequest): Promise<Committed>;
   abortUpload(ref: UploadRef): Promise<void>;
   /**
-   * Aborts the uploads of a bucket that `isDoomed` picks. Every upload of the store is read for that, so it goes on in
-   * the background after two seconds. Never throws: what it misses is removed as a stale upload.
+   * Aborts the uploads of a bucket that `isDoomed` picks. That reads every upload of the store, so it continues in the
+   * background after two seconds. Never throws: what it misses is removed as a stale upload.
    */
   abortUploads(bucket: string, isDoomed: (upload: UploadState) => boolean): Promise<void>;
 }

@@ -23,7 +23,7 @@ export interface Pass {
   readonly signal: AbortSignal;
   /** The job adds to `found` and keeps `firstSeen`. The other fields belong to the runner. */
   readonly status: JobStatus;
-  /** Waits until so many more operations and bytes are allowed, and counts the bytes. Throws on abort. */
+  /** Waits until this many more operations and bytes are allowed, and counts the bytes. Throws on abort. */
   pace(operations: number, bytes?: number): Promise<void>;
 }
 
@@ -57,7 +57,7 @@ export interface Job {
   begin?(pass: Pass): Promise<void> | void;
   /** The entries after the cursor in `pass.status`. Default: every object of the set. An error suspends the pass. */
   entries?(pass: Pass): Iterable<Entry> | AsyncIterable<Entry>;
-  /** Must be idempotent. If it throws, the key is retried with backoff and the pass goes on. */
+  /** Must be idempotent. If it throws, the key is retried with backoff and the pass continues. */
   visit(entry: Entry, pass: Pass): Promise<void>;
   /** Called after the last entry. If it throws, it is called again before the pass counts as ended. */
   end?(pass: Pass): Promise<void> | void;

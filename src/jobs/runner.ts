@@ -22,9 +22,9 @@ export interface JobKind {
   /** Names the job in logs and metrics, and the folder of its status. */
   readonly name: string;
   /**
-   * "leased": the node that holds the set's lease runs it, and another goes on from its status. "node": every node runs
-   * it, with a status of its own. "memory": as "node", but the job has its own durable list of work; the status is not
-   * saved and failed keys are not retried.
+   * "leased": the node that holds the set's lease runs it, and its successor resumes from its status. "node": every
+   * node runs it, with its own status. "memory": as "node", but the job has its own durable list of work; the status is
+   * not saved and failed keys are not retried.
    */
   readonly scope: "leased" | "node" | "memory";
   /** How often `Job.due` is polled. */

@@ -54,6 +54,7 @@ export function emptyStatus(): JobStatus {
   return STATUS.parse({ round: 0 });
 }
 
+/** The status of a new pass. Failed keys, `firstSeen` and the previous pass's totals carry over. */
 export function nextPass(last: JobStatus, id: string, nowMs: number): JobStatus {
   const { round, keys, operations, endedMs, failed, firstSeen } = last;
   const previous = { lastKeys: keys, lastOperations: operations, lastEndedMs: endedMs };
@@ -91,6 +92,7 @@ export async function loadStatus(set: ErasureSet, note: string): Promise<JobStat
   return best;
 }
 
+/** Writes the status to every drive of the set, best effort: drives that fail are ignored. */
 export async function saveStatus(set: ErasureSet, note: string, status: JobStatus): Promise<void> {
   status.saves++;
   const bytes = new TextEncoder().encode(`${JSON.stringify(status)}\n`);

@@ -7,7 +7,7 @@ import { framedFileBytes } from "../../src/codec/bitrot.ts";
 import { loadCodec } from "../../src/codec/native.ts";
 import type {
   Change,
-  CommitAnswer,
+  CommitResponse,
   CommitTerms,
   DataSource,
   Drive,
@@ -81,7 +81,7 @@ export function terms(stamp: Stamp, more: Partial<CommitTerms> = {}): CommitTerm
 }
 
 /** "accepted", or the reason of the refusal. */
-export function said(answer: CommitAnswer): string {
+export function said(answer: CommitResponse): string {
   return answer.accepted ? "accepted" : answer.reason;
 }
 

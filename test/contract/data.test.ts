@@ -455,13 +455,13 @@ for (const maker of DRIVE_MAKERS) {
       expect(await names(drive, "a/key")).toContain("below/");
       expect(codeOf(await drive.readDirectory("bucket", "none"))).toBe("NotFound");
       expect(codeOf(await drive.readDirectory("nowhere", ""))).toBe("NotFound");
-      const look = must(await drive.look(KEY));
+      const look = must(await drive.readWithChildren(KEY));
       expect({ stamp: look.state.stamp, directories: look.directories }).toEqual({
         stamp: 10n,
         directories: ["below"],
       });
-      expect(must(await drive.look({ bucket: "bucket", path: "none" })).directories).toEqual([]);
-      expect(must(await drive.look({ bucket: "bucket", path: "a" })).directories).toEqual(["key"]);
+      expect(must(await drive.readWithChildren({ bucket: "bucket", path: "none" })).directories).toEqual([]);
+      expect(must(await drive.readWithChildren({ bucket: "bucket", path: "a" })).directories).toEqual(["key"]);
     });
 
     on("a directory of more names than one buffer holds is listed whole", async (drive) => {

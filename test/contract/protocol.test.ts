@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import {
   type Change,
-  type CommitAnswer,
+  type CommitResponse,
   type CommitTerms,
   type Drive,
   type DriveOutcome,
@@ -94,7 +94,7 @@ for (const maker of DRIVE_MAKERS) {
       async (drive) => {
         const { local } = drive;
         if (local === null) return;
-        let told: DriveOutcome<CommitAnswer>[] = [];
+        let told: DriveOutcome<CommitResponse>[] = [];
         const now = async (
           change: Change,
           stamp: Stamp,
@@ -105,7 +105,7 @@ for (const maker of DRIVE_MAKERS) {
           const { promise, resolve } = Promise.withResolvers<void>();
           told = [];
           const waiter = {
-            answered(outcome: DriveOutcome<CommitAnswer>): void {
+            answered(outcome: DriveOutcome<CommitResponse>): void {
               told.push(outcome);
               resolve();
             },
@@ -116,7 +116,7 @@ for (const maker of DRIVE_MAKERS) {
           }
           expect(told).toEqual([]);
           await promise;
-          return said(must(told[0] as DriveOutcome<CommitAnswer>));
+          return said(must(told[0] as DriveOutcome<CommitResponse>));
         };
         await settled(drive, 10n, "old");
         expect(await now(put(20n, "new"), 20n)).toBe("accepted");

@@ -55,7 +55,7 @@ export interface Terms {
   readonly promised: Stamp | null;
   readonly settles: readonly Stamp[];
 }
-export interface CommitAnswer {
+export interface CommitResponse {
   readonly vote: "accepted" | "doubt" | "stale" | "prior" | "missing";
   readonly highest: Stamp;
 }
@@ -101,7 +101,7 @@ export class Drive {
     return { stamp: cur.stamp, versions: cur.versions, prev, promised, fastQuorum };
   }
 
-  commit(change: Change, terms: Terms): CommitAnswer {
+  commit(change: Change, terms: Terms): CommitResponse {
     const highest = Math.max(this.promised, this.cur.stamp);
     this.asked.push({ stamp: terms.stamp, change });
     if (this.accepted.includes(terms.stamp)) return { vote: "accepted", highest };
@@ -113,7 +113,7 @@ export class Drive {
     return { vote: refusal ?? (versions === null ? "missing" : "accepted"), highest };
   }
 
-  private refusal({ stamp, prior, promised }: Terms, highest: Stamp): CommitAnswer["vote"] | null {
+  private refusal({ stamp, prior, promised }: Terms, highest: Stamp): CommitResponse["vote"] | null {
     if (this.prev !== null && this.plant !== "commit-over-doubt") return "doubt";
     if (stamp <= highest) return "stale";
     if (prior !== null && prior !== this.cur.stamp) return "prior";

@@ -2,7 +2,7 @@
  * How a coordinator commits one change (docs/protocol.md §3.1, §3.6). The code is
  * src/erasure/protocol/commit-version.ts and src/erasure/protocol/write-outcome.ts.
  */
-import type { Change, CommitAnswer, Fenced, Stamp, State, Terms, Version } from "./drive.ts";
+import type { Change, CommitResponse, Fenced, Stamp, State, Terms, Version } from "./drive.ts";
 import { allOf, count, fastRule, half, hasCopy, highestOf, holdersMin, isLevel, type Reading } from "./judge.ts";
 import { look } from "./read.ts";
 import { fenceAll, mayRollForward, precommit, resolve, settleAll } from "./resolve.ts";
@@ -80,9 +80,9 @@ function* broadcast(
   plan: Plan,
   stamp: Stamp,
   settles: readonly Stamp[],
-): Steps<{ readonly votes: readonly Vote[]; readonly answers: Answers<CommitAnswer> }> {
+): Steps<{ readonly votes: readonly Vote[]; readonly answers: Answers<CommitResponse> }> {
   const conditions = by.world.drives.map((_, position) => conditionFor(by, plan, position));
-  const voteOf = (answer: CommitAnswer | undefined, position: number): Vote => {
+  const voteOf = (answer: CommitResponse | undefined, position: number): Vote => {
     if (answer === undefined) return conditions[position] === null ? "untouched" : "unknown";
     return answer.vote === "accepted" || (answer.vote === "missing" && plan.removes !== null) ? answer.vote : "refused";
   };

@@ -13,7 +13,7 @@ import { runOnce } from "../../jobs/job-run.ts";
 import { bucketsOfSet } from "../../jobs/set-buckets.ts";
 import type { Log } from "../../observe/log.ts";
 import type { ObjectPath } from "../../storage/drive/drive.ts";
-import { decodeKey, ESCAPED, encodeKey, isEscaped, keptAs, pathOf } from "../../storage/drive/key-path.ts";
+import { decodeKey, ESCAPED, encodeKey, fromStored, isEscaped, pathOf } from "../../storage/drive/key-path.ts";
 import { SYSTEM_BUCKET, SYSTEM_PATHS } from "../../storage/drive/paths.ts";
 import type { HealStore } from "./drive-healer.ts";
 import { forgetLost } from "./lost-records.ts";
@@ -150,7 +150,7 @@ class PathHeal {
     if (bucket !== SYSTEM_BUCKET) directories.push(ESCAPED);
     for (const directory of directories) {
       const enters = (path: string): boolean =>
-        directory === ESCAPED || (!isEscaped(keptAs({ bucket, path }).path) && isWanted(path));
+        directory === ESCAPED || (!isEscaped(fromStored({ bucket, path }).path) && isWanted(path));
       const walk = { bucket, directory, after: "", pace: this.pace, readsAtOnce: KEYS_AT_ONCE, enters };
       for await (const { key, isObject } of walkSet(set, walk))
         if (isObject && key.path !== own.path && isWanted(decodeKey(key.path))) yield { key };

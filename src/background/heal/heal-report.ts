@@ -105,6 +105,7 @@ export interface HealReportsOptions {
   readonly clock: Clock;
 }
 
+/** True if the drive has hints, or needs a comparison or a rebuild. */
 export function isBehind({ hintCount, needsComparison, needsRebuild }: DriveReport): boolean {
   return hintCount > 0 || needsComparison || needsRebuild;
 }

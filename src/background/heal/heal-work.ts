@@ -16,7 +16,7 @@ export interface HealWork {
 
 export const NO_WORK: HealWork = { ms: 0, done: 0, failed: 0, bytes: 0, retries: 0, bucket: "", key: "" };
 
-/** Counts work while it goes on. */
+/** Counts work in progress. */
 export class WorkCounter {
   done = 0;
   failed = 0;

@@ -6,7 +6,7 @@
 import type { DriveCalls, DriveOutcome, PartAttempts } from "../../storage/drive/drive.ts";
 import type { DriveMaintenance, QuarantinedVersion } from "../../storage/drive/drive-maintenance.ts";
 import type { BucketUsage } from "../../storage/drive/usage.ts";
-import { change, commitAnswer, fenceAnswer, keyState, terms } from "./commit-shapes.ts";
+import { change, commitResponse, fenceResponse, keyState, terms } from "./commit-shapes.ts";
 import {
   changedKey,
   name,
@@ -74,9 +74,9 @@ const quarantined = record<QuarantinedVersion>({
 /** Numbers are never reused: two versions run side by side during an update. */
 export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } = {
   read: { number: 1, args: [objectPath], response: keyState },
-  commit: { number: 2, args: [changedKey, change, terms], response: commitAnswer },
+  commit: { number: 2, args: [changedKey, change, terms], response: commitResponse },
   settle: { number: 3, args: [objectPath, nanoseconds], response: nothing },
-  fence: { number: 4, args: [objectPath, nanoseconds], response: fenceAnswer },
+  fence: { number: 4, args: [objectPath, nanoseconds], response: fenceResponse },
   rollBack: { number: 5, args: [objectPath, nanoseconds, nanoseconds], response: flag },
   rollForward: { number: 6, args: [changedKey, nanoseconds, nanoseconds, change], response: flag },
   precommit: { number: 16, args: [changedKey, nanoseconds, nanoseconds], response: flag },
@@ -125,7 +125,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   usage: { number: 31, args: [name], response: nullable(usage) },
   usageSum: { number: 34, args: [list(name)], response: nullable(usage) },
   readDirectory: { number: 32, args: [name, pathOrNone], response: list(entry) },
-  look: { number: 33, args: [objectPath], response: record({ state: keyState, directories: list(text) }) },
+  readWithChildren: { number: 33, args: [objectPath], response: record({ state: keyState, directories: list(text) }) },
   removals: {
     number: 39,
     args: [name, nullable(text)],

@@ -3,10 +3,10 @@ import { FormatError } from "../../core/format-error.ts";
 import type { MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
 import type {
   Change,
-  CommitAnswer,
+  CommitResponse,
   CommitTerms,
   DataSource,
-  FenceAnswer,
+  FenceResponse,
   KeyState,
   PutChange,
   Stamp,
@@ -94,6 +94,7 @@ export const change: Shape<Change> = shape(
   (from) => readChange(from, new ReceivedPuts(), null),
 );
 
+/** Decodes a change. `bulk`: the frame's payload, which carries large inline data. Throws FormatError. */
 export function readChange(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8Array | null): Change {
   const kind = from.uint();
   if (kind === CHANGE.put) return readPut(from, puts, bulk);
@@ -158,7 +159,7 @@ export const terms: Shape<CommitTerms> = shape(
 const REASONS = ["stale", "doubt", "prior", "missing"] as const;
 const ACCEPTED = { accepted: true } as const;
 
-export const commitAnswer: Shape<CommitAnswer> = shape(
+export const commitResponse: Shape<CommitResponse> = shape(
   (to, answer) => {
     if (answer.accepted) {
       to.nil();
@@ -201,7 +202,7 @@ export const keyState: Shape<KeyState> = shape(
   },
 );
 
-export const fenceAnswer: Shape<FenceAnswer> = shape(
+export const fenceResponse: Shape<FenceResponse> = shape(
   (to, { promised, state }) => {
     flag.write(to, promised);
     keyState.write(to, state);

@@ -36,6 +36,7 @@ export function writeError(to: MsgpackWriter, { message, detail }: DriveError): 
   }
 }
 
+/** Decodes a refusal. `number`: the frame's number, which is the error code. Throws FormatError. */
 export function readError(number: number, from: MsgpackReader): DriveError {
   const code = CODES.get(number);
   if (code === undefined) throw new FormatError(`unknown error code ${number}`);

@@ -143,11 +143,10 @@ SHERD_API int32_t sherd_set_backlog(int32_t descriptor, int32_t connections);
 /* Sets how many unsent bytes the kernel takes for a TCP socket; 0 = its default. Returns 0 or -errno. */
 SHERD_API int32_t sherd_limit_unsent(int32_t descriptor, int32_t bytes);
 
-/* glance.c — finds inline data in `count` xl.meta files of one key; file i has bytes[i] bytes at slots + i * stride.
-   Returns 1 if each file has one version and they differ only in the shard's number, else 0: a full parser has to
-   read them.
-   `out` gets pairs of offset (from `slots`) and length: [0] header, [2] body and [4] key of the inline data in the
-   first file, and for file i [6 + 3 i] its inline data. [8 + 3 i] is its shard's number, 0 if the files do not
-   differ. */
+/* meta-comparer.c — finds inline data in `count` xl.meta files of one key; file i has bytes[i] bytes at slots + i *
+ * stride. Returns 1 if each file has one version and they differ only in the shard number, else 0: a full parser has
+ * to read them. `out` gets pairs of offset (from `slots`) and length: [0] header, [2] body and [4] key of the inline
+ * data in the first file, and for file i [6 + 3 i] its inline data. [8 + 3 i] is its shard number, 0 if the files do
+ * not differ. */
 SHERD_API int32_t sherd_glance(const uint8_t *slots, uint64_t stride, const uint32_t *bytes, uint32_t count,
                                uint32_t *out);

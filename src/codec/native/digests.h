@@ -24,8 +24,8 @@ enum digest_flag {
     DIGEST_XXHASH128 = 512,
 };
 
-/* Instructions that an ISA does not imply, queried once. Those for wide registers count only in tiers that have such
- * registers, so that sherd_init(0) selects portable code here too. */
+/* Instructions that an ISA level does not imply, queried once. Those for wide registers count only at levels that
+ * have such registers, so that sherd_init(0) selects portable code here too. */
 enum cpu_feature {
     FEATURE_SHA = 1,
     FEATURE_PCLMUL = 2,

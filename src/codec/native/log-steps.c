@@ -61,8 +61,7 @@ static int make_parent(const char *path, uint64_t base) {
     return (uint64_t)(slash - path) <= base ? 0 : make_path(parent, base);
 }
 
-/* Writes one xl.meta from the log to its place. A concurrent removal may take the folder away: then it is made
-   again. */
+/* Writes one xl.meta from the log into the tree. Recreates the directory if a concurrent removal deletes it. */
 int place_file(int source, const char *path, const struct place *to) {
     uint8_t small[16 * 1024], *bytes = to->bytes <= sizeof small ? small : malloc(to->bytes);
     if (!bytes) return ENOMEM;

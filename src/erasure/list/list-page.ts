@@ -43,6 +43,7 @@ class NoIndex extends Error {}
 /** Thrown when a drive hangs. The listing restarts, and queries that drive last. */
 class SlowIndex extends Error {}
 
+/** Returns up to `request.limit` keys and common prefixes in byte order. Throws QuorumError, and on abort. */
 export async function listPage(options: WalkOptions, request: ListRequest): Promise<ListPage> {
   if (request.limit <= 0) return { entries: [], commonPrefixes: [], isTruncated: false, next: request.after };
   for (let attempt = 1; ; attempt++) {

@@ -55,6 +55,7 @@ export interface WalkOptions {
   readonly signal: Cancellation;
 }
 
+/** Returns the same page as `listPage`, without using an index. Throws QuorumError, and on abort. */
 export async function walkPage(options: WalkOptions, request: ListRequest): Promise<ListPage> {
   const entries: ListedKey[] = [];
   const commonPrefixes: string[] = [];
@@ -259,7 +260,7 @@ async function readDirectory(options: WalkOptions, path: string): Promise<Direct
   const reading = Promise.all(
     own.map((set) =>
       readKey(set, key, false, async (drive): Promise<DriveOutcome<KeyState>> => {
-        const response = await drive.look(key);
+        const response = await drive.readWithChildren(key);
         if (!response.ok) return response;
         for (const name of response.value.directories) directories.add(name);
         return { ok: true, value: response.value.state };
@@ -272,7 +273,7 @@ async function readDirectory(options: WalkOptions, path: string): Promise<Direct
       throw error;
     },
   );
-  // Keys below this one may lie in other sets, and only those show their directories.
+  // Keys below this one may be in other sets, and only those show their directories.
   for (const set of options.allSets) {
     if (own.includes(set)) continue;
     for (const name of await namesOnEnough(set, options.bucket, path)) directories.add(name);

@@ -45,6 +45,7 @@ const LAYOUT_KEY = "sherd";
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
+/** Decodes `pool.bin` into the status of each pool. Throws FormatError. */
 export function decodePoolMeta(bytes: Uint8Array): PoolStatus[] {
   const [format0, format1, version0, version1] = bytes;
   if (bytes.length <= FORMAT_BYTES || format0 !== 1 || format1 !== 0 || version0 !== 1 || version1 !== 0) {

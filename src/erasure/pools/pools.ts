@@ -291,7 +291,7 @@ export class Pools implements Store {
   }
 
   /** `tries`: how often the version was replaced between reading its metadata and holding its data. */
-  private async open(asked: VersionAsked, tries: number): Promise<VersionReader | null> {
+  private async open(asked: VersionRequest, tries: number): Promise<VersionReader | null> {
     const { bucket, key, versionId } = asked;
     const place = placeOf(this, bucket, key);
     const path = place instanceof Promise ? await place : place;
@@ -531,7 +531,7 @@ export class Pools implements Store {
   }
 }
 
-interface VersionAsked {
+interface VersionRequest {
   readonly bucket: string;
   readonly key: string;
   readonly versionId: string | undefined;

@@ -3,7 +3,7 @@
  * had a grace period, when all have responded, or when only hung drives remain and the protocol can proceed without
  * them. Local drives are called without promises where possible, because that overhead dominates small writes.
  *
- * A drive that responds after the round has ended is late. LateAnswers tracks the late drives of one write, and its
+ * A drive that responds after the round has ended is late. LateResponses tracks the late drives of one write, and its
  * subclass decides what each response means (ADR 0023).
  */
 import { assert } from "../../core/assert.ts";
@@ -11,7 +11,7 @@ import type { Watched } from "../../core/deadline-watch.ts";
 import { bad, good, isAnswered } from "../../core/fan-out.ts";
 import {
   type Change,
-  type CommitAnswer,
+  type CommitResponse,
   type CommitTerms,
   type CommitWaiter,
   type Drive,
@@ -25,10 +25,10 @@ import type { BackgroundWork, Unfinished } from "../set/background-work.ts";
 import { type Lateness, type Leaver, STRAGGLER_POLL_MS } from "../set/lateness.ts";
 
 /** How often a `waitsForAll` round checks whether the remaining nodes are missing heartbeats. */
-const SILENCE_MS = 50;
+const HEARTBEAT_POLL_MS = 50;
 
 /** A drive's response to COMMIT; good(null) = the request was not sent. */
-export type RoundAnswer = DriveOutcome<CommitAnswer | null>;
+export type RoundResponse = DriveOutcome<CommitResponse | null>;
 
 export interface RoundRules {
   /** The number of drives that must succeed. With the size of the set, every drive is waited for. */
@@ -47,14 +47,14 @@ export interface RoundRules {
 /** The parts of an erasure set that a round needs. */
 export interface RoundPlace {
   readonly size: number;
-  readonly drives?: readonly (Pick<Drive, "isSilent"> | null)[];
+  readonly drives?: readonly (Pick<Drive, "isUnresponsive"> | null)[];
   readonly lateness: Lateness;
   readonly clock: Clock;
 }
 
 /** Receives the responses that arrive after the round has ended. */
 export interface LateListener {
-  answered(position: number, response: RoundAnswer): void;
+  answered(position: number, response: RoundResponse): void;
 }
 
 export const NOT_SENT = good(null);
@@ -65,8 +65,8 @@ export class CommitRound implements Leaver, Watched {
    * Resolves at the end of the round with the responses by position; null = none yet. Late responses are still written
    * into this array until `forwardLate` sets a listener.
    */
-  readonly over: Promise<readonly (RoundAnswer | null)[]>;
-  private readonly answers: (RoundAnswer | null)[] = [];
+  readonly over: Promise<readonly (RoundResponse | null)[]>;
+  private readonly answers: (RoundResponse | null)[] = [];
   private left: number;
   private done = 0;
   private isRefused = false;
@@ -78,7 +78,7 @@ export class CommitRound implements Leaver, Watched {
   private isOver = false;
   private listener: LateListener | null = null;
   private stopWaiting: (() => void) | null = null;
-  private readonly resolve: (answers: readonly (RoundAnswer | null)[]) => void;
+  private readonly resolve: (answers: readonly (RoundResponse | null)[]) => void;
   private readonly reject: (error: unknown) => void;
 
   constructor(
@@ -86,7 +86,7 @@ export class CommitRound implements Leaver, Watched {
     private readonly key: ObjectPath,
     private readonly rules: RoundRules,
   ) {
-    const { promise, resolve, reject } = Promise.withResolvers<readonly (RoundAnswer | null)[]>();
+    const { promise, resolve, reject } = Promise.withResolvers<readonly (RoundResponse | null)[]>();
     this.over = promise;
     this.resolve = resolve;
     this.reject = reject;
@@ -110,7 +110,7 @@ export class CommitRound implements Leaver, Watched {
   }
 
   /** Records a response that came from the drive itself. */
-  onResponse(position: number, response: DriveOutcome<CommitAnswer>): void {
+  onResponse(position: number, response: DriveOutcome<CommitResponse>): void {
     const { answered, isFailing } = this.place.lateness;
     answered[position] = (answered[position] as number) + 1;
     isFailing[position] = !response.ok && (response.error.code === "NoSpace" || response.error.code === "ReadOnly");
@@ -118,7 +118,7 @@ export class CommitRound implements Leaver, Watched {
   }
 
   /** Records the result for the drive at a position. */
-  answered(position: number, response: RoundAnswer): void {
+  answered(position: number, response: RoundResponse): void {
     this.left--;
     if (this.isAbandoned) this.countGivenUp(position, -1);
     if (this.listener !== null) {
@@ -165,8 +165,8 @@ export class CommitRound implements Leaver, Watched {
     const answered = lateness.answered[position] as number;
     this.stalls ??= new Map();
     const before = this.stalls.get(position) ?? { answered, ms: 0 };
-    const isSilent = drives?.[position]?.isSilent === true;
-    const ms = before.answered === answered && !isSilent ? before.ms + STRAGGLER_POLL_MS : 0;
+    const isUnresponsive = drives?.[position]?.isUnresponsive === true;
+    const ms = before.answered === answered && !isUnresponsive ? before.ms + STRAGGLER_POLL_MS : 0;
     this.stalls.set(position, { answered, ms });
     return ms >= WAIT_MS.spare || (ms >= 2 * STRAGGLER_POLL_MS && lateness.isHanging(position));
   }
@@ -190,15 +190,16 @@ export class CommitRound implements Leaver, Watched {
     this.isLeaving = true;
     const { lateness } = this.place;
     if (this.answers.every((response, i) => response !== null || lateness.isHanging(i))) this.end();
-    else if (this.rules.waitsForAll === true) this.waitUnlessSilent(WAIT_MS.commit);
+    else if (this.rules.waitsForAll === true) this.waitWhileResponsive(WAIT_MS.commit);
     else lateness.leaveSoon(this);
   }
 
   /** Ends the round after `ms`, or as soon as only drives on nodes with missed heartbeats remain. */
-  private waitUnlessSilent(ms: number): void {
+  private waitWhileResponsive(ms: number): void {
     const { drives, clock } = this.place;
-    if (ms <= 0 || this.answers.every((response, i) => response !== null || drives?.[i]?.isSilent === true)) this.end();
-    else this.stopWaiting = clock.after(SILENCE_MS, () => this.waitUnlessSilent(ms - SILENCE_MS));
+    if (ms <= 0 || this.answers.every((response, i) => response !== null || drives?.[i]?.isUnresponsive === true))
+      this.end();
+    else this.stopWaiting = clock.after(HEARTBEAT_POLL_MS, () => this.waitWhileResponsive(ms - HEARTBEAT_POLL_MS));
   }
 
   leaveNow(): void {
@@ -218,7 +219,7 @@ export class CommitRound implements Leaver, Watched {
 }
 
 /** True if the drive has what the write added, or lacks what it removed. */
-function hasDone(response: RoundAnswer, removes: boolean): boolean {
+function hasDone(response: RoundResponse, removes: boolean): boolean {
   if (!response.ok || response.value === null) return false;
   return response.value.accepted || (removes && response.value.reason === "missing");
 }
@@ -229,13 +230,13 @@ class PendingResponse implements CommitWaiter {
     private readonly position: number,
   ) {}
 
-  answered(response: DriveOutcome<CommitAnswer>): void {
+  answered(response: DriveOutcome<CommitResponse>): void {
     this.round.onResponse(this.position, response);
   }
 }
 
 /** Tracks the late drives of one write until all have responded and the resulting work has finished. */
-export abstract class LateAnswers implements Unfinished {
+export abstract class LateResponses implements Unfinished {
   /** One bit for each position that has not responded. */
   private late = 0;
   /** Unfinished work that resulted from late responses. */
@@ -251,7 +252,7 @@ export abstract class LateAnswers implements Unfinished {
   ) {}
 
   /** Called once for each late drive, with its response. */
-  protected abstract judge(position: number, response: RoundAnswer): void;
+  protected abstract judge(position: number, response: RoundResponse): void;
   /** Called when all late drives have responded and the work passed to `waitFor` has ended. */
   protected abstract over(): void;
 
@@ -265,7 +266,7 @@ export abstract class LateAnswers implements Unfinished {
   }
 
   /** Waits for the round's drives that have not responded. */
-  begin(round: CommitRound, answers: readonly (RoundAnswer | null)[]): void {
+  begin(round: CommitRound, answers: readonly (RoundResponse | null)[]): void {
     for (let i = 0; i < answers.length; i++) {
       if (answers[i] !== null) continue;
       this.late |= 1 << i;
@@ -280,7 +281,7 @@ export abstract class LateAnswers implements Unfinished {
     return this.whenFinished.promise;
   }
 
-  answered(position: number, response: RoundAnswer): void {
+  answered(position: number, response: RoundResponse): void {
     this.lateness.take(position, this.bytes);
     this.late &= ~(1 << position);
     this.judge(position, response);

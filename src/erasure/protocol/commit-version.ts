@@ -10,7 +10,7 @@
 import { bad, good } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import {
-  type CommitAnswer,
+  type CommitResponse,
   type CommitTerms,
   type Drive,
   DriveError,
@@ -32,7 +32,7 @@ import {
   type CommitVote,
   judgeCommit,
   NOT_SENT,
-  type RoundAnswer,
+  type RoundResponse,
 } from "./commit-round.ts";
 import { Contention } from "./contention.ts";
 import type { KeyReading } from "./judge-key.ts";
@@ -127,7 +127,7 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
 /** A round of COMMIT that missed its fast quorum. */
 interface FailedRound {
   readonly proposal: Attempt;
-  readonly outcomes: readonly (RoundAnswer | null)[];
+  readonly outcomes: readonly (RoundResponse | null)[];
   /** An abandoned drive has the vote "unknown". */
   readonly votes: readonly CommitVote[];
   readonly verdict: CommitVerdict;
@@ -221,7 +221,7 @@ async function afterFailure(
   return step;
 }
 
-function refusalsIn({ outcomes }: FailedRound): readonly Extract<CommitAnswer, { accepted: false }>[] {
+function refusalsIn({ outcomes }: FailedRound): readonly Extract<CommitResponse, { accepted: false }>[] {
   return outcomes.flatMap((o) => (o?.ok === true && o.value?.accepted === false ? [o.value] : []));
 }
 
@@ -278,7 +278,7 @@ async function demandUnchanged(pools: readonly PoolReading[], stamp: Stamp, back
 
 function failureOf(
   plan: CommitPlan,
-  outcomes: readonly (RoundAnswer | null)[],
+  outcomes: readonly (RoundResponse | null)[],
   votes: readonly CommitVote[],
   writeOutcome: WriteOutcome,
 ): QuorumError {
@@ -343,7 +343,7 @@ function isUnread(set: ErasureSet, reading: KeyReading | null, position: number)
 /** True if a drive was left out only because it responded to the read too late. */
 function hasSlowDrive(set: ErasureSet, reading: KeyReading | null): boolean {
   const isSlow = (drive: Drive | null, i: number): boolean =>
-    drive?.state === "ok" && drive.isSilent !== true && !set.rebuilding.has(i) && isUnread(set, reading, i);
+    drive?.state === "ok" && drive.isUnresponsive !== true && !set.rebuilding.has(i) && isUnread(set, reading, i);
   return set.drives.some(isSlow);
 }
 
@@ -360,8 +360,8 @@ function sendOverDamage(
   set: ErasureSet,
   proposal: Attempt,
   anew: ReadonlySet<number>,
-  first: readonly (RoundAnswer | null)[],
-): Promise<readonly (RoundAnswer | null)[]> {
+  first: readonly (RoundResponse | null)[],
+): Promise<readonly (RoundResponse | null)[]> {
   const { plan } = proposal;
   const again = { ...proposal, terms: { ...proposal.terms, overDamage: true } };
   const round = new CommitRound(set, plan.key, { enough: set.size, removes: plan.removes });
@@ -376,21 +376,21 @@ function sendOverDamage(
  * key refuses a put, because the read error may be transient and the put would make the loss permanent. It is overruled
  * only if the write would otherwise fail (ADR 0018).
  */
-function damagedNeeded(plan: CommitPlan, answers: readonly (RoundAnswer | null)[]): ReadonlySet<number> {
+function damagedNeeded(plan: CommitPlan, answers: readonly (RoundResponse | null)[]): ReadonlySet<number> {
   if (!answers.some(isDamaged)) return NONE;
   const damaged = new Set([...answers.keys()].filter((i) => isDamaged(answers[i])));
   const isNeeded = judgeCommit(votesOf(plan, answers), plan.quorum) !== "committed";
   return isNeeded ? damaged : NONE;
 }
 
-function hasFailedWith(code: DriveErrorCode, outcome: RoundAnswer | null | undefined): boolean {
+function hasFailedWith(code: DriveErrorCode, outcome: RoundResponse | null | undefined): boolean {
   return outcome?.ok === false && outcome.error.code === code;
 }
-function isDamaged(outcome: RoundAnswer | null | undefined): boolean {
+function isDamaged(outcome: RoundResponse | null | undefined): boolean {
   return hasFailedWith("Corrupt", outcome);
 }
 
-function votesOf(plan: CommitPlan, outcomes: readonly (RoundAnswer | null)[]): readonly CommitVote[] {
+function votesOf(plan: CommitPlan, outcomes: readonly (RoundResponse | null)[]): readonly CommitVote[] {
   const votes: CommitVote[] = [];
   for (const outcome of outcomes) votes.push(outcome === null ? "late" : voteOf(plan, outcome));
   return votes;

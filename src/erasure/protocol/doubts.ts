@@ -90,6 +90,7 @@ function versionsOf(meta: Uint8Array | null): readonly XlVersion[] {
  */
 export type Evidence = "settled" | "taken" | "absent" | "not" | "inconclusive";
 
+/** What `state` proves about the operation that another drive, in state `doubt`, has in doubt. */
 export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
   const { stamp } = doubt;
   if (state.stamp === stamp) return state.prev === null ? "settled" : "taken";

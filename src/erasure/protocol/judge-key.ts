@@ -58,7 +58,7 @@ export class InDoubt extends QuorumError {
   }
 }
 /** The key changed during every attempt to read it. */
-export class Restless extends QuorumError {
+export class UnstableKey extends QuorumError {
   constructor(readonly key: ObjectPath) {
     super("ReadQuorum", `${key.bucket}/${key.path} changes faster than it can be read`);
   }
@@ -225,7 +225,7 @@ interface Known<V> {
 
 /**
  * The version with this id, or the latest one without an id; undefined = there is none. "undecided": a newer version
- * may be committed, so the answer is not known.
+ * may be committed, so the result is unknown.
  */
 export function pickVersion<V extends { readonly merged: { readonly header: XlHeader } }>(
   { versions, pools }: Known<V>,

@@ -21,6 +21,7 @@ interface Vote {
   readonly isBehind: boolean;
 }
 
+/** Identifies one write of a version across drives, regardless of later metadata changes. */
 export function versionName(header: XlHeader): string {
   return `${header.versionId} ${header.type} ${header.born}`;
 }

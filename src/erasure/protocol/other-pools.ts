@@ -8,7 +8,7 @@ import {
   type Drive,
   type DriveError,
   type DriveOutcome,
-  type FenceAnswer,
+  type FenceResponse,
   nameOf,
   type Stamp,
 } from "../../storage/drive/drive.ts";
@@ -70,7 +70,7 @@ function fence(pool: PoolReading, stamp: Stamp): Promise<Fenced> {
   const fenced: Fenced = { unchanged: new Set(), errors: new Set(), hasChanged: false };
   const pending = new Set(set.present().filter((position) => reading.states[position] !== undefined));
   return new Promise((resolve, reject) => {
-    const take = (position: number, response: DriveOutcome<FenceAnswer>): void => {
+    const take = (position: number, response: DriveOutcome<FenceResponse>): void => {
       pending.delete(position);
       if (!response.ok) fenced.errors.add(response.error);
       else if (isUnchanged(reading, position, response.value, stamp)) fenced.unchanged.add(position);
@@ -89,7 +89,7 @@ function fence(pool: PoolReading, stamp: Stamp): Promise<Fenced> {
 function isUnchanged(
   { states, rolledBack }: KeyReading,
   position: number,
-  response: FenceAnswer,
+  response: FenceResponse,
   stamp: Stamp,
 ): boolean {
   const { promised, state } = response;

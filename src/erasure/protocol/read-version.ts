@@ -9,7 +9,7 @@ import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
 import type { PendingCall } from "../set/drive-timeouts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum, readQuorum, writeQuorum } from "../set/quorum.ts";
-import { agreeing, InDoubt, judgeKey, type KeyReading, Restless } from "./judge-key.ts";
+import { agreeing, InDoubt, judgeKey, type KeyReading, UnstableKey } from "./judge-key.ts";
 import { addVanished } from "./vanished-copies.ts";
 
 const REREADS_MAX = 16;
@@ -17,11 +17,11 @@ const POLL_MS = 5;
 const NO_POSITIONS: ReadonlySet<number> = new Set();
 
 /** How a drive's state of a key is fetched: by `read`, or by a call that also returns more about the key. */
-export type Ask = (drive: Drive, key: ObjectPath) => KeyState | Promise<DriveOutcome<KeyState>>;
-const plainRead: Ask = (drive, key) => drive.local?.readNow(key) ?? drive.read(key);
+export type ReadCall = (drive: Drive, key: ObjectPath) => KeyState | Promise<DriveOutcome<KeyState>>;
+const plainRead: ReadCall = (drive, key) => drive.local?.readNow(key) ?? drive.read(key);
 
 /** Reads a key. `all`: queries every drive. Writers need that, because they pass each drive's stamp as `prior`. */
-export function readKey(set: ErasureSet, key: ObjectPath, all = false, how: Ask = plainRead): Promise<KeyReading> {
+export function readKey(set: ErasureSet, key: ObjectPath, all = false, how: ReadCall = plainRead): Promise<KeyReading> {
   return all ? readAll(set, key, how, responsesToWrite(set)) : readFew(set, key, how);
 }
 
@@ -74,7 +74,7 @@ export function isWhole(set: ErasureSet, key: ObjectPath): boolean {
 }
 
 /** Queries the first few drives, and the others only if those responses do not suffice. */
-async function readFew(set: ErasureSet, key: ObjectPath, how: Ask): Promise<KeyReading> {
+async function readFew(set: ErasureSet, key: ObjectPath, how: ReadCall): Promise<KeyReading> {
   const order = readOrder(set, key);
   const few = fewOf(set);
   const states = noStates(set);
@@ -86,7 +86,7 @@ async function readFew(set: ErasureSet, key: ObjectPath, how: Ask): Promise<KeyR
   return await verdict(set, { key, states, how, slow: slow.length === 0 ? slower : [...slow, ...slower], needed: 0 });
 }
 
-async function readAll(set: ErasureSet, key: ObjectPath, how: Ask, needed: number): Promise<KeyReading> {
+async function readAll(set: ErasureSet, key: ObjectPath, how: ReadCall, needed: number): Promise<KeyReading> {
   const states = noStates(set);
   const order = readOrder(set, key);
   const slow = await query(set, key, order, { into: states, how });
@@ -107,7 +107,7 @@ function agreed(
 interface ReadState {
   readonly key: ObjectPath;
   readonly states: (KeyState | undefined)[];
-  readonly how: Ask;
+  readonly how: ReadCall;
   readonly slow: readonly Slow[];
   /** The slow drives are waited for if fewer than this have responded. */
   readonly needed: number;
@@ -122,8 +122,8 @@ async function verdict(set: ErasureSet, pending: ReadState): Promise<KeyReading>
     if (early !== null) return early;
     await awaitSlow(set, slow, states);
   }
-  const asking = addVanished(set, key, states);
-  if (asking !== null) await asking;
+  const querying = addVanished(set, key, states);
+  if (querying !== null) await querying;
   return await settled(set, judge(set, key, states), how);
 }
 
@@ -164,7 +164,7 @@ function tryToJudge(
   }
 }
 
-function settled(set: ErasureSet, reading: KeyReading, how: Ask, by = judge): Promise<KeyReading> | KeyReading {
+function settled(set: ErasureSet, reading: KeyReading, how: ReadCall, by = judge): Promise<KeyReading> | KeyReading {
   return mayBeChanging(set, reading) ? rereadUntilStable(set, reading, how, by) : reading;
 }
 
@@ -211,7 +211,12 @@ function allCanVote(set: ErasureSet, key: ObjectPath, order: readonly number[], 
  * Rereads the key until two rounds of responses are equal. A read concurrent with a change resembles a version that too
  * few drives have; only what appears twice is the trace of a failed write.
  */
-async function rereadUntilStable(set: ErasureSet, first: KeyReading, how: Ask, by: typeof judge): Promise<KeyReading> {
+async function rereadUntilStable(
+  set: ErasureSet,
+  first: KeyReading,
+  how: ReadCall,
+  by: typeof judge,
+): Promise<KeyReading> {
   let before = first;
   for (let reread = 1; reread <= REREADS_MAX; reread++) {
     const states = noStates(set);
@@ -227,7 +232,7 @@ async function rereadUntilStable(set: ErasureSet, first: KeyReading, how: Ask, b
     if (isSame || !mayBeChanging(set, now)) return now;
     before = now;
   }
-  throw new Restless(first.key);
+  throw new UnstableKey(first.key);
 }
 
 /**
@@ -287,7 +292,7 @@ async function query(
   set: ErasureSet,
   key: ObjectPath,
   positions: readonly number[],
-  { into, how }: { readonly into: (KeyState | undefined)[]; readonly how: Ask },
+  { into, how }: { readonly into: (KeyState | undefined)[]; readonly how: ReadCall },
 ): Promise<readonly Slow[]> {
   // A drive whose rebuild ends during the request may have responded before that.
   const rebuilding = set.rebuilding.size === 0 ? NO_POSITIONS : new Set(set.rebuilding);

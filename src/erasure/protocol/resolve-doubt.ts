@@ -9,7 +9,7 @@ import type { Locks } from "../../core/locks.ts";
 import {
   type Drive,
   type DriveOutcome,
-  type FenceAnswer,
+  type FenceResponse,
   type KeyState,
   nameOf,
   type ObjectPath,
@@ -121,7 +121,7 @@ interface Votes {
   readonly without: readonly number[];
 }
 
-function judge(set: ErasureSet, answers: readonly DriveOutcome<FenceAnswer>[], doubt: KeyState): Votes {
+function judge(set: ErasureSet, answers: readonly DriveOutcome<FenceResponse>[], doubt: KeyState): Votes {
   const quorum = doubtQuorum(doubt, set.size, set.dataShards);
   const takers: KeyState[] = [];
   const without: number[] = [];
@@ -161,7 +161,7 @@ async function rollForward(set: ErasureSet, completion: RollForward, votes: Vote
   if (holders < doubtCopies(doubt, set.size, set.dataShards)) return false;
   // Drives that lack a version count as holders of its removal, even after its writer has rolled that back.
   if (takers.length === 0) return false;
-  const isAble = (response: DriveOutcome<FenceAnswer> | undefined): boolean =>
+  const isAble = (response: DriveOutcome<FenceResponse> | undefined): boolean =>
     response?.ok === true && takers.some((holder) => mayRollForward(response.value.state, holder));
   const able = without.filter((position) => isAble(answers[position]));
   const wanted = quorum - holders;
@@ -174,7 +174,7 @@ async function rollForward(set: ErasureSet, completion: RollForward, votes: Vote
 
 /**
  * A write to another pool may have fenced a majority of this set without seeing an operation that few drives have, and
- * rests on its absence. True: no other pool has such a write, and none that is in flight can commit any more.
+ * depends on its absence. True: no other pool has such a write, and none that is in flight can commit any more.
  */
 async function isNewestOfAllPools(set: ErasureSet, { key, fence, doubt }: RollForward): Promise<boolean> {
   for (const other of set.otherPoolsOf(key)) {

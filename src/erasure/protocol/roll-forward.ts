@@ -7,7 +7,7 @@ import {
   type Change,
   DriveError,
   type DriveOutcome,
-  type FenceAnswer,
+  type FenceResponse,
   type KeyState,
   type ObjectPath,
   type Stamp,
@@ -29,7 +29,7 @@ export interface RollForward {
   readonly fence: Stamp;
   /** The state of a drive that has the operation in doubt. */
   readonly doubt: KeyState;
-  readonly answers: readonly DriveOutcome<FenceAnswer>[];
+  readonly answers: readonly DriveOutcome<FenceResponse>[];
 }
 
 /**
@@ -108,7 +108,7 @@ function versionIn(meta: Uint8Array | null, versionId: string): XlVersion | unde
 function holdersOf(
   set: ErasureSet,
   key: ObjectPath,
-  answers: readonly DriveOutcome<FenceAnswer>[],
+  answers: readonly DriveOutcome<FenceResponse>[],
   version: XlVersion,
 ): [KeyReading, MergedVersion] {
   const states = answers.map((response) => (response.ok ? response.value.state : undefined));

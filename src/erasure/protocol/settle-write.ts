@@ -12,8 +12,8 @@ import {
   type CommitRound,
   type CommitVote,
   judgeCommit,
-  LateAnswers,
-  type RoundAnswer,
+  LateResponses,
+  type RoundResponse,
   voteOfError,
 } from "./commit-round.ts";
 import type { KeyReading } from "./judge-key.ts";
@@ -63,7 +63,7 @@ export interface CommitPlan {
   readonly takenByAll?: (() => void) | undefined;
 }
 
-export function voteOf(plan: CommitPlan, outcome: RoundAnswer): CommitVote {
+export function voteOf(plan: CommitPlan, outcome: RoundResponse): CommitVote {
   if (!outcome.ok) return voteOfError(outcome.error);
   if (outcome.value === null) return "untouched";
   if (outcome.value.accepted) return "accepted";
@@ -161,7 +161,7 @@ async function settleSlowly(
 export function settleWithLate(
   set: ErasureSet,
   done: Acknowledged,
-  of: { readonly round: CommitRound; readonly answers: readonly (RoundAnswer | null)[] },
+  of: { readonly round: CommitRound; readonly answers: readonly (RoundResponse | null)[] },
   background: BackgroundWork,
 ): void {
   const { plan, name, votes } = done;
@@ -173,7 +173,7 @@ export function settleWithLate(
 }
 
 /** Tracks the late drives of one acknowledged write. The other drives get their SETTLE at once. */
-class LateVotes extends LateAnswers implements Unsettled {
+class LateVotes extends LateResponses implements Unsettled {
   private isTakenByAll: boolean;
 
   constructor(
@@ -194,7 +194,7 @@ class LateVotes extends LateAnswers implements Unsettled {
     return this.done.stamp;
   }
 
-  protected judge(position: number, response: RoundAnswer): void {
+  protected judge(position: number, response: RoundResponse): void {
     const { set, done } = this;
     const { plan, stamp } = done;
     const vote = voteOf(plan, response);

@@ -1,6 +1,6 @@
 /**
- * Tells a lost version from the leftover of a delete (docs/protocol.md §3.3, ADR 0075). In both cases few drives have
- * it. But a delete also removes the key's row from a drive's index, and the loss of a file does not.
+ * Distinguishes a lost version from the leftover of a delete (docs/protocol.md §3.3, ADR 0075). In both cases few
+ * drives have it. But a delete also removes the key's row from a drive's index, and the loss of a file does not.
  */
 import type { DriveOutcome, KeyState, ObjectPath } from "../../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
@@ -10,8 +10,8 @@ import { readQuorum } from "../set/quorum.ts";
 import type { ReadState } from "./judge-key.ts";
 
 /**
- * If only a minority of the drives has an xl.meta of the key, asks the others what they should have, and adds their
- * answers to `states`. Null: no drive has to be asked.
+ * If only a minority of the drives has an xl.meta of the key, queries the others' indexes for what they should have,
+ * and adds the results to `states`. Null: no query is needed.
  */
 export function addVanished(set: ErasureSet, key: ObjectPath, states: (ReadState | undefined)[]): Promise<void> | null {
   if (key.bucket === SYSTEM_BUCKET) return null; // it has no index
@@ -19,14 +19,14 @@ export function addVanished(set: ErasureSet, key: ObjectPath, states: (ReadState
   const needed = readQuorum(set.size) - holders;
   if (holders === 0 || needed <= 0) return null;
   const without = [...states.keys()].filter((i) => states[i]?.prev === null && !hasFile(states[i]));
-  return without.length === 0 ? null : askIndexes(set, key, states, { without, needed });
+  return without.length === 0 ? null : queryIndexes(set, key, states, { without, needed });
 }
 
 function hasFile({ meta }: KeyState): boolean {
   return meta !== null && isReadable(meta);
 }
 
-async function askIndexes(
+async function queryIndexes(
   set: ErasureSet,
   key: ObjectPath,
   states: (ReadState | undefined)[],

@@ -8,7 +8,7 @@ import { nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { Contention } from "./contention.ts";
-import { InDoubt, Restless } from "./judge-key.ts";
+import { InDoubt, UnstableKey } from "./judge-key.ts";
 
 /** How long a read is retried, in ms. One listing page may meet many such writes. */
 const DECIDING_MS = 20_000;
@@ -37,9 +37,9 @@ async function readAgain<T>(by: Deciding, locked: string | null, read: () => Pro
     try {
       return await (restless === null ? read() : readLocked(by, restless, locked, read));
     } catch (error) {
-      if (!(error instanceof InDoubt || error instanceof Restless) || clock.elapsedMs() > untilMs) throw error;
+      if (!(error instanceof InDoubt || error instanceof UnstableKey) || clock.elapsedMs() > untilMs) throw error;
       const { key } = error;
-      restless = error instanceof Restless ? key : null;
+      restless = error instanceof UnstableKey ? key : null;
       if (restless !== null) continue;
       const name = nameOf(key);
       // A write of this node holds the lock until it is decided.

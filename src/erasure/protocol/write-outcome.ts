@@ -7,7 +7,7 @@
  * a later one has replaced or removed its version, because they cannot tell the difference.
  */
 import { good } from "../../core/fan-out.ts";
-import type { CommitTerms, Drive, FenceAnswer, KeyState, Stamp } from "../../storage/drive/drive.ts";
+import type { CommitTerms, Drive, FenceResponse, KeyState, Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -42,7 +42,7 @@ export type WriteOutcome = "committed" | "gone" | "unknown";
 interface DriveVote {
   readonly vote: CommitVote | undefined;
   /** Null: the drive did not respond to the fence. */
-  readonly fenced: FenceAnswer | null;
+  readonly fenced: FenceResponse | null;
   /** Null: the drive does not know, or may still receive the write. */
   readonly has: boolean | null;
   readonly isInDoubt: boolean;
@@ -195,7 +195,7 @@ async function hasWrite(drive: Drive, position: number, proposal: Attempt): Prom
 }
 
 /** True if the drive can no longer receive the write: it has promised, or has settled a newer one. */
-function isClosedTo({ promised, state }: FenceAnswer, stamp: Stamp): boolean {
+function isClosedTo({ promised, state }: FenceResponse, stamp: Stamp): boolean {
   return promised || (state.prev ?? state).stamp > stamp;
 }
 

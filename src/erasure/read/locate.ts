@@ -14,7 +14,7 @@ import { summarize, type VersionSummary } from "../../storage/xl-meta/version-su
 import { decodedVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { compareHeaders, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import type { AnyVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import { type KeyReading, pickVersion, Restless } from "../protocol/judge-key.ts";
+import { type KeyReading, pickVersion, UnstableKey } from "../protocol/judge-key.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";
 import { type PoolReading, readKey } from "../protocol/read-version.ts";
 import { storedParts, versionOn } from "../protocol/shard-sources.ts";
@@ -38,7 +38,7 @@ export interface LocatedKey {
 const NO_VERSIONS: readonly PlacedVersion[] = [];
 
 /**
- * Reads a key in its set of each pool. The result held at one instant during the call. Throws Restless if the key
+ * Reads a key in its set of each pool. The result held at one instant during the call. Throws UnstableKey if the key
  * changes during every reading.
  */
 export function locateKey(sets: readonly ErasureSet[], key: ObjectPath): Promise<LocatedKey> {
@@ -62,7 +62,7 @@ async function readUntilStable(sets: readonly ErasureSet[], key: ObjectPath): Pr
     if (isSameReading(before, now)) return now;
     before = now;
   }
-  throw new Restless(key);
+  throw new UnstableKey(key);
 }
 
 /**
@@ -82,6 +82,7 @@ export function isSameReading(before: LocatedKey, after: LocatedKey): boolean {
   });
 }
 
+/** Merges one reading per pool into the key's visible versions. `readings`: in the order of `sets`. */
 export function combine(sets: readonly ErasureSet[], readings: readonly KeyReading[]): LocatedKey {
   const [set] = sets;
   const [reading] = readings;
@@ -222,7 +223,7 @@ export function entryIn(located: LocatedKey | null, versionId: string): StoredVe
   return storedIn(located, { ...purged, isLatest: false });
 }
 
-/** All versions and tombstones, newest first. Throws QuorumError if too few drives answer to tell of any of them. */
+/** All versions and tombstones, newest first. Throws QuorumError if too few drives respond to decide one of them. */
 export function entriesIn(located: LocatedKey): readonly StoredVersion[] {
   const all = placedEntries(located).toSorted((a, b) => compareHeaders(a.merged.header, b.merged.header));
   for (const pool of located.pools)
@@ -240,6 +241,7 @@ export function storedIn(located: LocatedKey, { reading, merged, isLatest }: Fou
   return storedVersion(reading, merged, { isLatest, versionCount: located.versions.length });
 }
 
+/** Decodes a merged version from the xl.meta of one of its holders. */
 export function storedVersion(reading: KeyReading, merged: MergedVersion, place: VersionPlace): StoredVersion {
   return asStored(merged.header, decodedOn(reading, merged, merged.holders[0] as number), place);
 }

@@ -10,7 +10,7 @@ import { decodeInline } from "../../codec/inline-shards.ts";
 import { bad, good } from "../../core/fan-out.ts";
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import type { DriveOutcome } from "../../storage/drive/drive.ts";
-import { InDoubt, type KeyReading, Restless } from "../protocol/judge-key.ts";
+import { InDoubt, type KeyReading, UnstableKey } from "../protocol/judge-key.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";
 import { readKeyInTime, readKeyWaitingForAll } from "../protocol/read-version.ts";
 import { shardSources } from "../protocol/shard-sources.ts";
@@ -131,7 +131,7 @@ function inlineContent(set: ErasureSet, sources: ShardSources): Uint8Array | nul
 }
 
 /**
- * Joins a version whose shards lie partly in xl.meta and partly in files, because different releases wrote them. Such
+ * Joins a version whose shards are partly in xl.meta and partly in files, because different releases wrote them. Such
  * versions are small, so they are read whole.
  */
 async function mixedContent(set: ErasureSet, sources: ShardSources): Promise<Uint8Array> {
@@ -220,7 +220,7 @@ async function streamFiles(
       // The drives queried first hold the data shards. The other shards are located only when more drives respond.
       if (!canQueryMore || isSending || sent === range.length) throw error;
       const more = await reread(set, reading.key).catch((failure: unknown) => {
-        if (failure instanceof InDoubt || failure instanceof Restless) return null; // a newer write is in flight
+        if (failure instanceof InDoubt || failure instanceof UnstableKey) return null; // a newer write is in flight
         throw failure;
       });
       const again = more?.merged.versions.find(({ header }) => header.versionId === merged.header.versionId);

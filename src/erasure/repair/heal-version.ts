@@ -257,7 +257,7 @@ async function verifyPart(
       { slot: block.bytes.subarray(0, 32 + length), offset: b * (32 + full) },
     ]);
     if (!outcome.ok) {
-      await outcome.error.letsGo; // the drive may write into the block until then
+      await outcome.error.buffersFreed; // the drive may write into the block until then
       return false;
     }
   }

@@ -25,6 +25,7 @@ export interface KeyCondition {
   readonly versions: number;
 }
 
+/** Reads the key from every drive and checks its shards as `how` specifies. Throws QuorumError. */
 export async function inspectKey(set: ErasureSet, key: ObjectPath, how: HealHow): Promise<KeyCondition> {
   using _pin = new ReadPin([set], key); // an overwrite must not remove what is being inspected
   const reading = await readKeyWaitingForAll(set, key);

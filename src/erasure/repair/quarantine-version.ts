@@ -109,7 +109,7 @@ export async function restoreQuarantined(set: ErasureSet, id: string, locks: Loc
   return restored;
 }
 
-/** Removes a version from quarantine for good, and returns the number of drives. */
+/** Permanently removes a version from quarantine, and returns the number of drives. */
 export async function dropQuarantined(set: ErasureSet, id: string): Promise<number> {
   const ids = await set.each((drive) => drive.maintenance.quarantinedIds());
   let dropped = 0;

@@ -69,6 +69,7 @@ function readRecord(bytes: Uint8Array): UploadPart | null {
   return { number, etag, sizeBytes, actualBytes, modTimeNs, checksums, ...(parity === undefined ? {} : { parity }) };
 }
 
+/** A part's number of parity shards: its own if it is valid and higher than the upload's, else the upload's. */
 export function parityOf({ set, parity }: UploadPlace, part: Pick<UploadPart, "parity">): number {
   return part.parity !== undefined && part.parity > parity && 2 * part.parity <= set.size ? part.parity : parity;
 }
@@ -181,7 +182,7 @@ function driveAt(set: ErasureSet, position: number): Drive {
   return drive;
 }
 
-/** Where the shards of one part lie. */
+/** The layout of one part's shards. */
 export function layoutOf(place: UploadPlace, part: UploadPart, holders: Iterable<number>): ShardLayout {
   const { dataDir, dist } = place;
   const m = parityOf(place, part);

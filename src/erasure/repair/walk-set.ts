@@ -89,7 +89,7 @@ function hasMoreBelow({ views }: Visit): boolean {
 
 /** What each drive shows of a key and of the directories below it, by position. */
 export async function readViews(set: ErasureSet, key: ObjectPath): Promise<readonly (DriveView | null)[]> {
-  const outcomes = await set.each((drive) => drive.look(key));
+  const outcomes = await set.each((drive) => drive.readWithChildren(key));
   return outcomes.map((outcome) => {
     if (!outcome.ok) return null;
     const { state, directories } = outcome.value;

@@ -12,7 +12,7 @@ import { isAnswered } from "../../core/fan-out.ts";
 import type { Clock } from "../../sys/clock.ts";
 
 /** How often to check whether the awaited drives' nodes are missing heartbeats. */
-const SILENCE_MS = 100;
+const HEARTBEAT_POLL_MS = 100;
 
 /** A call in flight to the drive at a position of the set. */
 export interface PendingCall<T> {
@@ -22,24 +22,24 @@ export interface PendingCall<T> {
 
 export class DriveTimeouts {
   private readonly watch: DeadlineWatch;
-  private readonly silenceWatch: DeadlineWatch;
+  private readonly heartbeatWatch: DeadlineWatch;
   /** By position: calls in flight that have exceeded half of the timeout, and calls that were abandoned. */
   private readonly slow: number[] = [];
   private readonly givenUp: number[] = [];
 
   /**
    * For a set of `size` drives, of which `parity` may be missing. A call is abandoned between `limitMs` and 1.25 *
-   * `limitMs`. `isSilent`: whether the node of the drive at a position is missing heartbeats; null = all drives are
-   * local.
+   * `limitMs`. `isUnresponsive`: whether the node of the drive at a position is missing heartbeats; null = all drives
+   * are local.
    */
   constructor(
     size: number,
     private readonly parity: number,
     clock: Clock,
     limitMs: number,
-    private readonly isSilent: ((position: number) => boolean) | null = null,
+    private readonly isUnresponsive: ((position: number) => boolean) | null = null,
   ) {
-    this.silenceWatch = new DeadlineWatch((ms, run) => clock.after(ms, run), SILENCE_MS);
+    this.heartbeatWatch = new DeadlineWatch((ms, run) => clock.after(ms, run), HEARTBEAT_POLL_MS);
     this.watch = new DeadlineWatch((ms, run) => clock.after(ms, run), limitMs / 2);
     for (let i = 0; i < size; i++) {
       this.slow.push(0);
@@ -53,9 +53,9 @@ export class DriveTimeouts {
 
   /** If more nodes are missing heartbeats than the parity can replace, the cause is this machine's load or network. */
   private isCutOff(position: number): boolean {
-    if (this.isSilent?.(position) !== true) return false;
+    if (this.isUnresponsive?.(position) !== true) return false;
     let silent = 0;
-    for (let i = 0; i < this.slow.length; i++) if (this.isSilent(i)) silent++;
+    for (let i = 0; i < this.slow.length; i++) if (this.isUnresponsive(i)) silent++;
     return silent <= this.parity;
   }
 
@@ -64,14 +64,14 @@ export class DriveTimeouts {
     const { promise, resolve, reject } = Promise.withResolvers<(T | null)[]>();
     const calls = new WatchedCalls<T>(this, positions, resolve);
     this.watch.watch(calls);
-    if (this.isSilent !== null) this.pollHeartbeats(calls);
+    if (this.isUnresponsive !== null) this.pollHeartbeats(calls);
     for (let i = 0; i < responses.length; i++)
       (responses[i] as Promise<T>).then((value) => calls.onResponse(i, value), reject);
     return promise;
   }
 
   private pollHeartbeats<T extends object>(calls: WatchedCalls<T>): void {
-    this.silenceWatch.begin(() => {
+    this.heartbeatWatch.begin(() => {
       if (calls.isOver) return;
       if (calls.isLeftTo((position) => this.isCutOff(position))) calls.giveUp();
       else this.pollHeartbeats(calls);

@@ -131,12 +131,24 @@ export class ErasureSet {
     this.positions = new Set(drives.keys());
     this.byNode = positionsByNode(drives);
     this.lateness = new Lateness(drives.length, resources.clock);
-    const isSilent = drives.some((drive) => drive?.isSilent !== undefined)
-      ? (position: number): boolean => drives[position]?.isSilent === true
+    const isUnresponsive = drives.some((drive) => drive?.isUnresponsive !== undefined)
+      ? (position: number): boolean => drives[position]?.isUnresponsive === true
       : null;
-    this.readTimeout = new DriveTimeouts(drives.length, standardParity, resources.clock, WAIT_MS.read, isSilent);
-    this.writeTimeout = new DriveTimeouts(drives.length, standardParity, resources.clock, WAIT_MS.transfer, isSilent);
-    this.stepTimeout = new DriveTimeouts(drives.length, standardParity, resources.clock, WAIT_MS.commit, isSilent);
+    this.readTimeout = new DriveTimeouts(drives.length, standardParity, resources.clock, WAIT_MS.read, isUnresponsive);
+    this.writeTimeout = new DriveTimeouts(
+      drives.length,
+      standardParity,
+      resources.clock,
+      WAIT_MS.transfer,
+      isUnresponsive,
+    );
+    this.stepTimeout = new DriveTimeouts(
+      drives.length,
+      standardParity,
+      resources.clock,
+      WAIT_MS.commit,
+      isUnresponsive,
+    );
     const nodes = [...Map.groupBy(this.byNode, (position) => drives[position]?.node).values()];
     this.nodes = nodes.length > 1 ? nodes : [];
     this.distributions = drives.map((_, start) => distributionFrom(start, drives.length));

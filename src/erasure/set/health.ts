@@ -55,6 +55,7 @@ export function isOnline(drive: Pick<Drive, "state"> | null): boolean {
   return drive !== null && drive.state !== "faulty";
 }
 
+/** Counts a set's online drives against the read and write quorums of its standard parity. */
 export function setHealth(set: SetShape, query: HealthQuery = {}): SetHealth {
   const drives = set.drives.length;
   const k = drives - set.standardParity;
@@ -75,6 +76,7 @@ export function setHealth(set: SetShape, query: HealthQuery = {}): SetHealth {
   };
 }
 
+/** The health of all sets together: readable or writable only if every set is. */
 export function clusterHealth(sets: readonly SetShape[], query: HealthQuery = {}): ClusterHealth {
   const each = sets.map((set) => setHealth(set, query));
   const sum = (of: (set: SetHealth) => number): number => each.reduce((total, set) => total + of(set), 0);

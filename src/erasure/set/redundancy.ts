@@ -16,7 +16,7 @@ import { readQuorum, spareMin, writeQuorum } from "./quorum.ts";
 export function isAvailable(set: ErasureSet, position: number): boolean {
   const drive = set.drives[position] ?? null;
   if (drive === null || !isOnline(drive) || set.lateness.isFailing[position] === true) return false;
-  return !set.isHanging(position) || drive.isSilent === true;
+  return !set.isHanging(position) || drive.isUnresponsive === true;
 }
 
 export function countAvailable(set: ErasureSet, among: ReadonlySet<number> = set.positions): number {

@@ -4,7 +4,13 @@
  */
 import { bad, isAnswered } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
-import { type Drive, DriveError, type DriveErrorCode, type DriveOutcome, letGo } from "../../storage/drive/drive.ts";
+import {
+  type Drive,
+  DriveError,
+  type DriveErrorCode,
+  type DriveOutcome,
+  whenBuffersFreed,
+} from "../../storage/drive/drive.ts";
 import { reasonsOf } from "./drive-reasons.ts";
 import type { PendingCall } from "./drive-timeouts.ts";
 import type { ErasureSet } from "./erasure-set.ts";
@@ -27,7 +33,7 @@ export interface WriteStep<T> {
 
 /**
  * Runs the step and returns the outcomes in the order of the positions. A skipped drive fails with "Timeout"; that
- * error's `letsGo` resolves when the drive no longer uses its buffers.
+ * error's `buffersFreed` resolves when the drive no longer uses its buffers.
  */
 export async function writeToDrives<T>(set: ErasureSet, step: WriteStep<T>): Promise<DriveOutcome<T>[]> {
   const { positions, needed, wanted = needed, call, fine = [] } = step;
@@ -42,7 +48,7 @@ export async function writeToDrives<T>(set: ErasureSet, step: WriteStep<T>): Pro
   );
   const isEnough = succeeded >= needed;
   // Computed before the first wait: once a node resumes, its drives are no longer flagged, and respond one by one.
-  const silent = succeeded < wanted ? slow.filter(({ position }) => set.drives[position]?.isSilent === true) : [];
+  const silent = succeeded < wanted ? slow.filter(({ position }) => set.drives[position]?.isUnresponsive === true) : [];
   for (const call of slow) {
     const { position, response } = call;
     outcomes[position] =
@@ -109,6 +115,6 @@ function leftOut({ endpoint }: Drive, response: Promise<DriveOutcome<unknown>>):
     endpoint,
     isLeftOut: true,
   });
-  error.letsGo = response.then(letGo);
+  error.buffersFreed = response.then(whenBuffersFreed);
   return bad(error);
 }

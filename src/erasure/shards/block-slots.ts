@@ -95,7 +95,7 @@ export class BlockInSlots {
     return chunk;
   }
 
-  /** Lays the slots out anew for a body that ended after `bytes` bytes of this block. */
+  /** Recomputes the slot layout for a body that ended after `bytes` bytes of this block. */
   private async shrinkTo(bytes: number): Promise<void> {
     const { k, shardBytes, stride } = this.shape;
     const content = new Uint8Array(bytes);
@@ -131,7 +131,7 @@ export class BlockInSlots {
       if (only) await files.writeOnly(regionOf);
       else await files.append(regionOf, lead);
     } finally {
-      for (const letsGo of files.takeStragglers()) this.block.holdUntil(letsGo);
+      for (const buffersFreed of files.takeStragglers()) this.block.holdUntil(buffersFreed);
     }
   }
 

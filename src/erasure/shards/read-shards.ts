@@ -11,7 +11,7 @@ import { bad, isAnswered } from "../../core/fan-out.ts";
 import type { Block } from "../../core/memory/block-pool.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
-import { type DriveError, type DriveOutcome, letGo, type ObjectPath } from "../../storage/drive/drive.ts";
+import { type DriveError, type DriveOutcome, type ObjectPath, whenBuffersFreed } from "../../storage/drive/drive.ts";
 import { step } from "../../sys/disk.ts";
 import { KeptFile } from "../../sys/kept-file.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -325,9 +325,9 @@ class BlockRun {
     const { k, m } = layout;
     const outcomes = m === 0 ? await Promise.all(readings) : await set.readTimeout.wait(positions, readings);
     if (outcomes.length === k && outcomes.every((outcome) => outcome?.ok === true)) return run;
-    for (const reading of readings) if (!isAnswered(reading)) block.holdUntil(reading.then(letGo));
+    for (const reading of readings) if (!isAnswered(reading)) block.holdUntil(reading.then(whenBuffersFreed));
     for (const outcome of outcomes) {
-      const free = outcome === null ? undefined : letGo(outcome);
+      const free = outcome === null ? undefined : whenBuffersFreed(outcome);
       if (free !== undefined) block.holdUntil(free);
     }
     run.release();
@@ -355,7 +355,7 @@ class BlockRun {
     let start: number | null = null;
     for (const [i, { from, to }] of this.pieces.entries()) {
       start ??= i * stride + from;
-      if (to === stride && i + 1 < this.pieces.length) continue; // no padding lies before the next block
+      if (to === stride && i + 1 < this.pieces.length) continue; // there is no padding before the next block
       await sink.write(this.block.bytes.subarray(start, i * stride + to));
       start = null;
     }
@@ -432,7 +432,7 @@ class ReadBlock {
         } else {
           broken.add(shard);
           if (isShardGone(outcome.error)) gone.add((places[shard] as ShardPlace).position);
-          if (outcome.error.letsGo !== null) this.share(outcome.error.letsGo);
+          if (outcome.error.buffersFreed !== null) this.share(outcome.error.buffersFreed);
         }
       }
     }
@@ -478,7 +478,7 @@ class ReadBlock {
   /** Continues without a shard. Its drive still fills the slot when it responds. */
   private leave(shard: number, reading: Promise<DriveOutcome<void>>): void {
     this.slow.push({ shard, reading });
-    this.share(reading.then(letGo));
+    this.share(reading.then(whenBuffersFreed));
   }
 
   private share(until: Promise<void>): void {

@@ -2,7 +2,7 @@
 
 import { HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
 import { decodeInline, encodeInline } from "../../codec/inline-shards.ts";
-import { type Drive, type Frame, letGo, type ShardWriter } from "../../storage/drive/drive.ts";
+import { type Drive, type Frame, type ShardWriter, whenBuffersFreed } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { appendStrideOf } from "./block-slots.ts";
@@ -97,7 +97,7 @@ export async function rebuildPart(
       step.rebuildSlots(set.resources.codec.plan(k, m), block.bytes.subarray(lead), { stride, shardBytes, have, want }),
     ]);
     const appended = await Promise.all(to.map(({ writer, shard }) => writer.append(regionOf(shard), lead)));
-    for (const outcome of appended) await letGo(outcome); // a drive that hangs reads the block until then
+    for (const outcome of appended) await whenBuffersFreed(outcome); // a drive that hangs reads the block until then
     for (const outcome of appended) if (!outcome.ok) throw outcome.error;
     written += shardBytes;
   }
@@ -123,7 +123,7 @@ async function readEnough(
       const read = await drive.readFrames({ ...key, dataDir: place.dataDir, part }, [frameOf(shard)]);
       if (read.ok) return 1 << shard;
       if (isShardGone(read.error)) gone.push(place.position);
-      await read.error.letsGo; // the drive may write into the block until then
+      await read.error.buffersFreed; // the drive may write into the block until then
     }
     return 0;
   };

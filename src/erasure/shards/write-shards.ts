@@ -74,6 +74,10 @@ export interface StagedBody extends Shards {
   readonly digest: Digest;
 }
 
+/**
+ * Reads the body to its end and stages its shards, in memory if they are inline. Throws QuorumError ("WriteQuorum" or
+ * "StorageFull") and the body's own errors; staged files are then removed.
+ */
 export async function stageShards(set: ErasureSet, options: StageOptions): Promise<StagedBody> {
   const { dataDir, parity } = options;
   const op = set.resources.rng.uuid();
@@ -262,10 +266,10 @@ class ShardFiles {
     const { set } = this;
     const hanging = this.positions().filter((position) => set.writeTimeout.isHanging(position));
     for (const position of hanging) {
-      const isSilent = set.drives[position]?.isSilent === true;
-      const fewest = isSilent ? Math.max(this.wanted, this.quorum) : this.quorum;
+      const isUnresponsive = set.drives[position]?.isUnresponsive === true;
+      const fewest = isUnresponsive ? Math.max(this.wanted, this.quorum) : this.quorum;
       // The drives of an unresponsive node are dropped together or not at all: the rest would be waited for anyway.
-      if (this.alive - (isSilent ? hanging.filter((i) => !this.failed[i]).length : 1) >= fewest)
+      if (this.alive - (isUnresponsive ? hanging.filter((i) => !this.failed[i]).length : 1) >= fewest)
         this.fail(position, new DriveError("Faulty", `${set.drives[position]?.endpoint} hangs`));
     }
   }
@@ -342,8 +346,8 @@ class ShardFiles {
     this.failed[position] = true;
     this.alive--;
     this.failures.push(error);
-    this.bufferReleases[position] = error.letsGo;
-    if (error.letsGo !== null) this.stragglers.push(error.letsGo);
+    this.bufferReleases[position] = error.buffersFreed;
+    if (error.buffersFreed !== null) this.stragglers.push(error.buffersFreed);
   }
 
   private check(): void {

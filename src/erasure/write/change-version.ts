@@ -117,6 +117,7 @@ async function waitForUnread(staged: StagedShards, { key, states }: KeyReading):
   staged.exclude(unread);
 }
 
+/** Commits a delete marker in `set`. Throws as `commitChange`. */
 export async function putDeleteMarker(
   { key, located, above, background }: LockedKey,
   set: ErasureSet,

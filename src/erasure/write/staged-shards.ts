@@ -124,7 +124,7 @@ export class StagedShards implements Staged {
     if (this.current.inline === null) this.elsewhere = elsewhere;
   }
 
-  /** Where the shards of the current coding lie, if the drives that are counted on have them in this folder. */
+  /** The layout of the current encoding's shards, if the usable drives have them in this directory. */
   layoutIn(key: ObjectPath, dataDir = this.current.dataDir, holders = this.usable): ShardLayout {
     const places = new Array<ShardLayout["places"][number]>(this.set.size).fill(null);
     for (const position of holders) places[(this.content.dist[position] as number) - 1] = { position, dataDir };

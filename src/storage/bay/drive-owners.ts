@@ -60,7 +60,7 @@ interface Owned {
   isTakeover: boolean;
   /** The prefix of the owner file that identifies this claim; null = not written yet. */
   mark: Uint8Array | null;
-  beats: number;
+  heartbeats: number;
   stopHeartbeat: () => void;
 }
 /** Describes the owner of a drive, for example `sherd server, process 7 on host, since …`. */
@@ -74,7 +74,7 @@ export class DriveOwners {
   private readonly owned = new Map<string, Owned>();
   private readonly lanes = new Map<string, DriveDisk>();
   /** Roots of the drives that timed out when they were claimed. */
-  private readonly silent = new Set<string>();
+  private readonly unresponsive = new Set<string>();
   private readonly taken = Promise.withResolvers<string>();
   private readonly since: string;
 
@@ -93,8 +93,8 @@ export class DriveOwners {
   isOurs(root: string): boolean {
     return this.owned.has(root);
   }
-  isSilent(root: string): boolean {
-    return this.silent.has(root);
+  isUnresponsive(root: string): boolean {
+    return this.unresponsive.has(root);
   }
   isTakeover(root: string): boolean {
     return this.owned.get(root)?.isTakeover === true;
@@ -139,7 +139,7 @@ export class DriveOwners {
       const facts = new BigUint64Array(new ArrayBuffer(32));
       const disk = this.laneOf(root);
       const stat = await whileResponsive(disk, clock, disk.run([step.stat(root, new Uint8Array(facts.buffer))]));
-      if (stat === null) this.silent.add(root);
+      if (stat === null) this.unresponsive.add(root);
       return stat?.error === 0 ? `${facts[2]}:${facts[3]}` : root;
     });
     for (const [i, place] of (await Promise.all(places)).entries()) {
@@ -152,10 +152,10 @@ export class DriveOwners {
 
   /** Claims one drive. Returns its current owner; null = the drive is ours, absent or unresponsive. */
   private async heldBy(root: string): Promise<string | null> {
-    if (this.silent.has(root)) return null; // wait for an unresponsive drive only once
+    if (this.unresponsive.has(root)) return null; // wait for an unresponsive drive only once
     const { clock } = this.options;
     const claimed = await whileResponsive(this.laneOf(root), clock, this.take(root).then(boxed));
-    if (claimed === null) this.silent.add(root);
+    if (claimed === null) this.unresponsive.add(root);
     return claimed === null || typeof claimed.value === "string" ? null : claimed.value.heldBy;
   }
 
@@ -176,7 +176,7 @@ export class DriveOwners {
       isEnforced,
       isTakeover: false,
       mark: null,
-      beats: 0,
+      heartbeats: 0,
       stopHeartbeat: () => undefined,
     };
     const other = isEnforced ? null : await this.otherMachine(root, mine);
@@ -211,7 +211,7 @@ export class DriveOwners {
     if (error !== 0) return error;
     mine.mark = bytesOf(id);
     if (mine.isEnforced) return [];
-    mine.stopHeartbeat = this.beat(root, mine, bytesOf(text).length);
+    mine.stopHeartbeat = this.heartbeat(root, mine, bytesOf(text).length);
     await clock.sleep(RETRY_MS); // if two processes race, the later file wins
     const guard = step.expect(ownerFile(root), mine.mark);
     const { error: lost } = await mine.disk.run([guard]);
@@ -254,20 +254,20 @@ export class DriveOwners {
     const before = await this.read(root);
     if (before === null) return null;
     mine.isTakeover = true;
-    for (let beat = 0; beat < MISSED_HEARTBEATS_MAX; beat++) {
+    for (let heartbeat = 0; heartbeat < MISSED_HEARTBEATS_MAX; heartbeat++) {
       await this.options.clock.sleep(HEARTBEAT_MS);
       if ((await this.read(root)) !== before) return await this.describeOwner(root);
     }
     return null;
   }
 
-  private beat(root: string, mine: Owned, end: number): () => void {
+  private heartbeat(root: string, mine: Owned, end: number): () => void {
     let stop = (): void => undefined;
     let isOver = false;
     const { clock } = this.options;
     const next = (): void => {
       stop = clock.after(HEARTBEAT_MS, () => {
-        const text = bytesOf(heartbeatText(++mine.beats));
+        const text = bytesOf(heartbeatText(++mine.heartbeats));
         const steps = [step.expect(ownerFile(root), mine.mark as Uint8Array), step.openReadWrite(ownerFile(root))];
         const renewed = mine.disk.run([...steps, step.pwrite(text, end - text.length), step.fdatasync()]);
         renewed.then(
@@ -316,8 +316,8 @@ function ownerFile(root: string): string {
   return `${root}/${SYSTEM_BUCKET}/sherd/owner`;
 }
 /** The last line of the owner file. Its length is fixed, so it can be overwritten in place. */
-function heartbeatText(beats: number): string {
-  return `renewed ${String(beats).padStart(10, "0")}\n`;
+function heartbeatText(heartbeats: number): string {
+  return `renewed ${String(heartbeats).padStart(10, "0")}\n`;
 }
 function bytesOf(text: string): Uint8Array {
   return new TextEncoder().encode(text);

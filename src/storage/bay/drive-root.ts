@@ -63,7 +63,7 @@ export interface Root extends Place {
   /** If the folder does not exist: the nearest existing folder above it. */
   readonly above: string;
   /** The drive is unresponsive. */
-  readonly isSilent: boolean;
+  readonly isUnresponsive: boolean;
   /** Why the drive cannot be read, and what to do. */
   readonly trouble: string | null;
   readonly reading: FormatReading;
@@ -82,11 +82,12 @@ async function statOf(disk: DriveDisk, path: string): Promise<Stat> {
   return { error, device: Number(out[2]), inode: Number(out[3]), owner: Number((out[0] as bigint) >> 32n) };
 }
 
-export function unreadable(place: Place, { isSilent = false, trouble = null as string | null }): Root {
+export function unreadable(place: Place, { isUnresponsive = false, trouble = null as string | null }): Root {
   const nowhere = { device: -1, inode: -1, mount: null, above: "" };
-  return { ...place, ...nowhere, isSilent, trouble, reading: { kind: "offline" } };
+  return { ...place, ...nowhere, isUnresponsive, trouble, reading: { kind: "offline" } };
 }
 
+/** Reads what is at a drive's path. Failures are reported in `trouble` and `reading`, not thrown. */
 export async function inspectRoot(place: Place): Promise<Root> {
   const { path, disk, remote = null } = place;
   if (remote !== null) {
@@ -100,7 +101,14 @@ export async function inspectRoot(place: Place): Promise<Root> {
   const inside = folder.error === 0 ? await statOf(disk, `${path}/.`) : folder;
   if (inside.error !== 0) return unreadable(place, { trouble: await whyNot(place, inside.error) });
   const { error, bytes } = await readFormat(disk, `${path}/${SYSTEM_BUCKET}/format.json`);
-  const found = { ...place, device: inside.device, inode: inside.inode, above: "", isSilent: false, trouble: null };
+  const found = {
+    ...place,
+    device: inside.device,
+    inode: inside.inode,
+    above: "",
+    isUnresponsive: false,
+    trouble: null,
+  };
   if (error === Errno.ENOENT)
     return { ...found, mount: await mountKindOf(disk, path), reading: { kind: "unformatted" } };
   if (error !== 0) return unreadable(place, { trouble: await whyNot(place, error) });
@@ -151,7 +159,7 @@ async function absent(place: Place): Promise<Root> {
   const isMounted = (await mountKindOf(disk, above)) === "mounted";
   const isNewMount = isEmpty && isMounted && (await isTopOfMount(disk, above));
   const mount = isNewMount ? "below new mount" : isEmpty && !isMounted ? "below empty folder" : "to be made";
-  const found = { ...place, device: -1, inode: -1, above, isSilent: false, trouble: null };
+  const found = { ...place, device: -1, inode: -1, above, isUnresponsive: false, trouble: null };
   return { ...found, mount, reading: { kind: "unformatted" } };
 }
 
@@ -179,6 +187,7 @@ export async function namesIn(
   return names;
 }
 
+/** Whether an existing directory is on the root file system or on another mount. */
 export async function mountKindOf(disk: DriveDisk, path: string): Promise<"mounted" | "root"> {
   const [own, root] = [await statOf(disk, path), await statOf(disk, "/")];
   if (own.device !== root.device) return "mounted";

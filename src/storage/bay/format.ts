@@ -50,6 +50,7 @@ function asText(value: unknown, what: string): string {
   return value;
 }
 
+/** Parses and validates format.json, versions 1 to 3. Throws FormatError, or OldModeError for MinIO's FS mode. */
 export function parseFormat(bytes: Uint8Array): ParsedFormat {
   let root: unknown;
   try {

@@ -3,7 +3,6 @@
  * drive's format, and refuses drives that do not belong. Every error message includes a remedy. A refused start leaves
  * all drives unchanged. Source: docs/format.md §1.1, §1.4.
  */
-
 import { present } from "../../core/assert.ts";
 import { OperatingError } from "../../core/errors.ts";
 import type { SharedDisk } from "../../sys/disk.ts";
@@ -88,9 +87,9 @@ async function inspectRoots(options: Omit<OpenPoolOptions, "deploymentId">): Pro
       const remote = options.others?.remote(endpoint) ?? null;
       const place = { endpoint, path, disk: options.disk.lane(), remote };
       if (remote !== null) return await inspectRoot(place);
-      const isSilent = options.owners?.isSilent(path) === true;
-      const inspected = isSilent ? null : whileResponsive(place.disk, options.clock, inspectRoot(place));
-      return (await inspected) ?? unreadable(place, { isSilent: true });
+      const isUnresponsive = options.owners?.isUnresponsive(path) === true;
+      const inspected = isUnresponsive ? null : whileResponsive(place.disk, options.clock, inspectRoot(place));
+      return (await inspected) ?? unreadable(place, { isUnresponsive: true });
     }),
   );
 }
@@ -177,7 +176,7 @@ async function use(
       options.warn(`${root.endpoint} is not used: ${refusalText(root, verdict, options)}`);
     return { ...unused(null), opening: null };
   }
-  const opening = root.isSilent
+  const opening = root.isUnresponsive
     ? null
     : useDrive(options, root, verdict, { endpoints: options.endpoints, isStarting: true, canRebuild: isRebuildable });
   const used = opening === null ? null : await whileResponsive(root.disk, options.clock, opening);
@@ -191,11 +190,11 @@ const UNRESPONSIVE = "it is not responding. It will be used as soon as it does";
 
 /** Lists why drives could not be read, for the end of a message. */
 function troublesOf(roots: readonly Root[]): string {
-  const reasons = roots.flatMap(({ endpoint, isSilent, trouble, reading, mount, device }) => {
+  const reasons = roots.flatMap(({ endpoint, isUnresponsive, trouble, reading, mount, device }) => {
     const isAbsent =
       device < 0 && reading.kind === "unformatted" ? "the directory does not exist: is the drive mounted?" : null;
     const isEmpty = mount === "root" ? "it is empty and on the root file system: is the drive mounted?" : null;
-    const words = isSilent ? "it is not responding" : (trouble ?? isAbsent ?? isEmpty);
+    const words = isUnresponsive ? "it is not responding" : (trouble ?? isAbsent ?? isEmpty);
     const why = reading.kind === "corrupt" ? reading.reason : words;
     return why === null ? [] : [`${endpoint}: ${why}`];
   });

@@ -75,6 +75,7 @@ export function canRebuild(whole: number, size: number): boolean {
   return whole >= Math.ceil(size / 2);
 }
 
+/** Opens, adopts or refuses a drive according to its verdict. A refusal is reported in `Used.why`, not thrown. */
 export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdict, pool: Pool): Promise<Used> {
   switch (verdict.kind) {
     case "accepted":
@@ -144,12 +145,14 @@ async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat
 export function tmpFormat(rng: Rng, path: string): string {
   return `${path}/${SYSTEM_BUCKET}/${rng.uuid()}`;
 }
+/** The steps that write and fsync format.json under the temporary name `tmp`. */
 export function prepareFormat(path: string, tmp: string, format: DriveFormat): readonly Step[] {
   return [
     step.mkdir(`${path}/${SYSTEM_BUCKET}`, Ignore.eexist),
     step.writeFile(tmp, serializeFormat(format), { exclusive: true, sync: true }),
   ];
 }
+/** The steps that durably rename the temporary file to format.json. */
 export function takeFormat(path: string, tmp: string): readonly Step[] {
   return [step.rename(tmp, `${path}/${SYSTEM_BUCKET}/format.json`), step.syncfs(path)];
 }

@@ -4,7 +4,7 @@
  */
 import {
   type Change,
-  type CommitAnswer,
+  type CommitResponse,
   type CommitTerms,
   type KeyState,
   type LoneVersion,
@@ -14,7 +14,7 @@ import {
 import { hasAccepted, later, type Memory } from "../drive/key-memory.ts";
 import { isReadable, readMeta, versionsIn, XlMeta } from "../xl-meta/xl-meta.ts";
 
-export type Refusal = Extract<CommitAnswer, { accepted: false }>["reason"];
+export type Refusal = Extract<CommitResponse, { accepted: false }>["reason"];
 
 /** COMMIT: returns the new xl.meta if the drive accepts the change, else the reason for refusing. */
 export function decideCommit(state: KeyState, change: Change, terms: CommitTerms): Applied | Refusal | "damaged" {

@@ -9,12 +9,12 @@ import { bad, good } from "../../core/fan-out.ts";
 import { Errno, step } from "../../sys/disk.ts";
 import {
   type Change,
-  type CommitAnswer,
+  type CommitResponse,
   type CommitTerms,
   type CommitWaiter,
   DriveError,
   type DriveOutcome,
-  type FenceAnswer,
+  type FenceResponse,
   type KeyHold,
   type KeyState,
   type LocalAccess,
@@ -144,7 +144,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
   }
 
   /** Implements Drive.commit, for what `commitNow` declined. */
-  async commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitAnswer>> {
+  async commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitResponse>> {
     const { gate, log, changes, health, files } = this.parts;
     if (!gate.enter(key.bucket)) return bad(noBucket(files, key.bucket));
     try {
@@ -160,7 +160,11 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     }
   }
 
-  private async commitLocked(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitAnswer>> {
+  private async commitLocked(
+    key: ObjectPath,
+    change: Change,
+    terms: CommitTerms,
+  ): Promise<DriveOutcome<CommitResponse>> {
     this.removals.note(key, change);
     if (this.isRepeated(nameOf(key), terms)) return ACCEPTED;
     const current = await this.wait(key, "commit");
@@ -225,7 +229,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     stamp: Stamp,
     state: KeyState,
     reason: Refusal,
-  ): Promise<DriveOutcome<CommitAnswer>> {
+  ): Promise<DriveOutcome<CommitResponse>> {
     const answer = good({ accepted: false, reason, stamp: later(state.promised, state.stamp) } as const);
     const failed = await this.promise(key, stamp, state);
     return failed === null ? answer : bad(failed);
@@ -306,7 +310,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     this.parts.onCommit();
   }
 
-  async fence(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<FenceAnswer>> {
+  async fence(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<FenceResponse>> {
     const { log, memory, health } = this.parts;
     const refusal = log.failure === null ? null : await health.refusal();
     if (refusal !== null) return bad(refusal);
@@ -460,7 +464,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     key: ObjectPath,
     change: Change,
     at: Pick<Acceptance, "state" | "terms" | "applied">,
-  ): Promise<DriveOutcome<CommitAnswer>> {
+  ): Promise<DriveOutcome<CommitResponse>> {
     const { files, gate, log, onCommit, reserve } = this.parts;
     const { state, terms, applied } = at;
     if (reserve?.needsAdmission === true && addsData(key, change)) await reserve.admit();

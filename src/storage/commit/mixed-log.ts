@@ -113,7 +113,7 @@ export class MixedLog {
     let lastMark = 0;
     for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
       const length = view.getUint32(at, true);
-      const mark = length < HEADER_BYTES ? undefined : wholeWith(bytes, at, marks);
+      const mark = length < HEADER_BYTES ? undefined : intactMark(bytes, at, marks);
       const decoded = mark === undefined ? null : decodeRecord(bytes, at, mark);
       if (mark === undefined || decoded === null) {
         if (hole < 0 && length > 0) hole = at;
@@ -183,7 +183,7 @@ function isSameRun(a: Stamp, b: Stamp): boolean {
   return (apart < 0n ? apart + MS_NS : apart) <= 2n * RUN_SPREAD_NS;
 }
 
-function wholeWith(bytes: Uint8Array, at: number, marks: ReadonlySet<number>): number | undefined {
+function intactMark(bytes: Uint8Array, at: number, marks: ReadonlySet<number>): number | undefined {
   for (const mark of marks) if (readHeader(bytes, at, mark) !== null) return mark;
   return undefined;
 }

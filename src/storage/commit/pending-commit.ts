@@ -110,6 +110,7 @@ export interface Acceptance {
   readonly newDirs: readonly NewDirectory[];
 }
 
+/** Builds the log record of an accepted change. */
 export function commitRecord(key: ObjectPath, change: Change, at: Acceptance): CommitRecord {
   assert(at.state.prev === null, "a drive has at most one operation in doubt for a key");
   assert(at.terms.stamp > at.state.stamp, "the stamps that a drive accepts for a key increase");

@@ -9,8 +9,8 @@ export type CallPolicy =
   /** Times out at the deadline. The call may still take effect. */
   | "timed"
   /**
-   * Uses the caller's buffers. Times out at the deadline too, and `DriveError.letsGo` resolves when the buffers are
-   * free.
+   * Uses the caller's buffers. Times out at the deadline too, and `DriveError.buffersFreed` resolves when the buffers
+   * are free.
    */
   | "held"
   /** Returns a ShardWriter, whose calls are "held" too. */
@@ -48,7 +48,7 @@ export const DRIVE_CALLS = {
   usage: "timed",
   usageSum: "timed",
   readDirectory: "timed",
-  look: "timed",
+  readWithChildren: "timed",
   removals: "timed",
 
   readParts: "timed",

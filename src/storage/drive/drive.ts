@@ -28,13 +28,13 @@ export type DriveErrorCode =
   | "Denied"; // EACCES, a file where a directory should be
 export class DriveError extends OperatingError<DriveErrorCode> {
   /** Set if the call timed out while the drive still uses the caller's buffers. Resolves when they are released. */
-  letsGo: Promise<void> | null = null;
+  buffersFreed: Promise<void> | null = null;
 }
 export type DriveOutcome<T> = Outcome<T, DriveError>;
 
 /** Resolves when the drive no longer uses the caller's buffers. Undefined: it does not use them now. */
-export function letGo(outcome: DriveOutcome<unknown>): Promise<void> | undefined {
-  return outcome.ok ? undefined : (outcome.error.letsGo ?? undefined);
+export function whenBuffersFreed(outcome: DriveOutcome<unknown>): Promise<void> | undefined {
+  return outcome.ok ? undefined : (outcome.error.buffersFreed ?? undefined);
 }
 
 export type DriveState = "ok" | "suspect" | "faulty";
@@ -155,16 +155,16 @@ export interface CommitTerms {
    */
   readonly fastQuorum?: number;
 }
-export type CommitAnswer =
+export type CommitResponse =
   | { readonly accepted: true }
   | { readonly accepted: false; readonly reason: "stale" | "doubt" | "prior" | "missing"; readonly stamp: Stamp };
 
 /** Receives the response to one commit. */
 export interface CommitWaiter {
-  answered(outcome: DriveOutcome<CommitAnswer>): void;
+  answered(outcome: DriveOutcome<CommitResponse>): void;
 }
 
-export interface FenceAnswer {
+export interface FenceResponse {
   readonly promised: boolean;
   readonly state: KeyState;
 }
@@ -269,10 +269,10 @@ export interface ShardCalls {
 /** The versions of a key: the commit protocol (docs/protocol.md). */
 export interface KeyCalls {
   read(key: ObjectPath): Promise<DriveOutcome<KeyState>>;
-  commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitAnswer>>;
+  commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitResponse>>;
   /** Marks an in-doubt operation as committed. No fsync. */
   settle(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>>;
-  fence(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<FenceAnswer>>;
+  fence(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<FenceResponse>>;
   /**
    * Rolls back the in-doubt operation `expect`. True: the drive does not have the operation, whether or not it had it
    * before.
@@ -308,7 +308,7 @@ export interface ListCalls {
   /** Lists a directory of a bucket; "" = the bucket itself. Fails with "NotFound" if it does not exist. */
   readDirectory(bucket: string, path: string): Promise<DriveOutcome<readonly DirectoryEntry[]>>;
   /** Reads a key and lists the directories below it in one step, for listings. An absent key has no directories. */
-  look(key: ObjectPath): Promise<DriveOutcome<KeyLook>>;
+  readWithChildren(key: ObjectPath): Promise<DriveOutcome<KeyWithChildren>>;
   /** Lists the bucket's keys that received a version delete since the response that returned `token`. */
   removals(bucket: string, token: string | null): Promise<DriveOutcome<Removals>>;
 }
@@ -318,7 +318,7 @@ export interface Removals {
   /** Null: no token was given, or the drive no longer knows, after a restart or very many deletes. */
   readonly paths: readonly string[] | null;
 }
-export interface KeyLook {
+export interface KeyWithChildren {
   readonly state: KeyState;
   readonly directories: readonly string[];
 }
@@ -417,7 +417,7 @@ export interface Drive extends DriveCalls {
   readonly endpoint: string;
   readonly state: DriveState;
   /** True while the drive's node is missing heartbeats. Absent for a local drive. */
-  readonly isSilent?: boolean;
+  readonly isUnresponsive?: boolean;
   /** The same object for all drives of one peer. Absent for a local drive. */
   readonly node?: DriveNode;
   /** null = the drive is in another thread or node. */

@@ -11,7 +11,7 @@ interface Meaning {
 }
 
 const PERMISSIONS = "make sherd's user the owner of the drive (chown -R)";
-const LOOK_AT_DISK = "check the kernel log (dmesg) and the disk (smartctl -a), and replace the disk if it is failing";
+const CHECK_DISK = "check the kernel log (dmesg) and the disk (smartctl -a), and replace the disk if it is failing";
 const MOUNT_AGAIN = "unmount it and mount it again";
 const SERVER_OF_MOUNT = "check that the file server is reachable";
 
@@ -27,7 +27,7 @@ const MEANINGS: Readonly<Record<number, Meaning>> = {
     words: "no such file or directory",
     remedy: "mount the drive, or correct the path",
   },
-  [Errno.EIO]: { name: "EIO", words: "input/output error", remedy: LOOK_AT_DISK },
+  [Errno.EIO]: { name: "EIO", words: "input/output error", remedy: CHECK_DISK },
   6: { name: "ENXIO", words: "no such device or address", remedy: "check cables and power, and mount it again" },
   [Errno.EBADF]: { name: "EBADF", words: "bad file descriptor", remedy: MOUNT_AGAIN },
   12: {
@@ -75,8 +75,8 @@ const MEANINGS: Readonly<Record<number, Meaning>> = {
   [Errno.ENAMETOOLONG]: { name: "ENAMETOOLONG", words: "file name too long", remedy: "give the drive a shorter path" },
   [Errno.ENOTEMPTY]: { name: "ENOTEMPTY", words: "directory not empty", remedy: "check what is at that path" },
   40: { name: "ELOOP", words: "too many levels of symbolic links", remedy: "correct the links of the path" },
-  61: { name: "ENODATA", words: "a sector of the disk cannot be read", remedy: LOOK_AT_DISK },
-  [Errno.EBADMSG]: { name: "EBADMSG", words: "data is corrupt", remedy: LOOK_AT_DISK },
+  61: { name: "ENODATA", words: "a sector of the disk cannot be read", remedy: CHECK_DISK },
+  [Errno.EBADMSG]: { name: "EBADMSG", words: "data is corrupt", remedy: CHECK_DISK },
   107: {
     name: "ENOTCONN",
     words: "transport endpoint is not connected",
@@ -92,7 +92,7 @@ const MEANINGS: Readonly<Record<number, Meaning>> = {
     words: "the file system is corrupt",
     remedy: "unmount it and repair it (xfs_repair, fsck)",
   },
-  121: { name: "EREMOTEIO", words: "input/output error", remedy: LOOK_AT_DISK },
+  121: { name: "EREMOTEIO", words: "input/output error", remedy: CHECK_DISK },
   [Errno.EDQUOT]: {
     name: "EDQUOT",
     words: "disk quota exceeded",
@@ -108,5 +108,5 @@ export function errnoWords(errno: number): string {
 
 /** What the operator should do about an errno, for example "give the drive to …". */
 export function errnoRemedy(errno: number): string {
-  return MEANINGS[errno]?.remedy ?? LOOK_AT_DISK;
+  return MEANINGS[errno]?.remedy ?? CHECK_DISK;
 }

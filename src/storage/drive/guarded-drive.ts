@@ -3,8 +3,8 @@
  * limited, so that a slow drive cannot pile up work.
  *
  * A call that misses its deadline fails with "Timeout"; for a commit, the outcome is then unknown. If the drive still
- * uses the caller's buffers, `DriveError.letsGo` resolves when it releases them. A drive that hangs or keeps failing is
- * taken offline: calls fail fast with "Faulty" until a probe succeeds.
+ * uses the caller's buffers, `DriveError.buffersFreed` resolves when it releases them. A drive that hangs or keeps
+ * failing is taken offline: calls fail fast with "Faulty" until a probe succeeds.
  */
 import { assert } from "../../core/assert.ts";
 import { DeadlineWatch, type Watched } from "../../core/deadline-watch.ts";
@@ -13,7 +13,7 @@ import type { Clock } from "../../sys/clock.ts";
 import { CallTimes } from "./call-times.ts";
 import {
   type Change,
-  type CommitAnswer,
+  type CommitResponse,
   type CommitTerms,
   type CommitWaiter,
   type Drive,
@@ -46,7 +46,7 @@ const PROBE_MS = 5_000;
 const IN_FLIGHT_MAX = 1_024;
 
 /** Calls whose result is or contains a KeyState. */
-const SHOWS_STATE: ReadonlySet<CallName> = new Set(["read", "fence", "look"]);
+const SHOWS_STATE: ReadonlySet<CallName> = new Set(["read", "fence", "readWithChildren"]);
 
 function markIncomplete(outcome: DriveOutcome<unknown>): DriveOutcome<unknown> {
   if (!outcome.ok) return outcome;
@@ -324,7 +324,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
       const free = (): void => {
         this.overdue--;
       };
-      error.letsGo = running.then(free, free);
+      error.buffersFreed = running.then(free, free);
       resolve(bad(error));
     });
     running.then(
@@ -343,7 +343,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   private async opened(opening: Promise<DriveOutcome<ShardWriter>>): Promise<DriveOutcome<ShardWriter>> {
     const running = this.run(opening);
     const writer = await this.held(running);
-    if (!writer.ok && writer.error.letsGo !== null)
+    if (!writer.ok && writer.error.buffersFreed !== null)
       // The caller has abandoned the writer.
       running.then((late) => (late.ok ? late.value.abort() : undefined), this.broken);
     if (!writer.ok) return writer;
@@ -476,7 +476,7 @@ class GuardedCommit implements CommitWaiter, Watched {
     readonly startedMs: number,
   ) {}
 
-  answered(outcome: DriveOutcome<CommitAnswer>): void {
+  answered(outcome: DriveOutcome<CommitResponse>): void {
     this.guard.ended(this, outcome, this);
     if (!this.isLate) this.waiter.answered(outcome);
   }

@@ -37,10 +37,7 @@ function isHeldByTree(key: string): boolean {
   return !hasMetaPart(key) && isTakenByMinio(key);
 }
 
-/**
- * True if a part of the key after the first is `xl.meta`. Its directory could not lie beside another key's file of that
- * name.
- */
+/** True if a part of the key after the first is `xl.meta`. Its directory would collide with another key's file. */
 function hasMetaPart(key: string): boolean {
   return key.includes(META_PART) && (key.endsWith(META_PART) || key.includes(`${META_PART}/`));
 }
@@ -96,6 +93,7 @@ function escapeOf(character: string): string {
   return `%${character.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`;
 }
 
+/** The inverse of `encodeKey`. */
 export function decodeKey(path: string): string {
   if (isEscaped(path)) return path.split("/").slice(1).map(unescaped).join("");
   return path.endsWith(DIRECTORY_SUFFIX) ? `${path.slice(0, -DIRECTORY_SUFFIX.length)}/` : path;
@@ -126,7 +124,7 @@ export function storedAs(key: ObjectPath): ObjectPath {
 }
 
 /** The reverse of `storedAs`. */
-export function keptAs(stored: ObjectPath): ObjectPath {
+export function fromStored(stored: ObjectPath): ObjectPath {
   if (stored.bucket !== SYSTEM_BUCKET) return stored;
   const [folder, bucket, escapes, ...rest] = stored.path.split("/");
   if (folder !== SYSTEM_PATHS.buckets || bucket === undefined || escapes !== ESCAPED_FOLDER) return stored;
@@ -141,6 +139,7 @@ export function escapedFolder(bucket: string): string {
   return `${SYSTEM_PATHS.buckets}/${bucket}/${ESCAPED_FOLDER}`;
 }
 
+/** The drive path of a client's key. */
 export function pathOf(bucket: string, key: string): ObjectPath {
   const path = encodeKey(key);
   return { bucket, path, name: `${bucket}/${path}` };

@@ -66,7 +66,7 @@ export function uploadPath(bucket: string, key: string, uploadDir: string): stri
   return `${SYSTEM_PATHS.multipart}/${uploadParent(bucket, key)}/${uploadDir}`;
 }
 
-/** True if the key is an upload's directory, or lies elsewhere in the folder of uploads. */
+/** True if the key is an upload's directory, or anything else below the uploads directory. */
 export function isUploadKey(key: { readonly bucket: string; readonly path: string }): boolean {
   return key.bucket === SYSTEM_BUCKET && key.path.startsWith(`${SYSTEM_PATHS.multipart}/`);
 }

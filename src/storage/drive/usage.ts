@@ -87,6 +87,7 @@ function rangeOf(sizeBytes: number): number {
   return range;
 }
 
+/** Converts the index's sums, numbered as in SUM, to a BucketUsage. */
 export function usageOf(sums: ReadonlyMap<number, number>): BucketUsage {
   const at = (sum: number): number => sums.get(sum) ?? 0;
   const sizes = new Map<string, number>(SIZE_RANGES.map(([name], i) => [name, at(SUM.sizes + i)]));

@@ -60,7 +60,7 @@ export class DriveFiles {
   /** Why the path does not lead to this drive: it was unmounted, or another drive is there. Null = it does. */
   async missing(): Promise<DriveError | null> {
     const { error, folder } = await this.statSystem();
-    if (error !== 0) return this.away(error);
+    if (error !== 0) return this.unmounted(error);
     if (this.folder === null || folder === this.folder) return null;
     const isSameDevice = folder.split(":")[0] === this.folder.split(":")[0];
     const words = `${this.endpoint}: another drive is in its place: was it replaced?`;
@@ -187,7 +187,7 @@ export class DriveFiles {
     if (this.buffers.length < POOLED_BUFFERS_MAX) this.buffers.push(buffer);
     if (bytes !== null) return good(bytes);
     if (error === 0) return good(null);
-    if (failedStep !== 1) return bad(this.away(error));
+    if (failedStep !== 1) return bad(this.unmounted(error));
     if (error === Errno.ENOTDIR) return await this.absent();
     if (error !== Errno.E2BIG || size > META_BYTES_MAX) return bad(this.error(`read ${path}`, error));
     return await this.readLarge(path, size + 4096);
@@ -196,10 +196,10 @@ export class DriveFiles {
   /** Returns "absent", or an error if the drive itself is missing: an empty mount point proves nothing about a key. */
   async absent(): Promise<DriveOutcome<null>> {
     const { error } = await this.disk.run([step.stat(this.system)], true);
-    return error === 0 ? good(null) : bad(this.away(error));
+    return error === 0 ? good(null) : bad(this.unmounted(error));
   }
 
-  away(errno: number): DriveError {
+  unmounted(errno: number): DriveError {
     const words = `${this.endpoint}: ${SYSTEM_BUCKET}: ${errnoWords(errno)}: is the drive mounted?`;
     return new DriveError("Faulty", words, { endpoint: this.endpoint, errno });
   }

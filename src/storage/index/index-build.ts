@@ -17,7 +17,9 @@ export interface Tree {
   buckets(): Promise<DriveOutcome<readonly string[]>>;
   /** Names of the subdirectories; none if the directory does not exist. */
   directories(bucket: string, path: string): Promise<DriveOutcome<readonly string[]>>;
-  look(key: ObjectPath): Promise<DriveOutcome<{ readonly state: KeyState; readonly directories: readonly string[] }>>;
+  readWithChildren(
+    key: ObjectPath,
+  ): Promise<DriveOutcome<{ readonly state: KeyState; readonly directories: readonly string[] }>>;
 }
 export interface BuildOptions {
   readonly tree: Tree;
@@ -70,11 +72,13 @@ async function walk(options: BuildOptions, bucket: string, level: Level): Promis
     options.signal.throwIfAborted();
     const group = names.slice(from, from + READS_AT_ONCE);
     options.begin();
-    const results = await Promise.all(group.map((name) => options.tree.look({ bucket, path: base + name })));
+    const results = await Promise.all(
+      group.map((name) => options.tree.readWithChildren({ bucket, path: base + name })),
+    );
     const rows: TableChange[] = [];
     const below: (readonly string[])[] = [];
-    for (const [i, look] of results.entries()) {
-      const { state, directories } = demand(look);
+    for (const [i, readWithChildren] of results.entries()) {
+      const { state, directories } = demand(readWithChildren);
       const key = { bucket, path: base + (group[i] as string) };
       if (state.meta !== null) rows.push(indexRow(key, readMeta(state.meta), state.stamp, options.summaries));
       below.push(withoutDataDirs(directories, state.meta));

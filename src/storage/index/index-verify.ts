@@ -71,7 +71,7 @@ function hashOf(rows: readonly Pick<TableRow, "key" | "value">[]): bigint {
  * The hash of a range, to be compared with another drive's. `withRows`: with a hash for each key, to find the keys that
  * differ.
  */
-export function answerRange(
+export function hashRange(
   index: KeyIndex,
   request: { readonly bucket: string; readonly after: string; readonly last: string | null; readonly limit: number },
   withRows: boolean,

@@ -7,7 +7,7 @@ import { bad } from "../../core/fan-out.ts";
 import { processLocks } from "../../core/process-locks.ts";
 import { type Disk, Errno, Ignore, step } from "../../sys/disk.ts";
 import type { DriveLog } from "../commit/drive-log.ts";
-import type { CommitAnswer, Drive, DriveOutcome, PartAttempts, PartNumbers } from "../drive/drive.ts";
+import type { CommitResponse, Drive, DriveOutcome, PartAttempts, PartNumbers } from "../drive/drive.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { GroupSync } from "../files/group-sync.ts";
@@ -18,7 +18,7 @@ interface Taking {
   readonly dataDir: string;
   /** Part number -> upload time of the required attempt, in ns since 1970. Null: use the current attempts. */
   readonly attempts: ReadonlyMap<number, bigint> | null;
-  readonly commit: () => Promise<DriveOutcome<CommitAnswer>>;
+  readonly commit: () => Promise<DriveOutcome<CommitResponse>>;
   /** Whether the drive has already accepted this commit. */
   readonly isDone: () => Promise<boolean>;
 }
@@ -66,7 +66,7 @@ export class DriveUploads {
   }
 
   /** Runs a commit that takes the data of an upload: after the parts in flight, and before later ones. */
-  take(path: string, taking: Taking): Promise<DriveOutcome<CommitAnswer>> {
+  take(path: string, taking: Taking): Promise<DriveOutcome<CommitResponse>> {
     const before = [...(this.inFlight.get(path) ?? [])];
     const answer = this.takeAfter(before, path, taking);
     this.taking.set(path, answer);
@@ -79,7 +79,7 @@ export class DriveUploads {
     before: readonly Promise<unknown>[],
     path: string,
     { dataDir, attempts, commit, isDone }: Taking,
-  ): Promise<DriveOutcome<CommitAnswer>> {
+  ): Promise<DriveOutcome<CommitResponse>> {
     if (before.length > 0) await Promise.all(before);
     if (attempts !== null && !(await isDone())) {
       const error = await placeAttempts(this.parts, `${this.directory(path)}/${dataDir}`, attempts);

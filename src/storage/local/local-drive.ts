@@ -12,7 +12,7 @@ import type { CommitSink } from "../commit/commit-sink.ts";
 import { DriveLog, LOG_DEFAULTS, type LogOptions } from "../commit/drive-log.ts";
 import {
   type Change,
-  type CommitAnswer,
+  type CommitResponse,
   type CommitTerms,
   type DirectoryEntry,
   type Drive,
@@ -20,7 +20,7 @@ import {
   type DriveOutcome,
   type DriveSpace,
   type DriveState,
-  type FenceAnswer,
+  type FenceResponse,
   type Frame,
   type KeyState,
   type LocalAccess,
@@ -273,7 +273,7 @@ export class LocalDrive implements Drive {
     const directory = this.files.bucketDirectory(bucket);
     // Creates nothing in the empty folder of a mount that is gone.
     const { error, failedStep } = await this.disk.run([step.stat(this.files.system), step.mkdir(directory)]);
-    if (error !== 0 && failedStep === 0) return bad(this.files.away(error));
+    if (error !== 0 && failedStep === 0) return bad(this.files.unmounted(error));
     if (error === Errno.EEXIST && (await this.disk.run([step.stat(`${directory}/.`)], true)).error === Errno.ENOTDIR)
       return bad(new DriveError("Denied", `${this.endpoint}: a file is in the way of the bucket ${bucket}`));
     if (error !== 0) return this.files.outcome(`make bucket ${bucket}`, error);
@@ -414,12 +414,12 @@ export class LocalDrive implements Drive {
   /**
    * Staged data stays while its commit is in flight, and also after an "Io" error, because the record may be durable.
    */
-  commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitAnswer>> {
+  commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitResponse>> {
     const op = operationOf(change);
     const staged = op === null ? undefined : this.staged.get(op);
     if (op !== null && staged !== undefined)
       return this.commitStaged(op, staged, () => this.log.commits.commit(key, change, terms));
-    const commit = (): Promise<DriveOutcome<CommitAnswer>> => this.log.commits.commit(key, change, terms);
+    const commit = (): Promise<DriveOutcome<CommitResponse>> => this.log.commits.commit(key, change, terms);
     if (change.kind !== "put" || change.data.kind !== "upload") return commit();
     const { path, keepParts, attempts } = change.data;
     const isDone = async (): Promise<boolean> => {
@@ -448,7 +448,7 @@ export class LocalDrive implements Drive {
   settle(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
     return this.log.commits.settle(key, stamp);
   }
-  fence(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<FenceAnswer>> {
+  fence(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<FenceResponse>> {
     return this.log.commits.fence(key, stamp);
   }
   rollBack(key: ObjectPath, stamp: Stamp, expect: Stamp): Promise<DriveOutcome<boolean>> {
@@ -533,7 +533,7 @@ export class LocalDrive implements Drive {
     return good([...found, ...before.filter((name) => !known.has(name)).map((name) => ({ name, isDirectory: true }))]);
   }
 
-  async look(key: ObjectPath): Promise<DriveOutcome<{ state: KeyState; directories: readonly string[] }>> {
+  async readWithChildren(key: ObjectPath): Promise<DriveOutcome<{ state: KeyState; directories: readonly string[] }>> {
     const [state, entries] = await Promise.all([this.log.commits.read(key), this.readDirectory(key.bucket, key.path)]);
     if (!state.ok) return state;
     if (!entries.ok && entries.error.code !== "NotFound") return entries;
@@ -578,7 +578,7 @@ function operationOf(change: Change): string | null {
 /** The view of the drive from which the index is built. */
 function treeOf(files: DriveFiles, drive: () => LocalDrive): Tree {
   return {
-    look: (key) => drive().look(key),
+    readWithChildren: (key) => drive().readWithChildren(key),
     buckets: async () => {
       const entries = await files.readDirectory(files.root);
       if (!entries.ok) return entries;

@@ -18,7 +18,7 @@ import type { DriveFiles } from "../files/drive-files.ts";
 import type { GroupSync } from "../files/group-sync.ts";
 import type { DriveIndex } from "../index/drive-index.ts";
 import { fingerprintIn, indexRow, isOfReadableFile } from "../index/index-row.ts";
-import { answerRange, verifyRange } from "../index/index-verify.ts";
+import { hashRange, verifyRange } from "../index/index-verify.ts";
 import { isUuidText } from "../xl-meta/uuid.ts";
 import { readMeta } from "../xl-meta/xl-meta.ts";
 import { DriveNotes } from "./drive-notes.ts";
@@ -81,7 +81,7 @@ export class LocalMaintenance implements DriveMaintenance {
 
   async indexRange(request: IndexRangeRequest, withRows: boolean): Promise<DriveOutcome<IndexRangeResponse | null>> {
     const { index } = this.options;
-    return good((await index?.consult((keys) => answerRange(keys, request, withRows))) ?? null);
+    return good((await index?.consult((keys) => hashRange(keys, request, withRows))) ?? null);
   }
 
   async verifyIndex(bucket: string, after: string, limit: number): Promise<DriveOutcome<IndexVerified | null>> {

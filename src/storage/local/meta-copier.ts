@@ -23,7 +23,7 @@ export class MetaCopier {
     private readonly clock: Clock,
   ) {}
 
-  /** `fileBytes`: the size that each file must have; 0 = any. The answer is a promise if a disk may have to be read. */
+  /** `fileBytes`: the size that each file must have; 0 = any. The result is a promise if a disk read may be needed. */
   copy(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Copied | Promise<Copied> {
     if (fileBytes === 0) return this.read(drives, key, fileBytes);
     // One byte more than the files have, so that a longer file shows.
@@ -60,7 +60,7 @@ export class MetaCopier {
     const into = this.room.take(fileBytes === 0 ? COPY_BYTES_MAX : fileBytes + 1);
     const copied = await drive.local?.copy(key, into);
     if (copied?.ok === true && copied.value > 0) return into.subarray(0, copied.value);
-    if (copied?.ok === false) await copied.error.letsGo; // a drive that hangs may still write into the memory
+    if (copied?.ok === false) await copied.error.buffersFreed; // a drive that hangs may still write into the memory
     this.room.give(into);
     return null;
   }

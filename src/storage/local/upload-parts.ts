@@ -48,6 +48,7 @@ async function attemptsIn(files: DriveFiles, directory: string): Promise<DriveOu
   return good(found);
 }
 
+/** Reads the part records in an upload's data directory, by part number. A missing directory has no parts. */
 export async function readParts(
   files: DriveFiles,
   directory: string,

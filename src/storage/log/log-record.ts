@@ -9,7 +9,7 @@
  * The mark is a secret per-log salt. Without it a client could store bytes that recovery would take for a record.
  */
 import type { LoneVersion, NewDirectory, ObjectPath, Stamp } from "../drive/drive.ts";
-import { keptAs, storedAs } from "../drive/key-path.ts";
+import { fromStored, storedAs } from "../drive/key-path.ts";
 
 export const HEADER_BYTES = 24;
 const ALIGN = 8;
@@ -420,7 +420,7 @@ class RecordReader {
   }
   private key(): ObjectPath {
     const bucket = this.text();
-    return keptAs({ bucket, path: this.text() });
+    return fromStored({ bucket, path: this.text() });
   }
   /** Skips `length` bytes, and returns the position before them. */
   private take(length: number): number {

@@ -119,7 +119,7 @@ export class LogSegments {
     return Math.floor(this.size.totalBytes / this.size.segmentBytes);
   }
 
-  /** Makes a segment that the replay found the active one. Writing goes on after its last record. */
+  /** Makes a segment that recovery found the active one. Writing continues after its last record. */
   resume(segment: Segment): void {
     this.current = segment;
   }

@@ -46,6 +46,7 @@ export async function isMarkedForRebuild(disk: Disk, root: string): Promise<bool
   return error !== Errno.ENOENT && error !== Errno.ENOTDIR;
 }
 
+/** Durably removes the rebuild mark. Throws RebuildMarkError. */
 export async function unmarkRebuild(disk: Disk, root: string): Promise<void> {
   const { error } = await disk.run([
     step.unlink(pathOf(root), Ignore.enoent),

@@ -55,6 +55,7 @@ export interface RepairReport {
   readonly movedTo: string | null;
 }
 
+/** Repairs the commit log of the drive at `options.root`. An intact log is left unchanged. Throws RepairError. */
 export async function repairLog(options: RepairOptions): Promise<RepairReport> {
   const { disk, root, size } = options;
   const format = await disk.run([step.stat(`${root}/${SYSTEM_BUCKET}/format.json`)]);

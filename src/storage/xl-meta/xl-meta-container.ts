@@ -83,6 +83,7 @@ function readMinor(bytes: Uint8Array): number {
   return minor;
 }
 
+/** The checksum of an xl.meta payload: the low 32 bits of its XXH64. */
 export function payloadChecksum(payload: Uint8Array): number {
   return Number(BigInt.asUintN(32, Bun.hash.xxHash64(payload)));
 }

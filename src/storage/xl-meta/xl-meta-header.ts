@@ -121,6 +121,7 @@ function bornIn(body: Uint8Array, modTime: bigint): bigint {
   }
 }
 
+/** The VERSION_FLAG bits of a version's header. `nowNs`: as for `headerOf`. */
 export function flagsOf(v: AnyVersion, nowNs?: bigint): number {
   if (v.type === 3) return 0;
   if (v.type === 2) return v.metaSys.has(FREE_VERSION_KEY) ? VERSION_FLAG.freeVersion : 0;

@@ -260,6 +260,7 @@ export function versionsIn(bytes: Uint8Array | null): XlMeta | null {
   return typeof found === "string" ? null : found;
 }
 
+/** False only for a file that exists and cannot be decoded. */
 export function isReadable(bytes: Uint8Array | null): boolean {
   return readMeta(bytes) !== "unreadable";
 }

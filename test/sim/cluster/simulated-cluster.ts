@@ -294,7 +294,7 @@ export class SimulatedCluster {
           : new Promise(() => undefined), // the process is dead
     };
     const driveId = (this.formats.get(endpoint) as DriveFormat).driveId;
-    const silence = this.shape.tellsSilence === true ? { isSilent: { get: () => to.isFrozen } } : {};
+    const silence = this.shape.tellsSilence === true ? { isUnresponsive: { get: () => to.isFrozen } } : {};
     return {
       drive: () => Object.defineProperties(new TravellingDrive(driveId, endpoint, way, to.asNode), silence),
       prepareFormat: () => Promise.resolve("the drives are formatted before"),

@@ -32,7 +32,7 @@ const driveOf = (all: SimulatedCluster, node: number): Drive =>
 /** The part numbers on the drive of a node; null = it has no xl.meta of the upload. */
 async function partsOn(all: SimulatedCluster, node: number, upload: Upload): Promise<number[] | null> {
   const [drive, path] = [driveOf(all, node), pathOf(upload)];
-  const look = await all.time.finish(drive.look({ bucket: SYSTEM_BUCKET, path }));
+  const look = await all.time.finish(drive.readWithChildren({ bucket: SYSTEM_BUCKET, path }));
   if (!look.ok || look.value.state.meta === null) return null;
   const parts = await all.time.finish(drive.readParts(path, look.value.directories[0] ?? "none"));
   return parts.ok ? [...parts.value.keys()] : [];

@@ -21,7 +21,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: no-tombstone (one copy counts)",
     file: "src/erasure/protocol/merge-versions.ts",
-    find: "votes.length < Math.min(needed, readQuorum(drives));",
+    find: "had < Math.min(needed, readQuorum(drives));",
     replace: "false;",
     by: RACES,
     test: "missed a removal",
@@ -77,7 +77,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: a pausing node is not waited for",
     file: "src/erasure/set/redundancy.ts",
-    find: " || drive.isSilent === true",
+    find: " || drive.isUnresponsive === true",
     replace: "",
     by: "test/sim/cluster/spare-shards.test.ts",
     test: "a large PUT during which a node pauses",
@@ -101,9 +101,9 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: help without a holder",
     file: RESOLVE,
-    find: "  if (takers.length === 0) return false;\n  const isAble = (response: DriveOutcome<FenceAnswer> | undefined): boolean =>\n    response?.ok === true && takers.some(",
+    find: "  if (takers.length === 0) return false;\n  const isAble = (response: DriveOutcome<FenceResponse> | undefined): boolean =>\n    response?.ok === true && takers.some(",
     replace:
-      "  const isAble = (response: DriveOutcome<FenceAnswer> | undefined): boolean =>\n    response?.ok === true && [doubt].some(",
+      "  const isAble = (response: DriveOutcome<FenceResponse> | undefined): boolean =>\n    response?.ok === true && [doubt].some(",
     by: REMOVALS,
     test: "saw it before",
   },

@@ -379,7 +379,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "the memory that a drive still holds is given to others",
     file: "src/erasure/shards/write-shards.ts",
-    find: "    if (error.letsGo !== null) this.stragglers.push(error.letsGo);\n",
+    find: "    if (error.buffersFreed !== null) this.stragglers.push(error.buffersFreed);\n",
     replace: "",
     by: "test/sim/hung-writes.test.ts",
     test: "large bodies under way",
@@ -441,7 +441,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "memory that a slow drive still fills is sent",
     file: "src/erasure/shards/read-shards.ts",
-    find: "    this.share(reading.then(letGo));\n",
+    find: "    this.share(reading.then(whenBuffersFreed));\n",
     replace: "",
     by: "test/sim/slow-reads.test.ts",
     test: "data that hang",

@@ -65,7 +65,7 @@ export const EVERY_CALL: Samples = {
   removals: { args: ["bucket", "session 7"], answer: { token: "session 8", paths: ["a/b"] } },
   usage: { args: ["bucket"], answer: usageOf(new Map([[0, 5]])) },
   readDirectory: { args: ["bucket", ""], answer: [{ name: "a", isDirectory: true }] },
-  look: { args: [KEY], answer: { state, directories: ["below"] } },
+  readWithChildren: { args: [KEY], answer: { state, directories: ["below"] } },
   readParts: {
     args: ["multipart/p/u", D1, { first: 2, last: 9 }],
     answer: new Map([[2, { inPlace: bytes, aside: [bytes] }]]),

@@ -13,7 +13,7 @@ import { good } from "../../../src/core/fan-out.ts";
 import { MsgpackWriter } from "../../../src/core/formats/msgpack.ts";
 import { SpareBuffers } from "../../../src/core/memory/spare-buffers.ts";
 import { PEER_TOPIC } from "../../../src/core/peers.ts";
-import { type Drive, DriveError, type DriveOutcome, letGo } from "../../../src/storage/drive/drive.ts";
+import { type Drive, DriveError, type DriveOutcome, whenBuffersFreed } from "../../../src/storage/drive/drive.ts";
 import { DRIVE_CALLS } from "../../../src/storage/drive/drive-calls.ts";
 import { must } from "../../contract/drive-makers.ts";
 import { SimulatedClock } from "../../sim/seeded.ts";
@@ -263,7 +263,7 @@ test("a call that is not answered in time is given up; its memory is free when t
   const asked = drive.readFrames({ ...KEY, dataDir: DIR, part: 1 }, [{ slot, offset: 0 }]);
   await clock.pass(60_000);
   const outcome = await asked;
-  const free = letGo(outcome);
+  const free = whenBuffersFreed(outcome);
   expect([codeOf(outcome), free === undefined]).toEqual(["Timeout", false]);
   reading.resolve(good(undefined));
   await free;

@@ -1,11 +1,11 @@
 /** How long a commit waits for the answers of its drives: until enough have accepted it, or all have answered. */
 import { expect, test } from "bun:test";
 import { bad, good } from "../../../src/core/fan-out.ts";
-import { CommitRound, type RoundAnswer, type RoundRules } from "../../../src/erasure/protocol/commit-round.ts";
+import { CommitRound, type RoundResponse, type RoundRules } from "../../../src/erasure/protocol/commit-round.ts";
 import { Lateness } from "../../../src/erasure/set/lateness.ts";
 import {
   type Change,
-  type CommitAnswer,
+  type CommitResponse,
   type CommitTerms,
   type CommitWaiter,
   type Drive,
@@ -42,7 +42,7 @@ function quickDrive(): { readonly drive: Drive; readonly waiters: CommitWaiter[]
   return { drive: { local: { commitNow } } as unknown as Drive, waiters };
 }
 /** One that has something to wait for. */
-function slowDrive(answer: Promise<DriveOutcome<CommitAnswer>>): Drive {
+function slowDrive(answer: Promise<DriveOutcome<CommitResponse>>): Drive {
   return { local: null, commit: () => answer } as unknown as Drive;
 }
 /** Returns the result of a promise after some turns; null: it is still pending. */
@@ -62,7 +62,7 @@ async function soon<T>(promise: Promise<T>): Promise<T | string | null> {
 
 test("a round ends when every drive has answered, and gives the answers by position", async () => {
   const [first, last] = [quickDrive(), quickDrive()];
-  const { promise, resolve } = Promise.withResolvers<DriveOutcome<CommitAnswer>>();
+  const { promise, resolve } = Promise.withResolvers<DriveOutcome<CommitResponse>>();
   const round = new CommitRound(placeOf(4), KEY, ALL);
   round.send(first.drive, 0, CHANGE, TERMS);
   round.send(slowDrive(promise), 1, CHANGE, TERMS);
@@ -95,7 +95,7 @@ test("it is over a moment after enough have taken it, and those that answer late
   await place.clock.advance(WAIT_MS.commitGrace);
   const answers = await other.over;
   expect(answers).toEqual([YES, null, YES, YES]);
-  const late: [number, RoundAnswer][] = [];
+  const late: [number, RoundResponse][] = [];
   other.forwardLate({ answered: (position, answer) => late.push([position, answer]) });
   other.answered(1, NO);
   expect({ late, answers }).toEqual({ late: [[1, NO]], answers: [YES, null, YES, YES] });
@@ -157,14 +157,14 @@ test("a drive that throws ends the round with its error, and answered requests g
   round.send(slowDrive(Promise.reject(new Error("broken"))), 0, CHANGE, TERMS);
   expect(await soon(round.over)).toBe("Error: broken");
 
-  const { promise, reject } = Promise.withResolvers<DriveOutcome<CommitAnswer>>();
+  const { promise, reject } = Promise.withResolvers<DriveOutcome<CommitResponse>>();
   const place = placeOf(2);
   const other = new CommitRound(place, KEY, { enough: 1, removes: false });
   other.send(slowDrive(promise), 0, CHANGE, TERMS);
   other.answered(1, YES);
   await place.clock.advance(WAIT_MS.commitGrace);
   await other.over;
-  const late: RoundAnswer[] = [];
+  const late: RoundResponse[] = [];
   other.forwardLate({ answered: (_, answer) => late.push(answer) });
   reject(new Error("broken"));
   await soon(promise);

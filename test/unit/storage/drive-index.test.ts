@@ -56,7 +56,7 @@ function indexAt(place: Place): DriveIndex {
     tree: {
       buckets: () => Promise.resolve(good(["b"])),
       directories: () => Promise.resolve(good([...place.keys])),
-      look: ({ path }) => {
+      readWithChildren: ({ path }) => {
         place.looks++;
         const meta = place.keys.has(path) ? metaOf([VERSION]).encode() : null;
         const state = { meta, stamp: 9_000_000n, prev: null, promised: 0n };

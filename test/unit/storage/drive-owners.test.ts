@@ -134,5 +134,5 @@ test("a hanging drive is waited for once, and not owned", async () => {
   const lane = { ended: 0, run: () => new Promise<never>(() => undefined) };
   const owners = ownersOf({ ...lane, lane: () => lane }, 1, clock);
   const { ms } = await timed(clock, owners.takeAll([ROOT], 0, unheard), 1_000);
-  expect([ms < 1.5 * SILENT_MS, owners.isSilent(ROOT), owners.isOurs(ROOT)]).toEqual([true, true, false]);
+  expect([ms < 1.5 * SILENT_MS, owners.isUnresponsive(ROOT), owners.isOurs(ROOT)]).toEqual([true, true, false]);
 });

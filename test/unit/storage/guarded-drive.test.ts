@@ -68,9 +68,9 @@ test("a read into the caller's buffers ends at the deadline, and reports when th
   const outcome = await reading;
   expect({ code: codeOf(outcome), state: drive.state }).toEqual({ code: "Timeout", state: "faulty" });
   expect(drive.stats()).toMatchObject({ waiting: 1, timeouts: 1, refused: 0, ioErrors: 0 });
-  const letsGo = outcome.ok ? null : outcome.error.letsGo;
+  const buffersFreed = outcome.ok ? null : outcome.error.buffersFreed;
   let isFree = false;
-  const freed = letsGo?.then(() => {
+  const freed = buffersFreed?.then(() => {
     isFree = true;
   });
   await Promise.resolve();

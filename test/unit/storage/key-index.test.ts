@@ -7,7 +7,7 @@ import type { IndexListRequest } from "../../../src/storage/drive/index-page.ts"
 import { countsOf, usageOf } from "../../../src/storage/drive/usage.ts";
 import { listIndex } from "../../../src/storage/index/index-list.ts";
 import { indexRow, isShown, olderVersions, parseIndexed } from "../../../src/storage/index/index-row.ts";
-import { answerRange, verifyRange } from "../../../src/storage/index/index-verify.ts";
+import { hashRange, verifyRange } from "../../../src/storage/index/index-verify.ts";
 import { KeyIndex } from "../../../src/storage/index/key-index.ts";
 import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
 import { readMeta, XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
@@ -248,8 +248,8 @@ test("ranges are compared by hash, and keys that differ from the tree are found"
     return index;
   };
   const [a, b] = [await make("a"), await make("b")];
-  const range = (index: KeyIndex, after: string): ReturnType<typeof answerRange> =>
-    answerRange(index, { bucket: "b", after, last: null, limit: 1000 }, false);
+  const range = (index: KeyIndex, after: string): ReturnType<typeof hashRange> =>
+    hashRange(index, { bucket: "b", after, last: null, limit: 1000 }, false);
   const first = range(a, "");
   expect({ keys: first.keys, last: first.last }).toEqual({ keys: 1000, last: "k00999" });
   expect(range(b, "").hash).toBe(first.hash);

@@ -5,9 +5,9 @@ import {
   dataDirectoryName,
   decodeKey,
   encodeKey,
+  fromStored,
   isEscaped,
   isWholeKey,
-  keptAs,
   storedAs,
   unescaped,
 } from "../../../src/storage/drive/key-path.ts";
@@ -74,12 +74,12 @@ test("an escaped key is a document of its bucket's to MinIO and to a log, and co
   for (const [key, bucket, path] of rows) {
     const place = { bucket: "bucket", path: encodeKey(key) };
     expect(storedAs(place)).toEqual({ bucket, path });
-    expect(keptAs({ bucket, path })).toEqual(place);
+    expect(fromStored({ bucket, path })).toEqual(place);
   }
   const top = { bucket: "bucket", path: "." };
-  expect(keptAs(storedAs(top))).toEqual(top);
+  expect(fromStored(storedAs(top))).toEqual(top);
   const own = { bucket: ".minio.sys", path: "buckets/bucket/.metadata.bin" };
-  expect(keptAs(own)).toEqual(own);
+  expect(fromStored(own)).toEqual(own);
 });
 
 const PIECES = ["a", "b", "/", "//", ".", "..", " ", "\\", "%", "%2F", "=", "+", "\0", "\n", "xl.meta", "part.1"];

@@ -1,6 +1,7 @@
-/* glance.c — finds in place what a read of a key needs from its files on several drives. Each file has to be an
-   xl.meta in today's format with one version, and they may differ in the shard's number only. Everything else is
-   refused and left to the full parser. Nothing outside the files is read. Source: docs/format.md §5.1, §5.2, §5.9. */
+/* meta-comparer.c — locates in place the fields that a read needs in one key's xl.meta files from several drives.
+ * Each file must be in the current format with one version, and the files may differ only in the shard number.
+ * Anything else is left to the full parser. Nothing outside the files is read. Source: docs/format.md §5.1, §5.2,
+ * §5.9. */
 #include "codec.h"
 #include "digests.h"
 
