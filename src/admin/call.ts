@@ -230,13 +230,13 @@ function objectOf(bytes: Uint8Array): JsonObject {
 export function textField(object: JsonObject, name: string): string {
   const value = object[name];
   if (value === undefined || value === null) return "";
-  if (typeof value !== "string") throw new AdminError("XMinioAdminConfigBadJSON", `${name} is not a text.`);
+  if (typeof value !== "string") throw new AdminError("XMinioAdminConfigBadJSON", `${name} must be a string.`);
   return value;
 }
 
 export function textsField(object: JsonObject, name: string): string[] {
   const value = object[name] ?? [];
   if (!Array.isArray(value) || !value.every((entry) => typeof entry === "string"))
-    throw new AdminError("XMinioAdminConfigBadJSON", `${name} is not a list of texts.`);
+    throw new AdminError("XMinioAdminConfigBadJSON", `${name} must be a list of strings.`);
   return value;
 }

@@ -53,7 +53,7 @@ export async function importConfig(call: AdminCall): Promise<AdminReply> {
 export async function listConfigHistory(call: AdminCall): Promise<AdminReply> {
   const count = Number(call.optional("count") || "10");
   if (!Number.isInteger(count) || count < 1 || count > HISTORY_MAX)
-    throw new AdminError("InvalidArgument", `count is a number from 1 to ${HISTORY_MAX}.`);
+    throw new AdminError("InvalidArgument", `count must be a number from 1 to ${HISTORY_MAX}.`);
   const entries = await call.context.config.history(count);
   return await call.sealed(
     entries.map(({ restoreId, writtenNs, data }) => ({ restoreId, createTime: formatRfc3339(writtenNs), data })),

@@ -18,7 +18,7 @@ export async function listLostVersions(call: AdminCall): Promise<AdminReply> {
   const { allSets } = call.context.pools;
   const number = Number(from);
   const set = allSets[number];
-  if (set === undefined) throw new AdminError("InvalidArgument", "marker is not from an earlier answer.");
+  if (set === undefined) throw new AdminError("InvalidArgument", "marker is not from an earlier response.");
   const { names, isFull } = await recordNames(set);
   const rest = names.filter((name) => name > after);
   const page = rest.slice(0, PAGE_RECORDS);

@@ -190,7 +190,7 @@ function fieldsOf(asked: JsonObject) {
   const flag = (name: string): boolean => asked[name] === true;
   const path = textField(asked, "path");
   if (!["", "on", "off", "auto"].includes(path))
-    throw new AdminError("XMinioAdminConfigBadJSON", "path is on, off or auto.");
+    throw new AdminError("XMinioAdminConfigBadJSON", "path must be on, off or auto.");
   return {
     endpoint: textField(asked, "endpoint"),
     targetbucket: textField(asked, "targetbucket"),

@@ -32,10 +32,12 @@ export interface ErrorFacts {
   readonly message: string;
 }
 
+/** Whether a raw request path belongs to the admin API or the KMS API. */
 export function isAdminPath(rawPath: string): boolean {
   return rawPath.startsWith(PREFIX) || rawPath.startsWith(KMS_PREFIX);
 }
 
+/** Serves one admin or KMS request. Errors are sent to the client as JSON (docs/admin.md §1). */
 export function serveAdmin(exchange: HttpExchange, options: AdminOptions): Promise<void> {
   const served = new ServedRequest(exchange, options);
   return served.serve(new AdminSurface(options, served));

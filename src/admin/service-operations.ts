@@ -36,7 +36,7 @@ export async function service(call: AdminCall): Promise<AdminReply> {
   if (!dryRun) control(action);
   if (call.optional("type") !== "2") return emptyReply();
   const others = peers.others.map(({ name }, i) =>
-    answers[i] === null ? { host: name, err: "the node has not confirmed it" } : { host: name },
+    answers[i] === null ? { host: name, err: "the node did not confirm" } : { host: name },
   );
   return jsonReply({ action, dryRun, results: [{ host: server.endpoint }, ...others] });
 }

@@ -37,6 +37,7 @@ export interface AccessSettings {
   readonly acl: Acl;
 }
 
+/** Decodes a bucket's access settings. `defaultOwner` is the canonical id used if no owner is stored. */
 export function accessSettings({ own }: BucketMetadataFile, defaultOwner: string): AccessSettings {
   const text = (name: Parameters<typeof own.get>[0]): string => new TextDecoder().decode(own.get(name) ?? EMPTY);
   const owner = text("owner") === "" ? defaultOwner : text("owner");
@@ -58,6 +59,7 @@ function storedBlock(text: string): PublicAccessBlock {
   return Object.fromEntries(BLOCKS.map((name) => [name, names.includes(name)])) as PublicAccessBlock;
 }
 
+/** Encodes a public access block: the active settings separated by commas, or "-" if there is none. */
 export function encodeBlock(block: PublicAccessBlock): string {
   return BLOCKS.filter((name) => block[name]).join(",") || "-";
 }

@@ -39,18 +39,22 @@ export const CANNED = [
 ] as const;
 export type CannedAcl = (typeof CANNED)[number];
 
+/** Whether a grantee is a group URI rather than an account id. */
 export function isGroup(grantee: string): boolean {
   return grantee.startsWith("http://");
 }
 
+/** Returns the default ACL, which grants FULL_CONTROL to `owner` and nothing else. */
 export function privateAcl(owner: string): Acl {
   return { owner, grants: [{ grantee: owner, permission: "FULL_CONTROL" }] };
 }
 
+/** Whether the ACL is the default one: FULL_CONTROL for its owner only. */
 export function isPrivate({ owner, grants }: Acl): boolean {
   return grants.length === 1 && grants[0]?.grantee === owner && grants[0].permission === "FULL_CONTROL";
 }
 
+/** Whether the ACL has a grant to AllUsers or AuthenticatedUsers. */
 export function isPublic({ grants }: Acl): boolean {
   return grants.some(({ grantee }) => grantee === ALL_USERS || grantee === AUTHENTICATED_USERS);
 }
@@ -105,6 +109,7 @@ export function allows(acl: Acl, permission: Permission, account: string, ignore
   });
 }
 
+/** Encodes an ACL as stored: JSON `{owner, grants: [[grantee, permission], …]}`. */
 export function encodeAcl({ owner, grants }: Acl): Uint8Array {
   const list = grants.map(({ grantee, permission }) => [grantee, permission]);
   return new TextEncoder().encode(JSON.stringify({ owner, grants: list }));

@@ -21,6 +21,7 @@ export interface CorsRule {
   readonly maxAge: number | null;
 }
 
+/** Parses a CORSConfiguration element. Throws DocumentError if it is invalid. */
 export function parseCors(root: XmlElement): readonly CorsRule[] {
   const rules = allChildren(root, "CORSRule").map(ruleOf);
   if (rules.length === 0 || rules.length > RULES_MAX) throw malformed(`Between 1 and ${RULES_MAX} rules are needed.`);
@@ -66,6 +67,7 @@ function invalid(message: string): DocumentError {
   return new DocumentError("InvalidRequest", message);
 }
 
+/** Encodes CORS rules as the stored XML document. */
 export function storedCors(rules: readonly CorsRule[]): Uint8Array {
   const all = (name: string, texts: readonly string[]): XmlContent[] => texts.map((text) => [name, text]);
   const nodes = rules.map(

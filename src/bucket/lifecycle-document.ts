@@ -144,7 +144,7 @@ function expirationOf(element: XmlElement | undefined): Expiration | null {
 
 function flag(element: XmlElement, name: string): boolean {
   const text = textOf(element, name);
-  if (text !== undefined && text !== "true" && text !== "false") throw malformed(`${name} is true or false.`);
+  if (text !== undefined && text !== "true" && text !== "false") throw malformed(`${name} must be true or false.`);
   return text === "true";
 }
 
@@ -156,7 +156,7 @@ function dateOrDays(
   const days = numberIn(element, "Days", daysMin, DAYS_MAX);
   const date = textOf(element, "Date");
   if (date === undefined) return { days, dateMs: null };
-  if (days !== null) throw malformed(`${action} has Days or Date, not both.`);
+  if (days !== null) throw malformed(`${action} must have Days or Date, not both.`);
   const dateMs = /^\d{4}-\d{2}-\d{2}(T\d{2}:\d{2}:\d{2}(\.\d{1,9})?(Z|[+-]\d{2}:\d{2}))?$/.test(date)
     ? Date.parse(date)
     : Number.NaN;

@@ -137,6 +137,7 @@ export function withOwnDocument(
   return { ...file, own };
 }
 
+/** Decodes `.metadata.bin` (docs/format.md §7.2). Documents are views of `bytes`. Throws FormatError. */
 export function decodeBucketMetadata(bytes: Uint8Array): BucketMetadataFile {
   const [format0, format1, version0, version1] = bytes;
   if (bytes.length <= HEADER_BYTES || format0 !== 1 || format1 !== 0 || version0 !== 1 || version1 !== 0) {

@@ -20,6 +20,7 @@ export interface Retention {
   readonly until: string;
 }
 
+/** Returns the retention in a version's user metadata, or null if it has none. */
 export function retentionOf(metadata: ReadonlyMap<string, string>): Retention | null {
   const mode = metadata.get(LOCK_MODE_KEY)?.toUpperCase();
   const until = metadata.get(LOCK_UNTIL_KEY);
@@ -34,6 +35,7 @@ function isoTime(text: string): string {
   return Number.isNaN(ms) ? text : new Date(ms).toISOString();
 }
 
+/** Returns the legal hold in a version's user metadata, or null if it was never set. */
 export function legalHoldOf(metadata: ReadonlyMap<string, string>): "ON" | "OFF" | null {
   const hold = metadata.get(LOCK_HOLD_KEY)?.toUpperCase();
   return hold === "ON" || hold === "OFF" ? hold : null;
@@ -69,6 +71,7 @@ export interface LockConfiguration {
   readonly retention: DefaultRetention | null;
 }
 
+/** Parses an ObjectLockConfiguration element. Throws DocumentError if it is invalid. */
 export function parseLockConfiguration(root: XmlElement): LockConfiguration {
   if (textOf(root, "ObjectLockEnabled") !== "Enabled") throw malformed("ObjectLockEnabled must be Enabled.");
   const rule = firstChild(root, "Rule");
@@ -99,6 +102,7 @@ export function parseLockConfiguration(root: XmlElement): LockConfiguration {
   return { retention: { mode, days: period(days, DAYS_MAX), years: period(years, YEARS_MAX) } };
 }
 
+/** Encodes an object lock configuration as the stored XML document. */
 export function storedLockConfiguration({ retention }: LockConfiguration): Uint8Array {
   return storedDocument("ObjectLockConfiguration", [
     ["ObjectLockEnabled", "Enabled"],

@@ -14,6 +14,7 @@ export const TAG_VALUE_MAX = 256;
 /** Letters, digits and separators of all languages, and a few punctuation marks. */
 const TEXT = /^[\p{L}\p{M}\p{N}\p{Z}+\-=._:/@]*$/u;
 
+/** Whether the text has only characters that S3 allows in tag keys and values. */
 export function isTagText(text: string): boolean {
   return TEXT.test(text);
 }
@@ -48,6 +49,7 @@ export function placedTagging(document: Uint8Array): { readonly tagging: Uint8Ar
   };
 }
 
+/** Returns a bucket's Tagging document from wherever it is stored. Empty if the bucket has no tags. */
 export function taggingOf({ documents, own }: Pick<BucketMetadataFile, "documents" | "own">): Uint8Array {
   return own.get("ownTagging") ?? documents.tagging;
 }

@@ -54,6 +54,7 @@ export function parseStoredVersioning(document: Uint8Array): Versioning {
   }
 }
 
+/** Encodes a versioning configuration as the stored XML document. */
 export function storedVersioning(versioning: Versioning): Uint8Array {
   return storedDocument("VersioningConfiguration", [
     ["Status", versioning.status],

@@ -66,10 +66,12 @@ export function parseWebsite(root: XmlElement): Website {
   return { redirectAll: null, index, error, rules };
 }
 
+/** Parses the stored website configuration, or returns null if there is none. Throws if it is corrupt. */
 export function parseStoredWebsite(document: Uint8Array | undefined): Website | null {
   return document === undefined ? null : parseWebsite(parseXmlDocument(document, "WebsiteConfiguration"));
 }
 
+/** Validates a client's WebsiteConfiguration and returns it as stored. Throws DocumentError. */
 export function storedWebsite(root: XmlElement): Uint8Array {
   const { rules } = parseWebsite(root);
   if (rules.length === 0 && firstChild(root, "RoutingRules") !== undefined) throw malformed("RoutingRules is empty.");

@@ -38,6 +38,7 @@ export function layoutPools(args: readonly string[], setDriveCount = 0): PoolLay
   return checked(args.map((argument) => ellipsesPool(argument, setDriveCount)));
 }
 
+/** Whether an argument uses, or tries to use, the `{a...b}` syntax. */
 export function hasEllipses(argument: string): boolean {
   return argument.includes("...") || argument.includes("{") || argument.includes("}");
 }

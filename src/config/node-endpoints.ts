@@ -33,6 +33,7 @@ function fail(endpoint: string, message: string): never {
   throw new EndpointsError("BadEndpoints", `${endpoint}: ${message}`);
 }
 
+/** Whether an endpoint starts with a URL scheme, as opposed to being a local path. */
 export function isUrl(endpoint: string): boolean {
   return /^[a-z][a-z0-9+.-]*:\/\//i.test(endpoint);
 }

@@ -22,6 +22,7 @@ export interface PlanClasses {
   readonly reducedParity: number;
 }
 
+/** Returns the plan for a single node as text. `factsOf` is called once per drive. */
 export function planText(
   layouts: readonly PoolLayout[],
   classes: PlanClasses,
@@ -96,6 +97,7 @@ function escapedLines(keys: number): readonly string[] {
 
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
 
+/** Formats a byte count with a binary unit, such as "1.5 GiB". */
 export function bytesText(bytes: number): string {
   let value = bytes;
   let unit = 0;

@@ -10,6 +10,7 @@ export class AssertionError extends Error {
   }
 }
 
+/** Throws AssertionError, which ends the process, if `condition` is false. */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionError(message);
 }

@@ -13,6 +13,7 @@ export interface ProcessLocks extends Locks {
   readonly size: number;
 }
 
+/** Returns a new, empty table of in-process locks. */
 export function processLocks(): ProcessLocks {
   return new KeyLock();
 }

@@ -30,6 +30,7 @@ export interface SignedParts {
   readonly payloadHash: string;
 }
 
+/** Returns the credential scope: `yyyymmdd/region/service/aws4_request`. */
 export function scopeText(scope: Scope): string {
   return scope.text ?? `${scope.day}/${scope.region}/${scope.service}/aws4_request`;
 }
@@ -42,10 +43,12 @@ export function signingKey(scope: Scope, secretKey: string): Buffer {
   return key;
 }
 
+/** Returns the hex signature of a canonical request. `date` is ISO 8601 basic; `key` is from `signingKey`. */
 export function signCanonical(canonical: string, scope: Scope, date: string, key: Buffer): string {
   return hmacHex(key, stringToSign(canonical, scope, date));
 }
 
+/** Returns the string to sign for a canonical request, which has one character per byte (Latin-1). */
 export function stringToSign(canonical: string, scope: Scope, date: string): string {
   const isAscii = Buffer.byteLength(canonical) === canonical.length;
   return `AWS4-HMAC-SHA256\n${date}\n${scopeText(scope)}\n${sha256Hex(isAscii ? canonical : Buffer.from(canonical, "latin1"))}`;
@@ -92,6 +95,7 @@ function collapseBytes(value: string, isText: boolean): string {
   return Buffer.from(collapse(text), "utf8").toString("latin1");
 }
 
+/** Returns the canonical query string for decoded name-value pairs: encoded, then sorted. */
 export function canonicalQuery(query: readonly (readonly [string, string])[]): string {
   if (query.length === 0) return "";
   const encoded = query.map(([k, v]) => [encodeS3(k, false), encodeS3(v, false)] as const);
@@ -110,9 +114,11 @@ export function encodeS3(text: string, keepSlash: boolean): string {
   return keepSlash ? out.replaceAll("%2F", "/") : out;
 }
 
+/** Returns the SHA-256 of the data in lower-case hex. Strings are hashed as UTF-8. */
 export function sha256Hex(data: string | Uint8Array): string {
   return Bun.SHA256.hash(data, "hex");
 }
+/** Returns the HMAC-SHA256 of the text in lower-case hex. */
 export function hmacHex(key: Buffer, text: string): string {
   try {
     return new Bun.CryptoHasher("sha256", key).update(text).digest("hex"); // a third of the cost of node:crypto's Hmac

@@ -18,6 +18,7 @@ export type BulkSender = (socket: Socket, bytes: Uint8Array) => Promise<number> 
 /** Leaves all bytes to `Socket.write`. */
 export const NO_BULK_SENDER: BulkSender = () => null;
 
+/** Returns a BulkSender that sends on the codec's threads. It declines TLS sockets and small writes. */
 export function threadSender(calls: SocketCalls, threads: Disk): BulkSender {
   return ({ descriptor, unsentBytes }, bytes) => {
     if (descriptor === null || unsentBytes > 0 || bytes.length < BULK_BYTES_MIN) return null;

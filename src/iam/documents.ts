@@ -49,6 +49,7 @@ export interface StoredMapping {
   readonly updatedNs: bigint;
 }
 
+/** Decodes an identity document (docs/format.md §7.4). Throws FormatError. */
 export function decodeIdentity(bytes: Uint8Array): StoredIdentity {
   const file = objectOf(parsed(bytes), "an identity");
   const credentials = objectOf(file["credentials"], "credentials");
@@ -165,6 +166,7 @@ export function tokenClaims(token: string): JsonObject {
   }
 }
 
+/** Whether a parsed JSON value is an object, and not null or an array. */
 export function isObject(value: unknown): value is JsonObject {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }

@@ -29,6 +29,7 @@ interface Steps {
   left: number;
 }
 
+/** Whether `maker` provably has all of `right`, and may therefore grant or revoke it. */
 export function mayBringAbout(maker: Principal, right: Right): boolean {
   if (isUnrestricted(maker)) return true;
   if (right === "root") return false;

@@ -54,7 +54,7 @@ export interface IamWriter {
 /** Another node has changed a document that a change is about to replace. */
 export class WriteConflict extends QuorumError {
   constructor(readonly paths: readonly string[]) {
-    super("WriteQuorum", "other nodes change the same identities at this moment");
+    super("WriteQuorum", "the same identities are being changed concurrently on other nodes");
   }
 }
 

@@ -89,8 +89,7 @@ export class IamStore implements Identities, IamWriter {
   find(accessKey: string): FoundIdentity | null {
     if (accessKey !== this.options.root.accessKey) {
       if (!this.loaded) throw this.notLoaded();
-      if (!this.options.register.isGood)
-        throw new IamError("NotLoaded", "This node cannot read what other nodes have changed");
+      if (!this.options.register.isGood) throw new IamError("NotLoaded", "This node cannot read its peers' changes");
     }
     return this.principals.find(accessKey);
   }
@@ -207,7 +206,7 @@ export class IamStore implements Identities, IamWriter {
       // Do not block the change register on the reload, or it would miss too many changes again.
       this.gaps++;
       this.loaded = false;
-      this.why = "this node has missed changes of other nodes, and reads all identities again";
+      this.why = "this node missed changes from its peers and is reloading all identities";
       if (this.changedDuringReload === null) this.schedule(0);
       return;
     }
@@ -319,7 +318,7 @@ export class IamStore implements Identities, IamWriter {
   noteEviction(user: string): void {
     if (this.trimmed.has(user)) return;
     this.trimmed.add(user);
-    const message = "it has too many temporary keys: the oldest ones end before their time";
+    const message = "the user has too many temporary credentials: the oldest are revoked early";
     this.options.log.warn("temporary credentials evicted", { user, message });
   }
 

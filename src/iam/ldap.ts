@@ -42,6 +42,7 @@ export function normalDn(dn: string): string {
     .join(",");
 }
 
+/** Whether the text starts like an LDAP distinguished name (`attribute=`). */
 export function isDn(text: string): boolean {
   return /^[A-Za-z0-9.-]+=/.test(text);
 }

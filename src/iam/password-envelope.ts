@@ -78,11 +78,11 @@ export class PasswordEnvelope {
   }
 
   async open(password: string, blob: Uint8Array, by?: Cancellation): Promise<Uint8Array> {
-    if (blob.length < HEAD_BYTES + 16) throw new SealError("Malformed", "an encrypted payload is cut short");
+    if (blob.length < HEAD_BYTES + 16) throw new SealError("Malformed", "an encrypted payload is truncated");
     const { key, cipher } = await this.derive(blob, password, by);
     const nonce = blob.subarray(SALT_BYTES + 1, HEAD_BYTES);
     const plain = openSegments(this.codec, { cipher, key, nonce }, blob.subarray(HEAD_BYTES));
-    if (plain === null) throw new SealError("WrongKey", "it does not open with this password, or is damaged");
+    if (plain === null) throw new SealError("WrongKey", "wrong password, or corrupt data");
     return plain;
   }
 

@@ -44,11 +44,12 @@ function withoutSingles(document: JsonObject): JsonObject {
   return { ...document, Statement };
 }
 
+/** Creates or replaces a named policy. Throws IamError if the name or the document is invalid. */
 export async function putPolicy(iam: IamWriter, name: string, document: JsonObject): Promise<void> {
   if (!isPlainName(name) || /[\s,]/.test(name))
     throw new IamError(
       "InvalidPolicyName",
-      "A policy's name must not contain blanks, commas, slashes or control characters.",
+      "A policy's name must not contain spaces, commas, slashes or control characters.",
     );
   if (typeof document["Version"] !== "string" || document["Version"] === "")
     throw new IamError("MalformedPolicy", "Version cannot be empty expecting '2012-10-17'");
@@ -62,6 +63,7 @@ export async function putPolicy(iam: IamWriter, name: string, document: JsonObje
   });
 }
 
+/** Removes a named policy if it exists. Throws IamError with PolicyInUse if it is still attached. */
 export async function removePolicy(iam: IamWriter, name: string): Promise<void> {
   await iam.change(async (change) => {
     const { state } = change;
@@ -91,6 +93,7 @@ function mappingOf({ kind }: Target): MappingKind {
   return kind === "ldap-group" ? "group" : kind;
 }
 
+/** Returns the names of the policies attached directly to a user or group. */
 export function attachedTo(state: IamState, target: Target): readonly string[] {
   return state.mapped(mappingOf(target), target.name);
 }
@@ -130,6 +133,7 @@ function demandTarget(iam: IamWriter, state: IamState, { kind, name }: Target): 
   else if (kind === "group") demandGroup(state, name);
 }
 
+/** Throws IamError with NoSuchPolicy unless every named policy exists. */
 export function demandPolicies(state: IamState, names: readonly string[]): void {
   for (const name of names)
     if (!state.policies.has(name)) throw new IamError("NoSuchPolicy", "The canned policy does not exist.");

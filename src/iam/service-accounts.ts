@@ -34,6 +34,7 @@ export interface NewServiceAccount {
   readonly expiresNs: bigint | null;
 }
 
+/** Creates a service account and returns it with its keys. Throws IamError, for example NameInUse. */
 export async function addServiceAccount(iam: IamWriter, wanted: NewServiceAccount): Promise<StoredIdentity> {
   const { clock, rng, root } = iam.options;
   if ((wanted.accessKey === "") !== (wanted.secretKey === ""))
@@ -83,6 +84,7 @@ export interface ServiceAccountChange {
   readonly expiresNs?: bigint | null;
 }
 
+/** Changes the given fields of a service account. Throws IamError, for example NoSuchAccessKey. */
 export async function updateServiceAccount(
   iam: IamWriter,
   accessKey: string,
@@ -117,6 +119,7 @@ export async function updateServiceAccount(
   });
 }
 
+/** Deletes a service account. Throws IamError with NoSuchAccessKey. */
 export async function removeServiceAccount(iam: IamWriter, accessKey: string): Promise<void> {
   await iam.change(async (change) => {
     const { state } = change;
@@ -125,6 +128,7 @@ export async function removeServiceAccount(iam: IamWriter, accessKey: string): P
   });
 }
 
+/** Returns a service account. Throws IamError with NoSuchAccessKey. */
 export function demandServiceAccount(state: IamState, accessKey: string): StoredIdentity {
   const known = state.identities.service.get(accessKey);
   if (known === undefined) throw new IamError("NoSuchAccessKey", "The specified service account is not found.");

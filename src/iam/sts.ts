@@ -52,6 +52,7 @@ export interface StsDeps {
 
 const unsupported = (action: string): StsError => new StsError("InvalidParameterValue", `Unsupported action ${action}`);
 
+/** STS AssumeRole: issues temporary credentials to root or to a user who signed the request. Throws StsError. */
 export async function assumeRole(
   { iam }: StsDeps,
   { signer, values }: { readonly signer: FoundIdentity; readonly values: ConditionValues },
@@ -94,6 +95,7 @@ function durationValue(key: string, { duration }: SessionRequest): readonly stri
     : undefined;
 }
 
+/** Issues temporary credentials for an OpenID token, and returns its subject. Throws StsError. */
 export async function assumeRoleWithWebIdentity(
   { iam, providers }: StsDeps,
   from: { readonly action: string; readonly token: string; readonly accessToken: string; readonly roleArn: string },
@@ -158,6 +160,7 @@ function demandNotDenied(iam: IamStore, names: readonly string[], request: Sessi
 /** Maximum name length, because the rate limiter stores names. */
 const LDAP_NAME_MAX = 1024;
 
+/** Issues temporary credentials for an LDAP name and password. Failed attempts are rate-limited. Throws StsError. */
 export async function assumeRoleWithLdapIdentity(
   { iam, providers, brake }: StsDeps,
   from: { readonly action: string; readonly name: string; readonly password: string; readonly address: string },
@@ -198,6 +201,7 @@ async function loggedIn(
   }
 }
 
+/** Issues temporary credentials for a TLS client certificate, whose common name selects the policy. Throws StsError. */
 export async function assumeRoleWithCertificate(
   { iam, providers }: StsDeps,
   from: { readonly action: string; readonly isTls: boolean; readonly certificate: ClientCertificate | null },

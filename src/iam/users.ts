@@ -118,6 +118,7 @@ export function userIdForKey({ state, options }: IamChange, parent: string): str
   return user.userId ?? "";
 }
 
+/** Enables or disables a user. Throws IamError if there is no such user. */
 export async function setUserStatus(iam: IamWriter, accessKey: string, isEnabled: boolean): Promise<void> {
   await iam.change(async (change) => {
     const { state } = change;
@@ -156,6 +157,7 @@ export async function removeMembers(iam: IamWriter, group: string, members: read
   });
 }
 
+/** Enables or disables a group. Throws IamError with NoSuchGroup. */
 export async function setGroupStatus(iam: IamWriter, group: string, isEnabled: boolean): Promise<void> {
   await iam.change(async (change) => {
     const { state } = change;
@@ -171,6 +173,7 @@ async function dropMembers(change: IamChange, group: string, gone: readonly stri
   await change.putGroup(group, { ...known, members, updatedNs: change.options.clock.nowNs() });
 }
 
+/** Returns a group. Throws IamError with NoSuchGroup. */
 export function demandGroup(state: IamState, group: string): NonNullable<ReturnType<IamState["groups"]["get"]>> {
   const known = state.groups.get(group);
   if (known === undefined) throw new IamError("NoSuchGroup", "The specified group does not exist.");

@@ -68,9 +68,9 @@ async function openKes(options: KmsOptions, endpoint: string, trust: TrustStore)
     .filter((e) => e !== "");
   if (options.kesKeyName === null) throw refused("MINIO_KMS_KES_KEY_NAME must name the default master key");
   if ((options.kesCertFile === null) !== (options.kesKeyFile === null))
-    throw refused("MINIO_KMS_KES_CERT_FILE and MINIO_KMS_KES_KEY_FILE belong together");
+    throw refused("MINIO_KMS_KES_CERT_FILE and MINIO_KMS_KES_KEY_FILE must be set together");
   if (options.kesApiKey !== null && options.kesCertFile !== null)
-    throw refused("MINIO_KMS_KES_API_KEY and MINIO_KMS_KES_CERT_FILE exclude each other");
+    throw refused("MINIO_KMS_KES_API_KEY and MINIO_KMS_KES_CERT_FILE are mutually exclusive");
   const identity = options.kesApiKey === null ? null : identityOfApiKey(options.kesApiKey);
   if (identity === null && options.kesApiKey !== null)
     throw refused("MINIO_KMS_KES_API_KEY must be an API key of KES: kes:v1: and base64 of 33 bytes");

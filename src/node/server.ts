@@ -94,6 +94,10 @@ export interface RunningSherd {
   inspectCertificates(): void;
 }
 
+/**
+ * Opens the store and starts serving. Resolves once clients are served. Throws an OperatingError for invalid settings,
+ * locked or unusable drives, or an address that cannot be bound.
+ */
 export async function startServer(
   options: ServerOptions,
   endpoints: readonly string[],

@@ -31,6 +31,10 @@ import { actualSize } from "./context/version-info.ts";
 import { copiedMetadata } from "./copy-object.ts";
 import { putObject } from "./put-object.ts";
 
+/**
+ * Appends the body to the current version, as a new version. `request.offset` must equal the current size in bytes.
+ * Throws ObjectError (Conflict if the key changed meanwhile) or QuorumError.
+ */
 export async function appendObject(ctx: ObjectContext, request: AppendObjectRequest): Promise<AppendObjectResult> {
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);

@@ -39,11 +39,13 @@ export async function createBucket(
   );
 }
 
+/** Returns a bucket's name and creation time. Throws ObjectError with NoSuchBucket. */
 export async function headBucket(ctx: ObjectContext, name: string): Promise<BucketInfo> {
   const { createdNs } = await bucketOf(ctx, name);
   return { name, createdNs };
 }
 
+/** Deletes an empty bucket. Throws ObjectError with NoSuchBucket or BucketNotEmpty. */
 export async function deleteBucket(ctx: ObjectContext, name: string): Promise<void> {
   const bucket = await bucketOf(ctx, name);
   const outcome = await ctx.buckets.remove(name);
@@ -57,10 +59,15 @@ export async function deleteBucket(ctx: ObjectContext, name: string): Promise<vo
   await ctx.store.abortUploads(name, (upload) => belongsTo(bucket, upload));
 }
 
+/** Returns a bucket's versioning configuration. Throws ObjectError with NoSuchBucket. */
 export async function getVersioning(ctx: ObjectContext, name: string): Promise<Versioning> {
   return (await bucketOf(ctx, name)).versioning;
 }
 
+/**
+ * Sets a bucket's versioning. Throws ObjectError with InvalidBucketState if object lock or replication forbids the
+ * change.
+ */
 export async function putVersioning(ctx: ObjectContext, name: string, versioning: Versioning): Promise<void> {
   const bucket = await bucketOf(ctx, name);
   const { objectLock, replication } = bucket.metadata.documents;
@@ -116,11 +123,13 @@ export async function setBucketDocument(
 export async function bucketTagging(ctx: ObjectContext, name: string): Promise<Uint8Array> {
   return taggingOf((await bucketOf(ctx, name)).metadata);
 }
+/** Stores a bucket's Tagging document. An empty one removes the tags. */
 export async function setBucketTagging(ctx: ObjectContext, name: string, document: Uint8Array): Promise<void> {
   const { tagging, own } = placedTagging(document);
   await ctx.buckets.setDocument(settingsTarget(ctx, await bucketOf(ctx, name)), "tagging", tagging, own);
 }
 
+/** Returns a bucket's lifecycle document, which is empty if it has none, and when it was last changed. */
 export async function lifecycleOf(
   ctx: ObjectContext,
   name: string,

@@ -49,6 +49,10 @@ interface DeclaredChecksum {
   readonly type: ChecksumType;
 }
 
+/**
+ * Commits the listed parts as one version, or repeats the result if the upload was already completed. Throws
+ * ObjectError (such as NoSuchUpload) or QuorumError.
+ */
 export async function completeUpload(ctx: ObjectContext, request: CompleteUploadRequest): Promise<PutObjectResult> {
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);

@@ -51,6 +51,7 @@ function ofSource(error: ObjectError, { bucket, key, versionId }: CopySource): O
       );
 }
 
+/** Copies a version to a new version of the target key. Throws ObjectError or QuorumError. */
 export async function copyObject(ctx: ObjectContext, request: CopyObjectRequest): Promise<CopyObjectResult> {
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);

@@ -18,6 +18,7 @@ import { demandReplaceable, hasObjectLock, locked } from "./object-lock.ts";
 import { NULL_VERSION } from "./put-object.ts";
 import { VersionWrite } from "./write-version.ts";
 
+/** Deletes a version or adds a delete marker, and reports which. Throws ObjectError or QuorumError. */
 export async function deleteObject(
   ctx: ObjectContext,
   request: DeleteObjectRequest,

@@ -28,6 +28,7 @@ export interface DeletePrefixRequest extends ObjectTarget {
   readonly demand: (key: string, versionId: string) => Promise<void>;
 }
 
+/** Deletes every version under `request.key`. Not atomic. Throws ObjectError or QuorumError. */
 export async function deletePrefix(ctx: ObjectContext, request: DeletePrefixRequest): Promise<void> {
   await bucketOf(ctx, request.bucket);
   if (request.key !== "") checkKey(request.key);

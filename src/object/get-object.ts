@@ -17,6 +17,10 @@ import { replicationStatusOf } from "./context/replication-meta.ts";
 import type { OpenedObject, OpenObjectRequest, VersionInfo } from "./context/types.ts";
 import { modTimeMs } from "./context/version-info.ts";
 
+/**
+ * Opens a version for GET or HEAD. The caller must dispose the result. Throws ObjectError (NoSuchKey, NoSuchVersion,
+ * DeleteMarker, NotModified, PreconditionFailed and others) or QuorumError.
+ */
 export async function openObject(ctx: ObjectContext, request: OpenObjectRequest): Promise<OpenedObject> {
   checkKey(request.key);
   const bucket = knownBucket(ctx, request.bucket) ?? (await bucketOf(ctx, request.bucket));

@@ -40,6 +40,7 @@ async function pageOf({ clock, store }: ObjectContext, request: ListRequest): Pr
   return page;
 }
 
+/** Returns one page of current objects and common prefixes, in UTF-8 key order. Throws ObjectError or QuorumError. */
 export async function listObjects(ctx: ObjectContext, request: ListObjectsRequest): Promise<ListObjectsResult> {
   const bucket = await bucketOf(ctx, request.bucket);
   if (!isPrefix(request.prefix)) return { objects: [], commonPrefixes: [], isTruncated: false, nextAfter: "" };
@@ -72,6 +73,10 @@ function alive(ctx: ObjectContext, bucket: Bucket, entries: readonly ListedKey[]
   });
 }
 
+/**
+ * Returns one page of versions and delete markers, in key order and newest first within a key. Throws ObjectError or
+ * QuorumError.
+ */
 export async function listVersions(ctx: ObjectContext, request: ListVersionsRequest): Promise<ListVersionsResult> {
   const page = await versionsPage(ctx, request);
   return { ...page, versions: await withShownEtags(ctx, request.bucket, page.versions) };

@@ -50,6 +50,7 @@ export const OWN_CHECKSUM_KEY = "x-minio-internal-sherd-upload-checksum";
 export const PART_NUMBER_MAX = 10_000;
 const PARTS_READ_MIN = 64;
 
+/** Starts a multipart upload and returns its id. Throws ObjectError or QuorumError. */
 export async function createUpload(ctx: ObjectContext, request: CreateUploadRequest): Promise<CreateUploadResult> {
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);
@@ -195,6 +196,9 @@ export function uploadChecksum(
   };
 }
 
+/**
+ * Stores one part, replacing any part with the same number. Throws ObjectError (such as NoSuchUpload) or QuorumError.
+ */
 export async function uploadPart(ctx: ObjectContext, request: UploadPartRequest): Promise<StoredPartInfo> {
   return await whileItLasts(ctx, request, () => takePart(ctx, request));
 }
@@ -275,6 +279,7 @@ function demandAlgorithm(declared: ReturnType<typeof uploadChecksum>, given: Che
   );
 }
 
+/** Like `uploadPart`, with a byte range of an existing version as the body. */
 export async function uploadPartCopy(
   ctx: ObjectContext,
   request: UploadPartCopyRequest,
@@ -317,6 +322,7 @@ async function copyPart(ctx: ObjectContext, request: UploadPartCopyRequest): Pro
   };
 }
 
+/** Returns up to `maxParts` parts after `partNumberMarker`, in order. Throws ObjectError with NoSuchUpload. */
 export async function listParts(ctx: ObjectContext, request: ListPartsRequest): Promise<ListPartsResult> {
   const state = await uploadOf(ctx, request);
   const after = await partsAfter(ctx, state, request.partNumberMarker, request.maxParts + 1);

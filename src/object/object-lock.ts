@@ -95,6 +95,7 @@ export async function putRetention(
   });
 }
 
+/** Sets a version's legal hold. Returns the id of the changed version. Throws ObjectError. */
 export async function putLegalHold(
   ctx: ObjectContext,
   request: LockChange & { readonly legalHold: "ON" | "OFF" },

@@ -23,6 +23,10 @@ import { beginWrite } from "./write-version.ts";
 export const OBJECT_BYTES_MAX = 5 * 2 ** 40;
 export const NULL_VERSION = "null";
 
+/**
+ * Stores the body as a new version, and resolves once that is durable. Throws ObjectError, QuorumError, or the body's
+ * own error.
+ */
 export async function putObject(ctx: ObjectContext, request: PutObjectRequest): Promise<PutObjectResult> {
   const { tagging, storageClass } = request;
   checkKey(request.key);

@@ -25,6 +25,7 @@ export interface LogOptions {
   readonly write: (line: string) => void;
 }
 
+/** Returns a Log that passes each formatted line, with its newline, to `options.write`. */
 export function createLog(options: LogOptions): Log {
   const marks = options.hasColours === true ? COLOURED : PLAIN;
   const emit = (level: LogLevel, event: string, fields: LogFields): void => {

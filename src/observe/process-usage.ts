@@ -34,6 +34,7 @@ export interface ProcessUsage {
   readonly load: readonly number[];
 }
 
+/** Reads the current resource usage from /proc, using `disk` so that the event loop is not blocked. */
 export async function readProcessUsage(disk: Disk): Promise<ProcessUsage> {
   const buffers = FILES.map(() => new Uint8Array(new ArrayBuffer(FILE_BYTES)));
   const listing = new Uint8Array(new ArrayBuffer(LISTING_BYTES));

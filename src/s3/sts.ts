@@ -70,6 +70,7 @@ export function isStsRequest({ method, rawPath, rawQuery, headers }: HttpRequest
   );
 }
 
+/** Serves one STS request. Errors are sent to the client as XML (docs/s3.md §6.3). */
 export function serveSts(exchange: HttpExchange, options: StsOptions): Promise<void> {
   exchange.named(UNNAMED);
   const served = new ServedRequest(exchange, options, UNNAMED);

@@ -26,6 +26,7 @@ export interface Plan {
   readonly limit: number;
 }
 
+/** Compiles a parsed statement for these columns. `nowMs` is the value of UTCNOW. Throws SelectError. */
 export function compileStatement(statement: Statement, columns: Columns, nowMs: number): Plan {
   const aggregates: Aggregate[] = [];
   const isAggregated = statement.items?.some(({ expression }) => hasAggregate(expression)) ?? false;

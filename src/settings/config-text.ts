@@ -16,6 +16,7 @@ export interface ConfigLine {
   readonly keys: readonly string[];
 }
 
+/** Returns a configuration sub-system. Throws SettingsError if it is unknown. */
 export function subSystemNamed(name: string): SubSystem {
   const found = SUB_SYSTEMS.get(name);
   if (found === undefined) throw new SettingsError("XMinioConfigError", `unknown sub-system '${name}'`);

@@ -9,6 +9,7 @@ import { variableOf } from "./config-text.ts";
 
 export class IdentitySettingError extends OperatingError<"BadIdentitySetting"> {}
 
+/** Validates `MINIO_IDENTITY_…` variables. Throws IdentitySettingError for an unknown name or a bad value. */
 export function judgeIdentityEnvironment(environment: ReadonlyMap<string, string>): void {
   for (const [name, value] of environment) {
     const key = keyOf(name);

@@ -26,6 +26,7 @@ export function untilBeat(clock: Pick<Clock, "nowMs">, periodMs: number): number
 
 const TIMER_MAX_MS = 2 ** 31 - 1;
 
+/** Returns the system clock, with real timers. */
 export function realClock(): Clock {
   let last = 0n;
   const clock: Clock = {

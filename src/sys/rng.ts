@@ -10,6 +10,7 @@ export interface Rng {
   next(): number;
 }
 
+/** Returns the system's random number generator. */
 export function realRng(): Rng {
   return {
     fill: (bytes) => randomFillSync(bytes),

@@ -13,6 +13,7 @@ export interface Terminal {
   readonly hasColours: boolean;
 }
 
+/** Detects the terminal's capabilities from the process's streams, TERM and NO_COLOR. */
 export function terminalOf({ stdout, stderr, env }: Program): Terminal {
   const canDraw = (env["TERM"] ?? "dumb") !== "dumb";
   return {

@@ -10,6 +10,7 @@ export const GO_ZERO_TIME = -62_135_596_800n * 1_000_000_000n;
 const RFC3339 = /^(\d{4})-(\d\d)-(\d\d)[Tt](\d\d):(\d\d):(\d\d)(?:\.(\d{1,9}))?(?:[Zz]|([+-])(\d\d):(\d\d))$/;
 const SECONDS_PER_DAY = 86_400;
 
+/** Parses an RFC 3339 time into nanoseconds since the Unix epoch. Returns null if it is malformed. */
 export function parseRfc3339(text: string): bigint | null {
   const match = RFC3339.exec(text);
   if (match === null) return null;

@@ -36,6 +36,7 @@ export function parseIpRange(text: string): IpRange | null {
   };
 }
 
+/** Whether the text is an IPv4 or IPv6 address. */
 export function isIpAddress(text: string): boolean {
   return parseIp(text) !== null;
 }

@@ -31,12 +31,15 @@ function utf8(bytes: Uint8Array): string {
   }
 }
 
+/** Returns the first child element with this local name. */
 export function firstChild(parent: XmlElement, name: string): XmlElement | undefined {
   return parent.children.find((c) => c.name === name);
 }
+/** Returns the trimmed text of the first child with this name, or undefined if there is no such child. */
 export function textOf(parent: XmlElement, name: string): string | undefined {
   return firstChild(parent, name)?.text.trim();
 }
+/** Returns all child elements with this local name, in document order. */
 export function allChildren(parent: XmlElement, name: string): XmlElement[] {
   return parent.children.filter((c) => c.name === name);
 }
@@ -44,6 +47,7 @@ export function allChildren(parent: XmlElement, name: string): XmlElement[] {
 /** An element to be written: its name and its content. */
 export type XmlContent = readonly [name: string, content: string | number | boolean | readonly (XmlContent | null)[]];
 
+/** Serializes an element, escaping its text. Null serializes to "". */
 export function writeElement(node: XmlContent | null): string {
   if (node === null) return "";
   const [name, content] = node;

@@ -13,6 +13,7 @@ interface Streamed {
 
 class Ended extends Error {}
 
+/** Returns a source for `length` bytes of `reader` from `offset`. The caller must dispose it. */
 export function pipeContent(reader: Streamed, offset: number, length: number): PipedContent {
   let ready: Uint8Array | null = null;
   let taken: PromiseWithResolvers<void> | null = null;

@@ -66,6 +66,7 @@ const ACTIONS: ReadonlySet<string> = new Set(
   ].map((name) => `s3:${name}`),
 );
 
+/** Whether MinIO is known to accept this bucket policy. */
 export function minioReads(policy: Policy): boolean {
   return policy.version === "2012-10-17" && policy.statements.every(readsStatement);
 }

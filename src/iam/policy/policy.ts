@@ -70,6 +70,7 @@ export interface AccessRequest {
 
 export type Verdict = "allow" | "deny" | "none";
 
+/** Evaluates policies for one request: "deny" if any Deny applies, else "allow" if any Allow does, else "none". */
 export function judge(policies: readonly Policy[], question: AccessRequest): Verdict {
   const action = question.action.toLowerCase();
   let verdict: Verdict = "none";

@@ -31,6 +31,7 @@ const FIXING_OPERATORS: ReadonlySet<string> = new Set([
   "IpAddress",
 ]);
 
+/** Whether any statement of a bucket policy is public by AWS's definition. */
 export function isPublicPolicy(policy: Policy): boolean {
   return policy.statements.some(isPublicStatement);
 }

@@ -8,6 +8,7 @@ const KEY_BYTES_MAX = 1024;
 /** The most bytes that one UTF-16 unit has in UTF-8. */
 const UTF8_BYTES_MAX = 3;
 
+/** Throws ObjectError with InvalidBucketName or ReservedBucket unless clients may use this name. */
 export function checkBucketName(name: string): void {
   if (name === "minio" || name.startsWith(".minio.sys"))
     throw new ObjectError("ReservedBucket", "All access to this resource has been disabled.");
@@ -15,6 +16,7 @@ export function checkBucketName(name: string): void {
     throw new ObjectError("InvalidBucketName", "The specified bucket is not valid.", { bucket: name });
 }
 
+/** Whether the name follows S3's bucket naming rules (docs/s3.md §1.5). */
 export function isBucketName(name: string): boolean {
   if (!name.includes(".")) return BUCKET_NAME.test(name);
   return BUCKET_NAME.test(name) && !/\.\.|\.-|-\./.test(name) && !/^\d+\.\d+\.\d+\.\d+$/.test(name);

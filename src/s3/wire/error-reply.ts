@@ -13,6 +13,7 @@ import { DOCUMENT_ERRORS, OBJECT_ERRORS, QUORUM_ERRORS, S3_ERRORS, type S3Code, 
 import { WireError } from "./wire-error.ts";
 import { type XmlNode, xmlDocument } from "./xml.ts";
 
+/** Returns the S3 error code for anything thrown. Unexpected errors map to InternalError. */
 export function errorCodeOf(error: unknown): S3Code {
   if (error instanceof WireError) return error.code;
   if (error instanceof ObjectError)
@@ -28,6 +29,7 @@ export function errorCodeOf(error: unknown): S3Code {
   return "InternalError";
 }
 
+/** Returns the message to send to the client: AWS's fixed text for some codes, otherwise the error's own. */
 export function errorMessageOf(error: unknown): string {
   const code = errorCodeOf(error);
   return SAID_ALIKE.has(code) || !(error instanceof Error) ? S3_ERRORS[code].message : error.message;
@@ -46,6 +48,7 @@ function plain(text: string): string {
   return text.replace(/\.$/, "");
 }
 
+/** Returns the HTTP status of an S3 error code. */
 export function errorStatusOf(code: S3Code): number {
   return S3_ERRORS[code].status;
 }

@@ -9,6 +9,7 @@ export class FetchError extends OperatingError<"Unreachable" | "BadAnswer"> {}
 
 export type FetchJson = (url: string, headers?: Readonly<Record<string, string>>) => Promise<unknown>;
 
+/** Returns a function that GETs a URL and parses its JSON within these limits. That function throws FetchError. */
 export function fetchJson(
   limits: { readonly timeoutMs: number; readonly bytesMax: number },
   trust: TrustStore,

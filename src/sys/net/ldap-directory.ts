@@ -41,6 +41,7 @@ export interface LdapDirectory {
   login(name: string, password: string): Promise<LdapUser | null>;
 }
 
+/** Returns a client for one LDAP server. Nothing is connected until the first call. */
 export function ldapDirectory(options: LdapOptions, trust: TrustStore): LdapDirectory {
   return {
     find: (name) => asking(options, trust, async (client) => await findUser(client, options, name)),
