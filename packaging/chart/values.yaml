@@ -1,12 +1,12 @@
-# Names and meanings are those of MinIO's community chart 5.4.0, so that `helm upgrade RELEASE … -f old-values.yaml` goes on with
-# the same volumes, services and secrets. Defaults are the same, too, where a line does not say otherwise.
+# The values match MinIO's community chart 5.4.0, so that `helm upgrade RELEASE … -f old-values.yaml` keeps
+# the same volumes, services and secrets. The defaults also match, unless a comment says otherwise.
 
 image:
   repository: sherd
   tag: ""               # the version of the chart when empty
   pullPolicy: IfNotPresent
 imagePullSecrets: []
-# Has `mc`, for the job that makes buckets, policies, users and access keys. Without any of them it does not run.
+# An image with `mc`, for the job that creates buckets, policies, users and access keys. The job runs only if any are set.
 mcImage:
   repository: quay.io/minio/mc
   tag: RELEASE.2024-11-21T17-21-54Z
@@ -35,12 +35,12 @@ persistence:
 mountPath: /export
 bucketRoot: ""          # mountPath when empty
 
-# --- The administrator. Both are made up when empty, and kept in the secret of the release.
+# --- Root credentials. Both are generated when empty, and stored in the release's secret.
 rootUser: ""
 rootPassword: ""
 existingSecret: ""      # has the keys rootUser and rootPassword
-# Not in MinIO's chart. Several pods know each other by a secret, which is made up unless this names one with the key clusterSecret.
-# Name one if the chart is rendered without a look at the cluster (`helm template`, Argo CD).
+# Not in MinIO's chart. The secret with which pods authenticate each other, under the key clusterSecret. Generated when empty.
+# Set it if the chart is rendered without access to the cluster (`helm template`, Argo CD).
 existingClusterSecret: ""
 
 # --- Settings of the server.
@@ -58,14 +58,14 @@ tls:
   certSecret: ""
   publicCrt: public.crt
   privateKey: private.key
-  certManager:          # not in MinIO's chart: cert-manager makes the certificate
+  certManager:          # not in MinIO's chart: cert-manager issues the certificate
     enabled: false
     issuerRef: { kind: ClusterIssuer, name: "" }
     dnsNames: []        # besides those of the services
 certsPath: /etc/minio/certs/
 trustedCertsSecret: ""
 
-# --- How it is reached.
+# --- Networking.
 service:
   type: ClusterIP
   port: "9000"
@@ -111,10 +111,10 @@ networkPolicy:
     ports: []
     to: []
 
-# --- What is made after each installation and upgrade.
+# --- What is created after each installation and upgrade.
 buckets: []             # name, policy, versioning, objectlocking. `purge` has no effect: it emptied the bucket at every upgrade
 policies: []
-users: []               # MinIO's chart makes an administrator `console` with a published password. This one makes none
+users: []               # unlike MinIO's chart, no `console` administrator with a well-known password is created
 svcaccts: []
 customCommands: []
 postJob:                # runs with securityContext and containerSecurityContext
@@ -126,7 +126,7 @@ postJob:                # runs with securityContext and containerSecurityContext
   tolerations: []
   affinity: {}
 
-# --- How pods run.
+# --- Pod settings.
 resources:
   requests:
     memory: 1Gi         # 16Gi in MinIO's chart
@@ -143,13 +143,13 @@ containerSecurityContext: # MinIO's chart leaves the root file system writable a
 serviceAccount:
   create: true
   name: minio-sa
-# A StatefulSet replaces one pod after the other. One pod alone is always stopped before the next one starts.
+# A StatefulSet does a rolling update. A single pod is always stopped before the next one starts.
 statefulSetUpdate:
   updateStrategy: RollingUpdate
 podDisruptionBudget:    # off in MinIO's chart; only with several pods
   enabled: true
   maxUnavailable: 1
-startupSeconds: 600     # not in MinIO's chart: how long a start may take
+startupSeconds: 600     # not in MinIO's chart: the startup timeout
 terminationGracePeriodSeconds: 90 # not in MinIO's chart
 ignoreChartChecksums: false
 priorityClassName: ""
@@ -179,4 +179,4 @@ metrics:
     relabelConfigsCluster: {}
 
 etcd:
-  endpoints: []         # refused: sherd has no federation
+  endpoints: []         # not supported: sherd has no federation

@@ -1,5 +1,5 @@
 # One server with four drives. SHERD_ROOT_USER and SHERD_ROOT_PASSWORD come from the environment, or from a file .env beside this one.
-# On a real server each drive is a disk of its own. Write its path in the place of the volume: /mnt/drive1:/data1
+# On a real server each drive is a separate disk. Replace the volume with its path: /mnt/drive1:/data1
 services:
   sherd:
     image: sherd:0.1.0

@@ -1,5 +1,5 @@
-# Four servers with two drives each, which are one store. Each of them answers every request: a balancer may spread them over the ports
-# 9000 to 9003. On real machines each server has a compose file of its own, and the names of the command are those of the machines.
+# A cluster of four servers with two drives each. Any node serves any request, so a load balancer can use all of the ports
+# 9000 to 9003. On real machines each server has its own compose file, and the command lists the machines' host names.
 x-node: &node
   image: sherd:0.1.0
   command: server http://node{1...4}:9000/data{1...2}
@@ -17,7 +17,7 @@ x-node: &node
   stop_grace_period: 60s
   restart: unless-stopped
 services:
-  # Makes the secret by which the nodes know each other, once. On real machines, copy one such file to all of them.
+  # Generates the cluster secret, once. On real machines, copy one such file to all of them.
   secret:
     image: sherd:0.1.0
     entrypoint: [/bin/bash, -ec]

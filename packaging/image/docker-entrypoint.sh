@@ -110,21 +110,21 @@ run_as_owner() {
     exit 1
   fi
   if [ "${user%:*}" = 0 ]; then
-    say "going on as root, the owner of the drives"
+    say "running as root, the owner of the drives"
     return
   fi
 
   file=$(unreadable_for "$user")
   if [ -n "$file" ]; then
-    say "user ${user%:*}, the owner of the drives, may not read $file"
+    say "user ${user%:*}, the owner of the drives, cannot read $file"
     $is_new || exit 1
-    say "going on as root, because the drives are new"
+    say "running as root, because the drives are new"
     return
   fi
   [ "$1" = server ] || empty=() # nobody else begins something on a drive
   for drive in "${empty[@]}"; do
     [ "$(stat -c %u "$drive")" = "${user%:*}" ] || chown -h "$user" "$drive" || ! $is_new || ! is_roots "$drive" || {
-      say "going on as root, because $drive cannot be given to user ${user%:*}"
+      say "running as root, because $drive cannot be given to user ${user%:*}"
       return
     }
   done

@@ -90,7 +90,7 @@ function started({ token, client, startedMs }: Pick<SequenceFacts, "token" | "cl
 
 async function poll(context: AdminContext, path: string, token: string): Promise<AdminReply> {
   const status = await context.heals.poll(token);
-  if (status === "silent") throw new AdminError("ServiceUnavailable", "The node that runs this heal does not answer.");
+  if (status === "silent") throw new AdminError("ServiceUnavailable", "The node that runs this heal is unreachable.");
   if (typeof status === "string") {
     if ((await context.heals.running()).some((one) => one.path === path))
       throw new AdminError("XMinioHealInvalidClientToken", "The heal that runs on this path has another token.");

@@ -18,7 +18,7 @@ const ALL = parsePolicy(JSON.stringify(CANNED_POLICIES.get(CONSOLE_ADMIN))).stat
 
 function demandRight(call: AdminCall, right: Right): void {
   if (!mayBringAbout(call.principal, right))
-    throw new AdminError("AccessDenied", "Access Denied: this needs rights that the caller does not have.");
+    throw new AdminError("AccessDenied", "Access Denied: this needs permissions that the caller does not have.");
 }
 
 export function demandEverything(call: AdminCall): void {

@@ -183,7 +183,7 @@ class Provider {
     try {
       const document = await this.fetchJson(url, headers);
       if (isObject(document)) return document;
-      throw new ProviderError("Unreachable", "The provider answers with something else than an object.");
+      throw new ProviderError("Unreachable", "The provider's response is not a JSON object.");
     } catch (cause) {
       if (!(cause instanceof FetchError)) throw cause;
       throw new ProviderError("Unreachable", cause.message, {}, { cause });

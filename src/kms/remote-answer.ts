@@ -40,9 +40,9 @@ function parsed(body: string): JsonObject {
     const value: unknown = JSON.parse(body);
     if (typeof value === "object" && value !== null) return value as JsonObject;
   } catch (cause) {
-    throw new KmsError("Unavailable", "The KMS answers with something that is not JSON.", {}, { cause });
+    throw new KmsError("Unavailable", "The KMS response is not JSON.", {}, { cause });
   }
-  throw new KmsError("Unavailable", "The KMS answers with something that is not a JSON object.");
+  throw new KmsError("Unavailable", "The KMS response is not a JSON object.");
 }
 
 const REASON_MAX = 200;
@@ -61,7 +61,7 @@ function reasonOf(body: string): string {
 export function base64Of(value: unknown, bytes: number | null): Uint8Array {
   const decoded = typeof value === "string" ? new Uint8Array(Buffer.from(value, "base64")) : new Uint8Array(0);
   if (decoded.length === 0 || (bytes !== null && decoded.length !== bytes))
-    throw new KmsError("Unavailable", "The KMS answers without a key of the right size.");
+    throw new KmsError("Unavailable", "The KMS response has no key of the right size.");
   return decoded;
 }
 

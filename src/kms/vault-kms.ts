@@ -41,7 +41,7 @@ export class VaultKms implements Kms {
     });
     const { ciphertext } = data;
     if (typeof ciphertext !== "string" || ciphertext === "")
-      throw new KmsError("Unavailable", "Vault answers without a ciphertext.");
+      throw new KmsError("Unavailable", "Vault's response has no ciphertext.");
     return { keyId: name, plaintext, ciphertext: Buffer.from(ciphertext) };
   }
 

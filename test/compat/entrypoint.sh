@@ -53,7 +53,7 @@ refused "drives of several users end the start" "several users" $start
 drives 1234
 touch "$at/certs/private.key" && chmod 600 "$at/certs/private.key"
 # shellcheck disable=SC2086
-refused "a key that the owner of the drives may not read ends the start" "may not read" $start
+refused "a key that the owner of the drives may not read ends the start" "cannot read" $start
 rm -r "$at/d1" "$at/d2" && mkdir "$at/d1" "$at/d2"
 check "... but root serves new drives then" served_by 0
 rm "$at/certs/private.key"
