@@ -2,6 +2,7 @@
  * Entry point: parses the arguments and environment, and runs the command. A signal triggers a graceful shutdown. An
  * unexpected exception ends the process with an error message.
  */
+
 import { resolve } from "node:path";
 import { ClusterError } from "./cluster/cluster.ts";
 import { ISA_NAMES, loadCodec } from "./codec/native.ts";
@@ -21,6 +22,7 @@ import { lost } from "./node/commands/lost.ts";
 import { plan } from "./node/commands/plan.ts";
 import { quarantine } from "./node/commands/quarantine.ts";
 import { repair } from "./node/commands/repair.ts";
+import { failedOrRetry } from "./node/commands/replicate.ts";
 import { startServer } from "./node/server.ts";
 import { createLog, type Log } from "./observe/log.ts";
 import { Progress } from "./observe/progress.ts";
@@ -60,6 +62,11 @@ async function main(): Promise<void> {
     case "lost":
       holdProcess();
       exitFlushed(await lost(command, runtimeOf(command), print));
+      return;
+    case "replicate failed":
+    case "replicate retry":
+      holdProcess();
+      exitFlushed(await failedOrRetry(command, runtimeOf(command), print));
       return;
     case "import":
     case "replicate verify":

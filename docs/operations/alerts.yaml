@@ -36,3 +36,17 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "less than 10% of the capacity of {{ $labels.instance }} is free"
+
+      - alert: SherdReplicationLagging
+        expr: sherd_replication_lag_seconds > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "the replica of the bucket {{ $labels.bucket }} is {{ $value | humanizeDuration }} behind"
+
+      - alert: SherdReplicationFailed
+        expr: sherd_replication_failed_versions > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "a target has refused {{ $value }} versions of {{ $labels.bucket }}: see sherd replicate failed"

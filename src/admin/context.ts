@@ -1,4 +1,5 @@
 /** AdminContext holds what the operations of the admin API work with. `node/server.ts` builds it once. */
+
 import type { HealReports } from "../background/heal/heal-report.ts";
 import type { HealSequences } from "../background/heal/heal-sequences.ts";
 import type { Buckets } from "../bucket/catalog.ts";
@@ -9,6 +10,7 @@ import type { IamStore } from "../iam/iam-store.ts";
 import type { PasswordEnvelope } from "../iam/password-envelope.ts";
 import type { StsProviders } from "../iam/sts.ts";
 import type { ObjectContext } from "../object/context/context.ts";
+import type { Replicator } from "../replication/replicator.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Transport } from "../sys/net/transport.ts";
@@ -28,6 +30,7 @@ export interface AdminContext {
   readonly nodes?: NodesSeen;
   readonly peers: Peers;
   readonly nodeLocks: NodeLocks;
+  readonly replicator: Replicator;
   readonly heals: HealSequences;
   readonly healReports: HealReports;
   /** Sends requests to other deployments. */

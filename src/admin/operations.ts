@@ -60,6 +60,12 @@ import { createKmsKey, kmsKeyStatus, kmsStatus, kmsVersion, listKmsKeys } from "
 import { topLocks } from "./lock-operations.ts";
 import { listLostVersions } from "./lost-operations.ts";
 import { listRemoteTargets, removeRemoteTarget, setRemoteTarget } from "./remote-targets.ts";
+import {
+  listFailedVersions,
+  listFullBacklog,
+  listRecentBacklog,
+  retryFailedVersions,
+} from "./replication-operations.ts";
 import { service } from "./service-operations.ts";
 
 export interface AdminOperation {
@@ -155,6 +161,10 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "list-remote-targets", "GetBucketTarget", listRemoteTargets),
   op("DELETE", "remove-remote-target", "SetBucketTarget", removeRemoteTarget),
   op("PUT", "set-remote-target", "SetBucketTarget", setRemoteTarget),
+  op("POST", "replication/diff", "ReplicationDiff", listFullBacklog),
+  op("GET", "replication/mrf", "ReplicationDiff", listRecentBacklog),
+  op("GET", "replication/failed", "ReplicationDiff", listFailedVersions),
+  op("POST", "replication/retry", "SetBucketTarget", retryFailedVersions),
   op("GET", "export-bucket-metadata", "ExportBucketMetadata", exportBucketMetadata),
   op("PUT", "import-bucket-metadata", "ImportBucketMetadata", importBucketMetadata),
 
@@ -170,8 +180,6 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   missing("GET", "metrics", "ServerInfo"),
   missing("GET", "trace", "ServerTrace"),
   missing("GET", "log", "ConsoleLog"),
-  missing("POST", "replication/diff", "ReplicationDiff"),
-  missing("GET", "replication/mrf", "ReplicationDiff"),
   ...["", "/object", "/drive", "/net", "/site"].map((kind) => missing("POST", `speedtest${kind}`, "OBDInfo")),
   missing("GET", "inspect-data", "InspectData"),
   missing("POST", "inspect-data", "InspectData"),

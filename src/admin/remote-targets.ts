@@ -1,15 +1,20 @@
 /**
- * Admin API: remote targets of buckets, which replication rules name by ARN. They are stored in MinIO's format. sherd
- * does not replicate to them yet. Source: docs/admin.md §3.4.
+ * Admin API: remote targets of buckets, which replication rules name by ARN. They are stored in MinIO's format.
+ * Source: docs/admin.md §3.4.
  */
+
 import type { Bucket } from "../bucket/catalog.ts";
 import { isObject, type JsonObject } from "../iam/documents.ts";
 import { openTargets, sealTargets } from "../object/coding/sealed-targets.ts";
 import { isBucketName } from "../object/context/names.ts";
+import type { TargetKind } from "../remote/replica.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import { lagOf } from "../replication/status.ts";
+import { checkTarget } from "../replication/target-check.ts";
+import { KIND_FIELD, targetFrom } from "../replication/targets.ts";
 import { bucketNamed } from "./bucket-operations.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField } from "./call.ts";
 import { AdminError } from "./errors.ts";
-import { demandVersionedRemote, type RemoteBucket } from "./remote-probe.ts";
 
 const TYPE = "replication";
 const BANDWIDTH_MIN = 100_000_000;
@@ -57,7 +62,8 @@ function notFound(): AdminError {
 /** Returns the target without its secrets. */
 function shown(target: Target): JsonObject {
   const credentials = isObject(target["credentials"]) ? target["credentials"] : {};
-  return { ...target, credentials: { accessKey: credentials["accessKey"] ?? "" } };
+  const { [KIND_FIELD]: _, ...fields } = target;
+  return { ...fields, credentials: { accessKey: credentials["accessKey"] ?? "" } };
 }
 
 export async function listRemoteTargets(call: AdminCall): Promise<AdminReply> {
@@ -65,9 +71,35 @@ export async function listRemoteTargets(call: AdminCall): Promise<AdminReply> {
   const isOne = call.optional("bucket") !== "";
   const buckets = isOne ? [{ settings: await bucketNamed(call) }] : call.context.buckets.list();
   const found: Target[] = [];
-  for await (const { settings } of buckets) if (settings !== null) found.push(...(await targetsOf(call, settings)));
+  for await (const { settings } of buckets) {
+    if (settings === null) continue;
+    const targets = await targetsOf(call, settings);
+    found.push(...(isOne ? await withHealth(call, settings, targets) : targets));
+  }
   if (isOne && found.length === 0) throw notFound();
   return jsonReply(found.filter((target) => type === "" || target["type"] === type).map(shown));
+}
+
+/** Adds the state of each link. mc has no column for the lag, so the current latency is at least the backlog's age. */
+async function withHealth(call: AdminCall, bucket: Bucket, targets: readonly Target[]): Promise<Target[]> {
+  const { status } = call.context.replicator;
+  const [links, lag] = await Promise.all([status.health(bucket), status.lag(bucket.name)]);
+  const ns = (ms: number): number => Math.round(ms * 1e6);
+  return targets.map((target) => {
+    const arn = textField(target, "arn");
+    const health = links.get(arn);
+    if (health === undefined) return target;
+    const { last, average, max } = health.latencyMs;
+    const ageMs = status.ageMs(lagOf(lag, bucket.name, arn));
+    return {
+      ...target,
+      isOnline: health.isOnline === true,
+      lastOnline: health.lastOnlineMs === 0 ? NEVER : new Date(health.lastOnlineMs).toISOString(),
+      totalDowntime: ns(health.downtimeMs),
+      offlineCount: health.outages,
+      latency: { curr: ns(Math.max(last, ageMs)), avg: ns(average), max: ns(Math.max(max, ageMs)) },
+    };
+  });
 }
 
 export async function setRemoteTarget(call: AdminCall): Promise<AdminReply> {
@@ -75,15 +107,20 @@ export async function setRemoteTarget(call: AdminCall): Promise<AdminReply> {
   const asked = await call.openedJson();
   if (call.optional("update") === "true") return await updateTarget(call, bucket, asked);
   const target = newTarget(bucket.name, asked);
+  refuseSynchronous(asked);
   const same = (await targetsOf(call, bucket)).find((known) => isSame(known, target));
-  if (same !== undefined) return jsonReply(same["arn"]);
+  if (same !== undefined && isInUse(bucket, same)) return jsonReply(same["arn"]);
   demandOther(call, bucket, target);
-  await probe(call, bucket, target);
+  const kind = await probe(call, bucket, target);
   const id = call.context.rng.uuid();
-  const arn = `arn:minio:${TYPE}:${target["region"] ?? ""}:${id}:${textField(target, "targetbucket")}`;
-  await changeTargets(call, bucket, (targets) => {
-    demandFresh(targets, target, arn);
-    return [...targets, inOrder({ ...target, arn })];
+  const fresh = `arn:minio:${TYPE}:${target["region"] ?? ""}:${id}:${textField(target, "targetbucket")}`;
+  const arn = same === undefined ? fresh : textField(same, "arn");
+  await changeTargets(call, bucket, (targets, current) => {
+    // mc adds the target before the rule. One whose rule was refused must not block the corrected attempt.
+    const isLeftOver = (known: Target): boolean => known["endpoint"] === target["endpoint"] && !isInUse(current, known);
+    const kept = targets.filter((known) => known["arn"] !== arn && !isLeftOver(known));
+    demandFresh(kept, target, arn);
+    return [...kept, inOrder({ ...target, arn, [KIND_FIELD]: kind })];
   });
   return jsonReply(arn);
 }
@@ -104,12 +141,13 @@ async function updateTarget(call: AdminCall, bucket: Bucket, asked: JsonObject):
   if (known === undefined) throw notFound();
   const changed = merged(known);
   demandOther(call, bucket, changed);
-  await probe(call, bucket, changed);
+  if (call.optional("sync") === "true") refuseSynchronous(asked);
+  const kind = await probe(call, bucket, changed);
   await changeTargets(call, bucket, (targets) => {
     const at = targets.findIndex((target) => target["arn"] === arn);
     if (at < 0) throw notFound();
     demandFresh(targets, changed, arn);
-    return targets.with(at, inOrder({ ...merged(targets[at] as Target), arn }));
+    return targets.with(at, inOrder({ ...merged(targets[at] as Target), arn, [KIND_FIELD]: kind }));
   });
   return jsonReply(arn);
 }
@@ -128,10 +166,10 @@ export async function removeRemoteTarget(call: AdminCall): Promise<AdminReply> {
   const arn = call.parameter("arn");
   if (!ARN.test(arn))
     throw new AdminError("XMinioAdminRemoteArnInvalid", "The bucket remote ARN does not have correct format");
-  await changeTargets(call, bucket, (targets, { metadata }) => {
+  await changeTargets(call, bucket, (targets, current) => {
     const left = targets.filter((target) => target["arn"] !== arn);
     if (left.length === targets.length) throw notFound();
-    if (Buffer.from(metadata.documents.replication).toString("utf8").includes(arn))
+    if (isInUse(current, { arn }))
       throw new AdminError("XMinioAdminRemoteRemoveDisallowed", "A replication rule uses this remote target.");
     return left;
   });
@@ -256,6 +294,10 @@ const ORDER = [
   "offlineCount",
 ];
 
+function isInUse({ metadata }: Bucket, target: Target): boolean {
+  return Buffer.from(metadata.documents.replication).toString("utf8").includes(textField(target, "arn"));
+}
+
 function isSame(known: Target, target: Target): boolean {
   const accessKeyOf = ({ credentials }: Target): unknown => (isObject(credentials) ? credentials["accessKey"] : null);
   return (
@@ -282,20 +324,31 @@ function demandOther(call: AdminCall, bucket: Bucket, target: Target): void {
     throw new AdminError("XMinioAdminRemoteIdenticalToSource", "The remote target cannot be identical to source");
 }
 
-async function probe(call: AdminCall, bucket: Bucket, target: Target): Promise<void> {
+/** Checks that both buckets are versioned, and returns what kind of server the target is. */
+async function probe(call: AdminCall, bucket: Bucket, target: Target): Promise<TargetKind> {
   if (bucket.versioning.status !== "Enabled")
     throw new AdminError(
       "ReplicationSourceNotVersionedError",
       "The replication source does not have versioning enabled",
     );
-  const credentials = (target["credentials"] ?? {}) as JsonObject;
-  const of = (name: string): string => textField(credentials, name);
-  const remote: RemoteBucket = {
-    secure: target["secure"] === true,
-    endpoint: textField(target, "endpoint"),
-    bucket: textField(target, "targetbucket"),
-    region: textField(target, "region"),
-    credentials: { accessKey: of("accessKey"), secretKey: of("secretKey"), sessionToken: of("sessionToken") },
-  };
-  await demandVersionedRemote(call.context, remote);
+  try {
+    return (await checkTarget(call.context, targetFrom(target))).kind;
+  } catch (cause) {
+    if (!(cause instanceof ReplicationError)) throw cause;
+    const code =
+      cause.code === "NoSuchTarget"
+        ? "XMinioAdminRemoteTargetNotFoundError"
+        : cause.code === "TargetNotVersioned"
+          ? "RemoteTargetNotVersionedError"
+          : "XMinioAdminReplicationRemoteConnectionError";
+    throw new AdminError(code, cause.message, cause.detail, { cause });
+  }
+}
+
+function refuseSynchronous(asked: JsonObject): void {
+  if (asked["replicationSync"] === true)
+    throw new AdminError(
+      "NotImplemented",
+      "Synchronous replication is not supported: a write never waits for a target.",
+    );
 }

@@ -8,6 +8,7 @@
  * lookup throws UnreadableBucket.
  */
 
+import { Emitter } from "../core/emitter.ts";
 import { FormatError } from "../core/format-error.ts";
 import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { messageOf } from "../core/message-of.ts";
@@ -37,6 +38,7 @@ import {
 } from "./metadata-format.ts";
 import { withLegacyLock } from "./object-lock.ts";
 import { decodeOwnDocuments, encodeOwnDocuments, ownDocumentsPath } from "./own-documents.ts";
+import { type ReplicationRule, readStoredReplication } from "./replication-rules.ts";
 import { parseStoredVersioning, type Versioning } from "./versioning.ts";
 
 const FRESH_MS = 2_000;
@@ -67,6 +69,8 @@ export interface Bucket {
   /** Null if the bucket has no CORS rules. */
   readonly cors: readonly CorsRule[] | null;
   readonly lifecycle: readonly LifecycleRule[];
+  /** Highest priority first. */
+  readonly replication: readonly ReplicationRule[];
   /** Set if these are not the bucket's settings, which cannot be read for this reason (object/context/rescue.ts). */
   readonly unreadable?: UnreadableBucket;
 }
@@ -115,6 +119,8 @@ export interface CatalogOptions {
 export type Buckets = Omit<BucketCatalog, never>;
 
 export class BucketCatalog {
+  /** Emits the name of a bucket that any node has created, changed or removed; null if any bucket may have changed. */
+  readonly changes = new Emitter<string | null>();
   private readonly cache: BucketCache<Bucket>;
   /** Serializes this process's deletions of one bucket, so that they do not conflict. */
   private readonly removing = processLocks();
@@ -145,12 +151,14 @@ export class BucketCatalog {
   private forget(paths: readonly string[] | null): void {
     if (paths === null) {
       this.cache.clear();
+      this.changes.emit(null);
       this.readAhead(null);
     }
     for (const path of paths ?? []) {
       const [folder, name = ""] = path.split("/");
       if (folder !== "buckets") continue;
       this.cache.delete(name);
+      this.changes.emit(name);
       this.readAhead(name);
     }
   }
@@ -473,11 +481,15 @@ export class BucketCatalog {
     const ownBytes = await this.readOwnDocuments(name, metadata);
     const own: OwnDocuments = ownBytes === null ? new Map() : decodeOwnDocuments(ownBytes, storedCreated);
     const versioning = parseStoredVersioning(metadata.documents.versioning);
-    const rules = metadata.documents.lifecycle;
-    const isKnown = before != null && Buffer.compare(before.metadata.documents.lifecycle, rules) === 0;
-    const lifecycle = isKnown ? before.lifecycle : await readStoredLifecycle(rules, () => this.clock.yieldNow());
+    const { documents } = metadata;
+    const unchanged = (which: BucketDocument): Bucket | null =>
+      before != null && Buffer.compare(before.metadata.documents[which], documents[which]) === 0 ? before : null;
+    const pause = (): Promise<void> => this.clock.yieldNow();
+    const lifecycle = unchanged("lifecycle")?.lifecycle ?? (await readStoredLifecycle(documents.lifecycle, pause));
+    const replication =
+      unchanged("replication")?.replication ?? (await readStoredReplication(documents.replication, pause));
     const cors = parseStoredCors(own.get("cors"));
-    return { name, createdNs, metadata: { ...metadata, own }, storedCreated, cors, lifecycle, versioning };
+    return { name, createdNs, metadata: { ...metadata, own }, storedCreated, cors, lifecycle, replication, versioning };
   }
 
   /**

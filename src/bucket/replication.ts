@@ -6,6 +6,7 @@
 import { FormatError } from "../core/format-error.ts";
 import { allChildren, contentOf, firstChild, textOf, type XmlElement } from "../core/formats/xml.ts";
 import { DocumentError, malformed } from "./document-error.ts";
+import { replicationRules } from "./replication-rules.ts";
 import { storedDocument } from "./stored-document.ts";
 
 const RULES_MAX = 1000;
@@ -37,6 +38,8 @@ export function storedReplication(root: XmlElement, known: ReadonlySet<string>):
     const arn = role === "" ? bucket : role;
     if (!known.has(arn)) throw new DocumentError("NoSuchRemoteTarget", "The remote target does not exist.", { arn });
   }
+  if (replicationRules(root).some((rule) => rule.tags.length > 0 && rule.deleteMarkers))
+    throw new DocumentError("InvalidRequest", "Delete marker replication is not supported with a tag filter.");
   return storedDocument("ReplicationConfiguration", root.children.map(contentOf));
 }
 

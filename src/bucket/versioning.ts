@@ -71,7 +71,8 @@ export function modeOf(versioning: Versioning, key: string): "unversioned" | "en
   return "enabled";
 }
 
-function isExcluded(versioning: Versioning, key: string): boolean {
+/** Whether the key is exempt from versioning, and therefore from replication. */
+export function isExcluded(versioning: Versioning, key: string): boolean {
   if (versioning.excludeFolders && key.endsWith("/")) return true;
   return versioning.excludedPrefixes.some((prefix) => matches(prefix, key));
 }

@@ -8,7 +8,7 @@ import { twoOperandsOf } from "./import-options.ts";
 import { flagWithoutEffect, isSizeOfLogFile } from "./minio-flags.ts";
 import { nearestOrHelp } from "./nearest-name.ts";
 import { type GivenFlags, OPTION_ROWS, type OptionName, readOptions, type ServerOptions } from "./options.ts";
-import type { RemoteOperand } from "./remote-operand.ts";
+import { type RemoteOperand, remoteOperandOf } from "./remote-operand.ts";
 import { UsageError } from "./usage-error.ts";
 
 interface OnDrives {
@@ -27,6 +27,11 @@ export type Command =
       readonly options: ServerOptions;
       readonly from: RemoteOperand;
       readonly to: RemoteOperand;
+    }
+  | {
+      readonly name: "replicate failed" | "replicate retry";
+      readonly options: ServerOptions;
+      readonly bucket: RemoteOperand;
     }
   | { readonly name: "codec"; readonly options: ServerOptions }
   /** Text to print on standard output. */
@@ -139,15 +144,8 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
       const options = readOptions(given, env);
       return { name, options, ...twoOperandsOf(name, rest, options, { env, read }) };
     }
-    case "replicate": {
-      if (rest[0] !== "verify") throw new UsageError("usage: sherd replicate verify A B");
-      const options = readOptions(given, env);
-      return {
-        name: "replicate verify",
-        options,
-        ...twoOperandsOf("replicate verify", rest.slice(1), options, { env, read }),
-      };
-    }
+    case "replicate":
+      return replicateCommand(rest, readOptions(given, env), { env, read });
     case "codec":
       if (rest.length > 0) throw new UsageError(`sherd codec takes no arguments; found "${rest[0]}"`);
       return { name, options: readOptions(given, env) };
@@ -175,4 +173,23 @@ export function parseCommandLine(
     if (error instanceof UsageError) return { name: "error", message: error.message };
     throw error;
   }
+}
+
+function replicateCommand(
+  [verb, ...operands]: readonly string[],
+  options: ServerOptions,
+  settings: Parameters<typeof twoOperandsOf>[3],
+): Command {
+  if (verb === "verify")
+    return { name: "replicate verify", options, ...twoOperandsOf("replicate verify", operands, options, settings) };
+  if (verb !== "failed" && verb !== "retry")
+    throw new UsageError(
+      "usage: sherd replicate verify A B, sherd replicate failed BUCKET, or sherd replicate retry BUCKET",
+    );
+  const keys = { accessKey: options.rootUser, secretKey: options.rootPassword, from: "the root credentials" };
+  const bucket =
+    operands.length === 1 ? remoteOperandOf(operands[0] as string, keys, settings.env, settings.read) : null;
+  if (bucket === null || bucket.bucket === "")
+    throw new UsageError(`sherd replicate ${verb} needs one bucket: for example sherd replicate ${verb} one/photos`);
+  return { name: `replicate ${verb}`, options, bucket };
 }

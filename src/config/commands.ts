@@ -63,6 +63,20 @@ export const COMMANDS = {
     examples: ["sherd replicate verify one/photos two/photos", "sherd replicate verify --deep old new"],
     failure: "there are differences, or a server could not be read",
   },
+  "replicate failed": {
+    purpose: "list the versions of a bucket that a replication target has refused, with the reasons",
+    operands: "ALIAS/BUCKET[/PREFIX]",
+    flags: ["json", "certs-dir"],
+    examples: ["sherd replicate failed one/photos"],
+    failure: "there are failed versions, or the server could not be asked",
+  },
+  "replicate retry": {
+    purpose: "send the refused versions of a bucket again now, instead of within the hour",
+    operands: "ALIAS/BUCKET[/PREFIX]",
+    flags: ["json", "certs-dir"],
+    examples: ["sherd replicate retry one/photos"],
+    failure: "the server could not be asked",
+  },
   quarantine: {
     purpose: "list, restore or remove versions that were quarantined because too few drives have them",
     operands: "ENDPOINT…",

@@ -30,6 +30,10 @@ export const PEER_TOPIC = {
   replayHints: 13,
   /** An administrator has requested that all nodes restart or stop. */
   service: 14,
+  /** Replication queues have new entries. */
+  wakeReplication: 30,
+  /** Reports what the node has sent to replication targets, and received. */
+  replicationTraffic: 31,
   /** Does the node have a working direct link to the named host? */
   reaches: 40,
 } as const;

@@ -1,4 +1,5 @@
 /** Builds the HTTP handler of a server: S3, STS, the admin API, metrics and health checks. */
+
 import { type AdminOptions, isAdminPath, serveAdmin } from "../admin/serve.ts";
 import { answerService } from "../admin/service-operations.ts";
 import { reachableHost } from "../config/option-values.ts";
@@ -12,6 +13,8 @@ import type { ObjectContext } from "../object/context/context.ts";
 import type { Metrics } from "../observe/metrics.ts";
 import { requestIds } from "../observe/request-ids.ts";
 import type { ServingDeps } from "../observe/served-request.ts";
+import { BucketReplicationApi } from "../replication/bucket-api.ts";
+import type { Replicator } from "../replication/replicator.ts";
 import { AccessFacts } from "../s3/auth/access-facts.ts";
 import type { AuthOptions } from "../s3/auth/authenticate.ts";
 import { signedCall } from "../s3/auth/signed-call.ts";
@@ -37,6 +40,7 @@ export interface FrontOptions {
   readonly objects: ObjectContext;
   readonly identities: OpenedIdentities;
   readonly metrics: Metrics;
+  readonly replicator: Replicator;
   readonly runtime: Runtime;
   readonly trust: TrustStore;
   readonly scheme: "http" | "https";
@@ -59,7 +63,7 @@ export function frontOf(parts: FrontOptions, port: number): HttpHandler {
   const serving = { log, newRequestId: requestIds(rng), elapsedMs: () => clock.elapsedMs() };
   const shared: Shared = { ...parts, auth, hostId, serving };
   answerService(store.peers, clock, parts.asked);
-  return routerOf(routesOf(shared, port), s3Handler(shared));
+  return routerOf(routesOf(shared, port), s3Handler(shared, port));
 }
 
 interface Shared extends FrontOptions {
@@ -88,13 +92,18 @@ function routesOf(shared: Shared, port: number): Route[] {
   ];
 }
 
-function s3Handler(shared: Shared): HttpHandler {
+function endpointOf({ options, peerNodes }: Shared, port: number): string {
+  return peerNodes?.cluster.name ?? `${reachableHost(options.address)}:${port}`;
+}
+
+function s3Handler(shared: Shared, port: number): HttpHandler {
   const { options, store, objects, auth, hostId, serving, metrics } = shared;
   const { log } = shared.runtime;
   return createS3Handler({
     ...serving,
     counts: metrics.requests,
     objects,
+    replication: new BucketReplicationApi(shared.replicator, endpointOf(shared, port)),
     codec: objects.codec,
     auth,
     access: new AccessFacts(objects, auth.identities, options, log),
@@ -125,13 +134,14 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       ...(peerNodes === null ? {} : { nodes: peerNodes }),
       peers: store.peers,
       nodeLocks: store.nodeLocks,
+      replicator: shared.replicator,
       heals: shared.maintenance.heals,
       healReports: shared.maintenance.reports,
       transport: fetchTransport(shared.trust),
       server: {
         deploymentId: store.pools.options.deploymentId,
         region: options.region,
-        endpoint: peerNodes?.cluster.name ?? `${reachableHost(options.address)}:${port}`,
+        endpoint: endpointOf(shared, port),
         scheme,
         version: VERSION,
         startedMs: clock.nowMs(),

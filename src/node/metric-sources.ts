@@ -2,6 +2,7 @@
  * Connects the metrics to the parts of the server that they describe. Each source is read when the metrics are
  * requested.
  */
+
 import { healStatus } from "../background/heal/heal-status.ts";
 import { bucketNames, totalUsage, usageOfBuckets } from "../erasure/list/bucket-usage.ts";
 import { driveFactsOf } from "../erasure/pools/set-space.ts";
@@ -9,6 +10,7 @@ import { clusterHealth, rebuildingIn } from "../erasure/set/health.ts";
 import type { CountedKms } from "../kms/counted-kms.ts";
 import type { Metrics } from "../observe/metrics.ts";
 import { readProcessUsage } from "../observe/process-usage.ts";
+import type { Replicator } from "../replication/replicator.ts";
 import type { Maintenance } from "./maintenance.ts";
 import type { OpenedStore } from "./open-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
@@ -18,6 +20,7 @@ export function metricSources(
   { jobs, reports }: Maintenance,
   peerNodes: PeerNodes | null,
   kms: CountedKms | null,
+  replicator: Replicator,
 ): ConstructorParameters<typeof Metrics>[0]["sources"] {
   const { pools } = store;
   return {
@@ -29,6 +32,7 @@ export function metricSources(
     },
     health: () => clusterHealth(pools.allSets, { isHealing: rebuildingIn(pools.allSets) }),
     process: () => readProcessUsage(store.native),
+    replication: (ofAllNodes) => replicator.status.facts(ofAllNodes),
     bucketUsage: () => usageOfBuckets(pools),
     contents: async () => {
       const names = await bucketNames(pools);

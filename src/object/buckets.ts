@@ -1,6 +1,7 @@
 /**
  * Creates, lists and deletes buckets, and reads and sets their documents. Throws ObjectError.
  */
+import type { Bucket } from "../bucket/catalog.ts";
 import type { BucketDocument, OwnDocument, OwnDocuments } from "../bucket/metadata-format.ts";
 import { type LockConfiguration, storedLockConfiguration } from "../bucket/object-lock.ts";
 import { placedTagging, taggingOf } from "../bucket/tagging.ts";
@@ -48,6 +49,7 @@ export async function headBucket(ctx: ObjectContext, name: string): Promise<Buck
 /** Deletes an empty bucket. Throws ObjectError with NoSuchBucket or BucketNotEmpty. */
 export async function deleteBucket(ctx: ObjectContext, name: string): Promise<void> {
   const bucket = await bucketOf(ctx, name);
+  await ctx.hooks.beforeBucketRemoval(bucket);
   const outcome = await ctx.buckets.remove(name);
   if (outcome === "not-empty") {
     const notEmpty = "The bucket you tried to delete is not empty";
@@ -164,6 +166,7 @@ export async function putReplication(
   ctx: ObjectContext,
   name: string,
   judge: (targets: Uint8Array) => Uint8Array,
+  checkTargets?: (bucket: Bucket) => Promise<void>,
 ): Promise<void> {
   const bucket = await bucketOf(ctx, name);
   if (bucket.versioning.status !== "Enabled")
@@ -171,6 +174,10 @@ export async function putReplication(
       "InvalidRequest",
       "Versioning must be 'Enabled' on the bucket to apply a replication configuration",
     );
+  if (checkTargets !== undefined) {
+    judge(await openTargets(ctx.transforms, name, bucket.metadata.documents)); // no requests for an invalid document
+    await checkTargets(bucket);
+  }
   await ctx.buckets.changeDocuments(settingsTarget(ctx, bucket), async ({ metadata }) => ({
     replication: judge(await openTargets(ctx.transforms, name, metadata.documents)),
   }));

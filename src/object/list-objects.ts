@@ -62,7 +62,7 @@ export async function listObjects(ctx: ObjectContext, request: ListObjectsReques
  * all objects are shown, because listings do not know which are protected.
  */
 function alive(ctx: ObjectContext, bucket: Bucket, entries: readonly ListedKey[]): readonly ListedKey[] {
-  if (!hasExpiration(bucket.lifecycle) || hasObjectLock(bucket)) return entries;
+  if (!hasExpiration(bucket.lifecycle) || hasObjectLock(bucket) || bucket.replication.length > 0) return entries;
   const now = ctx.time.nowMs();
   return entries.filter(({ key, versions }) => {
     const latest = versions[0];

@@ -128,6 +128,7 @@ export class VersionWrite implements Disposable {
     const { buckets, hooks, hasTiers, store } = this.ctx;
     let kind: VersionChange["kind"] = "put";
     let before: CommittedChange["before"];
+    let final: VersionChange | undefined;
     // An upload can take hours, and hooks must see the settings that the bucket has now.
     if (!hooks.isEmpty)
       this.bucket = buckets.known(this.bucket.name) ?? (await buckets.get(this.bucket.name)) ?? this.bucket;
@@ -142,7 +143,8 @@ export class VersionWrite implements Disposable {
         if (change.kind === "delete-versions")
           for (const id of change.versionIds) this.protectTier(id, current, versionOf);
         else if (kind !== "patch") this.protectTier(change.versionId, current, versionOf);
-        return hooks.isEmpty ? change : this.beforeCommit(change, versionOf);
+        final = hooks.isEmpty ? change : this.beforeCommit(change, versionOf);
+        return final;
       });
     const permitted = withPermit(by.permit, commit);
     const committed = await permitted().catch((error: unknown) => this.again(error, permitted));
@@ -150,7 +152,8 @@ export class VersionWrite implements Disposable {
       if (before === null) await store.clearAbsent(this.target.bucket, key); // a delete of nothing
       return null;
     }
-    const change = { bucket: this.currentBucket(), key, by, origin, kind, before, after: reported(kind, committed) };
+    const outcome = { kind, before, after: reported(kind, committed), change: present(final, "a committed change") };
+    const change = { bucket: this.currentBucket(), key, by, origin, ...outcome };
     if (!hooks.isEmpty) await hooks.afterCommit(change);
     return change;
   }

@@ -37,6 +37,15 @@ const GROUPS: readonly Group[] = [
     names: { ...renamed("bucket_requests_", REQUESTS), ...renamed("bucket_", TRAFFIC) },
   },
   {
+    path: "/bucket/replication",
+    from: "bucket",
+    names: renamed(
+      "bucket_replication_",
+      "sent_bytes sent_count total_failed_bytes total_failed_count last_hour_failed_bytes last_hour_failed_count " +
+        "last_minute_failed_bytes last_minute_failed_count",
+    ),
+  },
+  {
     path: "/cluster/erasure-set",
     from: "cluster",
     names: {
@@ -85,6 +94,17 @@ const GROUPS: readonly Group[] = [
       cluster_objects_version_distribution: "version_count_distribution",
     },
   },
+  {
+    path: "/replication",
+    from: "node",
+    names: {
+      node_replication_current_transfer_rate: "current_data_transfer_rate",
+      ...renamed(
+        "node_replication_",
+        "current_active_workers last_minute_queued_bytes last_minute_queued_count recent_backlog_count",
+      ),
+    },
+  },
   { path: "/system/cpu", from: "resource", names: { node_cpu_avg_load1: "load" } },
   {
     path: "/system/drive",
@@ -123,8 +143,8 @@ const GROUPS: readonly Group[] = [
 
 /** MinIO's other groups. They describe parts that sherd does not have, or figures that it shows in version 2 only. */
 const MISSING_GROUPS = [
-  ...["/audit", "/bucket/replication", "/cluster/config", "/cluster/iam", "/debug/go", "/ilm", "/logger/webhook"],
-  ...["/notification", "/replication", "/scanner", "/system/network/internode"],
+  ...["/audit", "/cluster/config", "/cluster/iam", "/debug/go", "/ilm", "/logger/webhook"],
+  ...["/notification", "/scanner", "/system/network/internode"],
 ];
 
 export interface V3Selection {
@@ -160,7 +180,9 @@ export function translatedToV3(target: Families, kind: MetricsKind, selection: V
       for (const { path, from, names } of selection.groups) {
         const end = from === kind ? names[name.slice("minio_".length)] : undefined;
         if (end === undefined) continue;
-        const shown = path === BUCKET_API ? rows.filter(([labels]) => labels["bucket"] === selection.bucket) : rows;
+        const shown = path.startsWith("/bucket/")
+          ? rows.filter(([labels]) => labels["bucket"] === selection.bucket)
+          : rows;
         (end === "ttfb_seconds_distribution" ? target.counter : add)(
           `minio${path.replace(/[/-]/g, "_")}_${end}`,
           help,
@@ -175,6 +197,6 @@ function labelsOf(path: string, labels: Labels, { server, operations }: V3Labels
   const { api, pool, set, ...rest } = labels;
   if (pool !== undefined && set !== undefined) return { ...rest, pool_id: pool, set_id: set };
   if (path.startsWith("/cluster/")) return labels;
-  if (path.startsWith("/system/")) return { ...labels, server };
+  if (path.startsWith("/system/") || path.endsWith("/replication")) return { ...labels, server };
   return { ...rest, ...(api === undefined ? {} : { name: operations.get(api) ?? api }), type: "s3", server };
 }

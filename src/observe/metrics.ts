@@ -21,6 +21,12 @@ import { type MaintenanceFacts, maintenanceFamilies } from "./maintenance-famili
 import { translatedToV3, type V3Selection } from "./metrics-v3.ts";
 import { nodeFamilies, type OtherNodeFacts } from "./node-families.ts";
 import type { ProcessUsage } from "./process-usage.ts";
+import {
+  bucketReplicationFamilies,
+  nodeReplicationFamilies,
+  type ReplicationFacts,
+  replicationLagFamilies,
+} from "./replication-families.ts";
 import { type ApiCounter, RequestCounters, TTFB_SECONDS } from "./request-counters.ts";
 import { type BucketUsageFacts, bucketUsageFamilies, clusterUsageFamilies, type UsageFacts } from "./usage-families.ts";
 
@@ -78,6 +84,8 @@ export interface MetricSources {
   health(): HealthFacts;
   process(): Promise<ProcessUsage>;
   /** Contents of the buckets whose key indexes are complete. */
+  /** `ofAllNodes`: counters are summed over the deployment. */
+  replication(ofAllNodes: boolean): Promise<ReplicationFacts>;
   bucketUsage(): Promise<readonly BucketUsageFacts[]>;
   /** The number of buckets and their contents together. Each is null if it is not known now. */
   contents(): Promise<{ readonly buckets: number; readonly usage: UsageFacts | null } | null>;
@@ -148,6 +156,7 @@ export class Metrics {
     if (kind === "bucket") {
       this.bucketFamilies(families);
       bucketUsageFamilies(families, await this.options.sources.bucketUsage());
+      bucketReplicationFamilies(families, await this.options.sources.replication(true));
     } else if (kind === "resource") machineFamilies(families, await this.options.sources.process());
     else {
       const [drives, usage] = await Promise.all([this.options.sources.drives(), this.options.sources.process()]);
@@ -166,8 +175,11 @@ export class Metrics {
       const kms = await this.options.sources.kms();
       if (kms !== null) kmsFamilies(families, kms);
       logFamilies(families, this.options.sources.commitLogs());
+      const replication = await this.options.sources.replication(false);
+      nodeReplicationFamilies(families, replication);
       if (kind === "cluster") {
         const { sources } = this.options;
+        replicationLagFamilies(families, replication);
         const { buckets = null, usage: used = null } = (await sources.contents()) ?? {};
         clusterFamilies(families, drives, { health: sources.health(), buckets });
         nodeFamilies(families, sources.otherNodes(), sources.refusedNodeConnections());

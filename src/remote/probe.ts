@@ -20,28 +20,45 @@ export interface TargetFacts {
   /** Why the target would refuse versions, or deletes. Null if it would not. Plain S3 cannot be asked. */
   readonly putRefusal: RemoteError | null;
   readonly deleteRefusal: RemoteError | null;
+  /** The round trip of the first request. */
+  readonly latencyMs: number;
+}
+
+export interface ProbeOptions {
+  /** The permission check names a key below it, for credentials that are limited to a prefix. */
+  readonly prefix?: string | undefined;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Returns whether versioning is enabled, and the `Server` header. Throws RemoteError. */
 export async function probeVersioning(
   client: RemoteClient,
   bucket: string,
+  signal?: AbortSignal,
 ): Promise<{ readonly isVersioned: boolean; readonly server: string }> {
-  const request = { method: "GET", bucket, query: { versioning: "" }, timeoutMs: TIMEOUT_MS } as const;
+  const request = { method: "GET", bucket, query: { versioning: "" }, signal, timeoutMs: TIMEOUT_MS } as const;
   const { xml, headers } = await client.callXml(request, "VersioningConfiguration");
   return { isVersioned: textOf(xml, "Status") === "Enabled", server: headers.get("server") ?? "" };
 }
 
 /** Writes nothing. Throws RemoteError if the target is unreachable, refuses the credentials or lacks the bucket. */
-export async function probeTarget(client: RemoteClient, bucket: string): Promise<TargetFacts> {
-  const { isVersioned, server } = await probeVersioning(client, bucket);
-  const lock = await outcomeOf(client, { method: "GET", bucket, query: { "object-lock": "" } });
+export async function probeTarget(
+  client: RemoteClient,
+  bucket: string,
+  options: ProbeOptions = {},
+): Promise<TargetFacts> {
+  const { prefix = "", signal } = options;
+  const beganMs = client.clock.elapsedMs();
+  const { isVersioned, server } = await probeVersioning(client, bucket, signal);
+  const latencyMs = client.clock.elapsedMs() - beganMs;
+  const lock = await outcomeOf(client, { method: "GET", bucket, query: { "object-lock": "" }, signal });
   const hasObjectLock = typeof lock === "string" && /<ObjectLockEnabled>\s*Enabled/.test(lock);
   const factsOf = (kind: TargetKind) => ({
     kind,
     target: new ReplicaTarget(client, bucket, kind),
     isVersioned,
     hasObjectLock,
+    latencyMs,
   });
 
   const headers = {
@@ -49,7 +66,7 @@ export async function probeTarget(client: RemoteClient, bucket: string): Promise
     [SOURCE_MTIME]: formatRfc3339(BigInt(client.clock.nowMs()) * 1_000_000n),
     "x-minio-source-replication-check": "true",
   };
-  const check = { bucket, key: PROBE.key, query: { versionId: PROBE.versionId }, headers };
+  const check = { bucket, key: prefix + PROBE.key, query: { versionId: PROBE.versionId }, headers, signal };
   const purge = await outcomeOf(client, { ...check, method: "DELETE" });
   // A proxy may have replaced the Server header. Then the check tells, or the health endpoint if the check is denied.
   const knowsReplicas =
@@ -57,7 +74,7 @@ export async function probeTarget(client: RemoteClient, bucket: string): Promise
     isPassed(purge) ||
     (purge instanceof RemoteError &&
       purge.status === 403 &&
-      (await outcomeOf(client, { method: "GET", path: "/minio/health/live" })) === "");
+      (await outcomeOf(client, { method: "GET", path: "/minio/health/live", signal })) === "");
   if (!knowsReplicas) return { ...factsOf("s3"), putRefusal: null, deleteRefusal: null };
 
   const put = await outcomeOf(client, { ...check, method: "PUT", body: Buffer.from("deleteme") });

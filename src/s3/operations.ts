@@ -5,7 +5,6 @@
  * supported have rows, too, which return NotImplemented, so that no other operation takes their requests. Source:
  * docs/s3.md §1.
  */
-
 import { WRITE_OFFSET } from "./call/headers.ts";
 import type { Operation, OperationFacts, Target } from "./call/operation.ts";
 import { isReplicated } from "./call/replica.ts";
@@ -86,15 +85,21 @@ import {
   replicateSettings,
   replicateUpload,
 } from "./operations/replica-operations.ts";
+import {
+  checkReplication,
+  deleteBucketReplication,
+  getReplicationMetrics,
+  getResyncStatus,
+  putBucketReplication,
+  startResync,
+} from "./operations/replication-operations.ts";
 import { selectObjectContent } from "./operations/select-operations.ts";
 import {
-  deleteBucketReplication,
   deleteBucketWebsite,
   getBucketWebsite,
   putBucketAccelerate,
   putBucketLogging,
   putBucketNotification,
-  putBucketReplication,
   putBucketRequestPayment,
   putBucketWebsite,
 } from "./operations/setting-operations.ts";
@@ -167,10 +172,6 @@ const REFUSED_BUCKET = [
   "metrics",
   "analytics",
   "intelligent-tiering",
-  "replication-metrics",
-  "replication-reset",
-  "replication-reset-status",
-  "replication-check",
   "events",
   "metadataTable",
   "metadataConfiguration",
@@ -223,6 +224,22 @@ export const OPERATIONS: readonly Operation[] = [
     called: "ReplicationConfiguration",
     put: putBucketReplication,
     remove: deleteBucketReplication,
+  }),
+  op("GetBucketReplicationMetrics", "GET", "bucket", getReplicationMetrics, {
+    query: ["replication-metrics"],
+    action: "s3:GetReplicationConfiguration",
+  }),
+  op("ValidateBucketReplicationCreds", "GET", "bucket", checkReplication, {
+    query: ["replication-check"],
+    action: "s3:GetReplicationConfiguration",
+  }),
+  op("ResetBucketReplicationStart", "PUT", "bucket", startResync, {
+    query: ["replication-reset"],
+    action: "s3:ResetBucketReplicationState",
+  }),
+  op("ResetBucketReplicationStatus", "GET", "bucket", getResyncStatus, {
+    query: ["replication-reset-status"],
+    action: "s3:ResetBucketReplicationState",
   }),
   ...bucketSettings("Notification", "notification", getNotification, { put: putBucketNotification }),
   ...bucketSettings("Cors", "cors", getBucketCors, {

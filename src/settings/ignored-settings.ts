@@ -55,8 +55,6 @@ export function ignoredConfiguration(config: unknown): string[] {
 }
 
 const UNUSED_DOCUMENTS = {
-  replication: "replication",
-  targets: "targets of replication",
   notification: "notifications",
 } as const;
 

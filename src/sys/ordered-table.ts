@@ -25,6 +25,22 @@ export interface TableChange {
   readonly extra: string | null;
   /** What the row adds to the sums of its group: pairs of a sum's number and an amount, in one list. */
   readonly counts: readonly number[];
+  /** Replaces the row's secondary rows, in the same transaction. */
+  readonly secondary?: readonly SecondaryRow[] | undefined;
+}
+/** A row of a secondary index. It lives as long as the primary row lists it, and only one primary row may. */
+export interface SecondaryRow {
+  /** Must start with the group of the primary row and a slash. */
+  readonly group: string;
+  readonly key: string;
+  readonly amount: number;
+}
+export interface SecondaryGroup {
+  readonly group: string;
+  readonly rows: number;
+  /** The sum over its rows. */
+  readonly amount: number;
+  readonly firstKey: string;
 }
 export interface TableBatch {
   /** Groups that are deleted before the changes are applied. */
@@ -55,6 +71,10 @@ export interface OrderedTable {
   own(group: string, key: string): string | null;
   /** Returns number → amount for the sums that are not zero, added over the groups. */
   sums(...groups: readonly string[]): ReadonlyMap<number, number>;
+  /** Returns the non-empty secondary groups after `after` that start with `prefix`, in order. */
+  secondaryGroups(prefix: string, after: string, limit: number): readonly SecondaryGroup[];
+  /** Returns the rows of a secondary group after the key `after`, in order. */
+  secondaryRange(group: string, after: string, limit: number): readonly Omit<SecondaryRow, "group">[];
   notes(): ReadonlyMap<string, string>;
   /** Applies a batch. Batches take effect in the order of the calls. */
   write(batch: TableBatch): Promise<void>;

@@ -39,10 +39,13 @@ export function openDatabase(path: string, mode: "read" | "write" | "create", la
 }
 
 /** Version of LAYOUT. Change both together. */
-export const LAYOUT_VERSION = 1;
+export const LAYOUT_VERSION = 2;
 export const LAYOUT = `
 create table rows (grp text not null, key text not null, value text not null, own text not null, counts text not null,
-  extra text, primary key (grp, key)) without rowid;
+  extra text, secondary text, primary key (grp, key)) without rowid;
+create table secondary_rows (grp text not null, key text not null, amount real not null,
+  primary key (grp, key)) without rowid;
+create table secondary_sums (grp text primary key, count integer not null, amount real not null) without rowid;
 create table sums (grp text not null, id integer not null, amount real not null, primary key (grp, id)) without rowid;
 create table notes (name text primary key, value text not null) without rowid;
 pragma user_version = ${LAYOUT_VERSION};

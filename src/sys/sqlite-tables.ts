@@ -8,6 +8,8 @@ import { Database, type Statement } from "bun:sqlite";
 import { messageOf } from "../core/message-of.ts";
 import {
   type OrderedTable,
+  type SecondaryGroup,
+  type SecondaryRow,
   type TableBatch,
   TableError,
   type TableRange,
@@ -216,6 +218,19 @@ class SqliteTable implements OrderedTable {
         .all(JSON.stringify(groups));
       return new Map((rows as { id: number; amount: number }[]).map(({ id, amount }) => [id, amount]));
     });
+  }
+
+  secondaryGroups(prefix: string, after: string, limit: number): readonly SecondaryGroup[] {
+    const sql = `select grp as "group", count as "rows", amount,
+      (select min(key) from secondary_rows where grp = sums.grp) as firstKey
+      from secondary_sums as sums where grp >= max(?1, ?2) and grp <> ?2 and grp < ?1 || char(0x10ffff)
+      order by grp limit ?3`;
+    return this.guarded(() => this.db.query(sql).all(prefix, after, limit) as SecondaryGroup[]);
+  }
+
+  secondaryRange(group: string, after: string, limit: number): readonly Omit<SecondaryRow, "group">[] {
+    const sql = "select key, amount from secondary_rows where grp = ?1 and key > ?2 order by key limit ?3";
+    return this.guarded(() => this.db.query(sql).all(group, after, limit) as SecondaryRow[]);
   }
 
   notes(): ReadonlyMap<string, string> {

@@ -4,7 +4,7 @@
  */
 import type { Database, Statement } from "bun:sqlite";
 import { existsSync, readSync, rmSync } from "node:fs";
-import type { TableBatch } from "./ordered-table.ts";
+import type { SecondaryRow, TableBatch } from "./ordered-table.ts";
 import {
   type Ask,
   LAYOUT,
@@ -16,19 +16,67 @@ import {
   type Request,
 } from "./sqlite-messages.ts";
 
+type RowValues = [string, string, string, string, string, string | null, string | null];
+
+/** Keeps the secondary rows and their sums in step with the primary rows. */
+class SecondaryIndex {
+  private readonly sums = new Map<string, { count: number; amount: number }>();
+
+  constructor(private readonly db: Database) {}
+
+  /** Both lists are JSON; null stands for none. Rows in both are not touched. */
+  replace(before: string | null, after: string | null): void {
+    if (before === after) return;
+    const [old, fresh] = [byIdentity(before), byIdentity(after)];
+    for (const [identity, row] of old) {
+      if (fresh.delete(identity)) continue;
+      const remove = this.db.query("delete from secondary_rows where grp = ?1 and key = ?2");
+      this.count(row, -remove.run(row.group, row.key).changes);
+    }
+    for (const row of fresh.values()) {
+      const insert = this.db.query("insert into secondary_rows values (?1, ?2, ?3) on conflict do nothing");
+      this.count(row, insert.run(row.group, row.key, row.amount).changes);
+    }
+  }
+
+  dropBelow(group: string): void {
+    for (const table of ["secondary_rows", "secondary_sums"])
+      this.db.run(`delete from ${table} where grp >= ? and grp < ?`, [`${group}/`, `${group}0`]);
+  }
+
+  writeSums(): void {
+    const add = `insert into secondary_sums values (?1, ?2, ?3)
+      on conflict (grp) do update set count = count + ?2, amount = amount + ?3`;
+    for (const [group, { count, amount }] of this.sums) {
+      this.db.query(add).run(group, count, amount);
+      this.db.query("delete from secondary_sums where grp = ?1 and count = 0").run(group);
+    }
+  }
+
+  private count({ group, amount }: SecondaryRow, rows: number): void {
+    const sum = this.sums.get(group) ?? { count: 0, amount: 0 };
+    this.sums.set(group, { count: sum.count + rows, amount: sum.amount + rows * amount });
+  }
+}
+
+function byIdentity(json: string | null): Map<string, SecondaryRow> {
+  const rows = json === null ? [] : (JSON.parse(json) as SecondaryRow[]);
+  return new Map(rows.map((row) => [`${row.amount} ${row.group}\0${row.key}`, row]));
+}
+
 class Writer {
-  private readonly counts: Statement<{ counts: string }, [string, string]>;
-  private readonly insert: Statement<unknown, [string, string, string, string, string, string | null]>;
-  private readonly replace: Statement<unknown, [string, string, string, string, string, string | null]>;
+  private readonly counts: Statement<{ counts: string; secondary: string | null }, [string, string]>;
+  private readonly insert: Statement<unknown, RowValues>;
+  private readonly replace: Statement<unknown, RowValues>;
   private readonly remove: Statement<unknown, [string, string]>;
   private readonly add: Statement<unknown, [string, number, number]>;
   private readonly note: Statement<unknown, [string, string]>;
 
   constructor(readonly db: Database) {
-    this.counts = db.prepare("select counts from rows where grp = ?1 and key = ?2");
-    this.insert = db.prepare("insert into rows values (?1, ?2, ?3, ?4, ?5, ?6) on conflict do nothing");
+    this.counts = db.prepare("select counts, secondary from rows where grp = ?1 and key = ?2");
+    this.insert = db.prepare("insert into rows values (?1, ?2, ?3, ?4, ?5, ?6, ?7) on conflict do nothing");
     this.replace = db.prepare(
-      "update rows set value = ?3, own = ?4, counts = ?5, extra = ?6 where grp = ?1 and key = ?2",
+      "update rows set value = ?3, own = ?4, counts = ?5, extra = ?6, secondary = ?7 where grp = ?1 and key = ?2",
     );
     this.remove = db.prepare("delete from rows where grp = ?1 and key = ?2");
     this.add = db.prepare(
@@ -53,32 +101,32 @@ class Writer {
   }
 
   write(batch: TableBatch): void {
+    const index = new SecondaryIndex(this.db);
     for (const group of batch.dropped) {
       this.db.run("delete from rows where grp = ?", [group]);
       this.db.run("delete from sums where grp = ?", [group]);
+      index.dropBelow(group);
     }
     const sums = new Map<string, Map<number, number>>();
-    for (const { group, key, value, own, extra, counts } of batch.changes) {
+    for (const { group, key, value, own, extra, counts, secondary } of batch.changes) {
       let sum = sums.get(group);
       if (sum === undefined) sums.set(group, (sum = new Map()));
-      if (value !== null) {
-        tally(sum, counts, 1);
-        const text = JSON.stringify(counts);
-        // Insert first: for a new key, that is the only statement.
-        if (this.insert.run(group, key, value, own, text, extra).changes === 1) continue;
-        this.forget(sum, group, key);
-        this.replace.run(group, key, value, own, text, extra);
-      } else if (this.forget(sum, group, key)) this.remove.run(group, key);
+      const listed = secondary === undefined ? null : JSON.stringify(secondary);
+      const row: RowValues | null =
+        value === null ? null : [group, key, value, own, JSON.stringify(counts), extra, listed];
+      // Insert first: for a new key, that is the only statement.
+      const isNew = row !== null && this.insert.run(...row).changes === 1;
+      const old = isNew ? null : this.counts.get(group, key);
+      if (row !== null) tally(sum, counts, 1);
+      index.replace(old?.secondary ?? null, listed);
+      if (old === null) continue;
+      tally(sum, JSON.parse(old.counts) as number[], -1);
+      if (row === null) this.remove.run(group, key);
+      else this.replace.run(...row);
     }
+    index.writeSums();
     for (const [group, sum] of sums) for (const [id, amount] of sum) if (amount !== 0) this.add.run(group, id, amount);
     for (const [name, value] of Object.entries(batch.notes)) this.note.run(name, value);
-  }
-
-  /** Subtracts the old row's amounts from the sums. Returns false if there is no such row. */
-  private forget(sum: Map<number, number>, group: string, key: string): boolean {
-    const old = this.counts.get(group, key);
-    if (old !== null) tally(sum, JSON.parse(old.counts) as number[], -1);
-    return old !== null;
   }
 }
 

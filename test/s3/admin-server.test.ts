@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { AdminClient } from "./admin-client.ts";
-import { beginUpload, completeDocument, enableVersioning, KEYS, type S3Server, startServer } from "./server.ts";
+import { beginUpload, completeDocument, KEYS, type S3Server, startServer } from "./server.ts";
 import { zipOf } from "./zip-writer.ts";
 
 let s3: S3Server;
@@ -176,8 +176,7 @@ test("bucket documents are exported, and checked at the import", async () => {
       query,
       code: undefined,
     });
-  await s3.call("PUT", "/destination");
-  await enableVersioning(s3, "destination");
+  await s3.call("PUT", "/destination", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
   const made = await root.call("PUT", "set-remote-target", {
     query: "bucket=exported",
     sealed: {

@@ -89,12 +89,13 @@ test.each(["plain", "sealed"])(
 test("only the fields that the query names are changed", async () => {
   const arn = (await set(plain, target(plain))).json;
   const change = { ...target(plain), arn, bandwidthlimit: 200_000_000, replicationSync: true, disableProxy: true };
-  expect((await set(plain, change, "bucket=source&update=true&bandwidth=true&sync=true")).json).toBe(arn);
+  expect((await set(plain, change, "bucket=source&update=true&bandwidth=true")).json).toBe(arn);
   expect((await list(plain)).json[0]).toMatchObject({
     bandwidthlimit: 200_000_000,
-    replicationSync: true,
+    replicationSync: false,
     disableProxy: false,
   });
+  expect((await set(plain, change, "bucket=source&update=true&sync=true")).json.Message).toContain("Synchronous");
   expect((await set(plain, { ...change, arn: `${arn}x` }, "bucket=source&update=true&sync=true")).status).toBe(404);
   const slow = await set(plain, { ...change, bandwidthlimit: 5 }, "bucket=source&update=true&bandwidth=true");
   expect(slow.json.Code).toBe("XMinioAdminReplicationBandwidthLimitError");
@@ -112,9 +113,9 @@ test("an impossible target is refused with the reason", async () => {
   expect(await code({ targetbucket: "source" })).toEqual([400, "XMinioAdminRemoteIdenticalToSource"]);
   expect(await code({}, "bucket=unversioned")).toEqual([400, "ReplicationSourceNotVersionedError"]);
   expect(await code({ type: "ilm" })).toEqual([400, "XMinioAdminRemoteARNTypeInvalid"]);
-  expect(await code({ endpoint: "127.0.0.1:1" })).toEqual([503, "XMinioAdminReplicationRemoteConnectionError"]);
+  expect(await code({ endpoint: "127.0.0.1:1" })).toEqual([400, "XMinioAdminReplicationRemoteConnectionError"]);
   expect(await code({ credentials: { accessKey: KEYS.user, secretKey: "wrong-secret" } })).toEqual([
-    503,
+    400,
     "XMinioAdminReplicationRemoteConnectionError",
   ]);
   for (const bad of [

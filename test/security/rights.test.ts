@@ -310,7 +310,7 @@ test("a remote target tells nothing of what listens behind the server", async ()
   await new Promise((done) => listener.close(done));
   seen.push(await ask());
   for (const answer of seen) expect(answer).toEqual(seen[0] as unknown[]);
-  expect(seen[0]?.slice(0, 2)).toEqual([503, "XMinioAdminReplicationRemoteConnectionError"]);
+  expect(seen[0]?.slice(0, 2)).toEqual([400, "XMinioAdminReplicationRemoteConnectionError"]);
 });
 
 test("nobody acts as another one to whom a condition about who asks gives more", async () => {

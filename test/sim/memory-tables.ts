@@ -3,9 +3,12 @@
  * the later ones, as SQLite's write-ahead log has chained checksums; or the table before it was rebuilt; or none. Tests
  * can damage tables.
  */
+import { compareKeys } from "../../src/core/key-order.ts";
 import { SortedMap } from "../../src/core/sorted-map.ts";
 import {
   type OrderedTable,
+  type SecondaryGroup,
+  type SecondaryRow,
   type TableBatch,
   type TableChange,
   TableError,
@@ -136,6 +139,27 @@ class MemoryTable implements OrderedTable {
     for (const group of groups)
       for (const [id, amount] of this.content.sums.get(group) ?? []) total.set(id, (total.get(id) ?? 0) + amount);
     return new Map([...total].filter(([, amount]) => amount !== 0));
+  }
+  secondaryGroups(prefix: string, after: string, limit: number): readonly SecondaryGroup[] {
+    const groups = Map.groupBy(this.secondaryRows(), ({ group }) => group);
+    return [...groups]
+      .filter(([group]) => group.startsWith(prefix) && compareKeys(group, after) > 0)
+      .slice(0, limit)
+      .map(([group, rows]) => ({
+        group,
+        rows: rows.length,
+        amount: rows.reduce((sum, { amount }) => sum + amount, 0),
+        firstKey: rows[0]?.key ?? "",
+      }));
+  }
+  secondaryRange(group: string, after: string, limit: number): readonly Omit<SecondaryRow, "group">[] {
+    const rows = this.secondaryRows().filter((row) => row.group === group && compareKeys(row.key, after) > 0);
+    return rows.slice(0, limit).map(({ key, amount }) => ({ key, amount }));
+  }
+  private secondaryRows(): SecondaryRow[] {
+    this.reached();
+    const rows = [...this.content.groups.values()].flatMap((group) => group.all().flatMap((r) => r.secondary ?? []));
+    return rows.sort((a, b) => compareKeys(a.group, b.group) || compareKeys(a.key, b.key));
   }
   notes(): ReadonlyMap<string, string> {
     return this.content.notes;

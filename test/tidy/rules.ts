@@ -38,7 +38,8 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   settings: ["core", "sys", "bucket", "iam"],
   jobs: ["core", "sys", "observe", "storage", "erasure"],
   background: ["core", "sys", "http", "observe", "storage", "erasure", "jobs", "bucket", "object"],
-  s3: ["core", "sys", "http", "observe", "codec", "bucket", "object", "select", "iam"],
+  replication: ["core", "sys", "observe", "storage", "erasure", "jobs", "bucket", "object", "remote"],
+  s3: ["core", "sys", "http", "observe", "codec", "bucket", "object", "select", "iam", "replication"],
   admin: [
     "core",
     "sys",
@@ -53,6 +54,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
     "settings",
     "background",
     "remote",
+    "replication",
   ],
   console: ["core", "sys"],
   /** Puts the parts together: it imports anything, and only `main.ts` imports it. */

@@ -6,6 +6,7 @@
 import type { DriveCalls, DriveOutcome, PartAttempts } from "../../storage/drive/drive.ts";
 import type { DriveMaintenance, QuarantinedVersion } from "../../storage/drive/drive-maintenance.ts";
 import type { BucketUsage } from "../../storage/drive/usage.ts";
+import type { QueueRange } from "../../storage/xl-meta/outbox-queue.ts";
 import { change, commitResponse, fenceResponse, keyState, terms } from "./commit-shapes.ts";
 import {
   changedKey,
@@ -58,6 +59,7 @@ const usage = record<BucketUsage>({
   sizes: mapOf(text, count),
   versionCounts: mapOf(text, count),
 });
+const queueRange = record<QueueRange>({ name: text, after: text, limit: count });
 const partNumbers = record<{ readonly first: number; readonly last: number }>({ first: count, last: count });
 const attempts = record<PartAttempts>({ inPlace: nullable(bytes), aside: list(bytes) });
 const quarantined = record<QuarantinedVersion>({
@@ -124,6 +126,12 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   },
   usage: { number: 31, args: [name], response: nullable(usage) },
   usageSum: { number: 34, args: [list(name)], response: nullable(usage) },
+  queues: {
+    number: 80,
+    args: [queueRange],
+    response: nullable(list(record({ name: text, versions: count, bytes: count, first: text }))),
+  },
+  queueEntries: { number: 81, args: [queueRange], response: nullable(list(record({ position: text, bytes: count }))) },
   readDirectory: { number: 32, args: [name, pathOrNone], response: list(entry) },
   readWithChildren: { number: 33, args: [objectPath], response: record({ state: keyState, directories: list(text) }) },
   removals: {

@@ -32,6 +32,8 @@ export interface CommittedChange extends ChangedKey {
   readonly before: StoredVersion | null | undefined;
   /** The version that was created, changed or removed, and the stamp of the commit. */
   readonly after: Committed;
+  /** What was committed, with the additions of all hooks. Staged data must not be read any more. */
+  readonly change: StoreChange;
 }
 
 export interface CommitHook {
@@ -50,6 +52,8 @@ export interface CommitHook {
    * although the change is committed.
    */
   afterCommit?(change: CommittedChange): Promise<void> | void;
+  /** Runs before a bucket is deleted, to remove entries that clients cannot see. If it throws, the bucket stays. */
+  beforeBucketRemoval?(bucket: Bucket): Promise<void>;
 }
 
 /** The hooks of one node, called in the order in which they were added. */
@@ -75,6 +79,10 @@ export class CommitHooks {
       if (change !== current.change) current = { ...current, change };
     }
     return current.change;
+  }
+
+  async beforeBucketRemoval(bucket: Bucket): Promise<void> {
+    for (const hook of this.hooks) await hook.beforeBucketRemoval?.(bucket);
   }
 
   async afterCommit(change: CommittedChange): Promise<void> {

@@ -2,12 +2,14 @@
  * Applies a bucket's lifecycle rules to a version. Readers do not see an expired version, even before it is removed.
  * Source: docs/s3.md §4.13.2.
  */
+
 import type { Bucket } from "../../bucket/catalog.ts";
 import { type Due, expiryOf, hasExpiration } from "../../bucket/lifecycle.ts";
 import { isProtected } from "../../bucket/object-lock.ts";
 import type { StoredVersion } from "../../erasure/store.ts";
 import type { ObjectContext } from "./context.ts";
 import { notFound } from "./errors.ts";
+import { STATUS_KEY, statusesOf } from "./replication-meta.ts";
 import { actualSize, modTimeMs } from "./version-info.ts";
 
 const TAGGING_KEY = "X-Amz-Tagging";
@@ -18,12 +20,18 @@ const TAGGING_KEY = "X-Amz-Tagging";
 export function expiryOfVersion(ctx: ObjectContext, bucket: Bucket, key: string, version: StoredVersion): Due | null {
   if (bucket.lifecycle.length === 0 || !version.isLatest || version.isDeleteMarker) return null;
   if (isProtected(version.metaUsr, ctx.time.nowMs(), false)) return null;
-  return expiryOf(bucket.lifecycle, {
+  const due = expiryOf(bucket.lifecycle, {
     key,
     sizeBytes: actualSize(version),
     tags: new Map(new URLSearchParams(version.metaUsr.get(TAGGING_KEY) ?? "")),
     modTimeMs: modTimeMs(version),
   });
+  return isExpired(ctx, due) && awaitsReplication(version.metaSys) ? null : due;
+}
+
+/** A version does not expire before its targets have it. */
+function awaitsReplication(metaSys: StoredVersion["metaSys"]): boolean {
+  return [...statusesOf(metaSys, STATUS_KEY).values()].some((status) => !status.startsWith("COMPLETE"));
 }
 
 export function isExpired(ctx: ObjectContext, due: Due | null): boolean {

@@ -32,6 +32,7 @@ export async function rescueContext(
     storedCreated: GO_ZERO_TIME,
     cors: null,
     lifecycle: [],
+    replication: [],
     unreadable,
   };
   return { ...ctx, buckets: withPlaceholder(ctx.buckets, placeholder, unreadable) };
@@ -45,6 +46,7 @@ function withPlaceholder(catalog: Buckets, placeholder: Bucket, unreadable: Unre
     known: (name) => (name === placeholder.name ? placeholder : null),
     get: (name) => (name === placeholder.name ? Promise.resolve(placeholder) : catalog.get(name)),
     remove: (name) => catalog.remove(name),
+    changes: catalog.changes,
     list: refuse,
     create: refuse,
     keep: refuse,

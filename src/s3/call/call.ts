@@ -7,6 +7,7 @@ import type { Header, HeaderList, HttpResponder } from "../../http/response.ts";
 import type { HttpRequest } from "../../http/server.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
 import type { Caller, Digests } from "../../object/context/types.ts";
+import type { BucketReplicationApi } from "../../replication/bucket-api.ts";
 import type { Access } from "../auth/access.ts";
 import type { Identity } from "../auth/authenticate.ts";
 import type { Check } from "../auth/request-permit.ts";
@@ -31,6 +32,7 @@ export interface Call extends Caller {
   /** Records that a streamed body has ended. The object's tags or grants may have changed meanwhile. */
   bodyEnded(): void;
   readonly objects: ObjectContext;
+  readonly replication: BucketReplicationApi;
   readonly codec: Codec;
   /** The form of a PostObject request, otherwise null. */
   readonly form: PostedForm | null;

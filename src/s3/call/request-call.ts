@@ -2,6 +2,7 @@
  * RequestCall implements Call. It creates `access` and similar objects on demand, because many operations do not need
  * them.
  */
+
 import type { Bucket, Buckets } from "../../bucket/catalog.ts";
 import { Digest } from "../../codec/checksum.ts";
 import type { Codec } from "../../codec/native.ts";
@@ -11,6 +12,7 @@ import type { HttpRequest } from "../../http/server.ts";
 import { findAgain, type Principal } from "../../iam/principal.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
 import type { Caller, Digests } from "../../object/context/types.ts";
+import type { BucketReplicationApi } from "../../replication/bucket-api.ts";
 import { Access, denied } from "../auth/access.ts";
 import type { AccessFacts } from "../auth/access-facts.ts";
 import type { AuthOptions, Identity } from "../auth/authenticate.ts";
@@ -21,6 +23,7 @@ import { EarlyResponse } from "./early-response.ts";
 import { withoutLeadingSlashes } from "./headers.ts";
 
 export interface CallDeps {
+  readonly replication: BucketReplicationApi;
   readonly objects: ObjectContext;
   readonly codec: Codec;
   readonly auth: AuthOptions;
@@ -75,6 +78,10 @@ export class RequestCall implements Call, PermitDeps {
     this.objects =
       this.key === "" ? { ...deps.objects, confirm: (stored) => this.permit?.renew(stored) } : deps.objects;
     this.hoisted = facts.identity.isPresigned ? withLowerNames(facts.query) : null;
+  }
+
+  get replication(): BucketReplicationApi {
+    return this.deps.replication;
   }
 
   get accessKey(): string | null {

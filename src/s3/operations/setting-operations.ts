@@ -1,18 +1,10 @@
 /**
- * Operations on notification, replication and website settings. Logging, transfer acceleration and payment by the
+ * Operations on notification and website settings. Logging, transfer acceleration and payment by the
  * requester are not supported: they can only be read and turned off. Source: docs/s3.md §1.3, §4.16, §4.18.
  */
 import { storedNotification } from "../../bucket/notification.ts";
-import { storedReplication, targetArns } from "../../bucket/replication.ts";
 import { storedWebsite } from "../../bucket/website.ts";
-import {
-  headBucket,
-  ownDocument,
-  putReplication,
-  removeReplication,
-  setBucketDocument,
-  setOwnDocument,
-} from "../../object/buckets.ts";
+import { headBucket, ownDocument, setBucketDocument, setOwnDocument } from "../../object/buckets.ts";
 import { type Call, type Reply, reply } from "../call/call.ts";
 import { readXmlRequest } from "../call/request-body.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
@@ -30,21 +22,6 @@ async function documentOf(call: Call, root: string): Promise<XmlElement> {
 export async function putBucketNotification(call: Call): Promise<Reply> {
   const document = storedNotification(await documentOf(call, "NotificationConfiguration"), NOTIFICATION_TARGETS);
   await setBucketDocument(call.objects, call.bucket, "notification", document);
-  return reply(200);
-}
-
-export async function putBucketReplication(call: Call): Promise<Reply> {
-  const root = await documentOf(call, "ReplicationConfiguration");
-  await putReplication(call.objects, call.bucket, (targets) => storedReplication(root, targetArns(targets)));
-  return reply(200);
-}
-
-/**
- * Removes the rules together with the remote targets. As in MinIO, the status is 200, because its clients accept no
- * other.
- */
-export async function deleteBucketReplication(call: Call): Promise<Reply> {
-  await removeReplication(call.objects, call.bucket);
   return reply(200);
 }
 

@@ -2,14 +2,24 @@
  * Converts any error to S3's code, status, message and XML document. Unexpected errors become InternalError. Source:
  * docs/s3.md §5.
  */
+
 import { DocumentError } from "../../bucket/document-error.ts";
 import { SilentClientError } from "../../core/memory/slow-senders.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { HttpError } from "../../http/error.ts";
 import { IamError } from "../../iam/iam-error.ts";
 import { ObjectError } from "../../object/context/errors.ts";
+import { ReplicationError } from "../../replication/errors.ts";
 import { SelectError } from "../../select/values/errors.ts";
-import { DOCUMENT_ERRORS, OBJECT_ERRORS, QUORUM_ERRORS, S3_ERRORS, type S3Code, SAID_ALIKE } from "./errors.ts";
+import {
+  DOCUMENT_ERRORS,
+  OBJECT_ERRORS,
+  QUORUM_ERRORS,
+  REPLICATION_ERRORS,
+  S3_ERRORS,
+  type S3Code,
+  SAID_ALIKE,
+} from "./errors.ts";
 import { WireError } from "./wire-error.ts";
 import { type XmlNode, xmlDocument } from "./xml.ts";
 
@@ -22,6 +32,7 @@ export function errorCodeOf(error: unknown): S3Code {
       : OBJECT_ERRORS[error.code];
   if (error instanceof DocumentError) return DOCUMENT_ERRORS[error.code];
   if (error instanceof SelectError) return error.code;
+  if (error instanceof ReplicationError) return REPLICATION_ERRORS[error.code];
   if (error instanceof QuorumError) return QUORUM_ERRORS[error.code];
   if (error instanceof IamError && error.code === "NotLoaded") return "XMinioServerNotInitialized";
   if (error instanceof SilentClientError) return "RequestTimeout";

@@ -2,9 +2,11 @@
  * Defines the table of S3 error codes with status and default message, and the mapping from error codes of lower
  * layers. The compiler checks that the mapping is complete. Source: docs/s3.md §5.4.
  */
+
 import type { DocumentErrorCode } from "../../bucket/document-error.ts";
 import type { QuorumErrorCode } from "../../core/quorum-error.ts";
 import type { ObjectErrorCode } from "../../object/context/errors.ts";
+import type { ReplicationErrorCode } from "../../replication/errors.ts";
 import { SELECT_ERRORS } from "./select-errors.ts";
 
 interface Row {
@@ -121,6 +123,10 @@ export const S3_ERRORS = {
   PolicyTooLarge: row(400, "Policy exceeds the maximum allowed document size."),
   PreconditionFailed: row(412, "At least one of the pre-conditions you specified did not hold"),
   RemoteTargetNotFoundError: row(404, "The remote target does not exist."),
+  RemoteTargetNotVersionedError: row(400, "The remote target does not have versioning enabled"),
+  ReplicationDestinationMissingLockError: row(400, "The remote bucket does not have object lock"),
+  XMinioAdminReplicationRemoteConnectionError: row(400, "The remote target cannot be used"),
+  XMinioReplicationNoExistingObjects: row(400, "No rule replicates existing objects"),
   ReplicationConfigurationNotFoundError: row(404, "The replication configuration was not found"),
   RequestTimeTooSkewed: row(403, "The difference between the request time and the current time is too large."),
   RequestTimeout: row(503, "A timeout occurred while trying to process the request, please reduce your request rate."),
@@ -237,6 +243,17 @@ export const DOCUMENT_ERRORS = {
   UnsupportedNotification: "UnsupportedNotification",
   NoSuchRemoteTarget: "RemoteTargetNotFoundError",
 } as const satisfies Record<DocumentErrorCode, S3Code>;
+
+/** MinIO answers 503 for an unusable target, which makes mc retry for a minute before it shows the reason. */
+export const REPLICATION_ERRORS = {
+  Invalid: "InvalidRequest",
+  NoSuchTarget: "RemoteTargetNotFoundError",
+  NoExistingObjects: "XMinioReplicationNoExistingObjects",
+  TargetUnreachable: "XMinioAdminReplicationRemoteConnectionError",
+  TargetNotVersioned: "RemoteTargetNotVersionedError",
+  TargetWithoutLock: "ReplicationDestinationMissingLockError",
+  TargetDenies: "InvalidRequest",
+} as const satisfies Record<ReplicationErrorCode, S3Code>;
 
 export const QUORUM_ERRORS = {
   ReadQuorum: "SlowDownRead",

@@ -67,6 +67,8 @@ export const MAINTENANCE_CALLS = {
   recheckRow: "timed",
   vanishedFile: "timed",
   checkIndex: "aside",
+  queues: "timed",
+  queueEntries: "timed",
 
   dataDirectory: "timed",
   discardData: "unhurried",

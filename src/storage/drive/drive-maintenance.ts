@@ -3,6 +3,8 @@
  * other drives and with its tree, removing unreferenced data, and quarantine. Errors are returned as values, as in
  * drive.ts.
  */
+
+import type { QueueEntry, QueueRange, QueueSummary } from "../xl-meta/outbox-queue.ts";
 import type { DriveOutcome, ObjectPath } from "./drive.ts";
 
 export interface IndexRangeRequest {
@@ -78,6 +80,10 @@ export interface DriveMaintenance {
   vanishedFile(key: ObjectPath): Promise<DriveOutcome<string | null>>;
   /** Reads the whole index file. Returns false if it is corrupt; it is then rebuilt. */
   checkIndex(): Promise<DriveOutcome<boolean>>;
+  /** Summaries of the non-empty replication queues, by name. Null: the drive has no complete index. */
+  queues(range: QueueRange): Promise<DriveOutcome<readonly QueueSummary[] | null>>;
+  /** Entries of one replication queue, oldest first. Null: the drive has no complete index. */
+  queueEntries(range: QueueRange): Promise<DriveOutcome<readonly QueueEntry[] | null>>;
 
   /** Describes a data directory; null = there is no such directory. */
   dataDirectory(key: ObjectPath, name: string): Promise<DriveOutcome<DataDirectory | null>>;

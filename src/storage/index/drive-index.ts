@@ -31,9 +31,9 @@ const BUILT_TO = "built-to";
 const IDENTITY = "identity";
 /**
  * The kinds of keys that have rows, as a number in the mark. A version that knows other kinds does not use the index.
- * "2": escaped keys are included.
+ * "2": escaped keys are included. "3": rows list their replication queue entries.
  */
-const ROWS = "2";
+const ROWS = "3";
 
 export interface IndexOptions {
   readonly tables: Tables;
@@ -180,11 +180,17 @@ export class DriveIndex implements CommitSink {
     return this.consult((index) => listIndex(index, request, doubts()));
   }
 
-  async usage(...buckets: readonly string[]): Promise<BucketUsage | null> {
+  usage(...buckets: readonly string[]): Promise<BucketUsage | null> {
+    return this.query((index) => index.usage(...buckets));
+  }
+
+  /** Runs an asynchronous query. Returns null if there is no complete index, or if it fails meanwhile. */
+  async query<T>(query: (index: KeyIndex) => Promise<T>): Promise<T | null> {
+    const { index } = this;
     try {
-      return this.isComplete && this.index !== null ? await this.index.usage(...buckets) : null;
+      return this.isComplete && index !== null ? await query(index) : null;
     } catch (error) {
-      this.lose(error);
+      if (this.index === index || !(error instanceof TableError)) this.lose(error);
       return null;
     }
   }

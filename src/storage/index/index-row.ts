@@ -21,6 +21,7 @@ import {
   type VersionSummary,
 } from "../xl-meta/version-summary.ts";
 import type { FoundMeta, XlMeta } from "../xl-meta/xl-meta.ts";
+import { outboxRows } from "./outbox-rows.ts";
 
 const FIELD = "\u001f";
 /**
@@ -63,7 +64,8 @@ export function indexRow(
   if (only === undefined && last?.row.key === name.key && last.row.group === name.group && last.matches(meta))
     return { ...last.row, own };
   const visible = visibleIn(meta, summaries);
-  if (visible === null) return indexRow(key, "unreadable", stamp, summaries);
+  const secondary = visible === null ? null : queuedIn(name, meta, summaries);
+  if (visible === null || secondary === null) return indexRow(key, "unreadable", stamp, summaries);
   const head = [fingerprint(meta), dataShardsMax(meta), visible.length].join(FIELD);
   const row = {
     ...name,
@@ -71,6 +73,7 @@ export function indexRow(
     own,
     extra: olderText(visible.slice(1)),
     counts: countsOf(visible.map(({ summary }) => ({ ...summary, isNull: summary.versionId === "null" }))),
+    secondary,
   };
   if (only !== undefined) only.row = row;
   else summaries.lastRow = { row, matches: sameVersionsAs(meta) };
@@ -81,6 +84,16 @@ export function indexRow(
 function visibleIn(meta: XlMeta, summaries: SummaryCache): Summarized[] | null {
   try {
     return meta.versions.filter((version) => !isHidden(version)).map((version) => summaries.of(version));
+  } catch (error) {
+    if (error instanceof FormatError) return null;
+    throw error;
+  }
+}
+
+/** Returns null if a version cannot be decoded. */
+function queuedIn(...args: Parameters<typeof outboxRows>): TableChange["secondary"] | null {
+  try {
+    return outboxRows(...args);
   } catch (error) {
     if (error instanceof FormatError) return null;
     throw error;

@@ -11,6 +11,7 @@ import { SortedMap } from "../../core/sorted-map.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { OrderedTable, TableChange, TableRow, Tables } from "../../sys/ordered-table.ts";
 import { type BucketUsage, usageOf } from "../drive/usage.ts";
+import type { QueueEntry, QueueRange, QueueSummary } from "../xl-meta/outbox-queue.ts";
 
 /** Rows that are handed over at once. That takes about half a millisecond. */
 const BATCH_ROWS_MAX = 1024;
@@ -176,6 +177,20 @@ export class KeyIndex {
   async usage(...buckets: readonly string[]): Promise<BucketUsage> {
     await this.flushed();
     return usageOf(await this.table.read(() => this.table.sums(...buckets)));
+  }
+
+  /** Summaries of replication queues. Secondary rows exist only in the table, so the first page flushes the tail. */
+  async queues({ name, after, limit }: QueueRange): Promise<readonly QueueSummary[]> {
+    if (after === "") await this.flushed();
+    const groups = await this.table.read(() => this.table.secondaryGroups(name, after, limit));
+    return groups.map((one) => ({ name: one.group, versions: one.rows, bytes: one.amount, first: one.firstKey }));
+  }
+
+  /** Entries of one replication queue. The first page flushes the tail. */
+  async queueEntries({ name, after, limit }: QueueRange): Promise<readonly QueueEntry[]> {
+    if (after === "") await this.flushed();
+    const rows = await this.table.read(() => this.table.secondaryRange(name, after, limit));
+    return rows.map(({ key, amount }) => ({ position: key, bytes: amount }));
   }
 
   dropBucket(bucket: string): void {

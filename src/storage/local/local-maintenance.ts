@@ -19,6 +19,7 @@ import type { GroupSync } from "../files/group-sync.ts";
 import type { DriveIndex } from "../index/drive-index.ts";
 import { fingerprintIn, indexRow, isOfReadableFile } from "../index/index-row.ts";
 import { hashRange, verifyRange } from "../index/index-verify.ts";
+import type { QueueEntry, QueueRange, QueueSummary } from "../xl-meta/outbox-queue.ts";
 import { isUuidText } from "../xl-meta/uuid.ts";
 import { readMeta } from "../xl-meta/xl-meta.ts";
 import { DriveNotes } from "./drive-notes.ts";
@@ -142,6 +143,14 @@ export class LocalMaintenance implements DriveMaintenance {
     const row = await rowOf();
     const isVanished = state.value.prev === null && typeof readMeta(state.value.meta) === "string";
     return good(isVanished && row !== null ? fingerprintIn(row) : null);
+  }
+
+  async queues(range: QueueRange): Promise<DriveOutcome<readonly QueueSummary[] | null>> {
+    return good((await this.options.index?.query((index) => index.queues(range))) ?? null);
+  }
+
+  async queueEntries(range: QueueRange): Promise<DriveOutcome<readonly QueueEntry[] | null>> {
+    return good((await this.options.index?.query((index) => index.queueEntries(range))) ?? null);
   }
 
   async checkIndex(): Promise<DriveOutcome<boolean>> {

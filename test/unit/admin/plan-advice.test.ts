@@ -2,7 +2,6 @@
  * What `sherd plan` says about drives that MinIO wrote: that they can be taken over, or why not. It does not change the
  * drives, which are real ones.
  */
-
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -91,11 +90,11 @@ describe("drives of MinIO", () => {
     expect([isPossible, text]).toEqual([false, expect.stringContaining("in a form that this release cannot read")]);
   });
 
-  test("name the settings without effect, also with drives missing", async () => {
+  test("can be taken over with their replication, also with drives missing", async () => {
     const [first, second, ...gone] = drivesOf("repl");
     for (const drive of gone) rmSync(drive, { recursive: true });
     const { text, isPossible } = await plan([first as string, second as string, ...gone]);
-    expect(text).toContain("bucket replicated: replication, targets of replication stored but not applied by sherd");
+    expect(text).not.toContain("bucket replicated:");
     expect(text).toEndWith("can be taken over\n");
     expect(isPossible).toBe(true);
   });

@@ -87,6 +87,14 @@ export const EVERY_CALL: Samples = {
   recheckRow: { args: ["bucket", "a/b"], answer: true },
   leftovers: { args: [{ bucket: "bucket", path: "a/b" }, true], answer: 2 },
   usageSum: { args: [["bucket", "other"]], answer: null },
+  queues: {
+    args: [{ name: "bucket/", after: "", limit: 10 }],
+    answer: [{ name: "bucket/pending/arn", versions: 2, bytes: 7, first: "1/null/a" }],
+  },
+  queueEntries: {
+    args: [{ name: "bucket/pending/arn", after: "", limit: 10 }],
+    answer: [{ position: "1/null/a", bytes: 7 }],
+  },
   indexMissing: { args: ["bucket", ["a/b", "c"]], answer: 2 },
   checkIndex: { args: [], answer: false },
   dataDirectory: { args: [KEY, D1], answer: { changedNs: STAMP, onlyParts: true } },

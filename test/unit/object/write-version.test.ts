@@ -39,6 +39,7 @@ test("a change names the event, the object and the caller", async () => {
     kind: "delete-version",
     before: there,
     after: { versionId: "v1", modTimeNs: 2n, stamp: 2n },
+    change: REMOVAL,
   });
 });
 
@@ -56,8 +57,8 @@ test.each([
   [false, { code: "NoSuchBucket" }],
 ])("drives that lack a bucket which exists: %p get it, and the write is made again", async (isThere, told) => {
   let isOnDrives = false;
-  const commit = (): Promise<Committed> =>
-    isOnDrives
+  const commit = ({ decide }: CommitRequest): Promise<Committed> =>
+    decide(null, () => null) !== null && isOnDrives
       ? Promise.resolve({ versionId: "v1", modTimeNs: 2n, stamp: 2n })
       : Promise.reject(new QuorumError("WriteQuorum", "0 of 3 needed drives", { lacksBucket: true }));
   const keep = (): Promise<boolean> => Promise.resolve((isOnDrives = isThere));

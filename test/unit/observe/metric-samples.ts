@@ -56,6 +56,16 @@ export const SOURCES: MetricSources = {
   health: () => ({ writable: true, writeQuorum: 3, sets: [set] }),
   process: () => Promise.resolve(USAGE),
   contents: async () => ({ buckets: 1, usage: (await SOURCES.bucketUsage())[0] ?? null }),
+  replication: () => {
+    const some = { count: 2, bytes: 2048 };
+    const target = {
+      ...{ bucket: "b", arn: "arn:minio:replication::1:b", host: "second-site:9000" },
+      ...{ pending: some, failed: some, sent: some, errors: { lastMinute: some, lastHour: some, totals: some } },
+      ...{ ageMs: 1500, isScanning: false, bytesPerSecond: 10, active: 1, isOnline: true, downtimeMs: 0 },
+      latencyMs: { last: 2, average: 3, max: 9 },
+    };
+    return Promise.resolve({ targets: [target], isComplete: true, received: [{ bucket: "b", ...some }] });
+  },
   bucketUsage: () =>
     Promise.resolve([
       {

@@ -195,3 +195,30 @@ test("a read that always misses waits for the drive in the end", async () => {
   await tables.close();
   closeSync(descriptor);
 });
+
+test.each(KINDS)("%s: secondary rows and their sums follow the primary rows", async (_, tables, at) => {
+  const table = await tables.create(join(at, "secondary.db"));
+  const listing = (group: string, key: string, ...rows: (readonly [string, string, number])[]): TableChange => ({
+    ...row(group, key, "v"),
+    secondary: rows.map(([name, position, amount]) => ({ group: `${group}/${name}`, key: position, amount })),
+  });
+  await write(table, [
+    listing("b", "k", ["x", "2k", 10], ["y", "2k", 10]),
+    listing("b", "l", ["x", "1l", 5]),
+    listing("b-2", "k", ["x", "3k", 1]),
+  ]);
+  expect(table.secondaryGroups("b/", "", 10)).toEqual([
+    { group: "b/x", rows: 2, amount: 15, firstKey: "1l" },
+    { group: "b/y", rows: 1, amount: 10, firstKey: "2k" },
+  ]);
+  expect(table.secondaryGroups("", "b-2/x", 1).map(({ group }) => group)).toEqual(["b/x"]);
+  expect(table.secondaryRange("b/x", "1l", 10)).toEqual([{ key: "2k", amount: 10 }]);
+
+  await write(table, [listing("b", "k", ["x", "2k", 7]), row("b", "l", null)]);
+  expect(table.secondaryGroups("b/", "", 10)).toEqual([{ group: "b/x", rows: 1, amount: 7, firstKey: "2k" }]);
+  await write(table, [], {}, ["b"]);
+  expect(table.secondaryGroups("", "", 10).map(({ group }) => group)).toEqual(["b-2/x"]);
+  await write(table, [row("b-2", "k", "without")]);
+  expect(table.secondaryGroups("", "", 10)).toEqual([]);
+  await table.close();
+});

@@ -1,0 +1,70 @@
+/** Admin API: the versions that replication targets are missing. Responses are streams of JSON lines. */
+import { formatRfc3339 } from "../core/formats/go-time.ts";
+import { type BacklogEntry, type BacklogFilter, listBacklog, retryFailed } from "../replication/backlog.ts";
+import { bucketNamed } from "./bucket-operations.ts";
+import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
+
+/** `mc replicate backlog`. It shows no reasons; `reason` and `arn` are for other clients. */
+export function listRecentBacklog(call: AdminCall): Promise<AdminReply> {
+  return lines(call, false, ({ key, versionId, arn, failure }, bucket) => ({
+    nodeName: call.context.server.endpoint,
+    bucket,
+    object: key,
+    versionId,
+    retryCount: failure === null ? 0 : 1,
+    arn,
+    reason: failure?.reason,
+  }));
+}
+
+/** `mc replicate backlog --full`. */
+export function listFullBacklog(call: AdminCall): Promise<AdminReply> {
+  return lines(call, false, ({ key, versionId, dueNs, arn, version, failure }) => {
+    const status = failure === null ? "PENDING" : "FAILED";
+    return {
+      object: key,
+      versionId,
+      targets: { [arn]: version.isPurged ? { drStatus: status } : { rStatus: status } },
+      ...(version.isPurged ? { dStatus: status } : { rStatus: status }),
+      replTimestamp: formatRfc3339(dueNs),
+      lastModified: formatRfc3339(version.modTimeNs),
+      deletemarker: version.isDeleteMarker && !version.isPurged,
+      reason: failure?.reason,
+    };
+  });
+}
+
+/** `sherd replicate failed`. */
+export function listFailedVersions(call: AdminCall): Promise<AdminReply> {
+  return lines(call, true, ({ key, versionId, arn, version, failure }) => ({
+    key,
+    versionId,
+    kind: version.isPurged ? "purge" : version.isDeleteMarker ? "delete marker" : "version",
+    arn,
+    time: formatRfc3339(failure?.timeNs ?? 0n),
+    reason: failure?.reason,
+  }));
+}
+
+/** `sherd replicate retry`. */
+export async function retryFailedVersions(call: AdminCall): Promise<AdminReply> {
+  return jsonReply({ queued: await retryFailed(call.context.replicator, await filterOf(call)) });
+}
+
+async function filterOf(call: AdminCall): Promise<Omit<BacklogFilter, "onlyFailed">> {
+  const bucket = await bucketNamed(call);
+  return { bucket, prefix: call.optional("prefix"), arn: call.optional("arn"), signal: call.request.signal };
+}
+
+async function lines(
+  call: AdminCall,
+  onlyFailed: boolean,
+  lineOf: (entry: BacklogEntry, bucket: string) => object,
+): Promise<AdminReply> {
+  const filter = { ...(await filterOf(call)), onlyFailed };
+  async function* body(): AsyncGenerator<string> {
+    for await (const entry of listBacklog(call.context.replicator, filter))
+      yield `${JSON.stringify(lineOf(entry, filter.bucket.name))}\n`;
+  }
+  return { status: 200, headers: [["Content-Type", "application/json"]], body: body() };
+}

@@ -1,0 +1,93 @@
+/**
+ * SpreadLeases spreads shards of background work over the nodes, with one lock for each (ADR 0049). The first connected
+ * voter of a shard claims its lock. Others claim it when it has been free for a moment, and hand it back when that node
+ * asks for it. Two nodes can hold one lease for a moment, so the work must be safe to do twice.
+ */
+import { Emitter } from "../core/emitter.ts";
+import type { LockClaim, LockWish, NodeLocks } from "../core/locks.ts";
+import { type Peers, peerAt } from "../core/peers.ts";
+import { type Clock, untilBeat } from "../sys/clock.ts";
+
+const CHECK_MS = 500;
+/** How many checks must find a lock free before a node other than the preferred one claims it. */
+const FREE_CHECKS = 2;
+const NEVER_LOST = new AbortController().signal;
+
+export interface SpreadLeasesDeps {
+  readonly locks: NodeLocks;
+  readonly peers: Peers;
+  readonly clock: Clock;
+}
+
+interface Shard {
+  /** Its voters are in order of preference. */
+  readonly wish: LockWish;
+  claim: LockClaim | null;
+  isHeld: boolean;
+  freeChecks: number;
+}
+
+export class SpreadLeases<Key> {
+  /** Emits when this node acquires a lease. */
+  readonly gains = new Emitter();
+  private readonly shards = new Map<Key, Shard>();
+  private cancelTimer: (() => void) | null = null;
+
+  /** This node competes only for the locks on which it votes. */
+  constructor(
+    wishes: ReadonlyMap<Key, LockWish>,
+    private readonly deps: SpreadLeasesDeps,
+  ) {
+    for (const [key, wish] of wishes)
+      if (wish.voters.includes(deps.peers.place.number))
+        this.shards.set(key, { wish, claim: null, isHeld: false, freeChecks: 0 });
+  }
+
+  /** A signal that aborts when this node loses the lease. Null if it does not hold it now. */
+  of(key: Key): AbortSignal | null {
+    if (this.deps.peers.others.length === 0) return NEVER_LOST;
+    const shard = this.shards.get(key);
+    return shard?.isHeld === true && shard.claim?.lost.aborted === false ? shard.claim.lost : null;
+  }
+
+  start(): void {
+    if (this.deps.peers.others.length === 0) return;
+    for (const shard of this.shards.values()) this.check(shard);
+    this.cancelTimer = this.deps.clock.after(untilBeat(this.deps.clock, CHECK_MS), () => this.start());
+  }
+
+  /** Releases all leases. `start` may be called again. */
+  stop(): void {
+    this.cancelTimer?.();
+    for (const shard of this.shards.values()) {
+      shard.claim?.[Symbol.dispose]();
+      shard.freeChecks = 0;
+    }
+  }
+
+  private check(shard: Shard): void {
+    const { peers, locks } = this.deps;
+    const own = peers.place.number;
+    const first = shard.wish.voters.find((node) => peerAt(peers, node)?.isConnected !== false);
+    const rivals = locks.claimants(shard.wish.name).filter((node) => node !== own);
+    shard.freeChecks = rivals.length === 0 ? shard.freeChecks + 1 : 0;
+    if (shard.claim?.lost.aborted !== false) {
+      if (first === own || shard.freeChecks >= FREE_CHECKS) this.claim(shard);
+    } else if (first !== own && rivals.some((node) => node === first || !shard.isHeld)) shard.claim[Symbol.dispose]();
+  }
+
+  private claim(shard: Shard): void {
+    const claim = this.deps.locks.claim(shard.wish);
+    shard.claim = claim;
+    shard.isHeld = false;
+    claim.granted.then(
+      (isGranted) => {
+        shard.isHeld = isGranted;
+        if (isGranted) this.gains.emit();
+      },
+      (error: unknown) => {
+        throw error; // a claim reports failure as a value
+      },
+    );
+  }
+}

@@ -1,0 +1,94 @@
+/** One step of a backfill or resync: lists a page of the bucket and queues the versions that the target needs. */
+import type { Bucket } from "../bucket/catalog.ts";
+import { OperatingError } from "../core/errors.ts";
+import { FormatError } from "../core/format-error.ts";
+import { forEachLimit } from "../core/map-limit.ts";
+import type { ListedKey, StoredVersion } from "../erasure/store.ts";
+import type { ObjectContext } from "../object/context/context.ts";
+import { REPLICA_KEY, REPLICA_TIME_KEY, timeOf } from "../object/context/replication-meta.ts";
+import { actualSize, modTimeMs, TAGGING_KEY } from "../object/context/version-info.ts";
+import type { Scan } from "./backfill-state.ts";
+import { editMarks, noteOf, RESYNC_KEY, statusesOf } from "./marks.ts";
+import type { RuleBook } from "./rule-book.ts";
+
+const PAGE_KEYS = 500;
+const KEYS_AT_ONCE = 8;
+const RESTART_MS = { first: 60_000, max: 86_400_000 } as const;
+
+export interface ScanContext {
+  readonly objects: ObjectContext;
+  readonly book: RuleBook;
+  readonly bucket: Bucket;
+  readonly signal: AbortSignal;
+}
+
+/** Returns the scan's progress after the page. Throws if the bucket cannot be listed. */
+export async function scanPage(context: ScanContext, scan: Scan): Promise<Scan> {
+  const { objects, bucket, signal } = context;
+  const listing = { bucket: bucket.name, prefix: commonPrefix(context, scan.arn), delimiter: "", allVersions: true };
+  const page = await objects.store.list({ ...listing, after: scan.cursor, inclusive: false, limit: PAGE_KEYS, signal });
+  const queued = { ...scan.queued };
+  let { skippedKeys, restartMs } = scan;
+  const candidates = page.entries.filter((entry) => mayNeedMarks(context, scan, entry));
+  await forEachLimit(candidates, KEYS_AT_ONCE, async ({ key }) => {
+    try {
+      await markKey(context, scan, key, queued);
+    } catch (error) {
+      if (!(error instanceof OperatingError || error instanceof FormatError)) throw error;
+      skippedKeys++;
+    }
+  });
+  if (page.isTruncated) return { ...scan, cursor: page.next, queued, skippedKeys };
+  const nowMs = objects.clock.nowMs();
+  if (skippedKeys > 0) restartMs ??= nowMs + Math.min(RESTART_MS.max, RESTART_MS.first * 2 ** scan.passes);
+  const cursor = page.entries.at(-1)?.key ?? scan.cursor;
+  return { ...scan, cursor, queued, skippedKeys, restartMs, endedMs: nowMs, passes: scan.passes + 1 };
+}
+
+/** The rule prefix that covers all rules of the target, or "". */
+function commonPrefix({ book, bucket }: ScanContext, arn: string): string {
+  const prefixes = book.rules(bucket).flatMap((rule) => (rule.arn === arn && rule.isEnabled ? [rule.prefix] : []));
+  return prefixes.find((prefix) => prefixes.every((other) => other.startsWith(prefix))) ?? "";
+}
+
+/** Versions that are newer than the rules are selected even without ExistingObjectReplication. */
+function rulesSinceMs(scan: Scan): number {
+  return scan.kind === "backfill" ? Number(BigInt(scan.id) / 1_000_000n) : Number.POSITIVE_INFINITY;
+}
+
+/** Saves the read of a key where the listing shows that no rule can select a version. */
+function mayNeedMarks({ book, bucket }: ScanContext, scan: Scan, { key, versions }: ListedKey): boolean {
+  if (!book.match(bucket, key, null).some(({ arn }) => arn === scan.arn)) return false;
+  const takesExisting = book.rules(bucket).some((rule) => rule.arn === scan.arn && rule.existingObjects);
+  return takesExisting || versions.some((version) => version.modTimeMs >= rulesSinceMs(scan));
+}
+
+async function markKey(context: ScanContext, scan: Scan, key: string, queued: Scan["queued"]): Promise<void> {
+  const { objects, bucket } = context;
+  // Oldest first, because plain S3 orders versions by arrival.
+  for (const listed of (await objects.store.readAllVersions(bucket.name, key)).toReversed()) {
+    if (!needsMark(context, scan, key, listed)) continue;
+    const isMarked = await editMarks({ ...context, key }, listed.versionId, (marks, version) => {
+      if (!needsMark(context, scan, key, version)) return;
+      marks.pending(scan.arn, objects.clock.nowNs());
+      if (scan.kind === "resync") marks.note(RESYNC_KEY, scan.arn, scan.id);
+    });
+    if (!isMarked) continue;
+    queued.count++;
+    queued.bytes += actualSize(listed);
+  }
+}
+
+function needsMark({ book, bucket }: ScanContext, scan: Scan, key: string, version: StoredVersion): boolean {
+  const { arn, olderThanMs } = scan;
+  const rule = book.match(bucket, key, version.metaUsr.get(TAGGING_KEY) ?? "").find((one) => one.arn === arn);
+  if (rule === undefined || version.isPurged || (version.isDeleteMarker && !rule.deleteMarkers)) return false;
+  if (scan.kind === "resync") {
+    const isOldEnough = olderThanMs === null || modTimeMs(version) < olderThanMs;
+    return rule.existingObjects && isOldEnough && noteOf(version, RESYNC_KEY, arn) !== scan.id;
+  }
+  if (statusesOf(version).has(arn)) return false;
+  if (!version.metaSys.has(REPLICA_KEY)) return rule.existingObjects || modTimeMs(version) >= rulesSinceMs(scan);
+  const arrivedNs = timeOf(version.metaSys, REPLICA_TIME_KEY) ?? version.born;
+  return rule.existingObjects && Number(arrivedNs / 1_000_000n) < scan.replicasBeforeMs;
+}

@@ -1,0 +1,77 @@
+/** Lists the versions that a bucket's targets are missing, and queues refused ones again. */
+import type { Bucket } from "../bucket/catalog.ts";
+import type { Cancellation } from "../core/cancellation.ts";
+import { forEachLimit } from "../core/map-limit.ts";
+import { QuorumError } from "../core/quorum-error.ts";
+import { listQueues, queueEntries } from "../erasure/list/outbox-queues.ts";
+import type { StoredVersion } from "../erasure/store.ts";
+import { parseQueueName, type QueuedVersion, queueName } from "../storage/xl-meta/outbox-queue.ts";
+import { type Failure, failureOf, isOutstanding } from "../storage/xl-meta/replication-status.ts";
+import { editMarks, statusesOf } from "./marks.ts";
+import type { Replicator } from "./replicator.ts";
+
+const RETRIES_AT_ONCE = 16;
+
+export interface BacklogFilter {
+  readonly bucket: Bucket;
+  readonly prefix: string;
+  /** "" selects all targets. */
+  readonly arn: string;
+  readonly onlyFailed: boolean;
+  readonly signal: Cancellation;
+}
+
+export interface BacklogEntry extends QueuedVersion {
+  readonly arn: string;
+  readonly version: StoredVersion;
+  /** Null unless the target has refused the version. */
+  readonly failure: Failure | null;
+}
+
+/** Yields one entry for each version and target: for each target the failed ones first, then oldest first. */
+export async function* listBacklog(replicator: Replicator, filter: BacklogFilter): AsyncGenerator<BacklogEntry> {
+  const { store } = replicator.deps.objects;
+  for await (const entry of queued(replicator, filter)) {
+    const versions = await store.readAllVersions(filter.bucket.name, entry.key);
+    const version = versions.find(({ versionId }) => versionId === entry.versionId);
+    if (version === undefined || !isOutstanding(statusesOf(version).get(entry.arn))) continue;
+    const failure = failureOf(version.metaSys, entry.arn);
+    if (failure !== null || !filter.onlyFailed) yield { ...entry, version, failure };
+  }
+}
+
+/** Makes failed versions pending again, without waiting for their hourly retry. Returns how many there were. */
+export async function retryFailed(replicator: Replicator, filter: Omit<BacklogFilter, "onlyFailed">): Promise<number> {
+  const { objects } = replicator.deps;
+  const { bucket, signal } = filter;
+  const beganNs = objects.clock.nowNs();
+  let count = 0;
+  await forEachLimit(queued(replicator, { ...filter, onlyFailed: true }), RETRIES_AT_ONCE, async (entry) => {
+    // A version that fails again returns to the end of the queue that is being read.
+    if (entry.dueNs > beganNs) return;
+    const isQueued = await editMarks({ objects, bucket, key: entry.key, signal }, entry.versionId, (marks, version) => {
+      if (statusesOf(version).get(entry.arn) === "FAILED") marks.pending(entry.arn);
+    });
+    if (!isQueued) return;
+    count++;
+    replicator.queued(queueName({ bucket: bucket.name, state: "pending", arn: entry.arn }));
+  });
+  return count;
+}
+
+async function* queued(
+  { deps: { pools } }: Replicator,
+  filter: BacklogFilter,
+): AsyncGenerator<QueuedVersion & { readonly arn: string }> {
+  const { queues, isComplete } = await listQueues(pools.allSets, `${filter.bucket.name}/`);
+  if (!isComplete)
+    throw new QuorumError("ReadQuorum", "the backlog is unknown: too few drives have a complete key index");
+  for (const { name } of queues) {
+    const { state, arn } = parseQueueName(name);
+    if (state === "confirmed" || (filter.onlyFailed && state !== "failed") || ![arn, ""].includes(filter.arn)) continue;
+    for await (const entry of queueEntries(pools.allSets, name)) {
+      filter.signal.throwIfAborted();
+      if (entry.key.startsWith(filter.prefix)) yield { ...entry, arn };
+    }
+  }
+}

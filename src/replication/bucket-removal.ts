@@ -1,0 +1,64 @@
+/** Tombstones are invisible to clients but keep a bucket's directories alive, so DeleteBucket has to deal with them. */
+import type { Bucket } from "../bucket/catalog.ts";
+import { forEachLimit } from "../core/map-limit.ts";
+import { listQueues, queueEntries } from "../erasure/list/outbox-queues.ts";
+import type { Pools } from "../erasure/pools/pools.ts";
+import type { ObjectContext } from "../object/context/context.ts";
+import { ObjectError } from "../object/context/errors.ts";
+import { parseQueueName } from "../storage/xl-meta/outbox-queue.ts";
+import { isOutstanding } from "../storage/xl-meta/replication-status.ts";
+import { changeVersion, statusesOf } from "./marks.ts";
+import type { RuleBook } from "./rule-book.ts";
+
+/** Clients empty a bucket and delete it at once. While the backlog of purges shrinks, the request waits for it. */
+const DRAIN = { checkMs: 250, stalledChecksMax: 8, checksMax: 80 } as const;
+const REMOVALS_AT_ONCE = 16;
+const NEVER_ABORTED = new AbortController().signal;
+
+interface RemovalDeps {
+  readonly objects: ObjectContext;
+  readonly pools: Pick<Pools, "allSets">;
+  readonly book: RuleBook;
+}
+
+/** Removes the tombstones of an otherwise empty bucket. Throws BucketNotEmpty while a target still needs a purge. */
+export async function removeTombstonesOf(bucket: Bucket, deps: RemovalDeps): Promise<void> {
+  const { objects, pools, book } = deps;
+  const prefix = `${bucket.name}/`;
+  if ((await listQueues(pools.allSets, prefix)).queues.length === 0) return;
+  const listing = { bucket: bucket.name, prefix: "", delimiter: "", after: "", inclusive: false, allVersions: true };
+  if ((await objects.store.list({ ...listing, limit: 1, signal: NEVER_ABORTED })).entries.length > 0) return;
+  const arns = new Set(book.rules(bucket).map(({ arn }) => arn));
+  const unsent = await awaitPurges(prefix, arns, deps);
+  if (unsent > 0) {
+    const message = `The bucket has ${unsent} deletions that are not replicated yet. Wait, or remove its replication rules.`;
+    throw new ObjectError("BucketNotEmpty", message, { bucket: bucket.name });
+  }
+  for (const { name } of (await listQueues(pools.allSets, prefix)).queues)
+    await forEachLimit(queueEntries(pools.allSets, name), REMOVALS_AT_ONCE, async ({ key, versionId }) => {
+      await changeVersion({ objects, bucket, key, signal: NEVER_ABORTED }, versionId, (version) => {
+        const isNeeded = [...statusesOf(version)].some(([arn, status]) => arns.has(arn) && isOutstanding(status));
+        return version.isPurged && !isNeeded ? { kind: "delete-version", versionId } : null;
+      });
+    });
+}
+
+/** Returns how many purges these targets still wait for. */
+async function awaitPurges(
+  prefix: string,
+  arns: ReadonlySet<string>,
+  { objects, pools }: RemovalDeps,
+): Promise<number> {
+  let [unsent, stalledChecks] = [Number.POSITIVE_INFINITY, 0];
+  for (let checks = 1; ; checks++) {
+    const { queues } = await listQueues(pools.allSets, prefix);
+    const now = queues.reduce(
+      (sum, { name, versions }) => sum + (arns.has(parseQueueName(name).arn) ? versions : 0),
+      0,
+    );
+    stalledChecks = now < unsent ? 0 : stalledChecks + 1;
+    unsent = now;
+    if (unsent === 0 || stalledChecks === DRAIN.stalledChecksMax || checks === DRAIN.checksMax) return unsent;
+    await objects.clock.sleep(DRAIN.checkMs);
+  }
+}

@@ -1,0 +1,180 @@
+/**
+ * Sends what one key owes to one target, oldest version first, and records the outcome in each version. Every step can
+ * be repeated, so a crash or a second sender at any point costs only requests.
+ */
+import { messageOf } from "../core/message-of.ts";
+import { QuorumError } from "../core/quorum-error.ts";
+import type { StoredVersion, VersionReader } from "../erasure/store.ts";
+import { ObjectError } from "../object/context/errors.ts";
+import { SETTING_NAMES, settingOf } from "../object/context/replication-meta.ts";
+import { actualSize } from "../object/context/version-info.ts";
+import type { Log } from "../observe/log.ts";
+import { RemoteError } from "../remote/errors.ts";
+import type { ReplicaTarget } from "../remote/replica-target.ts";
+import { isOutstanding } from "../storage/xl-meta/replication-status.ts";
+import { editMarks, isDue, type KeyContext, REMOTE_ID_KEY, statusesOf } from "./marks.ts";
+import { sealedObstacle, UnsendableVersion } from "./replica-source.ts";
+import { type Sent, sendVersion, type Transfer } from "./send-version.ts";
+import type { TargetLink } from "./target-link.ts";
+
+/** Larger versions use the slots for large bodies, so that they cannot hold up small ones. */
+export const SMALL_BYTES_MAX = 1024 * 1024;
+/** Large versions that may wait for a slot. Others are left in the queue. */
+export const LARGE_VERSIONS_MAX = 64;
+const PARTS_AT_ONCE = 4;
+
+export interface DeliveryJob extends KeyContext {
+  readonly signal: AbortSignal;
+  readonly link: TargetLink;
+  readonly remote: ReplicaTarget;
+  readonly log: Log;
+  /** From the queue entry that led to this key. */
+  readonly hint: { readonly versionId: string; readonly bytes: number };
+  readonly isFirstAttempt: boolean;
+  /** Gives up the key's slot for small versions. */
+  readonly releaseSlot: () => void;
+}
+
+/** "idle": nothing was due. "retry": something is still due, after a failure that may pass. */
+export type DeliveryOutcome = "progress" | "idle" | "retry";
+
+/** Throws what reading or patching the key throws. Failures of the target are outcomes. */
+export async function deliverKey(job: DeliveryJob): Promise<DeliveryOutcome> {
+  const { objects, bucket, key, hint, link, remote } = job;
+  const { arn } = link.target;
+  const nowNs = objects.clock.nowNs();
+  if (hint.bytes <= SMALL_BYTES_MAX && remote.kind !== "s3") {
+    // Most keys have one small version, which a single read yields together with its content.
+    await using reader = await objects.store.openVersion(bucket.name, key, hint.versionId).catch(unlessLost);
+    if (reader?.version.versionCount === 1 && reader.version.sizeBytes <= SMALL_BYTES_MAX)
+      return isDue(reader.version, arn, nowNs) ? await deliverVersion(job, reader.version, [], reader) : "idle";
+  }
+  const versions = await objects.store.readAllVersions(bucket.name, key);
+  let outcome: DeliveryOutcome = "idle";
+  for (let i = versions.length - 1; i >= 0; i--) {
+    const version = versions[i] as StoredVersion;
+    if (!isOutstanding(statusesOf(version).get(arn))) continue;
+    const newer = remote.kind === "s3" ? versions.slice(0, i) : [];
+    const result = isDue(version, arn, nowNs) ? await deliverInSlot(job, version, newer) : "idle";
+    if (outcome !== "retry" && result !== "idle") outcome = result;
+    if (result === "retry" && link.remote === null) break;
+    if (remote.kind === "s3" && (await blocksNewer(job, version))) break;
+  }
+  return outcome;
+}
+
+function unlessLost(error: unknown): null {
+  if (isLost(error)) return null;
+  throw error;
+}
+
+function isLost(error: unknown): error is QuorumError {
+  return error instanceof QuorumError && error.code === "ShardsLost";
+}
+
+/** Plain S3 orders versions by arrival, so newer ones wait until this one is there or can never be. */
+async function blocksNewer({ objects, bucket, key, link }: DeliveryJob, version: StoredVersion): Promise<boolean> {
+  if (version.isPurged || sealedObstacle(version, bucket.name, { ...link.target, kind: "s3" }) !== null) return false;
+  const now = await objects.store.readVersion(bucket.name, key, version.versionId);
+  return now !== null && isOutstanding(statusesOf(now).get(link.target.arn));
+}
+
+async function deliverInSlot(
+  job: DeliveryJob,
+  version: StoredVersion,
+  newer: readonly StoredVersion[],
+): Promise<DeliveryOutcome> {
+  if (version.isPurged || actualSize(version) <= SMALL_BYTES_MAX) return await deliverVersion(job, version, newer);
+  const { slots } = job.link;
+  if (slots.largeVersions >= 2 * LARGE_VERSIONS_MAX) return "retry";
+  const bodies = Math.max(1, Math.min(PARTS_AT_ONCE, version.parts.length));
+  slots.largeVersions++;
+  job.releaseSlot();
+  await slots.largeBodies.acquire(bodies);
+  try {
+    job.signal.throwIfAborted();
+    return job.link.remote === null ? "retry" : await deliverVersion(job, version, newer);
+  } finally {
+    slots.largeBodies.release(bodies);
+    slots.largeVersions--;
+  }
+}
+
+async function deliverVersion(
+  job: DeliveryJob,
+  version: StoredVersion,
+  newer: readonly StoredVersion[],
+  reader?: VersionReader,
+): Promise<DeliveryOutcome> {
+  const { link } = job;
+  const transfer: Transfer = { ...job, version, newer, reader };
+  let sent: Sent;
+  try {
+    sent = await sendVersion(transfer);
+  } catch (error) {
+    job.signal.throwIfAborted();
+    link.stats.failed(bytesOf(version));
+    const reason = await refusalIn(job, error);
+    if (reason === null) {
+      if (link.health.isOnline !== false) logDelay(job, error);
+      return "retry";
+    }
+    await recordFailure(job, version, reason);
+    return "progress";
+  }
+  if (sent.outcome === "superseded") return "progress";
+  link.succeeded();
+  link.stats.confirmed(sent.outcome === "stored" ? bytesOf(version) : 0);
+  await recordSuccess(job, version, sent);
+  return "progress";
+}
+
+/** Logs, at a limited rate, why a key stays in the queue. */
+export function logDelay({ bucket, key, link, log }: DeliveryJob, error: unknown): void {
+  if (link.mayLog())
+    log.warn("replication delayed", { bucket: bucket.name, key, target: link.target.arn, message: messageOf(error) });
+}
+
+function bytesOf(version: StoredVersion): number {
+  return version.isPurged ? 0 : actualSize(version);
+}
+
+/** Returns why the version cannot be delivered, or null if the target may take it later. Rethrows local errors. */
+async function refusalIn({ link, isFirstAttempt }: DeliveryJob, error: unknown): Promise<string | null> {
+  if (error instanceof RemoteError) return (await link.isTransient(error, isFirstAttempt)) ? null : error.message;
+  const isUnreadable = error instanceof ObjectError && ["NotImplemented", "ObjectTampered"].includes(error.code);
+  if (error instanceof UnsendableVersion || isUnreadable || isLost(error)) return error.message;
+  throw error;
+}
+
+async function recordSuccess(job: DeliveryJob, sentVersion: StoredVersion, sent: Sent): Promise<void> {
+  const { arn } = job.link.target;
+  await editMarks(job, sentVersion.versionId, (marks, version) => {
+    // Also if the version was purged meanwhile: its tombstone needs the id.
+    if (sent.remoteId !== undefined) marks.note(REMOTE_ID_KEY, arn, sent.remoteId);
+    if (!isStillDue(version, sentVersion, arn)) return;
+    if (sent.outcome === "skipped") marks.dropped(arn);
+    else marks.completed(arn);
+  });
+}
+
+async function recordFailure(job: DeliveryJob, sentVersion: StoredVersion, reason: string): Promise<void> {
+  const { objects, bucket, key, link, log } = job;
+  const { arn } = link.target;
+  const { versionId } = sentVersion;
+  const isRecorded = await editMarks(job, versionId, (marks, version) => {
+    if (isStillDue(version, sentVersion, arn)) marks.failed(arn, reason, objects.clock.nowNs());
+  });
+  if (isRecorded && link.mayLog())
+    log.warn("replication failed", { bucket: bucket.name, key, versionId, target: arn, message: reason });
+}
+
+/** A change that was committed while the request was under way must stay pending: the target has not seen it. */
+function isStillDue(now: StoredVersion, sent: StoredVersion, arn: string): boolean {
+  return (
+    isOutstanding(statusesOf(now).get(arn)) &&
+    now.isPurged === sent.isPurged &&
+    now.modTimeNs === sent.modTimeNs &&
+    SETTING_NAMES.every((name) => Bun.deepEquals(settingOf(now, name), settingOf(sent, name)))
+  );
+}

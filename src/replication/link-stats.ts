@@ -1,0 +1,109 @@
+/** What one node has sent to one target since it started. */
+import { z } from "zod";
+import type { Clock } from "../sys/clock.ts";
+
+export const Amount = z.object({ count: z.number(), bytes: z.number() });
+export type Amount = z.infer<typeof Amount>;
+
+export const Traffic = z.object({
+  sent: Amount,
+  /** Failed attempts, whether or not they will be retried. */
+  errors: z.object({ lastMinute: Amount, lastHour: Amount, totals: Amount }),
+  bytesPerSecond: z.number(),
+  peakBytesPerSecond: z.number(),
+  /** Keys that are being sent now. */
+  active: z.number(),
+});
+export type Traffic = z.infer<typeof Traffic>;
+
+const MINUTE_MS = 60_000;
+const RATE_WINDOW_MS = 2_000;
+
+export function addAmounts(amounts: readonly Amount[]): Amount {
+  const sum = (field: keyof Amount): number => amounts.reduce((total, amount) => total + amount[field], 0);
+  return { count: sum("count"), bytes: sum("bytes") };
+}
+
+/** Adds up several nodes or targets. */
+export function addTraffic(all: readonly Traffic[]): Traffic {
+  const errors = (window: keyof Traffic["errors"]): Amount => addAmounts(all.map((one) => one.errors[window]));
+  const sum = (field: "bytesPerSecond" | "peakBytesPerSecond" | "active"): number =>
+    all.reduce((total, one) => total + one[field], 0);
+  return {
+    sent: addAmounts(all.map((one) => one.sent)),
+    errors: { lastMinute: errors("lastMinute"), lastHour: errors("lastHour"), totals: errors("totals") },
+    bytesPerSecond: sum("bytesPerSecond"),
+    peakBytesPerSecond: sum("peakBytesPerSecond"),
+    active: sum("active"),
+  };
+}
+
+/** Sums over the current and the last `kept` time slots. */
+class SlidingWindow {
+  private readonly slots = new Map<number, Amount>();
+
+  constructor(
+    private readonly slotMs: number,
+    private readonly kept: number,
+  ) {}
+
+  add(bytes: number, nowMs: number): void {
+    const slot = Math.floor(nowMs / this.slotMs);
+    const amount = this.slots.get(slot) ?? { count: 0, bytes: 0 };
+    this.slots.set(slot, { count: amount.count + 1, bytes: amount.bytes + bytes });
+    for (const old of this.slots.keys()) if (old < slot - this.kept) this.slots.delete(old);
+  }
+
+  sum(nowMs: number): Amount {
+    const first = Math.floor(nowMs / this.slotMs) - this.kept;
+    return addAmounts([...this.slots].flatMap(([slot, amount]) => (slot >= first ? [amount] : [])));
+  }
+
+  bytesPerSecond(nowMs: number): number {
+    return (1000 * this.sum(nowMs).bytes) / (this.kept * this.slotMs + (nowMs % this.slotMs));
+  }
+}
+
+export class LinkStats {
+  private readonly sentTotal = { count: 0, bytes: 0 };
+  private readonly errorTotal = { count: 0, bytes: 0 };
+  private readonly errorMinute = new SlidingWindow(MINUTE_MS / 6, 6);
+  private readonly errorHour = new SlidingWindow(5 * MINUTE_MS, 12);
+  private readonly rate = new SlidingWindow(RATE_WINDOW_MS, 1);
+  private peakBytesPerSecond = 0;
+
+  constructor(private readonly clock: Pick<Clock, "elapsedMs">) {}
+
+  /** Counts a version, change or purge that the target has confirmed. */
+  confirmed(bytes: number): void {
+    this.sentTotal.count++;
+    this.sentTotal.bytes += bytes;
+  }
+
+  failed(bytes: number): void {
+    this.errorTotal.count++;
+    this.errorTotal.bytes += bytes;
+    for (const window of [this.errorMinute, this.errorHour]) window.add(bytes, this.clock.elapsedMs());
+  }
+
+  transferred(bytes: number): void {
+    this.rate.add(bytes, this.clock.elapsedMs());
+  }
+
+  snapshot(active: number): Traffic {
+    const nowMs = this.clock.elapsedMs();
+    const bytesPerSecond = this.rate.bytesPerSecond(nowMs);
+    this.peakBytesPerSecond = Math.max(this.peakBytesPerSecond, bytesPerSecond);
+    return {
+      sent: { ...this.sentTotal },
+      errors: {
+        lastMinute: this.errorMinute.sum(nowMs),
+        lastHour: this.errorHour.sum(nowMs),
+        totals: { ...this.errorTotal },
+      },
+      bytesPerSecond,
+      peakBytesPerSecond: this.peakBytesPerSecond,
+      active,
+    };
+  }
+}

@@ -1,0 +1,43 @@
+/** Links holds this node's TargetLink for each target that it has used, in step with the buckets' settings. */
+import type { Bucket } from "../bucket/catalog.ts";
+import type { RuleBook } from "./rule-book.ts";
+import { type LinkDeps, ServerSlots, TargetLink } from "./target-link.ts";
+
+export class Links {
+  /** By bucket, then by ARN. */
+  private readonly links = new Map<string, ReadonlyMap<string, TargetLink>>();
+  /** By origin. */
+  private readonly servers = new Map<string, ServerSlots>();
+
+  constructor(
+    private readonly book: RuleBook,
+    private readonly deps: LinkDeps,
+  ) {}
+
+  /** The links of a bucket by ARN. Throws if its targets cannot be read. */
+  async of(bucket: Bucket): Promise<ReadonlyMap<string, TargetLink>> {
+    const targets = await this.book.targets(bucket);
+    const known = this.links.get(bucket.name);
+    const links = new Map<string, TargetLink>();
+    for (const target of targets) {
+      const slots = this.servers.get(target.endpoint.origin) ?? new ServerSlots();
+      this.servers.set(target.endpoint.origin, slots);
+      const link = known?.get(target.arn) ?? new TargetLink(bucket.name, target, slots, this.deps);
+      link.update(target, slots);
+      links.set(target.arn, link);
+    }
+    if (links.size > 0) this.links.set(bucket.name, links);
+    else this.forget(bucket.name);
+    return links;
+  }
+
+  /** The links that exist already, of one bucket or of all. */
+  known(bucket: string | null): TargetLink[] {
+    const maps = bucket === null ? [...this.links.values()] : [this.links.get(bucket)];
+    return maps.flatMap((links) => [...(links?.values() ?? [])]);
+  }
+
+  forget(bucket: string): void {
+    this.links.delete(bucket);
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * Adds replication marks to a change before it is committed, so that the change and the duty to send it are atomic
+ * (ADR 0080). Received versions and settings are never sent on: each site has a rule to every other.
+ */
+import type { ReplicationRule } from "../bucket/replication-rules.ts";
+import type { StoredVersion, VersionChange } from "../erasure/store.ts";
+import type { ProposedChange } from "../object/context/commit-hooks.ts";
+import {
+  isTombstone,
+  REPLICA_KEY,
+  SETTING_NAMES,
+  SETTINGS,
+  type Tombstone,
+  timeOf,
+  tombstoneOf,
+} from "../object/context/replication-meta.ts";
+import { TAGGING_KEY } from "../object/context/version-info.ts";
+import { MarkEdit, REMOTE_ID_KEY, statusesOf, UPLOAD_KEY } from "./marks.ts";
+import type { RuleBook } from "./rule-book.ts";
+
+type Change<Kind> = Extract<VersionChange, { kind: Kind }>;
+
+const UNMARKED = { metaSys: new Map<string, Uint8Array>(), isPurged: false };
+const SETTING_ENTRIES: readonly string[] = SETTING_NAMES.flatMap((name) => SETTINGS[name].names);
+
+/** Returns the change to commit in place of the proposed one. */
+export function markChange(book: RuleBook, proposed: ProposedChange, nowNs: bigint): VersionChange {
+  const { bucket, key, origin, change, versionOf } = proposed;
+  const match = (tagging: string | null): readonly ReplicationRule[] => book.match(bucket, key, tagging);
+  if (origin === "replica" && isTombstone(change)) {
+    // This site may have sent the version to a target after that target's own tombstone was gone.
+    const purged = versionOf(change.versionId, true);
+    const rules = match(null).filter(({ arn, purges }) => purges && purged !== null && statusesOf(purged).has(arn));
+    return purged === null || rules.length === 0 ? change : markPurge(change, purged, rules, nowNs);
+  }
+  if (origin !== "client" || change.kind === "delete-versions") return change;
+  if (change.kind === "put") return markNew(change, match(change.metaUsr.get(TAGGING_KEY) ?? ""));
+  if (change.kind === "delete-marker")
+    return markNew(
+      change,
+      match("").filter((rule) => rule.deleteMarkers),
+    );
+  const version = versionOf(change.versionId);
+  if (version === null) return change;
+  // A target that has the version keeps getting its changes, even if the tags no longer match the filter.
+  const byTags = match(taggingAfter(version, change));
+  const known = match(null).filter(({ arn }) => statusesOf(version).has(arn) && !byTags.some((by) => by.arn === arn));
+  const rules = [...byTags, ...known];
+  if (change.kind === "patch") return markSettings(change, version, rules, nowNs);
+  const purging = rules.filter((rule) => rule.purges);
+  if (purging.length === 0) return change;
+  const holdTimeNs = timeOf(version.metaSys, SETTINGS.legalHold.timeKey);
+  return markPurge(tombstoneOf({ ...version, holdTimeNs, statuses: new Map(), nowNs }), version, purging, nowNs);
+}
+
+function taggingAfter(version: StoredVersion, change: Change<"patch" | "delete-version">): string {
+  const patched = change.kind === "patch" ? change.metaUsr?.get(TAGGING_KEY) : undefined;
+  return (patched === undefined ? version.metaUsr.get(TAGGING_KEY) : patched) ?? "";
+}
+
+function markNew(change: Change<"put" | "delete-marker">, rules: readonly ReplicationRule[]): VersionChange {
+  if (rules.length === 0) return change;
+  const marks = new MarkEdit(UNMARKED);
+  for (const { arn } of rules) marks.pending(arn);
+  return { ...change, metaSys: marks.appliedTo(change.metaSys) };
+}
+
+function markSettings(
+  change: Change<"patch">,
+  version: StoredVersion,
+  rules: readonly ReplicationRule[],
+  nowNs: bigint,
+): VersionChange {
+  if (!SETTING_ENTRIES.some((name) => change.metaUsr?.has(name) === true)) return change;
+  const marks = new MarkEdit(version);
+  for (const { arn, replicaChanges } of rules)
+    if (replicaChanges || !version.metaSys.has(REPLICA_KEY)) marks.pending(arn, nowNs);
+  return { ...change, metaSys: new Map([...(change.metaSys ?? []), ...marks.entries]) };
+}
+
+function markPurge(
+  tombstone: Tombstone,
+  purged: StoredVersion,
+  rules: readonly ReplicationRule[],
+  nowNs: bigint,
+): VersionChange {
+  const marks = new MarkEdit({ metaSys: tombstone.metaSys, isPurged: true });
+  for (const { arn } of rules) marks.pending(arn, nowNs);
+  const metaSys = marks.appliedTo(tombstone.metaSys);
+  // The purge needs them to find the version, or its unfinished upload, at the target.
+  for (const name of [REMOTE_ID_KEY, UPLOAD_KEY]) {
+    const entry = purged.metaSys.get(name);
+    if (entry !== undefined) metaSys.set(name, entry.slice());
+  }
+  return { ...tombstone, metaSys };
+}

@@ -1,0 +1,166 @@
+/** What is done with the entries of each kind of queue: send them, discard them, or remove old tombstones. */
+import type { Bucket } from "../bucket/catalog.ts";
+import { OperatingError } from "../core/errors.ts";
+import { FormatError } from "../core/format-error.ts";
+import { messageOf } from "../core/message-of.ts";
+import type { Semaphore } from "../core/semaphore.ts";
+import type { ObjectContext } from "../object/context/context.ts";
+import { PURGE_TIME_KEY, timeOf } from "../object/context/replication-meta.ts";
+import type { Log } from "../observe/log.ts";
+import type { QueueId } from "../storage/xl-meta/outbox-queue.ts";
+import {
+  type DeliveryJob,
+  type DeliveryOutcome,
+  deliverKey,
+  LARGE_VERSIONS_MAX,
+  logDelay,
+  SMALL_BYTES_MAX,
+} from "./delivery.ts";
+import type { Links } from "./links.ts";
+import { changeVersion, editMarks, hasOutstanding, type KeyContext, RETRY_FAILED_NS } from "./marks.ts";
+import type { Dispatcher, QueueHandler, Task } from "./queue-worker.ts";
+import type { RuleBook } from "./rule-book.ts";
+import type { TargetLink } from "./target-link.ts";
+
+/** A tombstone outlives every request that was under way when its version was purged. */
+const TOMBSTONE_GRACE_NS = 3_600_000_000_000n;
+/** Another node may mark versions for a new target before this node's cached settings have it. */
+const MISSING_TARGET_GRACE_MS = 10_000;
+const RECHECK_MS = 5_000;
+
+export interface HandlerDeps {
+  readonly objects: ObjectContext;
+  readonly book: RuleBook;
+  readonly links: Links;
+  readonly log: Log;
+  /** Limits the commits of all local cleanup together. */
+  readonly cleanupSlots: Semaphore;
+}
+
+/** Entries of this queue with a later time are not due yet. Null if all are due. */
+export function dueBeforeNs({ state }: QueueId, objects: ObjectContext): bigint | null {
+  if (state === "pending") return null;
+  if (state === "failed") return objects.clock.nowNs() - RETRY_FAILED_NS;
+  return BigInt(objects.time.nowMs()) * 1_000_000n - TOMBSTONE_GRACE_NS;
+}
+
+export class OutboxHandler implements QueueHandler {
+  private missingSinceMs: number | null = null;
+
+  constructor(
+    private readonly queue: QueueId,
+    private readonly deps: HandlerDeps,
+  ) {}
+
+  dueBeforeNs(): bigint | null {
+    return this.missingSinceMs === null ? dueBeforeNs(this.queue, this.deps.objects) : null;
+  }
+
+  async open(): Promise<Dispatcher | number | null> {
+    const { objects, links, book } = this.deps;
+    const { state, arn } = this.queue;
+    const bucket = await objects.buckets.get(this.queue.bucket);
+    if (bucket === null) return null;
+    if (state === "confirmed") return this.cleanup(bucket, (key, id) => removeTombstone(key, id, this.dueBeforeNs()));
+    const link = (await links.of(bucket)).get(arn);
+    if (link === undefined) {
+      this.missingSinceMs ??= objects.clock.elapsedMs();
+      if (objects.clock.elapsedMs() - this.missingSinceMs < MISSING_TARGET_GRACE_MS) return RECHECK_MS;
+      return this.cleanup(bucket, (key, id) => editMarks(key, id, (marks) => marks.dropped(arn)));
+    }
+    this.missingSinceMs = null;
+    // A disabled rule pauses its backlog.
+    if (!book.rules(bucket).some((rule) => rule.arn === arn && rule.isEnabled)) return null;
+    return link.pauseMs > 0 ? link.pauseMs : await this.sending(bucket, link);
+  }
+
+  private async sending(bucket: Bucket, link: TargetLink): Promise<Dispatcher | number> {
+    const { queues } = link.slots;
+    await queues.acquire(1);
+    let isConnected = false;
+    try {
+      isConnected = (await link.connect()) !== null;
+    } finally {
+      if (!isConnected) queues.release(1);
+    }
+    if (!isConnected) return link.pauseMs;
+    return {
+      epoch: link.epoch,
+      start: (task) => this.send(bucket, link, task),
+      [Symbol.dispose]: () => queues.release(1),
+    };
+  }
+
+  private async send(bucket: Bucket, link: TargetLink, task: Task): ReturnType<Dispatcher["start"]> {
+    const { slots, busyKeys } = link;
+    const { key, signal, isFirstAttempt } = task;
+    if (busyKeys.has(key) || (task.bytes > SMALL_BYTES_MAX && slots.largeVersions >= LARGE_VERSIONS_MAX)) return "skip";
+    busyKeys.add(key);
+    await slots.keys.acquire(1);
+    let hasSlot = true;
+    const releaseSlot = (): void => {
+      if (hasSlot) slots.keys.release(1);
+      hasSlot = false;
+    };
+    const end = (): void => {
+      releaseSlot();
+      busyKeys.delete(key);
+    };
+    const { remote } = link;
+    if (remote === null || signal.aborted) {
+      end();
+      return "halt";
+    }
+    const { objects, log } = this.deps;
+    const job: DeliveryJob = {
+      objects,
+      log,
+      bucket,
+      key,
+      signal,
+      link,
+      remote,
+      hint: task,
+      isFirstAttempt,
+      releaseSlot,
+    };
+    return { outcome: this.settle(deliverKey(job), signal, (error) => logDelay(job, error)).finally(end) };
+  }
+
+  private cleanup(bucket: Bucket, change: (key: KeyContext, versionId: string) => Promise<boolean>): Dispatcher {
+    const { objects, cleanupSlots, log } = this.deps;
+    const start = async ({ key, versionId, signal }: Task): ReturnType<Dispatcher["start"]> => {
+      await cleanupSlots.acquire(1);
+      const work = change({ objects, bucket, key, signal }, versionId).then((done) => (done ? "progress" : "idle"));
+      const report = (error: unknown): void =>
+        log.debug("replication delayed", { bucket: bucket.name, key, message: messageOf(error) });
+      return { outcome: this.settle(work, signal, report).finally(() => cleanupSlots.release(1)) };
+    };
+    return { epoch: 0, start, [Symbol.dispose]: () => undefined };
+  }
+
+  /** One key's failure never ends the worker. */
+  private async settle(
+    work: Promise<DeliveryOutcome>,
+    signal: AbortSignal,
+    report: (error: unknown) => void,
+  ): Promise<DeliveryOutcome> {
+    try {
+      return await work;
+    } catch (error) {
+      if (signal.aborted) return "retry";
+      if (error instanceof OperatingError || error instanceof FormatError) report(error);
+      else this.deps.log.error("background work failed", { message: messageOf(error) });
+      return "retry";
+    }
+  }
+}
+
+/** Removes a tombstone that no target waits for, unless a purge has arrived since `graceEndNs`. */
+export function removeTombstone(context: KeyContext, versionId: string, graceEndNs: bigint | null): Promise<boolean> {
+  return changeVersion(context, versionId, (version) => {
+    const purgedNs = timeOf(version.metaSys, PURGE_TIME_KEY) ?? 0n;
+    const isOver = version.isPurged && !hasOutstanding(version) && purgedNs <= (graceEndNs ?? purgedNs);
+    return isOver ? { kind: "delete-version", versionId } : null;
+  });
+}

@@ -1,0 +1,171 @@
+/**
+ * QueueWorker drains this node's share of one queue. It reads the queue from the start again and again, and hands each
+ * entry to a task without waiting for it, so a large or slow version holds up no other. It keeps one page in memory,
+ * and ends when the queue is empty.
+ */
+import { type QueuePage, readQueue } from "../erasure/list/outbox-queues.ts";
+import type { Pools } from "../erasure/pools/pools.ts";
+import { parseQueuePosition, type QueuedVersion } from "../storage/xl-meta/outbox-queue.ts";
+import type { Clock } from "../sys/clock.ts";
+import type { DeliveryOutcome } from "./delivery.ts";
+import type { Lanes } from "./lanes.ts";
+import { Wakeup } from "./wakeup.ts";
+
+/** Between the starts of two passes. Each pass flushes the key indexes, which is cheaper for many rows at once. */
+const PASS_GAP_MS = 150;
+/** Added for each entry that a pass had to skip, so that long passes without work stay a small load. */
+const GAP_PER_SKIP_MS = 0.05;
+const IDLE_GAP_MS_MAX = 5_000;
+/** An entry can show up just before its commit is readable, so the first retry of an idle one is quick. */
+const BACKOFF_MS = { idle: 100, retry: 1_000, max: 60_000 } as const;
+const DEFERRED_MAX = 4_096;
+
+export interface Task extends QueuedVersion {
+  readonly bytes: number;
+  /** Aborts when this node loses the key's lane. */
+  readonly signal: AbortSignal;
+  readonly isFirstAttempt: boolean;
+}
+
+/** Handles the entries of one page. */
+export interface Dispatcher extends Disposable {
+  /** When it changes, all entries are tried again without their backoff. */
+  readonly epoch: number;
+  /**
+   * Waits for a free slot and starts the task, whose outcome never rejects. "skip" leaves this entry for a later pass,
+   * and "halt" all remaining ones.
+   */
+  start(task: Task): Promise<{ readonly outcome: Promise<DeliveryOutcome> } | "skip" | "halt">;
+}
+
+export interface QueueHandler {
+  /** Entries with a later time are not due yet. Null if all are due. */
+  dueBeforeNs(): bigint | null;
+  /** Returns the time in ms to wait if the queue cannot be worked on now. Null ends the worker. */
+  open(): Promise<Dispatcher | number | null>;
+}
+
+export interface WorkerDeps {
+  readonly pools: Pick<Pools, "allSets">;
+  readonly lanes: Lanes;
+  readonly clock: Clock;
+  readonly stopping: AbortSignal;
+}
+
+interface Deferral {
+  untilMs: number;
+  attempts: number;
+  /** The last pass that saw the entry. */
+  pass: number;
+}
+
+interface Pass {
+  started: number;
+  skipped: number;
+}
+
+export class QueueWorker {
+  private readonly wakeup: Wakeup;
+  private readonly tasks = new Set<Promise<void>>();
+  /** By position. */
+  private readonly deferred = new Map<string, Deferral>();
+  private passes = 0;
+  private epoch = 0;
+  private idleGapMs = PASS_GAP_MS;
+
+  constructor(
+    private readonly name: string,
+    private readonly handler: QueueHandler,
+    private readonly deps: WorkerDeps,
+  ) {
+    this.wakeup = new Wakeup(deps.clock, deps.stopping);
+  }
+
+  wake(): void {
+    this.wakeup.wake();
+  }
+
+  /** Resolves when the queue is empty or the server stops. `onEnd` is called in the turn of that decision. */
+  async run(onEnd: () => void): Promise<void> {
+    const { clock, stopping } = this.deps;
+    try {
+      while (!stopping.aborted) {
+        const beganMs = clock.elapsedMs();
+        const pass = await this.pass();
+        if (pass === null) return;
+        if (typeof pass === "number") {
+          await this.wakeup.wait(PASS_GAP_MS, pass);
+          continue;
+        }
+        if (pass.started + pass.skipped + this.tasks.size === 0 && !this.wakeup.take()) return;
+        this.idleGapMs = pass.started > 0 ? PASS_GAP_MS : Math.min(IDLE_GAP_MS_MAX, 2 * this.idleGapMs);
+        const gapMs = beganMs + PASS_GAP_MS + pass.skipped * GAP_PER_SKIP_MS - clock.elapsedMs();
+        await this.wakeup.wait(gapMs, pass.started + pass.skipped === 0 ? PASS_GAP_MS : this.idleGapMs);
+      }
+    } finally {
+      onEnd();
+      await Promise.all(this.tasks);
+    }
+  }
+
+  /** Returns what the handler's `open` has returned if the pass could not be finished. */
+  private async pass(): Promise<Pass | number | null> {
+    const pass = { started: 0, skipped: 0 };
+    this.passes++;
+    for (let after: string | null = ""; after !== null; ) {
+      const opened = await this.handler.open();
+      if (opened === null || typeof opened === "number") return opened;
+      using dispatcher = opened;
+      using _ = this.deps.lanes.use();
+      if (dispatcher.epoch !== this.epoch) this.deferred.clear();
+      this.epoch = dispatcher.epoch;
+      const page: QueuePage = await readQueue(this.deps.pools.allSets, this.name, after);
+      const end = await this.dispatch(page, dispatcher, pass);
+      if (end === "halt") return PASS_GAP_MS;
+      after = end === "not due" ? null : page.next;
+    }
+    for (const [position, { pass: seen }] of this.deferred) if (seen < this.passes) this.deferred.delete(position);
+    return pass;
+  }
+
+  private async dispatch(page: QueuePage, dispatcher: Dispatcher, pass: Pass): Promise<"halt" | "not due" | "more"> {
+    const { lanes, clock, stopping } = this.deps;
+    const dueBeforeNs = this.handler.dueBeforeNs();
+    for (const { position, bytes } of page.entries) {
+      if (stopping.aborted) return "halt";
+      const entry = parseQueuePosition(position);
+      if (dueBeforeNs !== null && entry.dueNs > dueBeforeNs) return "not due";
+      const deferral = this.deferred.get(position);
+      if (deferral !== undefined) deferral.pass = this.passes;
+      const signal = (deferral?.untilMs ?? 0) > clock.elapsedMs() ? null : lanes.leaseFor(entry.key);
+      const isFirstAttempt = deferral === undefined;
+      const started = signal === null ? "skip" : await dispatcher.start({ ...entry, bytes, signal, isFirstAttempt });
+      if (started === "halt") return started;
+      if (started === "skip") pass.skipped++;
+      else {
+        pass.started++;
+        this.track(position, started.outcome);
+      }
+    }
+    return "more";
+  }
+
+  private track(position: string, outcome: Promise<DeliveryOutcome>): void {
+    const lanes = this.deps.lanes.use();
+    const task = outcome.then((result) => {
+      lanes[Symbol.dispose]();
+      this.tasks.delete(task);
+      if (result === "progress") this.deferred.delete(position);
+      else this.defer(position, BACKOFF_MS[result]);
+      this.wake();
+    });
+    this.tasks.add(task);
+  }
+
+  private defer(position: string, firstMs: number): void {
+    const attempts = this.deferred.get(position)?.attempts ?? 0;
+    if (attempts === 0 && this.deferred.size >= DEFERRED_MAX) return;
+    const untilMs = this.deps.clock.elapsedMs() + Math.min(BACKOFF_MS.max, firstMs * 2 ** attempts);
+    this.deferred.set(position, { untilMs, attempts: attempts + 1, pass: this.passes });
+  }
+}

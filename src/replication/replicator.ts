@@ -1,0 +1,215 @@
+/**
+ * Replicator is the sending side of bucket replication on one node (ADR 0080). It marks commits, runs a worker for each
+ * non-empty queue, and runs the backfill. A commit wakes the workers on all nodes. Polling finds the queues after a
+ * restart or a lost wake-up.
+ */
+
+import { z } from "zod";
+import type { NodeLocks } from "../core/locks.ts";
+import { messageOf } from "../core/message-of.ts";
+import { PEER_TOPIC, type Peers } from "../core/peers.ts";
+import { RpcTopic } from "../core/rpc-topic.ts";
+import { Semaphore } from "../core/semaphore.ts";
+import { listQueues } from "../erasure/list/outbox-queues.ts";
+import type { ChangeRegister } from "../erasure/pools/change-register.ts";
+import type { Pools } from "../erasure/pools/pools.ts";
+import type { CommittedChange } from "../object/context/commit-hooks.ts";
+import type { ObjectContext } from "../object/context/context.ts";
+import type { Log } from "../observe/log.ts";
+import { parseQueueName, parseQueuePosition, queueName } from "../storage/xl-meta/outbox-queue.ts";
+import { PURGE_STATUS_KEY, parseTargetList, STATUS_KEY } from "../storage/xl-meta/replication-status.ts";
+import { untilBeat } from "../sys/clock.ts";
+import type { Transport } from "../sys/net/transport.ts";
+import { Backfill } from "./backfill.ts";
+import { removeTombstonesOf } from "./bucket-removal.ts";
+import { Lanes } from "./lanes.ts";
+import type { Amount } from "./link-stats.ts";
+import { Links } from "./links.ts";
+import { markChange } from "./marking.ts";
+import { dueBeforeNs, OutboxHandler } from "./queue-handlers.ts";
+import { QueueWorker } from "./queue-worker.ts";
+import { RuleBook, type RuleSource } from "./rule-book.ts";
+import { ReplicationStatus } from "./status.ts";
+import { Wakeup } from "./wakeup.ts";
+
+const POLL_MS = 10_000;
+/** While key indexes are being built or drives are missing, and at the start. */
+const POLL_INCOMPLETE_MS = 1_000;
+const POLL_MS_PER_QUEUE = 5;
+const WAKE_PEERS_EVERY_MS = 100;
+const WAKE_QUEUES_MAX = 1_000;
+const CLEANUPS_AT_ONCE = 8;
+const LOG_EVERY_MS = 60_000;
+
+const WAKE = new RpcTopic(PEER_TOPIC.wakeReplication, {
+  request: z.object({ queues: z.array(z.string().regex(/^[^/]{3,63}\/pending\/./)).max(WAKE_QUEUES_MAX) }),
+  response: z.object({}),
+});
+
+export interface ReplicatorDeps {
+  readonly objects: ObjectContext;
+  readonly pools: Pick<Pools, "allSets">;
+  readonly register: ChangeRegister;
+  readonly peers: Peers;
+  readonly nodeLocks: NodeLocks;
+  readonly transport: Transport;
+  readonly log: Log;
+}
+
+export class Replicator {
+  readonly book: RuleBook;
+  readonly links: Links;
+  readonly backfill: Backfill;
+  readonly status: ReplicationStatus;
+  /** Replicas that this node has stored since it started, by bucket. */
+  private readonly received = new Map<string, Amount>();
+  private readonly lanes: Lanes;
+  private readonly stopping = new AbortController();
+  private readonly workers = new Map<string, QueueWorker>();
+  private readonly running = new Set<Promise<void>>();
+  private readonly cleanupSlots = new Semaphore(CLEANUPS_AT_ONCE);
+  private readonly polling: Wakeup;
+  /** Queues that the other nodes have not been told about yet. */
+  private readonly unannounced = new Set<string>();
+  private readonly announcing: Wakeup;
+  private nextLogMs = 0;
+
+  /** Marks commits from now on. Sending begins with `start`. */
+  constructor(readonly deps: ReplicatorDeps) {
+    const { objects, peers, log, transport } = deps;
+    const { clock } = objects;
+    const stopping = this.stopping.signal;
+    const book = (this.book = new RuleBook(objects.transforms));
+    const lanes = (this.lanes = new Lanes({
+      peers,
+      locks: deps.nodeLocks,
+      clock,
+      stopping,
+      onGain: () => this.wakeAll(null),
+    }));
+    const links = (this.links = new Links(book, { transport, clock, log, stopping, share: () => lanes.share }));
+    this.backfill = new Backfill({ ...deps, book, links, lanes, stopping, onQueued: (queue) => this.queued(queue) });
+    this.status = new ReplicationStatus({ ...deps, clock, links, backfill: this.backfill, received: this.received });
+    this.polling = new Wakeup(clock, stopping);
+    this.announcing = new Wakeup(clock, stopping);
+    objects.hooks.add({
+      rewritesRemovals: (bucket, key) => book.match(bucket, key, null).length > 0,
+      beforeCommit: (proposed) =>
+        book.rules(proposed.bucket).length === 0 ? proposed.change : markChange(book, proposed, clock.nowNs()),
+      afterCommit: (change) => this.committed(change),
+      beforeBucketRemoval: (bucket) => removeTombstonesOf(bucket, { ...deps, book }),
+    });
+    objects.buckets.changes.listen((bucket) => this.rulesChanged(bucket));
+    WAKE.handle(peers, ({ queues }) => {
+      for (const queue of queues) this.wake(queue);
+      return {};
+    });
+  }
+
+  /** Adds rules and targets for any bucket. Call `rulesChanged` on every node whenever they change. */
+  addRuleSource(source: RuleSource): void {
+    this.book.add(source);
+    this.rulesChanged(null);
+  }
+
+  /** Null stands for all buckets. */
+  rulesChanged(bucket: string | null): void {
+    this.backfill.changed(bucket);
+    this.wakeAll(bucket);
+    if (bucket === null || this.links.known(bucket).length > 0) this.polling.wake();
+  }
+
+  /** Tells the workers of all nodes that a pending queue has new entries. */
+  queued(queue: string): void {
+    this.wake(queue);
+    if (this.deps.peers.others.length === 0 || this.unannounced.size >= WAKE_QUEUES_MAX) return;
+    this.unannounced.add(queue);
+    this.announcing.wake();
+  }
+
+  start(): void {
+    for (const loop of [this.poll(), this.announce(), this.backfill.run()]) this.track(loop);
+  }
+
+  /** Aborts the requests under way. Their versions stay pending. */
+  async stop(): Promise<void> {
+    this.stopping.abort(new Error("the server stops"));
+    while (this.running.size > 0) await Promise.all(this.running);
+    this.lanes.release();
+  }
+
+  private committed({ bucket, origin, change }: CommittedChange): void {
+    if (origin === "server" || !("metaSys" in change)) return;
+    if (origin === "replica" && change.kind === "put") {
+      const { count, bytes } = this.received.get(bucket.name) ?? { count: 0, bytes: 0 };
+      this.received.set(bucket.name, { count: count + 1, bytes: bytes + change.staged.sizeBytes });
+    }
+    if (this.book.rules(bucket).length === 0) return;
+    // A patch of a version that is pending already carries no status, and its worker is running.
+    for (const [arn, status] of parseTargetList(
+      change.metaSys?.get(PURGE_STATUS_KEY) ?? change.metaSys?.get(STATUS_KEY),
+    ))
+      if (status === "PENDING") this.queued(queueName({ bucket: bucket.name, state: "pending", arn }));
+  }
+
+  private wake(queue: string): void {
+    const running = this.workers.get(queue);
+    if (running !== undefined) running.wake();
+    else this.startWorker(queue);
+  }
+
+  private wakeAll(bucket: string | null): void {
+    for (const [queue, worker] of this.workers) if (bucket === null || queue.startsWith(`${bucket}/`)) worker.wake();
+  }
+
+  private startWorker(queue: string): void {
+    const stopping = this.stopping.signal;
+    if (stopping.aborted || this.workers.has(queue)) return;
+    const { book, links, lanes, cleanupSlots, deps } = this;
+    const handler = new OutboxHandler(parseQueueName(queue), { ...deps, book, links, cleanupSlots });
+    const worker = new QueueWorker(queue, handler, { pools: deps.pools, lanes, clock: deps.objects.clock, stopping });
+    this.workers.set(queue, worker);
+    this.track(worker.run(() => this.workers.delete(queue)));
+  }
+
+  private async poll(): Promise<void> {
+    const { objects, pools } = this.deps;
+    while (!this.stopping.signal.aborted) {
+      const { queues, isComplete } = await listQueues(pools.allSets, "");
+      for (const { name, first } of queues) {
+        const id = parseQueueName(name);
+        const { dueNs } = parseQueuePosition(first);
+        const isDue = dueNs <= (dueBeforeNs(id, objects) ?? dueNs);
+        // Failed entries of a removed target are discarded at once.
+        const isOrphan =
+          id.state === "failed" && !this.links.known(id.bucket).some(({ target }) => target.arn === id.arn);
+        if (isDue || isOrphan) this.startWorker(name);
+      }
+      const minMs = queues.length * POLL_MS_PER_QUEUE;
+      await this.polling.wait(minMs, untilBeat(objects.clock, isComplete ? POLL_MS : POLL_INCOMPLETE_MS));
+    }
+  }
+
+  private async announce(): Promise<void> {
+    const { peers, objects } = this.deps;
+    while (!this.stopping.signal.aborted) {
+      const queues = [...this.unannounced];
+      this.unannounced.clear();
+      if (queues.length > 0) this.track(WAKE.broadcast(peers.others, { queues }, objects.clock).then(() => undefined));
+      await this.announcing.wait(queues.length > 0 ? WAKE_PEERS_EVERY_MS : 0, 360 * POLL_MS);
+    }
+  }
+
+  /** A worker that fails, for example on unreadable bucket settings, is started again by the next poll. */
+  private track(work: Promise<void>): void {
+    const { log, objects } = this.deps;
+    const tracked = work
+      .catch((error: unknown) => {
+        if (this.stopping.signal.aborted || objects.clock.elapsedMs() < this.nextLogMs) return;
+        this.nextLogMs = objects.clock.elapsedMs() + LOG_EVERY_MS;
+        log.warn("replication delayed", { message: messageOf(error) });
+      })
+      .finally(() => this.running.delete(tracked));
+    this.running.add(tracked);
+  }
+}

@@ -1,0 +1,78 @@
+/** RuleBook joins the rules and targets that a bucket stores with those that other parts of the server supply. */
+import type { Bucket } from "../bucket/catalog.ts";
+import { matchRules, type ReplicationRule } from "../bucket/replication-rules.ts";
+import { isExcluded } from "../bucket/versioning.ts";
+import { Generations } from "../core/generations.ts";
+import { openTargets } from "../object/coding/sealed-targets.ts";
+import type { Transforms } from "../object/context/transforms.ts";
+import { parseTargets, type RemoteTarget } from "./targets.ts";
+
+export interface RuleSet {
+  /** Highest priority first. */
+  readonly rules: readonly ReplicationRule[];
+  /** When the rules last changed, in ns since 1970. Must be the same on all nodes; a new value starts a backfill. */
+  readonly sinceNs: bigint;
+}
+
+/** Supplies rules that are not stored in the bucket, as site replication does. Its ARNs must be its own. */
+export interface RuleSource {
+  /** Called for every commit, so it must be cheap. Null if the bucket has no rules. */
+  rulesOf(bucket: Bucket): RuleSet | null;
+  /** Must throw if the targets are not known yet, because the backlog of an unlisted target is discarded. */
+  targetsOf(bucket: Bucket): Promise<readonly RemoteTarget[]>;
+}
+
+const CACHED_DOCUMENTS = 4096;
+const NO_RULES: readonly ReplicationRule[] = [];
+
+export class RuleBook {
+  private readonly sources: RuleSource[] = [];
+  /** Decrypting the document can take a request to the KMS. */
+  private readonly opened = new Generations<{ document: Uint8Array; targets: readonly RemoteTarget[] }>(
+    CACHED_DOCUMENTS,
+  );
+
+  constructor(private readonly transforms: Transforms) {}
+
+  add(source: RuleSource): void {
+    this.sources.push(source);
+  }
+
+  ruleSets(bucket: Bucket): RuleSet[] {
+    const own = { rules: bucket.replication, sinceNs: bucket.metadata.updatedAt.replication };
+    return [own, ...this.sources.flatMap((source) => source.rulesOf(bucket) ?? [])].filter(
+      ({ rules }) => rules.length > 0,
+    );
+  }
+
+  /** All rules, including disabled ones. */
+  rules(bucket: Bucket): readonly ReplicationRule[] {
+    let rules = bucket.replication;
+    for (const source of this.sources) {
+      const more = source.rulesOf(bucket)?.rules ?? NO_RULES;
+      if (more.length > 0) rules = rules.length === 0 ? more : [...rules, ...more];
+    }
+    return rules;
+  }
+
+  /** The deciding rule for each target of a key; see `matchRules`. */
+  match(bucket: Bucket, key: string, tagging: string | null): readonly ReplicationRule[] {
+    const rules = this.rules(bucket);
+    return rules.length === 0 || isExcluded(bucket.versioning, key) ? NO_RULES : matchRules(rules, key, tagging);
+  }
+
+  /** Throws if the targets cannot be decrypted or parsed. */
+  async targets(bucket: Bucket): Promise<readonly RemoteTarget[]> {
+    const supplied = await Promise.all(this.sources.map((source) => source.targetsOf(bucket)));
+    return [...(await this.storedTargets(bucket)), ...supplied.flat()];
+  }
+
+  private async storedTargets({ name, metadata: { documents } }: Bucket): Promise<readonly RemoteTarget[]> {
+    if (documents.targets.length === 0) return [];
+    const cached = this.opened.get(name);
+    if (cached !== undefined && Buffer.compare(cached.document, documents.targets) === 0) return cached.targets;
+    const targets = parseTargets(await openTargets(this.transforms, name, documents));
+    this.opened.set(name, { document: documents.targets.slice(), targets });
+    return targets;
+  }
+}

@@ -1,0 +1,120 @@
+/**
+ * Chooses the requests for one version, delete marker or purge. sherd and MinIO keep version ids and recognize a
+ * repetition. Plain S3 assigns its own ids and orders by arrival, so the sender has to keep track of both (ADR 0081).
+ */
+import type { StoredVersion, VersionReader } from "../erasure/store.ts";
+import { SETTING_NAMES, SETTINGS, settingOf, timeOf } from "../object/context/replication-meta.ts";
+import { RemoteError } from "../remote/errors.ts";
+import type { Replica } from "../remote/replica.ts";
+import type { PutResult, ReplicaTarget } from "../remote/replica-target.ts";
+import type { PutOptions, ReplicaContent } from "../remote/replica-upload.ts";
+import { editMarks, type KeyContext, noteOf, REMOTE_ID_KEY, UPLOAD_KEY } from "./marks.ts";
+import { openReplica } from "./replica-source.ts";
+import type { TargetLink } from "./target-link.ts";
+
+/** The upload of a larger version is recorded, so that it survives a failure. That costs one commit. */
+const RESUMABLE_BYTES_MIN = 16 * 1024 * 1024;
+
+export interface Transfer extends KeyContext {
+  readonly signal: AbortSignal;
+  readonly link: TargetLink;
+  readonly remote: ReplicaTarget;
+  readonly version: StoredVersion;
+  /** The key's newer versions. Needed for plain S3 only. */
+  readonly newer: readonly StoredVersion[];
+  /** The version, if it is open already. */
+  readonly reader: VersionReader | undefined;
+}
+
+export interface Sent {
+  /**
+   * "present": the target is up to date without new content. "skipped": the version must not go to this target.
+   * "superseded": it was removed or replaced here before anything was sent.
+   */
+  readonly outcome: "stored" | "present" | "skipped" | "superseded";
+  /** The id that plain S3 has assigned. */
+  readonly remoteId?: string | undefined;
+}
+
+/** Throws RemoteError, UnsendableVersion, and errors from reading the version. */
+export async function sendVersion(transfer: Transfer): Promise<Sent> {
+  const { version, remote, link, key, signal } = transfer;
+  const remoteId = remote.kind === "s3" ? noteOf(version, REMOTE_ID_KEY, link.target.arn) : version.versionId;
+  if (version.isPurged) return await sendPurge(transfer, remoteId);
+  const isAtPlainTarget =
+    remote.kind === "s3" && remoteId !== undefined && (await remote.head(key, remoteId, signal)) !== null;
+  if (remote.kind === "s3" && !isAtPlainTarget && (await wouldHideNewer(transfer))) return { outcome: "skipped" };
+  if (version.isDeleteMarker)
+    return isAtPlainTarget
+      ? { outcome: "present" }
+      : sentOf(remote, await remote.putMarker({ ...version, key }, signal));
+  return await sendObject(transfer, isAtPlainTarget ? remoteId : undefined);
+}
+
+async function sendPurge(
+  { version, remote, link, key, signal }: Transfer,
+  remoteId: string | undefined,
+): Promise<Sent> {
+  const uploadId = noteOf(version, UPLOAD_KEY, link.target.arn);
+  if (uploadId !== undefined) await remote.abortUpload(key, uploadId);
+  const holdTimeNs = timeOf(version.metaSys, SETTINGS.legalHold.timeKey);
+  if (remoteId !== undefined)
+    await remote.purge({ key, versionId: remoteId, modTimeNs: version.modTimeNs, holdTimeNs }, signal);
+  return { outcome: "present" };
+}
+
+/** On plain S3 an old version that arrives late would become the latest. */
+async function wouldHideNewer({ newer, remote, link, key, signal }: Transfer): Promise<boolean> {
+  for (const version of newer) {
+    const remoteId = version.isPurged ? undefined : noteOf(version, REMOTE_ID_KEY, link.target.arn);
+    if (remoteId !== undefined && (await remote.head(key, remoteId, signal)) !== null) return true;
+  }
+  return false;
+}
+
+/** `plainId`: the id under which a plain S3 target already has the version. */
+async function sendObject(transfer: Transfer, plainId: string | undefined): Promise<Sent> {
+  const { objects, bucket, key, version, remote, link, signal } = transfer;
+  await using opened =
+    transfer.reader === undefined ? await objects.store.openVersion(bucket.name, key, version.versionId) : null;
+  const reader = transfer.reader ?? opened;
+  if (reader?.version.modTimeNs !== version.modTimeNs) return { outcome: "superseded" };
+  const destination = { ...link.target, kind: remote.kind };
+  using source = await openReplica(objects, { bucket: bucket.name, key }, reader, destination);
+  if (plainId !== undefined) {
+    const copied = await remote.copySettings({ ...source.replica, versionId: plainId }, signal);
+    return { outcome: copied === "copied" ? "present" : "superseded" };
+  }
+  const content: ReplicaContent = (index, sink) => source.write(index, link.metered(sink, signal));
+  const options = putOptions(transfer, source.replica);
+  const hasChanges = SETTING_NAMES.some((name) => settingOf(reader.version, name).timeNs !== version.modTimeNs);
+  const send = (replica: Replica): Promise<PutResult> =>
+    hasChanges && remote.kind !== "s3"
+      ? remote.sendSettings(replica, content, options)
+      : remote.put(replica, content, options);
+  try {
+    return sentOf(remote, await send(source.replica));
+  } catch (error) {
+    // An imported version can have an ETag that only looks like an MD5.
+    if (!(error instanceof RemoteError) || error.s3Code !== "BadDigest" || source.replica.md5 === undefined)
+      throw error;
+    return sentOf(remote, await send({ ...source.replica, md5: undefined }));
+  }
+}
+
+function sentOf({ kind }: ReplicaTarget, { outcome, versionId }: PutResult): Sent {
+  return { outcome, remoteId: kind === "s3" ? versionId : undefined };
+}
+
+function putOptions(transfer: Transfer, { size }: Replica): PutOptions {
+  const { version, link, signal } = transfer;
+  const { arn } = link.target;
+  if (size <= RESUMABLE_BYTES_MIN) return { signal };
+  const onUpload = async (uploadId: string): Promise<void> => {
+    await editMarks(transfer, version.versionId, (marks, now) => {
+      // A null version may have been replaced, and must not resume an upload with the parts of another.
+      if (now.modTimeNs === version.modTimeNs) marks.note(UPLOAD_KEY, arn, uploadId);
+    });
+  };
+  return { signal, uploadId: noteOf(version, UPLOAD_KEY, arn), onUpload };
+}

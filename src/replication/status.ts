@@ -1,0 +1,174 @@
+/** ReplicationStatus answers what operators ask about replication, for the whole deployment, from any node. */
+
+import { z } from "zod";
+import type { Bucket } from "../bucket/catalog.ts";
+import { PEER_TOPIC, type Peers } from "../core/peers.ts";
+import { RpcTopic } from "../core/rpc-topic.ts";
+import { listQueues } from "../erasure/list/outbox-queues.ts";
+import type { Pools } from "../erasure/pools/pools.ts";
+import type { ReplicationFacts } from "../observe/replication-families.ts";
+import { parseQueueName, parseQueuePosition } from "../storage/xl-meta/outbox-queue.ts";
+import type { Clock } from "../sys/clock.ts";
+import { type Backfill, isScanning } from "./backfill.ts";
+import { Amount, addAmounts, addTraffic, Traffic } from "./link-stats.ts";
+import type { Links } from "./links.ts";
+import type { LinkHealth } from "./target-link.ts";
+
+/** Bounds the size of a response between nodes. */
+const REPORTED_MAX = 3_000;
+const HEALTH_MAX_AGE_MS = 5_000;
+const HEALTH_WAIT_MS = 2_000;
+
+const NodeTraffic = z.object({
+  uptimeMs: z.number(),
+  links: z.array(z.object({ bucket: z.string(), arn: z.string(), traffic: Traffic })),
+  received: z.array(z.object({ bucket: z.string(), amount: Amount })),
+});
+export type NodeTraffic = z.infer<typeof NodeTraffic>;
+
+const TRAFFIC = new RpcTopic(PEER_TOPIC.replicationTraffic, {
+  request: z.object({ bucket: z.string().nullable() }),
+  response: NodeTraffic,
+});
+
+/** What one target of one bucket is missing. */
+export interface TargetLag {
+  readonly bucket: string;
+  readonly arn: string;
+  /** Versions, changes of versions and purges that wait to be sent. */
+  readonly pending: Amount;
+  /** Those that the target has refused. */
+  readonly failed: Amount;
+  /** When the oldest pending change was made, in ns since 1970. Null if nothing is pending. */
+  readonly oldestNs: bigint | null;
+}
+
+export interface Lag {
+  /** Targets without a backlog are absent. */
+  readonly targets: readonly TargetLag[];
+  /** False while drives are missing or build their key index. The backlog may then be larger. */
+  readonly isComplete: boolean;
+}
+
+const NOTHING: Amount = { count: 0, bytes: 0 };
+
+/** The entry of `lag` for a target, or one without a backlog. */
+export function lagOf({ targets }: Lag, bucket: string, arn: string): TargetLag {
+  return targets.find((one) => one.bucket === bucket && one.arn === arn) ?? noLag(bucket, arn);
+}
+
+function noLag(bucket: string, arn: string): TargetLag {
+  return { bucket, arn, pending: NOTHING, failed: NOTHING, oldestNs: null };
+}
+
+export interface StatusDeps {
+  readonly pools: Pick<Pools, "allSets">;
+  readonly peers: Peers;
+  readonly clock: Clock;
+  readonly links: Links;
+  readonly backfill: Backfill;
+  /** Replicas that this node has stored, by bucket. */
+  readonly received: ReadonlyMap<string, Amount>;
+}
+
+export class ReplicationStatus {
+  private readonly startedMs: number;
+
+  constructor(private readonly deps: StatusDeps) {
+    this.startedMs = deps.clock.elapsedMs();
+    TRAFFIC.handle(deps.peers, ({ bucket }) => this.ownTraffic(bucket));
+  }
+
+  /** The backlog of one bucket, or of all. It is exact when the drives agree, and too high otherwise. */
+  async lag(bucket: string | null): Promise<Lag> {
+    const { queues, isComplete } = await listQueues(this.deps.pools.allSets, bucket === null ? "" : `${bucket}/`);
+    const targets = new Map<string, TargetLag>();
+    for (const { name, versions: count, bytes, first } of queues) {
+      const { bucket, state, arn } = parseQueueName(name);
+      if (state === "confirmed") continue;
+      const lag = { ...(targets.get(`${bucket}/${arn}`) ?? noLag(bucket, arn)), [state]: { count, bytes } };
+      targets.set(`${bucket}/${arn}`, state === "failed" ? lag : { ...lag, oldestNs: parseQueuePosition(first).dueNs });
+    }
+    return { targets: [...targets.values()], isComplete };
+  }
+
+  /** The age of a target's oldest pending change in ms; 0 if it has none. */
+  ageMs({ oldestNs }: TargetLag): number {
+    return oldestNs === null ? 0 : Math.max(0, this.deps.clock.nowMs() - Number(oldestNs / 1_000_000n));
+  }
+
+  /** True only if the target has confirmed everything that the bucket's rules select. Null stands for all targets. */
+  async isInSync(bucket: Bucket, arn: string | null): Promise<boolean> {
+    const isMeant = (one: { readonly arn: string }): boolean => arn === null || one.arn === arn;
+    // Scans first: one that ends between the two reads has filled the queue by then.
+    if ((await this.deps.backfill.scans(bucket)).filter(isMeant).some(isScanning)) return false;
+    const { targets, isComplete } = await this.lag(bucket.name);
+    return isComplete && !targets.some(isMeant);
+  }
+
+  /** The health of each target of a bucket as this node sees it. Stale ones are probed, with a short timeout. */
+  async health(bucket: Bucket): Promise<ReadonlyMap<string, LinkHealth>> {
+    const links = [...(await this.deps.links.of(bucket))];
+    const timeout = Promise.withResolvers<unknown>();
+    const cancel = this.deps.clock.after(HEALTH_WAIT_MS, () => timeout.resolve(null));
+    await Promise.race([timeout.promise, Promise.allSettled(links.map(([, link]) => link.refresh(HEALTH_MAX_AGE_MS)))]);
+    cancel();
+    return new Map(links.map(([arn, link]) => [arn, link.health]));
+  }
+
+  /** The counters of all nodes that respond. The first entry is this node, whose name is "". */
+  async traffic(bucket: string | null): Promise<(NodeTraffic & { readonly node: string })[]> {
+    const { peers, clock } = this.deps;
+    const responses = await TRAFFIC.broadcast(peers.others, { bucket }, clock);
+    const others = responses.flatMap((one, i) => (one === null ? [] : [{ ...one, node: peers.others[i]?.name ?? "" }]));
+    return [{ ...this.ownTraffic(bucket), node: "" }, ...others];
+  }
+
+  /** For the metrics. `ofAllNodes`: counters are summed over the deployment instead of being this node's. */
+  async facts(ofAllNodes: boolean): Promise<ReplicationFacts> {
+    const { links, backfill } = this.deps;
+    const known = links.known(null);
+    const lag = known.length === 0 ? { targets: [], isComplete: true } : await this.lag(null);
+    const nodes = ofAllNodes ? await this.traffic(null) : [this.ownTraffic(null)];
+    const lags = new Map(lag.targets.map((one) => [`${one.bucket}/${one.arn}`, one]));
+    const sent = Map.groupBy(
+      nodes.flatMap((node) => node.links),
+      ({ bucket, arn }) => `${bucket}/${arn}`,
+    );
+    const received = Map.groupBy(
+      nodes.flatMap((node) => node.received),
+      ({ bucket }) => bucket,
+    );
+    const targets = known.map(({ bucket, target: { arn, endpoint }, health }) => {
+      const own = lags.get(`${bucket}/${arn}`) ?? noLag(bucket, arn);
+      const traffic = addTraffic((sent.get(`${bucket}/${arn}`) ?? []).map((one) => one.traffic));
+      const host = endpoint.origin.replace(/^https?:\/\//, "");
+      return { ...own, ...traffic, ...health, host, ageMs: this.ageMs(own), isScanning: backfill.isScanning(bucket) };
+    });
+    return {
+      targets,
+      isComplete: lag.isComplete,
+      received: [...received].map(([bucket, all]) => ({ bucket, ...addAmounts(all.map(({ amount }) => amount)) })),
+    };
+  }
+
+  private ownTraffic(bucket: string | null): NodeTraffic {
+    const { links, received, clock } = this.deps;
+    return {
+      uptimeMs: clock.elapsedMs() - this.startedMs,
+      links: links
+        .known(bucket)
+        .map((link) => ({
+          bucket: link.bucket,
+          arn: link.target.arn,
+          traffic: link.stats.snapshot(link.busyKeys.size),
+        }))
+        .filter(({ traffic }) => traffic.sent.count + traffic.errors.totals.count + traffic.active > 0)
+        .slice(0, REPORTED_MAX),
+      received: [...received]
+        .filter(([name]) => bucket === null || name === bucket)
+        .slice(0, REPORTED_MAX)
+        .map(([name, amount]) => ({ bucket: name, amount })),
+    };
+  }
+}

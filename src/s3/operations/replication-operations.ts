@@ -1,0 +1,73 @@
+/** Operations on a bucket's replication rules, and MinIO's extensions for status, resync and the permission check. */
+import type { Bucket } from "../../bucket/catalog.ts";
+import { storedReplication, targetArns } from "../../bucket/replication.ts";
+import { replicationRules } from "../../bucket/replication-rules.ts";
+import { putReplication, removeReplication } from "../../object/buckets.ts";
+import { bucketOf } from "../../object/context/context.ts";
+import { type Call, type Reply, reply } from "../call/call.ts";
+import { readXmlRequest } from "../call/request-body.ts";
+import { S3_ERRORS } from "../wire/errors.ts";
+import { WireError } from "../wire/wire-error.ts";
+
+const DOCUMENT_BYTES_MAX = 1024 * 1024;
+const RESET_ID_MAX = 128;
+const HOUR_MS = 3_600_000;
+
+export async function putBucketReplication(call: Call): Promise<Reply> {
+  const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "ReplicationConfiguration");
+  await putReplication(
+    call.objects,
+    call.bucket,
+    (targets) => storedReplication(root, targetArns(targets)),
+    (bucket) => call.replication.checkNewRules(bucket, replicationRules(root)),
+  );
+  return reply(200);
+}
+
+/** Removes the rules together with the remote targets. The status is 200, because MinIO's clients accept no other. */
+export async function deleteBucketReplication(call: Call): Promise<Reply> {
+  await removeReplication(call.objects, call.bucket);
+  return reply(200);
+}
+
+export async function getReplicationMetrics(call: Call): Promise<Reply> {
+  const metrics = await call.replication.metrics(await replicatedBucket(call));
+  return json(call.query.get("replication-metrics") === "2" ? metrics : metrics.currStats);
+}
+
+export async function checkReplication(call: Call): Promise<Reply> {
+  await call.replication.checkStoredRules(await replicatedBucket(call));
+  return reply(200);
+}
+
+export async function startResync(call: Call): Promise<Reply> {
+  const bucket = await replicatedBucket(call);
+  const id = call.query.get("reset-id") || call.objects.rng.uuid();
+  if (id.length > RESET_ID_MAX) throw new WireError("InvalidArgument", "The reset id is too long.");
+  const minAgeMs = minAgeOf(call.query.get("older-than") ?? "");
+  return json(await call.replication.startResync(bucket, { arn: call.query.get("arn") ?? "", id, minAgeMs }));
+}
+
+export async function getResyncStatus(call: Call): Promise<Reply> {
+  return json(await call.replication.resyncStatus(await replicatedBucket(call), call.query.get("arn") ?? ""));
+}
+
+async function replicatedBucket(call: Call): Promise<Bucket> {
+  const bucket = await bucketOf(call.objects, call.bucket);
+  if (call.replication.hasRules(bucket)) return bucket;
+  const code = "ReplicationConfigurationNotFoundError";
+  throw new WireError(code, S3_ERRORS[code].message);
+}
+
+/** Parses a Go duration. mc writes hours as if they were nanoseconds, so `48ns` means two days. */
+function minAgeOf(text: string): number {
+  const units: Readonly<Record<string, number>> = { h: HOUR_MS, m: 60_000, s: 1000, ns: HOUR_MS, µs: 1000 * HOUR_MS };
+  const terms = [...text.matchAll(/(\d{1,9}(?:\.\d{1,9})?)(ns|µs|h|m|s)/gy)];
+  if (terms.map(([term]) => term).join("") !== text)
+    throw new WireError("InvalidArgument", "older-than must be a duration, such as 24h.");
+  return terms.reduce((sum, [, amount, unit = ""]) => sum + Number(amount) * (units[unit] ?? 0), 0);
+}
+
+function json(document: object): Reply {
+  return reply(200, { "Content-Type": "application/json" }, JSON.stringify(document));
+}
