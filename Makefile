@@ -41,6 +41,9 @@ bench: build ## micro benchmarks, then load against a running server
 model: setup ## the model of the protocol: SEEDS=n runs so many (50000), FROM=n begins there, SEED=n tells one run, PLANT=name plants a bug
 	@SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) PLANT='$(PLANT)' bun test/model/main.ts
 
+model-pools: setup ## the model of several pools, with moves and marks: SEEDS=n (50000), SEED=n traces one run, PLANT=name or all
+	@SEED=$(SEED) SEEDS=$(SEEDS) PLANT='$(PLANT)' bun test/model/pools/main.ts
+
 sim: setup ## SEED=n replays one run, SEEDS=n runs so many
 	@scripts/codec.sh && SHERD_SIM_SEED=$(SEED) SHERD_SIM_SEEDS=$(SEEDS) scripts/test-summary.sh test/sim
 
