@@ -2,7 +2,7 @@
 export PATH := $(CURDIR)/.tools/bin:$(CURDIR)/node_modules/.bin:$(PATH)
 # What image and deb are for: amd64 or arm64. Each is built on both.
 ARCH ?= $(if $(filter aarch64 arm64,$(shell uname -m)),arm64,amd64)
-.PHONY: run unit test test-busy check build image deb release packages bench model sim sim-cluster sim-planted fuzz fuzz-native native crash memory memory-limit \
+.PHONY: run unit test test-busy check build image deb release packages bench model model-pools sim sim-cluster sim-planted fuzz fuzz-native native crash memory memory-limit \
 	cluster compat differential interop s3-tests coverage ci setup reference format clean
 
 run: build ## a server on ./data{1...4}; NODES=4: four that are one store, on ports 9000 to 9003
