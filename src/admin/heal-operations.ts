@@ -115,7 +115,7 @@ async function poll(context: AdminContext, path: string, token: string): Promise
 
 function resultOf({ pools }: AdminContext, item: HealItem, resultId: number): JsonObject {
   const { type, bucket, key, versionId, detail, dataShards, sizeBytes } = item;
-  const drives = item.sets.flatMap((number) => pools.allSets[number]?.drives ?? []);
+  const drives = item.sets.flatMap((set) => pools.allSets.find(({ id }) => id === set)?.drives ?? []);
   const shown = (states: readonly string[]): JsonObject => ({
     drives: states.map((state, i) => ({ uuid: "", endpoint: drives[i]?.endpoint ?? "", state })),
   });

@@ -3,7 +3,7 @@
  * the node goes offline and again for each drive that returns later. A node that did not shut down cleanly may not have
  * persisted its last hints, so the drives are also compared.
  */
-import type { Peers } from "../core/peers.ts";
+import { nodeNumbers, type Peers, peerAt } from "../core/peers.ts";
 import type { HintStore } from "../erasure/repair/hint-store.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline } from "../erasure/set/health.ts";
@@ -51,11 +51,12 @@ export class OrphanedHints {
 
   /** Records the offline nodes that precede this one, back to the first that is online. */
   private findOfflinePeers(): void {
-    const { place, others } = this.peers;
+    const numbers = nodeNumbers(this.peers);
+    const own = numbers.indexOf(this.peers.place.number);
     let isHeir = true;
-    for (let back = 1; back < place.count; back++) {
-      const node = (place.number - back + place.count) % place.count;
-      isHeir &&= others[node < place.number ? node : node - 1]?.isConnected !== true;
+    for (let back = 1; back < numbers.length; back++) {
+      const node = numbers.at(own - back) as number;
+      isHeir &&= peerAt(this.peers, node)?.isConnected !== true;
       if (!isHeir) this.absences.delete(node);
       else if (!this.absences.has(node)) this.absences.set(node, { sinceMs: this.clock.elapsedMs(), taken: new Map() });
     }

@@ -3,6 +3,7 @@
  * update waits for that before it stops the next node. The node serves requests before then too (ADR 0051). Afterwards
  * it is unready only while it is partitioned (ADR 0061).
  */
+import type { Pools } from "../erasure/pools/pools.ts";
 import { type ClusterHealth, clusterHealth, isOnline, type SetHealth } from "../erasure/set/health.ts";
 import { RoundWorker } from "../jobs/worker.ts";
 import type { Log } from "../observe/log.ts";
@@ -20,6 +21,8 @@ const TAKEOVER_MS = 60_000;
 
 export interface ReadinessOptions {
   readonly sets: readonly ManagedSet[];
+  /** Its sets are those that requests use. A drained pool, or one that has not joined yet, may be offline. */
+  readonly pools: Pick<Pools, "allSets">;
   readonly reports: HealReports;
   /** Whether the store has other nodes. */
   readonly isShared: boolean;
@@ -61,9 +64,10 @@ export class Readiness {
 
   /** Whether requests that fail on this node for lack of drives may succeed on another one. */
   async isCutOff(): Promise<boolean> {
-    const { sets, reports, isShared } = this.options;
+    const { pools, reports, isShared } = this.options;
     if (!isShared) return false;
-    const own = clusterHealth(sets.map(({ set }) => set));
+    const { allSets } = pools;
+    const own = clusterHealth(allSets);
     if (own.writable) return false;
     if (!own.sets.some(({ readable }) => readable)) return true;
     // Some sets work. If the others fail on every node, taking all nodes out would stop the working ones too.
@@ -78,7 +82,7 @@ export class Readiness {
     const here = abilities(({ online }) => online);
     return received.some(({ drives }) => {
       const offlineIn = (number: number): number =>
-        drives.filter(({ set, isOffline }) => set === number && isOffline).length;
+        drives.filter(({ set, isOffline }) => set === allSets[number]?.id && isOffline).length;
       return abilities((set, number) => set.drives - offlineIn(number)) > here;
     });
   }
@@ -88,16 +92,17 @@ export class Readiness {
    * while a connected node sends no report: it may be starting, with drives that only it knows to be behind.
    */
   async withoutThisNode(): Promise<ClusterHealth> {
-    const { sets, reports } = this.options;
+    const { sets, pools, reports } = this.options;
     const { others, drives } = await reports.survey();
     const isUnknown = others.some(({ peer, report }) => peer.isConnected && report === null);
     const behind = drives.filter(isBehind);
-    const ids = new Set(behind.map(({ set, position }) => sets[set]?.set.drives[position]?.id));
+    const ids = new Set(behind.map(({ set, position }) => this.setWith(set)?.set.drives[position]?.id));
     for (const { bays } of sets) for (const { remote, guard } of bays) if (remote === null) ids.add(guard.id);
-    return clusterHealth(
-      sets.map(({ set }) => set),
-      { without: (id) => isUnknown || ids.has(id) },
-    );
+    return clusterHealth(pools.allSets, { without: (id) => isUnknown || ids.has(id) });
+  }
+
+  private setWith(id: number): ManagedSet | undefined {
+    return this.options.sets.find(({ set }) => set.id === id);
   }
 
   private async wait(end: AbortSignal): Promise<void> {
@@ -137,7 +142,7 @@ export class Readiness {
   /** The reports that show a local drive as lagging. A failed or full drive cannot catch up, and is ignored. */
   private lagging(drives: readonly DriveReport[], nowMs: number): readonly DriveReport[] {
     const own = drives.filter(({ set, position }) => {
-      const bay = this.options.sets[set]?.bays[position];
+      const bay = this.setWith(set)?.bays[position];
       return bay?.remote === null && isOnline(bay.guard) && bay.guard.noSpaceErrors === 0 && !bay.drive?.writeFailure;
     });
     if (own.some(({ isOffline }) => isOffline)) this.offlineMs = nowMs;

@@ -18,10 +18,10 @@ export class SetLeases extends SpreadLeases<ErasureSet> {
   constructor(options: SetLeasesOptions) {
     const { sets, nodesOf } = options;
     const wishes = new Map<ErasureSet, LockWish>();
-    for (const [number, set] of sets.entries()) {
+    for (const set of sets) {
       const nodes = nodesOf(set);
-      const voters = nodes.map((_, i) => nodes[(number + i) % nodes.length] as number);
-      const name = `${SYSTEM_BUCKET}/care/pool-${set.poolIndex}/set-${set.setIndex}`;
+      const voters = nodes.map((_, i) => nodes[(set.setIndex + i) % nodes.length] as number);
+      const name = `${SYSTEM_BUCKET}/care/set-${set.id}`;
       wishes.set(set, { name, purpose: "scanner and scrub", voters });
     }
     super(wishes, options);

@@ -12,9 +12,9 @@ import type { Connection } from "../sys/connection.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import { CommonTime } from "./clock-difference.ts";
 import { DialBack } from "./dial-back.ts";
-import { type Hello, NO_FACTS, type NodeFacts } from "./hello.ts";
+import { type Hello, NO_FACTS, type NodeFacts, type PoolFacts } from "./hello.ts";
 import { dialHost, NodeListener, type PeerOptions } from "./node-connections.ts";
-import { differences, refusalOf } from "./node-facts.ts";
+import { differences, hostIndexAt, matchPools, refusalOf } from "./node-facts.ts";
 import { PeerHandlers } from "./peer-handlers.ts";
 import { type Judgement, PeerNode } from "./peer-node.ts";
 import { RefusalLog } from "./refusal-log.ts";
@@ -63,7 +63,7 @@ export class Cluster implements Peers {
   private readonly reported = new Map<string, string>();
   private found: readonly PeerNode[] = [];
   /** This node's index among the hosts; -1 = it has not found itself yet. */
-  private number = -1;
+  private index = -1;
 
   constructor(private readonly options: ClusterOptions) {
     const { hosts, trust, ownName, facts, rng, clock, log } = options;
@@ -88,10 +88,11 @@ export class Cluster implements Peers {
     );
     this.time = new CommonTime(options.clock);
     this.nodes = hosts.map(
-      ({ name, host, port }) =>
+      ({ name, host, port }, index) =>
         new PeerNode({
           ...options,
           name,
+          index,
           time: this.time,
           target: { host, port, trust },
           ownName: () => this.name,
@@ -131,7 +132,7 @@ export class Cluster implements Peers {
       cancel();
     } while (!isSettled());
     this.found = own();
-    this.number = this.nodes.indexOf(this.found[0] as PeerNode);
+    this.index = this.nodes.indexOf(this.found[0] as PeerNode);
     this.self.facts = { ...this.self.facts, hosts: this.found.map((node) => this.nodes.indexOf(node)) };
     this.listener.greet();
     log.info("local node identified", { names: this.found.map(({ name }) => name).join(" ") });
@@ -150,11 +151,29 @@ export class Cluster implements Peers {
 
   /** The operator's name for this node; "" = it has not found itself yet. */
   get name(): string {
-    return this.nodes[this.number]?.name ?? "";
+    return this.nodes[this.index]?.name ?? "";
   }
   /** The place of this node among the hosts. */
   get place(): { readonly number: number; readonly count: number } {
-    return { number: this.number, count: this.nodes.length };
+    return { number: this.nodes[this.index]?.number ?? -1, count: this.nodes.length };
+  }
+  /** Gives each host the number that the layout has for it. */
+  renumber(numberOf: (name: string) => number): void {
+    for (const node of this.nodes) node.number = numberOf(node.name);
+  }
+  /** The index that another node's arguments give to a pool of this node's arguments; -1 = they do not name it. */
+  poolIndexAt({ remote }: PeerNode, pool: number): number {
+    return matchPools(this.self.facts.pools, remote.facts.pools)[pool] ?? -1;
+  }
+  /** Tells the other nodes which pools they must name, by index. Those that do not will close their connections. */
+  requirePools(areRequired: readonly boolean[]): void {
+    const { facts } = this.self;
+    const pools = facts.pools.map(
+      (pool, i): PoolFacts => ({ ...pool, need: areRequired[i] ? "required" : "optional" }),
+    );
+    if (Bun.deepEquals(pools, facts.pools)) return;
+    this.self.facts = { ...facts, pools };
+    this.listener.greet();
   }
   isSelf(name: string): boolean {
     return this.found.some((node) => node.name === name);
@@ -182,7 +201,7 @@ export class Cluster implements Peers {
 
   get others(): readonly (Peer & PeerNode)[] {
     // A further name of this node stays in the list, as a peer that never responds.
-    return this.nodes.filter((_, number) => number !== this.number);
+    return this.nodes.filter((_, index) => index !== this.index);
   }
   answer(...[topic, handler]: Parameters<Peers["answer"]>): void {
     this.handlers.set(topic, handler);
@@ -202,7 +221,7 @@ export class Cluster implements Peers {
 
   /** The candidates are drawn at random, so that repeated tries reach all nodes. */
   private async findRelay(name: string): Promise<PeerNode | null> {
-    if (this.number < 0 || this.isSelf(name)) return null;
+    if (this.index < 0 || this.isSelf(name)) return null;
     const linked = this.nodes.filter((node) => node.name !== name && node.isDirect);
     const from = Math.floor(this.options.rng.next() * linked.length);
     const candidates = [...linked.slice(from), ...linked.slice(0, from)].slice(0, RELAY_CANDIDATES);
@@ -223,14 +242,16 @@ export class Cluster implements Peers {
   }
 
   /** A stale name or a relay can lead to a genuine node other than the one that was dialled. */
-  private wrongHost({ hosts }: NodeFacts, name: string): string | null {
+  private wrongHost(facts: NodeFacts, name: string): string | null {
     if (this.isSelf(name)) {
       if (!this.isConfirmed(name))
         this.mistake.resolve(`this node identified itself as ${name}, but another node now responds there`);
       return "another node responds under this node's name";
     }
-    if (hosts.length === 0 || hosts.includes(this.nodes.indexOf(this.node(name)))) return null;
-    return `the node at this address identifies itself as ${hosts.map((number) => this.nodes[number]?.name).join(", ")}`;
+    const there = hostIndexAt(this.self.facts, facts, this.nodes.indexOf(this.node(name)));
+    if (facts.hosts.length === 0 || (there !== null && facts.hosts.includes(there))) return null;
+    const taken = this.nodes.filter((_, host) => facts.hosts.includes(hostIndexAt(this.self.facts, facts, host) ?? -1));
+    return `the node at this address identifies itself as ${taken.map((node) => node.name).join(", ") || "another host"}`;
   }
 
   /** A drive is used only at the position that its format names, so a drive in use confirms which host this is. */

@@ -51,6 +51,8 @@ export class RemotePosition implements RemoteBay {
   constructor(
     private readonly node: PeerNode,
     private readonly at: DrivePlace & { readonly endpoint: string },
+    /** The index of the pool in the other node's arguments; -1 = they do not name it. */
+    private readonly poolThere: () => number = () => at.pool,
   ) {}
 
   drive(id: string): Drive {
@@ -58,7 +60,9 @@ export class RemotePosition implements RemoteBay {
   }
 
   async readFormat(): Promise<FormatReading> {
-    const response = await this.node.ask(PEER_TOPIC.readFormat, written(place, this.at));
+    const pool = this.poolThere();
+    if (pool < 0) return { kind: "offline" };
+    const response = await this.node.ask(PEER_TOPIC.readFormat, written(place, { ...this.at, pool }));
     if (!response.ok) return { kind: "offline" };
     try {
       const { kind, format, reason } = readFrom(readResponse, response.value);
@@ -71,7 +75,9 @@ export class RemotePosition implements RemoteBay {
   }
 
   async prepareFormat(format: DriveFormat): Promise<string | null> {
-    const request = written(prepareRequest, { place: this.at, format: serializeFormat(format) });
+    const pool = this.poolThere();
+    if (pool < 0) return "its node does not name this pool";
+    const request = written(prepareRequest, { place: { ...this.at, pool }, format: serializeFormat(format) });
     const response = await this.node.ask(PEER_TOPIC.prepareFormat, request, false);
     if (!response.ok) return response.error.message;
     const why = new TextDecoder().decode(response.value);

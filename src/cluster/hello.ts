@@ -17,6 +17,12 @@ export interface DriveStatus {
 export interface PoolFacts {
   readonly drives: number;
   readonly setSize: number;
+  /** The command-line argument, verbatim. */
+  readonly argument: string;
+  /** The hosts of its drives in the order of the drives, each once, as indexes like those of `NodeFacts.hosts`. */
+  readonly hosts: readonly number[];
+  /** Whether a node may serve without naming the pool. "unknown" until this node has read the layout. */
+  readonly need: "unknown" | "required" | "optional";
 }
 
 export interface NodeFacts {
@@ -30,7 +36,7 @@ export interface NodeFacts {
   readonly version: string;
   /** By the node's own clock. */
   readonly startedMs: number;
-  /** The indices of the hosts that the node believes itself to be. Empty while it does not know. */
+  /** The indices, in its own arguments, of the hosts that the node believes itself to be. Empty until it knows. */
   readonly hosts: readonly number[];
 }
 export const NO_FACTS: NodeFacts = {
@@ -58,6 +64,16 @@ export interface Heartbeat {
 }
 
 const driveState: Shape<DriveState> = oneOf(DRIVE_STATES);
+const poolFacts = record<PoolFacts>(
+  {
+    drives: count,
+    setSize: count,
+    argument: text,
+    hosts: list(count),
+    need: oneOf(["unknown", "required", "optional"]),
+  },
+  { argument: "", hosts: [], need: "unknown" },
+);
 export const heartbeat: Shape<Heartbeat> = record<Heartbeat>({ states: list(driveState), nowMs: count });
 export const hello: Shape<Hello> = record<Hello>({
   version: count,
@@ -65,7 +81,7 @@ export const hello: Shape<Hello> = record<Hello>({
   facts: record<NodeFacts>({
     start: text,
     deployment: text,
-    pools: list(record<PoolFacts>({ drives: count, setSize: count })),
+    pools: list(poolFacts),
     settings: mapOf(text, text),
     version: text,
     startedMs: count,

@@ -1,16 +1,61 @@
 /** Compares the facts that two nodes report about themselves. */
 import type { NodeFacts, PoolFacts } from "./hello.ts";
 
-/** Why a node with these facts cannot be used; null = it can. */
+/**
+ * Why a node with these facts cannot be used; null = it can. During a rolling restart the arguments of two nodes may
+ * differ in pools that have not joined yet or are drained (ADR 0088). A node that lacks any other pool would miss its
+ * keys, so it must not use the drives of a node that knows this.
+ */
 export function refusalOf(own: NodeFacts, other: NodeFacts): string | null {
   if (own.deployment !== "" && other.deployment !== "" && own.deployment !== other.deployment)
     return `its drives belong to deployment ${other.deployment}, the local drives to ${own.deployment}`;
-  const [here, there] = [shapeOf(own.pools), shapeOf(other.pools)];
-  return here === there ? null : `it is configured with ${there}, this node with ${here}`;
+  if (own.pools.length + other.pools.length === 0) return null;
+  const matches = matchPools(own.pools, other.pools);
+  const both = `it is configured with ${describe(other.pools)}, this node with ${describe(own.pools)}`;
+  const differs = (pool: PoolFacts, i: number): boolean =>
+    matches[i] !== -1 && !isSameShape(pool, other.pools[matches[i] as number]);
+  if (matches.every((index) => index === -1) || own.pools.some(differs)) return both;
+  const lacking = other.pools.find(({ need }, index) => need === "required" && !matches.includes(index));
+  if (lacking !== undefined) return `the pool ${lacking.argument} is in use and is missing here: ${both}`;
+  // A node that is the only host takes no precautions against other writers.
+  const isAlone = (pools: readonly PoolFacts[]): boolean => new Set(pools.flatMap(({ hosts }) => hosts)).size === 1;
+  return isAlone(other.pools) && !isAlone(own.pools) ? `it runs without other nodes: ${both}` : null;
 }
 
-function shapeOf(pools: readonly PoolFacts[]): string {
-  const each = pools.map(({ drives, setSize }) => `${drives} drives in sets of ${setSize}`);
+/**
+ * For each pool of `own`, its index in `other`; -1 = that node does not name it. Pools are matched by argument. Hosts
+ * and folders may be spelled differently on each node, so lists that are alike otherwise are matched by position.
+ */
+export function matchPools(own: readonly PoolFacts[], other: readonly PoolFacts[]): number[] {
+  const byArgument = own.map((pool) => other.findIndex(({ argument }) => argument === pool.argument));
+  if (own.length !== other.length || byArgument.some((index, i) => index !== -1 && index !== i)) return byArgument;
+  return own.map((pool, i) => {
+    const isAlike = isSameShape(pool, other[i]) && pool.need !== "optional" && other[i]?.need !== "optional";
+    return isAlike ? i : (byArgument[i] as number);
+  });
+}
+
+/**
+ * The index that the other node gives to the host with the index `host` here. Null: it names none of the host's pools.
+ */
+export function hostIndexAt(own: NodeFacts, other: NodeFacts, host: number): number | null {
+  if (other.pools.every(({ hosts }) => hosts.length === 0)) return host; // an older release, with the same arguments
+  for (const [i, index] of matchPools(own.pools, other.pools).entries()) {
+    const there = other.pools[index]?.hosts[own.pools[i]?.hosts.indexOf(host) ?? -1];
+    if (there !== undefined) return there;
+  }
+  return null;
+}
+
+function isSameShape(one: PoolFacts, other: PoolFacts | undefined): boolean {
+  return one.drives === other?.drives && one.setSize === other.setSize;
+}
+
+function describe(pools: readonly PoolFacts[]): string {
+  const each = pools.map(({ drives, setSize, argument }) => {
+    const shape = `${drives} drives in sets of ${setSize}`;
+    return argument === "" ? shape : `${shape} (${argument})`;
+  });
   return each.length === 0 ? "no drives" : each.join(" and ");
 }
 

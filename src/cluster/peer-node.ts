@@ -40,6 +40,8 @@ export interface Judgement {
 export interface PeerNodeOptions extends DialOptions {
   /** The host as the arguments name it. */
   readonly name: string;
+  /** The index of the host among those of the arguments. */
+  readonly index: number;
   readonly target: UpgradeTarget;
   readonly log: Log;
   readonly time: CommonTime;
@@ -58,6 +60,8 @@ export interface PeerNodeOptions extends DialOptions {
 
 export class PeerNode implements Peer {
   readonly remote: RemoteNode;
+  /** The index of the host, until the layout has been read. */
+  number: number;
   /** The last attempt to dial led to this node. */
   isSelf = false;
   private metSelf = false;
@@ -72,6 +76,7 @@ export class PeerNode implements Peer {
   private pauseMs: number = REDIAL_MS.min;
 
   constructor(private readonly options: PeerNodeOptions) {
+    this.number = options.index;
     const judge = (hello: Hello): string | null => {
       const { isSelf, refusal } = options.judge(hello, options.name);
       this.metSelf ||= isSelf;

@@ -91,9 +91,11 @@ export class QuorumLocks implements NodeLocks {
 
   async list(): Promise<readonly GrantedLock[]> {
     const { others, place } = this.peers;
-    const lists = (await LIST.broadcast(others, {}, this.clock)).toSpliced(place.number, 0, this.table.grants());
+    const answers = await LIST.broadcast(others, {}, this.clock);
+    const lists = others.map(({ number }, i) => ({ voter: number, grants: answers[i] }));
+    lists.push({ voter: place.number, grants: this.table.grants() });
     const found = new Map<string, GrantedLock>();
-    for (const [voter, grants] of lists.entries())
+    for (const { voter, grants } of lists.sort((a, b) => a.voter - b.voter))
       for (const grant of grants ?? []) {
         const { ageMs = 0, grantedBy = [] } = found.get(grant.id) ?? {};
         found.set(grant.id, { ...grant, ageMs: Math.max(ageMs, grant.ageMs), grantedBy: [...grantedBy, voter] });

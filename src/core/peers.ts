@@ -36,6 +36,8 @@ export const PEER_TOPIC = {
   replicationTraffic: 31,
   /** Does the node have a working direct link to the named host? */
   reaches: 40,
+  /** Which pools does the node name, and which does it read? */
+  poolMembership: 50,
 } as const;
 export type PeerTopic = (typeof PEER_TOPIC)[keyof typeof PEER_TOPIC];
 
@@ -44,13 +46,15 @@ export const REQUEST_BYTES_MAX = 1024 * 1024;
 export interface Peer {
   /** The host and port by which the operator named the node. */
   readonly name: string;
+  /** It stays the same when pools are added or removed, so the numbers of a store may have gaps. */
+  readonly number: number;
   readonly isConnected: boolean;
   /** Sends a request. Fails if the connection is lost, the peer does not know the topic, or the request times out. */
   ask(topic: PeerTopic, request: Uint8Array): Promise<Outcome<Uint8Array>>;
 }
 
 export interface Peers {
-  /** This node's number, from 0, and the cluster size. `others` is in node order. */
+  /** The number of this node (see `Peer.number`), and how many nodes there are. */
   readonly place: { readonly number: number; readonly count: number };
   /** All other nodes, including offline ones. */
   readonly others: readonly Peer[];
@@ -61,8 +65,13 @@ export interface Peers {
 }
 
 /** The node with this number. Null for this node, and for a number that no node has. */
-export function peerAt({ place, others }: Peers, node: number): Peer | null {
-  return node === place.number ? null : (others[node < place.number ? node : node - 1] ?? null);
+export function peerAt({ others }: Peers, node: number): Peer | null {
+  return others.find(({ number }) => number === node) ?? null;
+}
+
+/** The numbers of all nodes, this one included, in ascending order. */
+export function nodeNumbers({ place, others }: Peers): number[] {
+  return [place.number, ...others.map(({ number }) => number)].sort((a, b) => a - b);
 }
 
 /** The peers of a single node. */

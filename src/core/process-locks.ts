@@ -9,6 +9,8 @@ export interface ProcessLocks extends Locks {
   /** Acquires the name if it is free, or returns null. */
   take(name: string): Lease | null;
   isHeld(name: string): boolean;
+  /** Resolves when those who hold a name now have released it. */
+  released(): Promise<void>;
   /** Number of held names. */
   readonly size: number;
 }
@@ -59,6 +61,10 @@ class KeyLock implements ProcessLocks {
     if (waiting === null) this.held.set(name, [resolve]);
     else waiting.push(resolve);
     return promise;
+  }
+
+  async released(): Promise<void> {
+    await Promise.all([...this.held.keys()].map(async (name) => (await this.wait(name))[Symbol.dispose]()));
   }
 
   get size(): number {

@@ -34,6 +34,8 @@ export interface JobKind {
 }
 
 export interface RunnerDeps {
+  /** False for the sets of a pool that has not joined yet or is drained: no job runs there. Default: true. */
+  readonly isInUse?: (set: ErasureSet) => boolean;
   /** A signal that aborts when this node loses the set's lease. Null: it does not hold the lease now. */
   readonly lease: (set: ErasureSet) => AbortSignal | null;
   /** A view of the clock whose long turns are reported under the name of the job. */
@@ -129,7 +131,7 @@ export class SetLoop<J extends Job> {
     const lease = this.kind.scope === "leased" ? this.deps.lease(this.job.set) : NEVER;
     if (this.lease?.aborted === true) this.status = null; // another node may have moved the cursor
     this.lease = lease;
-    if (lease === null) return;
+    if (lease === null || this.deps.isInUse?.(this.job.set) === false) return;
     try {
       await this.work(lease === NEVER ? stop : AbortSignal.any([lease, stop]));
     } catch (error) {

@@ -38,9 +38,10 @@ export class SpreadLeases<Key> {
     wishes: ReadonlyMap<Key, LockWish>,
     private readonly deps: SpreadLeasesDeps,
   ) {
+    // One more check at first: a claim that came before this node listened is repeated only after a while.
     for (const [key, wish] of wishes)
       if (wish.voters.includes(deps.peers.place.number))
-        this.shards.set(key, { wish, claim: null, isHeld: false, freeChecks: 0 });
+        this.shards.set(key, { wish, claim: null, isHeld: false, freeChecks: -1 });
   }
 
   /** A signal that aborts when this node loses the lease. Null if it does not hold it now. */

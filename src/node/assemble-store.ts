@@ -4,7 +4,7 @@
  */
 import { HealQueue } from "../background/heal/heal-queue.ts";
 import { repairKey } from "../background/heal/repair-key.ts";
-import { ManagedSet } from "../background/managed-set.ts";
+import type { ManagedSet } from "../background/managed-set.ts";
 import { QuorumLocks } from "../cluster/quorum-locks.ts";
 import type { Codec } from "../codec/native.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
@@ -15,16 +15,13 @@ import { BlockPool } from "../core/memory/block-pool.ts";
 import { SlowSenders } from "../core/memory/slow-senders.ts";
 import { SpareBuffers } from "../core/memory/spare-buffers.ts";
 import { messageOf } from "../core/message-of.ts";
-import { NO_PEERS, type Peers } from "../core/peers.ts";
-import { QuorumError } from "../core/quorum-error.ts";
-import { ChangeRegister, registerPaths } from "../erasure/pools/change-register.ts";
-import { KnownLayout } from "../erasure/pools/layout.ts";
-import { LayoutStore, poolAlone } from "../erasure/pools/layout-store.ts";
-import type { Pool } from "../erasure/pools/pool-layout.ts";
-import { awayPools } from "../erasure/pools/pool-meta.ts";
-import { type Reports, readReports } from "../erasure/pools/pool-report.ts";
-import { Pools } from "../erasure/pools/pools.ts";
-import { resolveAll } from "../erasure/protocol/resolve-doubt.ts";
+import { NO_PEERS, nodeNumbers, type Peers } from "../core/peers.ts";
+import { ChangeRegister, registerPools } from "../erasure/pools/change-register.ts";
+import { entryOf, isRequired } from "../erasure/pools/layout.ts";
+import { LayoutStore } from "../erasure/pools/layout-store.ts";
+import { PoolMembership } from "../erasure/pools/membership.ts";
+import type { Reports } from "../erasure/pools/pool-report.ts";
+import type { Pools } from "../erasure/pools/pools.ts";
 import { BackgroundWork } from "../erasure/set/background-work.ts";
 import type { DamageReport, DamageSink } from "../erasure/set/damage.ts";
 import { DigestLanes } from "../erasure/set/digest-lanes.ts";
@@ -33,7 +30,6 @@ import { type NodePlace, Stamps } from "../erasure/set/stamps.ts";
 import type { Log } from "../observe/log.ts";
 import { closeBays, stopBays } from "../storage/bay/drive-bay.ts";
 import { flushDrives } from "../storage/bay/flush-drives.ts";
-import { type OpenedPool, openPool, StartError } from "../storage/bay/open-pool.ts";
 import type { DriveDeps, OtherNodes } from "../storage/bay/use-drive.ts";
 import type { Drive } from "../storage/drive/drive.ts";
 import { GroupSyncs } from "../storage/files/group-syncs.ts";
@@ -41,7 +37,7 @@ import type { LocalDrive } from "../storage/local/local-drive.ts";
 import { MetaCopier } from "../storage/local/meta-copier.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { SharedDisk } from "../sys/disk.ts";
-import { inspectPools, refuseWithout, type SeenLayout } from "./seen-pools.ts";
+import { type ClusterHosts, openPools, whenPossible } from "./open-pools.ts";
 
 /** The store's dependencies. */
 export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
@@ -61,11 +57,10 @@ export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
   readonly peers?: Peers;
   /** The numbers of the nodes that have these drives. Default: all nodes. */
   readonly nodesWith?: (endpoints: readonly string[]) => readonly number[];
-  /**
-   * Called with a pool's sets before anything is read from them. Exposes the local drives to peers, and resolves when
-   * enough remote drives are online.
-   */
-  readonly meet?: (deploymentId: string, sets: readonly ErasureSet[], own: readonly Drive[]) => Promise<void>;
+  /** The connections to the peers. Without it, node numbers are fixed and drives are exposed by other means. */
+  readonly hosts?: ClusterHosts;
+  /** Called with the sets that requests will use, before anything is written to them. Waits for enough drives. */
+  readonly meet?: (sets: readonly ErasureSet[]) => Promise<void>;
   /** Whether to refuse drives without a deployment, instead of formatting them. Default: no. */
   readonly refusesNew?: boolean;
   /** Makes the path of an endpoint absolute. */
@@ -105,6 +100,7 @@ export interface AssembledStore {
   readonly peers: Peers;
   readonly register: ChangeRegister;
   readonly layoutStore: LayoutStore;
+  readonly membership: PoolMembership;
   readonly nodeLocks: QuorumLocks;
   /** The numbers of the nodes that have drives of the set. */
   readonly nodesOf: (set: ErasureSet) => readonly number[];
@@ -131,13 +127,8 @@ export async function assembleStore(
   const syncs = new GroupSyncs(disk);
   const driveDeps: DriveDeps = { ...deps, syncs, warn: (message) => log.warn("drive", { message }) };
   const returns = new Emitter();
-  const seen = await inspectPools(layouts, {
-    native: disk,
-    deps: driveDeps,
-    absolute: deps.absolute,
-    refusesNew: deps.refusesNew === true,
-  });
-  const { pools, sets, reports } = await openPools(seen, { deps, settings, resources, driveDeps, background, returns });
+  const opening = { deps, settings, resources, driveDeps, background, returns };
+  const { pools, sets, reports, isFirstStart } = await openPools(layouts, opening);
   healQueue.start(healerOf(pools, log));
   const bays = sets.flatMap((one) => one.bays);
   const drives = (): LocalDrive[] => bays.flatMap(({ drive }) => (drive === null ? [] : [drive]));
@@ -145,11 +136,13 @@ export async function assembleStore(
   const peers = deps.peers ?? NO_PEERS;
   const nodeLocks = new QuorumLocks(peers, clock, deps.rng);
   const nodesOf = (set: ErasureSet): readonly number[] =>
-    deps.nodesWith?.(set.drives.flatMap((drive) => drive?.endpoint ?? [])) ??
-    Array.from({ length: peers.place.count }, (_, node) => node);
+    deps.nodesWith?.(set.drives.flatMap((drive) => drive?.endpoint ?? [])) ?? nodeNumbers(peers);
   if (pools.isShared)
     for (const set of pools.everySet) set.contended = new ContendedKeys(nodeLocks, nodesOf(set), clock);
   const { register, layoutStore } = await startDocuments(pools, reports, deps);
+  const membership = new PoolMembership({ pools, layoutStore, peers, nodesOf, clock, log });
+  await membership.start();
+  await awaitOwnPools({ pools, membership, sets, isFirstStart }, deps.others);
   return {
     pools,
     layouts,
@@ -162,6 +155,7 @@ export async function assembleStore(
     peers,
     register,
     layoutStore,
+    membership,
     nodeLocks,
     nodesOf,
     drives,
@@ -170,6 +164,7 @@ export async function assembleStore(
       return await flushDrives(drives());
     },
     close: async () => {
+      await membership.stop();
       await layoutStore.stop();
       await register.stop();
       nodeLocks.stop();
@@ -194,12 +189,39 @@ async function startDocuments(
   deps: StoreDeps,
 ): Promise<Pick<AssembledStore, "register" | "layoutStore">> {
   const { peers = NO_PEERS, clock, log } = deps;
-  const register = new ChangeRegister({ documents: pools, peers, clock, log, paths: registerPaths(pools) });
+  const register = new ChangeRegister({ pools: registerPools(pools), peers, clock, log });
   const layoutStore = new LayoutStore({ pools, register, clock, log });
   await whenPossible(() => layoutStore.open(reports), deps.others);
   await register.start();
   layoutStore.start();
+  const requirePools = (): void => {
+    const entries = pools.options.pools.map((pool) => entryOf(pools.layout.current, pool));
+    deps.hosts?.requirePools(
+      entries.map((entry) => (entry === undefined ? layoutStore.current.pools.length === 0 : isRequired(entry))),
+    );
+  };
+  requirePools();
+  pools.layout.changes.listen(requirePools);
   return { register, layoutStore };
+}
+
+/**
+ * A node that has drives only in new pools does not serve until they are open: the nodes that have not been restarted
+ * yet refuse it, so its requests could fail. At the very first start all pools are awaited.
+ */
+async function awaitOwnPools(
+  {
+    pools,
+    membership,
+    sets,
+    isFirstStart,
+  }: Pick<AssembledStore, "pools" | "membership" | "sets"> & { isFirstStart: boolean },
+  others: OtherNodes | undefined,
+): Promise<void> {
+  const own = sets.filter(({ bays }) => bays.some(({ remote }) => remote === null)).map(({ set }) => pools.poolOf(set));
+  const mustWait = (): boolean => isFirstStart || own.every((pool) => membership.newPools.includes(pool));
+  while (others !== undefined && membership.newPools.length > 0 && mustWait())
+    await others.wait("a new pool opens when every node has been restarted with it");
 }
 
 /** Warns about in-doubt writes. They stay in the commit log, where MinIO would not see them. */
@@ -248,113 +270,6 @@ function resourcesOf(
 function stampClock({ peers, clock, time }: StoreDeps): Pick<Clock, "nowNs" | "nowMs"> {
   const source = peers?.time ?? clock;
   return time === undefined ? source : { nowMs: () => source.nowMs(), nowNs: () => time.stampNs(source.nowNs()) };
-}
-
-interface Shared {
-  readonly deps: StoreDeps;
-  readonly settings: StoreSettings;
-  readonly resources: SetResources;
-  readonly driveDeps: DriveDeps;
-  readonly background: BackgroundWork;
-  readonly returns: Emitter;
-}
-
-/** Opens formatted pools before new ones: a formatted pool names the pools that the deployment has. */
-async function openPools(
-  seen: readonly SeenLayout[],
-  shared: Shared,
-): Promise<{ readonly pools: Pools; readonly sets: readonly ManagedSet[]; readonly reports: Reports }> {
-  const { background, deps } = shared;
-  const { log, acceptLoss } = deps;
-  const opened: Pool[] = [];
-  const all: ManagedSet[] = [];
-  let deploymentId: string | null = null;
-  const open = async (some: readonly SeenLayout[]): Promise<void> => {
-    for (const { layout, places, pool: found } of some) {
-      const pool: OpenedPool = await openPool({ ...places, deploymentId }, found);
-      deploymentId = pool.format.deploymentId;
-      const kept = setsOf(pool, opened.length, layout, shared);
-      const sets = kept.map(({ set }) => set);
-      const own = kept.flatMap(({ bays }) => bays).filter(({ remote }) => remote === null);
-      await deps.meet?.(
-        deploymentId,
-        sets,
-        own.map(({ guard }) => guard),
-      );
-      for (const one of kept) await one.hintStore.open();
-      for (const set of sets) {
-        const { decided, waiting } = await resolveAll(set);
-        if (decided > 0 || waiting.length > 0)
-          log.info("in-doubt writes recovered", { decided, waiting: waiting.length });
-      }
-      for (const one of kept) one.trustReplacedDrives();
-      all.push(...kept);
-      const id = pool.format.sets[0]?.[0] ?? "";
-      opened.push({ id, argument: layout.argument, sets, placement: pool.format.distribution });
-    }
-  };
-  const formatted = seen.filter(({ pool }) => pool.verdict.kind === "ready");
-  await open(formatted);
-  const each = opened.map((pool) => poolAlone({ deploymentId: deploymentId ?? "", background }, pool));
-  const reports = await whenPossible(() => reportsAtStart(each, seen.length, log), deps.others);
-  if (acceptLoss !== true) refuseWithout(awayPools(reports.pools, argumentsOf(formatted)));
-  await open(seen.slice(formatted.length));
-  const layout = new KnownLayout(reports.layout ?? undefined);
-  if (opened.every((pool) => layout.stateOf(pool) === "drained"))
-    throw new StartError(
-      "PoolAway",
-      "every pool of the command line is drained: name the pools that took their objects",
-    );
-  const pools = new Pools({ deploymentId: deploymentId ?? "", background, pools: opened, layout });
-  pools.linkSets();
-  return { pools, sets: all, reports };
-}
-
-/** Throws QuorumError if the command line names several pools, one cannot read pool.bin, and no other has it. */
-async function reportsAtStart(each: readonly Pools[], poolCount: number, log: Log): Promise<Reports> {
-  const reports = await readReports(each);
-  if (reports.failure === null) return reports;
-  // A single pool cannot be drained. Of several, each has a copy, so a lost set of one need not stop the start.
-  if (poolCount > 1 && reports.pools.length === 0) throw reports.failure;
-  log.warn("pool.bin cannot be read", { message: reports.failure.message });
-  return reports;
-}
-
-/** In a cluster, retries `work` until it no longer fails for lack of a quorum. */
-async function whenPossible<T>(work: () => Promise<T>, others: OtherNodes | undefined): Promise<T> {
-  for (;;) {
-    try {
-      return await work();
-    } catch (error) {
-      if (others === undefined || !(error instanceof QuorumError)) throw error;
-      await others.wait(error.message);
-    }
-  }
-}
-
-function setsOf(pool: OpenedPool, poolIndex: number, layout: PoolLayout, shared: Shared): ManagedSet[] {
-  const { endpoints, setSize, setCount } = layout;
-  const { driveDeps, resources, background, returns, settings, deps } = shared;
-  const { format, replaced } = pool;
-  const onState = (endpoint: string, state: string): void => {
-    deps.log.warn("drive state", { endpoint, state });
-    if (state === "ok") returns.emit();
-  };
-  const places = pool.places.map((place, position) => {
-    const isReplaced = replaced.includes(position);
-    return { place, position, endpoints, format, isReplaced, deps: driveDeps, onState };
-  });
-  const { standardParity, reducedParity, hintBytesMax } = settings;
-  const { log, seenAs } = deps;
-  return Array.from({ length: setCount }, (_, setIndex) => {
-    const bays = places.slice(setIndex * setSize, (setIndex + 1) * setSize);
-    const shape = { poolIndex, setIndex, bays, standardParity, reducedParity };
-    return new ManagedSet({ ...shape, resources, background, log, hintBytesMax, seenAs });
-  });
-}
-
-function argumentsOf(seen: readonly SeenLayout[]): string[] {
-  return seen.map(({ layout }) => layout.argument);
 }
 
 /** Heals the key of a damage report. The function returns how many drives were repaired. */

@@ -5,7 +5,7 @@ import { type ClusterKeys, clusterKey, ProcessKey } from "../cluster/proof.ts";
 import type { Codec } from "../codec/native.ts";
 import { NativeRecordCiphers } from "../codec/record-cipher.ts";
 import { EndpointsError, layoutPools, type PoolLayout } from "../config/endpoints.ts";
-import { nodeEndpoints } from "../config/node-endpoints.ts";
+import { type NodeEndpoints, nodeEndpoints } from "../config/node-endpoints.ts";
 import type { ServerOptions } from "../config/options.ts";
 import { storageClassesOf } from "../config/storage-class.ts";
 import { VERSION } from "../config/version.ts";
@@ -54,7 +54,7 @@ export async function peerNodesOf(
     ciphers: new NativeRecordCiphers(deps.codec),
     hostOfDrive: (endpoint) => nodes.hostOf(endpoint).name,
     room: new SpareBuffers(),
-    facts: factsOf(options, layouts),
+    facts: factsOf(options, layouts, nodes),
     trust: nodes.isTls ? deps.trust : null,
   });
 }
@@ -69,6 +69,7 @@ async function keysOf({ clusterSecret, rootUser, rootPassword }: ServerOptions):
 function factsOf(
   options: ServerOptions,
   layouts: readonly PoolLayout[],
+  { hosts, hostOf }: NodeEndpoints,
 ): Pick<NodeFacts, "pools" | "settings" | "version"> {
   const { standardParity, reducedParity } = storageClassesOf(
     layouts.map(({ setSize }) => setSize),
@@ -77,7 +78,13 @@ function factsOf(
   const masterKey = options.kesKeyName ?? options.vaultKeyName ?? options.kmsSecretKey?.split(":")[0] ?? "none";
   return {
     version: VERSION,
-    pools: layouts.map(({ setSize, setCount }) => ({ drives: setSize * setCount, setSize })),
+    pools: layouts.map(({ argument, endpoints, setSize }) => ({
+      drives: endpoints.length,
+      setSize,
+      argument,
+      hosts: [...new Set(endpoints.map((endpoint) => hosts.indexOf(hostOf(endpoint))))],
+      need: "unknown",
+    })),
     settings: new Map([
       ["drives", layouts.map(({ argument }) => argument).join(" ")],
       ["storage classes", `EC:${standardParity}, reduced EC:${reducedParity}`],

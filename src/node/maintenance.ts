@@ -56,6 +56,7 @@ export class Maintenance {
     this.jobs = new MaintenanceJobs({
       sets,
       lease: (set) => this.leases.of(set),
+      isInUse: (set) => pools.allSets.includes(set),
       locks,
       clockOf,
       log,
@@ -66,10 +67,15 @@ export class Maintenance {
     });
     const { jobs } = this;
     const isReady = (): boolean => this.readiness.isReady;
-    this.reports = new HealReports({ pools, sets, queue, jobs, isReady, peers, clock });
-    this.readiness = new Readiness({ sets, reports: this.reports, isShared: pools.isShared, clock, log });
+    this.reports = new HealReports({ pools, sets, nodesOf: store.nodesOf, queue, jobs, isReady, peers, clock });
+    this.readiness = new Readiness({ sets, pools, reports: this.reports, isShared: pools.isShared, clock, log });
     this.heals = new HealSequences({ store: pools, peers, clock, rng: store.resources.rng, log });
     this.leases.gains.listen(() => jobs.leaseGained());
+    let { allSets } = pools;
+    pools.layout.changes.listen(() => {
+      if (pools.allSets.length > allSets.length) jobs.driveReturned();
+      allSets = pools.allSets;
+    });
     queue.overflows.listen(() => jobs.scanner.wake("forced"));
     returns.listen(() => jobs.driveReturned());
     REPLAY_HINTS.handle(peers, () => {

@@ -147,8 +147,8 @@ async function openOwned(
     owners,
     ...(peerNodes === null ? {} : clusterDeps(peerNodes)),
     time: keeper.time,
-    async meet(deploymentId, sets, own) {
-      await peerNodes?.meet(deploymentId, sets, own);
+    async meet(sets) {
+      await peerNodes?.meet(sets);
       await keeper.load(sets);
     },
     allowRootDrive: options.allowRootDrive,
@@ -177,10 +177,11 @@ async function openOwned(
   return { ...store, codec, native, owners, time: keeper.time, close };
 }
 
-function clusterDeps(peerNodes: PeerNodes): Pick<StoreDeps, "others" | "peers" | "node" | "nodesWith"> {
+function clusterDeps(peerNodes: PeerNodes): Pick<StoreDeps, "others" | "hosts" | "peers" | "node" | "nodesWith"> {
   const { cluster } = peerNodes;
   return {
     others: peerNodes,
+    hosts: peerNodes,
     peers: cluster,
     node: cluster.place,
     nodesWith: (endpoints) => peerNodes.nodesWith(endpoints),

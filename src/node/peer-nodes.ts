@@ -22,7 +22,7 @@ const POLL_MS = { format: 250, drives: 50 } as const;
 const LOG_AFTER_MS = 2_000;
 /** Once there is a read quorum, how long to keep waiting for connected peers that are still starting. */
 const GRACE_MS = 5_000;
-/** How long to wait for a set without a read quorum if another set of its pool has one (ADR 0070). */
+/** How long to wait for a set without a read quorum if another set has one (ADR 0070). */
 const LOST_SET_MS = 30_000;
 
 export interface PeerNodesOptions extends ClusterOptions {
@@ -94,11 +94,13 @@ export class PeerNodes implements OtherNodes, NodesSeen {
 
   /** Returns the node number of each host of these drives. A node with several host names appears once per name. */
   nodesWith(drives: readonly string[]): readonly number[] {
-    const { cluster, options } = this;
-    const names = new Set(drives.map((endpoint) => options.endpoints.hostOf(endpoint).name));
-    return options.hosts.flatMap(({ name }, number) =>
-      names.has(name) ? [cluster.isSelf(name) ? cluster.place.number : number] : [],
-    );
+    const { cluster } = this;
+    return this.hostsOf(drives).map((name) => (cluster.isSelf(name) ? cluster.place : cluster.node(name)).number);
+  }
+
+  /** The names of the hosts of these drives, each once, in the order of the drives. */
+  hostsOf(drives: readonly string[]): readonly string[] {
+    return [...new Set(drives.map((endpoint) => this.options.endpoints.hostOf(endpoint).name))];
   }
 
   // ---- what `mc admin info` shows
@@ -116,7 +118,8 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   remote(endpoint: string): RemoteBay | null {
     if (this.isOwn(endpoint)) return null;
     const node = this.cluster.node(this.options.endpoints.hostOf(endpoint).name);
-    return new RemotePosition(node, { ...(this.places.get(endpoint) as DrivePlace), endpoint });
+    const place = this.places.get(endpoint) as DrivePlace;
+    return new RemotePosition(node, { ...place, endpoint }, () => this.cluster.poolIndexAt(node, place.pool));
   }
 
   async wait(why: string): Promise<void> {
@@ -148,14 +151,25 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     });
   }
 
-  /**
-   * Exposes the local drives to peers, and waits for a read quorum. Then waits briefly for peers that are still
-   * starting and for a write quorum (ADR 0065).
-   */
-  async meet(deploymentId: string, sets: readonly ErasureSet[], own: readonly Drive[]): Promise<void> {
-    const { clock } = this.options;
+  // ---- ClusterHosts
+
+  serve(deploymentId: string, own: readonly Drive[]): void {
     this.cluster.belongsTo(deploymentId);
     this.cluster.serve(own);
+  }
+  renumber(numbers: ReadonlyMap<string, number>): void {
+    this.cluster.renumber((name) => numbers.get(name) as number);
+  }
+  requirePools(areRequired: readonly boolean[]): void {
+    this.cluster.requirePools(areRequired);
+  }
+
+  /**
+   * Waits for a read quorum. Then waits briefly for peers that are still starting and for a write quorum
+   * (ADR 0065).
+   */
+  async meet(sets: readonly ErasureSet[]): Promise<void> {
+    const { clock } = this.options;
     let readableMs: number | null = null;
     let partlyReadableMs: number | null = null;
     for (;;) {

@@ -3,6 +3,9 @@
  * new pool. Formatting them, or starting without the pool, would hide the pool's objects.
  */
 import type { PoolLayout } from "../config/endpoints.ts";
+import { isRequired, type PoolName } from "../erasure/pools/layout.ts";
+import { awayPools } from "../erasure/pools/pool-meta.ts";
+import type { Reports } from "../erasure/pools/pool-report.ts";
 import { nestedPaths } from "../storage/bay/nested-drives.ts";
 import { inspectPool, type OpenPoolOptions, type SeenPool, StartError } from "../storage/bay/open-pool.ts";
 import type { DriveDeps } from "../storage/bay/use-drive.ts";
@@ -14,59 +17,85 @@ export interface SeenLayout {
   readonly pool: SeenPool;
 }
 
+export interface InspectDeps {
+  readonly native: SharedDisk;
+  readonly deps: DriveDeps;
+  readonly absolute: (path: string) => string;
+}
+
+export function placesOf({ endpoints, setSize }: PoolLayout, by: InspectDeps): SeenLayout["places"] {
+  return { ...by.deps, endpoints, paths: endpoints.map(by.absolute), setSize, disk: by.native };
+}
+
 /**
- * Returns the pools in argument order. Throws StartError if a new pool precedes a formatted one, or if one drive of a
- * new pool is nested in another. With `refusesNew`, any new pool is an error.
+ * Returns the pools of a single node in the order of the arguments. Throws StartError if a new pool stands before a
+ * formatted one, or if drives of a new pool lie inside of each other. `refusesNew`: also if there is a new pool.
  */
 export async function inspectPools(
   layouts: readonly PoolLayout[],
-  by: {
-    readonly native: SharedDisk;
-    readonly deps: DriveDeps;
-    readonly absolute: (path: string) => string;
-    readonly refusesNew: boolean;
-  },
+  by: InspectDeps & { readonly refusesNew: boolean },
 ): Promise<readonly SeenLayout[]> {
   const seen: SeenLayout[] = [];
   for (const layout of layouts) {
-    const { endpoints, setSize } = layout;
-    const places = { ...by.deps, endpoints, paths: endpoints.map(by.absolute), setSize, disk: by.native };
+    const places = placesOf(layout, by);
     seen.push({ layout, places, pool: await inspectPool(places) });
   }
   const isNew = ({ pool }: SeenLayout): boolean => pool.verdict.kind === "fresh";
   const first = seen.find(isNew);
-  if (first !== undefined && by.refusesNew)
+  if (first === undefined) return seen;
+  if (by.refusesNew)
     throw new StartError(
       "NotMounted",
       `there is no deployment in ${first.layout.argument}: is the path right, and are the drives mounted? ` +
         "Nothing was written",
     );
-  const nested = first === undefined ? null : nestedPaths(seen.flatMap(ownPaths));
+  refuseNested(seen);
+  const later = seen.slice(seen.indexOf(first)).find((one) => !isNew(one));
+  if (later !== undefined) throw newBeforeFormatted(first.layout, later.layout);
+  return seen;
+}
+
+/** Throws StartError if a drive of this node lies inside of another. */
+export function refuseNested(pools: readonly Pick<SeenLayout, "places">[]): void {
+  const own = pools.flatMap(({ places: { paths, endpoints, others } }) =>
+    paths.filter((_, i) => (others?.remote(endpoints[i] as string) ?? null) === null),
+  );
+  const nested = nestedPaths(own);
   if (nested !== null)
     throw new StartError("SameDriveTwice", `${nested[1]} is inside ${nested[0]}: a drive must not contain another`);
-  const later = first === undefined ? undefined : seen.slice(seen.indexOf(first)).find((one) => !isNew(one));
-  if (first === undefined || later === undefined) return seen;
-  throw new StartError(
+}
+
+export function newBeforeFormatted(empty: PoolLayout, later: PoolLayout): StartError {
+  return new StartError(
     "PoolAway",
-    `${first.layout.argument} is not formatted, but ${later.layout.argument}, which follows it, is. ` +
-      "Nothing was written. " +
-      `If the drives of ${first.layout.argument} are not mounted, mount them and start again. ` +
-      "If it is a new pool, name it after the existing ones",
+    `${empty.argument} is not formatted, but ${later.argument}, which follows it, is. Nothing was written. ` +
+      `If the drives of ${empty.argument} are not mounted, mount them and start again. ` +
+      "If it is a new pool, name it after the existing ones. If it was drained and deleted, remove its argument",
   );
 }
 
-function ownPaths({ places: { paths, endpoints, others } }: SeenLayout): readonly string[] {
-  return paths.filter((_, i) => (others?.remote(endpoints[i] as string) ?? null) === null);
+/** The arguments of the pools that may hold objects and are not among `found`. */
+export function missingPools({ layout, pools }: Reports, found: readonly PoolName[]): readonly string[] {
+  if (layout === null)
+    return awayPools(
+      pools,
+      found.filter(({ isNew }) => isNew !== true).map(({ argument }) => argument),
+    );
+  const missing = layout.pools.filter((entry) => isRequired(entry) && !found.some(({ id }) => id === entry.id));
+  return missing.map(({ argument }) => argument);
 }
 
-/** Throws StartError if any pool that holds objects is missing. Takes the arguments of those pools. */
-export function refuseWithout(away: readonly string[]): void {
-  if (away.length === 0) return;
+/** Throws StartError if any pool is `missing`. The message shows what the drives say, and what the arguments say. */
+export function refuseWithout(missing: readonly string[], reports: Reports, named: readonly PoolLayout[]): void {
+  if (missing.length === 0) return;
+  const list = (pools: readonly { readonly argument: string }[]): string =>
+    pools.map(({ argument }) => argument).join(" ");
+  const recorded = reports.pools.filter(({ decommission }) => decommission?.isComplete !== true);
   throw new StartError(
     "PoolAway",
-    `this deployment also has objects in ${away.join(" and ")}, which the command line does not name or where ` +
-      "no drive is formatted. Nothing was written. Mount the drives and name every pool. " +
-      "If a pool is permanently lost, start once " +
-      "with --accept-loss",
+    `this deployment also has objects in ${missing.join(" and ")}, which the command line does not name or where ` +
+      `no drive is formatted. The drives list the pools "${list(recorded)}", the command line "${list(named)}". ` +
+      "Nothing was written. Mount the drives and name every pool. To remove a pool, drain it first. " +
+      "If a pool is permanently lost, start once with --accept-loss",
   );
 }

@@ -15,6 +15,8 @@ const IDLE_MS = 30_000;
 export interface LanesDeps {
   readonly locks: NodeLocks;
   readonly peers: Peers;
+  /** The numbers of the nodes that send now, in ascending order. */
+  readonly nodes: () => readonly number[];
   readonly clock: Clock;
   readonly stopping: AbortSignal;
   /** Called when this node has acquired a lane. */
@@ -22,23 +24,42 @@ export interface LanesDeps {
 }
 
 export class Lanes {
-  private readonly count: number;
-  private readonly leases: SpreadLeases<number>;
+  private nodes: readonly number[];
+  private leases: SpreadLeases<number>;
   private readonly signals = new WeakMap<AbortSignal, AbortSignal>();
   private users = 0;
   private isActive = false;
   private cancelIdle: (() => void) | null = null;
 
   constructor(private readonly deps: LanesDeps) {
-    const nodes = deps.peers.place.count;
-    this.count = Math.min(LANES_MAX, nodes);
-    const wishes = Array.from({ length: this.count }, (_, lane) => {
-      const first = Math.floor((lane * nodes) / this.count);
-      const voters = Array.from({ length: nodes }, (__, i) => (first + i) % nodes);
+    this.nodes = deps.nodes();
+    this.leases = this.newLeases();
+  }
+
+  private get count(): number {
+    return Math.min(LANES_MAX, this.nodes.length);
+  }
+
+  private newLeases(): SpreadLeases<number> {
+    const { nodes, count, deps } = this;
+    const wishes = Array.from({ length: count }, (_, lane) => {
+      const first = Math.floor((lane * nodes.length) / count);
+      const voters = [...nodes.slice(first), ...nodes.slice(0, first)];
       return [lane, { name: `${SYSTEM_BUCKET}/replication/lane-${lane}`, purpose: "replication", voters }] as const;
     });
-    this.leases = new SpreadLeases(new Map(wishes), deps);
-    this.leases.gains.listen(deps.onGain);
+    const leases = new SpreadLeases(new Map(wishes), deps);
+    leases.gains.listen(deps.onGain);
+    return leases;
+  }
+
+  /** Divides the keys again if nodes have joined or left. Those of a drained pool must not count for a majority. */
+  followNodes(): void {
+    const nodes = this.deps.nodes();
+    if (nodes.join() === this.nodes.join()) return;
+    this.leases.stop();
+    this.nodes = nodes;
+    this.leases = this.newLeases();
+    if (this.isActive) this.leases.start();
   }
 
   /** Competes for lanes until the result is disposed, and for a while after. */

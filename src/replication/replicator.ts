@@ -48,7 +48,9 @@ const WAKE = new RpcTopic(PEER_TOPIC.wakeReplication, {
 
 export interface ReplicatorDeps {
   readonly objects: ObjectContext;
-  readonly pools: Pick<Pools, "allSets">;
+  readonly pools: Pick<Pools, "allSets" | "layout">;
+  /** The numbers of the nodes that have drives of the set. */
+  readonly nodesOf: (set: Pools["allSets"][number]) => readonly number[];
   readonly register: ChangeRegister;
   readonly peers: Peers;
   readonly nodeLocks: NodeLocks;
@@ -82,11 +84,13 @@ export class Replicator {
     const book = (this.book = new RuleBook(objects.transforms));
     const lanes = (this.lanes = new Lanes({
       peers,
+      nodes: () => [...new Set(deps.pools.allSets.flatMap(deps.nodesOf))].sort((a, b) => a - b),
       locks: deps.nodeLocks,
       clock,
       stopping,
       onGain: () => this.wakeAll(null),
     }));
+    deps.pools.layout.changes.listen(() => lanes.followNodes());
     const links = (this.links = new Links(book, { transport, clock, log, stopping, share: () => lanes.share }));
     this.backfill = new Backfill({ ...deps, book, links, lanes, stopping, onQueued: (queue) => this.queued(queue) });
     this.status = new ReplicationStatus({ ...deps, clock, links, backfill: this.backfill, received: this.received });

@@ -196,7 +196,12 @@ fuzz("answers of another node", {
       hello.write(to, {
         version: PROTOCOL_VERSION,
         drives: [{ id: D1, endpoint: "http://n1:9000/d", state: "ok" }],
-        facts: { ...NO_FACTS, start: D1, pools: [{ drives: 4, setSize: 4 }], settings: new Map([["a", "b"]]) },
+        facts: {
+          ...NO_FACTS,
+          start: D1,
+          pools: [{ drives: 4, setSize: 4, argument: "a", hosts: [0, 1], need: "required" }],
+          settings: new Map([["a", "b"]]),
+        },
       }),
     ),
     frameOf({ kind: FRAME.pong, number: 0 }, (to) => heartbeat.write(to, { states: ["ok", "faulty"], nowMs: 1 })),

@@ -45,7 +45,7 @@ async function openIam(): Promise<{ iam: IamStore; warnings: string[] }> {
     warn: (event: string) => void warnings.push(event),
     error: () => undefined,
   };
-  const register = new ChangeRegister({ documents: store, peers: NO_PEERS, clock, log });
+  const register = new ChangeRegister({ pools: [], peers: NO_PEERS, clock, log });
   const iam = new IamStore({ documents, register, root, clock, rng, log, roles: new Map() });
   expect(await iam.reload()).toBe(true);
   return { iam, warnings };

@@ -44,7 +44,7 @@ export interface HealItem {
   readonly detail: string;
   readonly dataShards: number;
   readonly sizeBytes: number;
-  /** The numbers of sets among all sets. `before` and `after` have a CopyState for each of their drives. */
+  /** The ids of sets. `before` and `after` have a CopyState for each of their drives. */
   readonly sets: readonly number[];
   readonly before: readonly string[];
   readonly after: readonly string[];
@@ -109,7 +109,7 @@ class PathHeal {
         }),
     );
     const [before, after] = [states.map(([one]) => one), states.map(([, one]) => one)];
-    const numbers = sets.map((set) => this.store.allSets.indexOf(set));
+    const numbers = sets.map(({ id }) => id);
     return { ...NO_VERSION, type: "bucket", bucket, key: "", sets: numbers, before, after };
   }
 
@@ -131,7 +131,7 @@ class PathHeal {
       } catch (error) {
         signal.throwIfAborted();
         const states = set.drives.map(() => "offline");
-        const place = { type: "bucket", bucket, key: prefix, sets: [this.store.allSets.indexOf(set)] };
+        const place = { type: "bucket", bucket, key: prefix, sets: [set.id] };
         await emit({ ...NO_VERSION, ...place, detail: messageOf(error), before: states, after: states });
       }
     }
@@ -167,7 +167,7 @@ class PathHeal {
     const { isDeep, isDryRun } = this.order;
     const { pace } = this;
     const type = key.bucket === SYSTEM_BUCKET ? "bucket-metadata" : "object";
-    const place = { type, bucket: key.bucket, key: decodeKey(key.path), sets: [this.store.allSets.indexOf(set)] };
+    const place = { type, bucket: key.bucket, key: decodeKey(key.path), sets: [set.id] };
     let before: readonly VersionCopies[] = [
       { ...NO_VERSION, dataShards: set.dataShards, states: set.drives.map(() => "unknown") },
     ];

@@ -24,7 +24,7 @@ const CACHE_MS = 10_000;
 
 /** One node's view of a drive. */
 export interface DriveReport {
-  /** The number of the set among all sets, and the drive's position in it. */
+  /** The id of the set, and the drive's position in it. */
   readonly set: number;
   readonly position: number;
   readonly isOffline: boolean;
@@ -98,6 +98,8 @@ const KEYS = new RpcTopic<KeysRequest, readonly number[]>(PEER_TOPIC.damagedKeys
 export interface HealReportsOptions {
   readonly pools: Pools;
   readonly sets: readonly ManagedSet[];
+  /** The numbers of the nodes that have drives of the set. */
+  readonly nodesOf: (set: ErasureSet) => readonly number[];
   readonly queue: HealQueue;
   readonly jobs: MaintenanceJobs;
   readonly isReady: () => boolean;
@@ -121,11 +123,15 @@ export class HealReports {
 
   /** Queries all nodes. Concurrent callers share one survey, so that clients cannot flood the nodes. */
   survey(): Promise<Survey> {
-    const { peers, clock } = this.options;
+    const { pools, nodesOf, peers, clock } = this.options;
     this.surveying ??= REPORT.broadcast(peers.others, {}, clock).then((reports) => {
       this.surveying = null;
       const own = this.report();
-      const others = peers.others.map((peer, i) => ({ peer, report: reports[i] ?? null }));
+      // Nodes of a pool that has not joined yet, or is drained, are not missed.
+      const unused = new Set(pools.everySet.flatMap(nodesOf)).difference(new Set(pools.allSets.flatMap(nodesOf)));
+      const others = peers.others
+        .map((peer, i) => ({ peer, report: reports[i] ?? null }))
+        .filter(({ peer, report }) => report !== null || !unused.has(peer.number));
       return { own, others, drives: [own, ...reports].flatMap((report) => report?.drives ?? []) };
     });
     return this.surveying;
@@ -152,8 +158,8 @@ export class HealReports {
   }
 
   private report(): NodeReport {
-    const { sets, queue, jobs, isReady } = this.options;
-    const drives = sets.flatMap((managed, number) => this.drivesOf(managed, number));
+    const { pools, sets, queue, jobs, isReady } = this.options;
+    const drives = sets.filter(({ set }) => pools.allSets.includes(set)).flatMap((managed) => this.drivesOf(managed));
     return {
       isReady: isReady(),
       drives: drives.filter((drive) => drive.isOffline || isBehind(drive)),
@@ -162,7 +168,7 @@ export class HealReports {
     };
   }
 
-  private drivesOf({ set, hintStore, bays }: ManagedSet, number: number): DriveReport[] {
+  private drivesOf({ set, hintStore, bays }: ManagedSet): DriveReport[] {
     const { jobs, clock } = this.options;
     const rebuild = jobs.rebuild.on(set);
     const isRebuilding = rebuild?.isRunning === true && rebuild.job.repeats === 0;
@@ -170,7 +176,7 @@ export class HealReports {
       const drive = set.drives[position] ?? null;
       const needsRebuild = bays[position]?.remote === null && bays[position].isIncomplete;
       return {
-        set: number,
+        set: set.id,
         position,
         isOffline: !isOnline(drive),
         hintCount: keys,
@@ -206,9 +212,9 @@ export class HealReports {
     return Float64Array.from(hashes);
   }
 
-  private *namesIn(numbers: readonly number[]): Iterable<string> {
+  private *namesIn(ids: readonly number[]): Iterable<string> {
     const { pools, queue } = this.options;
-    const selected = this.options.sets.filter((_, number) => numbers.includes(number));
+    const selected = this.options.sets.filter(({ set }) => ids.includes(set.id));
     const sets = new Set<ErasureSet>(selected.map(({ set }) => set));
     for (const { hintStore } of selected) yield* hintStore.hintedNames();
     for (const name of queue.names()) {

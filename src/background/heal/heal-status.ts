@@ -41,7 +41,8 @@ interface Contents {
 
 export async function healStatus(pools: Pools, reports: HealReports): Promise<HealStatus> {
   const survey = await reports.survey();
-  const sets = pools.allSets.map((set, number) => {
+  const sets = pools.allSets.map((set) => {
+    const number = set.id;
     const behind = survey.drives.filter((drive) => drive.set === number && isBehind(drive));
     const isShort = !set.drives.every(isOnline) || behind.some(({ needsRebuild }) => needsRebuild);
     return { set, number, behind, isShort };

@@ -94,8 +94,15 @@ export function mapOf<K, V>(key: Shape<K>, value: Shape<V>): Shape<ReadonlyMap<K
   );
 }
 
-/** A record with its members in the order of `members`. Extra members that a newer node appended are skipped. */
-export function record<T extends object>(members: { readonly [K in keyof T]-?: Shape<T[K]> }): Shape<T> {
+/**
+ * A record with its members in the order of `members`. Extra members that a newer node appended are skipped.
+ * `defaults`: for the last members, which an older node does not send.
+ */
+export function record<T extends object>(
+  members: { readonly [K in keyof T]-?: Shape<T[K]> },
+  defaults: Partial<T> = {},
+): Shape<T> {
+  const missingMax = Object.keys(defaults).length;
   const each = Object.entries(members) as [keyof T, Shape<T[keyof T]>][];
   return shape(
     (to, value) => {
@@ -104,9 +111,9 @@ export function record<T extends object>(members: { readonly [K in keyof T]-?: S
     },
     (from) => {
       const more = from.arrayHeader() - each.length;
-      if (more < 0) throw new FormatError(`${-more} members are missing`);
-      const value = {} as T;
-      for (const [name, member] of each) value[name] = member.read(from);
+      if (more < -missingMax) throw new FormatError(`${-more} members are missing`);
+      const value = (more < 0 ? { ...defaults } : {}) as T;
+      for (const [name, member] of more < 0 ? each.slice(0, more) : each) value[name] = member.read(from);
       for (let left = more; left > 0; left--) from.skip();
       return value;
     },

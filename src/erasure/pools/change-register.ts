@@ -8,6 +8,9 @@
  *
  * With several sets the register has up to COPIES_MAX copies, each on a different set and with its own count. A change
  * is written to a majority and a node reads at least half, so the two overlap and a lost set blocks neither (ADR 0070).
+ *
+ * Every pool has its own copies, which are never moved. The same rule holds one level up: a change is written to more
+ * than half of the pools and a node reads at least half, so a pool that is offline does not lock users out.
  */
 import { messageOf } from "../../core/message-of.ts";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
@@ -15,6 +18,8 @@ import type { Log } from "../../observe/log.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { type Clock, untilBeat } from "../../sys/clock.ts";
 import type { Store } from "../store.ts";
+import { isAsked } from "./layout.ts";
+import { poolAlone } from "./layout-store.ts";
 import type { Pools } from "./pools.ts";
 
 const PATH = "config/.sherd-changes";
@@ -36,30 +41,39 @@ const NO_CHANGES: Changes = { count: 0, paths: [] };
 /** Refreshes a cache for these documents. Null: any document may have changed. */
 export type ChangeReader = (paths: readonly string[] | null) => Promise<void> | void;
 
-export interface RegisterOptions {
+/** Where one pool keeps its copies. */
+export interface RegisterPool {
+  /** The same on all nodes. */
+  readonly id: string;
+  /** The documents of this pool alone. */
   readonly documents: Pick<Store, "changeDocument">;
+  /** No two lie on the same set. */
+  readonly paths: readonly string[];
+  /** False while the pool is unlisted or drained. */
+  isUsed(): boolean;
+}
+
+export interface RegisterOptions {
+  readonly pools: readonly RegisterPool[];
   readonly peers: Peers;
   readonly clock: Clock;
   readonly log: Log;
-  /** The documents that hold the copies (`registerPaths`). Default: one. */
-  readonly paths?: readonly string[];
 }
 
-/** Paths for the register's copies, chosen so that no two share a set in a pool that has several. */
-export function registerPaths(pools: Pick<Pools, "options" | "setsOf">): readonly string[] {
-  const setCounts = pools.options.pools.map(({ sets }) => sets.length);
-  const several = setCounts.filter((count) => count > 1);
-  const wanted = several.length === 0 ? 1 : Math.min(COPIES_MAX, ...several);
-  const setsOf = (path: string) => pools.setsOf({ bucket: SYSTEM_BUCKET, path });
-  const sharesSet = (a: string, b: string): boolean =>
-    setsOf(a).some((set, pool) => setCounts[pool] !== 1 && set === setsOf(b)[pool]);
-  const paths = [PATH];
-  for (let n = 1; paths.length < wanted; n++)
-    if (!paths.some((path) => sharesSet(path, `${PATH}-${n}`))) paths.push(`${PATH}-${n}`);
-  return paths;
+/** The places of the register in every pool of the command line. */
+export function registerPools({ options, layout }: Pick<Pools, "options" | "layout">): readonly RegisterPool[] {
+  return options.pools.map((pool) => {
+    const documents = poolAlone(options, pool);
+    const setOf = (path: string) => documents.setsOf({ bucket: SYSTEM_BUCKET, path })[0];
+    const paths = [PATH];
+    for (let n = 1; paths.length < Math.min(COPIES_MAX, pool.sets.length); n++)
+      if (!paths.some((path) => setOf(path) === setOf(`${PATH}-${n}`))) paths.push(`${PATH}-${n}`);
+    return { id: pool.id, documents, paths, isUsed: () => isAsked(layout.stateOf(pool)) };
+  });
 }
 
 interface Copy {
+  readonly pool: RegisterPool;
   readonly path: string;
   /** The count of changes that this node has applied. Null: it has not polled yet. */
   taken: number | null;
@@ -69,6 +83,7 @@ interface Copy {
 
 /** The result of one poll for one copy. */
 interface Visit {
+  readonly copy: Copy;
   /** Null: the copy could not be read. */
   readonly found: Changes | null;
   /** How many changes were written to it. Null: they could not be written. */
@@ -91,7 +106,9 @@ export class ChangeRegister {
 
   constructor(private readonly options: RegisterOptions) {
     this.isAlone = options.peers.others.length === 0;
-    this.copies = (options.paths ?? [PATH]).map((path) => ({ path, taken: null, unnoted: new Set() }));
+    this.copies = options.pools.flatMap((pool) =>
+      pool.paths.map((path) => ({ pool, path, taken: null, unnoted: new Set() })),
+    );
   }
 
   /** False: the cache lease has expired, so peers may have changed documents unnoticed. */
@@ -107,9 +124,11 @@ export class ChangeRegister {
   /** Starts polling. Resolves after the first poll, whether or not it succeeded. */
   async start(): Promise<void> {
     if (this.isAlone) return;
-    this.options.peers.answer(PEER_TOPIC.changes, async () => {
+    // The request names copies, one on each line. The response has a byte for each: 1 = all that it records is applied.
+    this.options.peers.answer(PEER_TOPIC.changes, async (request) => {
       const { takenIn } = await this.polls.join();
-      return Uint8Array.from(takenIn, Number);
+      const names = request.length === 0 ? this.copies.map(nameOf) : Buffer.from(request).toString().split("\n", 256);
+      return Uint8Array.from(names, (name) => Number(takenIn.some((copy) => nameOf(copy) === name)));
     });
     await this.pollPeriodically();
   }
@@ -153,16 +172,18 @@ export class ChangeRegister {
     const changed = [...paths];
     if (changed.length === 0) return;
     // More than PATHS_MAX changes make every node read all documents again, so the rest need not be remembered.
-    for (const { unnoted } of this.copies) for (const path of changed) if (unnoted.size <= PATHS_MAX) unnoted.add(path);
+    for (const { unnoted } of this.usedCopies)
+      for (const path of changed) if (unnoted.size <= PATHS_MAX) unnoted.add(path);
     const { visits } = await this.polls.join();
-    const written = [...visits.keys()].filter((copy) => visits[copy]?.added !== null);
+    const written = [...visits.keys()].filter((i) => visits[i]?.added !== null);
     const failure = visits.find(({ added }) => added === null)?.error;
     if (written.length === 0) throw failure;
     const notedMs = this.options.clock.elapsedMs();
     // A peer that does not respond finds the change at its next poll, if a majority of the copies has it.
-    const answers = await Promise.all(this.options.peers.others.map((peer) => peer.ask(PEER_TOPIC.changes, NOTHING)));
+    const request = Buffer.from(visits.map(({ copy }) => nameOf(copy)).join("\n"));
+    const answers = await Promise.all(this.options.peers.others.map((peer) => peer.ask(PEER_TOPIC.changes, request)));
     const allKnow = answers.every((response) => response.ok && written.some((copy) => response.value[copy] === 1));
-    if (2 * written.length <= visits.length && !allKnow) throw failure;
+    if (!hasQuorum(visits, ({ added }) => added !== null, isMajority) && !allKnow) throw failure;
     if (revokes && !allKnow) this.revokedFromMs = Math.max(this.revokedFromMs, notedMs + LEASE_MS);
   }
 
@@ -178,40 +199,44 @@ export class ChangeRegister {
   }
 
   /**
-   * Reads the register, records pending changes in it, and applies the changes of peers. `takenIn`: for each copy,
-   * whether this node has now applied all that it records.
+   * Reads the register, records pending changes in it, and applies the changes of peers. `takenIn`: the copies whose
+   * changes this node has now applied completely.
    */
-  private async pollNow(): Promise<{ readonly visits: readonly Visit[]; readonly takenIn: readonly boolean[] }> {
+  private async pollNow(): Promise<{ readonly visits: readonly Visit[]; readonly takenIn: readonly Copy[] }> {
     const beganMs = this.options.clock.elapsedMs();
-    const visits = await Promise.all(this.copies.map((copy) => this.visit(copy)));
-    const missed = this.copies.map((copy, i) => missedIn(visits[i]?.found ?? null, copy.taken));
+    const visits = await Promise.all(this.usedCopies.map((copy) => this.visit(copy)));
+    const missed = visits.map(({ found, copy }) => missedIn(found, copy.taken));
     // Caches are filled from now on. What a copy records when it is first read may be newer than they are.
     for (const copy of this.copies) copy.taken ??= 0;
-    const read = visits.filter(({ found }) => found !== null).length;
-    if (2 * read < visits.length) throw visits.find(({ found }) => found === null)?.error;
+    if (!hasQuorum(visits, ({ found }) => found !== null, isHalf))
+      throw visits.find(({ found }) => found === null)?.error;
     const changed = missed.includes(null) ? null : [...new Set(missed.flatMap((paths) => paths ?? []))];
     if (changed?.length !== 0 && !(await this.takeIn(changed))) return { visits, takenIn: [] };
-    for (const [i, { found, added }] of visits.entries())
-      if (found !== null) (this.copies[i] as Copy).taken = found.count + (added ?? 0);
+    for (const { copy, found, added } of visits) if (found !== null) copy.taken = found.count + (added ?? 0);
     this.goodUntilMs = beganMs + LEASE_MS;
     this.isLogged = false;
-    return { visits, takenIn: visits.map(({ found }) => found !== null) };
+    return { visits, takenIn: visits.flatMap(({ copy, found }) => (found === null ? [] : [copy])) };
   }
 
-  private async visit({ path, unnoted }: Copy): Promise<Visit> {
+  private get usedCopies(): readonly Copy[] {
+    return this.copies.filter(({ pool }) => pool.isUsed());
+  }
+
+  private async visit(copy: Copy): Promise<Visit> {
+    const { pool, path, unnoted } = copy;
     const added = [...unnoted];
     unnoted.clear();
     let found: Changes | null = null;
     try {
-      await this.options.documents.changeDocument(path, (bytes) => {
+      await pool.documents.changeDocument(path, (bytes) => {
         found = decoded(bytes);
         if (added.length === 0) return bytes;
         return encoded({ count: found.count + added.length, paths: [...found.paths, ...added].slice(-PATHS_MAX) });
       });
-      return { found, added: added.length };
+      return { copy, found, added: added.length };
     } catch (error) {
       for (const one of added) if (unnoted.size <= PATHS_MAX) unnoted.add(one);
-      return { found, added: null, error };
+      return { copy, found, added: null, error };
     }
   }
 
@@ -225,6 +250,19 @@ export class ChangeRegister {
       return false;
     }
   }
+}
+
+function nameOf({ pool, path }: Copy): string {
+  return `${pool.id} ${path}`;
+}
+
+const isMajority = (count: number, of: number): boolean => 2 * count > of;
+const isHalf = (count: number, of: number): boolean => 2 * count >= of;
+
+/** True if enough pools have enough copies whose visit succeeded. */
+function hasQuorum(visits: readonly Visit[], succeeded: (visit: Visit) => boolean, isEnough: typeof isHalf): boolean {
+  const pools = [...Map.groupBy(visits, ({ copy }) => copy.pool).values()];
+  return isEnough(pools.filter((own) => isEnough(own.filter(succeeded).length, own.length)).length, pools.length);
 }
 
 /** The documents that have changed since `taken` changes; null = any may have. */

@@ -57,7 +57,13 @@ export class LayoutStore {
       return withPools(withMinioReport(withPools(layout, named, nowMs), reports, nowMs), named, nowMs);
     };
     await this.refresh();
-    if (!Bun.deepEquals(started(this.current), this.current)) await this.commit(started);
+    const wanted = started(this.current);
+    try {
+      if (!Bun.deepEquals(wanted, this.current)) await this.commit(started);
+    } catch (error) {
+      // A new spelling of an argument can be recorded later, and must not stop a start while a pool is offline.
+      if (!(error instanceof QuorumError) || statesOf(wanted) !== statesOf(this.current)) throw error;
+    }
     await this.publish().catch((error: unknown) => this.logUnreported(error));
   }
 
@@ -152,6 +158,10 @@ export class LayoutStore {
 /** A store of one pool alone, for the documents of which every pool has its own copy. */
 export function poolAlone({ deploymentId, background }: Omit<Pools["options"], "pools">, pool: Pool): Pools {
   return new Pools({ deploymentId, background, pools: [pool] });
+}
+
+function statesOf({ pools }: Layout): string {
+  return pools.map(({ id, state }) => `${id} ${state}`).join();
 }
 
 function storedLayout(bytes: Uint8Array | null): Layout | null {

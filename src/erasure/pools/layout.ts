@@ -44,6 +44,15 @@ const POOL_ENTRY = z.looseObject({
   /** When the state last changed, in ms since 1970. */
   changedMs: z.number(),
   drain: DRAIN.nullable(),
+  /** The numbers of the hosts of its drives, in the order of the drives (node-numbers.ts). Empty on a single node. */
+  nodes: z.array(z.number().int()).default([]),
+  /** From format.json, so that a node can start while the pool is offline. */
+  format: z
+    .object({ sets: z.array(z.array(z.string())), distribution: z.enum(["SIPMOD+PARITY", "SIPMOD", "CRCMOD"]) })
+    .nullable()
+    .default(null),
+  /** It is drained, and no node names it any more. */
+  isRemoved: z.boolean().default(false),
 });
 
 /** The last rebalance. Times are ms since 1970. */
@@ -59,7 +68,7 @@ const REBALANCE = z.looseObject({
 
 // Objects are loose, so that a node keeps the fields of a newer release when it changes the document.
 const LAYOUT = z.looseObject({
-  /** Grows with every change. 0 = there is no document, and all pools of the command line are open. */
+  /** Grows with every change. 0 = there is no document yet. */
   revision: z.number().int(),
   /** Grows when MinIO may have written to the drives, which voids what sherd has noted in versions about the pools. */
   era: z.number().int(),
@@ -79,7 +88,12 @@ export type Rebalance = z.infer<typeof REBALANCE>;
 export type Layout = z.infer<typeof LAYOUT>;
 
 /** A pool of the command line. */
-export type PoolName = Pick<PoolEntry, "id" | "argument">;
+export interface PoolName extends Pick<PoolEntry, "id" | "argument">, Partial<Pick<PoolEntry, "nodes" | "format">> {
+  /** It is added to a cluster whose other nodes may not name it yet (membership.ts). */
+  readonly isNew?: boolean;
+  /** It is known to have no keys yet. */
+  readonly startsEmpty?: boolean;
+}
 
 export const LAYOUT_PATH = "config/.sherd-pools";
 export const NO_LAYOUT: Layout = { revision: 0, era: 0, pools: [], rebalance: null, bandwidth: null, imported: "" };
@@ -117,22 +131,46 @@ export function withEntry(layout: Layout, id: string, fields: Partial<PoolEntry>
   return { ...layout, pools: layout.pools.map((entry) => (entry.id === id ? { ...entry, ...fields } : entry)) };
 }
 
+/** True if a node must not start without this pool. */
+export function isRequired({ state, drain }: PoolEntry): boolean {
+  return isAsked(state) && !(state === "closed" && drain?.isCompleteInMinio === true);
+}
+
 /**
- * Returns the layout for a start with these pools. New pools are open. Pools that are missing are forgotten, unless
- * they are drained: the caller has checked that they may be missing.
+ * Returns the layout for a start with these pools. Unknown pools are open, unless they join by themselves. Pools that
+ * are missing are forgotten, unless they are drained: the caller has checked that they may be missing.
  */
 export function withPools(layout: Layout, named: readonly PoolName[], nowMs: number): Layout {
-  const isReplaced = ({ id, argument }: PoolEntry): boolean =>
-    named.some((pool) => pool.argument === argument && pool.id !== id);
   const kept = layout.pools.flatMap((entry) => {
     const pool = named.find(({ id }) => id === entry.id);
-    if (pool !== undefined) return [{ ...entry, argument: pool.argument }];
-    return entry.state === "drained" && !isReplaced(entry) ? [entry] : [];
+    if (pool !== undefined) return [{ ...entry, ...recordOf(pool) }];
+    const isReplaced = named.some(({ argument }) => argument === entry.argument);
+    return entry.state === "drained" ? [{ ...entry, isRemoved: entry.isRemoved || isReplaced }] : [];
   });
-  const added = named
-    .filter((pool) => entryOf(layout, pool) === undefined)
-    .map(({ id, argument }): PoolEntry => ({ id, argument, state: "open", changedMs: nowMs, drain: null }));
-  return withOneOpen({ ...layout, pools: [...kept, ...added] }, nowMs);
+  const added = named.filter((pool) => entryOf(layout, pool) === undefined && pool.isNew !== true);
+  const all = added.reduce((next, pool) => withNewPool(next, pool, "open", nowMs), { ...layout, pools: kept });
+  return withOneOpen(all, nowMs);
+}
+
+/** Adds a pool. If it brings keys, other pools' marks no longer prove that it has none of theirs. */
+export function withNewPool(layout: Layout, pool: PoolName, state: "joining" | "open", nowMs: number): Layout {
+  const entry = { ...recordOf(pool), state, changedMs: nowMs, drain: null, isRemoved: false };
+  const next = { ...layout, pools: [...layout.pools, entry] };
+  return pool.startsEmpty === true ? next : withNewEra(next, nowMs);
+}
+
+/** Voids all marks. The time keeps eras growing even if an earlier layout was lost. */
+export function withNewEra(layout: Layout, nowMs: number): Layout {
+  return { ...layout, era: Math.max(layout.era + 1, Math.floor(nowMs / 1000)) };
+}
+
+function recordOf({
+  id,
+  argument,
+  nodes = [],
+  format = null,
+}: PoolName): Pick<PoolEntry, "id" | "argument" | "nodes" | "format"> {
+  return { id, argument, nodes, format };
 }
 
 /** If the open pools were given up as lost, the others must take new keys again. */
@@ -162,6 +200,6 @@ export class KnownLayout {
   }
 
   stateOf(pool: Pick<PoolName, "id">): PoolState {
-    return entryOf(this.newest, pool)?.state ?? (this.newest.revision === 0 ? "open" : "unlisted");
+    return entryOf(this.newest, pool)?.state ?? (this.newest.pools.length === 0 ? "open" : "unlisted");
   }
 }

@@ -57,7 +57,7 @@ export async function writeReport(pool: PoolDocuments, layout: Layout): Promise<
   await pool.changeDocument(POOL_META_PATH, (current) =>
     current !== null && (layoutIn(current)?.revision ?? 0) >= layout.revision
       ? current
-      : encodePoolMeta(layout.pools.map(statusOf), encodeLayout(layout)),
+      : encodePoolMeta(layout.pools.filter(({ isRemoved }) => !isRemoved).map(statusOf), encodeLayout(layout)),
   );
 }
 

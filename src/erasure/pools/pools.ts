@@ -122,6 +122,10 @@ export class Pools implements Store {
   /** The pools that are not drained. */
   private asked: readonly { readonly sets: readonly ErasureSet[]; readonly chooser: SetChooser }[] = [];
 
+  /** Reads that are in flight and leave out an unlisted pool. */
+  private readonly partialReads = new Set<Promise<unknown>>();
+  private hasUnlistedPool = false;
+
   constructor(readonly options: PoolsOptions) {
     this.layout = options.layout ?? new KnownLayout();
     this.everySet = options.pools.flatMap((pool) => pool.sets);
@@ -139,6 +143,21 @@ export class Pools implements Store {
       .map(({ sets, placement }) => ({ sets, chooser: new SetChooser(placement, deploymentId, sets.length) }));
     this.allSets = this.asked.flatMap(({ sets }) => sets);
     this.hasSeveralPools = this.asked.length > 1;
+    this.hasUnlistedPool = pools.some((pool) => this.layout.stateOf(pool) === "unlisted");
+  }
+
+  /**
+   * Resolves when the requests that began under an earlier layout have ended. If a new pool took keys before, such a
+   * read could miss a key that has moved there, and such a write would not fence it. Writes hold their key's lock.
+   */
+  async earlierRequests(): Promise<void> {
+    await Promise.allSettled([...this.partialReads, this.locks.released()]);
+  }
+
+  private tracked<T>(read: Promise<T>): Promise<T> {
+    if (!this.hasUnlistedPool) return read;
+    this.partialReads.add(read);
+    return read.finally(() => this.partialReads.delete(read));
   }
 
   poolOf(set: ErasureSet): Pool {
@@ -155,11 +174,16 @@ export class Pools implements Store {
   /** Makes the sets act as parts of this store. A view of one pool shares them with the store, and does not call it. */
   linkSets(): void {
     for (const set of this.everySet) {
-      set.otherPoolsOf = (key) => (isUploadKey(key) ? NO_SETS : this.setsOf(key).filter((other) => other !== set));
+      set.otherPoolsOf = (key) => this.otherPoolsOf(set, key);
       set.rolledForward.listen(({ key, stamp }) => {
         if (key.bucket !== SYSTEM_BUCKET) this.background.track(addParity(this, set, key, stamp), key.bucket);
       });
     }
+  }
+
+  /** The sets of the key in the pools other than that of `set`. */
+  otherPoolsOf(set: ErasureSet, key: ObjectPath): readonly ErasureSet[] {
+    return isUploadKey(key) ? NO_SETS : this.setsOf(key).filter((other) => other !== set);
   }
 
   get isShared(): boolean {
@@ -256,7 +280,7 @@ export class Pools implements Store {
     return this.documents.change(path, change);
   }
   listDocuments(prefix: string, isLeaf?: (path: string) => boolean): Promise<readonly string[]> {
-    return whenDecided(this, null, () => this.documents.list(prefix, isLeaf));
+    return this.tracked(whenDecided(this, null, () => this.documents.list(prefix, isLeaf)));
   }
 
   // ---- versions
@@ -265,7 +289,7 @@ export class Pools implements Store {
   locate(path: ObjectPath, isLocked = false): Promise<LocatedKey> {
     const sets = this.setsOf(path);
     return this.isShared || this.hasSeveralPools
-      ? whenDecided(this, isLocked ? nameOf(path) : null, () => locateKey(sets, path))
+      ? this.tracked(whenDecided(this, isLocked ? nameOf(path) : null, () => locateKey(sets, path)))
       : locateKey(sets, path);
   }
 
@@ -475,7 +499,7 @@ export class Pools implements Store {
   list(request: ListRequest): Promise<ListPage> {
     const { bucket, prefix, signal } = request;
     const keys = { setsOf: (key: ObjectPath) => this.setsOf(key), allSets: this.allSets, bucket, prefix, signal };
-    return whenDecided(this, null, () => pageOverPools(keys, request, listPage));
+    return this.tracked(whenDecided(this, null, () => pageOverPools(keys, request, listPage)));
   }
 
   usage(bucket: string): Promise<StoredUsage | null> {

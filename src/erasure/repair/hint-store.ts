@@ -34,9 +34,6 @@ export interface HintFacts {
 
 export class HintStore implements HintSink {
   private readonly queues: readonly HintQueue[];
-  /** Each node has its own directory of notes. A single node is number 0. */
-  private readonly folder: string;
-  private readonly runMark: string;
   private flushing: Promise<void> | null = null;
   private stopTimer: (() => void) | null = null;
   private run = 1;
@@ -64,11 +61,16 @@ export class HintStore implements HintSink {
     private readonly background: BackgroundWork,
     bytesMax = HINT_BYTES_MAX,
   ) {
-    const { node } = set.resources.stamps;
-    this.folder = folderOf(node);
-    this.runMark = `${this.folder}/run`;
     this.queues = set.drives.map(() => new HintQueue(bytesMax));
     this.seen = set.drives.map(() => 0);
+  }
+
+  /** Each node has its own directory of notes. A single node is number 0. */
+  private get folder(): string {
+    return folderOf(this.set.resources.stamps.node);
+  }
+  private get runMark(): string {
+    return `${this.folder}/run`;
   }
 
   addHint({ key, stamp, removed }: Committed, positions: readonly number[]): void {

@@ -88,6 +88,8 @@ function positionsByNode(drives: readonly (Drive | null)[]): number[] {
 }
 
 export class ErasureSet {
+  /** Names the set between nodes, whose arguments may have its pool at different indexes. A hash of 48 bits. */
+  readonly id: number;
   /** All distributions of this set, by start; see `distributionFrom`. */
   private readonly distributions: readonly (readonly number[])[];
   /** Every position: 0 to `size` - 1. */
@@ -128,6 +130,7 @@ export class ErasureSet {
     /** Builds the set's hint store, which needs the set itself. Called last. */
     hintsOf?: (set: ErasureSet) => HintSink,
   ) {
+    this.id = Number(Bun.hash.xxHash64(drives[0]?.id ?? `${poolIndex}/${setIndex}`) >> 16n);
     this.positions = new Set(drives.keys());
     this.byNode = positionsByNode(drives);
     this.lateness = new Lateness(drives.length, resources.clock);

@@ -4,7 +4,6 @@
  * matters because a drive treats a commit with a known stamp as a duplicate, and responds "accepted" without doing
  * anything. The clock alone cannot guarantee it: clocks stall, step back, and differ between servers.
  */
-
 import type { Stamp } from "../../storage/drive/drive.ts";
 import { isInRange } from "../../storage/drive/stamp-range.ts";
 import type { Clock } from "../../sys/clock.ts";
@@ -27,17 +26,18 @@ export class Stamps {
   /**
    * A part of a millisecond, random above `step`, so that two runs give different stamps within the same millisecond.
    */
-  private readonly offset: bigint;
+  private offset = 0n;
   private last = 0n;
-  private counter: bigint;
+  private counter = 0n;
   /** A power of two. A stamp's bits below it identify the node, and whether the stamp is from the clock. */
-  private readonly step: bigint;
+  private step = 0n;
   /** Clears the bits below `step`. */
-  private readonly mask: bigint;
+  private mask = 0n;
+  private readonly random: BigUint64Array;
   /** Whether other nodes write to the same drives. */
   readonly isShared: boolean;
   /** The number of this node, from 0. */
-  readonly node: number;
+  node = 0;
 
   constructor(
     private readonly clock: Pick<Clock, "nowNs" | "nowMs">,
@@ -45,13 +45,23 @@ export class Stamps {
     { number, count }: NodePlace = ALONE,
   ) {
     this.isShared = count > 1;
+    this.random = new BigUint64Array(rng.fill(new Uint8Array(16)).slice().buffer);
+    this.renumber(number, count);
+  }
+
+  /**
+   * Sets the number of this node, which is provisional until the layout has been read. `limit`: above the number of
+   * every node, and the same on all nodes that serve requests.
+   */
+  renumber(number: number, limit: number): void {
+    const { random } = this;
     this.node = number;
-    const random = new BigUint64Array(rng.fill(new Uint8Array(16)).slice().buffer);
-    this.step = 2n ** BigInt(1 + Math.ceil(Math.log2(count)));
+    this.step = 2n ** BigInt(1 + Math.ceil(Math.log2(limit)));
     this.mask = -this.step;
     const own = 2n * BigInt(number);
     this.offset = (((random[0] as bigint) % MS) & this.mask) + own;
     this.counter = ((random[1] as bigint) & COUNTER_MASK & this.mask) + own;
+    if (this.last > 0n) this.last = (this.last & this.mask) + this.step + own;
   }
 
   /** True if another node issued the stamp. */

@@ -61,23 +61,34 @@ export interface SeenPool {
  */
 export async function inspectPool(options: Omit<OpenPoolOptions, "deploymentId">): Promise<SeenPool> {
   for (;;) {
-    const roots = await inspectRoots(options);
-    refuseTwice(roots);
-    if (await finishFormats(roots)) continue;
-    const readings = roots.map((root) => root.reading);
-    const verdict = judgeFormats(readings, options.setSize);
-    if (verdict.kind === "fatal")
-      throw new StartError(
-        "BadFormat",
-        `${verdict.reason}: pass the deployment's original arguments, with the drives in the same order`,
-      );
-    if (verdict.kind === "fresh") await refuseFresh(options, roots);
-    if (verdict.kind !== "wait") return { roots, verdict };
-    const why = `${verdict.reason}${troublesOf(roots)}`;
+    const seen = await inspectOnce(options);
+    if (!("why" in seen)) return seen;
     if (options.others === undefined)
-      throw new StartError("NoQuorum", `${why}; bring more of the drives back and start again`);
-    await options.others.wait(why);
+      throw new StartError("NoQuorum", `${seen.why}; bring more of the drives back and start again`);
+    await options.others.wait(seen.why);
   }
+}
+
+/** A pool of which too few drives have answered for a verdict. */
+export interface UnseenPool {
+  readonly roots: readonly Root[];
+  readonly why: string;
+}
+
+/** As `inspectPool`, but does not wait. */
+export async function inspectOnce(options: Omit<OpenPoolOptions, "deploymentId">): Promise<SeenPool | UnseenPool> {
+  const roots = await inspectRoots(options);
+  refuseTwice(roots);
+  if (await finishFormats(roots)) return await inspectOnce(options);
+  const readings = roots.map((root) => root.reading);
+  const verdict = judgeFormats(readings, options.setSize);
+  if (verdict.kind === "fatal")
+    throw new StartError(
+      "BadFormat",
+      `${options.endpoints[0]}…: ${verdict.reason}: pass the deployment's original arguments, with the drives in the same order`,
+    );
+  if (verdict.kind === "fresh") await refuseFresh(options, roots);
+  return verdict.kind === "wait" ? { roots, why: `${verdict.reason}${troublesOf(roots)}` } : { roots, verdict };
 }
 
 async function inspectRoots(options: Omit<OpenPoolOptions, "deploymentId">): Promise<readonly Root[]> {

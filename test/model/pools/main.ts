@@ -1,4 +1,4 @@
-/** `make model-pools`: runs the pools model with one seed after the other. See ../README.md. */
+/** `make model-pools`: runs the pools model with one seed after the other. See test/model/README.md. */
 import { PLANTS, type Plant } from "./plants.ts";
 import { run, search } from "./run.ts";
 import { counts } from "./world.ts";

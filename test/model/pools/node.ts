@@ -131,7 +131,7 @@ export class Node {
     return "failed";
   }
 
-  /** The step that puts a version into `pool`. It is marked if no other pool holds anything, and no other version is. */
+  /** The step that puts a version into `pool`. It gets the mark if no other pool holds anything, and none has it. */
   private putStep(
     reading: Reading,
     pool: number,

@@ -1,4 +1,4 @@
-/** The key's erasure set in one pool, as a register with the calls of docs/protocol.md, and what pools show together. */
+/** The key's erasure set in one pool, as a register, and what pools show together. */
 import type { World } from "./world.ts";
 
 /** `content` 0 is a delete marker. `born` is the modTime, `changed` the stamp of the last change. */
@@ -11,7 +11,7 @@ export interface Version {
   isMarked: boolean;
 }
 export type Change =
-  | { kind: "put"; version: Version; upload?: number }
+  | { kind: "put"; version: Version; upload?: number | undefined }
   | { kind: "patch"; id: string; set: Partial<Version> }
   | { kind: "remove"; id: string };
 export interface State {

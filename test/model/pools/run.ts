@@ -1,4 +1,4 @@
-/** One run of the pools model: clients, movers and an operator on one key. Odd seeds use marks. See ../README.md. */
+/** One run of the pools model: clients, movers and an operator on one key. Odd seeds use marks. */
 import { type Action, hasOrder, type Operation, textOf } from "./history.ts";
 import { Node, type PoolState, type Steps } from "./node.ts";
 import type { Plant } from "./plants.ts";

@@ -96,6 +96,7 @@ test("every node counts a missed key once, whichever nodes wrote it, and tells p
 
 test("keys are counted once also when they do not fit into one answer", async () => {
   const at = new Scene(await SimulatedCluster.start(codec, 1, FOUR));
+  await at.all.time.pass(2_000); // a survey from the start would be shared
   for (const node of [1, 2])
     for (let i = 0; i < 26_000; i++) {
       const key = { bucket: "bucket", path: String(i + node * 1_000) };

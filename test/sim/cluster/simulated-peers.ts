@@ -21,6 +21,7 @@ export class SimulatedPeers implements Peers {
     this.place = { number: own - 1, count: others.length + 1 };
     this.others = others.map((node) => ({
       name: `node${node}`,
+      number: node - 1,
       get isConnected() {
         return network.canReach(own, node);
       },

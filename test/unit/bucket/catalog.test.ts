@@ -28,7 +28,7 @@ function catalogOf(name: string, files: ReadonlyMap<string, Uint8Array> = new Ma
   const times = { elapsedMs: () => clock.ms, nowNs: () => 1n, yieldNow };
   const documents = store as Partial<Store> as Store;
   const nowhere = { peers: NO_PEERS, clock: times as Partial<Clock> as Clock, log: SILENT };
-  const register = new ChangeRegister({ documents, ...nowhere });
+  const register = new ChangeRegister({ pools: [], ...nowhere });
   return { catalog: new BucketCatalog(documents, nowhere.clock, register), clock };
 }
 

@@ -12,7 +12,8 @@ import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { peerOptions } from "./peer-options.ts";
 
 const KEY = await clusterKey("secret", true);
-const POOLS = [{ drives: 4, setSize: 4 }];
+const POOL = { drives: 4, setSize: 4, argument: "", hosts: [], need: "unknown" } as const;
+const POOLS = [POOL];
 
 interface Node {
   readonly server: RunningServer;
@@ -134,7 +135,7 @@ test("a node with another shape or another deployment is refused, one with other
   const hosts = nodes.map(({ host }) => host);
   const first = join(nodes[0], hosts);
   first.belongsTo("d1");
-  join(nodes[1], hosts, { facts: { pools: [{ drives: 8, setSize: 8 }], settings: new Map(), version: "1" } });
+  join(nodes[1], hosts, { facts: { pools: [{ ...POOL, drives: 8, setSize: 8 }], settings: new Map(), version: "1" } });
   join(nodes[2], hosts).belongsTo("d2");
   join(nodes[3], hosts, { facts: { pools: POOLS, settings: new Map([["region", "eu-1"]]), version: "1" } });
   await Promise.all(nodes.map(({ cluster }) => cluster?.start()));

@@ -10,7 +10,7 @@ import type { Clock } from "../../../src/sys/clock.ts";
 const SILENT = { info: () => undefined, warn: () => undefined, error: () => undefined, debug: () => undefined };
 
 /** Two nodes. Each has its own list of the copies that it cannot reach. */
-async function twoNodes(paths: readonly string[]) {
+async function twoNodes(...pathsByPool: readonly (readonly string[])[]) {
   const files = new Map<string, Uint8Array>();
   const world = { ms: 0, isCut: false };
   const clock = { elapsedMs: () => world.ms, nowMs: () => world.ms, after: () => () => undefined };
@@ -27,11 +27,16 @@ async function twoNodes(paths: readonly string[]) {
       world.isCut ? bad(new Error("cut off")) : good((await answerers[1 - number]?.(question, "")) as Uint8Array);
     const peers: Peers = {
       place: { number, count: 2 },
-      others: [{ name: "peer", isConnected: true, ask }],
+      others: [{ name: "peer", number: 1 - number, isConnected: true, ask }],
       answer: (_, answerer) => answerers.push(answerer),
     };
-    const deps = { documents: { changeDocument }, peers, clock: clock as Partial<Clock> as Clock, log: SILENT };
-    const register = new ChangeRegister({ ...deps, paths });
+    const pools = pathsByPool.map((paths, i) => ({
+      id: `${i}`,
+      documents: { changeDocument },
+      paths,
+      isUsed: () => true,
+    }));
+    const register = new ChangeRegister({ pools, peers, clock: clock as Partial<Clock> as Clock, log: SILENT });
     const heard: (readonly string[] | null)[] = [];
     register.listen((changed) => void heard.push(changed));
     await register.start();
@@ -74,4 +79,16 @@ test("of three copies two suffice without the peer, and one does not", async () 
   two.lost.delete("c");
   await two.register.poll();
   expect(two.heard).toEqual([["user"]]);
+});
+
+test("a pool that is offline stops neither memories nor changes, however many copies it has", async () => {
+  const { world, one, two } = await twoNodes(["a1", "a2", "a3"], ["b"], ["c"]);
+  world.isCut = true;
+  for (const node of [one, two]) node.lost.add("a1").add("a2").add("a3");
+  world.ms = 60_000;
+  await one.register.announce(["user"]);
+  await two.register.poll();
+  expect([two.heard, two.register.isGood]).toEqual([[["user"]], true]);
+  one.lost.add("b");
+  await expect(one.register.announce(["other"])).rejects.toThrow("the set is lost");
 });

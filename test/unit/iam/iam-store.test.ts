@@ -64,7 +64,7 @@ function open(secrets: { root?: string; kms?: string } = {}): IamStore {
   const envelope = new PasswordEnvelope(codec, rng);
   const seal = new ConfigSeal({ codec, rng, kms, envelope, rootUser: root.accessKey, rootPassword: root.secretKey });
   const documents = new ConfigDocuments(store, seal);
-  const register = new ChangeRegister({ documents: store, peers: NO_PEERS, clock, log: SILENT });
+  const register = new ChangeRegister({ pools: [], peers: NO_PEERS, clock, log: SILENT });
   return new IamStore({ documents, register, root, clock, rng, log: SILENT, roles: new Map() });
 }
 async function loaded(secrets: { root?: string; kms?: string } = {}): Promise<IamStore> {

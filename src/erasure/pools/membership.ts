@@ -1,0 +1,196 @@
+/**
+ * PoolMembership lets pools join and leave a running cluster (docs/protocol.md §3.9). A pool takes its first key only
+ * when every request of every node reads it:
+ *
+ * 1. Unlisted. When every node names the pool and can write to it, the layout lists it as joining.
+ * 2. Joining. Each node reads the pool from now on, waits for its requests that do not, and makes sure that pool.bin
+ *    names the pool, so that it cannot restart without it. When every node has done so, the pool opens.
+ *
+ * A drained pool that no node names any more is marked as removed, after which its argument can name a new pool.
+ */
+import { z } from "zod";
+import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
+import { QuorumError } from "../../core/quorum-error.ts";
+import { RpcTopic } from "../../core/rpc-topic.ts";
+import type { Log } from "../../observe/log.ts";
+import type { Clock } from "../../sys/clock.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+import { setHealth } from "../set/health.ts";
+import { entryOf, type Layout, type PoolState, withEntry, withNewPool } from "./layout.ts";
+import { type LayoutStore, poolAlone } from "./layout-store.ts";
+import type { Pool } from "./pool-layout.ts";
+import { POOL_META_PATH } from "./pool-meta.ts";
+import type { Pools } from "./pools.ts";
+
+const ROUND_MS = 500;
+/** A join that has not advanced for so long is explained in the log. */
+const STALLED_MS = 5_000;
+
+/** Ids of pools. */
+const IDS = z.array(z.string());
+const NODE_STATUS = z.object({ named: IDS, writable: IDS, read: IDS });
+const STATUS = new RpcTopic(PEER_TOPIC.poolMembership, { request: z.object({}), response: NODE_STATUS });
+
+type NodeStatus = z.infer<typeof NODE_STATUS>;
+interface Surveyed {
+  readonly name: string;
+  readonly number: number;
+  /** Null: the node did not respond. */
+  readonly status: NodeStatus | null;
+}
+
+export interface MembershipDeps {
+  readonly pools: Pools;
+  readonly layoutStore: LayoutStore;
+  readonly peers: Peers;
+  /** The numbers of the nodes that have drives of the set. */
+  readonly nodesOf: (set: ErasureSet) => readonly number[];
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export class PoolMembership {
+  /** By the argument of a pool that is not open yet: what it waits for. */
+  readonly waitsFor = new Map<string, string>();
+  /** Ids of the joining pools that every request of this node reads. */
+  private readonly read = new Set<string>();
+  private readonly logged = new Map<string, { readonly reason: string; sinceMs: number }>();
+  private running: Promise<void> | null = null;
+  private cancelTimer: (() => void) | null = null;
+  private isActive = false;
+
+  constructor(private readonly deps: MembershipDeps) {
+    STATUS.handle(deps.peers, () => this.status());
+    deps.pools.layout.changes.listen(() => this.schedule(0));
+  }
+
+  /** Runs rounds whenever a pool joins or leaves. Resolves after the first one. */
+  async start(): Promise<void> {
+    this.isActive = true;
+    await this.run();
+  }
+
+  async stop(): Promise<void> {
+    this.isActive = false;
+    this.cancelTimer?.();
+    await this.running;
+  }
+
+  /** The pools of the command line that are not open yet. */
+  get newPools(): readonly Pool[] {
+    const { layout, options } = this.deps.pools;
+    return options.pools.filter((pool) => ["unlisted", "joining"].includes(layout.stateOf(pool)));
+  }
+
+  /** Ids of the drained pools that this node does not name, and others may. */
+  private get leaving(): readonly string[] {
+    const { named } = this.status();
+    const drained = this.deps.layoutStore.current.pools.filter(
+      ({ state, isRemoved }) => state === "drained" && !isRemoved,
+    );
+    return drained.map(({ id }) => id).filter((id) => !named.includes(id));
+  }
+
+  private status(): NodeStatus {
+    const named = this.deps.pools.options.pools;
+    const writable = named.filter(({ sets }) => sets.every((set) => setHealth(set).writable));
+    return { named: named.map(({ id }) => id), writable: writable.map(({ id }) => id), read: [...this.read] };
+  }
+
+  private schedule(afterMs: number): void {
+    if (!this.isActive || this.running !== null) return;
+    this.cancelTimer?.();
+    if (this.newPools.length + this.leaving.length === 0) this.waitsFor.clear();
+    else this.cancelTimer = this.deps.clock.after(afterMs, () => this.deps.pools.background.track(this.run()));
+  }
+
+  private async run(): Promise<void> {
+    if (this.newPools.length + this.leaving.length === 0) return;
+    this.running = this.round().catch((error: unknown) => {
+      if (!(error instanceof QuorumError)) throw error;
+      for (const pool of this.newPools) this.wait(pool, error.message);
+    });
+    try {
+      await this.running;
+    } finally {
+      this.running = null;
+      this.schedule(ROUND_MS);
+    }
+  }
+
+  private async round(): Promise<void> {
+    const { pools, layoutStore, peers } = this.deps;
+    await layoutStore.refresh();
+    const joining = this.newPools.filter((pool) => pools.layout.stateOf(pool) === "joining");
+    if (joining.length > 0) {
+      await pools.earlierRequests();
+      await layoutStore.publish();
+    }
+    // The survey follows those requests on the same connections, so even a commit that timed out has arrived by then.
+    const others = await this.survey();
+    if (others.every(({ status }) => status !== null)) for (const { id } of joining) this.read.add(id);
+    const nodes = [...others, { name: "this node", number: peers.place.number, status: this.status() }];
+    // Any node could change the layout. One does, to avoid conflicts.
+    const acts = nodes.every(({ number }) => number >= peers.place.number);
+    for (const pool of this.newPools) {
+      const state = pools.layout.stateOf(pool);
+      const obstacle = obstacleTo(pool, state, nodes);
+      this.wait(pool, obstacle ?? "the layout is being changed");
+      if (obstacle === null && acts) await this.advance(pool, state);
+    }
+    const removed = this.leaving.filter((id) => nodes.every(({ status }) => status?.named.includes(id) === false));
+    if (acts)
+      for (const id of removed) await layoutStore.change((layout) => withEntry(layout, id, { isRemoved: true }));
+  }
+
+  /** Asks the nodes that may serve requests. Those of a drained pool may be gone for good. */
+  private async survey(): Promise<readonly Surveyed[]> {
+    const { pools, peers, nodesOf, clock } = this.deps;
+    const needed = new Set(pools.everySet.filter((set) => pools.stateOf(set) !== "drained").flatMap(nodesOf));
+    const asked = peers.others.filter(({ number, isConnected }) => isConnected || needed.has(number));
+    const responses = await STATUS.broadcast(asked, {}, clock);
+    return asked.map(({ name, number }, i) => ({ name, number, status: responses[i] ?? null }));
+  }
+
+  private async advance(pool: Pool, from: PoolState): Promise<void> {
+    const { pools, layoutStore, clock, log } = this.deps;
+    // A pool with a pool.bin has been in use before, for example one that was given up as lost.
+    const startsEmpty = (await poolAlone(pools.options, pool).readDocument(POOL_META_PATH)) === null;
+    const next = (layout: Layout): Layout => {
+      if ((entryOf(layout, pool)?.state ?? "unlisted") !== from) return layout;
+      if (from === "unlisted") return withNewPool(layout, { ...pool, startsEmpty }, "joining", clock.nowMs());
+      return withEntry(layout, pool.id, { state: "open", changedMs: clock.nowMs() });
+    };
+    await layoutStore.change(next);
+    if (from === "joining") log.info("pool joined", { pool: pool.argument });
+  }
+
+  private wait({ argument }: Pool, reason: string): void {
+    const { clock, log } = this.deps;
+    this.waitsFor.set(argument, reason);
+    const last = this.logged.get(argument);
+    if (last?.reason !== reason) this.logged.set(argument, { reason, sinceMs: clock.elapsedMs() });
+    else if (clock.elapsedMs() - last.sinceMs >= STALLED_MS) {
+      last.sinceMs = Number.POSITIVE_INFINITY;
+      log.info("new pool is waiting", { pool: argument, message: reason });
+    }
+  }
+}
+
+/** Why the pool cannot leave its state yet; null = it can. */
+function obstacleTo({ id }: Pool, state: PoolState, nodes: readonly Surveyed[]): string | null {
+  const checks: [string, (status: NodeStatus | null) => boolean][] = [
+    ["offline, starting, or not restarted with this pool yet", (status) => status !== null],
+    [
+      "not restarted with this pool yet, or its argument is spelled differently",
+      (status) => status?.named.includes(id) === true,
+    ],
+    ["cannot reach enough of its drives", (status) => status?.writable.includes(id) === true],
+    ["finishing earlier requests", (status) => state !== "joining" || status?.read.includes(id) === true],
+  ];
+  for (const [reason, passes] of checks) {
+    const failing = nodes.filter(({ status }) => !passes(status));
+    if (failing.length > 0) return `${failing.map(({ name }) => name).join(", ")}: ${reason}`;
+  }
+  return null;
+}

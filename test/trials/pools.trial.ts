@@ -1,0 +1,167 @@
+/**
+ * The steps of docs/expand.md on real nodes: start a cluster, add a pool, drain the first one and remove it. Clients
+ * run all the time, through a load balancer and with the retries of an SDK, and must see no error.
+ */
+import { expect, test } from "bun:test";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { NodeProcesses } from "../cluster/node-processes.ts";
+import { type Answer, type CallOptions, S3Client } from "../cluster/s3-client.ts";
+import { SECRET, USER } from "../cluster/server-process.ts";
+import { Traffic } from "../cluster/traffic.ts";
+import { each, pathsOf, size, tell } from "./trial.ts";
+
+/** The AWS SDKs make three attempts, and wait up to a second and then up to two. */
+const BACKOFF_MS = [500, 1_000];
+const EMPTY_SHA256 = new Bun.CryptoHasher("sha256").digest("hex");
+const DEADLINE_MS = 240_000;
+
+/** An SDK in front of a load balancer, which sends each attempt to the next node that is in service. */
+class Balancer extends S3Client {
+  readonly inService = new Set<S3Client>();
+  retries = 0;
+  private turn = 0;
+
+  override async call(method: string, path: string, options: CallOptions = {}): Promise<Answer> {
+    for (let attempt = 0; ; attempt++) {
+      const node = [...this.inService][this.turn++ % this.inService.size] as S3Client;
+      const answer = await node.call(method, path, options);
+      const backoffMs = BACKOFF_MS[attempt];
+      if ((answer.status !== 0 && answer.status !== 503) || backoffMs === undefined) return answer;
+      this.retries++;
+      await Bun.sleep(backoffMs);
+    }
+  }
+}
+
+async function until(what: string, holds: () => Promise<boolean> | boolean): Promise<void> {
+  for (const end = performance.now() + DEADLINE_MS; !(await holds()); await Bun.sleep(200))
+    if (performance.now() > end) throw new Error(`not in time: ${what}`);
+}
+
+/** A pool has two drives, `NAME1` and `NAME2`, on each of the nodes `first` to `last`. */
+interface PoolShape {
+  readonly name: string;
+  readonly first: number;
+  readonly last: number;
+}
+const nodesOf = ({ first, last }: PoolShape): number[] => Array.from({ length: last - first + 1 }, (_, i) => first + i);
+
+class Operator implements AsyncDisposable {
+  readonly balancer = new Balancer("http://balancer", USER, SECRET);
+  private readonly clients = new Map<number, S3Client>();
+
+  constructor(
+    private readonly nodes: NodeProcesses,
+    private readonly folder: string,
+  ) {}
+
+  argumentOf({ name, first, last }: PoolShape): string {
+    const hosts = this.nodes.hostOf(1).replace(/1$/, `{${first}...${last}}`);
+    return `http://${hosts}:${this.nodes.port}/proc/self/cwd/${name}{1...2}`;
+  }
+  foldersOf(pool: PoolShape): string[] {
+    return nodesOf(pool).flatMap((node) => [1, 2].map((drive) => `${this.folder}/d${node}/${pool.name}${drive}`));
+  }
+
+  launch(node: number, pools: readonly PoolShape[]): void {
+    this.nodes.spawn(node, { endpoints: pools.map((pool) => this.argumentOf(pool)) });
+    if (!this.clients.has(node)) this.clients.set(node, this.nodes.client(node));
+  }
+  async putInService(node: number): Promise<void> {
+    const client = this.clients.get(node) as S3Client;
+    await until(`node ${node} is ready`, async () => {
+      expect(this.nodes.node(node).errorText.value).toBe("");
+      return (await client.get("/minio/health/ready")).status === 200;
+    });
+    this.balancer.inService.add(client);
+  }
+  async stop(node: number): Promise<void> {
+    const stopped = this.nodes.node(node).stop();
+    await Bun.sleep(200); // the balancer notices late
+    this.balancer.inService.delete(this.clients.get(node) as S3Client);
+    expect(await stopped).toBe(0);
+  }
+  async roll(nodes: readonly number[], pools: readonly PoolShape[]): Promise<void> {
+    for (const node of nodes) {
+      const client = this.clients.get(node) as S3Client;
+      await until(
+        `node ${node} may stop`,
+        async () => (await client.get("/minio/health/cluster", "maintenance=true")).status === 200,
+      );
+      await this.stop(node);
+      this.launch(node, pools);
+      await this.putInService(node);
+    }
+  }
+
+  admin(method: string, action: string, pool: PoolShape): Promise<Answer> {
+    const query = `pool=${encodeURIComponent(this.argumentOf(pool))}`;
+    return this.balancer.call(method, `/minio/admin/v3/pools/${action}`, {
+      query,
+      headers: { "x-amz-content-sha256": EMPTY_SHA256 },
+    });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.nodes[Symbol.asyncDispose]();
+    const logs = process.env["TRIAL_LOGS"];
+    if (logs !== undefined) mkdirSync(logs, { recursive: true });
+    if (logs !== undefined)
+      for (const node of this.clients.keys())
+        writeFileSync(`${logs}/pools.${node}`, this.nodes.node(node).lines.join("\n"));
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+}
+
+const OLD = { name: "old", first: 1, last: 4 };
+
+test.each([
+  ["on new hosts", { name: "new", first: 5, last: 8 }],
+  ["on the same hosts", { name: "new", first: 1, last: 4 }],
+])("a pool %s replaces the first one, and no client sees an error", async (_, added) => {
+  const folder = mkdtempSync(join(tmpdir(), "sherd-pools-"));
+  await using operator = new Operator(await NodeProcesses.create(folder, { count: added.last, drivesEach: 2 }), folder);
+  const { balancer } = operator;
+  const newNodes = nodesOf(added).filter((node) => node > OLD.last);
+  const began = performance.now();
+  const done = (step: string): void => tell(`${Math.round((performance.now() - began) / 1000)} s: ${step}`);
+
+  for (const node of nodesOf(OLD)) operator.launch(node, [OLD]);
+  for (const node of nodesOf(OLD)) await operator.putInService(node);
+  expect((await balancer.call("PUT", "/trial")).status).toBe(200);
+  const paths = pathsOf("before", size(1_000, 100));
+  await each(paths, 8, async (path) => expect((await balancer.put(path, path)).status).toBe(200));
+  await using traffic = new Traffic({ through: [balancer], below: "/trial/load", clients: 4, pauseMs: 50 });
+  done("one pool");
+
+  for (const node of newNodes) operator.launch(node, [OLD, added]);
+  await operator.roll(nodesOf(OLD), [OLD, added]);
+  for (const node of newNodes) await operator.putInService(node);
+  let probes = 0;
+  await until("the new pool takes objects", async () => {
+    expect((await balancer.put(`/trial/probe-${probes++}`, Buffer.alloc(1 << 20))).status).toBe(200);
+    const drive = operator.foldersOf(added)[0] as string;
+    return (
+      readdirSync(drive).includes("trial") && readdirSync(`${drive}/trial`).some((name) => name.startsWith("probe"))
+    );
+  });
+  done("two pools");
+
+  expect((await operator.admin("POST", "decommission", OLD)).text).toBe("");
+  await until("the drain ends", async () =>
+    (await operator.admin("GET", "status", OLD)).text.includes('"complete":true'),
+  );
+  done("drained");
+
+  for (const node of nodesOf(OLD)) if (node < added.first) await operator.stop(node);
+  await operator.roll(nodesOf(added), [added]);
+  for (const drive of operator.foldersOf(OLD)) rmSync(drive, { recursive: true });
+  done("removed");
+
+  expect(await traffic.audit([balancer])).toEqual([]);
+  expect(traffic.refused).toEqual([]);
+  await each(paths, 8, async (path) => expect((await balancer.get(path)).text).toBe(path));
+  tell(`${traffic.acknowledged} writes acknowledged, ${balancer.retries} retries, slowest ${traffic.slowest.ms} ms`);
+});
