@@ -47,9 +47,9 @@ model-pools: setup ## the model of several pools, with moves and marks: SEEDS=n 
 sim: setup ## SEED=n replays one run, SEEDS=n runs so many
 	@scripts/codec.sh && SHERD_SIM_SEED=$(SEED) SHERD_SIM_SEEDS=$(SEEDS) scripts/test-summary.sh test/sim
 
-sim-cluster: setup ## several nodes that all write, under every fault: SEED=n, SEEDS=n (300), FAULTS=cut,kill or none, TIMES=given, LAYOUT=2x1 (pools x sets; docs/cluster.md)
+sim-cluster: setup ## several nodes that all write, under every fault: SEED=n, SEEDS=n (300), FAULTS=cut,kill or none, TIMES=given, MOVING=movers or operator, LAYOUT=2x1 (pools x sets; docs/cluster.md)
 	@scripts/codec.sh && SHERD_CLUSTER_SIM=all SHERD_CLUSTER_SEED=$(SEED) SHERD_CLUSTER_SEEDS=$(SEEDS) SHERD_CLUSTER_FAULTS=$(FAULTS) \
-		SHERD_CLUSTER_LAYOUT=$(LAYOUT) SHERD_CLUSTER_TIMES=$(TIMES) scripts/test-summary.sh test/sim/cluster/cluster.test.ts
+		SHERD_CLUSTER_LAYOUT=$(LAYOUT) SHERD_CLUSTER_TIMES=$(TIMES) SHERD_CLUSTER_MOVING=$(MOVING) scripts/test-summary.sh test/sim/cluster/cluster.test.ts
 
 sim-planted: setup ## bugs planted in the code, one by one: each must be caught within ten minutes; PLANT=name tries one, PLANT=nodes those of a cluster
 	@scripts/codec.sh && PLANT='$(PLANT)' bun test/sim/planted/main.ts

@@ -20,6 +20,7 @@ import { heal } from "./node/commands/heal.ts";
 import { importOrVerify } from "./node/commands/import.ts";
 import { lost } from "./node/commands/lost.ts";
 import { plan } from "./node/commands/plan.ts";
+import { pool } from "./node/commands/pool.ts";
 import { quarantine } from "./node/commands/quarantine.ts";
 import { repair } from "./node/commands/repair.ts";
 import { failedOrRetry } from "./node/commands/replicate.ts";
@@ -58,6 +59,10 @@ async function main(): Promise<void> {
     case "server":
       if (command.otherDrives === null) await serve(command);
       else refuse(command.otherDrives);
+      return;
+    case "pool":
+      holdProcess();
+      exitFlushed(await pool(command, runtimeOf(command), print));
       return;
     case "lost":
       holdProcess();

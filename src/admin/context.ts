@@ -2,6 +2,7 @@
 
 import type { HealReports } from "../background/heal/heal-report.ts";
 import type { HealSequences } from "../background/heal/heal-sequences.ts";
+import type { PoolMoves } from "../background/move/pool-moves.ts";
 import type { Buckets } from "../bucket/catalog.ts";
 import type { NodeLocks } from "../core/locks.ts";
 import type { Peers } from "../core/peers.ts";
@@ -32,6 +33,7 @@ export interface AdminContext {
   readonly nodeLocks: NodeLocks;
   readonly replicator: Replicator;
   readonly heals: HealSequences;
+  readonly moves: PoolMoves;
   readonly healReports: HealReports;
   /** Sends requests to other deployments. */
   readonly transport: Transport;

@@ -59,6 +59,17 @@ import {
 import { createKmsKey, kmsKeyStatus, kmsStatus, kmsVersion, listKmsKeys } from "./kms-operations.ts";
 import { topLocks } from "./lock-operations.ts";
 import { listLostVersions } from "./lost-operations.ts";
+import {
+  cancelDecommission,
+  listPools,
+  poolMoves,
+  poolStatus,
+  rebalanceStatus,
+  setMoveBandwidth,
+  startDecommission,
+  startRebalance,
+  stopRebalance,
+} from "./pool-operations.ts";
 import { listRemoteTargets, removeRemoteTarget, setRemoteTarget } from "./remote-targets.ts";
 import {
   listFailedVersions,
@@ -106,6 +117,16 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("POST", "background-heal/status", "Heal", backgroundHealStatus),
   op("GET", "lost-versions", "Heal", listLostVersions),
   op("GET", "top/locks", "TopLocksInfo", topLocks),
+
+  op("GET", "pools/list", own, listPools),
+  op("GET", "pools/status", own, poolStatus),
+  op("GET", "pools/moves", own, poolMoves),
+  op("POST", "pools/decommission", "Decommission", startDecommission),
+  op("POST", "pools/cancel", "Decommission", cancelDecommission),
+  op("POST", "pools/bandwidth", own, setMoveBandwidth),
+  op("POST", "rebalance/start", "Rebalance", startRebalance),
+  op("GET", "rebalance/status", "Rebalance", rebalanceStatus),
+  op("POST", "rebalance/stop", "Rebalance", stopRebalance),
 
   op("GET", "get-config-kv", "ConfigUpdate", getConfig),
   op("PUT", "set-config-kv", "ConfigUpdate", setConfig),
@@ -169,13 +190,6 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("PUT", "import-bucket-metadata", "ImportBucketMetadata", importBucketMetadata),
 
   op("POST", "update", "ServerUpdate", noUpdate),
-  missing("GET", "pools/list", "ServerInfo"),
-  missing("GET", "pools/status", "ServerInfo"),
-  missing("POST", "pools/decommission", "Decommission"),
-  missing("POST", "pools/cancel", "Decommission"),
-  missing("POST", "rebalance/start", "Rebalance"),
-  missing("GET", "rebalance/status", "Rebalance"),
-  missing("POST", "rebalance/stop", "Rebalance"),
   missing("POST", "force-unlock", "ForceUnlock"),
   missing("GET", "metrics", "ServerInfo"),
   missing("GET", "trace", "ServerTrace"),

@@ -9,9 +9,10 @@ export class ClientLoad {
 
   counted(handle: Handler): Handler {
     return async (exchange) => {
+      // Probes, scrapes and status polls come all the time, and would slow down the work that they watch.
+      if (exchange.request.rawPath.startsWith("/minio/")) return await handle(exchange);
       this.inFlight++;
-      // Load balancer probes arrive constantly, and would hold background work at a tenth of its speed.
-      if (!exchange.request.rawPath.startsWith("/minio/health/")) this.begun++;
+      this.begun++;
       try {
         await handle(exchange);
       } finally {

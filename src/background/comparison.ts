@@ -71,7 +71,7 @@ export class ComparisonJob implements Job {
       this.dropOffline();
       return pass.pace(operations);
     };
-    const watched = { signal: pass.signal, status: pass.status, pace };
+    const watched = { signal: pass.signal, status: pass.status, pace, report: () => pass.report() };
     const ranges = new RangeComparison(this.set, watched);
     this.ranges = ranges;
     const buckets = await bucketsOfSet(this.set);

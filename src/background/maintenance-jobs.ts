@@ -1,4 +1,5 @@
 /** MaintenanceJobs: the table of background jobs of a node. A new job is one file, and one row here (ADR 0060). */
+import { Semaphore } from "../core/semaphore.ts";
 import type { HintFacts } from "../erasure/repair/hint-store.ts";
 import { countQuarantine } from "../erasure/repair/quarantine-version.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
@@ -12,18 +13,21 @@ import { LOST_REVIEW, LostReviewJob } from "./heal/lost-review.ts";
 import type { RepairDeps } from "./heal/repair-key.ts";
 import { REPLAY, ReplayJob } from "./hint-replay.ts";
 import type { ManagedSet } from "./managed-set.ts";
+import { MOVE, type MoveDeps, MoveJob, type MoveSettings, STREAMS_MAX } from "./move/mover.ts";
 import type { OrphanedHints } from "./orphaned-hints.ts";
 import { REBUILD, RebuildJob } from "./rebuild.ts";
 import { noScannerTotals, ScanJob, type ScannerTotals, type ScanSettings, scanKind } from "./scanner.ts";
 import { ScrubJob, type ScrubSettings, scrubKind } from "./scrub.ts";
 
-export interface MaintenanceSettings extends ScanSettings, ScrubSettings {}
+export interface MaintenanceSettings extends ScanSettings, ScrubSettings, MoveSettings {}
 
 export interface MaintenanceJobsOptions extends RunnerDeps, RepairDeps {
   readonly sets: readonly ManagedSet[];
   readonly settings: MaintenanceSettings;
   /** Absent: no other node writes to the drives. */
   readonly left?: OrphanedHints;
+  /** Absent: no keys are moved between pools. */
+  readonly moving?: Pick<MoveDeps, "pools" | "layoutStore">;
 }
 
 export class MaintenanceJobs {
@@ -51,6 +55,11 @@ export class MaintenanceJobs {
     this.scrub =
       settings.scrubDays > 0 ? this.add(scrubKind(settings), ({ set }) => new ScrubJob(set, settings, options)) : null;
     this.add(LOST_REVIEW, ({ set }) => new LostReviewJob(set, options));
+    const { moving } = options;
+    if (moving === undefined || moving.pools.options.pools.length === 1) return;
+    const streams = new Semaphore(STREAMS_MAX);
+    const mover = this.add(MOVE, ({ set }) => new MoveJob(set, { ...options, ...moving, streams }));
+    moving.pools.layout.changes.listen(() => mover.wake());
   }
 
   private add<J extends Job>(kind: JobKind, jobOf: (set: ManagedSet) => J): JobRunner<J> {

@@ -8,6 +8,7 @@ import { twoOperandsOf } from "./import-options.ts";
 import { flagWithoutEffect, isSizeOfLogFile } from "./minio-flags.ts";
 import { nearestOrHelp } from "./nearest-name.ts";
 import { type GivenFlags, OPTION_ROWS, type OptionName, readOptions, type ServerOptions } from "./options.ts";
+import { type PoolCommand, poolCommandOf } from "./pool-command.ts";
 import { type RemoteOperand, remoteOperandOf } from "./remote-operand.ts";
 import { UsageError } from "./usage-error.ts";
 
@@ -28,6 +29,7 @@ export type Command =
       readonly from: RemoteOperand;
       readonly to: RemoteOperand;
     }
+  | PoolCommand
   | {
       readonly name: "replicate failed" | "replicate retry";
       readonly options: ServerOptions;
@@ -146,6 +148,8 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
     }
     case "replicate":
       return replicateCommand(rest, readOptions(given, env), { env, read });
+    case "pool":
+      return poolCommandOf(rest, readOptions(given, env), { env, read });
     case "codec":
       if (rest.length > 0) throw new UsageError(`sherd codec takes no arguments; found "${rest[0]}"`);
       return { name, options: readOptions(given, env) };

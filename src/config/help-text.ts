@@ -28,7 +28,7 @@ export function shortHelp(): string {
     "  sherd plan /mnt/disk{1...4}         check whether MinIO's drives can be taken over; writes nothing",
     "",
     "Commands:",
-    table(Object.entries(COMMANDS).map(([name, { purpose }]) => [name, purpose])),
+    table(commandRows()),
     "",
     "Run sherd COMMAND --help for a command's flags, or sherd server --help for all settings.",
     "",
@@ -36,6 +36,15 @@ export function shortHelp(): string {
     exitCodes(),
     "",
   ].join("\n");
+}
+
+/** The commands of `sherd pool` share a row, so that the list fits a screen. */
+function commandRows(): [string, string][] {
+  const rows = Object.entries(COMMANDS).map(([name, { purpose }]): [string, string] => [name, purpose]);
+  const isPool = ([name]: [string, string]): boolean => name.startsWith("pool ");
+  const verbs = rows.filter(isPool).map(([name]) => name.slice("pool ".length));
+  const shared: [string, string] = ["pool …", `empty or even out the pools of a running server: ${verbs.join(", ")}`];
+  return rows.filter((row) => !isPool(row)).toSpliced(rows.findIndex(isPool), 0, shared);
 }
 
 export function commandHelp(name: CommandName, rows: readonly OptionRow[]): string {

@@ -1,6 +1,6 @@
 /** Options for scanner, scrub and abandoned uploads. They are part of the table in `options.ts`. */
 import { row } from "./option-row.ts";
-import { durationMs, integerBetween, oneOf, optionalSizeBytes } from "./option-values.ts";
+import { durationMs, integerBetween, oneOf, onOff, optionalSizeBytes } from "./option-values.ts";
 
 export const MAINTENANCE_OPTIONS = {
   scanSpeed: row({
@@ -42,6 +42,23 @@ export const MAINTENANCE_OPTIONS = {
     fallback: "",
     value: "SIZE",
     help: "maximum bytes per second that the scrub reads from a set; default: the rate that --scrub-days needs",
+  }),
+  moveBytesPerSecond: row({
+    flag: "move-bandwidth",
+    env: "MOVE_BANDWIDTH",
+    schema: optionalSizeBytes.transform((bytes) => bytes ?? 0),
+    fallback: "100MiB",
+    value: "SIZE",
+    help: "bytes per second that a drain or rebalance copies from each set; 0 = no limit",
+  }),
+  detaches: row({
+    flag: "detach",
+    env: "DETACH",
+    isOurs: true,
+    schema: onOff,
+    fallback: "off",
+    value: null,
+    help: "for `sherd pool drain` and `sherd pool rebalance`: start it, and do not wait for its end",
   }),
   staleUploadMs: row({
     flag: null,

@@ -2,6 +2,8 @@
  * Formats the output of `sherd plan` for each pool: sets, parity, usable capacity, and how many drives may fail.
  * Information about the drives is passed in, so nothing here can write. Sizes are in bytes.
  */
+
+import { bytesText } from "../core/formats/bytes-text.ts";
 import type { PoolLayout } from "./endpoints.ts";
 
 /** What was found at a drive's path. */
@@ -93,16 +95,6 @@ function escapedLines(keys: number): readonly string[] {
   if (keys === 0) return [];
   const count = `${keys}${keys >= ESCAPED_COUNTED_MAX ? " or more" : ""} key${keys === 1 ? "" : "s"}`;
   return [`  ${count} that MinIO would not show: its layout cannot hold such names`];
-}
-
-const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
-
-/** Formats a byte count with a binary unit, such as "1.5 GiB". */
-export function bytesText(bytes: number): string {
-  let value = bytes;
-  let unit = 0;
-  for (; value >= 1024 && unit < UNITS.length - 1; unit++) value /= 1024;
-  return `${value.toFixed(unit === 0 || value >= 100 ? 0 : 1)} ${UNITS[unit]}`;
 }
 
 /**

@@ -38,6 +38,7 @@ export class JobRun implements Pass {
   private readonly clock: Clock;
   private deadline: Deadline | null = null;
   private checkpointMs: number;
+  private savedMs: number;
   private isAtCheckpoint = false;
 
   constructor(
@@ -47,7 +48,7 @@ export class JobRun implements Pass {
   ) {
     this.signal = deps.signal;
     this.clock = job.set.clock;
-    this.checkpointMs = this.clock.elapsedMs();
+    this.checkpointMs = this.savedMs = this.clock.elapsedMs();
   }
 
   async pace(operations: number, bytes = 0): Promise<void> {
@@ -99,7 +100,7 @@ export class JobRun implements Pass {
       status.bucket = bucket;
       status.path = path;
       if (entry.isObject !== false) status.keys++;
-      if (!this.isAtCheckpoint && this.clock.elapsedMs() - this.checkpointMs >= CHECKPOINT_MS) await this.checkpoint();
+      if (!this.isAtCheckpoint && this.isDue(this.checkpointMs)) await this.checkpoint();
     });
     this.signal.throwIfAborted();
   }
@@ -126,7 +127,16 @@ export class JobRun implements Pass {
     this.isAtCheckpoint = false;
   }
 
+  async report(): Promise<void> {
+    if (this.isDue(this.savedMs)) await this.save();
+  }
+
+  private isDue(lastMs: number): boolean {
+    return this.clock.elapsedMs() - lastMs >= (this.job.checkpointMs ?? CHECKPOINT_MS);
+  }
+
   private async save(): Promise<void> {
+    this.savedMs = this.clock.elapsedMs();
     if (this.deps.note !== null) await saveStatus(this.job.set, this.deps.note, this.status);
   }
 }

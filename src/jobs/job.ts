@@ -25,6 +25,8 @@ export interface Pass {
   readonly status: JobStatus;
   /** Waits until this many more operations and bytes are allowed, and counts the bytes. Throws on abort. */
   pace(operations: number, bytes?: number): Promise<void>;
+  /** Saves the status if a checkpoint is due. For visits that take long. */
+  report(): Promise<void>;
 }
 
 /** Rates on an idle node. The sets that run at the same time share them. */
@@ -47,6 +49,8 @@ export interface Job {
   readonly set: ErasureSet;
   /** Entries that are visited at the same time. */
   readonly concurrency: number;
+  /** How often the status is saved during a pass. Default: every 30 s. */
+  readonly checkpointMs?: number;
 
   /**
    * The id of the pass that should run now; null = none. An unfinished pass with the same id resumes at its cursor;

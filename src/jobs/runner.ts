@@ -11,7 +11,7 @@ import { backoffMs, untilRetry } from "./failed-keys.ts";
 import type { Job, Speed } from "./job.ts";
 import { JobRun } from "./job-run.ts";
 import { LogLimiter } from "./log-limiter.ts";
-import { emptyStatus, type JobStatus, loadStatus, nextPass } from "./status.ts";
+import { emptyStatus, type JobStatus, loadStatus, nextPass, noteOf } from "./status.ts";
 import { type ClientLoadFacts, Throttle } from "./throttle.ts";
 import { RoundWorker } from "./worker.ts";
 
@@ -111,7 +111,7 @@ export class SetLoop<J extends Job> {
     this.worker = new RoundWorker({ name, clock, log: deps.log, everyMs, round: (signal) => this.logged(signal) });
     this.throttle = speed === null ? null : new Throttle({ ...deps, clock, speed: () => scaled(speed, share()) });
     const folder = scope === "leased" ? name : `${name}-${job.set.resources.stamps.node}`;
-    this.note = scope === "memory" ? null : `${folder}/position.json`;
+    this.note = scope === "memory" ? null : noteOf(folder);
   }
 
   start(): void {

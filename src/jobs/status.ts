@@ -45,10 +45,17 @@ const STATUS = z.object({
   dropped: count,
   /** For jobs with a grace period: an id, and when the job first saw it. It outlasts the pass. */
   firstSeen: z.array(z.tuple([z.string(), z.number()])).default(() => []),
+  /** A record of the job's own, which it validates itself. It outlasts the pass. */
+  own: z.unknown().optional(),
 });
 
 export type FailedKey = z.infer<typeof FAILED_KEY>;
 export type JobStatus = z.infer<typeof STATUS>;
+
+/** The note that holds the status of the job with this folder. */
+export function noteOf(folder: string): string {
+  return `${folder}/position.json`;
+}
 
 export function emptyStatus(): JobStatus {
   return STATUS.parse({ round: 0 });
@@ -56,9 +63,9 @@ export function emptyStatus(): JobStatus {
 
 /** The status of a new pass. Failed keys, `firstSeen` and the previous pass's totals carry over. */
 export function nextPass(last: JobStatus, id: string, nowMs: number): JobStatus {
-  const { round, keys, operations, endedMs, failed, firstSeen } = last;
+  const { round, keys, operations, endedMs, failed, firstSeen, own } = last;
   const previous = { lastKeys: keys, lastOperations: operations, lastEndedMs: endedMs };
-  return { ...emptyStatus(), ...previous, round: round + 1, id, startedMs: nowMs, failed, firstSeen };
+  return { ...emptyStatus(), ...previous, round: round + 1, id, startedMs: nowMs, failed, firstSeen, own };
 }
 
 /** Whether `ms` have passed since a saved time. A time far in the future came from a wrong clock and delays nothing. */

@@ -136,6 +136,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       nodeLocks: store.nodeLocks,
       replicator: shared.replicator,
       heals: shared.maintenance.heals,
+      moves: shared.maintenance.moves,
       healReports: shared.maintenance.reports,
       transport: fetchTransport(shared.trust),
       server: {

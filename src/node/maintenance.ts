@@ -2,6 +2,7 @@
  * The background maintenance of a running server, started and stopped as a unit: hinted handoff, rebuild of empty
  * drives, scanner, scrub, and drive monitoring. It is throttled under client load.
  */
+
 import { z } from "zod";
 import { ClientLoad } from "../background/client-load.ts";
 import { DoubtSweep } from "../background/doubt-sweep.ts";
@@ -9,6 +10,7 @@ import { DriveWatch } from "../background/drive-watch.ts";
 import { HealReports } from "../background/heal/heal-report.ts";
 import { HealSequences } from "../background/heal/heal-sequences.ts";
 import { MaintenanceJobs, type MaintenanceSettings } from "../background/maintenance-jobs.ts";
+import { PoolMoves } from "../background/move/pool-moves.ts";
 import { OrphanedHints } from "../background/orphaned-hints.ts";
 import { Readiness } from "../background/readiness.ts";
 import { SetLeases } from "../background/set-leases.ts";
@@ -43,12 +45,13 @@ export class Maintenance {
   readonly reports: HealReports;
   readonly readiness: Readiness;
   readonly heals: HealSequences;
+  readonly moves: PoolMoves;
   private readonly drives: DriveWatch;
   /** Empty if no other node writes to the drives. */
   private readonly doubts: readonly DoubtSweep[];
 
   constructor({ store, settings, clock, clockOf, log }: MaintenanceOptions) {
-    const { pools, sets, background, returns, peers, healQueue: queue } = store;
+    const { pools, sets, background, returns, peers, layoutStore, healQueue: queue } = store;
     const { locks } = pools;
     this.lag = new EventLoopLag(clock);
     this.drives = new DriveWatch({ sets, locks, background, clock, log, rebuild: () => this.jobs.rebuild.wake() });
@@ -64,7 +67,9 @@ export class Maintenance {
       left: new OrphanedHints(peers, clock),
       lateness: () => this.lag.lastSeconds,
       settings,
+      moving: { pools, layoutStore },
     });
+    this.moves = new PoolMoves({ pools, layoutStore, settings, clock, rng: store.resources.rng });
     const { jobs } = this;
     const isReady = (): boolean => this.readiness.isReady;
     this.reports = new HealReports({ pools, sets, nodesOf: store.nodesOf, queue, jobs, isReady, peers, clock });

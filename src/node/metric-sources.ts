@@ -17,7 +17,7 @@ import type { PeerNodes } from "./peer-nodes.ts";
 
 export function metricSources(
   store: OpenedStore,
-  { jobs, reports }: Maintenance,
+  { jobs, reports, moves }: Maintenance,
   peerNodes: PeerNodes | null,
   kms: CountedKms | null,
   replicator: Replicator,
@@ -59,6 +59,7 @@ export function metricSources(
         .filter(({ remote }) => remote === null)
         .map(({ guard }) => ({ endpoint: guard.endpoint, ...guard.stats() })),
     maintenance: async () => await jobs.facts(await healStatus(pools, reports)),
+    pools: async () => (pools.options.pools.length === 1 ? [] : await moves.status()),
     rebuild: () => jobs.rebuilt,
     nativePool: () => store.native.stats(),
     blocks: () => ({ writes: store.resources.blocks, reads: store.resources.readBlocks }),

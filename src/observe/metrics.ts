@@ -20,6 +20,7 @@ import type { LongTurns } from "./long-turns.ts";
 import { type MaintenanceFacts, maintenanceFamilies } from "./maintenance-families.ts";
 import { translatedToV3, type V3Selection } from "./metrics-v3.ts";
 import { nodeFamilies, type OtherNodeFacts } from "./node-families.ts";
+import { type PoolMoveFacts, poolFamilies } from "./pool-families.ts";
 import type { ProcessUsage } from "./process-usage.ts";
 import {
   bucketReplicationFamilies,
@@ -99,6 +100,8 @@ export interface MetricSources {
   driveCalls(): readonly DriveCallFacts[];
   /** Facts about debts, scanner and scrub. Null if they do not run. */
   maintenance(): Promise<MaintenanceFacts | null>;
+  /** Empty if there is a single pool. */
+  pools(): Promise<readonly PoolMoveFacts[]>;
   nativePool(): {
     readonly threads: number;
     readonly idle: number;
@@ -178,6 +181,7 @@ export class Metrics {
       const replication = await this.options.sources.replication(false);
       nodeReplicationFamilies(families, replication);
       if (kind === "cluster") {
+        poolFamilies(families, await this.options.sources.pools());
         const { sources } = this.options;
         replicationLagFamilies(families, replication);
         const { buckets = null, usage: used = null } = (await sources.contents()) ?? {};

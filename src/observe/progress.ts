@@ -17,6 +17,8 @@ export interface Step {
   /** Null if it is not known. */
   readonly total: number | null;
   readonly unit: string;
+  /** Replaces the count, the rate and the time left, for work that began before this process. */
+  readonly text?: string;
 }
 
 const DRAW_MS = 200;
@@ -39,7 +41,7 @@ export class Progress {
     const nowMs = clock.elapsedMs();
     if (nowMs - this.shownMs < (columns === null ? PRINT_MS : DRAW_MS)) return;
     this.shownMs = nowMs;
-    const text = progressText(step, nowMs - this.startedMs);
+    const text = step.text ?? progressText(step, nowMs - this.startedMs);
     if (columns === null) {
       write(`${text}\n`);
       return;

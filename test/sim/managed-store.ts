@@ -67,7 +67,7 @@ export function upkeepOf(
     clockOf: () => store.set.clock,
     load: { inFlight: 0, begun: 0 },
     lateness: () => 0,
-    settings: { ...scan, scrubDays: 30, scrubBytesPerSecond: 2 ** 40, ...settings },
+    settings: { ...scan, moveBytesPerSecond: 0, scrubDays: 30, scrubBytesPerSecond: 2 ** 40, ...settings },
     ...deps,
   });
 }

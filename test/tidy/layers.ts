@@ -8,7 +8,7 @@ export const FOLDER_FILES_MAX = 25;
 
 export const LAYERS: Readonly<Record<string, readonly string[]>> = {
   "src/storage": ["xl-meta", "drive", "files", "log", "commit", "index", "local", "repair", "bay"],
-  "src/erasure": [".", "set", "shards", "protocol", "read", "write", "repair", "list", "pools"],
+  "src/erasure": [".", "set", "shards", "protocol", "read", "write", "repair", "list", "pools", "move"],
   "src/object": ["context", "coding", "archive", ".", "replica"],
   "src/select": ["values", "syntax", "formats", "."],
   "src/s3": ["wire", "auth", "call", "rights", "operations", "."],

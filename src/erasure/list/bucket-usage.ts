@@ -163,3 +163,21 @@ export async function bucketNames(pools: Pick<Store, "listBuckets">): Promise<re
 export async function usageOfBuckets(pools: Usages & Pick<Store, "listBuckets">): Promise<BucketUsageFacts[]> {
   return (await usageOfEach(pools, (await bucketNames(pools)) ?? [])).buckets;
 }
+
+/** Versions, including delete markers, and bytes that these sets have of these buckets. Null: an index is missing. */
+export async function storedOn(
+  sets: readonly ErasureSet[],
+  buckets: readonly string[],
+): Promise<{ versions: number; bytes: number } | null> {
+  const sum = { versions: 0, bytes: 0 };
+  for (let at = 0; at < buckets.length; at += SUMMED_AT_ONCE) {
+    const some = buckets.slice(at, at + SUMMED_AT_ONCE);
+    for (const one of await Promise.all(sets.map((set) => usageOnSet(set, (drive) => drive.usageSum(some))))) {
+      if (one === null) return null;
+      const { versions, deleteMarkers, bytes } = one.usage;
+      sum.versions += versions + deleteMarkers;
+      sum.bytes += bytes;
+    }
+  }
+  return sum;
+}

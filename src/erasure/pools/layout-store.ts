@@ -10,6 +10,7 @@ import type { Log } from "../../observe/log.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { ChangeRegister } from "./change-register.ts";
 import { decodeLayout, encodeLayout, isAsked, isMoving, LAYOUT_PATH, type Layout, withPools } from "./layout.ts";
+import { REBALANCE_PATH, withRebalanceStopped } from "./minio-rebalance.ts";
 import type { Pool } from "./pool-layout.ts";
 import { type Reports, readReports, withMinioReport, writeReport } from "./pool-report.ts";
 import { Pools } from "./pools.ts";
@@ -64,7 +65,20 @@ export class LayoutStore {
       // A new spelling of an argument can be recorded later, and must not stop a start while a pool is offline.
       if (!(error instanceof QuorumError) || statesOf(wanted) !== statesOf(this.current)) throw error;
     }
+    if (reports.minioHash !== "") await this.stopMinioRebalance();
     await this.publish().catch((error: unknown) => this.logUnreported(error));
+  }
+
+  private async stopMinioRebalance(): Promise<void> {
+    const { clock, log } = this.deps;
+    const stop = (bytes: Uint8Array | null) => (bytes === null ? null : withRebalanceStopped(bytes, clock.nowNs()));
+    for (const pool of this.askedPools()) {
+      const stopped = await pool.changeDocument(REBALANCE_PATH, stop).catch((error: unknown) => {
+        if (!(error instanceof FormatError)) ignoreUnavailable(error); // sherd itself does not need the file
+        return null;
+      });
+      if (stopped !== null) log.warn("MinIO's rebalance was stopped");
+    }
   }
 
   /** Starts to poll for what the register cannot deliver. */

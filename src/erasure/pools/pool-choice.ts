@@ -13,6 +13,7 @@ import { spacesOf } from "./set-space.ts";
 
 const FRESH_MS = 5_000;
 const HASH_RANGE = 2 ** 32;
+const EXCLUDED: PoolSpace = { drives: [], setCount: 1, isExcluded: true };
 
 interface Measurement {
   readonly drives: Promise<readonly (DriveSpace | null)[]>;
@@ -26,6 +27,8 @@ export interface NewData {
   readonly sizeBytes: number;
   /** The set of the key's newest version; undefined = the key has none. */
   readonly home: ErasureSet | undefined;
+  /** Sets that must not be chosen, although their pools are open. */
+  readonly excludes?: (set: ErasureSet) => boolean;
 }
 
 export class PoolChooser {
@@ -51,11 +54,12 @@ export class PoolChooser {
     }
   }
 
-  private async draw(sets: readonly ErasureSet[], key: ObjectPath, { sizeBytes, home }: NewData): Promise<ErasureSet> {
-    const isOpen = (set: ErasureSet): boolean => this.poolOf(set).state === "open";
+  private async draw(sets: readonly ErasureSet[], key: ObjectPath, wanted: NewData): Promise<ErasureSet> {
+    const { sizeBytes, home, excludes } = wanted;
+    const isOpen = (set: ErasureSet): boolean => this.poolOf(set).state === "open" && excludes?.(set) !== true;
     const openHome = home !== undefined && (isOpen(home) || this.poolOf(home).state === "giving") ? home : undefined;
     if (openHome !== undefined && hasRoomFor(await this.spaceOf(openHome), sizeBytes)) return openHome;
-    const spaces = await Promise.all(sets.map((set) => this.spaceOf(set)));
+    const spaces = await Promise.all(sets.map(async (set) => (isOpen(set) ? await this.spaceOf(set) : EXCLUDED)));
     const chance = Bun.hash.xxHash32(nameOf(key)) / HASH_RANGE;
     const drawn = (ignoresRoom: boolean): ErasureSet | undefined =>
       sets[drawPool(poolWeights(spaces, sizeBytes, ignoresRoom), chance)];
@@ -74,8 +78,7 @@ export class PoolChooser {
     const { placedBytes } = known;
     if (placedBytes > 0 && drives.some((drive) => drive !== null && drive.freeBytes < 4 * placedBytes))
       drives = await this.measure(set).drives;
-    const { state, setCount } = this.poolOf(set);
-    return { drives, setCount, isExcluded: state !== "open" };
+    return { drives, setCount: this.poolOf(set).setCount, isExcluded: false };
   }
 
   private measure(set: ErasureSet): Measurement {

@@ -3,7 +3,6 @@
  * and ties together this layer's read, write, list and repair code. A bucket is a directory on every drive of every
  * pool.
  */
-
 import { present } from "../../core/assert.ts";
 import { Emitter } from "../../core/emitter.ts";
 import { OperatingError } from "../../core/errors.ts";
@@ -52,7 +51,7 @@ import { deleteQuorum } from "../set/quorum.ts";
 import { ReadPin } from "../set/read-pin.ts";
 import { parityFor } from "../set/redundancy.ts";
 import { hasSucceeded, writeToDrives, writeToQuorum } from "../set/write-to-drives.ts";
-import { BLOCK_BYTES, stageShards } from "../shards/write-shards.ts";
+import { stageShards } from "../shards/write-shards.ts";
 import type {
   CommitRequest,
   Committed,
@@ -73,6 +72,7 @@ import type {
   VersionReader,
 } from "../store.ts";
 import { changeOld, putDeleteMarker, putVersion, removeVersions, Underreplicated } from "../write/change-version.ts";
+import { hasLargeMeta, inlineFits } from "../write/inline-data.ts";
 import { madeRedundant, StagedShards } from "../write/staged-shards.ts";
 import { addParity } from "./add-parity.ts";
 import { bucketDirectoryTime, listBucketDirectories } from "./bucket-directories.ts";
@@ -118,7 +118,7 @@ export class Pools implements Store {
   hasSeveralPools = false;
   readonly chooser: PoolChooser;
   private readonly documents = new Documents(this);
-  private readonly uploads: Uploads;
+  readonly uploads: Uploads;
   /** The pools that are not drained. */
   private asked: readonly { readonly sets: readonly ErasureSet[]; readonly chooser: SetChooser }[] = [];
 
@@ -434,8 +434,10 @@ export class Pools implements Store {
     if (change === null) return null;
     const at = { key: path, located, above: located === null ? 0n : highestOf(located), background: this.background };
     if (change.kind === "put") {
-      if (!hasSeveralPools) return await putVersion(at, change);
       const { set } = change.staged as StagedShards;
+      if (!this.allSets.includes(set))
+        throw new QuorumError("WriteQuorum", `pool ${set.poolIndex + 1} was drained during the request`);
+      if (!hasSeveralPools) return await putVersion(at, change);
       const committed = await this.chooser.watch(set, putVersion(at, change));
       this.dropLater(path, located, set, change.versionId);
       return committed;
@@ -571,18 +573,4 @@ function decisionOf(request: CommitRequest, located: LocatedKey | null): Version
 /** Makes `writeOnRead` retry. */
 function changed(path: ObjectPath): Overtaken {
   return new Overtaken(path, new QuorumError("WriteQuorum", `${nameOf(path)} keeps changing in several pools`));
-}
-
-/** Every change of a key rewrites the inline data of all its versions, so a large xl.meta gets no more inline data. */
-function hasLargeMeta(set: ErasureSet, path: ObjectPath): boolean {
-  return set.drives.some((drive) => drive?.local?.hasLargeMeta?.(path) === true);
-}
-
-/** True if the shards are small enough for xl.meta; see docs/format.md §5.9. */
-function inlineFits(set: ErasureSet, inline: StageRequest["inline"], clientBytes: number, parity: number): boolean {
-  const k = set.size - parity;
-  const blocks = Math.floor(clientBytes / BLOCK_BYTES);
-  const shardBytes = blocks * Math.ceil(BLOCK_BYTES / k) + Math.ceil((clientBytes - blocks * BLOCK_BYTES) / k);
-  const limit = set.resources.inlineBytesMax;
-  return shardBytes <= (inline === "versioned" ? Math.floor(limit / 8) : limit);
 }

@@ -64,7 +64,7 @@ const UUID_LENGTH = 36;
 const SWEEP = "/uploads";
 const SWEEP_WAIT_MS = 2000;
 
-interface Named {
+export interface Named {
   readonly bucket: string;
   readonly key: string;
 }
@@ -238,7 +238,7 @@ export class Uploads {
   }
 
   /** Null: there is no such upload, or it does not record its name. */
-  private async nameOf(set: ErasureSet, path: string): Promise<Named | null> {
+  async nameOf(set: ErasureSet, path: string): Promise<Named | null> {
     if (this.ended.has(path)) return null;
     const found = await findListedUpload(set, systemKey(path));
     if (found === undefined) return null;

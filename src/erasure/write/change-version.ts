@@ -25,7 +25,7 @@ import { ackFloor, ackWanted, countAvailable } from "../set/redundancy.ts";
 import { writeToDrives } from "../set/write-to-drives.ts";
 import { BLOCK_BYTES } from "../shards/write-shards.ts";
 import type { Committed, StoredPart, VersionChange } from "../store.ts";
-import type { StagedShards } from "./staged-shards.ts";
+import type { KeptFields, StagedShards } from "./staged-shards.ts";
 
 const TRUE = new TextEncoder().encode("true");
 
@@ -228,7 +228,7 @@ export function removeIn(
 }
 
 /** The reading of the key in the pool of this set; null = nothing was read. */
-function readingOf(located: LocatedKey | null, set: ErasureSet): KeyReading | null {
+export function readingOf(located: LocatedKey | null, set: ErasureSet): KeyReading | null {
   if (located !== null) for (const pool of located.pools) if (pool.set === set) return pool.reading;
   return null;
 }
@@ -246,6 +246,7 @@ export interface NewVersion {
   readonly metaUsr: ReadonlyMap<string, string>;
   readonly metaSys: ReadonlyMap<string, Uint8Array>;
   readonly modTimeNs?: bigint | undefined;
+  readonly kept?: KeptFields | undefined;
 }
 
 type ChangesAt = CommitPlan["changesAt"];
@@ -281,13 +282,14 @@ function objectVersion(version: NewVersion, stamp: Stamp): ObjectVersion {
     modTime,
     metaSys,
     metaUsr: version.metaUsr,
+    ...version.kept,
   };
 }
 
 /** The change that puts staged data. */
 function putStaged(staged: StagedShards, version: Put): ChangesAt {
   const { dataDir, parity, inline } = staged.shards;
-  const { dist, parts } = staged.content;
+  const { dist, parts, kept } = staged.content;
   const object: NewVersion = {
     versionId: version.versionId,
     metaUsr: version.metaUsr,
@@ -299,6 +301,7 @@ function putStaged(staged: StagedShards, version: Put): ChangesAt {
     dist,
     sizeBytes: staged.sizeBytes,
     parts,
+    kept,
   };
   return putChanges(object, (position) => staged.dataFor(position));
 }

@@ -2,7 +2,6 @@
  * StagedShards: a new version's data between staging and acknowledgement. If drives drop out in that time and too few
  * spare shards remain, it re-encodes the data with more parity (ADR 0057). The layers above see it as Staged.
  */
-
 import type { DigestResult } from "../../codec/checksum.ts";
 import { decodeInline, encodeInline } from "../../codec/inline-shards.ts";
 import { present } from "../../core/assert.ts";
@@ -11,6 +10,7 @@ import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import { pipeContent } from "../../core/streams/pipe-content.ts";
 import type { DataSource, ObjectPath } from "../../storage/drive/drive.ts";
 import { stagedFolder } from "../../storage/drive/paths.ts";
+import type { ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { ackFloor, ackWanted, countAvailable, isAvailable, parityFor, spareOf } from "../set/redundancy.ts";
 import { type ShardLayout, streamShards } from "../shards/read-shards.ts";
@@ -30,7 +30,11 @@ export interface Content {
   readonly digests: DigestResult;
   /** A part of an upload keeps the upload's data directory in every coding. */
   readonly keepsDataDir?: boolean;
+  readonly kept?: KeptFields | undefined;
 }
+
+/** What the copy of a version keeps from another server's xl.meta, although sherd itself would not write it. */
+export type KeptFields = Pick<ObjectVersion, "partEtags" | "partIndices" | "writerRelease" | "unknownKeys">;
 
 /** Shard files that are not where `stage` puts them. */
 export interface Elsewhere {
@@ -200,7 +204,7 @@ export async function madeRedundant(staged: StagedShards): Promise<StagedShards>
  * Every coding gets a directory of its own, also when two nodes complete one upload at once. Otherwise the metadata of
  * one coding could meet the files of another.
  */
-function nextDataDir(dataDir: string, uuid: string): string {
+export function nextDataDir(dataDir: string, uuid: string): string {
   return dataDir.slice(0, -CODING_DIGITS) + uuid.slice(-CODING_DIGITS);
 }
 

@@ -1,7 +1,7 @@
 /** `sherd import` and `sherd replicate verify`: connects to both servers, runs `migration/`, and reports. */
 import type { Command } from "../../config/command-line.ts";
-import { bytesText } from "../../config/plan-text.ts";
 import type { RemoteOperand } from "../../config/remote-operand.ts";
+import { bytesText } from "../../core/formats/bytes-text.ts";
 import { Generations } from "../../core/generations.ts";
 import { Import } from "../../migration/import-run.ts";
 import { type Counts, type Finding, Tally, type TallyListener } from "../../migration/report.ts";

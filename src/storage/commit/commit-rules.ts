@@ -2,16 +2,19 @@
  * The rules by which one drive responds in the commit protocol (docs/protocol.md §3). Each is a pure function of the
  * drive's state for the key and the request. KeyWrites calls them.
  */
+
 import {
   type Change,
   type CommitResponse,
   type CommitTerms,
   type KeyState,
   type LoneVersion,
+  type ObjectPath,
   PRECOMMITTED,
   type Stamp,
 } from "../drive/drive.ts";
 import { hasAccepted, later, type Memory } from "../drive/key-memory.ts";
+import { isPoolLocal } from "../drive/paths.ts";
 import { isReadable, readMeta, versionsIn, XlMeta } from "../xl-meta/xl-meta.ts";
 
 export type Refusal = Extract<CommitResponse, { accepted: false }>["reason"];
@@ -58,6 +61,11 @@ function hasOnlySome(meta: Uint8Array | null, versionIds: readonly string[]): bo
   const named = new Set(versionIds);
   const held = versionsIn(meta)?.versions.filter(({ header }) => named.has(header.versionId)).length ?? 0;
   return held > 0 && held < named.size;
+}
+
+/** True if a sealed drive refuses the change. Uploads that are open can still be completed. */
+export function isBarredBySeal(key: ObjectPath, change: Change): boolean {
+  return change.kind === "put" && change.data.kind !== "upload" && !isPoolLocal(key);
 }
 
 /** FENCE: true if the drive may promise to refuse every stamp up to and including `stamp`. */

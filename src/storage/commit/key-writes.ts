@@ -38,6 +38,7 @@ import {
   decidePrecommit,
   decideRollBack,
   decideRollForward,
+  isBarredBySeal,
   mayFence,
   type Refusal,
 } from "./commit-rules.ts";
@@ -74,6 +75,7 @@ const NO_DIRECTORIES: readonly NewDirectory[] = [];
 export class KeyWrites extends KeyReads implements LocalAccess {
   readonly held = new HeldKeys();
   readonly removals = new RecentRemovals();
+  private isSealed = false;
   private readonly images: RecordImages;
   private readonly done = Promise.resolve(good(undefined));
   /**
@@ -92,6 +94,12 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     return this.images.isLarge(key);
   }
 
+  /** Refuses new versions from now on. Resolves when the commits that began before have ended. */
+  seal(): Promise<void> {
+    this.isSealed = true;
+    return this.parts.gate.passed();
+  }
+
   doubts(only: ObjectPath | null): readonly ObjectPath[] {
     if (only === null) return [...this.parts.overlay.doubts()].map((entry) => entry.key);
     const entry = this.parts.overlay.get(nameOf(only));
@@ -101,7 +109,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
   /** Implements LocalAccess.commitNow. A heal is declined, because it may bring data. */
   commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean {
     const { log, changes, gate, files } = this.parts;
-    if (this.parts.reserve?.needsAdmission === true) return false;
+    if (this.isSealed || this.parts.reserve?.needsAdmission === true) return false;
     if (!log.isOpen || !gate.isKnown(key.bucket) || (changes?.room() ?? null) !== null) return false;
     if (change.kind === "replace" || files.sourceDirectories(change).length > 0 || !gate.enter(key.bucket))
       return false;
@@ -167,6 +175,8 @@ export class KeyWrites extends KeyReads implements LocalAccess {
   ): Promise<DriveOutcome<CommitResponse>> {
     this.removals.note(key, change);
     if (this.isRepeated(nameOf(key), terms)) return ACCEPTED;
+    if (this.isSealed && isBarredBySeal(key, change))
+      return bad(new DriveError("Denied", `${this.parts.files.endpoint} is sealed: its pool is being drained`));
     const current = await this.wait(key, "commit");
     if (!current.ok) return current;
     const state = current.value;

@@ -74,6 +74,7 @@ export const MAINTENANCE_CALLS = {
   discardData: "unhurried",
   leftovers: "unhurried",
   sweepStaging: "unhurried",
+  seal: "timed",
 
   quarantine: "unhurried",
   quarantined: "unhurried",

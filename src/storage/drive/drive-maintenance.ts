@@ -102,6 +102,13 @@ export interface DriveMaintenance {
    */
   sweepStaging(untouchedSinceNs: bigint): Promise<DriveOutcome<number>>;
 
+  /**
+   * Makes the drive refuse every new version from now on, durably, with "Denied" (docs/protocol.md §3.8). Excepted are
+   * a put that takes the data of an upload on this drive, and pool-local documents. Resolves when no earlier commit is
+   * in flight.
+   */
+  seal(): Promise<DriveOutcome<void>>;
+
   /** Copies a version's metadata and data into the quarantine, durably. The key itself stays as it is. */
   quarantine(version: QuarantinedVersion): Promise<DriveOutcome<void>>;
   quarantined(): Promise<DriveOutcome<readonly QuarantinedVersion[]>>;

@@ -24,6 +24,11 @@ export const SYSTEM_PATHS = {
 /** The folders of SYSTEM_BUCKET whose keys a rebuild or a comparison must heal, besides the buckets. */
 export const HEALED_SYSTEM_FOLDERS = [SYSTEM_PATHS.config, SYSTEM_PATHS.buckets, SYSTEM_PATHS.multipart] as const;
 
+/** True for a document of which every pool has its own copy. It is never moved, and a sealed drive still takes it. */
+export function isPoolLocal({ bucket, path }: { readonly bucket: string; readonly path: string }): boolean {
+  return bucket === SYSTEM_BUCKET && (path === "pool.bin" || path.startsWith("config/.sherd-changes"));
+}
+
 const BUCKET_NAME = /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/;
 /** Names that older MinIO servers accepted. Such buckets are listed, but cannot be created. */
 const OLD_BUCKET_NAME = /^[A-Za-z0-9][A-Za-z0-9._:-]{1,61}[A-Za-z0-9]$/;

@@ -43,9 +43,10 @@ import type { GroupSync } from "../files/group-sync.ts";
 import { DriveIndex, type IndexOptions } from "../index/drive-index.ts";
 import type { Tree } from "../index/index-build.ts";
 import { BucketOrder } from "./bucket-order.ts";
+import { DriveNotes } from "./drive-notes.ts";
 import { DriveUploads } from "./drive-uploads.ts";
 import { markForeign } from "./foreign-mark.ts";
-import { LocalMaintenance } from "./local-maintenance.ts";
+import { LocalMaintenance, restoreSeal } from "./local-maintenance.ts";
 
 /** Smaller files are written through the page cache, which is cheaper for them. */
 const DIRECT_BYTES_MIN = 64 * 1024;
@@ -128,6 +129,8 @@ export class LocalDrive implements Drive {
       read: (key) => this.read(key),
       lock: (key) => this.log.commits.lock(key),
       isHeld: (key) => this.log.commits.held.has(nameOf(key)),
+      id: options.id,
+      refusePuts: () => this.log.commits.seal(),
       isWanted: (op) => this.isStaging(op) || this.committing.has(op) || this.log.awaits(op),
     });
     this.clock = options.clock;
@@ -169,6 +172,8 @@ export class LocalDrive implements Drive {
       changes: options.changes ?? index,
     });
     if (!log.ok) return log;
+    const sealed = await restoreSeal(new DriveNotes(files, groupSync), options.id, log.value);
+    if (!sealed.ok) return sealed;
     holder.drive = new LocalDrive(options, files, log.value, index);
     await index?.begin();
     return good(holder.drive);

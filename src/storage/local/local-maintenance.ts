@@ -1,7 +1,9 @@
 /** LocalMaintenance: implements DriveMaintenance on a mounted directory. */
+
 import { bad, good } from "../../core/fan-out.ts";
 import { type Disk, Errno, Ignore, step } from "../../sys/disk.ts";
 import type { TableChange } from "../../sys/ordered-table.ts";
+import type { DriveLog } from "../commit/drive-log.ts";
 import { dataDirsIn } from "../commit/key-writes.ts";
 import { DriveError, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "../drive/drive.ts";
 import type {
@@ -26,6 +28,18 @@ import { DriveNotes } from "./drive-notes.ts";
 import { Quarantine } from "./quarantine.ts";
 
 const IO_BATCH = 32;
+const SEAL_NOTE = "sealed";
+
+/**
+ * Seals the log of a drive that was sealed before. A note with another UUID is from before the drive was formatted
+ * anew. If the note cannot be read, the log is abandoned.
+ */
+export async function restoreSeal(notes: DriveNotes, id: string, log: DriveLog): Promise<DriveOutcome<unknown>> {
+  const note = await notes.read(SEAL_NOTE);
+  if (!note.ok) await log.abandon();
+  else if (note.value !== null && new TextDecoder().decode(note.value) === id) await log.commits.seal();
+  return note;
+}
 
 export interface LocalMaintenanceOptions {
   readonly files: DriveFiles;
@@ -37,6 +51,10 @@ export interface LocalMaintenanceOptions {
   readonly isHeld: (key: ObjectPath) => boolean;
   /** True if the staged data of the operation are still needed. */
   readonly isWanted: (op: string) => boolean;
+  /** The drive's UUID. */
+  readonly id: string;
+  /** Refuses new versions from now on, and resolves when the commits in flight have ended. */
+  readonly refusePuts: () => Promise<void>;
 }
 
 export class LocalMaintenance implements DriveMaintenance {
@@ -60,6 +78,10 @@ export class LocalMaintenance implements DriveMaintenance {
   }
   noteNames(folder: string): Promise<DriveOutcome<readonly string[]>> {
     return this.notes.names(folder);
+  }
+  async seal(): Promise<DriveOutcome<void>> {
+    await this.options.refusePuts();
+    return await this.notes.write(SEAL_NOTE, new TextEncoder().encode(this.options.id), true);
   }
   quarantine(version: QuarantinedVersion): Promise<DriveOutcome<void>> {
     return this.quarantineStore.keep(version);

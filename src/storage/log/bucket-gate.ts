@@ -6,6 +6,7 @@
 export class BucketGate {
   private readonly inside = new Map<string, number>();
   private readonly closed = new Map<string, () => void>();
+  private readonly watchers = new Map<string, PromiseWithResolvers<void>>();
   private readonly known = new Set<string>();
 
   /** Returns false if the bucket is being removed. Each call that returns true needs a `leave`. */
@@ -20,7 +21,17 @@ export class BucketGate {
     else {
       this.inside.delete(bucket);
       this.closed.get(bucket)?.();
+      if (this.watchers.size === 0) return;
+      this.watchers.get(bucket)?.resolve();
+      this.watchers.delete(bucket);
     }
+  }
+
+  /** Resolves when every commit that is in a bucket now has left it. */
+  async passed(): Promise<void> {
+    for (const bucket of this.inside.keys())
+      if (!this.watchers.has(bucket)) this.watchers.set(bucket, Promise.withResolvers<void>());
+    await Promise.all([...this.watchers.values()].map(({ promise }) => promise));
   }
 
   /**

@@ -11,6 +11,7 @@ import { listRequest } from "../simulated-store.ts";
 import { delayCalls, type FaultName, Trouble } from "./faults.ts";
 import { type Doing, KeyClients } from "./key-clients.ts";
 import { canBe, describe } from "./key-history.ts";
+import { Movers } from "./movers.ts";
 import { type ClusterShape, SimulatedCluster } from "./simulated-cluster.ts";
 import { LATE_MS_MAX } from "./simulated-network.ts";
 
@@ -29,6 +30,8 @@ export interface RunPlan {
   readonly layout?: Layout;
   /** Puts, Completes and delete markers carry times of their own, and removals may leave tombstones. */
   readonly givesTimes?: boolean;
+  /** "movers": two of them move keys in all directions. "operator": drains are started and canceled, and one ends. */
+  readonly moving?: "movers" | "operator";
 }
 export interface Layout {
   readonly pools: number;
@@ -41,6 +44,10 @@ const SIZES = [900, 20_000, 60_000] as const;
 /** In which all drives are to become whole. */
 const WHOLE_MS = 180_000;
 const RUN_MS_MAX = 3_600_000;
+
+function rivalKey(seed: number): string {
+  return KEYS[seed % 5 < 3 ? 0 : 2];
+}
 
 class Run {
   readonly clients: KeyClients;
@@ -68,7 +75,7 @@ class Run {
     const { cluster, plan } = this;
     for (let i = 0; i < plan.operationsEach; i++) {
       await new Promise<void>((resolve) => void cluster.time.after(cluster.rng.next() * this.gapMs, resolve));
-      await this.operation(plan.areRivals === true ? (KEYS[cluster.seed % 5 < 3 ? 0 : 2] as string) : this.pick(KEYS));
+      await this.operation(plan.areRivals === true ? rivalKey(cluster.seed) : this.pick(KEYS));
       if (cluster.rng.next() < 0.1) await this.flush(this.pick(this.nodes));
     }
   }
@@ -213,7 +220,7 @@ class Run {
       if (unhealed > 0) left.push(`node ${number}: ${unhealed} keys wait to be healed`);
       if (pools.locks.size > 0) left.push(`node ${number}: ${pools.locks.size} keys are locked for ever`);
       if (nodeLocks.size > 0) left.push(`node ${number}: ${nodeLocks.size} locks between nodes stay for ever`);
-      if (disk.openFiles > OPEN_FILES_MAX * pools.allSets.length)
+      if (disk.openFiles > OPEN_FILES_MAX * pools.everySet.length)
         left.push(`node ${number}: ${disk.openFiles} files are open`);
     }
     return left;
@@ -242,6 +249,8 @@ export interface Verdict {
   readonly problems: readonly string[];
   /** All that happened, as text: the same for the same seed. */
   readonly story: string;
+  /** Commits that `moving: "movers"` made. */
+  readonly moves: number;
 }
 
 export async function runCluster(codec: Codec, seed: number, plan: RunPlan): Promise<Verdict> {
@@ -263,12 +272,20 @@ export async function runCluster(codec: Codec, seed: number, plan: RunPlan): Pro
   if (seed % 11 === 0) for (const { disk } of cluster.nodes) disk.hasCache = false;
   if (plan.areRivals === true) delayCalls(cluster);
   const run = new Run(cluster, plan);
+  const movers = new Movers(cluster, plan.areRivals === true ? [rivalKey(seed)] : KEYS, run.gapMs);
+  if (plan.moving !== undefined) await cluster.time.finish(movers.prepare(run.clients));
   const trouble = new Trouble(cluster, plan.faults, 1 + (seed % 3));
   const troubled = trouble.run(run.gapMs);
-  const work = Promise.all(Array.from({ length: plan.clients }, () => run.client()));
+  const count = plan.operationsEach;
+  const work = Promise.all([
+    ...Array.from({ length: plan.clients }, () => run.client()),
+    ...(plan.moving === "movers" ? [movers.mover(count), movers.mover(count), movers.lister(count)] : []),
+    ...(plan.moving === "operator" ? [movers.operator(count), movers.lister(count)] : []),
+  ]);
   await cluster.time.finish(work, RUN_MS_MAX);
   await cluster.time.finish(Promise.all([trouble.stop(), troubled]));
-  const problems = await run.judge();
+  if (plan.moving === "operator") await movers.finishDrains();
+  const problems = [...(await run.judge()), ...movers.problems];
   const histories = [...run.clients.histories].map(([key, history]) => `${key}:\n${describe(history)}`);
-  return { problems, story: [`seed ${seed}`, ...trouble.told, ...histories].join("\n") };
+  return { problems, moves: movers.commits, story: [`seed ${seed}`, ...trouble.told, ...histories].join("\n") };
 }

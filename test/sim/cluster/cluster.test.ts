@@ -2,7 +2,8 @@
  * Several nodes write and read over all their drives, under every fault. What clients see of every key is linearizable,
  * and afterwards the drives are alike. `make sim-cluster` runs more: SEED=n replays one run, SEEDS=n sets how many
  * there are, FAULTS=cut,kill picks from cluster/faults.ts, LAYOUT=2x1 picks the number of pools and of sets in each,
- * TIMES=given gives versions times of their own.
+ * TIMES=given gives versions times of their own. With several pools the runs are repeated with movers, and with an
+ * operator who drains pools; MOVING=movers or MOVING=operator runs only those.
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
@@ -55,6 +56,16 @@ if (env("SIM") === "all") {
     const share = layout === undefined || env("LAYOUT") !== "" ? 1 : LAYOUTS.length;
     const seeds = only > 0 ? [only] : upTo(Math.ceil(count / share));
     const where = { givesTimes: env("TIMES") === "given", ...(layout === undefined ? {} : { layout }) };
+
+    for (const moving of (layout?.pools ?? 1) > 1 ? (["movers", "operator"] as const) : []) {
+      if (!["", moving].includes(env("MOVING"))) continue;
+      test(`${name}, ${moving}: no client notices that keys move, among rivals and under faults`, async () => {
+        const faults = faultsNamed(env("FAULTS"));
+        expect(await firstFailure(seeds, { ...RIVALS, ...where, moving })).toBe("");
+        expect(await firstFailure(seeds, { faults, clients: 5, operationsEach: 14, ...where, moving })).toBe("");
+      }, 3_600_000);
+    }
+    if (env("MOVING") !== "") continue;
 
     test(`${name}: what rivals for one key see is linearizable, in whatever order their calls arrive`, async () => {
       expect(await firstFailure(seeds, { ...RIVALS, ...where })).toBe("");

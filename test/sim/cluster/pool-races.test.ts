@@ -1,55 +1,9 @@
 /** Races between pools, each as one order of calls (docs/protocol.md §3.7). */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../../src/codec/native.ts";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
-import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import { listRequest, putBytes } from "../simulated-store.ts";
-import { DELAYED, key, LOST, PATH, Race, REFUSED, UNANSWERED } from "./race.ts";
-import { SimulatedCluster } from "./simulated-cluster.ts";
-
-const codec = loadCodec();
-const ALL = [1, 2, 3, 4];
-
-/** Every node has one drive in each of two pools, 0 and 1. */
-class TwoPools extends Race {
-  private pool = 0;
-
-  static async open(nodes = 4, drivesEach = 2): Promise<TwoPools> {
-    const shape = { nodes, drivesEach, pools: 2, parity: 2, inlineBytesMax: 4096, hasCare: false, hasKeyLocks: false };
-    const at = new TwoPools(await SimulatedCluster.start(codec, 1, shape));
-    await at.all.time.finish(Promise.all(at.all.nodes.map((node) => node.rest())));
-    return at;
-  }
-
-  override set(node: number): ErasureSet {
-    return this.all.store(node).pools.allSets[this.pool] as ErasureSet;
-  }
-  /** Selects the pool that `set` and `disturb` mean. */
-  in(pool: number): this {
-    this.pool = pool;
-    return this;
-  }
-  /** Sends the node's new versions to this pool. */
-  aim(node: number, pool: number): void {
-    this.all.store(node).pools.chooser.choose = (sets) => Promise.resolve(sets[pool] as ErasureSet);
-  }
-
-  /** Leaves content 1 in pool 0, shadowed by content 2 in pool 1, as a writer does that dies after its answer. */
-  async shadow(): Promise<void> {
-    this.aim(1, 0);
-    await this.put(1);
-    this.aim(1, 1);
-    const end = this.in(0).disturb(1, "commit", ALL, REFUSED);
-    await this.put(1);
-    await end();
-    expect(await this.versionsByPool()).toEqual([1, 1]);
-  }
-
-  async versionsByPool(): Promise<number[]> {
-    const { pools } = await this.all.time.finish(this.all.store(1).pools.locate(PATH));
-    return pools.map(({ reading }) => reading.merged.versions.length);
-  }
-}
+import { DELAYED, key, LOST, PATH, REFUSED, UNANSWERED } from "./race.ts";
+import { ALL, TwoPools } from "./two-pools.ts";
 
 test("a slow PUT to another pool does not return after a DELETE that did not see it", async () => {
   const at = await TwoPools.open();

@@ -15,7 +15,7 @@ const codec = loadCodec();
 export const key = "k";
 export const PATH = { bucket: "bucket", path: key };
 
-type Effect = (deliver: () => Promise<unknown>, ended: Promise<void>) => Promise<unknown>;
+type Effect = (deliver: () => Promise<unknown>, ended: Promise<void>, given?: readonly unknown[]) => Promise<unknown>;
 export const REFUSED: Effect = () => Promise.resolve(bad(new DriveError("Faulty", "away")));
 export const DELAYED: Effect = (deliver, ended) => ended.then(deliver);
 /** The drive never gets the call. The caller gets a timeout in the end. */
@@ -75,7 +75,7 @@ export class Race {
           if (!(kind in DRIVE_CALLS)) return Reflect.get(drive, name);
           return (...given: Parameters<AnyCalls[CallName]>) => {
             const deliver = (): Promise<unknown> => (drive as unknown as AnyCalls)[name as CallName](...given);
-            return !isOver && (call === "all" || call === kind) ? effect(deliver, ended) : deliver();
+            return !isOver && (call === "all" || call === kind) ? effect(deliver, ended, given) : deliver();
           };
         },
       });

@@ -3,10 +3,12 @@
  * simulated network between them. Every node coordinates requests over all drives. A process of a node dies with its
  * memory; its drives stay.
  */
+
 import { BucketCatalog } from "../../../src/bucket/catalog.ts";
 import type { Codec } from "../../../src/codec/native.ts";
 import type { PoolLayout } from "../../../src/config/endpoints.ts";
 import { NO_PEERS } from "../../../src/core/peers.ts";
+import { QuorumError } from "../../../src/core/quorum-error.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import { type AssembledStore, assembleStore, type StoreDeps } from "../../../src/node/assemble-store.ts";
 import { Maintenance } from "../../../src/node/maintenance.ts";
@@ -125,7 +127,11 @@ export class SimulatedNode {
     const store = await this.assemble(this.deps(rng, log));
     if (cluster.shape.hasKeyLocks === false) for (const { set } of store.sets) set.contended = null;
     if (cluster.shape.scatters === true)
-      store.pools.chooser.choose = (sets) => Promise.resolve(sets[Math.floor(own.next() * sets.length)] as ErasureSet);
+      store.pools.chooser.choose = (sets, _, { excludes }) => {
+        const allowed = sets.filter((set) => excludes?.(set) !== true);
+        if (allowed.length === 0) return Promise.reject(new QuorumError("StorageFull", "no pool is allowed"));
+        return Promise.resolve(allowed[Math.floor(own.next() * allowed.length)] as ErasureSet);
+      };
     const maintenance = cluster.shape.hasCare ? careOf(store, clock, log, cluster.shape) : null;
     maintenance?.start();
     this.process = { clock, store, catalog: new BucketCatalog(store.pools, clock, store.register), maintenance, ended };
@@ -172,6 +178,7 @@ export class SimulatedNode {
 
   /** Its care stops, and what it had begun ends. */
   async rest(): Promise<void> {
+    await this.process?.store.layoutStore.stop();
     await this.process?.store.register.stop();
     await this.process?.maintenance?.stop();
     await this.process?.store.healQueue.stop();
@@ -331,6 +338,7 @@ function careOf(store: AssembledStore, clock: NodeClock, log: StoreDeps["log"], 
       scanIntervalMs: shape.scanIntervalMs ?? 10_000,
       scanGraceMs: 5_000,
       scrubDays: 0,
+      moveBytesPerSecond: 0,
       scrubBytesPerSecond: null,
       staleUploadMs: 86_400_000,
     },

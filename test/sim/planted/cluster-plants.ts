@@ -14,6 +14,9 @@ const METADATA = "test/sim/cluster/metadata-races.test.ts";
 const WRITERS = "test/sim/cluster/several-writers.test.ts";
 const BUCKETS = "test/sim/cluster/buckets.test.ts";
 const POOLS = "test/sim/cluster/pool-races.test.ts";
+const MOVES = "test/sim/cluster/moves.test.ts";
+const MOVE_KEY = "src/erasure/move/move-key.ts";
+const PROOF = "src/erasure/move/prove-empty.ts";
 const LOCKS = "test/sim/cluster/locks.test.ts";
 const HEALING = "test/sim/cluster/healing.test.ts";
 
@@ -498,5 +501,79 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     replace: "if (keys.length >= 0) return page;",
     by: POOLS,
     test: "a listing shows",
+  },
+  {
+    name: "nodes: moves: a copy without its fences",
+    file: "src/erasure/move/copy-version.ts",
+    find: "await putVersion(at, {",
+    replace:
+      "await putVersion({ ...at, located: at.located && { ...at.located, pools: at.located.pools.filter(({ set }) => set === staged.set) } }, {",
+    by: MOVES,
+    test: "does not bring back",
+  },
+  {
+    name: "nodes: moves: a copy of a shadowed version",
+    file: MOVE_KEY,
+    find: "if (shadowed.length > 0) return",
+    replace: "if (shadowed.length > 0 && this.commits > 0) return",
+    by: MOVES,
+    test: "is dropped, not moved",
+  },
+  {
+    name: "nodes: moves: a copy with the metadata from before the staging",
+    file: MOVE_KEY,
+    find: "this.commitStaged(at, current, copy.staged)",
+    replace: "this.commitStaged(at, copy.of, copy.staged)",
+    by: MOVES,
+    test: "tags that change",
+  },
+  {
+    name: "nodes: moves: a copy of replaced data",
+    file: MOVE_KEY,
+    find: " && one.born === other.born",
+    replace: "",
+    by: MOVES,
+    test: "overwritten while",
+  },
+  {
+    name: "nodes: moves: a copy without a stamp of its own",
+    file: "src/erasure/write/change-version.ts",
+    find: "new Map(metaSys).set(BORN_KEY, stampEntry(stamp))",
+    replace: "metaSys",
+    by: MOVES,
+    test: "shadows its source",
+  },
+  {
+    name: "nodes: moves: a drop that leaves no spare shard",
+    file: MOVE_KEY,
+    find: "if (merged.copies.length >= wanted) return;",
+    replace: "if (wanted > 0) return;",
+    by: MOVES,
+    test: "no spare shard",
+  },
+  {
+    name: "nodes: moves: no seal",
+    file: "src/storage/commit/key-writes.ts",
+    find: "this.isSealed = true;",
+    replace: "",
+    by: MOVES,
+    test: "a slow PUT",
+  },
+  {
+    name: "nodes: moves: a seal that a restart forgets",
+    file: "src/storage/local/local-maintenance.ts",
+    find: "await log.commits.seal();",
+    replace: "return note;",
+    by: MOVES,
+    test: "a slow PUT",
+  },
+  {
+    name: "nodes: moves: the proof looks at keys before uploads",
+    file: PROOF,
+    find: "  for (const path of [SYSTEM_PATHS.multipart,",
+    replace:
+      '  await proof.search({ bucket: "bucket", path: "" });\n  proof.buckets = () => Promise.resolve([]);\n  for (const path of [SYSTEM_PATHS.multipart,',
+    by: MOVES,
+    test: "completed during the proof",
   },
 ];

@@ -100,6 +100,7 @@ export const EVERY_CALL: Samples = {
   dataDirectory: { args: [KEY, D1], answer: { changedNs: STAMP, onlyParts: true } },
   discardData: { args: [KEY, D1], answer: undefined },
   sweepStaging: { args: [STAMP], answer: 3 },
+  seal: { args: [], answer: undefined },
   quarantine: { args: [quarantined], answer: undefined },
   quarantined: { args: [], answer: [quarantined, { ...quarantined, versionId: "damaged" }] },
   quarantinedIds: { args: [], answer: ["one"] },

@@ -15,7 +15,7 @@ COMP_WORDS=(sherd "$@"); COMP_CWORD=$#; _sherd; printf '%s\\n' "\${COMPREPLY[@]}
 }
 
 test("bash completes commands, their flags, words and folders", () => {
-  expect(inBash("p")).toEqual(["plan"]);
+  expect(inBash("p")).toEqual(["plan", "pool"]);
   expect(inBash("drive", "")).toEqual(["flush", "repair"]);
   expect(inBash("drive", "repair", "--dr")).toEqual(["--drive-wait", "--dry-run"]);
   expect(inBash("server", "--addr")).toEqual(["--address"]);

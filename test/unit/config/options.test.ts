@@ -196,6 +196,8 @@ describe("values", () => {
       scanGraceMs: 86_400_000,
       scrubDays: 30,
       scrubBytesPerSecond: null,
+      detaches: false,
+      moveBytesPerSecond: 100 * 1024 * 1024,
       staleUploadMs: 86_400_000,
       restore: null,
       drop: null,
@@ -371,7 +373,8 @@ describe("help", () => {
 
   test("without a command fits a screen and names every command", () => {
     const text = helpOf();
-    for (const name of Object.keys(COMMANDS)) expect(text).toContain(`\n  ${name} `);
+    for (const name of Object.keys(COMMANDS))
+      expect(text).toMatch(name.startsWith("pool ") ? new RegExp(`\n  pool .* ${name.slice(5)}\\b`) : `\n  ${name} `);
     expect(text.split("\n").length).toBeLessThan(30);
     for (const same of [["--help"], ["help"], ["drive", "--help"]]) expect(helpOf(...same)).toBe(text);
   });

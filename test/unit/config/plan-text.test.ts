@@ -1,9 +1,11 @@
 /** The text of `sherd plan`: usable bytes of drives that are equal, unequal, and on one file system. */
+
 import { expect, test } from "bun:test";
 import { clusterPlanText } from "../../../src/config/cluster-plan-text.ts";
 import { layoutPools } from "../../../src/config/endpoints.ts";
 import { type NodeEndpoints, nodeEndpoints } from "../../../src/config/node-endpoints.ts";
-import { bytesText, planText } from "../../../src/config/plan-text.ts";
+import { planText } from "../../../src/config/plan-text.ts";
+import { bytesText } from "../../../src/core/formats/bytes-text.ts";
 
 const TIB = 1024 ** 4;
 

@@ -51,6 +51,14 @@ const set = {
   writable: true,
 };
 
+const POOL = { index: 0, argument: "/d{1...4}", changedMs: 0, totalBytes: 1000, freeBytes: 400, rebalance: null };
+const DRAIN = {
+  outcome: "running",
+  ...{ startedMs: 0, endedMs: null, versions: 3, bytes: 300, versionsLeft: 1, bytesLeft: 100 },
+  ...{ versionsPerSecond: 1, bytesPerSecond: 100, secondsLeft: 1, bucket: "b", key: "k", uploads: 0, uploadKeys: [] },
+  ...{ failedKeys: 0, failures: [], isStuck: false, obstacle: "" },
+} as const;
+
 export const SOURCES: MetricSources = {
   drives: () => Promise.resolve([drive, { ...drive, endpoint: "/d2", driveIndex: 1, online: false, space: null }]),
   health: () => ({ writable: true, writeQuorum: 3, sets: [set] }),
@@ -79,6 +87,7 @@ export const SOURCES: MetricSources = {
       },
     ]),
   heal: () => ({ waiting: 2, healed: 10, failed: 1, dropped: 3 }),
+  pools: () => Promise.resolve([{ ...POOL, state: "draining", drain: DRAIN }]),
   healedMs: () => 999_000,
   kms: () => Promise.resolve({ online: true, succeeded: 5, refused: 1, failed: 2 }),
   driveCalls: () => [

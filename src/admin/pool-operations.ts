@@ -1,0 +1,147 @@
+/** Admin API: decommission and rebalance, as `mc` and `sherd pool` use them. Source: docs/admin.md §3.9. */
+import { formatRfc3339, GO_ZERO_TIME } from "../core/formats/go-time.ts";
+import { OrderError } from "../erasure/move/orders.ts";
+import { entryOf } from "../erasure/pools/layout.ts";
+import type { Pool } from "../erasure/pools/pool-layout.ts";
+import type { PoolMoveFacts } from "../observe/pool-families.ts";
+import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
+import { AdminError } from "./errors.ts";
+
+const NS_PER_MS = 1_000_000;
+const ORDER_ERRORS = {
+  DrainRefused: "XMinioDecommissionNotAllowed",
+  RebalanceRefused: "XMinioRebalanceNotAllowed",
+  RebalanceRunning: "XMinioAdminRebalanceAlreadyStarted",
+} as const;
+const REBALANCE_STATUS = { running: "Started", complete: "Completed", canceled: "Stopped" } as const;
+
+export async function listPools(call: AdminCall): Promise<AdminReply> {
+  demandToSee(call, "Decommission");
+  return jsonReply((await call.context.moves.status()).map((facts) => poolStatusOf(call, facts)));
+}
+
+export async function poolStatus(call: AdminCall): Promise<AdminReply> {
+  demandToSee(call, "Decommission");
+  const index = call.context.pools.options.pools.indexOf(poolNamed(call, call.parameter("pool")));
+  return jsonReply(poolStatusOf(call, (await call.context.moves.status())[index] as PoolMoveFacts));
+}
+
+/** sherd's own status, with everything that `sherd pool` shows. */
+export async function poolMoves(call: AdminCall): Promise<AdminReply> {
+  demandToSee(call, "Decommission", "Rebalance");
+  const { moves } = call.context;
+  return jsonReply({ pools: await moves.status(), bandwidth: moves.bandwidth });
+}
+
+export function startDecommission(call: AdminCall): Promise<AdminReply> {
+  return order(call, (confirm) => call.context.moves.drain(poolsNamed(call), confirm));
+}
+
+export function cancelDecommission(call: AdminCall): Promise<AdminReply> {
+  return order(call, async (confirm) => {
+    for (const pool of poolsNamed(call)) await call.context.moves.cancel(pool, confirm);
+  });
+}
+
+/** `bytes`: per second and set; 0 = no limit; "default" = as each node is configured. */
+export function setMoveBandwidth(call: AdminCall): Promise<AdminReply> {
+  call.require(call.may("Rebalance") ? "Rebalance" : "Decommission");
+  const text = call.parameter("bytes");
+  if (text !== "default" && !/^\d{1,15}$/.test(text))
+    throw new AdminError("XMinioAdminInvalidArgument", 'bytes must be a whole number, or "default".');
+  return order(call, (confirm) => call.context.moves.limit(text === "default" ? null : Number(text), confirm));
+}
+
+export function startRebalance(call: AdminCall): Promise<AdminReply> {
+  return order(call, async (confirm) => ({ id: await call.context.moves.rebalance(confirm) }));
+}
+
+export function stopRebalance(call: AdminCall): Promise<AdminReply> {
+  return order(call, (confirm) => call.context.moves.stopRebalance(confirm));
+}
+
+export async function rebalanceStatus({ context }: AdminCall): Promise<AdminReply> {
+  const { rebalance } = context.pools.layout.current;
+  if (rebalance === null) throw new AdminError("XMinioAdminRebalanceNotStarted", "No rebalance has been started.");
+  const pools = (await context.moves.status()).map(({ index, totalBytes, freeBytes, rebalance: move }) => ({
+    id: index,
+    status: move === null ? "None" : REBALANCE_STATUS[move.outcome],
+    used: totalBytes === 0 ? 0 : 1 - freeBytes / totalBytes,
+    progress: {
+      objects: move?.versions ?? 0,
+      versions: move?.versions ?? 0,
+      bytes: move?.bytes ?? 0,
+      bucket: move?.bucket ?? "",
+      object: move?.key ?? "",
+      elapsed: move === null ? 0 : nanoseconds((move.endedMs ?? context.clock.nowMs()) - move.startedMs),
+      eta: nanoseconds((move?.secondsLeft ?? 0) * 1000),
+    },
+  }));
+  return jsonReply({ ID: rebalance.id, stoppedAt: timeText(rebalance.stoppedMs), pools });
+}
+
+/** Go's Duration has 63 bits. */
+function nanoseconds(ms: number): number {
+  return Math.min(2 ** 62, Math.max(0, Math.round(ms)) * NS_PER_MS);
+}
+
+async function order(call: AdminCall, give: (confirm: () => void) => Promise<unknown>): Promise<AdminReply> {
+  if (call.context.pools.options.pools.length === 1)
+    throw new AdminError("NotImplemented", "This deployment has a single pool: add another one first.");
+  try {
+    const result = await give(() => call.confirm());
+    return result === undefined ? emptyReply() : jsonReply(result);
+  } catch (error) {
+    throw error instanceof OrderError ? new AdminError(ORDER_ERRORS[error.code], error.message) : error;
+  }
+}
+
+function demandToSee(call: AdminCall, ...others: readonly string[]): void {
+  if (!others.some((action) => call.may(action))) call.demand("ServerInfo");
+}
+
+/** An argument may itself contain commas, so the whole parameter is tried first. */
+function poolsNamed(call: AdminCall): Pool[] {
+  const names = call.parameter("pool");
+  const isOne = call.context.pools.options.pools.some(({ argument }) => argument === names);
+  return (isOne ? [names] : names.split(",")).map((name) => poolNamed(call, name));
+}
+
+function poolNamed(call: AdminCall, name: string): Pool {
+  const { pools } = call.context.pools.options;
+  const isById = call.optional("by-id") === "true";
+  const pool = pools.find(({ argument }, index) => name === (isById ? String(index) : argument));
+  if (pool !== undefined) return pool;
+  const known = pools.map(({ argument }) => argument).join(" ");
+  throw new AdminError("XMinioAdminInvalidArgument", `There is no pool ${name}. The pools are: ${known}`);
+}
+
+/** `mc` computes the rate of a drain from `startSize` and `currentSize`, which are free bytes. */
+function poolStatusOf({ context }: AdminCall, facts: PoolMoveFacts): Record<string, unknown> {
+  const { index, argument, changedMs, totalBytes, freeBytes, drain } = facts;
+  const started = entryOf(context.pools.layout.current, context.pools.options.pools[index] as Pool)?.drain;
+  const isCanceled = drain?.outcome === "canceled";
+  return {
+    id: index,
+    cmdline: argument,
+    lastUpdate: timeText(drain?.outcome === "running" ? context.clock.nowMs() : changedMs || context.server.startedMs),
+    decommissionInfo: {
+      startTime: timeText(drain === null || isCanceled ? null : drain.startedMs),
+      startSize: started?.startFreeBytes ?? 0,
+      totalSize: totalBytes,
+      currentSize: freeBytes,
+      complete: drain?.outcome === "complete",
+      failed: drain?.isStuck === true,
+      canceled: isCanceled,
+      objectsDecommissioned: drain?.versions ?? 0,
+      objectsDecommissionedFailed: drain?.failedKeys ?? 0,
+      bytesDecommissioned: drain?.bytes ?? 0,
+      bytesDecommissionedFailed: 0,
+    },
+  };
+}
+
+/** Null: Go's zero time. */
+function timeText(ms: number | null): string {
+  return formatRfc3339(ms === null ? GO_ZERO_TIME : BigInt(Math.round(ms)) * BigInt(NS_PER_MS));
+}

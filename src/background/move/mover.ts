@@ -1,0 +1,258 @@
+/**
+ * MoveJob takes the keys of one set to other pools while its pool is draining or giving (ADR 0085). A drain repeats
+ * passes until one finds nothing. A rebalance makes one pass, which ends when the set is down to the level. The job of
+ * the pool's first set also concludes the move (conclude-move.ts).
+ */
+import { QuorumError } from "../../core/quorum-error.ts";
+import type { Semaphore } from "../../core/semaphore.ts";
+import { type MoveControl, moveKey } from "../../erasure/move/move-key.ts";
+import { bucketDirectoryTime } from "../../erasure/pools/bucket-directories.ts";
+import type { Pool } from "../../erasure/pools/pool-layout.ts";
+import { usableSpaceOf } from "../../erasure/pools/set-space.ts";
+import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
+import { deleteQuorum } from "../../erasure/set/quorum.ts";
+import type { Entry, Job, Pass } from "../../jobs/job.ts";
+import type { JobKind, RunnerDeps } from "../../jobs/runner.ts";
+import { hasPassed, type JobStatus, noteOf, saveStatus } from "../../jobs/status.ts";
+import { walkKeys } from "../../jobs/walk-keys.ts";
+import { nameOf } from "../../storage/drive/drive.ts";
+import { isPoolLocal, isUploadKey, SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
+import { type ConcludeDeps, concludeMove } from "./conclude-move.ts";
+import { MovePacer } from "./move-pacer.ts";
+import { MOVER, type MoveRecord, moveIdOf, recordIn } from "./move-record.ts";
+
+export const MOVE: JobKind = { name: MOVER, scope: "leased", pollMs: 1_000, speed: null };
+
+const MIB = 1024 * 1024;
+/** Larger objects hold buffers for long, so a node copies only STREAMS_MAX of them at once. */
+const LARGE_BYTES = 8 * MIB;
+export const STREAMS_MAX = 4;
+const PAUSE_MS_MAX = 15_000;
+const RATE_MS = 5_000;
+/** A rebalance measures the free space again after so many bytes, or after RATE_MS. */
+const MEASURE_BYTES = 16 * MIB;
+const UPLOAD_KEYS_MAX = 20;
+
+export interface MoveSettings {
+  /** The limit for one set while the layout has none. 0 = no limit. */
+  readonly moveBytesPerSecond: number;
+}
+
+export interface MoveDeps extends ConcludeDeps, Pick<RunnerDeps, "load" | "lateness" | "clockOf"> {
+  readonly settings: MoveSettings;
+  /** Slots for large objects, shared by the movers of this node. */
+  readonly streams: Semaphore;
+}
+
+/** The drain was canceled or the rebalance stopped while a key was being moved. */
+class Withdrawn extends Error {}
+
+export class MoveJob implements Job {
+  readonly concurrency = 8;
+  /** Operators follow the progress in the saved status. */
+  readonly checkpointMs = 1_000;
+  private readonly pool: Pool;
+  private readonly pacer: MovePacer;
+  /** Of this pass. */
+  private commits = 0;
+  private uploads: string[] = [];
+  private uploadCount = 0;
+  private record: MoveRecord | null = null;
+  private sample = { atMs: 0, versions: 0, bytes: 0 };
+  /** The sets that a rebalance has filled to its level. */
+  private filled: ReadonlySet<ErasureSet> = new Set();
+  private lastBucket: { readonly name: string; readonly made: Promise<void> } | null = null;
+
+  constructor(
+    readonly set: ErasureSet,
+    private readonly deps: MoveDeps,
+  ) {
+    const { pools, settings } = deps;
+    this.pool = pools.poolOf(set);
+    const bytesPerSecond = (): number => pools.layout.current.bandwidth ?? settings.moveBytesPerSecond;
+    this.pacer = new MovePacer({ ...deps, clock: deps.clockOf(MOVER), bytesPerSecond });
+  }
+
+  private get moveId(): string | null {
+    return moveIdOf(this.deps.pools.layout.current, this.pool);
+  }
+  private get isGiving(): boolean {
+    return this.deps.pools.stateOf(this.set) === "giving";
+  }
+
+  due(status: JobStatus): string | null {
+    const id = this.moveId;
+    if (id === null || status.id !== id || status.endedMs === null) return id;
+    if (this.isGiving) return null;
+    // While a drain waits for an upload or a drive, the set is not walked all the time.
+    const { idlePasses } = recordIn(status, id);
+    const tookMs = status.endedMs - status.startedMs;
+    const pauseMs = idlePasses === 0 ? 0 : Math.max(2 * tookMs, Math.min(PAUSE_MS_MAX, 500 * 2 ** idlePasses));
+    return hasPassed(pauseMs, status.endedMs, this.set.clock.nowMs()) ? id : null;
+  }
+
+  begin({ status }: Pass): void {
+    const record = this.recordOf(status);
+    this.sample = { atMs: this.set.clock.elapsedMs(), versions: record.versions, bytes: 0 };
+    [this.commits, this.uploadCount, this.uploads, this.lastBucket] = [0, 0, [], null];
+    this.filled = new Set();
+  }
+
+  private recordOf(status: JobStatus): MoveRecord {
+    if (this.record === null || status.own !== this.record || this.record.id !== status.id) {
+      this.record = recordIn(status, status.id);
+      status.own = this.record;
+    }
+    return this.record;
+  }
+
+  async *entries(pass: Pass): AsyncGenerator<Entry> {
+    const { clock } = this.set;
+    const record = this.recordOf(pass.status);
+    let measured = { bytes: Number.NEGATIVE_INFINITY, atMs: 0 };
+    for await (const entry of walkKeys(this.set, pass, { buckets: true, readAhead: this.concurrency })) {
+      if (this.moveId !== pass.status.id) return;
+      if (this.isGiving) {
+        if (entry.key.bucket === SYSTEM_BUCKET) continue;
+        if (record.bytes - measured.bytes >= MEASURE_BYTES || clock.elapsedMs() - measured.atMs >= RATE_MS) {
+          measured = { bytes: record.bytes, atMs: clock.elapsedMs() };
+          if (await this.isLevel()) return;
+        }
+      }
+      if (!isPoolLocal(entry.key) && !this.isLeftover(entry)) yield entry;
+    }
+  }
+
+  /** Measures the sets. True: this one has given enough, or no other has room below the level. */
+  private async isLevel(): Promise<boolean> {
+    const { pools } = this.deps;
+    const level = pools.layout.current.rebalance?.level ?? 1;
+    const usedOf = async (set: ErasureSet): Promise<number | null> => {
+      const { totalBytes, freeBytes } = await usableSpaceOf([set]);
+      return totalBytes === 0 ? null : 1 - freeBytes / totalBytes;
+    };
+    const open = pools.allSets.filter((set) => pools.stateOf(set) === "open");
+    const [own, ...used] = await Promise.all([this.set, ...open].map(usedOf));
+    const full = open.filter((_, i) => (used[i] ?? 0) >= level);
+    // A key has one set in each pool. Only a pool as a whole is avoided, so that every key finds a set.
+    this.filled = new Set(full.filter((set) => pools.poolOf(set).sets.every((one) => full.includes(one))));
+    return (own ?? 1) <= level || this.filled.size === open.length;
+  }
+
+  /** True if most drives show nothing of the key. The others have missed its removal, and the proof ignores them. */
+  private isLeftover({ views }: Entry): boolean {
+    const without = views?.filter(
+      (view, at) => view?.hasMeta === false && !view.inDoubt && !this.set.rebuilding.has(at),
+    );
+    return (without?.length ?? 0) >= deleteQuorum(this.set.size);
+  }
+
+  async visit({ key }: Entry, pass: Pass): Promise<void> {
+    const { pools } = this.deps;
+    if (this.moveId !== pass.status.id) return;
+    if (key.bucket !== SYSTEM_BUCKET) await this.makeBucket(key.bucket);
+    if (key.path === "") return;
+    pass.status.found++;
+    if (isUploadKey(key)) return await this.noteUpload(key.path);
+    if (!pools.setsOf(key).includes(this.set))
+      throw new QuorumError("ReadQuorum", `${nameOf(key)} lies in a set where no request finds it: remove its folders`);
+    try {
+      const move = (): Promise<number> => moveKey(pools, key, this.set, this.controlOf(pass));
+      const commits = await this.pacer.inTurn(move, pass.signal);
+      this.commits += commits;
+    } catch (error) {
+      if (this.moveId === pass.status.id) throw error;
+    }
+  }
+
+  private controlOf(pass: Pass): MoveControl {
+    const record = this.recordOf(pass.status);
+    let prepaid = 0;
+    const pace = async (bytes: number): Promise<void> => {
+      const due = Math.max(0, bytes - prepaid);
+      prepaid -= bytes - due;
+      await this.pacer.take(due, pass.signal);
+      if (this.moveId !== record.id) throw new Withdrawn();
+      this.measureRates(record, due);
+      await pass.report();
+    };
+    return {
+      pace,
+      admit: async (sizeBytes) => {
+        if (sizeBytes <= LARGE_BYTES) {
+          await pace(sizeBytes); // in advance, so that no buffer is held while the limit is waited for
+          prepaid = sizeBytes;
+          return null;
+        }
+        await this.deps.streams.acquire(1);
+        return { [Symbol.dispose]: () => this.deps.streams.release(1) };
+      },
+      copied: (sizeBytes) => {
+        record.versions++;
+        record.bytes += sizeBytes;
+      },
+      avoids: (set) => this.filled.has(set),
+    };
+  }
+
+  /** Bytes count when they are paced, so that the rate is steady during a large object. */
+  private measureRates(record: MoveRecord, pacedBytes: number): void {
+    const { clock } = this.set;
+    const { sample } = this;
+    sample.bytes += pacedBytes;
+    const ms = clock.elapsedMs() - sample.atMs;
+    if (ms < (record.measuredMs === 0 ? this.checkpointMs : RATE_MS)) return;
+    record.versionsPerSecond = (1000 * (record.versions - sample.versions)) / ms;
+    record.bytesPerSecond = (1000 * sample.bytes) / ms;
+    record.measuredMs = clock.nowMs();
+    this.sample = { atMs: clock.elapsedMs(), versions: record.versions, bytes: 0 };
+  }
+
+  /** The other pools need the bucket's directory: for its keys, and to list the buckets when this one is gone. */
+  private makeBucket(name: string): Promise<void> {
+    if (this.lastBucket?.name === name) return this.lastBucket.made;
+    const make = async (): Promise<void> => {
+      // The pass may have listed the buckets days ago. A bucket that was removed since must not return.
+      if ((await bucketDirectoryTime([this.set], name)) !== null) await this.deps.pools.makeBucket(name);
+    };
+    const made = make().catch((error: unknown) => {
+      if (this.lastBucket?.made === made) this.lastBucket = null;
+      throw error;
+    });
+    this.lastBucket = { name, made };
+    return made;
+  }
+
+  private async noteUpload(path: string): Promise<void> {
+    if (this.uploadCount++ >= UPLOAD_KEYS_MAX) return;
+    const named = await this.deps.pools.uploads.nameOf(this.set, path).catch((error: unknown) => {
+      if (error instanceof QuorumError) return null;
+      throw error;
+    });
+    if (named !== null) this.uploads.push(`${named.bucket}/${named.key}`);
+  }
+
+  end({ status }: Pass): void {
+    const { poolIndex: pool, setIndex: set, clock } = this.set;
+    const record = this.recordOf(status);
+    if (this.uploadCount > 0 && record.uploads === 0)
+      this.deps.log.info("a drain waits for uploads", {
+        pool,
+        set,
+        count: this.uploadCount,
+        keys: this.uploads.join(),
+      });
+    Object.assign(record, { uploads: this.uploadCount, uploadKeys: this.uploads });
+    record.idlePasses = this.commits > 0 ? 0 : record.idlePasses + 1;
+    if (record.idlePasses === 1) record.idleSinceMs = clock.nowMs();
+  }
+
+  async idle(status: JobStatus): Promise<void> {
+    if (this.set !== this.pool.sets[0] || this.moveId !== status.id) return;
+    const obstacle = await concludeMove(this.pool, status, this.deps);
+    const record = this.recordOf(status);
+    if (obstacle === record.obstacle) return;
+    record.obstacle = obstacle;
+    await saveStatus(this.set, noteOf(MOVER), status);
+  }
+}

@@ -1,0 +1,244 @@
+/**
+ * PoolMoves: what operators ask of the movers. Orders change the layout, and the status is put together from the
+ * layout, the drives and the movers' saved records. So any node can answer, and none has to know who moves.
+ */
+import { QuorumError } from "../../core/quorum-error.ts";
+import { storedOn } from "../../erasure/list/bucket-usage.ts";
+import { cancelDrain, type Order, startDrain, startRebalance, stopRebalance } from "../../erasure/move/orders.ts";
+import { entryOf, isAsked, type Layout, type PoolState } from "../../erasure/pools/layout.ts";
+import type { LayoutStore } from "../../erasure/pools/layout-store.ts";
+import type { Pool } from "../../erasure/pools/pool-layout.ts";
+import type { Pools } from "../../erasure/pools/pools.ts";
+import { usableSpaceOf } from "../../erasure/pools/set-space.ts";
+import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
+import { bucketsOfSet } from "../../jobs/set-buckets.ts";
+import { hasPassed, type JobStatus } from "../../jobs/status.ts";
+import type { MoveFacts, PoolMoveFacts } from "../../observe/pool-families.ts";
+import { decodeKey } from "../../storage/drive/key-path.ts";
+import type { Clock } from "../../sys/clock.ts";
+import type { Rng } from "../../sys/rng.ts";
+import { loadMoverStatus, type MoveRecord, recordIn } from "./move-record.ts";
+import type { MoveSettings } from "./mover.ts";
+
+/** What a version takes on each drive besides its data: a directory and an xl.meta. */
+const VERSION_BYTES = 8192;
+/** A rate that is older than this is of a mover that has stopped. */
+const RATE_FRESH_MS = 20_000;
+/** A drain counts as failed when it has had only failing keys for so long. A node's restart must not cause that. */
+const STUCK_MS = 120_000;
+const NAMED_MAX = 100;
+const ID_DIGITS = "23456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
+const ID_LENGTH = 22;
+
+export interface PoolMovesDeps {
+  readonly pools: Pools;
+  readonly layoutStore: LayoutStore;
+  readonly settings: MoveSettings;
+  readonly clock: Clock;
+  readonly rng: Rng;
+}
+
+/** Called inside of a change of the layout. It may throw, and then nothing changes. */
+type Confirm = () => void;
+
+export class PoolMoves {
+  constructor(private readonly deps: PoolMovesDeps) {}
+
+  /** Bytes per second for each set; 0 = no limit. */
+  get bandwidth(): number {
+    return this.deps.layoutStore.current.bandwidth ?? this.deps.settings.moveBytesPerSecond;
+  }
+
+  // ---- orders. They throw OrderError and QuorumError.
+
+  async drain(some: readonly Pool[], confirm: Confirm): Promise<void> {
+    const order = await this.order(true);
+    const ids = some.map(({ id }) => id);
+    await this.change(confirm, (layout) => startDrain(layout, ids, order));
+  }
+
+  async cancel(pool: Pool, confirm: Confirm): Promise<void> {
+    await this.deps.layoutStore.refresh();
+    const { versions = 0, bytes = 0 } = (await this.drainOf(pool, false)) ?? {};
+    await this.change(confirm, (layout) => cancelDrain(layout, pool.id, { versions, bytes }, this.deps.clock.nowMs()));
+  }
+
+  /** Returns the id of the rebalance. */
+  async rebalance(confirm: Confirm): Promise<string> {
+    const order = await this.order(false);
+    await this.change(confirm, (layout) => startRebalance(layout, order));
+    return order.id;
+  }
+
+  async stopRebalance(confirm: Confirm): Promise<void> {
+    await this.change(confirm, (layout) => stopRebalance(layout, this.deps.clock.nowMs()));
+  }
+
+  /** `bandwidth`: bytes per second for each set; 0 = no limit; null = as each node is configured. */
+  async limit(bandwidth: number | null, confirm: Confirm): Promise<void> {
+    await this.change(confirm, (layout) => ({ ...layout, bandwidth }));
+  }
+
+  private async change(confirm: Confirm, change: (layout: Layout) => Layout): Promise<void> {
+    await this.deps.layoutStore.change((layout) => {
+      confirm();
+      return change(layout);
+    });
+  }
+
+  private async order(countsObjects: boolean): Promise<Order> {
+    const { pools, clock, rng } = this.deps;
+    const asked = pools.options.pools.filter((pool) => isAsked(pools.layout.stateOf(pool)));
+    const sizes = asked.map(async (pool) => {
+      const space = await usableSpaceOf(pool.sets);
+      const stored = countsObjects ? await this.storedIn(pool) : null;
+      const { dataShards } = pool.sets[0] as ErasureSet;
+      // Used space includes other programs' files, and the key index knows nothing of compression.
+      const counted =
+        stored === null ? Number.POSITIVE_INFINITY : stored.bytes + stored.versions * dataShards * VERSION_BYTES;
+      return [pool.id, { ...space, storedBytes: Math.min(counted, space.totalBytes - space.freeBytes) }] as const;
+    });
+    const id = [...rng.fill(new Uint8Array(ID_LENGTH))].map((byte) => ID_DIGITS[byte % ID_DIGITS.length]).join("");
+    return { id, nowMs: clock.nowMs(), sizes: new Map(await Promise.all(sizes)) };
+  }
+
+  /** Null: the key indexes are incomplete, or too few drives answer. */
+  private async storedIn({ sets }: Pool): Promise<{ versions: number; bytes: number } | null> {
+    const buckets = await orNull(bucketsOfSet(sets[0] as ErasureSet));
+    return buckets === null
+      ? null
+      : await storedOn(
+          sets,
+          buckets.map(({ name }) => name),
+        );
+  }
+
+  // ---- status
+
+  /** The pools of the command line, in its order. */
+  async status(): Promise<PoolMoveFacts[]> {
+    const { pools, layoutStore } = this.deps;
+    // "Drained" tells the operator to unplug the pool. A node that has missed it must then find it in pool.bin.
+    const isReported = (await orNull(layoutStore.publish())) !== null;
+    return await Promise.all(
+      pools.options.pools.map(async (pool, index) => {
+        const entry = entryOf(layoutStore.current, pool);
+        const known = pools.layout.stateOf(pool);
+        const isNews = known === "drained" && !isReported && entry?.changedMs === lastChangeMs(layoutStore.current);
+        const state: PoolState = isNews ? "sealed" : known;
+        const [space, drain, rebalance] = await Promise.all([
+          known === "drained" ? emptySpace(entry?.drain?.totalBytes ?? 0) : usableSpaceOf(pool.sets),
+          this.drainOf(pool, true),
+          this.rebalanceOf(pool),
+        ]);
+        const shown = isNews && drain !== null ? { ...drain, outcome: "running" as const, endedMs: null } : drain;
+        return {
+          index,
+          argument: pool.argument,
+          state,
+          changedMs: entry?.changedMs ?? 0,
+          ...space,
+          drain: shown,
+          rebalance,
+        };
+      }),
+    );
+  }
+
+  private async drainOf(pool: Pool, countsLeft: boolean): Promise<MoveFacts | null> {
+    const entry = entryOf(this.deps.layoutStore.current, pool);
+    if (entry?.drain == null) return null;
+    const { id, startedMs, endedMs, moved } = entry.drain;
+    if (endedMs !== null) {
+      const outcome = entry.state === "drained" ? "complete" : "canceled";
+      return { ...NO_PROGRESS, versions: moved.versions, bytes: moved.bytes, startedMs, endedMs, outcome };
+    }
+    const [progress, left] = await Promise.all([this.progressOf(pool, id), countsLeft ? this.storedIn(pool) : null]);
+    const facts = { ...progress, versionsLeft: left?.versions ?? null, bytesLeft: left?.bytes ?? null };
+    return { ...facts, secondsLeft: secondsLeft(facts), startedMs, endedMs, outcome: "running" };
+  }
+
+  private async rebalanceOf(pool: Pool): Promise<MoveFacts | null> {
+    const { pools, layoutStore } = this.deps;
+    const { rebalance } = layoutStore.current;
+    const giver = rebalance?.givers.find(({ id }) => id === pool.id);
+    if (rebalance === null || giver === undefined || pools.layout.stateOf(pool) === "drained") return null;
+    const progress = await this.progressOf(pool, rebalance.id);
+    const { startedMs, stoppedMs } = rebalance;
+    const endedMs = giver.endedMs ?? stoppedMs;
+    if (endedMs !== null) {
+      const outcome = giver.endedMs === null ? "canceled" : "complete";
+      return { ...NO_PROGRESS, versions: progress.versions, bytes: progress.bytes, startedMs, endedMs, outcome };
+    }
+    const facts = { ...progress, bytesLeft: Math.max(0, giver.bytesToGive - progress.bytes) };
+    return { ...facts, secondsLeft: secondsLeft(facts), startedMs, endedMs, outcome: "running" };
+  }
+
+  private async progressOf({ sets }: Pool, id: string): Promise<Progress> {
+    const nowMs = this.deps.clock.nowMs();
+    const loaded = await Promise.all(sets.map((set) => orNull(loadMoverStatus(set))));
+    const statuses = loaded.filter((status): status is JobStatus => status?.id === id);
+    const records = statuses.map((status) => recordIn(status, id));
+    const fresh = records.filter(({ measuredMs }) => !hasPassed(RATE_FRESH_MS, measuredMs, nowMs));
+    const failures = statuses.flatMap(({ failed }) => failed);
+    const isIdle = ({ idlePasses, idleSinceMs }: MoveRecord): boolean =>
+      idlePasses >= 2 && hasPassed(STUCK_MS, idleSinceMs, nowMs);
+    const offline = loaded.indexOf(null);
+    const at = statuses.find(({ bucket }) => bucket !== "");
+    return {
+      ...NO_PROGRESS,
+      versions: total(records, "versions"),
+      bytes: total(records, "bytes"),
+      versionsPerSecond: total(fresh, "versionsPerSecond"),
+      bytesPerSecond: total(fresh, "bytesPerSecond"),
+      bucket: at?.bucket ?? "",
+      key: decodeKey(at?.path ?? ""),
+      uploads: total(records, "uploads"),
+      uploadKeys: records.flatMap(({ uploadKeys }) => uploadKeys).slice(0, NAMED_MAX),
+      failedKeys: failures.length + total(statuses, "dropped"),
+      failures: failures
+        .slice(0, NAMED_MAX)
+        .map(({ bucket, path, message }) => ({ bucket, key: decodeKey(path), message })),
+      isStuck: failures.length > 0 && records.length === sets.length && records.every(isIdle),
+      obstacle: offline >= 0 ? `set ${offline + 1} has too few drives online` : (records[0]?.obstacle ?? ""),
+    };
+  }
+}
+
+type Progress = Omit<MoveFacts, "startedMs" | "endedMs" | "outcome">;
+
+const NO_PROGRESS: Progress = {
+  ...{ versions: 0, bytes: 0, versionsLeft: null, bytesLeft: null },
+  ...{ versionsPerSecond: 0, bytesPerSecond: 0, secondsLeft: null, bucket: "", key: "" },
+  ...{ uploads: 0, uploadKeys: [], failedKeys: 0, failures: [], isStuck: false, obstacle: "" },
+};
+
+/** Small versions cost by their number and large ones by their size, so the longer of the two estimates counts. */
+function secondsLeft({ versionsLeft, bytesLeft, versionsPerSecond, bytesPerSecond }: Progress): number | null {
+  const estimates = [
+    ...(versionsLeft !== null && versionsPerSecond > 0 ? [versionsLeft / versionsPerSecond] : []),
+    ...(bytesLeft !== null && bytesPerSecond > 0 ? [bytesLeft / bytesPerSecond] : []),
+  ];
+  return estimates.length === 0 ? null : Math.ceil(Math.max(...estimates));
+}
+
+function lastChangeMs({ pools }: Layout): number {
+  return Math.max(...pools.map(({ changedMs }) => changedMs));
+}
+
+function emptySpace(totalBytes: number): { totalBytes: number; freeBytes: number } {
+  return { totalBytes, freeBytes: totalBytes };
+}
+
+function total<K extends string>(records: readonly Readonly<Record<K, number>>[], field: K): number {
+  return records.reduce((sum, record) => sum + record[field], 0);
+}
+
+async function orNull<T>(work: Promise<T>): Promise<T | null> {
+  try {
+    return await work;
+  } catch (error) {
+    if (error instanceof QuorumError) return null;
+    throw error;
+  }
+}

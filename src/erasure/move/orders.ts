@@ -1,0 +1,137 @@
+/** How orders of an operator and results of the mover change the layout. Pure. Times are ms since 1970. */
+
+import { OperatingError } from "../../core/errors.ts";
+import { bytesText } from "../../core/formats/bytes-text.ts";
+import { type Drain, entryOf, type Layout, type PoolEntry, type Rebalance, withEntry } from "../pools/layout.ts";
+
+/** A pool gives in a rebalance if its used fraction is so far above that of all open pools together. */
+const IMBALANCE = 0.05;
+/** A drain needs this much more room than it moves, because sets fill unevenly and clients keep writing. */
+const HEADROOM = 1.1;
+
+export class OrderError extends OperatingError<"DrainRefused" | "RebalanceRefused" | "RebalanceRunning"> {}
+
+/** Usable bytes of a pool, without parity. */
+export interface PoolSize {
+  readonly totalBytes: number;
+  readonly freeBytes: number;
+  /** What its objects would take in another pool. */
+  readonly storedBytes: number;
+}
+
+export interface Order {
+  /** A new id for the drain or the rebalance. */
+  readonly id: string;
+  readonly nowMs: number;
+  /** By pool id. */
+  readonly sizes: ReadonlyMap<string, PoolSize>;
+}
+
+const NO_SIZE: PoolSize = { totalBytes: 0, freeBytes: 0, storedBytes: 0 };
+
+function isDraining({ state }: PoolEntry): boolean {
+  return state === "draining" || state === "sealed";
+}
+
+function refuseDuringRebalance({ pools }: Layout): void {
+  if (pools.some(({ state }) => state === "giving"))
+    throw new OrderError("RebalanceRunning", "A rebalance is running: wait for its end, or stop it.");
+}
+
+/** Starts to drain the pools with these ids. One that is draining already goes on. Throws OrderError. */
+export function startDrain(layout: Layout, poolIds: readonly string[], { id, nowMs, sizes }: Order): Layout {
+  refuseDuringRebalance(layout);
+  const pools = layout.pools.map((entry): PoolEntry => {
+    if (!poolIds.includes(entry.id) || isDraining(entry)) return entry;
+    if (entry.state !== "open" && entry.state !== "closed")
+      throw new OrderError("DrainRefused", `The pool ${entry.argument} is ${entry.state}, so it cannot be drained.`);
+    const { freeBytes: startFreeBytes, totalBytes } = sizes.get(entry.id) ?? NO_SIZE;
+    const moved = { versions: 0, bytes: 0 };
+    const drain = { id, startedMs: nowMs, endedMs: null, startFreeBytes, totalBytes, moved, isCompleteInMinio: false };
+    return { ...entry, state: "draining", changedMs: nowMs, drain };
+  });
+  if (poolIds.some((poolId) => entryOf(layout, { id: poolId }) === undefined))
+    throw new OrderError("DrainRefused", "A pool that has not joined yet cannot be drained.");
+  if (pools.every((entry, i) => entry === layout.pools[i])) return layout;
+  const open = pools.filter(({ state }) => state === "open");
+  if (open.length === 0) throw new OrderError("DrainRefused", "No open pool would be left to take the objects.");
+  const needed = HEADROOM * sum(pools.filter(isDraining), sizes, "storedBytes");
+  const free = sum(open, sizes, "freeBytes");
+  if (needed > free)
+    throw new OrderError(
+      "DrainRefused",
+      `The drain needs ${bytesText(needed)} including a margin of 10 %, and the other pools have ${bytesText(free)} ` +
+        "free. Add a pool or delete objects first.",
+    );
+  return { ...layout, pools };
+}
+
+/** Opens a pool that is draining or closed. What has moved stays where it is. Throws OrderError after the seal. */
+export function cancelDrain(layout: Layout, poolId: string, moved: Drain["moved"], nowMs: number): Layout {
+  const entry = entryOf(layout, { id: poolId });
+  if (entry?.state === "sealed" || entry?.state === "drained")
+    throw new OrderError(
+      "DrainRefused",
+      `The pool ${entry.argument} is ${entry.state}, and its drives take no objects any more. To use them again, ` +
+        "remove the pool, empty its drives, and add it as a new pool.",
+    );
+  if (entry?.drain == null || (entry.state !== "draining" && entry.state !== "closed")) return layout;
+  const drain = { ...entry.drain, endedMs: nowMs, moved, isCompleteInMinio: false };
+  return withEntry(layout, poolId, { state: "open", changedMs: nowMs, drain });
+}
+
+/** Does nothing if that drain was canceled meanwhile. */
+export function sealPool(layout: Layout, poolId: string, drainId: string, nowMs: number): Layout {
+  const entry = entryOf(layout, { id: poolId });
+  if (entry?.state !== "draining" || entry.drain?.id !== drainId) return layout;
+  return withEntry(layout, poolId, { state: "sealed", changedMs: nowMs });
+}
+
+/** To be called when every set of a sealed pool is proved to be empty. */
+export function finishDrain(layout: Layout, poolId: string, moved: Drain["moved"], nowMs: number): Layout {
+  const entry = entryOf(layout, { id: poolId });
+  if (entry?.state !== "sealed" || entry.drain === null) return layout;
+  const drain = { ...entry.drain, endedMs: nowMs, moved };
+  return withEntry(layout, poolId, { state: "drained", changedMs: nowMs, drain });
+}
+
+/** Makes givers of the pools that are fuller than the rest. There may be none. Throws OrderError. */
+export function startRebalance(layout: Layout, { id, nowMs, sizes }: Order): Layout {
+  refuseDuringRebalance(layout);
+  if (layout.pools.some(isDraining))
+    throw new OrderError("RebalanceRefused", "A pool is being drained: wait for the end of that, or cancel it.");
+  const open = layout.pools.filter(({ state }) => state === "open");
+  if (open.length < 2) throw new OrderError("RebalanceRefused", "A rebalance needs two open pools.");
+  const unknown = open.find((entry) => (sizes.get(entry.id)?.totalBytes ?? 0) === 0);
+  if (unknown !== undefined) throw new OrderError("RebalanceRefused", `The pool ${unknown.argument} is offline.`);
+  const level = 1 - sum(open, sizes, "freeBytes") / sum(open, sizes, "totalBytes");
+  const givers = open.flatMap((entry): Rebalance["givers"] => {
+    const { totalBytes, freeBytes } = sizes.get(entry.id) ?? NO_SIZE;
+    const excess = 1 - freeBytes / totalBytes - level;
+    return excess > IMBALANCE ? [{ id: entry.id, bytesToGive: Math.round(excess * totalBytes), endedMs: null }] : [];
+  });
+  const giving = givers.reduce(
+    (next, giver) => withEntry(next, giver.id, { state: "giving", changedMs: nowMs }),
+    layout,
+  );
+  return { ...giving, rebalance: { id, startedMs: nowMs, stoppedMs: null, level, givers } };
+}
+
+export function stopRebalance(layout: Layout, nowMs: number): Layout {
+  const givers = layout.pools.filter(({ state }) => state === "giving");
+  if (layout.rebalance === null || givers.length === 0) return layout;
+  const opened = givers.reduce((next, { id }) => withEntry(next, id, { state: "open", changedMs: nowMs }), layout);
+  return { ...opened, rebalance: { ...layout.rebalance, stoppedMs: nowMs } };
+}
+
+/** Opens a giver that has reached the level. Does nothing if that rebalance was stopped meanwhile. */
+export function finishGiving(layout: Layout, poolId: string, rebalanceId: string, nowMs: number): Layout {
+  const { rebalance } = layout;
+  if (rebalance?.id !== rebalanceId || entryOf(layout, { id: poolId })?.state !== "giving") return layout;
+  const givers = rebalance.givers.map((giver) => (giver.id === poolId ? { ...giver, endedMs: nowMs } : giver));
+  return { ...withEntry(layout, poolId, { state: "open", changedMs: nowMs }), rebalance: { ...rebalance, givers } };
+}
+
+function sum(pools: readonly PoolEntry[], sizes: Order["sizes"], field: keyof PoolSize): number {
+  return pools.reduce((bytes, { id }) => bytes + (sizes.get(id) ?? NO_SIZE)[field], 0);
+}

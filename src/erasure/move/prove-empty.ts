@@ -1,0 +1,91 @@
+/**
+ * The proof that a set is drained (docs/protocol.md §3.8). A majority of its drives is sealed, so no new version can
+ * reach a quorum. Then a majority of the sealed drives shows no upload, so none can be completed. Then, for every key,
+ * such a majority shows nothing, committed or in doubt. What is left on the other drives can never count again.
+ */
+import { forEachLimit } from "../../core/map-limit.ts";
+import { QuorumError } from "../../core/quorum-error.ts";
+import { type Drive, type DriveOutcome, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
+import { isPoolLocal, SYSTEM_BUCKET, SYSTEM_PATHS } from "../../storage/drive/paths.ts";
+import type { ErasureSet } from "../set/erasure-set.ts";
+import { deleteQuorum } from "../set/quorum.ts";
+
+const BUCKETS_AT_ONCE = 8;
+
+/**
+ * Seals the drives of the set, and returns the name of a key or an upload that may still count; null = the set is
+ * empty for good. Throws QuorumError if too few drives take part.
+ */
+export async function sealAndProve(set: ErasureSet): Promise<string | null> {
+  // A drive that is being rebuilt lacks keys that exist.
+  const complete = set.present().filter((position) => !set.rebuilding.has(position));
+  const drives = complete.map((position) => set.drives[position] as Drive);
+  const seals = await Promise.all(drives.map((drive) => drive.maintenance.seal()));
+  const proof = new Proof(
+    set,
+    drives.filter((_, i) => seals[i]?.ok === true),
+  );
+  // Uploads come first: a Complete that ran between the two searches would otherwise escape both.
+  for (const path of [SYSTEM_PATHS.multipart, SYSTEM_PATHS.config, SYSTEM_PATHS.buckets])
+    await proof.search({ bucket: SYSTEM_BUCKET, path });
+  await forEachLimit(await proof.buckets(), BUCKETS_AT_ONCE, (bucket) => proof.search({ bucket, path: "" }));
+  return proof.found;
+}
+
+class Proof {
+  found: string | null = null;
+  private readonly majority: number;
+
+  constructor(
+    private readonly set: ErasureSet,
+    private readonly sealed: readonly Drive[],
+  ) {
+    this.majority = deleteQuorum(set.size);
+  }
+
+  async buckets(): Promise<readonly string[]> {
+    const listed = await this.ask((drive) => drive.listBuckets());
+    return this.unrefuted(listed.map((buckets) => buckets.map(({ name }) => name)));
+  }
+
+  /** Searches a directory and everything below it, until something is found. */
+  async search(directory: ObjectPath): Promise<void> {
+    const { bucket, path } = directory;
+    if (this.found !== null || isPoolLocal(directory)) return;
+    const listed = path === "" ? await this.namesInBucket(bucket) : await this.namesBelowKey(directory);
+    for (const name of this.unrefuted(listed))
+      await this.search({ bucket, path: path === "" ? name : `${path}/${name}` });
+  }
+
+  private async namesInBucket(bucket: string): Promise<(readonly string[])[]> {
+    const listed = await this.ask(async (drive) => {
+      const entries = await drive.readDirectory(bucket, "");
+      return !entries.ok && entries.error.code === "NotFound" ? { ok: true, value: [] } : entries;
+    });
+    return listed.map((entries) => entries.filter(({ isDirectory }) => isDirectory).map(({ name }) => name));
+  }
+
+  private async namesBelowKey(key: ObjectPath): Promise<(readonly string[])[]> {
+    const looks = await this.ask((drive) => drive.readWithChildren(key));
+    const without = looks.filter(
+      ({ state }) => state.meta === null && state.prev === null && state.isIncomplete !== true,
+    );
+    if (without.length < this.majority) this.found ??= nameOf(key);
+    return looks.map(({ directories }) => directories);
+  }
+
+  /** The names that no majority is known to lack. */
+  private unrefuted(listed: readonly (readonly string[])[]): string[] {
+    const listers = Map.groupBy(listed.flat(), (name) => name);
+    return [...listers].filter(([, by]) => listed.length - by.length < this.majority).map(([name]) => name);
+  }
+
+  private async ask<T>(call: (drive: Drive) => Promise<DriveOutcome<T>>): Promise<T[]> {
+    const outcomes = await Promise.all(this.sealed.map(call));
+    const answers = outcomes.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
+    if (answers.length >= this.majority) return answers;
+    const { poolIndex, setIndex } = this.set;
+    const count = `${answers.length} of ${this.majority} needed drives`;
+    throw new QuorumError("ReadQuorum", `${count} of pool ${poolIndex + 1}, set ${setIndex + 1} are sealed and answer`);
+  }
+}

@@ -1,0 +1,28 @@
+/** What the states of the pools mean for a takeover from MinIO and for a return to it. */
+import { decodeLayout } from "../../erasure/pools/layout.ts";
+import { decodePoolMeta, layoutInPoolMeta } from "../../erasure/pools/pool-meta.ts";
+
+/** Notes for `sherd plan`. `reports`: the pool.bin of every pool that has one. Throws FormatError. */
+export function advisePools(reports: readonly Uint8Array[]): string[] {
+  const layouts = reports.flatMap((report) => layoutInPoolMeta(report) ?? []).map(decodeLayout);
+  const [newest] = layouts.sort((a, b) => b.revision - a.revision);
+  if (newest !== undefined) {
+    const leaving = newest.pools.filter(({ state }) => state !== "open");
+    return [...leaving.map(({ argument, state }) => `pool ${argument} is ${state}`), returnAdvice(newest.pools)];
+  }
+  return (reports[0] === undefined ? [] : decodePoolMeta(reports[0])).flatMap(({ argument, decommission }) => {
+    if (decommission === null) return [];
+    const how = decommission.isComplete ? "has decommissioned" : "began to decommission";
+    return `MinIO ${how} ${argument}: it will be read and take no new objects; \`sherd pool drain\` moves what is left`;
+  });
+}
+
+/** MinIO picks among copies of equal time by the order of the pools, so it may show the old tags of a moved version. */
+export function returnAdvice(pools: readonly { readonly argument: string; readonly state: string }[]): string {
+  const named = (...states: readonly string[]): string =>
+    pools.flatMap(({ argument, state }) => (states.includes(state) ? [argument] : [])).join(" and ");
+  const [moving, drained] = [named("draining", "sealed", "giving"), named("drained")];
+  if (moving !== "")
+    return `a return to MinIO is not safe while objects move out of ${moving}: let that finish, or cancel it`;
+  return `the pools allow a return to MinIO${drained === "" ? "" : `, with ${drained} left out of its arguments`}`;
+}

@@ -1,0 +1,120 @@
+/** What moves keys between pools during a run of the cluster, and what watches that no client notices. */
+import { QuorumError } from "../../../src/core/quorum-error.ts";
+import { moveKey } from "../../../src/erasure/move/move-key.ts";
+import { OrderError, startDrain } from "../../../src/erasure/move/orders.ts";
+import type { Pool } from "../../../src/erasure/pools/pool-layout.ts";
+import { readKey } from "../../../src/erasure/protocol/read-version.ts";
+import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import { listRequest } from "../simulated-store.ts";
+import type { KeyClients } from "./key-clients.ts";
+import type { NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
+
+/** Keys that are written before the run and never again. Every listing must show them as they were. */
+const STILL = ["still/a", "still/b"] as const;
+const DRAINED_MS = 600_000;
+const ALLOWED = (): void => undefined;
+
+export class Movers {
+  /** Commits of `mover`. */
+  commits = 0;
+  readonly problems: string[] = [];
+  private still = "";
+
+  constructor(
+    private readonly cluster: SimulatedCluster,
+    private readonly keys: readonly string[],
+    private readonly gapMs: number,
+  ) {}
+
+  private pick<T>(of: readonly T[]): T {
+    return of[Math.floor(this.cluster.rng.next() * of.length)] as T;
+  }
+
+  /** Runs `work` on any node, `count` times with pauses. It may fail for lack of drives, or die with its node. */
+  private async repeat(count: number, work: (process: NodeProcess) => Promise<unknown>): Promise<void> {
+    const { cluster } = this;
+    for (let i = 0; i < count; i++) {
+      await new Promise<void>((resolve) => void cluster.time.after(cluster.rng.next() * this.gapMs * 3, resolve));
+      const { process } = this.pick(cluster.nodes);
+      if (process === null) continue;
+      const working = work(process).catch((error: unknown) => {
+        if (!(error instanceof QuorumError || error instanceof OrderError))
+          this.problems.push(`mover: ${String(error)}`);
+      });
+      await Promise.race([working, process.ended]);
+    }
+  }
+
+  async prepare(clients: KeyClients): Promise<void> {
+    await clients.put({ node: 1, key: STILL[0] }, 900);
+    for (const sizeBytes of [900, 20_000])
+      await clients.put({ node: 1, key: STILL[1] }, sizeBytes, { isVersioned: true });
+    await clients.mark({ node: 1, key: STILL[1] });
+    this.still = await listStill(this.cluster.node(1).process as NodeProcess);
+  }
+
+  /** Moves any key out of any pool, as a mover would that acts on an order long withdrawn. */
+  mover(count: number): Promise<void> {
+    return this.repeat(count, async ({ store: { pools } }) => {
+      const key = { bucket: "bucket", path: this.pick([...this.keys, ...this.keys, ...STILL]) };
+      const commits = await moveKey(pools, key, this.pick(pools.setsOf(key)), { pace: () => Promise.resolve() });
+      this.commits += commits;
+    });
+  }
+
+  lister(count: number): Promise<void> {
+    return this.repeat(count, async (process) => {
+      const listed = await listStill(process);
+      if (listed !== this.still) this.problems.push(`a listing shows ${listed} instead of ${this.still}`);
+    });
+  }
+
+  /** Starts and cancels drains. The jobs of the nodes do the moving. */
+  operator(count: number): Promise<void> {
+    return this.repeat(count, async ({ maintenance, store }) => {
+      const pool = this.pick(store.pools.options.pools);
+      if (this.cluster.rng.next() < 0.6) await drain(store, pool, this.cluster.rng.uuid());
+      else await maintenance?.moves.cancel(pool, ALLOWED);
+    });
+  }
+
+  /** After the faults: drains a pool unless one is leaving already, and checks that drained pools have nothing. */
+  async finishDrains(): Promise<void> {
+    const { cluster } = this;
+    const { store, maintenance } = cluster.node(1).process as NodeProcess;
+    const { layout, options } = store.pools;
+    const states = (): string[] => options.pools.map((pool) => layout.stateOf(pool));
+    const isOver = (): boolean =>
+      states().includes("drained") && states().every((one) => ["open", "drained"].includes(one));
+    for (const end = cluster.time.now + DRAINED_MS; !isOver() && cluster.time.now < end; ) {
+      if (states().every((state) => state === "open"))
+        await cluster.time.finish(Promise.allSettled([drain(store, this.pick(options.pools), cluster.rng.uuid())]));
+      await cluster.time.pass(3_000);
+    }
+    if (!isOver()) {
+      const status = await cluster.time.finish(maintenance?.moves.status() ?? Promise.resolve([]));
+      this.problems.push(`the drain does not end: ${JSON.stringify(status.map(({ state, drain }) => [state, drain]))}`);
+    }
+    for (const pool of options.pools.filter((one) => layout.stateOf(one) === "drained"))
+      await cluster.time.finish(this.expectEmpty(pool));
+    await cluster.time.finish(this.lister(1));
+  }
+
+  private async expectEmpty({ sets }: Pool): Promise<void> {
+    for (const path of [...this.keys, ...STILL])
+      for (const set of sets as ErasureSet[]) {
+        const { versions } = (await readKey(set, { bucket: "bucket", path }, true)).merged;
+        if (versions.length > 0) this.problems.push(`drained pool ${set.poolIndex} has ${path}`);
+      }
+  }
+}
+
+/** Without the check for room: simulated drives are half full, and have no key index that would know better. */
+export function drain({ layoutStore }: NodeProcess["store"], pool: Pool, id: string): Promise<unknown> {
+  return layoutStore.change((layout) => startDrain(layout, [pool.id], { id, nowMs: 0, sizes: new Map() }));
+}
+
+async function listStill({ store }: NodeProcess): Promise<string> {
+  const { entries } = await store.pools.list(listRequest({ prefix: "still/", allVersions: true }));
+  return entries.flatMap(({ key, versions }) => versions.map((v) => `${key}?${v.versionId}@${v.modTimeMs}`)).join(" ");
+}
