@@ -75,8 +75,8 @@ export class BucketSync {
         copy !== undefined && isCopyOf(version, copy) && version.settings !== null && version.settings === copy.settings
       );
     };
-    if (pair.a.length === pair.b.length && pair.a.every(isEqual)) tally.add("equal", pair.a.length);
-    else await this.syncUntilStable(pair, tally);
+    if (pair.a.length !== pair.b.length || !pair.a.every(isEqual)) return await this.syncUntilStable(pair, tally);
+    tally.add("equal", pair.a.length);
     tally.add("versions", pair.a.length);
   }
 
@@ -114,8 +114,10 @@ export class BucketSync {
         const outcome = await this.syncVersion(key, version, copy, sameMs, tally);
         if (outcome !== "present" && outcome !== "changed") tally.add(outcome);
         else if (isLast) tally.problem(this.nameOf(key), this.reasonOf(outcome), versionId);
-        else isStable = !done.delete(versionId);
+        else done.delete(versionId);
       });
+      if (done.has(versionId)) tally.add("versions");
+      else isStable = false;
     }
     for (const copy of copies.values()) {
       if (done.has(copy.versionId)) continue;
