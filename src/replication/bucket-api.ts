@@ -3,6 +3,7 @@ import type { Bucket } from "../bucket/catalog.ts";
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
 import { ReplicationError } from "./errors.ts";
 import { type Amount, addAmounts, addTraffic, type Traffic } from "./link-stats.ts";
+import { ReadThrough } from "./read-through.ts";
 import type { Replicator } from "./replicator.ts";
 import { type ResyncRequest, resyncStatus, startResync } from "./resync.ts";
 import { lagOf, type NodeTraffic, type TargetLag } from "./status.ts";
@@ -11,10 +12,14 @@ import { checkRules } from "./target-check.ts";
 const NEVER = "0001-01-01T00:00:00Z";
 
 export class BucketReplicationApi {
+  readonly readThrough: ReadThrough;
+
   constructor(
     private readonly replicator: Replicator,
     private readonly nodeName: string,
-  ) {}
+  ) {
+    this.readThrough = new ReadThrough(replicator.deps.objects, replicator.book, replicator.deps.transport);
+  }
 
   /**
    * Checks the targets of rules that are about to be stored. Unchanged rules are not checked, and an offline target
@@ -62,7 +67,7 @@ export class BucketReplicationApi {
     };
     // mc adds up the nodes' queues. The backlog belongs to no node, so the first one reports it.
     const reports = nodes.map((node, i) => this.nodeReport(node, i === 0 ? queued : { count: 0, bytes: 0 }));
-    const document = { uptime, currStats, queueStats: { nodes: reports, uptime } };
+    const document = { uptime, currStats, queueStats: { nodes: reports, uptime }, proxyStats: this.proxyStats(bucket) };
     return document;
   }
 
@@ -106,6 +111,19 @@ export class BucketReplicationApi {
         if (!(error instanceof ReplicationError) || counts(error)) throw error;
       });
     }
+  }
+
+  /** Of this node only. */
+  private proxyStats({ name }: Bucket): object {
+    const { GET, HEAD, tagging } = this.readThrough.countsOf(name);
+    return {
+      getProxyTotal: GET.total,
+      getProxyFailed: GET.failed,
+      headProxyTotal: HEAD.total,
+      headProxyFailed: HEAD.failed,
+      getTaggingProxyTotal: tagging.total,
+      getTaggingProxyFailed: tagging.failed,
+    };
   }
 
   private nodeReport({ node, uptimeMs, links }: NodeTraffic & { readonly node: string }, queued: Amount): object {

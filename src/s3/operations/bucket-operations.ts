@@ -30,6 +30,7 @@ import { WireError } from "../wire/wire-error.ts";
 import { child, childrenOf, childText, parseXml, type XmlElement, type XmlNode, xmlDocument } from "../wire/xml.ts";
 import { demandOwnBucket, ownOfNewBucket } from "./acl-operations.ts";
 import { decodeToken } from "./list-operations.ts";
+import { readThrough } from "./read-through.ts";
 
 const DOCUMENT_BYTES_MAX = 1024 * 1024;
 const BUCKETS_MAX = 10_000;
@@ -206,14 +207,15 @@ function tagSet(tags: readonly (readonly [string, string])[]): XmlNode {
   ];
 }
 
-export async function getObjectTagging(call: Call): Promise<Reply> {
+export async function getObjectTagging(call: Call): Promise<Reply | null> {
   const versionId = versionIdFrom(call.query.get("versionId"));
   const info = await getTagging(call.objects, {
     bucket: call.bucket,
     key: call.key,
     by: call,
     ...(versionId === undefined ? {} : { versionId }),
-  });
+  }).catch((error: unknown) => readThrough(call, error, "tagging"));
+  if (info === null) return null;
   return xmlReply(200, xmlDocument("Tagging", [tagSet(decodeTags(info.tagging))]), {
     "x-amz-version-id": info.versionId === "null" ? null : info.versionId,
   });

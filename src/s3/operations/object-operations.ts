@@ -66,6 +66,7 @@ import { child, childrenOf, childText, type XmlNode, xmlDocument } from "../wire
 import { aclOfNewVersion } from "./acl-operations.ts";
 import { serveMember } from "./archive-operations.ts";
 import { expirationHeader } from "./lifecycle-operations.ts";
+import { readThrough } from "./read-through.ts";
 
 const DELETE_DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;
 const DELETE_KEYS_MAX = 1000;
@@ -145,14 +146,20 @@ async function serveObject(call: Call, withBody: boolean): Promise<Reply | null>
   refuseUnsupported(call);
   refuseOverridesOfAnonymous(call);
   const partNumber = askedPart(call);
-  await using opened = await openObject(call.objects, {
-    bucket: call.bucket,
-    key: call.key,
-    versionId: versionIdFrom(call.query.get("versionId")),
-    customerKey: readingKeyFrom(call),
-    conditions: conditionsFrom(call),
-    withoutContent: !withBody,
-  });
+  let found: OpenedObject;
+  try {
+    found = await openObject(call.objects, {
+      bucket: call.bucket,
+      key: call.key,
+      versionId: versionIdFrom(call.query.get("versionId")),
+      customerKey: readingKeyFrom(call),
+      conditions: conditionsFrom(call),
+      withoutContent: !withBody,
+    });
+  } catch (error) {
+    return await readThrough(call, error, withBody ? "GET" : "HEAD", (headers) => overrideHeaders(call, headers));
+  }
+  await using opened = found;
   const { info } = opened;
   const headers = objectHeaders(info);
   if (opened.isVersioned && info.versionId === "null") headers.push(["x-amz-version-id", "null"]);

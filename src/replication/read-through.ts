@@ -1,0 +1,177 @@
+/**
+ * ReadThrough asks the targets of a bucket for a version that has not arrived here yet. It must not bring back what was
+ * deleted here, and a target that is down must not slow down the reads of missing keys.
+ */
+import type { Bucket } from "../bucket/catalog.ts";
+import type { ReplicationRule } from "../bucket/replication-rules.ts";
+import { type ByteSource, sourceOf } from "../core/streams/byte-stream.ts";
+import { knownBucket, type ObjectContext } from "../object/context/context.ts";
+import { RemoteClient } from "../remote/client.ts";
+import { isRefusal, RemoteError } from "../remote/errors.ts";
+import type { Transport } from "../sys/net/transport.ts";
+import type { RuleBook } from "./rule-book.ts";
+import type { RemoteTarget } from "./targets.ts";
+
+const LOOKUP_TIMEOUT_MS = 2_000;
+/** After a failure a server is left alone for so long. Then a single read tries it. */
+const PAUSE_MS = 5_000;
+/** Further reads are answered from local data. The sender needs the other connections that `fetch` allows. */
+const READS_AT_ONCE = 64;
+const PROXY_REQUEST = { "x-minio-source-proxy-request": "true" };
+
+export interface ProxiedRead {
+  readonly bucket: string;
+  readonly key: string;
+  readonly kind: "GET" | "HEAD" | "tagging";
+  readonly versionId: string | undefined;
+  readonly partNumber: string | undefined;
+  /** The client's range, conditions and customer key, with lower-case names. */
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+export interface ProxiedResponse extends Disposable {
+  readonly status: number;
+  /** The S3 error code if the target has the version but refuses the read, such as "InvalidRange". */
+  readonly errorCode: string;
+  readonly headers: ReadonlyMap<string, string>;
+  readonly body: ByteSource;
+}
+
+/** Reads that were passed on since the start, and those among them that a target failed. */
+type Counts = Record<ProxiedRead["kind"], { total: number; failed: number }>;
+
+export class ReadThrough {
+  /** By bucket. */
+  private readonly counts = new Map<string, Counts>();
+  /** By origin; only servers whose last request failed. */
+  private readonly pausedUntilMs = new Map<string, number>();
+  private readonly clients = new WeakMap<RemoteTarget, RemoteClient>();
+  private active = 0;
+
+  constructor(
+    private readonly objects: ObjectContext,
+    private readonly book: RuleBook,
+    private readonly transport: Transport,
+  ) {}
+
+  /** Whether a rule matches the key. It is called for every missing key, so it must be cheap. */
+  mayHave(name: string, key: string): boolean {
+    const bucket = knownBucket(this.objects, name);
+    return bucket !== null && this.book.match(bucket, key, null).length > 0;
+  }
+
+  /** Returns null if no target has the version or responds in time. */
+  async read(wanted: ProxiedRead): Promise<ProxiedResponse | null> {
+    const bucket = knownBucket(this.objects, wanted.bucket);
+    if (bucket === null || this.active >= READS_AT_ONCE) return null;
+    this.active++;
+    let found: ProxiedResponse | null = null;
+    try {
+      found = await this.askTargets(bucket, wanted);
+    } finally {
+      if (found === null) this.active--;
+    }
+    const response = found;
+    const dispose = (): void => {
+      this.active--;
+      response?.[Symbol.dispose]();
+    };
+    return response && { ...response, [Symbol.dispose]: dispose };
+  }
+
+  countsOf(bucket: string): Counts {
+    const zero = () => ({ total: 0, failed: 0 });
+    return this.counts.getOrInsertComputed(bucket, () => ({ GET: zero(), HEAD: zero(), tagging: zero() }));
+  }
+
+  private async askTargets(bucket: Bucket, wanted: ProxiedRead): Promise<ProxiedResponse | null> {
+    const { clock } = this.objects;
+    // Without its targets, as while the KMS is down, the bucket is served from local data.
+    const targets = await this.book.targets(bucket).catch(() => []);
+    const hasKey = Object.keys(wanted.headers).some(isCustomerKey);
+    for (const rule of this.book.match(bucket, wanted.key, null)) {
+      const target = targets.find(({ arn }) => arn === rule.arn);
+      if (target === undefined || !target.allowsReadThrough || target.kind === "s3") continue;
+      const { origin } = target.endpoint;
+      if ((hasKey && !origin.startsWith("https:")) || (this.pausedUntilMs.get(origin) ?? 0) > clock.elapsedMs())
+        continue;
+      if (this.pausedUntilMs.has(origin)) this.pausedUntilMs.set(origin, clock.elapsedMs() + PAUSE_MS);
+      const counts = this.countsOf(bucket.name)[wanted.kind];
+      counts.total++;
+      try {
+        const response = await this.ask(bucket, rule, target, wanted);
+        this.pausedUntilMs.delete(origin);
+        if (response !== null) return response;
+      } catch (error) {
+        if (!(error instanceof RemoteError)) throw error;
+        if (error.status !== 404 && error.status !== 405) counts.failed++;
+        if (error.isRetryable && error.code !== "Refused") this.pausedUntilMs.set(origin, clock.elapsedMs() + PAUSE_MS);
+        else this.pausedUntilMs.delete(origin);
+      }
+    }
+    return null;
+  }
+
+  private async ask(
+    bucket: Bucket,
+    rule: ReplicationRule,
+    target: RemoteTarget,
+    wanted: ProxiedRead,
+  ): Promise<ProxiedResponse | null> {
+    const client =
+      this.clients.get(target) ??
+      new RemoteClient(target.endpoint, { transport: this.transport, clock: this.objects.clock });
+    this.clients.set(target, client);
+    const { key, kind, partNumber } = wanted;
+    const place = { bucket: target.bucket, key };
+    const head = await client.call({
+      ...place,
+      method: "HEAD",
+      query: { versionId: wanted.versionId },
+      headers: {
+        ...PROXY_REQUEST,
+        ...Object.fromEntries(Object.entries(wanted.headers).filter(([name]) => isCustomerKey(name))),
+      },
+      timeoutMs: LOOKUP_TIMEOUT_MS,
+    });
+    const versionId = head.headers.get("x-amz-version-id") ?? "null";
+    if (await this.mayBeDeleted(bucket, rule, key, versionId, head.headers.get("x-amz-replication-status")))
+      return null;
+    try {
+      const response = await client.send({
+        ...place,
+        method: kind === "HEAD" ? "HEAD" : "GET",
+        query: kind === "tagging" ? { tagging: "", versionId } : { versionId, partNumber },
+        headers: { ...wanted.headers, ...PROXY_REQUEST },
+      });
+      return { ...response, errorCode: "" };
+    } catch (error) {
+      if (!isRefusal(error, 304, 400, 412, 416)) throw error;
+      const { status, headers } = error;
+      const errorCode = error.s3Code || (status === 412 ? "PreconditionFailed" : "InvalidRange");
+      return { status, errorCode, headers, body: sourceOf(new Uint8Array(0)), [Symbol.dispose]: () => undefined };
+    }
+  }
+
+  /** Whether the target's version may be missing here because it was deleted here. */
+  private async mayBeDeleted(
+    bucket: Bucket,
+    rule: ReplicationRule,
+    key: string,
+    versionId: string,
+    status: string | undefined,
+  ): Promise<boolean> {
+    const hasLifecycle = bucket.metadata.documents.lifecycle.length > 0;
+    const own = (await this.objects.store.readAllVersions(bucket.name, key)).find((one) => one.versionId === versionId);
+    // It has arrived since the local read, unless that found it deleted or expired.
+    if (own !== undefined) return own.isPurged || (hasLifecycle && status !== "PENDING");
+    // A version that has been replicated was probably here once. If every delete reaches the target, this site must
+    // have lost it, and is being filled again. Otherwise the target keeps deleted versions on purpose.
+    const sendsAllDeletes = rule.purges && rule.tags.length === 0 && !hasLifecycle;
+    return !sendsAllDeletes && (status === "REPLICA" || status === "COMPLETED");
+  }
+}
+
+function isCustomerKey(header: string): boolean {
+  return header.startsWith("x-amz-server-side-encryption-customer-");
+}
