@@ -5,8 +5,8 @@ ARCH ?= $(if $(filter aarch64 arm64,$(shell uname -m)),arm64,amd64)
 .PHONY: run unit test test-busy check build image deb release packages bench model model-pools sim sim-cluster sim-planted fuzz fuzz-native native crash memory memory-limit \
 	cluster compat differential interop s3-tests coverage ci setup reference format clean
 
-run: build ## a server on ./data{1...4}; NODES=4: four that are one store, on ports 9000 to 9003
-	@NODES=$(NODES) scripts/run.sh
+run: build ## a server on ./data{1...4}; NODES=4: four that are one store, on ports 9000 to 9003; SITES=2: two stores that replicate a bucket
+	@NODES=$(NODES) SITES=$(SITES) scripts/run.sh
 
 test: setup ## all tests but the client suites; last line "N passed, N failed, N skipped"
 	@scripts/codec.sh && scripts/short-lived.sh scripts/test-summary.sh test
