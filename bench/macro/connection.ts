@@ -7,7 +7,7 @@ const CRLF = "\r\n";
 const HEAD_END = Buffer.from("\r\n\r\n");
 const NOTHING = Buffer.alloc(0);
 
-export interface HttpAnswer {
+export interface HttpResult {
   readonly status: number;
   /** Of the body. */
   readonly bytes: number;
@@ -33,7 +33,7 @@ export class Connections {
     private readonly port: number,
   ) {}
 
-  async send(request: HttpRequest): Promise<HttpAnswer> {
+  async send(request: HttpRequest): Promise<HttpResult> {
     const connection = this.free.pop() ?? (await this.connect());
     const answer = await connection.send(request);
     if (connection.isOpen) this.free.push(connection);
@@ -55,7 +55,7 @@ class Connection {
   isOpen = true;
   private socket: Bun.Socket | null = null;
   private request: HttpRequest | null = null;
-  private resolve: (answer: HttpAnswer) => void = () => undefined;
+  private resolve: (answer: HttpResult) => void = () => undefined;
   private reject: (error: Error) => void = () => undefined;
   /** What the socket did not take yet. */
   private unsent: Buffer = NOTHING;
@@ -78,8 +78,8 @@ class Connection {
     return connection;
   }
 
-  send(request: HttpRequest): Promise<HttpAnswer> {
-    const { promise, resolve, reject } = Promise.withResolvers<HttpAnswer>();
+  send(request: HttpRequest): Promise<HttpResult> {
+    const { promise, resolve, reject } = Promise.withResolvers<HttpResult>();
     this.resolve = resolve;
     this.reject = reject;
     this.request = request;

@@ -6,7 +6,7 @@
 import { Pace } from "../core/pace.ts";
 import { CANNED_POLICIES, CONSOLE_ADMIN } from "../iam/canned-policies.ts";
 import { type JsonObject, type StoredIdentity, tokenClaims } from "../iam/documents.ts";
-import { isOfCaller, mayBringAbout, type Right } from "../iam/grants.ts";
+import { isOfCaller, mayGrant, type Right } from "../iam/grants.ts";
 import { parsePolicy, type Statement } from "../iam/policy/policy.ts";
 import { PolicyError } from "../iam/policy/policy-error.ts";
 import { canonicalIdOf } from "../iam/principal.ts";
@@ -17,7 +17,7 @@ import { AdminError } from "./errors.ts";
 const ALL = parsePolicy(JSON.stringify(CANNED_POLICIES.get(CONSOLE_ADMIN))).statements;
 
 function demandRight(call: AdminCall, right: Right): void {
-  if (!mayBringAbout(call.principal, right))
+  if (!mayGrant(call.principal, right))
     throw new AdminError("AccessDenied", "Access Denied: this needs permissions that the caller does not have.");
 }
 
@@ -99,7 +99,7 @@ export type BucketStatements = readonly (readonly Statement[])[] | null;
 
 /** Reads the policies of all buckets. That takes long with many, so it is done before the change that needs them. */
 export async function bucketStatements(call: AdminCall): Promise<BucketStatements> {
-  if (mayBringAbout(call.principal, ALL)) return null;
+  if (mayGrant(call.principal, ALL)) return null;
   const pace = new Pace(call.context.clock);
   const found: (readonly Statement[])[] = [];
   for await (const { name } of call.context.buckets.list()) {

@@ -9,16 +9,16 @@ import { AdminError } from "./errors.ts";
 
 const ACTIONS = { restart: "ServiceRestart", stop: "ServiceStop" } as const;
 /** A stop closes connections immediately, so wait this many ms for the RPC response to be sent. */
-const ANSWER_MS = 100;
+const RESPONSE_MS = 100;
 const SERVICE = new RpcTopic(PEER_TOPIC.service, {
   request: z.object({ action: z.enum(["restart", "stop"]), dryRun: z.boolean() }),
   response: z.object({}),
 });
 
 /** Registers the RPC handler that restarts or stops this node when an administrator has asked a peer to. */
-export function answerService(peers: Peers, clock: Clock, control: AdminContext["control"]): void {
+export function handleServiceRequests(peers: Peers, clock: Clock, control: AdminContext["control"]): void {
   SERVICE.handle(peers, ({ action, dryRun }) => {
-    if (!dryRun) clock.after(ANSWER_MS, () => control(action));
+    if (!dryRun) clock.after(RESPONSE_MS, () => control(action));
     return {};
   });
 }

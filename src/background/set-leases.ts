@@ -2,7 +2,8 @@
  * SetLeases decides which node scans and scrubs a set (ADR 0049). The preferred node is counted from the number of the
  * set, so that sets spread over the nodes that have their drives.
  */
-import type { LockWish } from "../core/locks.ts";
+
+import type { LockSpec } from "../core/locks.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { SpreadLeases, type SpreadLeasesDeps } from "../jobs/spread-leases.ts";
 import { SYSTEM_BUCKET } from "../storage/drive/paths.ts";
@@ -17,7 +18,7 @@ export interface SetLeasesOptions extends SpreadLeasesDeps {
 export class SetLeases extends SpreadLeases<ErasureSet> {
   constructor(options: SetLeasesOptions) {
     const { sets, nodesOf } = options;
-    const wishes = new Map<ErasureSet, LockWish>();
+    const wishes = new Map<ErasureSet, LockSpec>();
     for (const set of sets) {
       const nodes = nodesOf(set);
       const voters = nodes.map((_, i) => nodes[(set.setIndex + i) % nodes.length] as number);

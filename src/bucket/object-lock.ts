@@ -146,11 +146,11 @@ export function defaultRetention(configuration: Uint8Array, nowMs: number): Read
 
 // ---- one version
 
-export interface LockWish {
+export interface RequestedLock {
   readonly retention: Retention | null;
   readonly legalHold: "ON" | "OFF" | null;
 }
-export const NO_LOCK: LockWish = { retention: null, legalHold: null };
+export const NO_LOCK: RequestedLock = { retention: null, legalHold: null };
 
 /** Converts an ISO 8601 time with a time zone to its stored form. Returns null if the text is not such a time. */
 export function retainUntil(text: string): string | null {
@@ -160,7 +160,11 @@ export function retainUntil(text: string): string | null {
 }
 
 /** Returns the lock metadata of a new version: those of the request, otherwise those of the bucket's default. */
-export function lockMetadata(configuration: Uint8Array, wish: LockWish, nowMs: number): ReadonlyMap<string, string> {
+export function lockMetadata(
+  configuration: Uint8Array,
+  wish: RequestedLock,
+  nowMs: number,
+): ReadonlyMap<string, string> {
   const metadata = new Map(wish.retention === null ? defaultRetention(configuration, nowMs) : []);
   if (wish.retention !== null) {
     metadata.set(LOCK_MODE_KEY, wish.retention.mode);

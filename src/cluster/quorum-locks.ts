@@ -4,7 +4,7 @@
  * its grants, so two nodes may briefly hold the same lock. Data safety never depends on a lock.
  */
 import { z } from "zod";
-import { type GrantedLock, LEASE_MS, type LockClaim, type LockWish, type NodeLocks } from "../core/locks.ts";
+import { type GrantedLock, LEASE_MS, type LockClaim, type LockSpec, type NodeLocks } from "../core/locks.ts";
 import { PEER_TOPIC, type Peers, peerAt } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
 import { type Clock, untilBeat } from "../sys/clock.ts";
@@ -63,7 +63,7 @@ export class QuorumLocks implements NodeLocks {
     return this.claims.size + this.table.size;
   }
 
-  claim({ name, purpose, voters }: LockWish): LockClaim {
+  claim({ name, purpose, voters }: LockSpec): LockClaim {
     const id = this.rng.uuid();
     const quorum = Math.floor(voters.length / 2) + 1;
     const fixed = { name, purpose, id, node: this.peers.place.number, quorum, ticket: ++this.ticket };

@@ -25,13 +25,13 @@ export class CautiousTime {
   }
 
   /** Records a time, in ms since the Unix epoch, that is known to have passed. */
-  witness(ms: number): void {
+  observe(ms: number): void {
     this.nowMs();
     if (this.reachedMs === null) this.stampLimitNs = 0n;
     this.reachedMs = Math.max(this.reachedMs ?? ms, ms);
   }
 
-  /** Milliseconds since 1970. Never ahead of the clock. Before the first `witness` it is the clock. */
+  /** Milliseconds since 1970. Never ahead of the clock. Before the first `observe` it is the clock. */
   nowMs(): number {
     const [wallMs, elapsedMs] = [this.clock.nowMs(), this.clock.elapsedMs()];
     const passedMs = elapsedMs - this.lastElapsedMs;

@@ -20,7 +20,7 @@ export interface Lease extends Disposable {
 /** A distributed lock expires this many ms after its holder last renewed it. */
 export const LEASE_MS = 2_000;
 
-export interface LockWish {
+export interface LockSpec {
   readonly name: string;
   /** What the lock is for, as shown to operators. */
   readonly purpose: string;
@@ -48,7 +48,7 @@ export interface GrantedLock {
 
 /** Distributed locks across the nodes of a cluster (ADR 0049). */
 export interface NodeLocks {
-  claim(wish: LockWish): LockClaim;
+  claim(spec: LockSpec): LockClaim;
   /** Numbers of the nodes that hold or wait for the lock. Only its voters know this. Sends no RPC. */
   claimants(name: string): readonly number[];
   /** Lists the locks granted by all reachable nodes, oldest first. */

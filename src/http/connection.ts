@@ -7,7 +7,7 @@ import type { DeadlineWatch, Watched } from "../core/deadline-watch.ts";
 import { type BodyCarrier, type BodyRules, RequestBody } from "./body.ts";
 import { HeadParser, type RequestHead } from "./head.ts";
 import { COST, Inbox, type InputKind, type Intake } from "./intake.ts";
-import { type AnswerCarrier, statusLine } from "./response.ts";
+import { type ResponseCarrier, statusLine } from "./response.ts";
 import { freeReceived, type Socket, type SocketEvents } from "./socket.ts";
 import { SocketConnection } from "./socket-connection.ts";
 import type { Upgrade } from "./upgrade.ts";
@@ -46,14 +46,14 @@ export interface ConnectionOwner {
   closed(connection: HttpConnection): void;
 }
 
-export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier {
+export class HttpConnection implements SocketEvents, BodyCarrier, ResponseCarrier {
   readonly inbox: Inbox;
   /** Whether it comes from a trusted proxy. */
   isOfProxy = false;
   isLast = false;
   isClosed = false;
   /** True from the start, because the first request may still be in the kernel's buffer when the connection is shed. */
-  owesStatusLine = true;
+  needsStatusLine = true;
   onDrain: (() => void) | null = null;
   private state: "reading" | "queued" | "serving" | "lingering" | "over" = "reading";
   private kind: InputKind = "first request";
@@ -113,7 +113,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
 
   /** Closes the connection. A request without a response gets a best-effort 503. */
   close(): void {
-    if (this.owesStatusLine) this.socket.write(UNAVAILABLE);
+    if (this.needsStatusLine) this.socket.write(UNAVAILABLE);
     this.socket.close();
     this.closed();
   }
@@ -170,7 +170,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
         inbox.resume();
         return;
       }
-      this.owesStatusLine = true;
+      this.needsStatusLine = true;
       // Any step may be the last one, after which a handler goes through the whole head.
       const headBytes = this.parser?.headBytes ?? 0;
       const cost = COST.request + Math.max(0, headBytes - USUAL_HEAD_BYTES) * COST.parsedByte;
@@ -269,7 +269,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
   /** Reads no more requests. Returns the bytes that were received and not read. */
   private endHttp(): Uint8Array[] {
     this.state = "over";
-    this.owesStatusLine = false;
+    this.needsStatusLine = false;
     this.setDeadline(null);
     this.parser?.close();
     this.parser = null;
@@ -286,7 +286,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, AnswerCarrier 
 
   private late(): void {
     // no request was started
-    if (this.deadline === this.rules.idle && this.state === "reading") this.owesStatusLine = false;
+    if (this.deadline === this.rules.idle && this.state === "reading") this.needsStatusLine = false;
     if (this.deadline === this.rules.headTime) this.refuse(408);
     else this.close();
   }

@@ -28,9 +28,9 @@ export class MemoryShares {
     this.remove(client, holder);
     if (bytes === 0) return;
     while (this.bytes > 0 && this.bytes + bytes > this.bytesMax) {
-      const [richest, { holders }] = this.byClient.entries().reduce((a, b) => (b[1].bytes > a[1].bytes ? b : a));
+      const [largest, { holders }] = this.byClient.entries().reduce((a, b) => (b[1].bytes > a[1].bytes ? b : a));
       const oldest = holders.keys().next().value as Holder;
-      this.remove(richest, oldest);
+      this.remove(largest, oldest);
       oldest.drop();
     }
     const share = this.byClient.get(client) ?? { bytes: 0, holders: new Map() };

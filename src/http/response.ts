@@ -56,7 +56,7 @@ export function headerValue(text: string): string {
 /** Thrown by the sink of `HttpResponder.stream`. The writer must then release all memory that it holds. */
 export class GaveWay extends Error {}
 
-export interface AnswerRules {
+export interface ResponseRules {
   readonly bodyIdleMs: number;
   readonly elapsedMs: () => number;
   readonly answers: TurnQueue;
@@ -70,13 +70,13 @@ export interface AnswerRules {
 }
 
 /** What a response needs of its connection. */
-export interface AnswerCarrier {
+export interface ResponseCarrier {
   readonly socket: Socket;
   /** Whether the connection is closed after this response. */
   isLast: boolean;
   readonly isClosed: boolean;
   /** True until the first byte of the response is written to the socket. */
-  owesStatusLine: boolean;
+  needsStatusLine: boolean;
   /** Called once, when all written bytes have been sent or the connection is closed. */
   onDrain: (() => void) | null;
   /** Signals that the whole response has been written. */
@@ -135,9 +135,9 @@ export class Responder implements HttpResponder, ByteSink {
   private copy: Uint8Array | null = null;
 
   constructor(
-    private readonly carrier: AnswerCarrier,
+    private readonly carrier: ResponseCarrier,
     private readonly request: Asked,
-    private readonly rules: AnswerRules,
+    private readonly rules: ResponseRules,
   ) {}
 
   /** Whether the response is complete or the server has aborted it. */
@@ -228,7 +228,7 @@ export class Responder implements HttpResponder, ByteSink {
     this.bytesSent += body?.length ?? 0;
     const rest = joined(this.unsentHead, body, this.isChunked ? "0\r\n\r\n" : "");
     const send = (): void => {
-      carrier.owesStatusLine = false;
+      carrier.needsStatusLine = false;
       if (rest.length > 0) carrier.socket.write(rest);
       carrier.finish();
     };
@@ -312,7 +312,7 @@ export class Responder implements HttpResponder, ByteSink {
     this.bytesSent += bytes.length;
     this.unsentHead = "";
     this.headSent = true;
-    carrier.owesStatusLine = false;
+    carrier.needsStatusLine = false;
     if (this.isChunked) socket.write(joined(`${unsentHead}${bytes.length.toString(16)}\r\n`, bytes, "\r\n"));
     else if (unsentHead === "") socket.write(bytes);
     else if (bytes.length <= JOINED_BYTES_MAX) socket.write(joined(unsentHead, bytes, ""));

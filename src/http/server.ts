@@ -24,7 +24,7 @@ import type { RequestHead } from "./head.ts";
 import { COST } from "./intake.ts";
 import { Listener, type ListenerOptions } from "./listener.ts";
 import { MemoryShares } from "./memory-shares.ts";
-import { type AnswerRules, type Asked, type HttpResponder, Responder, STALLED, StandardHeaders } from "./response.ts";
+import { type Asked, type HttpResponder, Responder, type ResponseRules, STALLED, StandardHeaders } from "./response.ts";
 import type { ClientCertificate, Socket, SocketCalls } from "./socket.ts";
 import { type Adaptation, TurnBudget } from "./turn-budget.ts";
 import { TurnQueue } from "./turn-queue.ts";
@@ -54,7 +54,7 @@ const ARRIVALS = { turns: 4, atOnceMax: 32 };
  * The responses of a turn are flushed together at its end, because each separate write would wake its client (ADR
  * 0025).
  */
-const ANSWERS = { turns: 1, atOnceMax: Number.POSITIVE_INFINITY };
+const RESPONSES = { turns: 1, atOnceMax: Number.POSITIVE_INFINITY };
 
 export interface HttpRequest {
   readonly method: string;
@@ -122,7 +122,7 @@ export interface HttpServerOptions extends ListenerOptions {
 }
 export type HttpHandler = (exchange: HttpExchange) => Promise<void>;
 
-interface ServingOptions extends HttpServerOptions, ConnectionRules, AnswerRules {
+interface ServingOptions extends HttpServerOptions, ConnectionRules, ResponseRules {
   readonly trustedProxies: readonly IpRange[];
   readonly proxyHeader: ProxyHeader;
   readonly elapsedMs: () => number;
@@ -181,7 +181,7 @@ function servingOptions(options: HttpServerOptions): ServingOptions {
       unsigned: new MemoryShares(held("unsigned")),
     },
     arrivals: new TurnQueue(ARRIVALS),
-    answers: new TurnQueue(ANSWERS),
+    answers: new TurnQueue(RESPONSES),
     sending: new TurnBudget(SENT_BYTES_MAX, SENDING),
     unread: new MemoryShares(held("unread")),
     standardHeaders: new StandardHeaders(options.idleMs),
@@ -233,7 +233,7 @@ class HttpServer implements ConnectionOwner {
     } finally {
       exchange.response.destroy();
       this.runningHandlers--;
-      this.tellIfIdle();
+      this.notifyIfIdle();
     }
   }
 
@@ -243,7 +243,7 @@ class HttpServer implements ConnectionOwner {
       connection.inbox.forwardedFor("");
     }
     this.unanswered--;
-    this.tellIfIdle();
+    this.notifyIfIdle();
   }
 
   exempted(connection: HttpConnection): void {
@@ -259,14 +259,14 @@ class HttpServer implements ConnectionOwner {
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const timer = setTimeout(resolve, timeoutMs, false);
     this.whenIdle = () => resolve(true);
-    this.tellIfIdle();
+    this.notifyIfIdle();
     const isFinished = await promise;
     clearTimeout(timer);
     for (const connection of this.connections) connection.close();
     return isFinished;
   }
 
-  private tellIfIdle(): void {
+  private notifyIfIdle(): void {
     if (this.runningHandlers === 0 && this.unanswered === 0) this.whenIdle?.();
   }
 }

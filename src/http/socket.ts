@@ -76,7 +76,7 @@ export interface SocketCalls {
 }
 
 /** No-op event handlers for a socket that has no owner yet. */
-export const UNHEARD: SocketEvents = { received: ignored, drained: ignored, closed: ignored };
+export const NO_EVENTS: SocketEvents = { received: ignored, drained: ignored, closed: ignored };
 
 /** Received bytes up to this size are left to the garbage collector, which costs less than freeing them. */
 const SMALL_BYTES = 16 * 1024;

@@ -1,12 +1,12 @@
 /** StreamSocket: a Socket on a stream of node:tls or node:net. */
 import type { Socket as Stream } from "node:net";
 import { TLSSocket } from "node:tls";
-import { type ClientCertificate, type Socket, type TlsSession, UNHEARD } from "./socket.ts";
+import { type ClientCertificate, NO_EVENTS, type Socket, type TlsSession } from "./socket.ts";
 
 const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
 
 export class StreamSocket implements Socket {
-  events = UNHEARD;
+  events = NO_EVENTS;
   readonly remoteAddress: string;
   readonly tls: TlsSession | null;
   readonly descriptor = null;

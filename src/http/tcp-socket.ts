@@ -1,9 +1,9 @@
 /** TcpSocket: a Socket without TLS, on Bun's own sockets. They buffer nothing, so unsent bytes are not copied. */
 import type { Socket as BunSocket, SocketHandler, TCPSocketListenOptions } from "bun";
-import { type Acceptor, type AcceptorEvents, type Socket, UNHEARD } from "./socket.ts";
+import { type Acceptor, type AcceptorEvents, NO_EVENTS, type Socket } from "./socket.ts";
 
 class TcpSocket implements Socket {
-  events = UNHEARD;
+  events = NO_EVENTS;
   readonly remoteAddress: string;
   readonly tls = null;
   unsentBytes = 0;

@@ -15,7 +15,7 @@ import { ConnectionShares, type SharedConnection } from "./connection-shares.ts"
 import type { Acceptor, AcceptorEvents } from "./socket.ts";
 import { StreamSocket } from "./stream-socket.ts";
 import type { CertificateFolder, CertificatePair } from "./tls.ts";
-import { TlsBrake } from "./tls-brake.ts";
+import { TlsLimiter } from "./tls-limiter.ts";
 
 const HANDSHAKE_MS = 30_000;
 /** Limit on concurrent handshakes. Above it, the address with the most loses its oldest. */
@@ -28,7 +28,7 @@ export class TlsAcceptor implements Acceptor {
   /** Local and remote address → the handshake in progress on that connection. */
   private readonly handshakes = new Map<string, SharedConnection & { readonly wire: Stream }>();
   private contexts = new WeakMap<CertificatePair, SecureContext>();
-  private readonly brake = new TlsBrake();
+  private readonly brake = new TlsLimiter();
   private readonly shares: ConnectionShares;
 
   constructor(

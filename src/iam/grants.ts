@@ -30,7 +30,7 @@ interface Steps {
 }
 
 /** Whether `maker` provably has all of `right`, and may therefore grant or revoke it. */
-export function mayBringAbout(maker: Principal, right: Right): boolean {
+export function mayGrant(maker: Principal, right: Right): boolean {
   if (isUnrestricted(maker)) return true;
   if (right === "root") return false;
   if (right.length === 0) return true;

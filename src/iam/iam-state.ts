@@ -260,7 +260,7 @@ export class IamState {
   }
 
   /** Returns the user with the most keys of a kind, or "" if there are none. */
-  richest(kind: "service" | "sts"): string {
+  userWithMostKeys(kind: "service" | "sts"): string {
     let [name, most] = ["", 0];
     for (const [parent, { size }] of this.children[kind]) if (size > most) [name, most] = [parent, size];
     return name;

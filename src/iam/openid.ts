@@ -28,7 +28,7 @@ export interface OpenIdConfig {
   readonly takesUserInfo: boolean;
 }
 
-export interface Vouched {
+export interface VerifiedToken {
   readonly config: OpenIdConfig;
   readonly claims: JsonObject;
   readonly subject: string;
@@ -74,7 +74,7 @@ export class OpenIdProviders {
   }
 
   /** Verifies a token with the provider of the role. Without such a role, the provider that uses claims verifies it. */
-  async verify(token: string, roleArn: string, accessToken: string): Promise<Vouched> {
+  async verify(token: string, roleArn: string, accessToken: string): Promise<VerifiedToken> {
     const byRole = this.byName.find(({ config }) => config.role !== null && config.role.arn === roleArn);
     const provider = byRole ?? this.byName.find(({ config }) => config.role === null);
     if (provider === undefined) throw new ProviderError("NoProvider", `Role ${roleArn.slice(0, 100)} does not exist`);
@@ -100,7 +100,7 @@ class Provider {
     private readonly clock: Clock,
   ) {}
 
-  async verify(token: string, accessToken: string): Promise<Vouched> {
+  async verify(token: string, accessToken: string): Promise<VerifiedToken> {
     if (token.length > TOKEN_CHARS_MAX) throw new ProviderError("Refused", "The token is too long.");
     const discovered = await this.discover();
     const claims = await this.signedClaims(token, discovered);

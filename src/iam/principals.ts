@@ -240,7 +240,7 @@ export function inlineDocument(claims: JsonObject): JsonObject | null {
 }
 
 /** Whether a policy has no content. A service account with such a policy has its parent's permissions. */
-export function saysNothing(document: JsonObject): boolean {
+export function isEmptyPolicy(document: JsonObject): boolean {
   const { Version, Statement, ID, Id } = document as Record<string, unknown>;
   const isEmpty = (value: unknown): boolean => value === undefined || value === null || value === "";
   return isEmpty(Version) && isEmpty(Statement) && isEmpty(ID) && isEmpty(Id);
@@ -250,13 +250,13 @@ function servicePolicy(claims: JsonObject): Policy | null {
   if (claims["sa-policy"] === "inherited-policy") return null;
   const document = inlineDocument(claims);
   if (claims["sa-policy"] !== "embedded-policy") return DENY_ALL; // an unknown kind of policy
-  return document === null || saysNothing(document) ? null : compiledOrDenied(document);
+  return document === null || isEmptyPolicy(document) ? null : compiledOrDenied(document);
 }
 
 function sessionPolicy(claims: JsonObject): Policy | null {
   const document = inlineDocument(claims);
   if (document === null) return null;
-  return saysNothing(document) ? DENY_ALL : compiledOrDenied(document);
+  return isEmptyPolicy(document) ? DENY_ALL : compiledOrDenied(document);
 }
 
 const LDAP_CLAIMS: Readonly<Record<string, string>> = { ldapUser: "ldap:user", ldapUsername: "ldap:username" };

@@ -8,7 +8,7 @@ import { IamError } from "./iam-error.ts";
 import type { IamState } from "./iam-state.ts";
 import { newAccessKey, newSecretKey } from "./key-text.ts";
 import { policyDocument } from "./policies.ts";
-import { saysNothing } from "./principals.ts";
+import { isEmptyPolicy } from "./principals.ts";
 import { signToken } from "./session-token.ts";
 import { demandAccessKey, demandSecretKey, userIdForKey } from "./users.ts";
 
@@ -139,7 +139,7 @@ export function demandServiceAccount(state: IamState, accessKey: string): Stored
 export function inlinePolicy(value: unknown): JsonObject | null {
   if (value === undefined || value === null) return null;
   const document = typeof value === "object" ? (value as JsonObject) : { value };
-  return saysNothing(document) ? null : policyDocument(JSON.stringify(value));
+  return isEmptyPolicy(document) ? null : policyDocument(JSON.stringify(value));
 }
 
 function policyClaims(document: JsonObject | null): JsonObject {

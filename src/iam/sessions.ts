@@ -92,7 +92,7 @@ async function evictIfFull(iam: IamStore, change: IamChange, parent: string): Pr
   const { state } = change;
   const isOwn = state.countOf("sts", parent) > KEYS_OF_USER_MAX.sts;
   if (!isOwn && state.identities.sts.size <= IDENTITIES_MAX) return;
-  const user = isOwn ? parent : state.richest("sts");
+  const user = isOwn ? parent : state.userWithMostKeys("sts");
   const oldest = state.oldestSession(user);
   if (oldest === undefined) return;
   iam.noteEviction(user);

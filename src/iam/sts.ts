@@ -8,8 +8,8 @@ import { type LdapDirectory, LdapError } from "../sys/net/ldap-directory.ts";
 import type { JsonObject, StoredIdentity } from "./documents.ts";
 import type { IamStore } from "./iam-store.ts";
 import { normalDn } from "./ldap.ts";
-import type { LoginBrake, Try } from "./login-brake.ts";
-import { claimedPolicies, type OpenIdProviders, ProviderError, type Vouched } from "./openid.ts";
+import type { LoginLimiter, Try } from "./login-limiter.ts";
+import { claimedPolicies, type OpenIdProviders, ProviderError, type VerifiedToken } from "./openid.ts";
 import { judge, type Statement } from "./policy/policy.ts";
 import type { ConditionValues } from "./policy/policy-text.ts";
 import { type FoundIdentity, findAgain, type Principal } from "./principal.ts";
@@ -46,7 +46,7 @@ export interface SessionRequest {
 export interface StsDeps {
   readonly iam: IamStore;
   /** Limits wrong passwords. */
-  readonly brake: LoginBrake;
+  readonly brake: LoginLimiter;
   readonly providers: StsProviders;
 }
 
@@ -134,7 +134,7 @@ export async function assumeRoleWithWebIdentity(
 async function verified(
   openId: OpenIdProviders,
   from: { readonly action: string; readonly token: string; readonly accessToken: string; readonly roleArn: string },
-): Promise<Vouched> {
+): Promise<VerifiedToken> {
   try {
     return await openId.verify(from.token, from.roleArn, from.accessToken);
   } catch (cause) {

@@ -4,7 +4,7 @@
  * asks for it. Two nodes can hold one lease for a moment, so the work must be safe to do twice.
  */
 import { Emitter } from "../core/emitter.ts";
-import type { LockClaim, LockWish, NodeLocks } from "../core/locks.ts";
+import type { LockClaim, LockSpec, NodeLocks } from "../core/locks.ts";
 import { type Peers, peerAt } from "../core/peers.ts";
 import { type Clock, untilBeat } from "../sys/clock.ts";
 
@@ -21,7 +21,7 @@ export interface SpreadLeasesDeps {
 
 interface Shard {
   /** Its voters are in order of preference. */
-  readonly wish: LockWish;
+  readonly wish: LockSpec;
   claim: LockClaim | null;
   isHeld: boolean;
   freeChecks: number;
@@ -35,7 +35,7 @@ export class SpreadLeases<Key> {
 
   /** This node competes only for the locks on which it votes. */
   constructor(
-    wishes: ReadonlyMap<Key, LockWish>,
+    wishes: ReadonlyMap<Key, LockSpec>,
     private readonly deps: SpreadLeasesDeps,
   ) {
     // One more check at first: a claim that came before this node listened is repeated only after a while.

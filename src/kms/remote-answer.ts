@@ -2,7 +2,7 @@
  * Reads responses of KMS servers. They are JSON objects; everything else becomes a KmsError. Messages contain no
  * secrets of a response.
  */
-import { type HttpAnswer, type HttpCall, HttpClientError } from "../sys/net/http-client.ts";
+import { type HttpCall, HttpClientError, type HttpResult } from "../sys/net/http-client.ts";
 import { KmsError, type KmsErrorCode } from "./kms.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;
@@ -10,8 +10,8 @@ export type JsonObject = Readonly<Record<string, unknown>>;
 /** Asks the endpoints in order and returns the first response. */
 export async function fromFirst(
   endpoints: readonly string[],
-  ask: (endpoint: string) => Promise<HttpAnswer>,
-): Promise<HttpAnswer> {
+  ask: (endpoint: string) => Promise<HttpResult>,
+): Promise<HttpResult> {
   let last: unknown = null;
   for (const endpoint of endpoints) {
     try {
@@ -29,7 +29,7 @@ export async function fromFirst(
   );
 }
 
-export function jsonOf({ status, body }: HttpAnswer, codes: Readonly<Record<number, KmsErrorCode>>): JsonObject {
+export function jsonOf({ status, body }: HttpResult, codes: Readonly<Record<number, KmsErrorCode>>): JsonObject {
   if (status >= 200 && status < 300) return body === "" ? {} : parsed(body);
   const code = codes[status] ?? (status === 401 || status === 403 ? "AccessDenied" : "Unavailable");
   throw new KmsError(code, `The KMS answers with ${status}${reasonOf(body)}.`, { status });

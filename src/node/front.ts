@@ -1,14 +1,14 @@
 /** Builds the HTTP handler of a server: S3, STS, the admin API, metrics and health checks. */
 
 import { type AdminOptions, isAdminPath, serveAdmin } from "../admin/serve.ts";
-import { answerService } from "../admin/service-operations.ts";
+import { handleServiceRequests } from "../admin/service-operations.ts";
 import { reachableHost } from "../config/option-values.ts";
 import type { ServerOptions } from "../config/options.ts";
 import { VERSION } from "../config/version.ts";
 import { usableSpaceOf } from "../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { HttpHandler } from "../http/server.ts";
-import { LoginBrake } from "../iam/login-brake.ts";
+import { LoginLimiter } from "../iam/login-limiter.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Metrics } from "../observe/metrics.ts";
 import { requestIds } from "../observe/request-ids.ts";
@@ -62,7 +62,7 @@ export function frontOf(parts: FrontOptions, port: number): HttpHandler {
   const { clock, log, rng } = runtime;
   const serving = { log, newRequestId: requestIds(rng), elapsedMs: () => clock.elapsedMs() };
   const shared: Shared = { ...parts, auth, hostId, serving };
-  answerService(store.peers, clock, parts.asked);
+  handleServiceRequests(store.peers, clock, parts.asked);
   return routerOf(routesOf(shared, port), s3Handler(shared, port));
 }
 
@@ -77,7 +77,7 @@ function routesOf(shared: Shared, port: number): Route[] {
   const { options, store, objects, auth, serving, metrics, identities, maintenance } = shared;
   const { clock } = shared.runtime;
   const admin = adminOptions(shared, port);
-  const brake = new LoginBrake(() => clock.elapsedMs());
+  const brake = new LoginLimiter(() => clock.elapsedMs());
   const sts = { ...identities, ...serving, counts: metrics.adminRequests, brake, auth };
   return [
     healthRoute({ pools: store.pools, readiness: maintenance.readiness, kms: objects.transforms.kms }),

@@ -48,13 +48,13 @@ export function metricsRoute(deps: MetricsDeps): Route {
     matches: ({ rawPath }) =>
       rawPath.startsWith("/minio/") && (metricsKindOf(rawPath) !== null || `${rawPath}/`.startsWith(`${V3_PATH}/`)),
     async handle({ request, response }) {
-      const { status, type, body } = await metricsAnswer(request, deps);
+      const { status, type, body } = await metricsResponse(request, deps);
       await response.send(status, [["Content-Type", type]], body);
     },
   };
 }
 
-async function metricsAnswer(
+async function metricsResponse(
   { rawPath, rawQuery, headers }: HttpRequest,
   { metrics, isPublic, secretOf, nowMs }: MetricsDeps,
 ): Promise<{ status: number; type: string; body: string }> {

@@ -35,7 +35,7 @@ export class TimeKeeper {
 
   constructor(private readonly deps: TimeKeeperDeps) {
     this.time = new CautiousTime(deps.clock);
-    if (deps.acceptClock) this.time.witness(deps.clock.nowMs());
+    if (deps.acceptClock) this.time.observe(deps.clock.nowMs());
   }
 
   /** Reads the last recorded time from a pool's drives. Must be called before anything is written to them. */
@@ -49,7 +49,7 @@ export class TimeKeeper {
    * clock is trusted.
    */
   async start(): Promise<void> {
-    if (this.time.reachedMs === null) this.time.witness(this.deps.clock.nowMs());
+    if (this.time.reachedMs === null) this.time.observe(this.deps.clock.nowMs());
     await this.save();
     this.schedule();
   }
@@ -79,7 +79,7 @@ export class TimeKeeper {
       (drive) => drive.maintenance.readNote(NOTE),
       (_, note) => {
         const text = note.ok && note.value !== null ? Buffer.from(note.value).toString() : "";
-        if (/^\d{1,15}\n$/.test(text)) this.time.witness(Number(text));
+        if (/^\d{1,15}\n$/.test(text)) this.time.observe(Number(text));
       },
     );
   }
@@ -90,7 +90,7 @@ export class TimeKeeper {
       (drive) => drive.read(MINIO_HEARTBEAT),
       (_, state) => {
         const [version] = (state.ok ? versionsIn(state.value.meta)?.versions : null) ?? [];
-        if (version !== undefined) this.time.witness(Number(version.header.modTime / 1_000_000n));
+        if (version !== undefined) this.time.observe(Number(version.header.modTime / 1_000_000n));
       },
     );
   }

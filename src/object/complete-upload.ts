@@ -68,7 +68,7 @@ export async function completeUpload(ctx: ObjectContext, request: CompleteUpload
       throw error;
     }
     if (!isMadeOf(version, request)) throw noSuchUpload(request);
-    return await answerAgain(ctx, bucket, request, version);
+    return await repeatedResponse(ctx, bucket, request, version);
   }
 }
 
@@ -96,7 +96,7 @@ function hasOtherChecksums({ checksum, partChecksums }: VersionInfo, request: Co
  * Reconstructs the response of the request that created the version. Without the client's key, an SSE-C object's
  * checksum is omitted.
  */
-async function answerAgain(
+async function repeatedResponse(
   ctx: ObjectContext,
   bucket: Bucket,
   request: CompleteUploadRequest,

@@ -8,9 +8,9 @@ import {
   LOCK_HOLD_KEY,
   LOCK_MODE_KEY,
   LOCK_UNTIL_KEY,
-  type LockWish,
   lockMetadata,
   mayChangeRetention,
+  type RequestedLock,
   type Retention,
   retentionOf,
 } from "../bucket/object-lock.ts";
@@ -32,13 +32,13 @@ export function hasObjectLock(bucket: Bucket): boolean {
 }
 
 /** Returns the lock metadata of a new version: what the client wants, or the bucket's default retention. */
-export function lockOfNewVersion(ctx: ObjectContext, bucket: Bucket, wish: LockWish): ReadonlyMap<string, string> {
+export function lockOfNewVersion(ctx: ObjectContext, bucket: Bucket, wish: RequestedLock): ReadonlyMap<string, string> {
   demandLockable(bucket, wish);
   return lockMetadata(bucket.metadata.documents.objectLock, wish, ctx.clock.nowMs());
 }
 
 /** Throws if the client wants a lock and the bucket has no object lock. Called before the body is read. */
-export function demandLockable(bucket: Bucket, wish: LockWish): void {
+export function demandLockable(bucket: Bucket, wish: RequestedLock): void {
   if ((wish.retention !== null || wish.legalHold !== null) && !hasObjectLock(bucket))
     throw new ObjectError("InvalidRequest", "Bucket is missing Object Lock Configuration", { bucket: bucket.name });
 }

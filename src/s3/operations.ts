@@ -139,7 +139,7 @@ function op(name: string, method: string, target: Target, run: Operation["run"],
     readsObject: false,
     streams: false,
     isForm: false,
-    tellsRegion: false,
+    reportsRegion: false,
     ...columns,
   };
 }
@@ -183,13 +183,13 @@ export const OPERATIONS: readonly Operation[] = [
   op("ListBuckets", "GET", "service", listBuckets, {
     action: "s3:ListAllMyBuckets",
     rights: toListBuckets,
-    tellsRegion: true,
+    reportsRegion: true,
   }),
 
   op("GetBucketLocation", "GET", "bucket", getBucketLocation, {
     rescue: "read",
     query: ["location"],
-    tellsRegion: true,
+    reportsRegion: true,
   }),
   op("GetBucketVersioning", "GET", "bucket", getBucketVersioning, { query: ["versioning"] }),
   op("PutBucketVersioning", "PUT", "bucket", putBucketVersioning, { query: ["versioning"] }),

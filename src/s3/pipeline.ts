@@ -112,11 +112,11 @@ class S3Surface implements Surface {
     const query = pairs.length === 0 ? NO_QUERY : new Map(pairs);
     const target = place.bucket === "" ? "service" : place.key === "" ? "bucket" : "object";
     const isBrowser = place.isSite || request.method === "OPTIONS" || request.headers.has("origin");
-    return isBrowser ? this.answerBrowser(pairs, query, target) : this.operate(pairs, query, target);
+    return isBrowser ? this.serveBrowser(pairs, query, target) : this.operate(pairs, query, target);
   }
 
   /** Serves a request from a page of another origin, a preflight request or a website's visitor. */
-  private async answerBrowser(pairs: Pairs, query: ReadonlyMap<string, string>, target: Target): Promise<number> {
+  private async serveBrowser(pairs: Pairs, query: ReadonlyMap<string, string>, target: Target): Promise<number> {
     const { options, served, place } = this;
     const { request, response } = served.exchange;
     const bucket = request.headers.has("origin") ? await bucketOfBrowser(options, place) : null;
@@ -223,7 +223,7 @@ function countRejection({ counts }: Serving, error: unknown): void {
 
 /** Returns options that accept any region if the operation tells the region: its caller may not know it yet. */
 function authOf(options: Serving, operation: Operation | null): AuthOptions {
-  return operation?.tellsRegion === true ? options.authAnywhere : options.auth;
+  return operation?.reportsRegion === true ? options.authAnywhere : options.auth;
 }
 
 /** Returns the error for a request that no row of the operation table fits. */

@@ -165,12 +165,12 @@ export const step = {
   ): Step => ({
     op: Op.append,
     flags: r,
-    a: [roomy(region, lead), lead, region.length - lead, roomy(to.tail, PAGE_BYTES), to.offset],
+    a: [withCapacity(region, lead), lead, region.length - lead, withCapacity(to.tail, PAGE_BYTES), to.offset],
   }),
   flush: (tail: Uint8Array, bytes: number, offset: number, r = 0): Step => ({
     op: Op.flush,
     flags: r,
-    a: [roomy(tail, bytes), bytes, offset],
+    a: [withCapacity(tail, bytes), bytes, offset],
   }),
   openAppend: (path: string, r = 0): Step => ({ op: Op.open, flags: r, a: [path, O_WRONLY | O_CREAT, 0o666] }),
   close: (r = 0): Step => ({ op: Op.close, flags: r, a: [] }),
@@ -196,7 +196,7 @@ export const step = {
   stat: (path: string, into?: Uint8Array, ignore = 0): Step => ({
     op: Op.stat,
     flags: ignore,
-    a: [path, into === undefined ? 0 : roomy(into, 32)],
+    a: [path, into === undefined ? 0 : withCapacity(into, 32)],
   }),
   chmod: (path: string, mode: number): Step => ({ op: Op.chmod, flags: 0, a: [path, mode] }),
   mkdir: (path: string, ignore = 0): Step => ({ op: Op.mkdir, flags: ignore, a: [path] }),
@@ -233,7 +233,7 @@ export const step = {
   readFrame: (hash: Uint8Array, shard: Uint8Array, offset: number, r = 0): Step => ({
     op: Op.readFrame,
     flags: r,
-    a: [roomy(hash, 32), shard, shard.length, offset],
+    a: [withCapacity(hash, 32), shard, shard.length, offset],
   }),
   /**
    * Reads `count` consecutive frames starting at `offset`. Their hashes go to `hashes`, 32 bytes each, and their shards
@@ -248,8 +248,8 @@ export const step = {
     op: Op.readFrames,
     flags: r,
     a: [
-      roomy(hashes, 32 * at.count),
-      roomy(shards, at.stride * (at.count - 1) + at.shardBytes),
+      withCapacity(hashes, 32 * at.count),
+      withCapacity(shards, at.stride * (at.count - 1) + at.shardBytes),
       at.shardBytes,
       at.offset,
       at.stride,
@@ -287,10 +287,10 @@ export const step = {
     op: Op.dareSeal,
     flags: 0,
     a: [
-      roomy(stream, 56),
+      withCapacity(stream, 56),
       plain,
       plain.length,
-      roomy(out, plain.length + 32 * Math.ceil(plain.length / 65536)),
+      withCapacity(out, plain.length + 32 * Math.ceil(plain.length / 65536)),
       first,
       isLast ? 1 : 0,
     ],
@@ -302,7 +302,7 @@ export const step = {
   dareOpen: (stream: Uint8Array, sealed: Uint8Array, first: number, isLast: boolean): Step => ({
     op: Op.dareOpen,
     flags: 0,
-    a: [roomy(stream, 56), sealed, sealed.length, sealed, first, isLast ? 1 : 0],
+    a: [withCapacity(stream, 56), sealed, sealed.length, sealed, first, isLast ? 1 : 0],
   }),
   /**
    * Decompresses an S2 block (`codec/s2.ts`) and returns its size. Fails with EBADMSG if the block is damaged or does
@@ -318,7 +318,7 @@ export const step = {
   s2Chunk: (plain: Uint8Array, out: Uint8Array): Step => ({
     op: Op.s2Chunk,
     flags: 0,
-    a: [plain, plain.length, roomy(out, s2Room(plain.length))],
+    a: [plain, plain.length, withCapacity(out, s2Room(plain.length))],
   }),
   /**
    * Locks the open file exclusively until its descriptor is closed. Fails with EAGAIN if another process has the lock.
@@ -342,7 +342,7 @@ export const step = {
    * Reads the state of a file system. `into` receives 48 bytes: total, free and available bytes, inodes, free inodes,
    * device.
    */
-  statvfs: (path: string, into: Uint8Array): Step => ({ op: Op.statvfs, flags: 0, a: [path, roomy(into, 48)] }),
+  statvfs: (path: string, into: Uint8Array): Step => ({ op: Op.statvfs, flags: 0, a: [path, withCapacity(into, 48)] }),
   truncate: (sizeBytes: number, r = 0): Step => ({ op: Op.truncate, flags: r, a: [sizeBytes] }),
   /**
    * Writes sequence numbers from `first`, positions and checksums into the log records in `bytes`
@@ -392,7 +392,7 @@ export function s2Room(plainBytes: number): number {
 }
 
 /** Asserts that `buffer` holds at least the bytes that the native code writes, because it does not check. */
-function roomy(buffer: Uint8Array, bytes: number): Uint8Array {
+function withCapacity(buffer: Uint8Array, bytes: number): Uint8Array {
   assert(buffer.length >= bytes, "a buffer has room for what is written");
   return buffer;
 }
@@ -402,7 +402,7 @@ function roomy(buffer: Uint8Array, bytes: number): Uint8Array {
  */
 function slots(base: Uint8Array, stride: number, shardBytes: number): Uint8Array {
   assert(stride >= shardBytes + 32, "slots do not overlap");
-  return roomy(base, shardBytes + 32);
+  return withCapacity(base, shardBytes + 32);
 }
 
 /**
@@ -416,7 +416,7 @@ function inPieces(
   if (totalBytes === 0) return bytes;
   const whole = Math.ceil(totalBytes / pieceBytes) - 1;
   assert(whole >= 0 && whole < 16, "a digest of at most 16 pieces");
-  return roomy(bytes, whole * stride + totalBytes - whole * pieceBytes);
+  return withCapacity(bytes, whole * stride + totalBytes - whole * pieceBytes);
 }
 
 function byteLength(text: string): number {

@@ -34,7 +34,7 @@ export function inspectDrive(path: string): FoundDrive {
   const space = { device: dev, totalBytes: (blocks - (bfree - bavail)) * bsize, freeBytes: bavail * bsize };
   const modes = { hasOpenKeys: isOpenToAny(modeOf(join(path, ".minio.sys"))), hasOpenBuckets: hasOpenBuckets(path) };
   const owner = existing === path ? `${uid}:${gid}` : null;
-  const trouble = driveTrouble(path);
+  const trouble = driveProblem(path);
   if (trouble !== null)
     return {
       state: isFileSystemMode(path) ? "in file system mode" : "not accessible",
@@ -72,7 +72,7 @@ function hasOpenBuckets(path: string): boolean {
 const FORMAT = ".minio.sys/format.json";
 
 /** Returns why this process cannot use the directory as a drive, or null if it can. */
-export function driveTrouble(path: string): string | null {
+export function driveProblem(path: string): string | null {
   const isFolder = codeOf(() => {
     if (!statSync(path).isDirectory()) throw Object.assign(new Error("a file"), { code: "ENOTDIR" });
   });

@@ -54,6 +54,6 @@ pragma user_version = ${LAYOUT_VERSION};
 const DAMAGE = /SQLITE_(CORRUPT|NOTADB|MISMATCH|FORMAT|SCHEMA|ERROR)/;
 
 /** Whether an error of SQLite means that the file is damaged. */
-export function meansDamage(error: unknown): boolean {
+export function isCorruption(error: unknown): boolean {
   return error instanceof Error && DAMAGE.test(String((error as { code?: unknown }).code ?? ""));
 }

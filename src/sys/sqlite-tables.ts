@@ -16,7 +16,7 @@ import {
   type TableRow,
   type Tables,
 } from "./ordered-table.ts";
-import { type Ask, type Missed, meansDamage, openDatabase, type Reply, type Request } from "./sqlite-messages.ts";
+import { type Ask, isCorruption, type Missed, openDatabase, type Reply, type Request } from "./sqlite-messages.ts";
 
 /** In the compiled executable, entry points keep their paths below `src`. */
 const WORKER = new URL(
@@ -85,7 +85,7 @@ export class SqliteTables implements Tables {
       return new SqliteTable(path, writer, this.cached, this.cacheKib);
     } catch (error) {
       await writer.ask({ op: "close" });
-      if (meansDamage(error)) return "damaged";
+      if (isCorruption(error)) return "damaged";
       throw tableError(path, error);
     }
   }
@@ -270,5 +270,5 @@ class SqliteTable implements OrderedTable {
 
 function tableError(path: string, error: unknown): TableError {
   const words = messageOf(error);
-  return new TableError(meansDamage(error) ? "Damaged" : "Io", `${path}: ${words}`, {}, { cause: error });
+  return new TableError(isCorruption(error) ? "Damaged" : "Io", `${path}: ${words}`, {}, { cause: error });
 }

@@ -7,10 +7,10 @@ import { existsSync, readSync, rmSync } from "node:fs";
 import type { SecondaryRow, TableBatch } from "./ordered-table.ts";
 import {
   type Ask,
+  isCorruption,
   LAYOUT,
   LAYOUT_VERSION,
   type Missed,
-  meansDamage,
   openDatabase,
   type Reply,
   type Request,
@@ -151,7 +151,7 @@ function open(path: string, fresh: boolean): Writer | "absent" | "damaged" {
     return "damaged";
   } catch (error) {
     db.close();
-    if (meansDamage(error)) return "damaged";
+    if (isCorruption(error)) return "damaged";
     throw error;
   }
 }
@@ -207,7 +207,7 @@ self.onmessage = ({ data: { id, request } }): void => {
   try {
     self.postMessage({ id, result: answer(request), message: "" });
   } catch (error) {
-    const result = meansDamage(error) ? "damaged" : "failed";
+    const result = isCorruption(error) ? "damaged" : "failed";
     self.postMessage({ id, result, message: error instanceof Error ? error.message : String(error) });
   }
 };

@@ -19,7 +19,7 @@ import {
 import { documentName } from "../../src/iam/iam-state.ts";
 import { normalDn } from "../../src/iam/ldap.ts";
 import { PasswordEnvelope, SealError } from "../../src/iam/password-envelope.ts";
-import { compiledOrDenied, inlineDocument, saysNothing } from "../../src/iam/principals.ts";
+import { compiledOrDenied, inlineDocument, isEmptyPolicy } from "../../src/iam/principals.ts";
 import { isSignedBy, signToken } from "../../src/iam/session-token.ts";
 import { StsError } from "../../src/iam/sts.ts";
 import { BuiltinKms } from "../../src/kms/builtin-kms.ts";
@@ -66,7 +66,7 @@ fuzz("identity documents", {
     compiledOrDenied(policy.document);
     if (identity === null) return;
     const inline = inlineDocument(identity.claims);
-    if (inline !== null && !saysNothing(inline)) compiledOrDenied(inline);
+    if (inline !== null && !isEmptyPolicy(inline)) compiledOrDenied(inline);
     expect(decodeIdentity(encodeIdentity(identity)).secretKey).toBe(identity.secretKey);
   },
 });

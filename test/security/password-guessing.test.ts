@@ -2,7 +2,7 @@
  * Passwords that are guessed: there are few tries by name and by address, and nobody is kept out by what others try.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { LoginBrake } from "../../src/iam/login-brake.ts";
+import { LoginLimiter } from "../../src/iam/login-limiter.ts";
 import { type LdapServer, startLdapServer } from "../s3/ldap-server.ts";
 import { type Answer, type S3Server, startServer } from "../s3/server.ts";
 
@@ -59,13 +59,13 @@ test("a name that is not there is answered as one that is", async () => {
 });
 
 /** How many of so many wrong tries are let through. */
-function wrongTries(brake: LoginBrake, count: number, who: (i: number) => [name: string, address: string]): number {
+function wrongTries(brake: LoginLimiter, count: number, who: (i: number) => [name: string, address: string]): number {
   return Array.from({ length: count }, (_, i) => brake.begin(...who(i))).filter((attempt) => attempt !== null).length;
 }
 
 test("an address has few tries for one name, some more for many names, and gets them back with time", () => {
   let nowMs = 0;
-  const brake = new LoginBrake(() => nowMs);
+  const brake = new LoginLimiter(() => nowMs);
   expect(wrongTries(brake, 300, () => ["alice", "192.0.2.1"])).toBe(6);
   expect(wrongTries(brake, 300, (i) => [`name-${i}`, "192.0.2.1"])).toBe(24);
   expect(wrongTries(brake, 300, (i) => [`name-${i}`, `2001:db8::${i.toString(16)}`])).toBe(30); // one network
@@ -74,7 +74,7 @@ test("an address has few tries for one name, some more for many names, and gets 
 });
 
 test("a name that is tried from everywhere has one try from each address: its owner comes in", () => {
-  const brake = new LoginBrake(() => 0);
+  const brake = new LoginLimiter(() => 0);
   const address = (i: number): string => `10.0.${i >> 8}.${i & 255}`;
   expect(wrongTries(brake, 2000, (i) => ["alice", address(i % 1000)])).toBeLessThan(1200);
   for (let i = 0; i < 100; i++) {
@@ -85,7 +85,7 @@ test("a name that is tried from everywhere has one try from each address: its ow
 });
 
 test("a password that was right costs no try", () => {
-  const brake = new LoginBrake(() => 0);
+  const brake = new LoginLimiter(() => 0);
   for (let i = 0; i < 1000; i++) brake.begin("alice", "192.0.2.1")?.forgive();
   expect(wrongTries(brake, 10, () => ["alice", "192.0.2.1"])).toBe(6);
 });

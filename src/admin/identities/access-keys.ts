@@ -4,7 +4,7 @@ import { type JsonObject, type StoredIdentity, tokenClaims } from "../../iam/doc
 import { IamError } from "../../iam/iam-error.ts";
 import { mergedDocument } from "../../iam/policies.ts";
 import type { ConditionValues } from "../../iam/policy/policy-text.ts";
-import { inlineDocument, saysNothing } from "../../iam/principals.ts";
+import { inlineDocument, isEmptyPolicy } from "../../iam/principals.ts";
 import {
   addServiceAccount,
   demandServiceAccount,
@@ -172,7 +172,7 @@ export async function infoAccessKey(call: AdminCall): Promise<AdminReply> {
 function described(call: AdminCall, identity: StoredIdentity): JsonObject {
   const { iam } = call.context;
   const inline = inlineDocument({ ...tokenClaims(identity.sessionToken), ...identity.claims });
-  const isImplied = inline === null || saysNothing(inline);
+  const isImplied = inline === null || isEmptyPolicy(inline);
   const names = iam.known.policyNamesOf(identity.parentUser, identity.groups) ?? [];
   const isRoots = identity.parentUser === iam.options.root.accessKey;
   const policy = isImplied ? (isRoots ? null : mergedDocument(iam.state, names)) : inline;

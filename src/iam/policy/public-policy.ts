@@ -6,7 +6,7 @@ import { parseIpRange } from "../../core/formats/ip-range.ts";
 import type { Condition } from "./condition.ts";
 import type { Policy, Statement } from "./policy.ts";
 
-const TELLING_KEYS: ReadonlySet<string> = new Set([
+const IDENTIFYING_KEYS: ReadonlySet<string> = new Set([
   "aws:sourceip",
   "aws:sourcearn",
   "aws:sourcevpc",
@@ -39,11 +39,11 @@ export function isPublicPolicy(policy: Policy): boolean {
 function isPublicStatement({ effect, principals, conditions }: Statement): boolean {
   if (effect !== "Allow" || principals === null) return false;
   if (!principals.negated && !principals.list.includes("*")) return false;
-  return !conditions.some(tellsApart);
+  return !conditions.some(identifiesCallers);
 }
 
-function tellsApart({ key, operator, wanted, isOptional }: Condition): boolean {
-  if (isOptional || !TELLING_KEYS.has(key) || !FIXING_OPERATORS.has(operator)) return false;
+function identifiesCallers({ key, operator, wanted, isOptional }: Condition): boolean {
+  if (isOptional || !IDENTIFYING_KEYS.has(key) || !FIXING_OPERATORS.has(operator)) return false;
   return wanted.every((value) => (operator === "IpAddress" ? isNarrow(value) : !/[*?]|\$\{/.test(value)));
 }
 

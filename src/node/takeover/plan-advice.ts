@@ -43,7 +43,7 @@ export interface PlanAdvice {
 export async function planAdvice(pools: readonly PlannedPool[], deps: PlanDeps): Promise<PlanAdvice> {
   const found = pools.flatMap(({ drives }) => drives).map((path) => ({ path, ...deps.look(path) }));
   const notes = [...ownersOf(found), ...openOf(found)];
-  const obstacles = troublesOf(found);
+  const obstacles = problemsOf(found);
   if (obstacles.length > 0) return advice(notes, obstacles, false);
   const judged = pools.map(({ drives, setSize }) => peekFormats(deps.files, drives, setSize));
   for (const { notes: more, obstacle } of judged) {
@@ -71,7 +71,7 @@ export async function planAdvice(pools: readonly PlannedPool[], deps: PlanDeps):
 }
 
 /** Returns one line per problem, listing the drives that have it. */
-function troublesOf(drives: readonly (FoundDrive & { readonly path: string })[]): string[] {
+function problemsOf(drives: readonly (FoundDrive & { readonly path: string })[]): string[] {
   const troubles = new Set(drives.flatMap(({ trouble }) => (trouble === null ? [] : [trouble])));
   return [...troubles].map((trouble) => {
     const paths = drives.filter((drive) => drive.trouble === trouble).map(({ path }) => path);

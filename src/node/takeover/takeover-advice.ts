@@ -137,8 +137,8 @@ async function configurationOf({ codec, files, sets, seal }: Takeover, obstacles
     config = JSON.parse(new TextDecoder().decode(await seal.open(path, stored)));
   } catch (error) {
     const why = messageOf(error).replace(/(?<![.\s])[.\s]+$/, "");
-    const isTold = error instanceof SealError && error.code === "NoKey";
-    const more = isTold
+    const isReported = error instanceof SealError && error.code === "NoKey";
+    const more = isReported
       ? ""
       : ". Decrypting them needs the MINIO_KMS_… variables and the root credentials that MinIO had";
     obstacles.push(`users and settings cannot be read: ${why}${more}`);

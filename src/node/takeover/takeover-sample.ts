@@ -34,7 +34,7 @@ export function sampleOf(
 ): Sample {
   const sampler = new Sampler(files);
   for (const [index, bucket] of buckets.entries()) {
-    for (const drives of sets) sampler.lookAt(bucket, drives);
+    for (const drives of sets) sampler.examine(bucket, drives);
     onProgress(index + 1, buckets.length);
   }
   return sampler;
@@ -45,17 +45,17 @@ class Sampler implements Sample {
   moved: string | null = null;
   unreadable: string | null = null;
   releaseMs: number | null = null;
-  private looks = 0;
+  private visits = 0;
 
   constructor(private readonly files: DriveFiles) {}
 
-  lookAt(bucket: string, drives: readonly string[]): void {
+  examine(bucket: string, drives: readonly string[]): void {
     const drive = drives.find((path) => this.files.names(path).includes(bucket));
     const waiting = drive === undefined ? [] : [bucket];
     for (
       let i = 0;
-      waiting.length > 0 && i < DIRECTORIES_PER_BUCKET && this.looks < DIRECTORIES_MAX;
-      i++, this.looks++
+      waiting.length > 0 && i < DIRECTORIES_PER_BUCKET && this.visits < DIRECTORIES_MAX;
+      i++, this.visits++
     ) {
       const folder = waiting.shift() as string;
       const names = this.files.names(`${drive}/${folder}`);

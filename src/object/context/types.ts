@@ -5,7 +5,7 @@
  */
 
 import type { Due } from "../../bucket/lifecycle.ts";
-import type { LockWish } from "../../bucket/object-lock.ts";
+import type { RequestedLock } from "../../bucket/object-lock.ts";
 import type { ChecksumName as Algorithm, DigestResult, ChecksumType as Extent } from "../../codec/checksum.ts";
 import type { Cancellation } from "../../core/cancellation.ts";
 import type { ByteSink, ByteSource } from "../../core/streams/byte-stream.ts";
@@ -102,7 +102,7 @@ export interface NewMetadata {
   /** More entries of MetaSys, for example an ACL. */
   readonly internal?: ReadonlyMap<string, Uint8Array>;
   /** The retention and legal hold that the client asks for. */
-  readonly lock: LockWish;
+  readonly lock: RequestedLock;
 }
 
 export interface VersionInfo {
@@ -255,7 +255,7 @@ export interface CopyObjectRequest extends ObjectTarget, LongWrite {
   readonly checksumAlgorithm: ChecksumName | null;
   /** More entries of MetaSys, for example an ACL. The source's are not copied. */
   readonly internal?: ReadonlyMap<string, Uint8Array>;
-  readonly lock: LockWish;
+  readonly lock: RequestedLock;
 }
 export interface CopyObjectResult extends PutObjectResult {
   readonly sourceHasChecksum: boolean;

@@ -93,16 +93,16 @@ export function findDirectory64(record: Uint8Array, moreAt: number): DirectoryPl
 }
 export const ZIP64_END_BYTES = END64_BYTES;
 
-function placeOf(said: {
+function placeOf(recorded: {
   readonly end: number;
   readonly records: number;
   readonly sizeBytes: number;
   readonly offset: number;
   readonly isZip64: boolean;
 }): DirectoryPlace {
-  const { end, records, sizeBytes, isZip64 } = said;
+  const { end, records, sizeBytes, isZip64 } = recorded;
   const offset = end - sizeBytes;
-  const base = offset - said.offset;
+  const base = offset - recorded.offset;
   if (offset < 0 || base < 0) throw brokenArchive("the central directory lies outside of the archive");
   if (sizeBytes > DIRECTORY_BYTES_MAX) throw brokenArchive("the central directory is too large");
   if (records * RECORD_BYTES > sizeBytes) throw brokenArchive("the central directory is too small for its records");
@@ -152,12 +152,12 @@ export class DirectoryParser {
     const view = viewOf(record);
     const nameEnd = RECORD_BYTES + view.getUint16(28, true);
     const extra = record.subarray(nameEnd, nameEnd + view.getUint16(30, true));
-    const said = {
+    const recorded = {
       sizeBytes: view.getUint32(24, true),
       storedBytes: view.getUint32(20, true),
       offset: view.getUint32(42, true),
     };
-    const { sizeBytes, storedBytes, offset } = withZip64(said, extra);
+    const { sizeBytes, storedBytes, offset } = withZip64(recorded, extra);
     const name = record.subarray(RECORD_BYTES, nameEnd);
     const start = this.place.base + offset;
     if (start + LOCAL_HEADER_BYTES + name.length + storedBytes > this.place.offset)
@@ -188,17 +188,17 @@ interface Numbers {
 }
 
 /** Returns the numbers with those replaced that need 64 bits. The extra field 1 has only these, in this order. */
-function withZip64(said: Numbers, extra: Uint8Array): Numbers {
-  const large = (["sizeBytes", "storedBytes", "offset"] as const).filter((name) => said[name] === FULL_32);
-  if (large.length === 0) return said;
+function withZip64(recorded: Numbers, extra: Uint8Array): Numbers {
+  const large = (["sizeBytes", "storedBytes", "offset"] as const).filter((name) => recorded[name] === FULL_32);
+  if (large.length === 0) return recorded;
   const view = viewOf(extra);
   for (let at = 0; at + 4 <= extra.length; at += 4 + view.getUint16(at + 2, true)) {
     if (view.getUint16(at, true) !== 1) continue;
     const end = at + 4 + view.getUint16(at + 2, true);
     if (end > extra.length || end - at - 4 < 8 * large.length) break;
-    return { ...said, ...Object.fromEntries(large.map((name, i) => [name, uint64(view, at + 4 + 8 * i)])) };
+    return { ...recorded, ...Object.fromEntries(large.map((name, i) => [name, uint64(view, at + 4 + 8 * i)])) };
   }
-  return said; // the number is exactly 0xffffffff, in an archive without zip64
+  return recorded; // the number is exactly 0xffffffff, in an archive without zip64
 }
 
 /** Returns the length of a local header. It can differ from the directory's record, so it must be read. */

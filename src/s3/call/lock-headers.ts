@@ -1,14 +1,14 @@
 /**
  * Parses the object lock headers of a new version. Source: docs/s3.md §4.11.
  */
-import { type LockWish, type Retention, retainUntil } from "../../bucket/object-lock.ts";
+import { type RequestedLock, type Retention, retainUntil } from "../../bucket/object-lock.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import type { Call } from "./call.ts";
 
 const LOCK_HEADER = "x-amz-object-lock-";
 
 /** Returns the retention and legal hold that a new version asks for. */
-export function lockFrom(call: Call): LockWish {
+export function lockFrom(call: Call): RequestedLock {
   const mode = call.parameter(`${LOCK_HEADER}mode`);
   const date = call.parameter(`${LOCK_HEADER}retain-until-date`);
   const hold = call.parameter(`${LOCK_HEADER}legal-hold`)?.toUpperCase();

@@ -46,7 +46,7 @@ export interface OperationFacts {
   /** Whether parameters and signature are in a form. */
   readonly isForm: boolean;
   /** Whether clients use the operation to find the region. Then signatures for any region are accepted. */
-  readonly tellsRegion: boolean;
+  readonly reportsRegion: boolean;
   /** How root can use the operation while the bucket's settings cannot be read; null = it is refused. */
   readonly rescue: Rescue | null;
 }

@@ -435,7 +435,7 @@ export async function deleteObjects(call: Call): Promise<Reply> {
   // Entries that name versions of one key share a commit.
   const groups = Map.groupBy(entries, (entry) => (entry.versionText === "" ? entry : entry.key)).values();
   await forEachLimit(groups, DELETES_AT_ONCE, (group) => deleteGroup(call, group, { outcomes, pause }));
-  const answers = entries.map((entry) => deleteAnswer(entry, outcomes.get(entry) as DeletionOutcome, quiet));
+  const answers = entries.map((entry) => deleteResultXml(entry, outcomes.get(entry) as DeletionOutcome, quiet));
   return xmlReply(200, xmlDocument("DeleteResult", answers));
 }
 
@@ -495,7 +495,7 @@ async function authorizedDeletion(call: Call, entry: DeleteEntry): Promise<Delet
   return { bucket: call.bucket, key, by, conditions, bypassGovernance: bypassAsked(call), ...version };
 }
 
-function deleteAnswer({ key, versionText }: DeleteEntry, outcome: DeletionOutcome, quiet: boolean): XmlNode | null {
+function deleteResultXml({ key, versionText }: DeleteEntry, outcome: DeletionOutcome, quiet: boolean): XmlNode | null {
   const version: XmlNode | null = versionText === "" ? null : ["VersionId", versionText];
   if (outcome instanceof OperatingError)
     return ["Error", [["Code", errorCodeOf(outcome)], ["Message", errorMessageOf(outcome)], ["Key", key], version]];

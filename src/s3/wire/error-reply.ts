@@ -13,12 +13,12 @@ import { ReplicationError } from "../../replication/errors.ts";
 import { SelectError } from "../../select/values/errors.ts";
 import {
   DOCUMENT_ERRORS,
+  FIXED_MESSAGE_CODES,
   OBJECT_ERRORS,
   QUORUM_ERRORS,
   REPLICATION_ERRORS,
   S3_ERRORS,
   type S3Code,
-  SAID_ALIKE,
 } from "./errors.ts";
 import { WireError } from "./wire-error.ts";
 import { type XmlNode, xmlDocument } from "./xml.ts";
@@ -43,7 +43,7 @@ export function errorCodeOf(error: unknown): S3Code {
 /** Returns the message to send to the client: AWS's fixed text for some codes, otherwise the error's own. */
 export function errorMessageOf(error: unknown): string {
   const code = errorCodeOf(error);
-  return SAID_ALIKE.has(code) || !(error instanceof Error) ? S3_ERRORS[code].message : error.message;
+  return FIXED_MESSAGE_CODES.has(code) || !(error instanceof Error) ? S3_ERRORS[code].message : error.message;
 }
 
 /**
@@ -52,7 +52,7 @@ export function errorMessageOf(error: unknown): string {
  */
 function causeOf(error: unknown): string | undefined {
   const code = errorCodeOf(error);
-  if (code === "InternalError" || !SAID_ALIKE.has(code) || !(error instanceof Error)) return undefined;
+  if (code === "InternalError" || !FIXED_MESSAGE_CODES.has(code) || !(error instanceof Error)) return undefined;
   return plain(error.message) === plain(S3_ERRORS[code].message) ? undefined : error.message;
 }
 function plain(text: string): string {

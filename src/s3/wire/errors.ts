@@ -161,7 +161,7 @@ export type S3Code = keyof typeof S3_ERRORS;
 /**
  * Codes for which AWS always sends the same message, which programs compare. More details are in the element `Cause`.
  */
-export const SAID_ALIKE: ReadonlySet<S3Code> = new Set<S3Code>([
+export const FIXED_MESSAGE_CODES: ReadonlySet<S3Code> = new Set<S3Code>([
   "BucketAlreadyOwnedByYou",
   "ConditionalRequestConflict",
   "EntityTooLarge",

@@ -88,7 +88,7 @@ export async function inspectOnce(options: Omit<OpenPoolOptions, "deploymentId">
       `${options.endpoints[0]}…: ${verdict.reason}: pass the deployment's original arguments, with the drives in the same order`,
     );
   if (verdict.kind === "fresh") await refuseFresh(options, roots);
-  return verdict.kind === "wait" ? { roots, why: `${verdict.reason}${troublesOf(roots)}` } : { roots, verdict };
+  return verdict.kind === "wait" ? { roots, why: `${verdict.reason}${problemsOf(roots)}` } : { roots, verdict };
 }
 
 async function inspectRoots(options: Omit<OpenPoolOptions, "deploymentId">): Promise<readonly Root[]> {
@@ -200,7 +200,7 @@ async function use(
 const UNRESPONSIVE = "it is not responding. It will be used as soon as it does";
 
 /** Lists why drives could not be read, for the end of a message. */
-function troublesOf(roots: readonly Root[]): string {
+function problemsOf(roots: readonly Root[]): string {
   const reasons = roots.flatMap(({ endpoint, isUnresponsive, trouble, reading, mount, device }) => {
     const isAbsent =
       device < 0 && reading.kind === "unformatted" ? "the directory does not exist: is the drive mounted?" : null;

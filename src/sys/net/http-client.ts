@@ -9,12 +9,12 @@ import { messageOf } from "../../core/message-of.ts";
 import { openedPrivateKey } from "./private-key.ts";
 import type { TrustStore } from "./trust-store.ts";
 
-const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
 const TIMEOUT_MS = 10_000;
 
 export class HttpClientError extends OperatingError<"Unreachable" | "AnswerTooLarge"> {}
 
-export interface HttpAnswer {
+export interface HttpResult {
   readonly status: number;
   readonly body: string;
 }
@@ -40,7 +40,7 @@ export interface HttpRequestOptions {
   readonly body?: string;
 }
 
-export type HttpCall = (method: string, url: string, options?: HttpRequestOptions) => Promise<HttpAnswer>;
+export type HttpCall = (method: string, url: string, options?: HttpRequestOptions) => Promise<HttpResult>;
 
 /** Calls without a client certificate. */
 export function plainHttpCall(trust: TrustStore): HttpCall {
@@ -74,7 +74,7 @@ function callWith(trust: TrustStore, tls: object): HttpCall {
     await request(method, url, options, { ...tls, ca: (await trust.current()).pem });
 }
 
-async function request(method: string, url: string, options: HttpRequestOptions, tls: object): Promise<HttpAnswer> {
+async function request(method: string, url: string, options: HttpRequestOptions, tls: object): Promise<HttpResult> {
   let answer: Response;
   let body: string | null;
   try {
@@ -86,7 +86,7 @@ async function request(method: string, url: string, options: HttpRequestOptions,
       signal: AbortSignal.timeout(TIMEOUT_MS),
       tls,
     });
-    body = await boundedText(answer, ANSWER_BYTES_MAX);
+    body = await boundedText(answer, RESPONSE_BYTES_MAX);
   } catch (cause) {
     const reason = messageOf(cause);
     throw new HttpClientError("Unreachable", `${new URL(url).host} is unreachable: ${reason}`, {}, { cause });
@@ -108,5 +108,5 @@ export async function boundedText({ body }: Response, bytesMax: number): Promise
 }
 
 function tooLarge(url: string): HttpClientError {
-  return new HttpClientError("AnswerTooLarge", `${new URL(url).host} returned more than ${ANSWER_BYTES_MAX} bytes.`);
+  return new HttpClientError("AnswerTooLarge", `${new URL(url).host} returned more than ${RESPONSE_BYTES_MAX} bytes.`);
 }

@@ -8,7 +8,7 @@ const START = Date.UTC(2026, 0);
 function scene(startMs = START) {
   const at = { wall: startMs, elapsed: 0 };
   const time = new CautiousTime({ nowMs: () => at.wall, elapsedMs: () => at.elapsed });
-  time.witness(startMs);
+  time.observe(startMs);
   const pass = (ms: number): void => {
     at.wall += ms;
     at.elapsed += ms;

@@ -1,7 +1,7 @@
 /** The truth table of "may A bring about this right". */
 import { expect, test } from "bun:test";
 import { CANNED_POLICIES } from "../../../src/iam/canned-policies.ts";
-import { mayBringAbout } from "../../../src/iam/grants.ts";
+import { mayGrant } from "../../../src/iam/grants.ts";
 import { type Policy, parsePolicy } from "../../../src/iam/policy/policy.ts";
 import { ANONYMOUS, type Principal, ROOT_ACCOUNT_ID, rootPrincipal } from "../../../src/iam/principal.ts";
 
@@ -73,7 +73,7 @@ test.each([
   ["nobody", ["nothing"]],
 ] as const)("%s brings about %j and no more", (name, brought) => {
   const maker = makers[name] as Principal;
-  const given = Object.entries(rights).filter(([, right]) => mayBringAbout(maker, right));
+  const given = Object.entries(rights).filter(([, right]) => mayGrant(maker, right));
   expect(given.map(([right]) => right)).toEqual([...brought]);
 });
 
@@ -82,7 +82,7 @@ test("documents that would take forever to compare are refused", () => {
   const made = parsePolicy(JSON.stringify({ Statement: [{ Effect: "Allow", Action: "s3:*", Resource: resources }] }));
   const wanted = Array.from({ length: 60 }, (_, i) => `arn:aws:s3:::${"a".repeat(300)}${i}`);
   const right = parsePolicy(JSON.stringify({ Statement: [{ Effect: "Allow", Action: "s3:*", Resource: wanted }] }));
-  expect(mayBringAbout(who({ policies: [made] }), right.statements)).toBe(false);
+  expect(mayGrant(who({ policies: [made] }), right.statements)).toBe(false);
 });
 
 test.each([
@@ -90,7 +90,7 @@ test.each([
   [BUCKET, "arn:aws:s3:::b"],
 ])("a caller who is denied the listing of %s cannot give it as %s", (denied, given) => {
   const maker = who({ policies: [policy(allow("s3:*", "*"), deny("s3:ListBucket", denied))] });
-  expect(mayBringAbout(maker, policy(allow("s3:List*", given)).statements)).toBe(false);
-  expect(mayBringAbout(maker, policy(allow("s3:GetObject", BUCKET)).statements)).toBe(true);
-  expect(mayBringAbout(maker, policy(allow("s3:List*", "arn:aws:s3:::other/*")).statements)).toBe(true);
+  expect(mayGrant(maker, policy(allow("s3:List*", given)).statements)).toBe(false);
+  expect(mayGrant(maker, policy(allow("s3:GetObject", BUCKET)).statements)).toBe(true);
+  expect(mayGrant(maker, policy(allow("s3:List*", "arn:aws:s3:::other/*")).statements)).toBe(true);
 });

@@ -78,7 +78,7 @@ test("the table says which operations differ from the others, and in what", () =
   const facts = {
     hasSource: named((row) => row.hasSource),
     isForm: named((row) => row.isForm),
-    tellsRegion: named((row) => row.tellsRegion),
+    reportsRegion: named((row) => row.reportsRegion),
     streams: named((row) => row.streams),
     needsNoBucket: named((row) => !row.needsBucket),
     readsObject: named((row) => row.readsObject),
@@ -87,7 +87,7 @@ test("the table says which operations differ from the others, and in what", () =
   expect(facts).toEqual({
     hasSource: ["UploadPartCopy", "CopyObject"],
     isForm: ["PostObject"],
-    tellsRegion: ["ListBuckets", "GetBucketLocation"],
+    reportsRegion: ["ListBuckets", "GetBucketLocation"],
     streams: ["UploadPart", "PutObjectExtract", "AppendObject", "PutObject"],
     needsNoBucket: ["ListBuckets", "CreateBucket"],
     readsObject: ["GetObjectAttributes", "GetObjectAcl", "HeadObject", "GetObject"],

@@ -1,5 +1,5 @@
 /**
- * LoginBrake rate-limits failed logins: per address, per name and address, and per name. Attempts expire over time.
+ * LoginLimiter rate-limits failed logins: per address, per name and address, and per name. Attempts expire over time.
  * When a name is attacked from many addresses, each address still gets one attempt, so that the real user can log in.
  * An attempt counts from its start, and is refunded if the password was correct. Memory is bounded; the oldest entries
  * are dropped first. Times are in milliseconds.
@@ -56,7 +56,7 @@ export interface Try {
   forgive(): void;
 }
 
-export class LoginBrake {
+export class LoginLimiter {
   private readonly ofAddress = new Tries(OF_ADDRESS);
   private readonly ofNameThere = new Tries(OF_NAME_THERE);
   private readonly ofName = new Tries(OF_NAME);

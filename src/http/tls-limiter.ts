@@ -1,5 +1,5 @@
 /**
- * TlsBrake bounds the TLS records decrypted in one event loop turn (ADR 0047). A one-byte record costs as much as a
+ * TlsLimiter bounds the TLS records decrypted in one event loop turn (ADR 0047). A one-byte record costs as much as a
  * one-kilobyte record, and Bun decrypts everything received before delivering any of it. The number of records is
  * estimated from the overhead on the wire. When a turn exceeds the limit, all connections from that address stop
  * reading, and are resumed a few per turn.
@@ -13,7 +13,7 @@ export interface Braked {
   brake(isOn: boolean): void;
 }
 
-export class TlsBrake {
+export class TlsLimiter {
   /** Address → its connections that read. */
   private readonly reading = new Map<string, Set<Braked>>();
   /** Stopped connection → its address, in the order in which they resume. */
