@@ -82,7 +82,7 @@ export interface StoreSettings {
   readonly readBytesMax: number;
   readonly gatheringBytes?: number;
   readonly spareBytes?: number;
-  /** Limit for the debts of one drive. */
+  /** Limit for the hints of one drive. */
   readonly hintBytesMax?: number;
 }
 

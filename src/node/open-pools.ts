@@ -39,7 +39,7 @@ import {
   type SeenLayout,
 } from "./seen-pools.ts";
 
-/** What the start tells the connections to the other nodes. */
+/** The interface through which startup informs the peer connections. */
 export interface ClusterHosts {
   /** Lets the other nodes use these drives. */
   serve(deploymentId: string, own: readonly Drive[]): void;

@@ -29,7 +29,7 @@ export function placesOf({ endpoints, setSize }: PoolLayout, by: InspectDeps): S
 
 /**
  * Returns the pools of a single node in the order of the arguments. Throws StartError if a new pool stands before a
- * formatted one, or if drives of a new pool lie inside of each other. `refusesNew`: also if there is a new pool.
+ * formatted one, or if drives of a new pool are nested in each other. `refusesNew`: also if there is a new pool.
  */
 export async function inspectPools(
   layouts: readonly PoolLayout[],
@@ -55,7 +55,7 @@ export async function inspectPools(
   return seen;
 }
 
-/** Throws StartError if a drive of this node lies inside of another. */
+/** Throws StartError if a drive of this node is nested in another. */
 export function refuseNested(pools: readonly Pick<SeenLayout, "places">[]): void {
   const own = pools.flatMap(({ places: { paths, endpoints, others } }) =>
     paths.filter((_, i) => (others?.remote(endpoints[i] as string) ?? null) === null),

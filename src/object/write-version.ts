@@ -38,7 +38,7 @@ type Decide<Extra extends readonly unknown[]> = (
 ) => VersionChange | null;
 
 /**
- * Reserves room in the bucket's quota for a new version. `sizeBytes` may be an upper bound. Call before the body is
+ * Reserves space in the bucket's quota for a new version. `sizeBytes` may be an upper bound. Call before the body is
  * read. Throws QuotaExceeded.
  */
 export function beginWrite(

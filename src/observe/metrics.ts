@@ -98,7 +98,7 @@ export interface MetricSources {
   /** Null if no KMS is configured. */
   kms(): Promise<KmsFacts | null>;
   driveCalls(): readonly DriveCallFacts[];
-  /** Facts about debts, scanner and scrub. Null if they do not run. */
+  /** Facts about hints, scanner and scrub. Null if they do not run. */
   maintenance(): Promise<MaintenanceFacts | null>;
   /** Empty if there is a single pool. */
   pools(): Promise<readonly PoolMoveFacts[]>;

@@ -24,7 +24,7 @@ export async function readWhole(source: ByteSource, bytesMax: number): Promise<B
 
 /**
  * Like `readWhole`, for a text that is parsed next. It counts against its client's share of memory, and is returned in
- * a turn that has room to parse it. Otherwise a client could send the last bytes of a thousand texts at once.
+ * a turn with the budget to parse it. Otherwise a client could send the last bytes of a thousand texts at once.
  */
 export async function readText(source: ByteSource, bytesMax: number, by: Cancellation): Promise<Buffer | null> {
   const text = await readWhole(new HeldSource(source, by), bytesMax);

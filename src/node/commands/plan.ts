@@ -1,5 +1,5 @@
 /**
- * `sherd plan`: shows what a start with these arguments would do, and writes nothing. Exits with 1 if the drives cannot
+ * `sherd plan`: shows what startup with these arguments would do, and writes nothing. Exits with 1 if the drives cannot
  * be served as they are.
  */
 

@@ -29,7 +29,7 @@ export interface PlanDeps {
   readonly trust: TrustStore;
   readonly files: DriveFiles;
   readonly look: (path: string) => FoundDrive;
-  /** Returns why a start would not format these unformatted drives, or null if it would. */
+  /** Returns why startup would not format these unformatted drives, or null if it would. */
   readonly whyNotFormatted: (drives: readonly string[]) => Promise<string | null>;
   readonly onProgress?: (done: number, total: number) => void;
   readonly options: KmsOptions & { readonly rootUser: string; readonly rootPassword: string };

@@ -28,7 +28,7 @@ export interface Takeover {
   readonly rootUser: string;
   /** The arguments of the pools, as they were given. */
   readonly poolArguments: readonly string[];
-  /** Called after each bucket whose objects were looked at. */
+  /** Called after each bucket whose objects were sampled. */
   readonly onProgress?: (done: number, total: number) => void;
 }
 

@@ -18,7 +18,7 @@ import { WireError } from "../wire/wire-error.ts";
 /** Longest payload of a frame. */
 const FRAME_PAYLOAD_BYTES_MAX = 128 * 1024;
 const PROGRESS_MS = 1000;
-/** Time without a frame after which a continuation frame tells the client that the work goes on. */
+/** Time without a frame after which a continuation frame tells the client that the query is running. */
 const SILENCE_MS = 5000;
 
 export async function selectObjectContent(call: Call): Promise<Reply | null> {
