@@ -84,8 +84,9 @@ compat: build ## real clients and MinIO's drives against dist/sherd; SUITES="aws
 differential: setup ## the same requests to sherd and to MinIO (`minio` on the PATH, or MINIO=FILE): SEED=n, SEEDS=n (3), ONLY=regex, VERBOSE=1
 	@scripts/codec.sh && MINIO='$(MINIO)' SEED=$(SEED) SEEDS=$(SEEDS) ONLY='$(ONLY)' VERBOSE=$(VERBOSE) bun test/differential/main.ts
 
-interop: setup ## import from a real MinIO (`minio` on the PATH, or MINIO=FILE)
+interop: setup ## site replication with mc, and import from a real MinIO (`minio` on the PATH, or MINIO=FILE)
 	@scripts/codec.sh && MINIO='$(MINIO)' IMPORT_FROM=minio scripts/test-summary.sh test/s3/import.test.ts
+	@MINIO='$(MINIO)' test/compat/sites.sh
 
 s3-tests: build ## ceph's s3-tests against dist/sherd: S3TESTS_DIR names a checkout, ARGS="-k acl" picks some
 	@test/compat/s3-tests/run.sh $(ARGS)

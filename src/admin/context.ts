@@ -13,6 +13,7 @@ import type { StsProviders } from "../iam/sts.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Replicator } from "../replication/replicator.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
+import type { SiteReplication } from "../sites/site-replication.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import type { Rng } from "../sys/rng.ts";
@@ -32,6 +33,7 @@ export interface AdminContext {
   readonly peers: Peers;
   readonly nodeLocks: NodeLocks;
   readonly replicator: Replicator;
+  readonly sites: SiteReplication;
   readonly heals: HealSequences;
   readonly moves: PoolMoves;
   readonly healReports: HealReports;

@@ -60,6 +60,7 @@ export const ADMIN_ERRORS = {
   XMinioRebalanceNotAllowed: 400,
   XMinioAdminRebalanceAlreadyStarted: 409,
   XMinioAdminRebalanceNotStarted: 404,
+  XMinioSiteReplicationInvalidRequest: 400,
   XMinioHealAlreadyRunning: 400,
   XMinioHealOverlappingPaths: 400,
   XMinioHealNoSuchProcess: 400,

@@ -3,7 +3,6 @@
  * the permission in their handler, because it depends on the parameters or on whose account is meant. Operations that
  * only MinIO has answer NotImplemented. Source: docs/admin.md §3.
  */
-
 import { trimEndOf } from "../core/formats/trim.ts";
 import { exportBucketMetadata } from "./bucket-export.ts";
 import { importBucketMetadata } from "./bucket-import.ts";
@@ -78,6 +77,17 @@ import {
   retryFailedVersions,
 } from "./replication-operations.ts";
 import { service } from "./service-operations.ts";
+import { servePeer } from "./sites/peer-operations.ts";
+import {
+  addSiteReplication,
+  editSiteReplication,
+  refuseMinioPeer,
+  removeSiteReplication,
+  resyncMetrics,
+  resyncSite,
+  siteReplicationInfo,
+} from "./sites/site-operations.ts";
+import { siteReplicationStatus } from "./sites/status-operation.ts";
 
 export interface AdminOperation {
   readonly method: string;
@@ -101,9 +111,6 @@ function notImplemented(): Promise<AdminReply> {
 function noUpdate(): Promise<AdminReply> {
   throw new AdminError("MethodNotAllowed", "The server does not replace itself: update the package or the image.");
 }
-function noSites(): Promise<AdminReply> {
-  throw new AdminError("NotImplemented", "sherd cannot be a site of MinIO's site replication yet.");
-}
 const missing = (method: string, path: string, action: string): AdminOperation =>
   op(method, path, action, notImplemented);
 
@@ -117,6 +124,20 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("POST", "background-heal/status", "Heal", backgroundHealStatus),
   op("GET", "lost-versions", "Heal", listLostVersions),
   op("GET", "top/locks", "TopLocksInfo", topLocks),
+
+  op("PUT", "site-replication/add", "SiteReplicationAdd", addSiteReplication),
+  op("GET", "site-replication/info", "SiteReplicationInfo", siteReplicationInfo),
+  op("GET", "site-replication/status", "SiteReplicationInfo", siteReplicationStatus),
+  op("PUT", "site-replication/edit", "SiteReplicationAdd", editSiteReplication),
+  op("PUT", "site-replication/remove", "SiteReplicationRemove", removeSiteReplication),
+  op("PUT", "site-replication/resync/op", "SiteReplicationResync", resyncSite),
+  op("GET", "metrics", "ServerInfo", resyncMetrics),
+  op("POST", "site-replication/sherd/*", "SiteReplicationOperation", servePeer),
+  ...["GET", "PUT"].flatMap((method) =>
+    ["site-replication/*", "site-replication/peer/*"].map((path) =>
+      op(method, path, "SiteReplicationInfo", refuseMinioPeer),
+    ),
+  ),
 
   op("GET", "pools/list", own, listPools),
   op("GET", "pools/status", own, poolStatus),
@@ -191,7 +212,6 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
 
   op("POST", "update", "ServerUpdate", noUpdate),
   missing("POST", "force-unlock", "ForceUnlock"),
-  missing("GET", "metrics", "ServerInfo"),
   missing("GET", "trace", "ServerTrace"),
   missing("GET", "log", "ConsoleLog"),
   ...["", "/object", "/drive", "/net", "/site"].map((kind) => missing("POST", `speedtest${kind}`, "OBDInfo")),
@@ -213,12 +233,6 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   missing("GET", "idp/openid/list-access-keys-bulk", "ListServiceAccounts"),
   missing("GET", "healthinfo", "OBDInfo"),
   missing("GET", "obdinfo", "OBDInfo"),
-  // MinIO shows this message to an administrator who wants to add this server as a site.
-  ...["GET", "PUT"].flatMap((method) =>
-    ["site-replication/*", "site-replication/peer/*", "site-replication/resync/*"].map((path) =>
-      op(method, path, "SiteReplicationInfo", noSites),
-    ),
-  ),
   op("POST", "kms/status", "KMSKeyStatus", kmsStatus),
   op("POST", "kms/key/create", "KMSCreateKey", createKmsKey),
   op("GET", "kms/key/status", "KMSKeyStatus", kmsKeyStatus),

@@ -8,6 +8,7 @@ import type { HttpExchange, HttpRequest } from "../http/server.ts";
 import { IamError } from "../iam/iam-error.ts";
 import { type Refusal, ServedRequest, type ServingDeps, type Surface } from "../observe/served-request.ts";
 import { SettingsError } from "../settings/errors.ts";
+import { SiteError } from "../sites/errors.ts";
 import { AdminCall, type AdminReply, type AdminRequest } from "./call.ts";
 import type { AdminContext } from "./context.ts";
 import { ADMIN_ERRORS, AdminError, IAM_ERRORS } from "./errors.ts";
@@ -123,6 +124,8 @@ function decoded(path: string): string {
 function factsOf(error: unknown, options: AdminOptions): ErrorFacts {
   if (error instanceof AdminError || error instanceof SettingsError)
     return { code: error.code, status: ADMIN_ERRORS[error.code], message: error.message };
+  if (error instanceof SiteError)
+    return factsOf(new AdminError("XMinioSiteReplicationInvalidRequest", error.message), options);
   if (error instanceof IamError) {
     const code = IAM_ERRORS[error.code];
     return { code, status: ADMIN_ERRORS[code], message: error.message };

@@ -206,6 +206,11 @@ export class BucketCatalog {
     return await entry.loading;
   }
 
+  /** Like `get`, but always reads the drives. */
+  readCurrent(name: string): Promise<Bucket | null> {
+    return this.load(name, this.cache.get(name)?.bucket);
+  }
+
   private async refresh(name: string, entry: CacheEntry<Bucket>): Promise<Bucket | null> {
     const beganMs = this.clock.elapsedMs();
     // A change announced during the read removes the entry. The result of the read must then not be cached.

@@ -9,6 +9,7 @@
  * QuorumError. Source: docs/adr/0066-rights-at-the-change.md.
  */
 
+import { Emitter } from "../core/emitter.ts";
 import { FormatError } from "../core/format-error.ts";
 import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { messageOf } from "../core/message-of.ts";
@@ -61,6 +62,8 @@ export interface Requester {
 }
 
 export class IamStore implements Identities, IamWriter {
+  /** Emits after this node has changed a document. */
+  readonly changes = new Emitter();
   private current = new IamState();
   private principals: Principals;
   private loaded = false;
@@ -287,6 +290,7 @@ export class IamStore implements Identities, IamWriter {
       using _queue = await this.locks.acquire(QUEUE_LOCK);
       return await this.changeLocked(work, written, by);
     } finally {
+      if (written.paths.size > 0) this.changes.emit();
       if (written.paths.size > 0) await register.announce(written.paths, written.revokes);
     }
   }

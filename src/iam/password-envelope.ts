@@ -67,6 +67,13 @@ export class PasswordEnvelope {
     return await this.sealWith(head, password, plain, by);
   }
 
+  /** Like `seal`, with a cheap derivation of the key. Only for a random secret, which cannot be guessed anyway. */
+  async sealFast(secret: string, plain: Uint8Array, by?: Cancellation): Promise<Uint8Array> {
+    const head = this.rng.fill(new Uint8Array(HEAD_BYTES));
+    head[SALT_BYTES] = PBKDF2_GCM;
+    return await this.sealWith(head, secret, plain, by);
+  }
+
   /** Encrypts with the given salt, algorithm and nonce in `head`. */
   async sealWith(head: Uint8Array, password: string, plain: Uint8Array, by?: Cancellation): Promise<Uint8Array> {
     const { key, cipher } = await this.derive(head, password, by);

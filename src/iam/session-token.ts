@@ -14,6 +14,12 @@ const HEAD = Buffer.from('{"alg":"HS512","typ":"JWT"}').toString("base64url");
 export function signToken(claims: JsonObject, secret: string): string {
   const sorted = Object.fromEntries(Object.entries(claims).sort(([a], [b]) => (a < b ? -1 : 1)));
   const body = `${HEAD}.${Buffer.from(JSON.stringify(sorted)).toString("base64url")}`;
+  return resignToken(`${body}.`, secret);
+}
+
+/** Replaces the signature of a token. Its head and claims stay byte for byte, because its client has them too. */
+export function resignToken(token: string, secret: string): string {
+  const body = token.slice(0, token.lastIndexOf("."));
   return `${body}.${createHmac("sha512", secret).update(body).digest("base64url")}`;
 }
 

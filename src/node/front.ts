@@ -23,6 +23,7 @@ import { globalCors } from "../s3/operations/cors.ts";
 import { createS3Handler } from "../s3/pipeline.ts";
 import { isStsRequest, serveSts } from "../s3/sts.ts";
 import { errorCodeOf, errorMessageOf, errorStatusOf } from "../s3/wire/error-reply.ts";
+import type { SiteReplication } from "../sites/site-replication.ts";
 import { fetchTransport } from "../sys/net/transport.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import type { Maintenance } from "./maintenance.ts";
@@ -41,6 +42,7 @@ export interface FrontOptions {
   readonly identities: OpenedIdentities;
   readonly metrics: Metrics;
   readonly replicator: Replicator;
+  readonly sites: SiteReplication;
   readonly runtime: Runtime;
   readonly trust: TrustStore;
   readonly scheme: "http" | "https";
@@ -135,6 +137,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       peers: store.peers,
       nodeLocks: store.nodeLocks,
       replicator: shared.replicator,
+      sites: shared.sites,
       heals: shared.maintenance.heals,
       moves: shared.maintenance.moves,
       healReports: shared.maintenance.reports,

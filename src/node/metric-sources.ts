@@ -10,8 +10,8 @@ import { clusterHealth, rebuildingIn } from "../erasure/set/health.ts";
 import type { CountedKms } from "../kms/counted-kms.ts";
 import type { Metrics } from "../observe/metrics.ts";
 import { readProcessUsage } from "../observe/process-usage.ts";
-import type { Replicator } from "../replication/replicator.ts";
 import type { Maintenance } from "./maintenance.ts";
+import type { OpenedReplication } from "./open-replication.ts";
 import type { OpenedStore } from "./open-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
 
@@ -20,7 +20,7 @@ export function metricSources(
   { jobs, reports, moves }: Maintenance,
   peerNodes: PeerNodes | null,
   kms: CountedKms | null,
-  replicator: Replicator,
+  { replicator, sites }: OpenedReplication,
 ): ConstructorParameters<typeof Metrics>[0]["sources"] {
   const { pools } = store;
   return {
@@ -33,6 +33,7 @@ export function metricSources(
     health: () => clusterHealth(pools.allSets, { isHealing: rebuildingIn(pools.allSets) }),
     process: () => readProcessUsage(store.native),
     replication: (ofAllNodes) => replicator.status.facts(ofAllNodes),
+    sites: () => sites.facts(),
     bucketUsage: () => usageOfBuckets(pools),
     contents: async () => {
       const names = await bucketNames(pools);

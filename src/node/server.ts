@@ -23,11 +23,9 @@ import { newTransforms } from "../object/context/transforms.ts";
 import type { Log } from "../observe/log.ts";
 import { LongTurns, namedWaits } from "../observe/long-turns.ts";
 import { Metrics } from "../observe/metrics.ts";
-import { Replicator } from "../replication/replicator.ts";
 import { judgeIdentityEnvironment } from "../settings/identity-environment.ts";
 import type { Clock } from "../sys/clock.ts";
 import { threadCpuMs } from "../sys/machine.ts";
-import { fetchTransport } from "../sys/net/transport.ts";
 import { withSharedTurns } from "../sys/shared-turns.ts";
 import { connectionsMaxOf } from "./descriptors.ts";
 import { entranceOf } from "./entrance.ts";
@@ -37,6 +35,7 @@ import { Maintenance } from "./maintenance.ts";
 import { memoryBudget } from "./memory-budget.ts";
 import { metricSources } from "./metric-sources.ts";
 import { openIdentities } from "./open-identities.ts";
+import { openReplication } from "./open-replication.ts";
 import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-store.ts";
 import { hasTiers, startTakeoverNotice } from "./takeover/takeover-notice.ts";
 
@@ -135,21 +134,21 @@ export async function startServer(
 
   const clockOf = (job: string): Clock => namedWaits(clock, work, job);
   const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log });
-  const replicator = new Replicator({ ...store, objects, log, transport: fetchTransport(trust) });
-  const sources = metricSources(store, maintenance, peerNodes, counted, replicator);
+  const replication = await openReplication(store, objects, identities, { log, trust });
+  const sources = metricSources(store, maintenance, peerNodes, counted, replication);
   const server = `${reachableHost(options.address)}:${options.address.port}`;
   const metrics = new Metrics({ sources, clock, lag: maintenance.lag, turns, server, version: VERSION });
 
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const asked = Promise.withResolvers<"restart" | "stop">();
-  const parts = { store, maintenance, peerNodes, objects, identities, metrics, replicator };
+  const parts = { store, maintenance, peerNodes, objects, identities, metrics, ...replication };
   const front = { ...parts, options, runtime, trust, scheme, asked: asked.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
   const handlerAt = (port: number): HttpHandler => maintenance.load.counted(frontOf(front, port));
   const http = open(handlerAt, identities.providers.certificates);
   const watch = certificates === null ? null : watchCertificates(certificates, http, runtime);
   maintenance.start();
-  replicator.start();
+  replication.start();
   const notice = startTakeoverNotice({ objects, config: identities.config, sets: pools.allSets, log });
 
   return {
@@ -164,7 +163,7 @@ export async function startServer(
     async stop() {
       const finished = await http.stop(options.drainTimeoutMs);
       watch?.stop();
-      await Promise.all([identities.iam.stop(), objects.buckets.stop(), notice.stop(), replicator.stop()]);
+      await Promise.all([identities.iam.stop(), objects.buckets.stop(), notice.stop(), replication.stop()]);
       await maintenance.stop();
       work.stop();
       await store.close();

@@ -30,7 +30,8 @@ export async function createBucket(
     objectLock: storedLockConfiguration({ retention: null }),
   };
   const { tagging, own: ownTagging } = placedTagging(options.tagging ?? new Uint8Array(0));
-  const documents = { ...(options.objectLock ? locked : {}), ...(tagging.length === 0 ? {} : { tagging }) };
+  const versioned = ctx.hooks.requiresVersioning() ? { versioning: locked.versioning } : {};
+  const documents = { ...(options.objectLock ? locked : versioned), ...(tagging.length === 0 ? {} : { tagging }) };
   const own = new Map([...options.own, ...ownTagging].filter(([, document]) => document.length > 0));
   if (await ctx.buckets.create(name, documents, own)) return;
   throw new ObjectError(
@@ -81,6 +82,10 @@ export async function putVersioning(ctx: ObjectContext, name: string, versioning
       "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.",
       { bucket: name },
     );
+  if (weakens && ctx.hooks.requiresVersioning())
+    throw new ObjectError("InvalidBucketState", "Site replication is enabled, so versioning cannot be suspended.", {
+      bucket: name,
+    });
   if (weakens && replication.length > 0)
     throw new ObjectError(
       "InvalidBucketState",

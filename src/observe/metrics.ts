@@ -29,6 +29,7 @@ import {
   replicationLagFamilies,
 } from "./replication-families.ts";
 import { type ApiCounter, RequestCounters, TTFB_SECONDS } from "./request-counters.ts";
+import { type SiteFacts, siteFamilies } from "./site-families.ts";
 import { type BucketUsageFacts, bucketUsageFamilies, clusterUsageFamilies, type UsageFacts } from "./usage-families.ts";
 
 const KINDS: ReadonlySet<string> = new Set<MetricsKind>(["node", "cluster", "bucket", "resource"]);
@@ -87,6 +88,8 @@ export interface MetricSources {
   /** Contents of the buckets whose key indexes are complete. */
   /** `ofAllNodes`: counters are summed over the deployment. */
   replication(ofAllNodes: boolean): Promise<ReplicationFacts>;
+  /** The other sites of site replication. */
+  sites?(): readonly SiteFacts[];
   bucketUsage(): Promise<readonly BucketUsageFacts[]>;
   /** The number of buckets and their contents together. Each is null if it is not known now. */
   contents(): Promise<{ readonly buckets: number; readonly usage: UsageFacts | null } | null>;
@@ -180,6 +183,7 @@ export class Metrics {
       logFamilies(families, this.options.sources.commitLogs());
       const replication = await this.options.sources.replication(false);
       nodeReplicationFamilies(families, replication);
+      siteFamilies(families, this.options.sources.sites?.() ?? []);
       if (kind === "cluster") {
         poolFamilies(families, await this.options.sources.pools());
         const { sources } = this.options;

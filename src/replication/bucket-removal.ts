@@ -18,7 +18,7 @@ const NEVER_ABORTED = new AbortController().signal;
 interface RemovalDeps {
   readonly objects: ObjectContext;
   readonly pools: Pick<Pools, "allSets">;
-  readonly book: RuleBook;
+  readonly book: Pick<RuleBook, "rules">;
 }
 
 /** Removes the tombstones of an otherwise empty bucket. Throws BucketNotEmpty while a target still needs a purge. */

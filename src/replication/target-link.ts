@@ -140,7 +140,9 @@ export class TargetLink {
     const isOverloaded = error.isRetryable && (error.status >= 500 || error.status === 429);
     if (error.retryAfterMs !== null) this.pause(error.retryAfterMs);
     if (!isOverloaded) await this.refresh(error.isRetryable ? 0 : PROBE_FRESH_MS);
-    const isTransient = error.isRetryable || this.facts === null || (error.status === 403 && !!this.facts.putRefusal);
+    // Between sites a version can overtake the creation of its bucket, which the probe may find already.
+    const isOfTarget = this.facts === null || error.s3Code === "NoSuchBucket";
+    const isTransient = error.isRetryable || isOfTarget || (error.status === 403 && !!this.facts?.putRefusal);
     // Retries do not count, or a few versions that always fail would slow down all others.
     if (isTransient && isFirstAttempt) this.extendStreak();
     return isTransient;

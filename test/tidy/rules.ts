@@ -39,6 +39,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   jobs: ["core", "sys", "observe", "storage", "erasure"],
   background: ["core", "sys", "http", "observe", "storage", "erasure", "jobs", "bucket", "object"],
   replication: ["core", "sys", "observe", "storage", "erasure", "jobs", "bucket", "object", "remote"],
+  sites: ["core", "sys", "observe", "erasure", "bucket", "iam", "object", "remote", "replication"],
   s3: ["core", "sys", "http", "observe", "codec", "bucket", "object", "select", "iam", "replication"],
   admin: [
     "core",
@@ -55,6 +56,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
     "background",
     "remote",
     "replication",
+    "sites",
   ],
   console: ["core", "sys"],
   /** Puts the parts together: it imports anything, and only `main.ts` imports it. */

@@ -54,6 +54,8 @@ export interface CommitHook {
   afterCommit?(change: CommittedChange): Promise<void> | void;
   /** Runs before a bucket is deleted, to remove entries that clients cannot see. If it throws, the bucket stays. */
   beforeBucketRemoval?(bucket: Bucket): Promise<void>;
+  /** True if new buckets must have versioning, and no bucket may suspend it. */
+  requiresVersioning?(): boolean;
 }
 
 /** The hooks of one node, called in the order in which they were added. */
@@ -70,6 +72,10 @@ export class CommitHooks {
 
   rewritesRemovals(bucket: Bucket, key: string): boolean {
     return this.hooks.some((hook) => hook.rewritesRemovals?.(bucket, key) === true);
+  }
+
+  requiresVersioning(): boolean {
+    return this.hooks.some((hook) => hook.requiresVersioning?.() === true);
   }
 
   beforeCommit(proposed: ProposedChange): StoreChange {

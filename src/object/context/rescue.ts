@@ -45,6 +45,7 @@ function withPlaceholder(catalog: Buckets, placeholder: Bucket, unreadable: Unre
   return {
     known: (name) => (name === placeholder.name ? placeholder : null),
     get: (name) => (name === placeholder.name ? Promise.resolve(placeholder) : catalog.get(name)),
+    readCurrent: refuse,
     remove: (name) => catalog.remove(name),
     changes: catalog.changes,
     list: refuse,

@@ -64,6 +64,7 @@ export const SOURCES: MetricSources = {
   health: () => ({ writable: true, writeQuorum: 3, sets: [set] }),
   process: () => Promise.resolve(USAGE),
   contents: async () => ({ buckets: 1, usage: (await SOURCES.bucketUsage())[0] ?? null }),
+  sites: () => [{ name: "paris", isOnline: true, sinceEqualMs: 4000, failures: 0 }],
   replication: () => {
     const some = { count: 2, bytes: 2048 };
     const target = {

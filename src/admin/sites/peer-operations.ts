@@ -1,0 +1,79 @@
+/** Serves the calls that sites make to each other (sites/peer-protocol.ts). */
+import { isUnrestricted } from "../../iam/principal.ts";
+import { PEER_CALLS, type PeerCall, type RequestOf, type ResponseOf } from "../../sites/peer-protocol.ts";
+import { hashOf } from "../../sites/records.ts";
+import { describeSite } from "../../sites/site-changes.ts";
+import type { PeerLink } from "../../sites/site-group.ts";
+import { accessKeyOf } from "../../sites/site-keys.ts";
+import { reportOf } from "../../sites/site-status.ts";
+import type { AdminCall, AdminReply } from "../call.ts";
+import { AdminError } from "../errors.ts";
+
+/** The settings that decide which provider vouches for whom. Addresses of replicas and secrets may differ. */
+const PROVIDER_KEYS = {
+  identity_openid: ["config_url", "client_id", "claim_name", "claim_prefix", "role_policy"],
+  identity_ldap: ["user_dn_search_base_dn", "user_dn_search_filter", "group_search_base_dn", "group_search_filter"],
+} as const;
+
+type Handlers = {
+  readonly [Call in PeerCall]: (call: AdminCall, request: RequestOf<Call>) => Promise<ResponseOf<Call>>;
+};
+
+const HANDLERS: Handlers = {
+  describe: async (call) => await describeSite(call.context.sites, await providersOf(call)),
+  async adopt(call, { membership }) {
+    await call.context.sites.adopt(membership, isUnrestricted(call.principal));
+    return {};
+  },
+  compare(call, { hasNews }) {
+    if (hasNews) callerOf(call)?.wakeup.wake();
+    return call.context.sites.demandGroup().summary();
+  },
+  shard: async ({ context }, { shard }) => ({
+    subjects: [...(await context.sites.demandGroup().sync.ledger.shard(shard))],
+  }),
+  async values({ context }, { subjects }) {
+    const values = await context.sites.demandGroup().sync.values(subjects);
+    return { values: [...values].map(([subject, fields]) => [subject, [...fields]]) };
+  },
+  report: ({ context }) => reportOf(context.sites),
+};
+
+/**
+ * Only root and the account of a peer may call. A policy is not enough: the responses contain root's access keys, and a
+ * list of sites gives its members all data.
+ */
+export async function servePeer(call: AdminCall): Promise<AdminReply> {
+  const [name = ""] = call.names;
+  if (!Object.hasOwn(HANDLERS, name)) throw new AdminError("NoSuchAdminOperation", "There is no such admin operation.");
+  const isPeer = callerOf(call) !== undefined;
+  if (!isPeer && !isUnrestricted(call.principal)) throw new AdminError("AccessDenied", "Access Denied.");
+  const response = Buffer.from(JSON.stringify(await dispatch(call, name as PeerCall)));
+  const { signer, signal } = call.request;
+  const { envelope } = call.context;
+  const body = await (isPeer
+    ? envelope.sealFast(signer.secretKey, response, signal)
+    : envelope.seal(signer.secretKey, response, signal));
+  return { status: 200, headers: [["Content-Type", "application/octet-stream"]], body };
+}
+
+async function dispatch<Call extends PeerCall>(call: AdminCall, name: Call): Promise<ResponseOf<Call>> {
+  const request = PEER_CALLS[name].request.safeParse(await call.openedJson());
+  if (!request.success) throw new AdminError("XMinioAdminConfigBadJSON", "The request is not valid.");
+  return await HANDLERS[name](call, request.data as RequestOf<Call>);
+}
+
+function callerOf({ context, request: { signer } }: AdminCall): PeerLink | undefined {
+  return context.sites.group?.links.find(
+    ({ site }) => accessKeyOf(site) === signer.principal.accessKey && site.secretKey === signer.secretKey,
+  );
+}
+
+async function providersOf({ context }: AdminCall): Promise<string> {
+  const lines: string[] = [];
+  for (const [system, keys] of Object.entries(PROVIDER_KEYS))
+    for (const values of (await context.config.effective(system)).values())
+      if (values.get(keys[0]) && values.get("enable") !== "off")
+        lines.push(JSON.stringify(keys.map((key) => values.get(key) ?? "")));
+  return hashOf(lines.sort().join());
+}

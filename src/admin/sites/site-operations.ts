@@ -1,0 +1,162 @@
+/** The operations behind `mc admin replicate`, except `status`. Source: docs/admin.md §3.4. */
+import { z } from "zod";
+import { isUnrestricted } from "../../iam/principal.ts";
+import type { Site } from "../../sites/membership.ts";
+import { addSites, removeSites, updateSite } from "../../sites/site-changes.ts";
+import { accessKeyOf } from "../../sites/site-keys.ts";
+import { cancelSiteResync, siteResyncStatus, startSiteResync } from "../../sites/site-resync.ts";
+import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
+import { AdminError } from "../errors.ts";
+
+export const NEVER = "0001-01-01T00:00:00Z";
+/** The bit for site resyncs in the `types` of a request for metrics. */
+const RESYNC_METRICS = "16";
+const RESYNC_POLL_MS = 1_000;
+
+const Addresses = z.array(
+  z.object({ name: z.string().min(1).max(128), endpoints: z.string(), accessKey: z.string(), secretKey: z.string() }),
+);
+const PeerInfo = z.object({
+  deploymentID: z.string(),
+  endpoint: z.string().default(""),
+  sync: z.string().default(""),
+  defaultbandwidth: z.object({ bandwidthLimitPerBucket: z.number().nonnegative(), set: z.boolean() }).optional(),
+});
+const Removal = z.object({ sites: z.array(z.string()).nullish(), all: z.boolean().default(false) });
+
+/** A site in the form that mc expects. */
+export function peerInfo({ endpoint, name, id, bytesPerSecond }: Site): object {
+  const defaultbandwidth = { bandwidthLimitPerBucket: bytesPerSecond, set: bytesPerSecond > 0, updatedAt: NEVER };
+  return { endpoint, name, deploymentID: id, sync: "", defaultbandwidth, "replicate-ilm-expiry": false };
+}
+
+export async function addSiteReplication(call: AdminCall): Promise<AdminReply> {
+  // The other sites get everything, including root's access keys.
+  if (!isUnrestricted(call.principal)) throw new AdminError("AccessDenied", "Only root can add sites.");
+  refuseLifecycle(call, "replicateILMExpiry");
+  const addresses = parsed(Addresses, await call.opened()).map((site) => ({ ...site, endpoint: site.endpoints }));
+  const failures = await addSites(call.context.sites, addresses);
+  if (failures.length > 0)
+    throw refused(`Not all sites have joined. Run the same command again. ${failures.join("; ")}`);
+  return jsonReply({ success: true, status: "The sites replicate to each other now." });
+}
+
+export function siteReplicationInfo({ context }: AdminCall): Promise<AdminReply> {
+  const { group } = context.sites;
+  if (group === null) return Promise.resolve(jsonReply({ enabled: false }));
+  const { own, membership } = group;
+  const info = { name: own.name, sites: membership.sites.map(peerInfo), serviceAccountAccessKey: accessKeyOf(own) };
+  return Promise.resolve(jsonReply({ enabled: true, ...info }));
+}
+
+export async function editSiteReplication(call: AdminCall): Promise<AdminReply> {
+  refuseLifecycle(call, "enableILMExpiryReplication");
+  const { deploymentID: id, endpoint, sync, defaultbandwidth: limit } = parsed(PeerInfo, await call.opened());
+  if (sync === "enable") throw new AdminError("NotImplemented", "Replication is always asynchronous.");
+  const bytesPerSecond = limit?.set === true ? limit.bandwidthLimitPerBucket : undefined;
+  const failures = await updateSite(call.context.sites, { id, endpoint: endpoint || undefined, bytesPerSecond });
+  const late = failures.length === 0 ? "" : ` Other sites take it over when they are back: ${failures.join("; ")}`;
+  return jsonReply({ success: true, status: `The site was updated.${late}` });
+}
+
+export async function removeSiteReplication(call: AdminCall): Promise<AdminReply> {
+  const { sites, all } = parsed(Removal, await call.body(64 * 1024));
+  const failures = await removeSites(call.context.sites, all ? null : (sites ?? []));
+  // mc prints the details unless it gets exactly this text.
+  if (failures.length === 0)
+    return jsonReply({ status: "Requested site(s) were removed from cluster replication successfully." });
+  const advice = "A removed site that was not reached keeps its list of sites. Clear it there with --all --force.";
+  return jsonReply({ status: "Partial", errorDetail: `${failures.join("; ")}. ${advice}` });
+}
+
+export async function resyncSite(call: AdminCall): Promise<AdminReply> {
+  const { sites, rng } = call.context;
+  const op = call.parameter("operation");
+  if (op !== "start" && op !== "cancel") throw new AdminError("InvalidArgument", "The operation is start or cancel.");
+  const peer = parsed(PeerInfo, await call.body(64 * 1024)).deploymentID;
+  const [running] = op === "cancel" ? (await siteResyncStatus(sites, peer)).buckets.values() : [];
+  if (op === "cancel" && running === undefined) throw refused("There is no resync to this site.");
+  const id = running?.id ?? rng.uuid();
+  const failures = await (op === "start" ? startSiteResync(sites, peer, id) : cancelSiteResync(sites, peer));
+  const buckets = [...failures].map(([bucket, errorDetail]) => ({ bucket, status: "Failed", errorDetail }));
+  const errorDetail = failures.size === 0 ? undefined : `It has failed for ${[...failures.keys()].join(", ")}.`;
+  return jsonReply({ op, id, status: op === "start" ? "Ongoing" : "Canceled", buckets, errorDetail });
+}
+
+/** Streams the progress of a site's resync until it ends. No other kind of live metrics exists. */
+export async function resyncMetrics(call: AdminCall): Promise<AdminReply> {
+  if (call.optional("types") !== RESYNC_METRICS)
+    throw new AdminError("NotImplemented", "This admin operation is not implemented.");
+  const first = await resyncProgress(call);
+  const { clock, server } = call.context;
+  const limit = Number(call.optional("n")) || Number.POSITIVE_INFINITY;
+  async function* lines(): AsyncGenerator<string> {
+    for (let [siteResync, count] = [first, 1]; ; count++) {
+      const final = siteResync.resyncStatus !== "Ongoing" || count >= limit;
+      yield `${JSON.stringify({ hosts: [server.endpoint], aggregated: { siteResync }, final })}\n`;
+      if (final) return;
+      await clock.sleep(RESYNC_POLL_MS + siteResync.numBuckets);
+      call.request.signal.throwIfAborted();
+      call.confirm();
+      siteResync = await resyncProgress(call);
+    }
+  }
+  return { status: 200, headers: [["Content-Type", "application/json"]], body: lines() };
+}
+
+async function resyncProgress(call: AdminCall) {
+  const deplID = call.parameter("by-depID");
+  const { buckets, failures } = await siteResyncStatus(call.context.sites, deplID);
+  const all = [...buckets.values()];
+  const [first] = all;
+  if (first === undefined) throw refused("There is no resync to this site.");
+  const sum = (of: (one: (typeof all)[number]) => number): number => all.reduce((total, one) => total + of(one), 0);
+  const failedBuckets = [
+    ...failures.keys(),
+    ...[...buckets].flatMap(([name, one]) => (one.state === "Failed" ? [name] : [])),
+  ];
+  const [bucket, ongoing] = [...buckets].find(([, one]) => one.state === "Ongoing") ?? [];
+  const now = new Date(call.context.clock.nowMs()).toISOString();
+  return {
+    collected: now,
+    resyncStatus: ongoing !== undefined ? "Ongoing" : failedBuckets.length > 0 ? "Failed" : "Completed",
+    startTime: new Date(first.startedMs).toISOString(),
+    lastUpdate: now,
+    numBuckets: all.length,
+    resyncID: first.id,
+    deplID,
+    completedReplicationSize: sum(({ sent }) => sent.bytes),
+    replicationCount: sum(({ sent }) => sent.count),
+    failedReplicationSize: sum(({ failed }) => failed.bytes),
+    failedReplicationCount: sum(({ failed }) => failed.count),
+    failedBuckets,
+    bucket,
+    object: ongoing?.lastKey,
+  };
+}
+
+/** Answers the calls by which MinIO's sites join each other. MinIO shows the message to the administrator. */
+export function refuseMinioPeer(): Promise<AdminReply> {
+  throw new AdminError(
+    "NotImplemented",
+    "sherd cannot be a site of a MinIO deployment. Use mc replicate add for single buckets, or sherd import.",
+  );
+}
+
+function refuseLifecycle(call: AdminCall, parameter: string): void {
+  if (call.optional(parameter) === "true")
+    throw new AdminError("NotImplemented", "Lifecycle rules are not replicated. Set them on each site.");
+}
+
+function refused(message: string): AdminError {
+  return new AdminError("XMinioSiteReplicationInvalidRequest", message);
+}
+
+/** The error does not quote the body, which may have secrets. */
+function parsed<T>(schema: z.ZodType<T>, body: Uint8Array): T {
+  try {
+    return schema.parse(JSON.parse(Buffer.from(body).toString()));
+  } catch {
+    throw new AdminError("XMinioAdminConfigBadJSON", "The body does not describe sites.");
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * The calls between sites. They are POST requests below PEER_PATH of the admin API. Both bodies are JSON, encrypted
+ * with the caller's secret key, because records contain secrets and sites may be connected without TLS.
+ */
+import { z } from "zod";
+import { type PasswordEnvelope, SealError } from "../iam/password-envelope.ts";
+import { RemoteClient, type RemoteDeps, type RemoteEndpoint } from "../remote/client.ts";
+import { RemoteError } from "../remote/errors.ts";
+import { Membership } from "./membership.ts";
+import { type RemoteRecords, SUBJECTS_AT_ONCE, type Values } from "./record-sync.ts";
+import { SHARDS, SubjectState, type Subjects } from "./records.ts";
+
+export const PEER_PATH = "site-replication/sherd";
+const TIMEOUT_MS = 15_000;
+const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
+
+const Amount = z.object({ count: z.number(), bytes: z.number() });
+const Summary = z.object({ site: z.string(), membership: Membership, digests: z.array(z.string()).length(SHARDS) });
+
+export const PEER_CALLS = {
+  /** What `add` checks before it changes anything. Signed by root. */
+  describe: {
+    request: z.object({}),
+    response: z.object({
+      site: z.string(),
+      region: z.string(),
+      nowMs: z.number(),
+      membership: Membership.nullable(),
+      hasBuckets: z.boolean(),
+      hasKms: z.boolean(),
+      /** A hash of the settings of identity providers. */
+      providers: z.string(),
+      /** Subject and hash of every IAM document except sessions. */
+      identities: z.array(z.tuple([z.string(), z.string()])),
+    }),
+  },
+  /** Hands over a new list of sites. Signed by a member, or by root for a site that joins. */
+  adopt: { request: z.object({ membership: Membership }), response: z.object({}) },
+  /** `hasNews`: the caller has new records, so the callee should compare too. */
+  compare: { request: z.object({ hasNews: z.boolean() }), response: Summary },
+  shard: {
+    request: z.object({ shard: z.int().min(0).lt(SHARDS) }),
+    response: z.object({ subjects: z.array(z.tuple([z.string(), SubjectState])) }),
+  },
+  values: {
+    request: z.object({ subjects: z.array(z.string()).max(SUBJECTS_AT_ONCE) }),
+    response: z.object({ values: z.array(z.tuple([z.string(), z.array(z.tuple([z.string(), z.string()]))])) }),
+  },
+  /** Like `compare`, after recording the local changes, and with the backlog of objects. */
+  report: {
+    request: z.object({}),
+    response: Summary.extend({
+      /** Subjects, or prefixes of subjects, whose state is not known. */
+      unreadable: z.array(z.string()),
+      /** Buckets with versions that some site has not confirmed. */
+      behind: z.array(z.string()),
+      /** By the id of the receiving site. */
+      backlog: z.array(z.object({ site: z.string(), pending: Amount, failed: Amount })),
+    }),
+  },
+} as const;
+
+export type PeerCall = keyof typeof PEER_CALLS;
+export type RequestOf<Call extends PeerCall> = z.infer<(typeof PEER_CALLS)[Call]["request"]>;
+export type ResponseOf<Call extends PeerCall> = z.infer<(typeof PEER_CALLS)[Call]["response"]>;
+
+export interface PeerDeps extends RemoteDeps {
+  readonly envelope: PasswordEnvelope;
+  readonly signal: AbortSignal;
+}
+
+/** Calls another site. Throws RemoteError. */
+export class PeerClient implements RemoteRecords {
+  private readonly client: RemoteClient;
+  readonly #secret: string;
+
+  /** `isPassword`: a person has chosen the secret, so the key is derived in the expensive way. */
+  constructor(
+    endpoint: RemoteEndpoint,
+    private readonly deps: PeerDeps,
+    private readonly isPassword = false,
+  ) {
+    this.client = new RemoteClient(endpoint, deps);
+    this.#secret = endpoint.credentials.secretKey;
+  }
+
+  async call<Call extends PeerCall>(call: Call, request: RequestOf<Call>): Promise<ResponseOf<Call>> {
+    const { envelope, signal } = this.deps;
+    const plain = Buffer.from(JSON.stringify(request));
+    const body = await (this.isPassword ? envelope.seal(this.#secret, plain) : envelope.sealFast(this.#secret, plain));
+    const path = `/minio/admin/v3/${PEER_PATH}/${call}`;
+    const sent = { method: "POST", path, body, signal, timeoutMs: TIMEOUT_MS } as const;
+    const response = await this.client.call(sent, RESPONSE_BYTES_MAX);
+    try {
+      const text = Buffer.from(await envelope.open(this.#secret, response.body)).toString();
+      return PEER_CALLS[call].response.parse(JSON.parse(text)) as ResponseOf<Call>;
+    } catch (error) {
+      if (!(error instanceof SealError || error instanceof SyntaxError || error instanceof z.ZodError)) throw error;
+      throw new RemoteError("BadResponse", `${this.client.host} does not respond like a sherd site`);
+    }
+  }
+
+  async shard(shard: number): Promise<Subjects> {
+    return new Map((await this.call("shard", { shard })).subjects);
+  }
+
+  async values(subjects: readonly string[]): Promise<Values> {
+    const { values } = await this.call("values", { subjects: [...subjects] });
+    return new Map(values.map(([subject, fields]) => [subject, new Map(fields)]));
+  }
+}

@@ -1,0 +1,236 @@
+/**
+ * RecordSync keeps the ledger in line with what this site stores, and applies the newer records of another site
+ * (ADR 0079). Any number of nodes may do both at once: every decision is made on values that were read from the drives
+ * within the compare-and-swap of the ledger's shard.
+ */
+import { present } from "../core/assert.ts";
+import { forEachLimit } from "../core/map-limit.ts";
+import { processLocks } from "../core/process-locks.ts";
+import type { Clock } from "../sys/clock.ts";
+import { asUnreadable } from "./errors.ts";
+import { ALL_SHARDS, type Ledger } from "./ledger.ts";
+import {
+  areEqual,
+  type Content,
+  type Entry,
+  expecting,
+  type Hashes,
+  hashesOf,
+  hashOf,
+  isExpired,
+  liveHashes,
+  NO_STATE,
+  newerEntries,
+  observed,
+  type RecordSource,
+  type SubjectState,
+  type Subjects,
+  type SubjectWrite,
+  shardOf,
+  withoutOldRemovals,
+} from "./records.ts";
+
+/** Subjects in one request, and in one change of a shard. */
+export const SUBJECTS_AT_ONCE = 200;
+const RESPONSE_BYTES_MAX = 8 * 1024 * 1024;
+const READS_AT_ONCE = 16;
+
+/** Subject -> field -> value. */
+export type Values = ReadonlyMap<string, ReadonlyMap<string, string>>;
+
+/** What a site reads of a peer's records. */
+export interface RemoteRecords {
+  shard(shard: number): Promise<Subjects>;
+  /** The response may leave subjects out. */
+  values(subjects: readonly string[]): Promise<Values>;
+}
+
+export interface SyncResult {
+  /** Whether this site has made records that the others need. */
+  hasNews: boolean;
+  /** What could not be read or applied, by subject. A source that failed as a whole is named by its prefix. */
+  readonly errors: Map<string, unknown>;
+}
+
+interface Incoming {
+  readonly subject: string;
+  readonly theirs: SubjectState;
+  readonly rank: number;
+}
+
+export class RecordSync {
+  private readonly locks = processLocks();
+
+  constructor(
+    readonly ledger: Ledger,
+    private readonly sources: readonly RecordSource[],
+    private readonly site: string,
+    private readonly clock: Clock,
+  ) {}
+
+  /** Records the local changes. Throws if the ledger cannot be read. */
+  async observe(): Promise<SyncResult> {
+    const result: SyncResult = { hasNews: false, errors: new Map() };
+    const suspects: string[] = [];
+    for (const source of this.sources)
+      await this.findChanged(source, suspects).catch((error: unknown) => result.errors.set(source.prefix, error));
+    for (const [shard, subjects] of Map.groupBy(suspects, shardOf))
+      for (const some of chunksOf(subjects)) {
+        using _ = await this.locks.acquire(`${shard}`);
+        await this.reconcile(shard, some, result, (state) => state);
+      }
+    return result;
+  }
+
+  private async findChanged(source: RecordSource, suspects: string[]): Promise<void> {
+    await this.ledger.digests(); // reads the shards in parallel
+    const shards = await Promise.all(ALL_SHARDS.map((shard) => this.ledger.shard(shard)));
+    const seen = new Set<string>();
+    for await (const [subject, hashes] of source.scan()) {
+      seen.add(subject);
+      const state = shards[shardOf(subject)]?.get(subject) ?? NO_STATE;
+      if (hashes === null || !areEqual(hashes, liveHashes(state))) suspects.push(subject);
+    }
+    const nowMs = this.clock.nowMs();
+    for (const subjects of shards)
+      for (const [subject, state] of subjects)
+        if (subject.startsWith(source.prefix) && !seen.has(subject) && !isExpired(state, nowMs))
+          if (liveHashes(state).size > 0) suspects.push(subject);
+  }
+
+  /**
+   * Reads subjects of one shard from the drives, records what has changed, and then lets `more` change their state.
+   * `declined` has the entries that this site did not apply.
+   */
+  private async reconcile(
+    shard: number,
+    subjects: readonly string[],
+    result: SyncResult,
+    more: (state: SubjectState, subject: string, content: Content) => SubjectState,
+    declined?: ReadonlyMap<string, ReadonlyMap<string, Entry>>,
+  ): Promise<void> {
+    const { site } = this;
+    await this.ledger.change(shard, (states) =>
+      forEachLimit(subjects, READS_AT_ONCE, async (subject) => {
+        try {
+          const content = await this.sourceOf(subject).read(subject);
+          const before = states.get(subject) ?? NO_STATE;
+          const state = observed(before, content, {
+            site,
+            nowMs: this.clock.nowMs(),
+            declined: declined?.get(subject),
+          });
+          const isNews = ([field, entry]: [string, Entry]): boolean =>
+            entry.site === site && entry !== before.fields[field];
+          result.hasNews ||= Object.entries(state.fields).some(isNews);
+          states.set(subject, more(state, subject, content));
+        } catch (error) {
+          result.errors.set(subject, error);
+        }
+      }),
+    );
+  }
+
+  /** Applies what a peer has newer in these shards. Throws if the peer or the ledger cannot be read. */
+  async pull(remote: RemoteRecords, shards: readonly number[]): Promise<SyncResult> {
+    const result: SyncResult = { hasNews: false, errors: new Map() };
+    const incoming: Incoming[] = [];
+    for (const shard of shards) {
+      const [all, own] = [await remote.shard(shard), await this.ledger.shard(shard)];
+      for (const [subject, theirs] of all) {
+        const newer = this.newer(subject, own.get(subject) ?? NO_STATE, theirs);
+        if (newer.size === 0) continue;
+        incoming.push({ subject, theirs, rank: this.sourceOf(subject).rank(subject, liveHashes(theirs).size === 0) });
+      }
+    }
+    incoming.sort((a, b) => a.rank - b.rank);
+    for (const batch of Map.groupBy(incoming, ({ rank, subject }) => `${rank} ${shardOf(subject)}`).values())
+      for (const some of chunksOf(batch)) await this.apply(remote, some, result);
+    return result;
+  }
+
+  private newer(subject: string, own: SubjectState, theirs: SubjectState): Map<string, Entry> {
+    const source = this.sources.find(({ prefix }) => subject.startsWith(prefix));
+    const entries = [...newerEntries(own, theirs, this.clock.nowMs())];
+    return new Map(entries.filter(([field]) => source?.knows(subject, field) === true));
+  }
+
+  /** `batch` is of one shard and one source. */
+  private async apply(remote: RemoteRecords, batch: readonly Incoming[], result: SyncResult): Promise<void> {
+    const sent = new Map(batch.map(({ subject, theirs }) => [subject, theirs]));
+    const subjects = [...sent.keys()];
+    const [first = ""] = subjects;
+    const values = await remote.values(subjects);
+    using _ = await this.locks.acquire(`${shardOf(first)}`);
+    const writes = new Map<string, SubjectWrite>();
+    const wanted = new Map<string, ReadonlyMap<string, Entry>>();
+    await this.reconcile(shardOf(first), subjects, result, (state, subject, content) => {
+      const theirs = sent.get(subject) ?? NO_STATE;
+      const entries = this.newer(subject, state, theirs);
+      const write = writeOf(subject, entries, hashesOf(content), values.get(subject));
+      writes.delete(subject);
+      if (write === null) return state;
+      if (write.values.size > 0) writes.set(subject, write);
+      wanted.set(subject, entries);
+      const observer = { site: this.site, nowMs: this.clock.nowMs() };
+      return observed(expecting(state, entries, theirs.expiresMs), content, observer);
+    });
+    const due = [...writes.values()].filter(({ subject }) => !result.errors.has(subject));
+    if (due.length === 0) return;
+    for (const [subject, error] of await this.sourceOf(first).write(due)) result.errors.set(subject, error);
+    const written = due.map(({ subject }) => subject).filter((subject) => !result.errors.has(subject));
+    await this.reconcile(shardOf(first), written, result, (state) => state, wanted);
+  }
+
+  /** The current values of subjects, for a peer. Unreadable ones are left out, and so is the rest of a long list. */
+  async values(subjects: readonly string[]): Promise<Values> {
+    const found = new Map<string, ReadonlyMap<string, string>>();
+    let bytes = 0;
+    await forEachLimit(subjects, READS_AT_ONCE, async (subject) => {
+      if (bytes > RESPONSE_BYTES_MAX || !(await this.ledger.shard(shardOf(subject))).has(subject)) return;
+      const content = await this.sourceOf(subject).read(subject).catch(asUnreadable);
+      if (content === null) return;
+      found.set(subject, content.values);
+      for (const value of content.values.values()) bytes += value.length;
+    });
+    return found;
+  }
+
+  /** Drops ended sessions and old removals from a shard. All sites must have its digest. */
+  async prune(shard: number): Promise<void> {
+    await this.ledger.change(shard, (states) => {
+      for (const [subject, state] of states) states.set(subject, withoutOldRemovals(state, this.clock.nowMs()));
+    });
+  }
+
+  private sourceOf(subject: string): RecordSource {
+    return present(
+      this.sources.find(({ prefix }) => subject.startsWith(prefix)),
+      "the source of a subject",
+    );
+  }
+}
+
+/**
+ * The write that gives a subject the values of these entries. Null if the peer has not sent one of them, usually
+ * because it has changed again. The fields of a bucket belong together, so none of them is applied then.
+ */
+function writeOf(
+  subject: string,
+  entries: ReadonlyMap<string, Entry>,
+  expected: Hashes,
+  sent: ReadonlyMap<string, string> | undefined,
+): SubjectWrite | null {
+  const values = new Map<string, string | null>();
+  for (const [field, { hash }] of entries) {
+    if (hash === (expected.get(field) ?? null)) continue;
+    const value = sent?.get(field) ?? null;
+    if (sent === undefined || (value === null ? null : hashOf(value)) !== hash) return null;
+    values.set(field, value);
+  }
+  return { subject, values, expected };
+}
+
+function* chunksOf<T>(items: readonly T[]): Generator<readonly T[]> {
+  for (let at = 0; at < items.length; at += SUBJECTS_AT_ONCE) yield items.slice(at, at + SUBJECTS_AT_ONCE);
+}

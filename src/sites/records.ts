@@ -1,0 +1,198 @@
+/**
+ * The data model of site replication, and its merge rules (ADR 0079). Pure.
+ *
+ * A *subject* is a bucket or one IAM document. Each of its fields is a last-writer-wins register, called a record. The
+ * ledger keeps the hash and the time of each record. The values stay where the server stores them anyway.
+ */
+import { createHash } from "node:crypto";
+import { z } from "zod";
+
+/** Subjects are spread over so many documents, and sites compare one digest for each. */
+export const SHARDS = 64;
+/** Older removals are left out of digests, so that sites can drop them independently. */
+const REMOVAL_KEPT_MS = 24 * 3_600_000;
+const PENDING_MAX = 4;
+
+/** `hash` is null for a removal. `site` made the change, and breaks ties. */
+const Entry = z.object({ hash: z.string().max(64).nullable(), timeMs: z.int(), site: z.string().max(64) });
+export type Entry = z.infer<typeof Entry>;
+
+export const SubjectState = z.object({
+  fields: z.record(z.string(), Entry),
+  /**
+   * Entries of other sites that are being applied. They are stored first: otherwise a crash after the write would make
+   * it look like a new local change, which could override a later one.
+   */
+  pending: z.record(z.string(), z.array(Entry)).optional(),
+  /** For a session: when it ends, and all sites forget it. In ms since 1970. */
+  expiresMs: z.number().optional(),
+});
+export type SubjectState = z.infer<typeof SubjectState>;
+export type Subjects = ReadonlyMap<string, SubjectState>;
+export const NO_STATE: SubjectState = { fields: {} };
+
+/** What a site stores of a subject. A field that is not set is absent. */
+export interface Content {
+  readonly values: ReadonlyMap<string, string>;
+  readonly expiresMs?: number | undefined;
+}
+/** Field -> hash of its value. */
+export type Hashes = ReadonlyMap<string, string>;
+
+export interface SubjectWrite {
+  readonly subject: string;
+  /** Null removes a field. */
+  readonly values: ReadonlyMap<string, string | null>;
+  /** What the subject was when the write was decided. */
+  readonly expected: Hashes;
+}
+
+/** Connects one kind of subject to the place where it is stored. */
+export interface RecordSource {
+  /** All its subjects begin with this. */
+  readonly prefix: string;
+  /** False for a subject or field of a newer release. It is left alone. */
+  knows(subject: string, field: string): boolean;
+  /** Yields all subjects from memory. That may be stale, so it only suggests which to `read`. Null: unreadable. */
+  scan(): AsyncIterable<readonly [subject: string, hashes: Hashes | null]>;
+  /** Reads from the drives. It must throw for a damaged subject: no values would be replicated as a removal. */
+  read(subject: string): Promise<Content>;
+  /** Changes with a lower rank are applied first. */
+  rank(subject: string, isRemoval: boolean): number;
+  /**
+   * Returns the errors by subject; these writes are retried. A write may also be declined without an error. The value
+   * that this site has then wins on all sites.
+   */
+  write(writes: readonly SubjectWrite[]): Promise<ReadonlyMap<string, unknown>>;
+}
+
+/** The hash of a value, 22 characters. */
+export function hashOf(text: string): string {
+  return createHash("sha256").update(text).digest("base64url").slice(0, 22);
+}
+
+/** The hash of each value. */
+export function hashesOf({ values }: Content): Hashes {
+  return new Map([...values].map(([field, value]) => [field, hashOf(value)]));
+}
+
+/** From 0 to SHARDS - 1, the same on every site. */
+export function shardOf(subject: string): number {
+  return Bun.hash.crc32(subject) % SHARDS;
+}
+
+/** Whether `one` wins over `other`. It is a total order. */
+export function outranks(one: Entry, other: Entry | undefined): boolean {
+  if (other === undefined) return true;
+  if (one.timeMs !== other.timeMs) return one.timeMs > other.timeMs;
+  return one.site === other.site ? (one.hash ?? "") > (other.hash ?? "") : one.site > other.site;
+}
+
+/** The hashes of the fields that are set. */
+export function liveHashes({ fields }: SubjectState): Hashes {
+  return new Map(Object.entries(fields).flatMap(([field, { hash }]) => (hash === null ? [] : [[field, hash]])));
+}
+
+/** Whether both have the same fields with the same hashes. */
+export function areEqual(one: Hashes, other: Hashes): boolean {
+  return one.size === other.size && [...one].every(([field, hash]) => other.get(field) === hash);
+}
+
+export interface Observer {
+  readonly site: string;
+  readonly nowMs: number;
+  /** Entries that this site has declined to apply, by field. Its own value gets a time above them. */
+  readonly declined?: ReadonlyMap<string, Entry> | undefined;
+}
+
+/**
+ * Brings the state of a subject in line with what is stored. A value that is neither the known one nor a pending one
+ * is a local change. Its time is above all that this site has seen of the field, whatever the clocks say.
+ */
+export function observed(state: SubjectState, content: Content, { site, nowMs, declined }: Observer): SubjectState {
+  const hashes = hashesOf(content);
+  const fields = { ...state.fields };
+  const pending: Record<string, Entry[]> = {};
+  for (const field of new Set([...Object.keys({ ...fields, ...state.pending }), ...hashes.keys()])) {
+    const hash = hashes.get(field) ?? null;
+    const [known, coming = []] = [fields[field], state.pending?.[field]];
+    const refused = declined?.get(field);
+    const arrived = coming.find((entry) => entry.hash === hash);
+    if (arrived !== undefined) fields[field] = arrived;
+    else if (hash !== (known?.hash ?? null) || (refused !== undefined && outranks(refused, known))) {
+      const seen = [known, refused, ...coming].map((entry) => (entry?.timeMs ?? 0) + 1);
+      fields[field] = { hash, timeMs: Math.max(nowMs, ...seen), site };
+    }
+    const left = coming.filter((entry) => outranks(entry, fields[field]));
+    if (left.length > 0) pending[field] = left;
+  }
+  return stateOf(fields, pending, content.expiresMs ?? state.expiresMs);
+}
+
+/** Adds entries of another site as pending. The next `observed` adopts those whose value is stored. */
+export function expecting(state: SubjectState, entries: ReadonlyMap<string, Entry>, expiresMs?: number): SubjectState {
+  const pending = { ...state.pending };
+  for (const [field, entry] of entries) {
+    const same = pending[field]?.find(({ hash }) => hash === entry.hash);
+    const others = (pending[field] ?? []).filter((one) => one !== same);
+    pending[field] = [outranks(entry, same) ? entry : (same as Entry), ...others].slice(0, PENDING_MAX);
+  }
+  return stateOf(state.fields, pending, state.expiresMs ?? expiresMs);
+}
+
+function stateOf(fields: SubjectState["fields"], pending: Record<string, Entry[]>, expiresMs?: number): SubjectState {
+  return {
+    fields,
+    ...(Object.keys(pending).length === 0 ? {} : { pending }),
+    ...(expiresMs === undefined ? {} : { expiresMs }),
+  };
+}
+
+/** The entries of another site that win over this site's. An old removal of something unknown is not worth keeping. */
+export function newerEntries(own: SubjectState, theirs: SubjectState, nowMs: number): Map<string, Entry> {
+  if (isExpired(theirs, nowMs)) return new Map();
+  return new Map(
+    Object.entries(theirs.fields).filter(([field, entry]) => {
+      const known = own.fields[field];
+      return outranks(entry, known) && !(known === undefined && isOldRemoval(entry, nowMs));
+    }),
+  );
+}
+
+/** Whether the subject is a session that has ended. */
+export function isExpired({ expiresMs }: SubjectState, nowMs: number): boolean {
+  return expiresMs !== undefined && expiresMs <= nowMs;
+}
+
+function isOldRemoval({ hash, timeMs }: Entry, nowMs: number): boolean {
+  return hash === null && timeMs + REMOVAL_KEPT_MS <= nowMs;
+}
+
+/** Call it only while all sites have this shard's digest: none of them has what the old removals have removed. */
+export function withoutOldRemovals(state: SubjectState, nowMs: number): SubjectState {
+  const fields = Object.entries(state.fields).filter(([, entry]) => !isOldRemoval(entry, nowMs));
+  return { ...state, fields: Object.fromEntries(fields) };
+}
+
+export interface ShardDigest {
+  readonly hash: string;
+  /** The digest changes at this time, because a session ends or a removal becomes old. */
+  readonly validUntilMs: number;
+  /** Whether the shard has something that the digest leaves out. */
+  readonly hasGarbage: boolean;
+}
+
+/** A hash of a shard's records that does not depend on their order. */
+export function digestOf(subjects: Subjects, nowMs: number): ShardDigest {
+  const lines: string[] = [];
+  let [validUntilMs, hasGarbage] = [Number.POSITIVE_INFINITY, false];
+  for (const [subject, { fields, expiresMs = Number.POSITIVE_INFINITY }] of subjects)
+    for (const [field, { hash, timeMs, site }] of Object.entries(fields)) {
+      const untilMs = hash === null ? Math.min(expiresMs, timeMs + REMOVAL_KEPT_MS) : expiresMs;
+      hasGarbage ||= untilMs <= nowMs;
+      if (untilMs <= nowMs) continue;
+      validUntilMs = Math.min(validUntilMs, untilMs);
+      lines.push(JSON.stringify([subject, field, hash, timeMs, site]));
+    }
+  return { hash: hashOf(lines.sort().join()), validUntilMs, hasGarbage };
+}

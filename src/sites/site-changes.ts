@@ -1,0 +1,233 @@
+/** Adds, changes and removes sites. Each makes a new revision of the list of sites, and hands it to all of them. */
+import { messageOf } from "../core/message-of.ts";
+import { newSecretKey } from "../iam/key-text.ts";
+import { RemoteClient } from "../remote/client.ts";
+import { RemoteError } from "../remote/errors.ts";
+import { SiteError } from "./errors.ts";
+import { IamRecords } from "./iam-records.ts";
+import { type Membership, SITES_MAX, type Site } from "./membership.ts";
+import { PeerClient, type ResponseOf } from "./peer-protocol.ts";
+import type { SiteGroup } from "./site-group.ts";
+import type { SiteReplication } from "./site-replication.ts";
+import { endpointOf } from "./site-rules.ts";
+
+/** Sites refuse replicas whose time is further ahead of their clock. */
+const CLOCK_SKEW_MS_MAX = 5_000;
+
+type Description = ResponseOf<"describe">;
+
+/** A site as `mc admin replicate add` names it, with the credentials of its root. */
+export interface SiteAddress {
+  readonly name: string;
+  readonly endpoint: string;
+  readonly accessKey: string;
+  readonly secretKey: string;
+}
+
+interface Candidate extends SiteAddress, Description {
+  readonly client: PeerClient;
+}
+
+/** What another site checks before this one joins. `providers` is a hash of the identity providers' settings. */
+export async function describeSite(sites: SiteReplication, providers: string): Promise<Description> {
+  const { id, iam, replicator } = sites.deps;
+  const { objects } = replicator.deps;
+  const identities: [string, string][] = [];
+  for await (const [subject, hashes] of new IamRecords(iam).scan())
+    if (!subject.includes("/sts/")) identities.push([subject, [...hashes.values()].join()]);
+  return {
+    site: id,
+    region: objects.region,
+    membership: sites.group?.membership ?? null,
+    hasBuckets: (await objects.store.listBuckets()).length > 0,
+    hasKms: objects.transforms.kms !== null,
+    providers,
+    identities,
+    nowMs: objects.clock.nowMs(),
+  };
+}
+
+/**
+ * Makes a group of these sites, or adds to this site's group. It changes nothing unless all checks pass, and can be
+ * repeated. Returns what went wrong afterwards, one text for each site. Throws SiteError.
+ */
+export async function addSites(sites: SiteReplication, addresses: readonly SiteAddress[]): Promise<string[]> {
+  if (addresses.length < 2 || addresses.length > SITES_MAX) throw invalid(`Name between 2 and ${SITES_MAX} sites.`);
+  if (new Set(addresses.map(({ name }) => name)).size < addresses.length)
+    throw invalid("Two sites have the same name.");
+  const candidates = await Promise.all(addresses.map((address) => describe(sites, address)));
+  const before = sites.group?.membership ?? null;
+  checkGroup(sites.deps.id, before, candidates);
+  checkCompatible(before, candidates);
+  const { rng } = sites.deps.iam.options;
+  const entryOf = ({ site: id, name, endpoint, region, membership }: Candidate): Site => {
+    const known = before?.sites.find((site) => site.id === id);
+    // A listed site without the list has missed its join or has left. What it was sent before does not count.
+    const secrets = { token: rng.fill(Buffer.alloc(6)).toHex(), secretKey: newSecretKey(rng), bytesPerSecond: 0 };
+    return { ...secrets, ...(membership === null ? {} : known), id, name, endpoint, region };
+  };
+  const membership = revised(sites, before, candidates.map(entryOf));
+  await sites.adopt(membership, true);
+  const others = candidates.filter(({ site }) => site !== sites.deps.id);
+  return await handOver(membership, others);
+}
+
+async function describe(sites: SiteReplication, address: SiteAddress): Promise<Candidate> {
+  const { envelope, replicator } = sites.deps;
+  const { transport, objects } = replicator.deps;
+  const { name, accessKey, secretKey } = address;
+  const endpoint = originOf(address.endpoint);
+  const deps = { transport, clock: objects.clock, envelope, signal: sites.signal };
+  const credentials = { accessKey, secretKey, sessionToken: "" };
+  try {
+    const { server, region } = await identify(new RemoteClient({ origin: endpoint, region: "", credentials }, deps));
+    if (server.startsWith("MinIO"))
+      throw invalid(
+        `${name} is a MinIO server. Site replication works only between sherd deployments: MinIO's protocol can ` +
+          "lose deletes and locks. Use mc replicate add for single buckets, or sherd import to move everything.",
+      );
+    const client = new PeerClient({ origin: endpoint, region, credentials }, deps, true);
+    const beganMs = objects.clock.nowMs();
+    const description = await client.call("describe", {});
+    const skewMs = Math.max(beganMs - description.nowMs, description.nowMs - objects.clock.nowMs());
+    if (skewMs > CLOCK_SKEW_MS_MAX) throw invalid(`The clock of ${name} differs by ${Math.round(skewMs / 1000)} s.`);
+    return { ...address, ...description, endpoint, client };
+  } catch (error) {
+    if (!(error instanceof RemoteError)) throw error;
+    throw invalid(
+      `The site ${name} cannot be added: ${error.message}. It must be sherd, with the credentials of root.`,
+    );
+  }
+}
+
+/** Any response to a request for the list of buckets names the server and its region, even a refusal. */
+async function identify(client: RemoteClient): Promise<{ readonly server: string; readonly region: string }> {
+  const { headers } = await client
+    .call({ method: "GET", path: "/", query: { "max-buckets": "1" }, timeoutMs: 10_000 })
+    .catch((error: unknown) => {
+      if (error instanceof RemoteError && error.code === "Refused") return error;
+      throw error;
+    });
+  return { server: headers.get("server") ?? "", region: headers.get("x-amz-bucket-region") ?? "" };
+}
+
+function checkGroup(ownId: string, before: Membership | null, candidates: readonly Candidate[]): void {
+  for (const [i, { site, name, membership }] of candidates.entries()) {
+    const twin = candidates.slice(0, i).find((other) => other.site === site);
+    if (twin !== undefined) throw invalid(`${twin.name} and ${name} are the same deployment.`);
+    if (membership === null) continue;
+    if (before === null)
+      throw invalid(`${name} replicates with other sites already. Name it first, and list them all.`);
+    if (membership.group !== before.group || !before.sites.some(({ id }) => id === site))
+      throw invalid(`${name} has its own list of sites. Clear it by: mc admin replicate rm ${name} --all --force`);
+  }
+  if (!candidates.some(({ site }) => site === ownId)) throw invalid("The site that gets this request is not listed.");
+  const missing = before?.sites.find(({ id }) => !candidates.some(({ site }) => site === id));
+  if (missing !== undefined) throw invalid(`All sites of the group must be listed, and ${missing.name} is not.`);
+}
+
+/** Merging what has grown apart could hand a bucket or a right to somebody else. */
+function checkCompatible(before: Membership | null, candidates: readonly Candidate[]): void {
+  const [first] = candidates as readonly [Candidate];
+  for (const { name, providers, hasKms } of candidates) {
+    if (providers !== first.providers) throw invalid(`${first.name} and ${name} have different identity providers.`);
+    if (hasKms !== first.hasKms) throw invalid(`Only one of ${first.name} and ${name} has a KMS.`);
+  }
+  const isMember = ({ membership }: Candidate): boolean => before !== null && membership !== null;
+  const areStrangers = (a: Candidate, b: Candidate): boolean => a !== b && !(isMember(a) && isMember(b));
+  const holders = new Map<string, { readonly hash: string; readonly site: Candidate }>();
+  for (const site of candidates) {
+    const rival = candidates.find((other) => site.hasBuckets && other.hasBuckets && areStrangers(site, other));
+    if (rival !== undefined)
+      throw invalid(`Both ${site.name} and ${rival.name} have buckets. A new site must be empty.`);
+    for (const [subject, hash] of site.identities) {
+      const held = holders.get(subject) ?? { hash, site };
+      holders.set(subject, held);
+      if (held.hash !== hash && areStrangers(site, held.site))
+        throw invalid(`${held.site.name} and ${site.name} have different ${subject}. Remove it on one of them.`);
+    }
+  }
+}
+
+export interface SiteUpdate {
+  readonly id: string;
+  /** Absent fields stay. */
+  readonly endpoint?: string | undefined;
+  readonly bytesPerSecond?: number | undefined;
+}
+
+/** Changes the address of a site, or the bandwidth towards it. Returns like `addSites`. Throws SiteError. */
+export async function updateSite(sites: SiteReplication, update: SiteUpdate): Promise<string[]> {
+  const group = sites.demandGroup();
+  const known = group.membership.sites.find(({ id }) => id === update.id);
+  if (known === undefined) throw invalid(`No site has the deployment id ${update.id}.`);
+  const endpoint = update.endpoint === undefined ? known.endpoint : originOf(update.endpoint);
+  const changed = { ...known, endpoint, bytesPerSecond: update.bytesPerSecond ?? known.bytesPerSecond };
+  if (endpoint !== known.endpoint && known.id !== group.own.id) {
+    const seen = await clientFor(sites, group, changed).call("compare", { hasNews: false }).catch(messageOf);
+    if (typeof seen === "string") throw invalid(`${known.name} cannot be reached at ${endpoint}: ${seen}`);
+    if (seen.site !== known.id) throw invalid(`${endpoint} is not the site ${known.name}.`);
+  }
+  const all = group.membership.sites.map((site) => (site === known ? changed : site));
+  return await publish(sites, group, all, all);
+}
+
+/** Removes the named sites, or all if `names` is null. They keep their data. Returns like `addSites`. */
+export async function removeSites(sites: SiteReplication, names: readonly string[] | null): Promise<string[]> {
+  const group = sites.demandGroup();
+  const all = group.membership.sites;
+  const unknown = names?.find((name) => !all.some((site) => site.name === name));
+  if (unknown !== undefined) throw invalid(`No site has the name ${unknown}.`);
+  if (names?.length === 0) throw invalid("Name the sites to remove.");
+  return await publish(sites, group, names === null ? [] : all.filter(({ name }) => !names.includes(name)), all);
+}
+
+/** The peers come first: once this site has adopted a list without them, it could not try again. */
+async function publish(
+  sites: SiteReplication,
+  group: SiteGroup,
+  listed: readonly Site[],
+  recipients: readonly Site[],
+): Promise<string[]> {
+  const membership = revised(sites, group.membership, listed);
+  const others = recipients.filter(({ id }) => id !== group.own.id);
+  const clients = others.map((site) => ({ name: site.name, client: clientFor(sites, group, site) }));
+  const failures = await handOver(membership, clients);
+  await sites.adopt(membership);
+  return failures;
+}
+
+function clientFor({ deps, signal }: SiteReplication, { own }: SiteGroup, peer: Site): PeerClient {
+  const { transport, objects } = deps.replicator.deps;
+  return new PeerClient(endpointOf(own, peer), { transport, clock: objects.clock, envelope: deps.envelope, signal });
+}
+
+async function handOver(
+  membership: Membership,
+  recipients: readonly { readonly name: string; readonly client: PeerClient }[],
+): Promise<string[]> {
+  const outcomes = recipients.map(({ name, client }) =>
+    client.call("adopt", { membership }).then(
+      () => [],
+      (error: unknown) => [`${name}: ${messageOf(error)}`],
+    ),
+  );
+  return (await Promise.all(outcomes)).flat();
+}
+
+function revised({ deps }: SiteReplication, before: Membership | null, sites: readonly Site[]): Membership {
+  const { clock, rng } = deps.iam.options;
+  const timeMs = Math.max(clock.nowMs(), (before?.revision.timeMs ?? 0) + 1);
+  return { group: before?.group ?? rng.uuid(), revision: { timeMs, site: deps.id }, sites: [...sites] };
+}
+
+function originOf(endpoint: string): string {
+  const url = URL.parse(endpoint);
+  if (url === null || !/^https?:$/.test(url.protocol) || url.pathname !== "/")
+    throw invalid("The address of a site must have the form https://host:port.");
+  return url.origin;
+}
+
+function invalid(message: string): SiteError {
+  return new SiteError("Invalid", message);
+}

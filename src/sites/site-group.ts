@@ -1,0 +1,224 @@
+/**
+ * SiteGroup is the work of one node under one list of sites. One loop records local changes, and one loop for each peer
+ * pulls its records, so a peer that is down delays no other. Every node runs them; they need no leader.
+ */
+import { messageOf } from "../core/message-of.ts";
+import type { IamStore } from "../iam/iam-store.ts";
+import type { PasswordEnvelope } from "../iam/password-envelope.ts";
+import { RemoteError } from "../remote/errors.ts";
+import { retryFailed } from "../replication/backlog.ts";
+import { removeTombstonesOf } from "../replication/bucket-removal.ts";
+import type { Replicator } from "../replication/replicator.ts";
+import { startResync } from "../replication/resync.ts";
+import { Wakeup } from "../replication/wakeup.ts";
+import { BucketRecords } from "./bucket-records.ts";
+import { SiteError } from "./errors.ts";
+import { IamRecords } from "./iam-records.ts";
+import { ALL_SHARDS, Ledger } from "./ledger.ts";
+import type { Membership, Site, StoredMembership } from "./membership.ts";
+import { PeerClient, type ResponseOf } from "./peer-protocol.ts";
+import { RecordSync, type SyncResult } from "./record-sync.ts";
+import { ensureSiteKeys } from "./site-keys.ts";
+import { arnOf, endpointOf, SiteRules } from "./site-rules.ts";
+
+/** For up to four nodes. More nodes poll less often each, so that a site's total stays the same. */
+const POLL_MS = 10_000;
+const RETRY_MS = 1_000;
+/** A pass is followed by a pause of this many times its duration, which bounds its share of the processor. */
+const PAUSE_FACTOR = 2;
+const PAUSE_MS_MAX = 5_000;
+const RESENDS = 2;
+const LOG_EVERY_MS = 60_000;
+
+export interface SiteDeps {
+  /** The deployment id of this site. */
+  readonly id: string;
+  readonly iam: IamStore;
+  readonly envelope: PasswordEnvelope;
+  readonly replicator: Replicator;
+}
+
+/** What this node knows of a peer. Times are in ms since 1970. */
+export interface PeerLink {
+  readonly site: Site;
+  readonly client: PeerClient;
+  readonly wakeup: Wakeup;
+  /** Whether the peer has to be told that this site has new records. */
+  hasNews: boolean;
+  /** Null before the first attempt. */
+  isOnline: boolean | null;
+  lastOnlineMs: number | null;
+  /** When both sites last had the same records, or when this node began to compare. */
+  lastEqualMs: number;
+  /** The peer's digests at the last comparison; null if that failed. */
+  digests: readonly string[] | null;
+  /** Subjects of the last pull that could not be applied. */
+  failures: number;
+  /** So many more comparisons resend what the peer has refused. */
+  resends: number;
+}
+
+export class SiteGroup {
+  readonly membership: Membership;
+  readonly links: readonly PeerLink[];
+  readonly rules: SiteRules;
+  readonly identities: IamRecords;
+  readonly sync: RecordSync;
+  private readonly stopping = new AbortController();
+  private readonly observing: Wakeup;
+  private loops: Promise<unknown> = Promise.resolve();
+  private readonly nextLogMs = new Map<string, number>();
+
+  /** `adopt` is called with every list of sites that a peer shows. */
+  constructor(
+    private readonly deps: SiteDeps,
+    readonly stored: StoredMembership,
+    readonly own: Site,
+    private readonly adopt: (membership: Membership) => Promise<void>,
+  ) {
+    const { iam, envelope, replicator } = deps;
+    const { objects, transport } = replicator.deps;
+    const { clock } = objects;
+    const { signal } = this.stopping;
+    this.membership = stored.membership;
+    const peers = this.membership.sites.filter(({ id }) => id !== own.id);
+    this.links = peers.map((site) => ({
+      site,
+      client: new PeerClient(endpointOf(own, site), { transport, clock, envelope, signal }),
+      wakeup: new Wakeup(clock, signal),
+      hasNews: true,
+      isOnline: null,
+      lastOnlineMs: null,
+      lastEqualMs: clock.nowMs(),
+      digests: null,
+      failures: 0,
+      resends: RESENDS,
+    }));
+    this.rules = new SiteRules(own, peers, stored.sinceMs);
+    this.observing = new Wakeup(clock, signal);
+    this.identities = new IamRecords(iam);
+    const buckets = new BucketRecords({
+      objects,
+      dropTombstones: (bucket) =>
+        removeTombstonesOf(bucket, { ...replicator.deps, book: { rules: () => bucket.replication } }),
+      keptBucket: async (bucket) => {
+        replicator.deps.log.warn("bucket kept for all sites", { bucket: bucket.name, message: "it is not empty here" });
+        const id = objects.rng.uuid();
+        for (const peer of peers)
+          await startResync(replicator, bucket, { arn: arnOf(peer, bucket.name), id, minAgeMs: 0 });
+      },
+    });
+    const ledger = new Ledger({ ...iam.options, clock }, own.token);
+    this.sync = new RecordSync(ledger, [this.identities, buckets], own.id, clock);
+  }
+
+  start(): void {
+    const peers = this.links.map((link) => this.repeat(link.wakeup, link.site.name, () => this.compare(link)));
+    this.loops = Promise.all([this.repeat(this.observing, this.own.name, () => this.maintain()), ...peers]);
+  }
+
+  /** Aborts the requests under way, and resolves when the loops have ended. */
+  async stop(): Promise<void> {
+    this.stopping.abort(new Error("site replication stops"));
+    await this.loops;
+  }
+
+  /** Called when a bucket or an identity may have changed. */
+  changed(what: "bucket" | "identity"): void {
+    if (what === "bucket") for (const link of this.links) link.resends = RESENDS;
+    this.observing.wake();
+  }
+
+  /** Records the local changes, and tells the peers if there are any. */
+  async observe(): Promise<SyncResult> {
+    return this.announced(await this.sync.observe());
+  }
+
+  /** The response to a peer that compares. */
+  async summary(): Promise<ResponseOf<"compare">> {
+    const digests = (await this.sync.ledger.digests()).map(({ hash }) => hash);
+    return { site: this.own.id, membership: this.membership, digests };
+  }
+
+  private announced(result: SyncResult): SyncResult {
+    for (const link of result.hasNews ? this.links : []) {
+      link.hasNews = true;
+      link.wakeup.wake();
+    }
+    return result;
+  }
+
+  /** `pass` returns whether it has done all its work. If not, it is retried with backoff. */
+  private async repeat(wakeup: Wakeup, site: string, pass: () => Promise<boolean>): Promise<void> {
+    const { objects, peers } = this.deps.replicator.deps;
+    const pollMs = POLL_MS * Math.max(1, peers.place.count / 4);
+    for (let retryMs = RETRY_MS; !this.stopping.signal.aborted; ) {
+      const beganMs = objects.clock.elapsedMs();
+      const isDone = await pass().catch((error: unknown) => this.warn(site, "", error));
+      const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * (objects.clock.elapsedMs() - beganMs));
+      const waitMs = isDone === true ? pollMs * (0.75 + objects.rng.next() / 2) : retryMs;
+      retryMs = isDone === true ? RETRY_MS : Math.min(pollMs, 2 * retryMs);
+      await wakeup.wait(pauseMs, waitMs);
+    }
+  }
+
+  private async maintain(): Promise<boolean> {
+    const { errors } = await this.observe();
+    for (const [subject, error] of errors) this.warn(this.own.name, subject, error);
+    await ensureSiteKeys(this.deps.iam, this.own.id, this.stored);
+    for (const [shard, { hash, hasGarbage }] of (await this.sync.ledger.digests()).entries())
+      if (hasGarbage && this.links.every(({ digests }) => digests?.[shard] === hash)) await this.sync.prune(shard);
+    return errors.size === 0;
+  }
+
+  private async compare(link: PeerLink): Promise<boolean> {
+    const { clock } = this.deps.replicator.deps.objects;
+    const { hasNews } = link;
+    link.hasNews = false;
+    try {
+      const { site, membership, digests } = await link.client.call("compare", { hasNews });
+      if (site !== link.site.id) throw new RemoteError("BadResponse", `${link.site.endpoint} is another site`);
+      Object.assign(link, { isOnline: true, lastOnlineMs: clock.nowMs(), digests });
+      await this.adopt(membership);
+      const { errors } = this.announced(await this.sync.pull(link.client, await this.differing(digests)));
+      link.failures = errors.size;
+      for (const [subject, error] of errors) this.warn(link.site.name, subject, error);
+      if ((await this.differing(digests)).length > 0) return false;
+      link.lastEqualMs = clock.nowMs();
+      await this.resendRefused(link);
+      return true;
+    } catch (error) {
+      Object.assign(link, { hasNews: link.hasNews || hasNews, digests: null });
+      if (error instanceof RemoteError) link.isOnline = false;
+      throw error;
+    }
+  }
+
+  /** The shards in which this site has another digest. */
+  async differing(digests: readonly string[]): Promise<number[]> {
+    const own = await this.sync.ledger.digests();
+    return ALL_SHARDS.filter((shard) => own[shard]?.hash !== digests[shard]);
+  }
+
+  /** A version can overtake the setting that it needs, such as object lock. Now the peer has the same settings. */
+  private async resendRefused(link: PeerLink): Promise<void> {
+    const { replicator } = this.deps;
+    const { objects } = replicator.deps;
+    // The refusal may be recorded after the setting has arrived, so the next comparison resends too.
+    if (link.resends === 0) return;
+    link.resends--;
+    for (const { bucket: name, arn, failed } of (await replicator.status.lag(null)).targets) {
+      const bucket = failed.count > 0 && arn === arnOf(link.site, name) ? await objects.buckets.get(name) : null;
+      if (bucket !== null) await retryFailed(replicator, { bucket, prefix: "", arn, signal: this.stopping.signal });
+    }
+  }
+
+  /** Logs once a minute for each site. */
+  private warn(site: string, subject: string, error: unknown): void {
+    const { log, objects } = this.deps.replicator.deps;
+    const isRace = error instanceof SiteError && error.code === "Changed";
+    if (isRace || this.stopping.signal.aborted || objects.clock.elapsedMs() < (this.nextLogMs.get(site) ?? 0)) return;
+    this.nextLogMs.set(site, objects.clock.elapsedMs() + LOG_EVERY_MS);
+    log.warn("site replication delayed", { site, subject: subject || undefined, message: messageOf(error) });
+  }
+}

@@ -1,0 +1,68 @@
+/**
+ * Each site has a service account of root for every peer, and the peer signs its requests with it. Removing a site
+ * removes its account, so a site that has missed its own removal can neither write nor read any more.
+ */
+import type { StoredIdentity } from "../iam/documents.ts";
+import type { IamStore } from "../iam/iam-store.ts";
+import { addServiceAccount } from "../iam/service-accounts.ts";
+import { readMembership, type Site, type StoredMembership } from "./membership.ts";
+
+const PREFIX = "sherd-site-";
+const POLICY = {
+  Version: "2012-10-17",
+  Statement: [
+    { Effect: "Allow", Action: ["s3:*"], Resource: ["arn:aws:s3:::*"] },
+    { Effect: "Allow", Action: ["admin:SiteReplicationOperation"] },
+  ],
+};
+
+/** The access key with which a site signs. */
+export function accessKeyOf({ token }: Pick<Site, "token">): string {
+  return `${PREFIX}${token}`;
+}
+
+/** Whether a service account is a peer's. These are not replicated. */
+export function isSiteKey({ accessKey, name }: StoredIdentity): boolean {
+  return /^sherd-site-[0-9a-f]{8,32}$/.test(accessKey) && name === "site-replication";
+}
+
+/**
+ * Creates the accounts of the peers of the site `ownId`, and removes all other site accounts. `known` is the caller's
+ * list of sites. Throws IamError and QuorumError.
+ */
+export async function ensureSiteKeys(iam: IamStore, ownId: string, known: StoredMembership | null): Promise<void> {
+  const parent = iam.options.root.accessKey;
+  const fits = (key: StoredIdentity | undefined, site: Site): boolean =>
+    key?.accessKey === accessKeyOf(site) && key.secretKey === site.secretKey && key.parentUser === parent;
+  const planFor = (stored: StoredMembership | null) => {
+    const { service } = iam.state.identities;
+    const peers = stored?.membership.sites.filter(({ id }) => id !== ownId) ?? [];
+    const missing = peers.filter((site) => !fits(service.get(accessKeyOf(site)), site));
+    const unwanted = [...iam.state.keysOf("service", parent)].filter(
+      (key) => isSiteKey(key) && !peers.some((site) => fits(key, site)),
+    );
+    return {
+      missing,
+      stale: new Set([...unwanted, ...missing.flatMap((site) => service.get(accessKeyOf(site)) ?? [])]),
+    };
+  };
+  const first = planFor(known);
+  if (first.stale.size + first.missing.length === 0) return;
+  await iam.change(async (change) => {
+    // The caller's list may be out of date, and must not bring back the account of a removed site.
+    const { stale, missing } = planFor(await readMembership(iam.options.documents));
+    for (const { accessKey } of stale) await change.dropIdentity("service", accessKey);
+    for (const site of missing)
+      await addServiceAccount(change, {
+        parent,
+        groups: [],
+        claims: {},
+        accessKey: accessKeyOf(site),
+        secretKey: site.secretKey,
+        inlinePolicy: POLICY,
+        name: "site-replication",
+        description: `Used by the site ${site.name}`,
+        expiresNs: null,
+      });
+  });
+}

@@ -1,0 +1,198 @@
+/**
+ * SiteReplication keeps this node in step with the stored list of sites (ADR 0079). While the site belongs to a group,
+ * it runs a SiteGroup for buckets and identities, and supplies the rules by which the Replicator sends the objects.
+ */
+import type { Bucket } from "../bucket/catalog.ts";
+import { messageOf } from "../core/message-of.ts";
+import { processLocks } from "../core/process-locks.ts";
+import { QuorumError } from "../core/quorum-error.ts";
+import type { SiteFacts } from "../observe/site-families.ts";
+import type { RuleSet, RuleSource } from "../replication/rule-book.ts";
+import type { RemoteTarget } from "../replication/targets.ts";
+import { Wakeup } from "../replication/wakeup.ts";
+import { SiteError } from "./errors.ts";
+import { Ledger } from "./ledger.ts";
+import {
+  changeMembership,
+  isLater,
+  MEMBERSHIP_PATH,
+  type Membership,
+  readMembership,
+  type StoredMembership,
+} from "./membership.ts";
+import { type SiteDeps, SiteGroup } from "./site-group.ts";
+import { ensureSiteKeys } from "./site-keys.ts";
+import { isSiteArn } from "./site-rules.ts";
+
+const RETRY_MS = 5_000;
+/** Finds a change whose node died before it could announce it. */
+const RELOAD_MS = 60_000;
+
+export class SiteReplication implements RuleSource {
+  /** Null: this site belongs to no group. Undefined: the list of sites could not be read yet. */
+  private current: SiteGroup | null | undefined;
+  /** Whether versions were committed while the rules were not known. */
+  private hasUnmarked = false;
+  private isRunning = false;
+  private readonly stopping = new AbortController();
+  private readonly reloading: Wakeup;
+  private readonly locks = processLocks();
+  private background: Promise<unknown> = Promise.resolve();
+  private lastFailure = "";
+
+  constructor(readonly deps: SiteDeps) {
+    const { iam, replicator } = deps;
+    const { objects, register } = replicator.deps;
+    this.reloading = new Wakeup(objects.clock, this.stopping.signal);
+    register.listen((paths) => {
+      this.current?.sync.ledger.invalidate(paths);
+      // A failure must not hold up the register, on which every sign-in depends.
+      return paths === null || paths.includes(MEMBERSHIP_PATH) ? this.attempt(() => this.reload()) : undefined;
+    });
+    iam.changes.listen(() => this.current?.changed("identity"));
+    objects.buckets.changes.listen(() => this.current?.changed("bucket"));
+    objects.hooks.add({ requiresVersioning: () => this.current != null });
+  }
+
+  /** Reads the list of sites. Call it before requests are served. It does not throw; `start` retries. */
+  async open(): Promise<void> {
+    await this.attempt(() => this.reload());
+    this.deps.replicator.addRuleSource(this);
+  }
+
+  start(): void {
+    this.isRunning = true;
+    this.current?.start();
+    this.background = Promise.all([this.background, this.keepLoaded()]);
+  }
+
+  async stop(): Promise<void> {
+    this.isRunning = false;
+    this.stopping.abort(new Error("the server stops"));
+    await Promise.all([this.current?.stop(), this.background]);
+  }
+
+  /** Aborted when the server stops. */
+  get signal(): AbortSignal {
+    return this.stopping.signal;
+  }
+
+  /** Null if this site belongs to no group. Throws QuorumError while that is not known. */
+  get group(): SiteGroup | null {
+    if (this.current === undefined)
+      throw new QuorumError("ReadQuorum", `the list of replicated sites cannot be read: ${this.lastFailure}`);
+    return this.current;
+  }
+
+  /** Throws SiteError if this site belongs to no group. */
+  demandGroup(): SiteGroup {
+    const { group } = this;
+    if (group === null) throw new SiteError("NotMember", "Site replication is not enabled on this site.");
+    return group;
+  }
+
+  rulesOf(bucket: Bucket): RuleSet | null {
+    if (this.current === undefined) this.hasUnmarked = true;
+    return this.current?.rules.rulesOf(bucket) ?? null;
+  }
+
+  async targetsOf(bucket: Bucket): Promise<readonly RemoteTarget[]> {
+    if (this.current === undefined) {
+      // A bucket's own rules go on, unless the backlog of a site would be discarded as that of a removed target.
+      const { targets } = await this.deps.replicator.status.lag(bucket.name);
+      if (targets.length > 0 && !targets.some(({ arn }) => isSiteArn(arn))) return [];
+    }
+    return this.group?.rules.targetsOf(bucket) ?? [];
+  }
+
+  /**
+   * Stores a list of sites unless this site has a later one. The site leaves its group if the list lacks it or has no
+   * other site. `mayJoin`: the list is also taken by a site without a group. Throws SiteError.
+   */
+  async adopt(membership: Membership, mayJoin = false): Promise<void> {
+    const { id, iam, replicator } = this.deps;
+    const known = this.current?.membership;
+    if (!mayJoin && known?.group === membership.group && !isLater(membership, known)) return;
+    const nowMs = replicator.deps.objects.clock.nowMs();
+    let leftAs: string | undefined;
+    await changeMembership(iam.options.documents, (stored) => {
+      const before = stored?.membership;
+      if (before === undefined ? !mayJoin : before.group !== membership.group)
+        throw new SiteError("NotMember", "The sites do not belong to the same group of replicated sites.");
+      if (before !== undefined && !isLater(membership, before)) return stored;
+      const isMember = membership.sites.length > 1 && membership.sites.some((site) => site.id === id);
+      leftAs = isMember ? undefined : before?.sites.find((site) => site.id === id)?.token;
+      const hasNewPeer = membership.sites.some(({ token }) => !before?.sites.some((site) => site.token === token));
+      const sinceMs = hasNewPeer ? Math.max(nowMs, (stored?.sinceMs ?? 0) + 1) : (stored?.sinceMs ?? nowMs);
+      return isMember ? { version: 1, membership, sinceMs } : null;
+    });
+    await this.reload();
+    await iam.options.register.announce([MEMBERSHIP_PATH]);
+    await ensureSiteKeys(iam, id, this.current?.stored ?? null);
+    if (leftAs !== undefined) await new Ledger(iam.options, leftAs).clear();
+  }
+
+  /** For the metrics. */
+  facts(): readonly SiteFacts[] {
+    const nowMs = this.deps.iam.options.clock.nowMs();
+    return (this.current?.links ?? []).map(({ site, isOnline, lastEqualMs, failures }) => {
+      return { name: site.name, isOnline: isOnline === true, sinceEqualMs: Math.max(0, nowMs - lastEqualMs), failures };
+    });
+  }
+
+  private async keepLoaded(): Promise<void> {
+    for (;;) {
+      await this.reloading.wait(RETRY_MS, this.lastFailure === "" ? RELOAD_MS : RETRY_MS);
+      if (this.stopping.signal.aborted) return;
+      await this.attempt(async () => {
+        await this.reload();
+        await this.repair();
+      });
+    }
+  }
+
+  /** Makes up for what a crash or a lost quorum has left undone. */
+  private async repair(): Promise<void> {
+    const { iam, id } = this.deps;
+    if (this.current === null) {
+      if (iam.isLoaded) await ensureSiteKeys(iam, id, null);
+    } else if (this.hasUnmarked) {
+      // A later time starts a backfill, which finds the versions without marks.
+      const { documents, register, clock } = iam.options;
+      await changeMembership(documents, (s) => s && { ...s, sinceMs: Math.max(clock.nowMs(), s.sinceMs + 1) });
+      await this.reload();
+      await register.announce([MEMBERSHIP_PATH]);
+    }
+    this.hasUnmarked = false;
+  }
+
+  /** Logs the first failure of a series, and has `keepLoaded` retry. */
+  private async attempt(work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+      this.lastFailure = "";
+    } catch (error) {
+      const message = messageOf(error);
+      if (this.lastFailure === "") this.deps.iam.options.log.warn("cannot read the list of sites", { message });
+      this.lastFailure = message;
+      this.reloading.wake();
+    }
+  }
+
+  private async reload(): Promise<void> {
+    using _ = await this.locks.acquire(MEMBERSHIP_PATH);
+    const stored = await readMembership(this.deps.iam.options.documents);
+    if (this.current !== undefined && Bun.deepEquals(stored, this.current?.stored ?? null)) return;
+    this.use(stored);
+  }
+
+  private use(stored: StoredMembership | null): void {
+    const own = stored?.membership.sites.find(({ id }) => id === this.deps.id);
+    // Not awaited: one of its loops may be the caller.
+    this.background = Promise.all([this.background, this.current?.stop()]);
+    this.current =
+      stored === null || own === undefined ? null : new SiteGroup(this.deps, stored, own, (seen) => this.adopt(seen));
+    if (this.isRunning) this.current?.start();
+    this.deps.replicator.rulesChanged(null);
+  }
+}

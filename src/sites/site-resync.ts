@@ -1,0 +1,60 @@
+/** A resync of a site is a resync of every bucket towards it, under one id. */
+import type { Bucket } from "../bucket/catalog.ts";
+import { forEachLimit } from "../core/map-limit.ts";
+import { messageOf } from "../core/message-of.ts";
+import { changeScans, scansPath } from "../replication/backfill-state.ts";
+import { type ResyncStatus, resyncStatus, startResync } from "../replication/resync.ts";
+import { SiteError } from "./errors.ts";
+import type { SiteReplication } from "./site-replication.ts";
+import { arnOf } from "./site-rules.ts";
+
+const BUCKETS_AT_ONCE = 8;
+
+/** Bucket -> why it has failed. */
+export type BucketFailures = ReadonlyMap<string, string>;
+
+/** Sends all versions to the peer again, unless it has them. Throws SiteError. */
+export function startSiteResync(sites: SiteReplication, peerId: string, id: string): Promise<BucketFailures> {
+  return forEachBucket(sites, peerId, async (bucket, arn) => {
+    await startResync(sites.deps.replicator, bucket, { arn, id, minAgeMs: 0 });
+  });
+}
+
+/** Stops queueing versions. Those that are queued already are still sent. Throws SiteError. */
+export function cancelSiteResync(sites: SiteReplication, peerId: string): Promise<BucketFailures> {
+  const { objects, register } = sites.deps.replicator.deps;
+  return forEachBucket(sites, peerId, async (bucket, arn) => {
+    await changeScans(objects.store, bucket, (scans) =>
+      scans.filter((scan) => scan.arn !== arn || scan.kind !== "resync"),
+    );
+    await register.announce([scansPath(bucket.name)]);
+  });
+}
+
+/** The last resync of each bucket that has one towards the peer. Throws SiteError. */
+export async function siteResyncStatus(
+  sites: SiteReplication,
+  peerId: string,
+): Promise<{ readonly buckets: ReadonlyMap<string, ResyncStatus>; readonly failures: BucketFailures }> {
+  const buckets = new Map<string, ResyncStatus>();
+  const failures = await forEachBucket(sites, peerId, async (bucket, arn) => {
+    const status = (await resyncStatus(sites.deps.replicator, bucket)).find((one) => one.arn === arn);
+    if (status !== undefined) buckets.set(bucket.name, status);
+  });
+  return { buckets, failures };
+}
+
+async function forEachBucket(
+  sites: SiteReplication,
+  peerId: string,
+  work: (bucket: Bucket, arn: string) => Promise<void>,
+): Promise<BucketFailures> {
+  const peer = sites.demandGroup().links.find(({ site }) => site.id === peerId)?.site;
+  if (peer === undefined) throw new SiteError("Invalid", `No other site has the deployment id ${peerId}.`);
+  const failures = new Map<string, string>();
+  await forEachLimit(sites.deps.replicator.deps.objects.buckets.list(), BUCKETS_AT_ONCE, async ({ name, settings }) => {
+    if (settings === null) failures.set(name, "its settings cannot be read");
+    else await work(settings, arnOf(peer, name)).catch((error: unknown) => failures.set(name, messageOf(error)));
+  });
+  return failures;
+}

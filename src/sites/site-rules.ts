@@ -1,0 +1,70 @@
+/** SiteRules derives replication rules and targets from the list of sites: every bucket goes to every peer. */
+import type { Bucket } from "../bucket/catalog.ts";
+import type { ReplicationRule } from "../bucket/replication-rules.ts";
+import { Generations } from "../core/generations.ts";
+import type { RemoteEndpoint } from "../remote/client.ts";
+import type { RuleSet } from "../replication/rule-book.ts";
+import type { RemoteTarget } from "../replication/targets.ts";
+import type { Site } from "./membership.ts";
+import { accessKeyOf } from "./site-keys.ts";
+
+const ARN_PREFIX = "arn:minio:replication::site-";
+const CACHED_BUCKETS = 4096;
+
+/** The ARN under which a bucket's versions are queued for a site. */
+export function arnOf({ token }: Site, bucket: string): string {
+  return `${ARN_PREFIX}${token}:${bucket}`;
+}
+
+/** Whether an ARN names a site, also a former one. */
+export function isSiteArn(arn: string): boolean {
+  return arn.startsWith(ARN_PREFIX);
+}
+
+/** How `own` reaches `peer`. */
+export function endpointOf(own: Site, peer: Site): RemoteEndpoint {
+  const credentials = { accessKey: accessKeyOf(own), secretKey: own.secretKey, sessionToken: "" };
+  return { origin: peer.endpoint, region: peer.region, credentials };
+}
+
+export class SiteRules {
+  private readonly rules = new Generations<RuleSet>(CACHED_BUCKETS);
+
+  constructor(
+    private readonly own: Site,
+    private readonly peers: readonly Site[],
+    private readonly sinceMs: number,
+  ) {}
+
+  rulesOf({ name }: Bucket): RuleSet {
+    const known = this.rules.get(name);
+    if (known !== undefined) return known;
+    const ruleFor = (peer: Site): ReplicationRule => ({
+      id: `site-${peer.name}`,
+      isEnabled: true,
+      priority: 0,
+      arn: arnOf(peer, name),
+      prefix: "",
+      tags: [],
+      deleteMarkers: true,
+      purges: true,
+      existingObjects: true,
+      replicaChanges: true,
+    });
+    const rules = { rules: this.peers.map(ruleFor), sinceNs: BigInt(this.sinceMs) * 1_000_000n };
+    this.rules.set(name, rules);
+    return rules;
+  }
+
+  targetsOf({ name }: Bucket): readonly RemoteTarget[] {
+    return this.peers.map((peer) => ({
+      arn: arnOf(peer, name),
+      endpoint: endpointOf(this.own, peer),
+      bucket: name,
+      bytesPerSecond: peer.bytesPerSecond,
+      storageClass: "",
+      kind: "sherd",
+      allowsReadThrough: true,
+    }));
+  }
+}

@@ -1,0 +1,92 @@
+#!/usr/bin/env bash
+# Site replication through the real mc: add, info, status, update, resync, rm, and the refusal of a real MinIO.
+# It needs mc and minio on the PATH, or in MC and MINIO. SHERD_BIN names an executable to test instead of the sources.
+set -euo pipefail
+repo=$(cd "$(dirname "$0")/../.." && pwd)
+MC=${MC:-mc} MINIO=${MINIO:-minio}
+for tool in "$MC" "$MINIO"; do command -v "$tool" >/dev/null || { echo "sites: $tool is missing" >&2 && exit 1; }; done
+if [ -n "${SHERD_BIN:-}" ]; then sherd=("$SHERD_BIN"); else sherd=("$repo/.tools/bin/bun" "$repo/src/main.ts"); fi
+work=$(mktemp -d) pids=()
+trap 'kill -CONT "${pids[@]}"; kill "${pids[@]}"; wait; rm -rf "$work"' EXIT
+
+mc() { command "$MC" --config-dir "$work/mc" --no-color "$@"; }
+
+# The site "two" has TLS, with a certificate of its own that the others must trust.
+mkdir -p "$work"/{one,two,old}/certs/CAs "$work/mc/certs/CAs"
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=two \
+  -addext subjectAltName=IP:127.0.0.1 -keyout "$work/two/certs/private.key" -out "$work/two/certs/public.crt" 2>/dev/null
+for trusting in one two mc; do cp "$work/two/certs/public.crt" "$work/$trusting/certs/CAs/"; done
+
+# start NAME SCHEME COMMAND...: a server on a free port, and its alias.
+start() {
+  local name=$1 scheme=$2 port
+  shift 2
+  port=$("$repo/.tools/bin/bun" -e 'const s = Bun.serve({ port: 0, fetch: () => new Response() }); console.write(`${s.port}`); s.stop()')
+  MINIO_CI_CD=1 MINIO_BROWSER=off MINIO_ROOT_USER=root-$name MINIO_ROOT_PASSWORD=secret-of-$name \
+    "$@" server --certs-dir "$work/$name/certs" --address "127.0.0.1:$port" "$work/$name/d{1...4}" >"$work/$name.log" 2>&1 &
+  pids+=($!)
+  shows "successfully" mc alias set "$name" "$scheme://127.0.0.1:$port" "root-$name" "secret-of-$name"
+}
+
+# shows PATTERN COMMAND...: repeats the command until its output matches.
+shows() {
+  local pattern=$1 output
+  shift
+  for _ in $(seq 60); do
+    output=$("$@" 2>&1) || true
+    if grep -Eq -- "$pattern" <<<"$output"; then
+      [ -z "${VERBOSE:-}" ] || echo "$output"
+      echo "ok: ${*:1:4} shows $pattern"
+      return
+    fi
+    sleep 0.5
+  done
+  echo "FAILED: $* does not show $pattern: $output" >&2
+  exit 1
+}
+
+start one http "${sherd[@]}"
+start two https "${sherd[@]}"
+start old http "$MINIO"
+shows "not enabled" mc admin replicate info one
+shows "old is a MinIO server" mc admin replicate add one old
+shows "cannot be a site of a MinIO deployment" mc admin replicate add old one
+
+mc mb one/photos
+echo before | mc pipe one/photos/a
+mc admin user add one alice alice-secret
+mc admin group add one staff alice
+mc admin policy attach one readwrite --group staff
+shows "replicate to each other" mc admin replicate add one two
+shows "replicate to each other" mc admin replicate add two one
+shows "one +\|" mc admin replicate info two
+shows "1/1 Buckets in sync" mc admin replicate status one
+shows "1/1 Users in sync" mc admin replicate status two
+shows "before" mc cat two/photos/a
+mc anonymous set download two/photos
+shows "download" mc anonymous get one/photos
+shows "Policy" mc admin replicate status one --bucket photos
+shows "Info" mc admin replicate status one --user alice
+
+id=$(mc admin replicate info one --json | grep -o '"name":"two","deploymentID":"[^"]*' | sed 's/.*"//')
+shows "was updated" mc admin replicate update one --deployment-id "$id" --bucket-bandwidth 200M
+shows "200 MB" mc admin replicate info two
+shows "always asynchronous" mc admin replicate update one --deployment-id "$id" --mode sync
+shows "resync started" mc admin replicate resync start one two
+# mc shows the progress only on a terminal.
+shows "Versions: +1" timeout 20 script -qec "$MC --config-dir $work/mc admin replicate resync status one two" /dev/null
+shows "canceled" mc admin replicate resync cancel one two
+
+mc mb two/gone
+echo x | mc pipe two/gone/x
+shows "2/2 Buckets in sync" mc admin replicate status one
+mc rb --force one/gone
+shows "1/1 Buckets in sync" mc admin replicate status two
+
+kill -STOP "${pids[1]}"
+shows "0/1 Buckets in sync" mc admin replicate status one
+kill -CONT "${pids[1]}"
+shows "removed successfully" mc admin replicate rm one two --force
+shows "not enabled" mc admin replicate info two
+shows "before" mc cat two/photos/a
+! grep -E "secret-of|ERROR" "$work/one.log" "$work/two.log"

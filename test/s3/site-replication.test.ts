@@ -1,0 +1,204 @@
+/** Site replication between three servers with different root credentials, through the admin API that mc uses. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { AdminClient } from "./admin-client.ts";
+import { type Answer, enableVersioning, md5Header, type Options, type S3Server, startServer, texts } from "./server.ts";
+
+const POLICY = {
+  Version: "2012-10-17",
+  Statement: [{ Effect: "Allow", Action: ["s3:*", "admin:*"], Resource: ["arn:aws:s3:::*"] }],
+};
+const LOCKED = { headers: { "x-amz-bucket-object-lock-enabled": "true" } };
+
+/** A server behind a link that can be cut. The other sites know only the link's address. */
+class Site {
+  isCut = false;
+  readonly root: AdminClient;
+  private readonly link: Bun.Server<undefined>;
+
+  constructor(
+    readonly name: string,
+    readonly server: S3Server,
+  ) {
+    this.root = new AdminClient(server, `root-${name}`, `secret-of-${name}`);
+    this.link = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: (request) => this.forward(request) });
+  }
+
+  static async start(name: string): Promise<Site> {
+    const root = { SHERD_ROOT_USER: `root-${name}`, SHERD_ROOT_PASSWORD: `secret-of-${name}` };
+    return new Site(name, await startServer({ ...root, SHERD_PROMETHEUS_AUTH_TYPE: "public" }));
+  }
+
+  get address(): object {
+    const { user: accessKey, secret: secretKey } = this.root.keys;
+    return { name: this.name, endpoints: this.link.url.origin, accessKey, secretKey };
+  }
+
+  private async forward(request: Request): Promise<Response> {
+    if (this.isCut) return new Response(null, { status: 502 });
+    const url = request.url.replace(`:${this.link.port}`, `:${this.server.port}`);
+    const body = request.body === null ? null : await request.bytes();
+    return await fetch(url, { method: request.method, headers: request.headers, body });
+  }
+
+  s3(method: string, path: string, options?: Options): Promise<Answer> {
+    return this.root.s3(method, path, options);
+  }
+  /** Answers from this site's own data. */
+  async text(path: string): Promise<string> {
+    return (await this.s3("GET", path, { headers: { "x-minio-source-proxy-request": "false" } })).text;
+  }
+  add(...sites: readonly Site[]) {
+    return this.root.call("PUT", "site-replication/add", { sealed: sites.map(({ address }) => address) });
+  }
+  async status() {
+    return (await this.root.call("GET", "site-replication/status")).json;
+  }
+  addUser(name: string, secretKey = "user-secret") {
+    return this.root.call("PUT", "add-user", { query: `accessKey=${name}`, sealed: { secretKey, status: "enabled" } });
+  }
+  async stop(): Promise<void> {
+    await this.server.stop();
+    await this.link.stop(true);
+  }
+}
+
+/** Polls; each request takes its time. The test's timeout ends it. */
+async function until(holds: () => Promise<boolean>): Promise<void> {
+  while (!(await holds())) await Bun.sleep(20);
+}
+const inSync = (site: Site): Promise<void> => until(async () => (await site.status()).InSync === true);
+
+let [a, b, c] = [] as unknown as [Site, Site, Site];
+beforeAll(async () => {
+  [a, b, c] = await Promise.all([Site.start("a"), Site.start("b"), Site.start("c")]);
+});
+afterAll(() => Promise.all([a, b, c].map((site) => site.stop())));
+
+test("sites that cannot be joined are refused with the reason, and nothing changes", async () => {
+  const minio = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: () => new Response("", { headers: { server: "MinIO" } }),
+  });
+  const reason = async (other: object): Promise<string> =>
+    (await a.root.call("PUT", "site-replication/add", { sealed: [a.address, { ...b.address, ...other }] })).json
+      .Message;
+  expect(await reason({ endpoints: minio.url.origin })).toContain("b is a MinIO server");
+  await minio.stop(true);
+  expect(await reason({ secretKey: "wrong-secret" })).toContain("SignatureDoesNotMatch");
+  await Promise.all([a.s3("PUT", "/old"), b.s3("PUT", "/other")]);
+  expect(await reason({})).toContain("Both a and b have buckets");
+  await b.s3("DELETE", "/other");
+  expect((await a.root.call("GET", "site-replication/info")).json).toEqual({ enabled: false });
+});
+
+test("joining copies buckets, old objects, users and root's access keys", async () => {
+  await a.s3("PUT", "/old/k", { body: "before" });
+  await a.addUser("alice");
+  await a.root.call("PUT", "add-canned-policy", { query: "name=all", plain: POLICY });
+  await a.root.call("PUT", "set-user-or-group-policy", { query: "policyName=all&userOrGroup=alice&isGroup=false" });
+  await a.root.call("PUT", "add-service-account", { sealed: { accessKey: "roots-key", secretKey: "roots-secret" } });
+  expect((await a.add(a, b, c)).json.success).toBe(true);
+  await inSync(a);
+  for (const site of [b, c]) {
+    expect(await site.text("/old/k")).toBe("before");
+    expect((await new AdminClient(site.server, "alice", "user-secret").s3("GET", "/old/k")).status).toBe(200);
+    expect((await new AdminClient(site.server, "roots-key", "roots-secret").s3("GET", "/old/k")).status).toBe(200);
+  }
+  expect(await c.status()).toMatchObject({
+    MaxBuckets: 1,
+    MaxUsers: 2,
+    MaxPolicies: 1,
+    BucketStats: {},
+    UserStats: {},
+  });
+});
+
+test("a new bucket has versioning at once and keeps it, and arrives with its settings and objects", async () => {
+  await b.s3("PUT", "/locked", LOCKED);
+  const held = await b.s3("PUT", "/locked/k", { body: "held", headers: { "x-amz-object-lock-legal-hold": "ON" } });
+  await b.s3("PUT", "/new");
+  expect((await b.s3("PUT", "/new/k", { body: "x" })).headers.has("x-amz-version-id")).toBe(true);
+  await expect(enableVersioning({ ...b.server, call: (...args) => b.s3(...args) }, "new", "Suspended")).rejects.toThrow(
+    "InvalidBucketState",
+  );
+  const cors =
+    "<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>";
+  await b.s3("PUT", "/new", { query: "cors", body: cors, headers: md5Header(cors) });
+  await inSync(b);
+  const { headers } = await c.s3("HEAD", "/locked/k");
+  expect([headers.get("x-amz-version-id"), headers.get("x-amz-object-lock-legal-hold")]).toEqual([
+    held.headers.get("x-amz-version-id"),
+    "ON",
+  ]);
+  expect(texts((await a.s3("GET", "/new", { query: "cors" })).text, "AllowedOrigin")).toEqual(["*"]);
+});
+
+test("a session works on every site, and ends everywhere with its user", async () => {
+  const form = { "content-type": "application/x-www-form-urlencoded" };
+  const keys = { user: "alice", secret: "user-secret", region: "us-east-1", service: "sts" };
+  const { text } = await b.server.call("POST", "/", {
+    keys,
+    headers: form,
+    body: "Action=AssumeRole&Version=2011-06-15",
+  });
+  const [key, secret, token] = ["AccessKeyId", "SecretAccessKey", "SessionToken"].map(
+    (name) => texts(text, name)[0] as string,
+  );
+  const read = async (site: Site) =>
+    (await new AdminClient(site.server, key, secret, token).s3("GET", "/old/k")).status;
+  await inSync(b);
+  expect([await read(a), await read(c)]).toEqual([200, 200]);
+
+  const alice = new AdminClient(a.server, "alice", "user-secret");
+  expect((await alice.call("POST", "site-replication/sherd/values", { sealed: { subjects: [] } })).status).toBe(403);
+  expect((await alice.call("PUT", "site-replication/add", { sealed: [] })).status).toBe(403);
+
+  await c.root.call("DELETE", "remove-user", { query: "accessKey=alice" });
+  await inSync(c);
+  expect([await read(a), await read(b)]).toEqual([403, 403]);
+});
+
+test("a partition is never called in sync; afterwards all converge, and a bucket in use comes back", async () => {
+  await a.s3("PUT", "/contested");
+  await a.s3("PUT", "/unused");
+  await inSync(a);
+  for (const site of [a, b, c]) site.isCut = true;
+  await Promise.all([
+    a.s3("DELETE", "/contested"),
+    a.s3("DELETE", "/unused"),
+    b.s3("PUT", "/contested/k", { body: "kept" }),
+  ]);
+  await a.addUser("bob", "first-secret");
+  const status = await a.status();
+  expect([status.InSync, Object.keys(status.BucketStats).sort()]).toEqual([false, ["locked", "new", "old"]]);
+  await c.addUser("bob", "second-secret");
+  await b.server.restart();
+  for (const site of [a, b, c]) site.isCut = false;
+  await inSync(a);
+  for (const site of [a, b, c]) {
+    expect([await site.text("/contested/k"), (await site.s3("HEAD", "/unused")).status]).toEqual(["kept", 404]);
+    expect((await new AdminClient(site.server, "bob", "second-secret").s3("GET", "/old/k")).code).toBe("AccessDenied");
+  }
+});
+
+test("a user with the name of another site's root is not applied there, and shows in status and metrics", async () => {
+  await a.addUser("root-b");
+  const metrics = async () => (await b.server.call("GET", "/minio/v2/metrics/node", { anonymous: true })).text;
+  await until(async () => /^sherd_site_metadata_failures\{.*site="a".*\} 1$/m.test(await metrics()));
+  expect(Object.keys((await a.status()).UserStats)).toEqual(["root-b"]);
+  await a.root.call("DELETE", "remove-user", { query: "accessKey=root-b" });
+});
+
+test("a site that is removed while it is offline loses its access, and keeps its data", async () => {
+  c.isCut = true;
+  expect((await a.root.call("PUT", "site-replication/remove", { plain: { sites: ["c"] } })).json.status).toBe(
+    "Partial",
+  );
+  c.isCut = false;
+  expect((await b.root.call("GET", "site-replication/info")).json.sites.length).toBe(2);
+  expect((await c.status()).Errors).toEqual({ a: expect.stringContaining("403"), b: expect.stringContaining("403") });
+  await c.root.call("PUT", "site-replication/remove", { plain: { all: true } });
+  expect([(await c.status()).Enabled, await c.text("/old/k")]).toEqual([false, "before"]);
+  await inSync(a);
+});
