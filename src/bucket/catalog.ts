@@ -515,6 +515,6 @@ function documentBytes({ metadata }: Bucket): number {
   return [...Object.values(metadata.documents), ...metadata.own.values()].reduce((sum, one) => sum + one.length, 0);
 }
 
-function documentPath(bucket: string): string {
+export function documentPath(bucket: string): string {
   return `buckets/${bucket}/.metadata.bin`;
 }

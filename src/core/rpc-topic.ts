@@ -55,7 +55,8 @@ export function encodeMessage(value: unknown): Uint8Array {
   return PACKR.pack(value);
 }
 
-function decodeMessage<T>(bytes: Uint8Array, schema: z.ZodType<T>): T | null {
+/** Null: the bytes are no such value. */
+export function decodeMessage<T>(bytes: Uint8Array, schema: z.ZodType<T>): T | null {
   try {
     // msgpackr allocates arrays by their declared length, and its extensions can build cycles and regular expressions.
     new MsgpackReader(bytes).skipPlain();

@@ -70,6 +70,11 @@ export function documentName(path: string): DocumentName | null {
   return policy === null ? null : { type: "policy", name: policy };
 }
 
+/** True if no document can lie below the path. The name of a mapping may go on after ".json": it may contain slashes. */
+export function isLeafPath(path: string): boolean {
+  return (documentName(path)?.type ?? "mapping") !== "mapping";
+}
+
 /** Names of LDAP, and those that certificates, plugins and OpenID get. */
 const PROVIDER_NAME = /=|^(?:tls|custom|openid|jwt)[:/]/;
 const PROVIDER_CLAIMS = ["sub", "iss", "roleArn", "ldapUser"];

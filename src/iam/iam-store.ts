@@ -34,6 +34,7 @@ import {
   IAM_FOLDER,
   IamState,
   identityPath,
+  isLeafPath,
   policyPath,
 } from "./iam-state.ts";
 import type { Account, FoundIdentity, Identities } from "./principal.ts";
@@ -226,7 +227,12 @@ export class IamStore implements Identities, IamWriter {
       await pace.pause(); // drives that respond from memory would never yield to the event loop
       const name = documentName(path);
       if (name === null || this.stopped) return;
-      const bytes = await this.options.documents.read(path);
+      const bytes = await this.options.documents.read(path).catch((error: unknown) => {
+        // Temporary keys come and go all the time, and one that is left out takes nobody else's rights along.
+        if (error instanceof QuorumError && !this.loaded && name.type === "identity" && name.kind === "sts")
+          return null;
+        throw error;
+      });
       // A corrupt group or mapping throws, and its previous state is kept.
       if (bytes === null || name.type === "identity") state.drop(name);
       if (bytes !== null) this.take(state, name, { path, bytes });
@@ -236,8 +242,7 @@ export class IamStore implements Identities, IamWriter {
   private async readAll(): Promise<IamState> {
     const state = new IamState();
     const { documents } = this.options;
-    // The name of a mapping may go on after ".json", because it may contain slashes.
-    const paths = await documents.list(IAM_FOLDER, (path) => (documentName(path)?.type ?? "mapping") !== "mapping");
+    const paths = await documents.list(IAM_FOLDER, isLeafPath);
     if (!paths.includes(FORMAT_PATH)) await this.markFormat();
     await this.readInto(state, paths);
     await this.dateBarePolicies(state);
@@ -258,7 +263,10 @@ export class IamStore implements Identities, IamWriter {
   private async dateBarePolicies(state: IamState): Promise<void> {
     for (const [name, policy] of state.policies) {
       if (policy.createdNs !== GO_ZERO_TIME || isCanned(name, policy.document)) continue;
-      const writtenNs = await this.options.documents.writtenNs(policyPath(name));
+      const writtenNs = await this.options.documents.writtenNs(policyPath(name)).catch((error: unknown) => {
+        if (error instanceof QuorumError) return null; // the policy came from the standby snapshot
+        throw error;
+      });
       if (writtenNs !== null) state.setPolicy(name, { ...policy, createdNs: writtenNs, updatedNs: writtenNs });
     }
   }

@@ -37,6 +37,7 @@ import { metricSources } from "./metric-sources.ts";
 import { openIdentities } from "./open-identities.ts";
 import { openReplication } from "./open-replication.ts";
 import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-store.ts";
+import { startStandby } from "./start-standby.ts";
 import { hasTiers, startTakeoverNotice } from "./takeover/takeover-notice.ts";
 
 const HEADER_BYTES_MAX = 64 * 1024;
@@ -126,6 +127,7 @@ export async function startServer(
   });
   const store = await openStore(options, endpoints, runtime, { codec, native }, peerNodes);
   returns.listen(() => store.returns.emit());
+  const standby = startStandby(store, { clock, log });
   const objects = await objectContext(options, store, kms, { ...runtime, work });
   await makeInitialBuckets(objects, options.initialBuckets, log);
   const { pools, register } = store;
@@ -165,6 +167,7 @@ export async function startServer(
       watch?.stop();
       await Promise.all([identities.iam.stop(), objects.buckets.stop(), notice.stop(), replication.stop()]);
       await maintenance.stop();
+      await standby.stop();
       work.stop();
       await store.close();
       peerNodes?.cluster.stop();

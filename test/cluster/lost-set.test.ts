@@ -55,9 +55,6 @@ test.each([1, 5])("objects of the healthy set are served while the set of drive 
     await using server = await ServerProcess.start({ cwd, ...TWO_SETS });
     expect(await listedBuckets(server.client)).toEqual(BUCKETS);
     moveDrives("d", "away");
-    // The cached settings are read again by the first request after they have expired.
-    while ((await server.until(({ event }) => event === "bucket settings cannot be read", 100)) === null)
-      expect((await server.client.put(`/${orphan}/${key}`, "content")).status).toBe(200);
     for (const bucket of BUCKETS) {
       expect((await server.client.put(`/${bucket}/${key}`, "content")).status).toBe(200);
       expect(await (await fetch(`${server.url}/${bucket}/${key}`)).text()).toBe("content");
@@ -65,10 +62,18 @@ test.each([1, 5])("objects of the healthy set are served while the set of drive 
     expect((await server.client.get(`/${BUCKETS[0]}/${lostKey}`)).status).toBe(503);
     expect(await listedBuckets(server.client)).toEqual(BUCKETS);
   }
+  {
+    await using server = await ServerProcess.start({ cwd, ...TWO_SETS });
+    expect((await server.client.put(`/${orphan}/${key}`, "content")).status).toBe(200);
+    expect(await (await fetch(`${server.url}/${orphan}/${key}`)).text()).toBe("content");
+    expect(await server.stop()).toBe(0);
+  }
+  for (const standby of new Bun.Glob("d?/.minio.sys/config/*standby*").scanSync({ cwd, dot: true, onlyFiles: false }))
+    rmSync(join(cwd, standby), { recursive: true });
   await using server = await ServerProcess.start({ cwd, ...TWO_SETS });
   expect(await listedBuckets(server.client)).toEqual(BUCKETS);
   for (const bucket of BUCKETS) expect((await server.client.get(`/${bucket}/${key}`)).text).toBe("content");
-  // Nobody knows the policy, the versioning and the object lock of this bucket now.
+  // Without the standby snapshot, nobody knows the policy, the versioning and the object lock of this bucket now.
   expect((await fetch(`${server.url}/${orphan}/${key}`)).status).toBe(503);
   expect((await server.client.put(`/${orphan}/${key}`, "other")).status).toBe(503);
   expect((await server.client.delete(`/${orphan}/${key}`, "versionId=null")).status).toBe(503);

@@ -12,6 +12,7 @@
  * Every pool has its own copies, which are never moved. The same rule holds one level up: a change is written to more
  * than half of the pools and a node reads at least half, so a pool that is offline does not lock users out.
  */
+import { Emitter } from "../../core/emitter.ts";
 import { messageOf } from "../../core/message-of.ts";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import type { Log } from "../../observe/log.ts";
@@ -53,6 +54,14 @@ export interface RegisterPool {
   isUsed(): boolean;
 }
 
+/** The register at one time. */
+export interface History {
+  /** For each copy that could be read, how many changes it has recorded. */
+  readonly positions: Readonly<Record<string, number>>;
+  /** The documents that have changed since earlier positions. Null: any may have. */
+  since(positions: History["positions"]): readonly string[] | null;
+}
+
 export interface RegisterOptions {
   readonly pools: readonly RegisterPool[];
   readonly peers: Peers;
@@ -92,6 +101,9 @@ interface Visit {
 }
 
 export class ChangeRegister {
+  /** Emits when this node has recorded changes. */
+  readonly announced = new Emitter();
+  private readonly histories = new SharedRuns(() => this.readHistory());
   private readonly readers: ChangeReader[] = [];
   private readonly copies: readonly Copy[];
   private goodUntilMs = 0;
@@ -168,7 +180,8 @@ export class ChangeRegister {
    * been revoked, so the response to the client must wait for `awaitRevocations`.
    */
   async announce(paths: Iterable<string>, revokes = false): Promise<void> {
-    if (this.isAlone) return;
+    // A single node records its changes only for the standby snapshot, which needs several sets.
+    if (this.isAlone && this.usedCopies.length < 2) return;
     const changed = [...paths];
     if (changed.length === 0) return;
     // More than PATHS_MAX changes make every node read all documents again, so the rest need not be remembered.
@@ -178,6 +191,7 @@ export class ChangeRegister {
     const written = [...visits.keys()].filter((i) => visits[i]?.added !== null);
     const failure = visits.find(({ added }) => added === null)?.error;
     if (written.length === 0) throw failure;
+    this.announced.emit();
     const notedMs = this.options.clock.elapsedMs();
     // A peer that does not respond finds the change at its next poll, if a majority of the copies has it.
     const request = Buffer.from(visits.map(({ copy }) => nameOf(copy)).join("\n"));
@@ -216,6 +230,25 @@ export class ChangeRegister {
     this.goodUntilMs = beganMs + LEASE_MS;
     this.isLogged = false;
     return { visits, takenIn: visits.flatMap(({ copy, found }) => (found === null ? [] : [copy])) };
+  }
+
+  /** Reads the register. The result covers every change that was acknowledged before the call. Throws QuorumError. */
+  history(): Promise<History> {
+    return this.histories.join();
+  }
+
+  private async readHistory(): Promise<History> {
+    const visits = await Promise.all(this.usedCopies.map((copy) => this.visit({ ...copy, unnoted: new Set() })));
+    if (!hasQuorum(visits, ({ found }) => found !== null, isHalf))
+      throw visits.find(({ found }) => found === null)?.error;
+    const read = visits.flatMap(({ copy, found }) => (found === null ? [] : [[nameOf(copy), found] as const]));
+    return {
+      positions: Object.fromEntries(read.map(([name, { count }]) => [name, count])),
+      since(positions) {
+        const missed = read.map(([name, found]) => missedIn(found, positions[name] ?? 0));
+        return missed.includes(null) ? null : missed.flatMap((paths) => paths ?? []);
+      },
+    };
   }
 
   private get usedCopies(): readonly Copy[] {

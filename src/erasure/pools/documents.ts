@@ -37,6 +37,20 @@ interface DocumentHost extends Pick<Store, "openVersion" | "readVersion" | "stag
   setsOf(key: ObjectPath): readonly ErasureSet[];
 }
 
+/** Stands in for documents whose drives are offline. Undefined: it cannot tell. */
+export interface DocumentFallback {
+  read(path: string): Promise<Uint8Array | null | undefined>;
+  list(prefix: string): Promise<readonly string[] | undefined>;
+}
+
+/** Returns what `fallback` knows if the error is a lost read quorum. Otherwise throws the error. */
+export async function fallBack<T>(error: unknown, fallback: () => Promise<T | undefined> | undefined): Promise<T> {
+  const isOffline = error instanceof QuorumError && error.code === "ReadQuorum" && !isOfDamage(error);
+  const found = isOffline ? await fallback() : undefined;
+  if (found === undefined) throw error;
+  return found;
+}
+
 interface Found {
   /** Null: there is no content. */
   readonly bytes: Uint8Array | null;

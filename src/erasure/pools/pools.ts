@@ -76,7 +76,7 @@ import { hasLargeMeta, inlineFits } from "../write/inline-data.ts";
 import { madeRedundant, StagedShards } from "../write/staged-shards.ts";
 import { addParity } from "./add-parity.ts";
 import { bucketDirectoryTime, listBucketDirectories } from "./bucket-directories.ts";
-import { Documents } from "./documents.ts";
+import { type DocumentFallback, Documents, fallBack } from "./documents.ts";
 import { isAsked, KnownLayout, type PoolState } from "./layout.ts";
 import { removePlainly } from "./plain-removal.ts";
 import { PoolChooser } from "./pool-choice.ts";
@@ -118,6 +118,7 @@ export class Pools implements Store {
   hasSeveralPools = false;
   readonly chooser: PoolChooser;
   private readonly documents = new Documents(this);
+  private fallback: DocumentFallback | null = null;
   readonly uploads: Uploads;
   /** The pools that are not drained. */
   private asked: readonly { readonly sets: readonly ErasureSet[]; readonly chooser: SetChooser }[] = [];
@@ -261,8 +262,11 @@ export class Pools implements Store {
 
   // ---- system objects: documents.ts
 
+  useFallback(fallback: DocumentFallback): void {
+    this.fallback = fallback;
+  }
   readDocument(path: string): Promise<Uint8Array | null> {
-    return this.documents.read(path);
+    return this.documents.read(path).catch((error: unknown) => fallBack(error, () => this.fallback?.read(path)));
   }
   hasStrayCopy(path: string): Promise<boolean> {
     return whenDecided(this, null, () => this.documents.hasStrayCopy(path));
@@ -280,7 +284,8 @@ export class Pools implements Store {
     return this.documents.change(path, change);
   }
   listDocuments(prefix: string, isLeaf?: (path: string) => boolean): Promise<readonly string[]> {
-    return this.tracked(whenDecided(this, null, () => this.documents.list(prefix, isLeaf)));
+    const listing = this.tracked(whenDecided(this, null, () => this.documents.list(prefix, isLeaf)));
+    return listing.catch((error: unknown) => fallBack(error, () => this.fallback?.list(prefix)));
   }
 
   // ---- versions

@@ -37,15 +37,19 @@ export class IdentityCluster {
 
 export async function identityCluster(): Promise<IdentityCluster> {
   const all = await SimulatedCluster.start(codec, 1, FOUR);
-  const iam = all.nodes.map(({ number, clock }) => {
-    const rng = seededRng(number);
-    const envelope = new PasswordEnvelope(codec, rng);
-    const seal = new ConfigSeal({ codec, rng, kms: null, envelope, rootUser: "root", rootPassword: ROOT.secretKey });
-    const { pools, register } = all.store(number);
-    const log = createLog({ json: true, quiet: true, clock, write: () => undefined });
-    const documents = new ConfigDocuments(pools, seal);
-    return new IamStore({ documents, register, root: ROOT, clock, rng, log, roles: new Map() });
-  });
+  const iam = all.nodes.map(({ number }) => iamOf(all, number));
   for (const one of iam) await all.time.finish(one.start());
   return new IdentityCluster(all, iam);
+}
+
+/** A new IamStore of a node, not yet started. */
+export function iamOf(all: SimulatedCluster, number: number): IamStore {
+  const { clock } = all.node(number);
+  const rng = seededRng(number);
+  const envelope = new PasswordEnvelope(codec, rng);
+  const seal = new ConfigSeal({ codec, rng, kms: null, envelope, rootUser: "root", rootPassword: ROOT.secretKey });
+  const { pools, register } = all.store(number);
+  const log = createLog({ json: true, quiet: true, clock, write: () => undefined });
+  const documents = new ConfigDocuments(pools, seal);
+  return new IamStore({ documents, register, root: ROOT, clock, rng, log, roles: new Map() });
 }
