@@ -70,7 +70,7 @@ export function documentName(path: string): DocumentName | null {
   return policy === null ? null : { type: "policy", name: policy };
 }
 
-/** True if no document can lie below the path. The name of a mapping may go on after ".json": it may contain slashes. */
+/** True if no document can lie below the path. The name of a mapping may contain ".json/". */
 export function isLeafPath(path: string): boolean {
   return (documentName(path)?.type ?? "mapping") !== "mapping";
 }

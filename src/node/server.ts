@@ -166,8 +166,7 @@ export async function startServer(
       const finished = await http.stop(options.drainTimeoutMs);
       watch?.stop();
       await Promise.all([identities.iam.stop(), objects.buckets.stop(), notice.stop(), replication.stop()]);
-      await maintenance.stop();
-      await standby.stop();
+      await Promise.all([maintenance.stop(), standby.stop()]);
       work.stop();
       await store.close();
       peerNodes?.cluster.stop();

@@ -72,10 +72,10 @@ function* decide(by: Coordinator, doubt: State, fence: Stamp): Steps<Stamp | "op
     return "open";
   }
   // Drives that lack the version are no holders to help from: the writer may have taken its removal back.
-  const isHeld = promised.includes("taken") || world.plant === "help-without-holder";
-  const mayFinish = !isCommitted && isHeld && holders >= doubtCopies(world, doubt);
+  const sources = world.plant === "help-without-holder" ? [doubt] : takers;
+  const mayFinish = !isCommitted && holders >= doubtCopies(world, doubt);
   if (mayFinish && (holders >= half(answers.length) || isNewestOfAllPools(by, fence, doubt.stamp))) {
-    const able = without.filter((position) => takers.some((holder) => mayRollForward(by, answers[position], holder)));
+    const able = without.filter((position) => sources.some((holder) => mayRollForward(by, answers[position], holder)));
     const changeFor = (position: number): Change | null =>
       derivedChange(by, doubt, (answers[position] as Fenced).state);
     isCommitted = yield* rollForward(by, { fence, stamp: doubt.stamp, able, wanted: quorum - holders, changeFor });

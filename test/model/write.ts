@@ -90,7 +90,8 @@ function* broadcast(
     `commit ${stamp}`,
     (position) => {
       const condition = conditions[position] ?? null;
-      const terms = condition && { stamp, settles, fastQuorum: plan.fastQuorum, ...condition };
+      const fastQuorum = plan.fastQuorum > plan.quorum ? plan.fastQuorum : 0;
+      const terms = condition && { stamp, settles, fastQuorum, ...condition };
       return terms && ((drive) => drive.commit(plan.changeAt(stamp, position), terms));
     },
     (some) => count(some.map(voteOf), isDone) >= plan.fastQuorum,

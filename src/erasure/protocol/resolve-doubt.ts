@@ -159,8 +159,7 @@ async function rollForward(set: ErasureSet, completion: RollForward, votes: Vote
   const { key, fence, answers, doubt } = completion;
   const { holders, quorum, takers, without } = votes;
   if (holders < doubtCopies(doubt, set.size, set.dataShards)) return false;
-  // Drives that lack a version count as holders of its removal, even after its writer has rolled that back.
-  if (takers.length === 0) return false;
+  // Only takers are sources: drives that lack a version count for its removal even after its writer rolled that back.
   const isAble = (response: DriveOutcome<FenceResponse> | undefined): boolean =>
     response?.ok === true && takers.some((holder) => mayRollForward(response.value.state, holder));
   const able = without.filter((position) => isAble(answers[position]));

@@ -104,7 +104,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: help without a holder",
     file: RESOLVE,
-    find: "  if (takers.length === 0) return false;\n  const isAble = (response: DriveOutcome<FenceResponse> | undefined): boolean =>\n    response?.ok === true && takers.some(",
+    find: "  const isAble = (response: DriveOutcome<FenceResponse> | undefined): boolean =>\n    response?.ok === true && takers.some(",
     replace:
       "  const isAble = (response: DriveOutcome<FenceResponse> | undefined): boolean =>\n    response?.ok === true && [doubt].some(",
     by: REMOVALS,
