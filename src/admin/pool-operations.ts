@@ -120,6 +120,8 @@ function poolNamed(call: AdminCall, name: string): Pool {
 function poolStatusOf({ context }: AdminCall, facts: PoolMoveFacts): Record<string, unknown> {
   const { index, argument, changedMs, totalBytes, freeBytes, drain } = facts;
   const started = entryOf(context.pools.layout.current, context.pools.options.pools[index] as Pool)?.drain;
+  // Other programs may fill the same file systems, and `mc` shows no progress until the pool is emptier than it was.
+  const freedTo = drain?.outcome === "running" ? (started?.startFreeBytes ?? 0) + drain.bytes : 0;
   const isCanceled = drain?.outcome === "canceled";
   return {
     id: index,
@@ -129,7 +131,7 @@ function poolStatusOf({ context }: AdminCall, facts: PoolMoveFacts): Record<stri
       startTime: timeText(drain === null || isCanceled ? null : drain.startedMs),
       startSize: started?.startFreeBytes ?? 0,
       totalSize: totalBytes,
-      currentSize: freeBytes,
+      currentSize: Math.min(totalBytes, Math.max(freeBytes, freedTo)),
       complete: drain?.outcome === "complete",
       failed: drain?.isStuck === true,
       canceled: isCanceled,

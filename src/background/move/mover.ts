@@ -234,6 +234,7 @@ export class MoveJob implements Job {
 
   end({ status }: Pass): void {
     const { poolIndex: pool, setIndex: set, clock } = this.set;
+    if (this.moveId !== status.id) return;
     const record = this.recordOf(status);
     if (this.uploadCount > 0 && record.uploads === 0)
       this.deps.log.info("a drain waits for uploads", {

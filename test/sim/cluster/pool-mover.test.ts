@@ -1,0 +1,188 @@
+/** The mover as a job: drains and rebalances from the order to the end, in bad states too. */
+import { expect, test } from "bun:test";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { good } from "../../../src/core/fan-out.ts";
+import { bodyOf } from "../../../src/erasure/move/copy-version.ts";
+import type { Pool } from "../../../src/erasure/pools/pool-layout.ts";
+import { readKey } from "../../../src/erasure/protocol/read-version.ts";
+import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import type { VersionChange } from "../../../src/erasure/store.ts";
+import { present } from "../../../src/core/assert.ts";
+import { Errno } from "../../../src/sys/disk.ts";
+import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { FREE_VERSION_KEY, TRANSITION_STATUS_KEY } from "../../../src/storage/xl-meta/xl-meta-header.ts";
+import { NO_SIGNAL, putBytes } from "../simulated-store.ts";
+import { drain } from "./movers.ts";
+import { type ClusterShape, SimulatedCluster } from "./simulated-cluster.ts";
+
+const codec = loadCodec();
+const ALLOWED = (): void => undefined;
+const MIB = 1024 * 1024;
+const ID = "11111111-1111-4111-8111-111111111111";
+
+class Lab {
+  private constructor(readonly all: SimulatedCluster) {}
+
+  /** Keys that are written before `spread` lie in pool 0. */
+  static async start(shape: Partial<ClusterShape> = {}): Promise<Lab> {
+    const usual = { nodes: 1, drivesEach: 8, pools: 2, parity: 2, inlineBytesMax: 4096, hasCare: true };
+    const lab = new Lab(await SimulatedCluster.start(codec, 1, { ...usual, scanIntervalMs: 3_600_000, ...shape }));
+    lab.pools.chooser.choose = (sets) => Promise.resolve(sets[0] as ErasureSet);
+    return lab;
+  }
+  spread(): void {
+    Reflect.deleteProperty(this.pools.chooser, "choose");
+  }
+
+  get pools() {
+    return this.all.store(1).pools;
+  }
+  pool(index: number): Pool {
+    return this.pools.options.pools[index] as Pool;
+  }
+  moves(node = 1) {
+    return present(this.all.node(node).process?.maintenance, "a running node").moves;
+  }
+  do<T>(work: Promise<T>): Promise<T> {
+    return this.all.time.finish(work);
+  }
+  async fill(count: number, sizeBytes: number): Promise<void> {
+    for (let i = 0; i < count; i++) await this.do(putBytes(this.pools, `k${i}`, Buffer.alloc(sizeBytes, `${i}`)));
+    this.spread();
+  }
+  async states(node = 1): Promise<string> {
+    return (await this.do(this.moves(node).status())).map(({ state }) => state).join();
+  }
+  async until(states: string, node = 1): Promise<void> {
+    for (let i = 0; i < 100 && (await this.states(node)) !== states; i++) await this.all.time.pass(1_000);
+    expect(await this.states(node)).toBe(states);
+  }
+  /** Replaces calls of the drives of a pool, as node 1 sees them. */
+  wrap(pool: number, calls: (drive: Drive) => Partial<Drive>): void {
+    for (const { drives } of this.pool(pool).sets)
+      for (const [i, drive] of drives.entries()) {
+        const own = calls(drive as Drive);
+        const get = (target: Drive, name: keyof Drive): unknown => {
+          const found: unknown = name in own ? own[name] : target[name];
+          return typeof found === "function" ? found.bind(target) : found;
+        };
+        (drives as Drive[])[i] = new Proxy(drive as Drive, { get });
+      }
+  }
+  /** Each drive has `totalBytes`, of which every key of the bucket takes a GiB. */
+  measure(pool: number, totalGib: number): void {
+    this.wrap(pool, (drive) => ({
+      async space() {
+        const keys = await drive.readDirectory("bucket", "");
+        const [totalBytes, usedBytes] = [totalGib * 1024 * MIB, (keys.ok ? keys.value.length : 0) * 1024 * MIB];
+        return good({ totalBytes, usedBytes, freeBytes: totalBytes - usedBytes, freeInodes: 1e6, totalInodes: 1e6 });
+      },
+    }));
+  }
+}
+
+test("tiered, free and purged versions move as metadata, and two pools drain at once", async () => {
+  const lab = await Lab.start({ drivesEach: 12, pools: 3 });
+  const commit = (key: string, change: VersionChange) =>
+    lab.do(lab.pools.commit({ bucket: "bucket", key, reads: "latest", signal: NO_SIGNAL, decide: () => change }));
+  const entry = (name: string, value: string) => new Map([[name, Buffer.from(value)]]);
+  const purged = entry("x-minio-internal-purgestatus", "arn:minio:replication::1:dst=PENDING;");
+  for (const key of ["tiered", "purged"]) await lab.do(putBytes(lab.pools, key, Buffer.alloc(50_000), ID));
+  await commit("tiered", { kind: "patch", versionId: ID, metaSys: entry(TRANSITION_STATUS_KEY, "complete") });
+  await commit("purged", { kind: "patch", versionId: ID, metaSys: purged });
+  await commit("tombstone", { kind: "delete-marker", versionId: ID, metaSys: purged });
+  await commit("free", { kind: "delete-marker", versionId: ID, metaSys: entry(FREE_VERSION_KEY, "") });
+  lab.wrap(0, () => ({ local: null, readFrames: () => Promise.reject(new Error("there are no data to read")) }));
+  const bodiesIn = async (pool: number): Promise<unknown[]> => {
+    const set = lab.pool(pool).sets[0] as ErasureSet;
+    const bodies = ["tiered", "purged", "tombstone", "free"].map(async (path) => {
+      const reading = await readKey(set, { bucket: "bucket", path }, true);
+      return reading.merged.versions.map((merged) => {
+        const body = bodyOf({ set, reading, merged });
+        const metaSys = body.type === 3 ? [] : [...body.metaSys].filter(([name]) => !name.includes("sherd-"));
+        return { ...body, metaSys: metaSys.sort(), flags: merged.header.flags };
+      });
+    });
+    return (await lab.do(Promise.all(bodies))).flat();
+  };
+  const before = await bodiesIn(0);
+  expect(before).toHaveLength(4);
+  lab.spread();
+  for (const pool of [0, 1]) await lab.do(drain(lab.all.store(1), lab.pool(pool), `drain-${pool}`));
+  await lab.until("drained,drained,open");
+  expect(await bodiesIn(2)).toEqual(before);
+  expect(await lab.do(lab.pools.listBuckets())).toEqual([{ name: "bucket" }]);
+});
+
+test("a key that cannot be read is named and retried, and does not stop the rest", async () => {
+  const lab = await Lab.start();
+  await lab.fill(6, 50_000);
+  const mend = [1, 3, 5].map((drive) =>
+    lab.all.node(1).disk.fail({ prefix: `/n1d${drive}/bucket/k2`, effect: Errno.EACCES }),
+  );
+  await lab.do(drain(lab.all.store(1), lab.pool(0), "drain"));
+  await lab.all.time.pass(150_000);
+  const [first] = await lab.do(lab.moves().status());
+  expect(first).toMatchObject({
+    state: "draining",
+    drain: { isStuck: true, failures: [{ bucket: "bucket", key: "k2" }] },
+  });
+  expect(first?.drain?.bytes).toBeGreaterThanOrEqual(5 * 50_000);
+  for (const lift of mend) lift();
+  await lab.until("drained,open");
+});
+
+test("a drain is refused with the figures if the other pools lack room", async () => {
+  const lab = await Lab.start();
+  await lab.fill(4, 100);
+  lab.measure(0, 10);
+  lab.measure(1, 3);
+  await expect(lab.do(lab.moves().drain([lab.pool(0)], ALLOWED))).rejects.toThrow(/needs 8.8 GiB.* have 6.0 GiB free/);
+  expect(await lab.states()).toBe("open,open");
+});
+
+test("the bandwidth limit holds, and a new one applies at once", async () => {
+  const lab = await Lab.start();
+  await lab.fill(20, 100_000);
+  await lab.do(lab.moves().limit(50_000, ALLOWED));
+  await lab.do(drain(lab.all.store(1), lab.pool(0), "drain"));
+  await lab.all.time.pass(20_000);
+  expect((await lab.do(lab.moves().status()))[0]?.drain?.bytes).toBeWithin(700_000, 1_100_000);
+  await lab.do(lab.moves().limit(0, ALLOWED));
+  await lab.all.time.pass(5_000);
+  expect(await lab.states()).toBe("drained,open");
+});
+
+test("a rebalance gives until the pool is level, can be stopped, and excludes a drain", async () => {
+  const lab = await Lab.start();
+  await lab.fill(60, 1_000);
+  for (const pool of [0, 1]) lab.measure(pool, 100);
+  await lab.do(lab.moves().limit(200, ALLOWED));
+  await lab.do(lab.moves().rebalance(ALLOWED));
+  expect(await lab.states()).toBe("giving,open");
+  await expect(lab.do(lab.moves().drain([lab.pool(1)], ALLOWED))).rejects.toThrow("A rebalance is running");
+  await lab.do(lab.moves().stopRebalance(ALLOWED));
+  expect((await lab.do(lab.moves().status()))[0]).toMatchObject({ state: "open", rebalance: { outcome: "canceled" } });
+  await lab.do(lab.moves().rebalance(ALLOWED));
+  await lab.all.time.pass(200_000);
+  await lab.until("open,open");
+  const [giver] = await lab.do(lab.moves().status());
+  expect(giver?.rebalance?.outcome).toBe("complete");
+  expect(1 - (giver?.freeBytes ?? 0) / (giver?.totalBytes ?? 1)).toBeWithin(0.2, 0.31);
+});
+
+test("another node goes on when the mover's node dies, and a node that missed the drain finds it in pool.bin", async () => {
+  const lab = await Lab.start({ nodes: 4, drivesEach: 2 });
+  await lab.fill(12, 1_000);
+  await lab.do(lab.moves().limit(1_000, ALLOWED));
+  await lab.do(drain(lab.all.store(1), lab.pool(0), "drain"));
+  await lab.all.time.pass(5_000);
+  lab.all.node(1).freeze();
+  await lab.until("drained,open", 2);
+  // The drained pool is unplugged, so the layout document cannot be read by a node that still asks that pool.
+  for (const node of [2, 3, 4]) lab.all.node(node).disk.fail({ prefix: `/n${node}d1`, effect: Errno.EIO });
+  lab.all.node(1).thaw();
+  await lab.all.time.pass(20_000);
+  expect(lab.pools.layout.stateOf(lab.pool(0))).toBe("drained");
+  for (let i = 0; i < 12; i++) expect((await lab.do(lab.pools.readVersion("bucket", `k${i}`)))?.sizeBytes).toBe(1_000);
+});
