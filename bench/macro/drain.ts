@@ -65,7 +65,11 @@ class Bench implements AsyncDisposable {
   forAll(method: "PUT" | "GET"): Promise<void> {
     const body = method === "PUT" ? { body: this.kind.body } : {};
     const numbers = Array.from({ length: this.kind.count }, (_, i) => i);
-    return forEachLimit(numbers, 8, async (i) => void (await this.send({ method, path: `/bucket/${i % 50}/${i}`, ...body })));
+    return forEachLimit(
+      numbers,
+      8,
+      async (i) => void (await this.send({ method, path: `/bucket/${i % 50}/${i}`, ...body })),
+    );
   }
 
   private admin(method: "GET" | "POST", path: string): Promise<string> {
@@ -111,7 +115,12 @@ async function filled(bench: Bench): Promise<number> {
   await bench.start(1);
   await bench.send({ method: "PUT", path: "/bucket" });
   // The pause lets the server apply what it has only logged so far. A drain pays for that too.
-  const [cpu] = await bench.measure(() => bench.forAll("PUT").then(() => bench.forAll("GET")).then(() => Bun.sleep(1_000)));
+  const [cpu] = await bench.measure(() =>
+    bench
+      .forAll("PUT")
+      .then(() => bench.forAll("GET"))
+      .then(() => Bun.sleep(1_000)),
+  );
   await bench.start(2);
   return cpu;
 }
@@ -133,5 +142,7 @@ for (const binary of values.start)
     await bench.send({ method: "POST", path: "/minio/admin/v3/pools/bandwidth", query: `bytes=${100 * 1024 * 1024}` });
     await bench.p99(Bun.sleep(1_000)); // warm-up
     const [calm, busy] = [await bench.p99(Bun.sleep(SAMPLE_MS)), await bench.p99(bench.drain(SAMPLE_MS))];
-    console.log(`${name} clients' p99: ${calm.toFixed(1)} ms, during the drain ${busy.toFixed(1)} ms, x${(busy / calm).toFixed(2)}`);
+    console.log(
+      `${name} clients' p99: ${calm.toFixed(1)} ms, during the drain ${busy.toFixed(1)} ms, x${(busy / calm).toFixed(2)}`,
+    );
   }

@@ -108,7 +108,8 @@ test("a drain takes every kind of version and waits for an upload; then the pool
   await admin(both, "POST", "pools/bandwidth", "bytes=default"); // at one byte per second it would never end
   await both.until(({ event }) => event === "a drain waits for uploads");
   expect(await everything(both.client)).toEqual(before);
-  for (let uploads = 0; uploads === 0; ) uploads = (await json(admin(both, "GET", "pools/moves"))).pools[0].drain.uploads;
+  for (let uploads = 0; uploads === 0; )
+    uploads = (await json(admin(both, "GET", "pools/moves"))).pools[0].drain.uploads;
   expect((await pool(both, "status"))[1]).toContain('waits for 1 open upload: "bucket/upload"');
   const last = await both.client.call("PUT", "/bucket/upload", { query: `partNumber=2&${upload}`, body: "2" });
   const complete = (client: S3Client) =>

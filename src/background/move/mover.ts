@@ -85,9 +85,9 @@ export class MoveJob implements Job {
     if (id === null || status.id !== id || status.endedMs === null) return id;
     if (this.isGiving) return null;
     // While a drain waits for an upload or a drive, the set is not walked all the time.
-    const { idlePasses } = recordIn(status, id);
+    const { idlePasses, idleSinceMs } = recordIn(status, id);
     const tookMs = status.endedMs - status.startedMs;
-    const pauseMs = idlePasses === 0 ? 0 : Math.max(2 * tookMs, Math.min(PAUSE_MS_MAX, 500 * 2 ** idlePasses));
+    const pauseMs = idlePasses === 0 ? 0 : Math.max(2 * tookMs, Math.min(PAUSE_MS_MAX, (status.endedMs - idleSinceMs) / 4));
     return hasPassed(pauseMs, status.endedMs, this.set.clock.nowMs()) ? id : null;
   }
 

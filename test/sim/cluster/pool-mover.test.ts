@@ -1,16 +1,16 @@
 /** The mover as a job: drains and rebalances from the order to the end, in bad states too. */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
+import { present } from "../../../src/core/assert.ts";
 import { good } from "../../../src/core/fan-out.ts";
 import { bodyOf } from "../../../src/erasure/move/copy-version.ts";
 import type { Pool } from "../../../src/erasure/pools/pool-layout.ts";
 import { readKey } from "../../../src/erasure/protocol/read-version.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { VersionChange } from "../../../src/erasure/store.ts";
-import { present } from "../../../src/core/assert.ts";
-import { Errno } from "../../../src/sys/disk.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { FREE_VERSION_KEY, TRANSITION_STATUS_KEY } from "../../../src/storage/xl-meta/xl-meta-header.ts";
+import { Errno } from "../../../src/sys/disk.ts";
 import { NO_SIGNAL, putBytes } from "../simulated-store.ts";
 import { drain } from "./movers.ts";
 import { type ClusterShape, SimulatedCluster } from "./simulated-cluster.ts";
