@@ -4,6 +4,7 @@
  * are sent together. A malformed frame closes the connection before it reaches a drive.
  */
 
+import { assert } from "../core/assert.ts";
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
 import { MsgpackWriter } from "../core/formats/msgpack.ts";
@@ -71,6 +72,8 @@ interface Row {
 }
 const ROWS: readonly (Row | undefined)[] = Object.entries(PLAIN_CALLS).reduce<(Row | undefined)[]>(
   (rows, [key, { number, args, response }]) => {
+    // Otherwise one call would silently run in place of the other.
+    assert(rows[number] === undefined, "every drive call has a number of its own");
     const name = key as PlainCallName;
     const bytesMax = LARGE_CALLS.has(name) ? LARGE_CALL_BYTES : CALL_BYTES;
     const isMaintenance = !(name in DRIVE_CALLS);

@@ -173,7 +173,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   discardData: { number: 58, args: [changedKey, name], response: nothing },
   leftovers: { number: 72, args: [changedKey, flag], response: nullable(count) },
   sweepStaging: { number: 59, args: [nanoseconds], response: count },
-  seal: { number: 90, args: [], response: nothing },
+  seal: { number: 94, args: [], response: nothing },
   quarantine: { number: 60, args: [quarantined], response: nothing },
   quarantined: { number: 61, args: [], response: list(quarantined) },
   quarantinedIds: { number: 62, args: [], response: list(text) },
