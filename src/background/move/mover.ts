@@ -87,7 +87,8 @@ export class MoveJob implements Job {
     // While a drain waits for an upload or a drive, the set is not walked all the time.
     const { idlePasses, idleSinceMs } = recordIn(status, id);
     const tookMs = status.endedMs - status.startedMs;
-    const pauseMs = idlePasses === 0 ? 0 : Math.max(2 * tookMs, Math.min(PAUSE_MS_MAX, (status.endedMs - idleSinceMs) / 4));
+    const pauseMs =
+      idlePasses === 0 ? 0 : Math.max(2 * tookMs, Math.min(PAUSE_MS_MAX, (status.endedMs - idleSinceMs) / 4));
     return hasPassed(pauseMs, status.endedMs, this.set.clock.nowMs()) ? id : null;
   }
 

@@ -38,11 +38,11 @@ function refuseDuringRebalance({ pools }: Layout): void {
     throw new OrderError("RebalanceRunning", "A rebalance is running: wait for its end, or stop it.");
 }
 
-/** Starts to drain the pools with these ids. One that is draining already goes on. Throws OrderError. */
+/** Starts to drain the pools with these ids. Repeating the order changes nothing. Throws OrderError. */
 export function startDrain(layout: Layout, poolIds: readonly string[], { id, nowMs, sizes }: Order): Layout {
   refuseDuringRebalance(layout);
   const pools = layout.pools.map((entry): PoolEntry => {
-    if (!poolIds.includes(entry.id) || isDraining(entry)) return entry;
+    if (!poolIds.includes(entry.id) || isDraining(entry) || entry.state === "drained") return entry;
     if (entry.state !== "open" && entry.state !== "closed")
       throw new OrderError("DrainRefused", `The pool ${entry.argument} is ${entry.state}, so it cannot be drained.`);
     const { freeBytes: startFreeBytes, totalBytes } = sizes.get(entry.id) ?? NO_SIZE;
