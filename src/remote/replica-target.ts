@@ -65,8 +65,7 @@ export class ReplicaTarget {
       ...(isPlain ? {} : { ...AS_REPLICA, [SOURCE_ETAG]: replica.etag }),
     };
     try {
-      if (replica.parts !== null)
-        return this.stored(replica, await new ReplicaUpload(this, replica, options).run(headers, content));
+      if (replica.parts !== null) return this.stored(replica, await this.upload(replica, headers, content, options));
       if (!isPlain && replica.size > UNASKED_BYTES_MAX && versionId !== "null") {
         const there = await this.head(key, versionId, options.signal);
         if (bareEtag(there?.headers.get("etag")) === replica.etag) return { outcome: "present", versionId };
@@ -161,6 +160,28 @@ export class ReplicaTarget {
   /** Removes an upload that `put` has kept. Returns false if that failed. */
   abortUpload(key: string, uploadId: string): Promise<boolean> {
     return abortUpload(this, key, uploadId);
+  }
+
+  private async upload(
+    replica: Replica,
+    headers: Record<string, string>,
+    content: ReplicaContent,
+    options: PutOptions,
+  ): Promise<WholeResponse> {
+    try {
+      return await new ReplicaUpload(this, replica, options).run(headers, content);
+    } catch (error) {
+      // Servers from before 2025 know no full-object checksums of uploads. The version matters more than its checksum.
+      if (
+        !isRefusal(error, 400) ||
+        error.isRetryable ||
+        this.kind === "sherd" ||
+        replica.checksum?.type !== "FULL_OBJECT"
+      )
+        throw error;
+      const anew = { ...options, uploadId: undefined };
+      return await new ReplicaUpload(this, { ...replica, checksum: null }, anew).run(headers, content);
+    }
   }
 
   /** A server that ignores `?versionId` responds with 200 as well. Later deletes and changes would then miss. */

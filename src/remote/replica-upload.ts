@@ -31,6 +31,8 @@ export interface PutOptions {
   readonly uploadId?: string | undefined;
   /** Stores the id of a new upload. With this callback a failed upload is kept for the next attempt, else aborted. */
   readonly onUpload?: ((uploadId: string) => Promise<void>) | undefined;
+  /** Computes the base64 checksum of `parts[index]`. With a full-object checksum none is stored for parts. */
+  readonly partChecksum?: ((index: number, algorithm: string) => Promise<string>) | undefined;
 }
 
 export interface TargetBucket {
@@ -55,9 +57,10 @@ export class ReplicaUpload {
     private readonly replica: Replica,
     private readonly options: PutOptions,
   ) {
-    // MinIO takes every checksum of a replicated upload for a composite one, and then refuses to complete it.
-    const isRefused = target.kind === "minio" && replica.checksum?.type === "FULL_OBJECT";
-    this.checksum = isRefused ? null : replica.checksum;
+    // Only sherd computes the checksums of parts that come without one.
+    const hasPartChecksums =
+      options.partChecksum !== undefined || replica.parts?.every((part) => part.checksum !== null);
+    this.checksum = target.kind === "sherd" || hasPartChecksums ? replica.checksum : null;
     this.place = { bucket: target.bucket, key: replica.key, signal: options.signal };
   }
 
@@ -73,8 +76,9 @@ export class ReplicaUpload {
         isResumable = true;
       }
       await forEachLimit(parts.entries(), PARTS_AT_ONCE, async ([index, part]) => {
-        if (this.sent.get(part.number)?.size !== part.size)
-          await this.sendPart(uploadId, part, (sink) => content(index, sink));
+        if (this.sent.get(part.number)?.size === part.size) return;
+        const checksum = part.checksum ?? (await this.computedChecksum(index));
+        await this.sendPart(uploadId, { ...part, checksum }, (sink) => content(index, sink));
       });
       return await this.complete(uploadId, parts);
     } catch (error) {
@@ -132,6 +136,11 @@ export class ReplicaUpload {
     return uploadId;
   }
 
+  private async computedChecksum(index: number): Promise<string | null> {
+    if (this.checksum === null || this.target.kind === "sherd") return null;
+    return (await this.options.partChecksum?.(index, this.checksum.algorithm)) ?? null;
+  }
+
   private async sendPart(
     uploadId: string,
     part: ReplicaPart,
@@ -148,7 +157,7 @@ export class ReplicaUpload {
       },
       body: { length: part.size, writeTo },
     });
-    const checksum = headers.get(`x-amz-checksum-${algorithm?.toLowerCase()}`);
+    const checksum = part.checksum ?? headers.get(`x-amz-checksum-${algorithm?.toLowerCase()}`);
     this.sent.set(part.number, { etag: bareEtag(headers.get("etag")), size: part.size, checksum });
   }
 

@@ -2,6 +2,7 @@
  * Chooses the requests for one version, delete marker or purge. sherd and MinIO keep version ids and recognize a
  * repetition. Plain S3 assigns its own ids and orders by arrival, so the sender has to keep track of both (ADR 0081).
  */
+import { type ChecksumName, checksumAlgorithmOf, checksumToBase64, Digest } from "../codec/checksum.ts";
 import type { StoredVersion, VersionReader } from "../erasure/store.ts";
 import { SETTING_NAMES, SETTINGS, settingOf, timeOf } from "../object/context/replication-meta.ts";
 import { RemoteError } from "../remote/errors.ts";
@@ -86,7 +87,17 @@ async function sendObject(transfer: Transfer, plainId: string | undefined): Prom
     return { outcome: copied === "copied" ? "present" : "superseded" };
   }
   const content: ReplicaContent = (index, sink) => source.write(index, link.metered(sink, signal));
-  const options = putOptions(transfer, source.replica);
+  const partChecksum = async (index: number, name: string): Promise<string> => {
+    const algorithm = checksumAlgorithmOf(name as ChecksumName);
+    const digest = new Digest(objects.codec, algorithm.flag);
+    const write = (bytes: Uint8Array): Promise<void> => {
+      signal.throwIfAborted();
+      return Promise.resolve(digest.update(bytes));
+    };
+    await source.write(index, { write });
+    return checksumToBase64(digest.final()[algorithm.digest]);
+  };
+  const options = { ...putOptions(transfer, source.replica), partChecksum };
   const hasChanges = SETTING_NAMES.some((name) => settingOf(reader.version, name).timeNs !== version.modTimeNs);
   const send = (replica: Replica): Promise<PutResult> =>
     hasChanges && remote.kind !== "s3"

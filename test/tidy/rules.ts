@@ -38,7 +38,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   settings: ["core", "sys", "bucket", "iam"],
   jobs: ["core", "sys", "observe", "storage", "erasure"],
   background: ["core", "sys", "http", "observe", "storage", "erasure", "jobs", "bucket", "object"],
-  replication: ["core", "sys", "observe", "storage", "erasure", "jobs", "bucket", "object", "remote"],
+  replication: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote"],
   sites: ["core", "sys", "observe", "erasure", "bucket", "iam", "object", "remote", "replication"],
   s3: ["core", "sys", "http", "observe", "codec", "bucket", "object", "select", "iam", "replication"],
   admin: [
