@@ -17,7 +17,9 @@ import { inspectRoot, type RemoteBay } from "../../../src/storage/bay/drive-root
 import { type DriveFormat, freshFormats } from "../../../src/storage/bay/format.ts";
 import { prepareFormat, takeFormat, tmpFormat } from "../../../src/storage/bay/use-drive.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
 import type { Rng } from "../../../src/sys/rng.ts";
+import { MemoryTables } from "../memory-tables.ts";
 import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { ShardLedger } from "./shard-ledger.ts";
@@ -56,6 +58,10 @@ export interface ClusterShape {
   readonly hasKeyLocks?: boolean;
   /** As `--debug`. */
   readonly logsDebug?: boolean;
+  /** The drives have key indexes. A process that starts builds them anew. */
+  readonly hasIndex?: boolean;
+  /** For several clusters that live in one time. */
+  readonly time?: SimulatedTime;
 }
 
 /** What one process of a node has; all of it ends with the process. */
@@ -158,7 +164,15 @@ export class SimulatedNode {
       owners: null,
       allowRootDrive: true,
       commitLog: { segmentBytes: 65_536, totalBytes: 262_144, retryMs: 0 },
-      index: null,
+      index:
+        cluster.shape.hasIndex === true
+          ? {
+              tables: new MemoryTables(),
+              clock,
+              summaries: new SummaryCache(),
+              warn: (message) => log.warn("drive", { message }),
+            }
+          : null,
       others: {
         remote: (endpoint) => cluster.distantDrive(this, endpoint),
         wait: () => clock.sleep(RETRY_MS),
@@ -223,7 +237,7 @@ export class SimulatedNode {
 }
 
 export class SimulatedCluster {
-  readonly time = new SimulatedTime();
+  readonly time: SimulatedTime;
   readonly ledger = new ShardLedger();
   readonly rng: Rng;
   readonly network: SimulatedNetwork;
@@ -239,6 +253,7 @@ export class SimulatedCluster {
     readonly seed: number,
     readonly shape: ClusterShape,
   ) {
+    this.time = shape.time ?? new SimulatedTime();
     this.rng = seededRng(seed);
     this.network = new SimulatedNetwork(this.time, seededRng(seed + 1e6));
     this.nodes = Array.from({ length: shape.nodes }, (_, i) => {

@@ -1,0 +1,359 @@
+/** The sender: what is sent, how failures are handled, and what it reports. Several tests name a fault of MinIO. */
+import { expect, test } from "bun:test";
+import { createHash } from "node:crypto";
+import { listBacklog } from "../../../src/replication/backlog.ts";
+import { resyncStatus, startResync } from "../../../src/replication/resync.ts";
+import { PURGE_STATUS_KEY, STATUS_KEY } from "../../../src/storage/xl-meta/replication-status.ts";
+import { errorResponse } from "./exchange.ts";
+import { BUCKET, CREDENTIALS, type RuleOptions, type Site } from "./site.ts";
+import { FOUR_NODES, Sites, type SitesPlan } from "./sites.ts";
+
+const MIB = 1024 * 1024;
+const NEVER_ABORTED = new AbortController().signal;
+const SSE = "x-amz-server-side-encryption";
+const CUSTOMER_KEY = {
+  [`${SSE}-customer-algorithm`]: "AES256",
+  [`${SSE}-customer-key`]: Buffer.alloc(32, "k").toString("base64"),
+  [`${SSE}-customer-key-md5`]: createHash("md5").update(Buffer.alloc(32, "k")).digest("base64"),
+};
+
+async function oneWay(rule: RuleOptions | null = {}, plan: SitesPlan = {}) {
+  const sites = await Sites.start({ ...plan, rules: "none" });
+  const [a, b] = sites.all;
+  if (rule !== null) await a.replicateTo(b, rule);
+  await sites.settle();
+  return { sites, a, b, network: sites.network };
+}
+
+async function backlog(site: Site): Promise<string[]> {
+  const filter = { bucket: await site.bucket(), prefix: "", arn: "", onlyFailed: false, signal: NEVER_ABORTED };
+  const entries = await site.do(Array.fromAsync(listBacklog(site.server.replicator, filter)));
+  return entries.map(({ key, failure }) => `${key}: ${failure?.reason ?? "pending"}`);
+}
+
+async function resync(site: Site, id: string): Promise<void> {
+  await site.do(startResync(site.server.replicator, await site.bucket(), { arn: "", id, minAgeMs: 0 }));
+}
+
+test("a version is on an idle target within a second, from any node, and is sent once", async () => {
+  const { sites, a, b } = await oneWay({}, { shapes: [FOUR_NODES] });
+  await sites.time.pass(70_000); // the lanes are released
+  for (let i = 0; i < 8; i++) {
+    const id = await a.put(`k${i}`, "content");
+    await sites.time.pass(1_000);
+    expect([await a.status(`k${i}`, id), await b.status(`k${i}`, id)]).toEqual(["COMPLETED", "REPLICA"]);
+  }
+  expect(sites.writes).toHaveLength(8);
+});
+
+test("the other nodes send the keys of a dead node", async () => {
+  const { sites, a, b, network } = await oneWay({}, { shapes: [FOUR_NODES] });
+  network.cut(a, b);
+  for (let i = 0; i < 12; i++) await a.put(`k${i}`);
+  a.cluster.node(2).kill();
+  network.mendAll();
+  await sites.settle(15_000);
+  for (let i = 0; i < 12; i++) expect(await b.versions(`k${i}`)).toHaveLength(1);
+});
+
+test("the lag is exact over sets and pools, survives a crash, and drains without a scan or a read", async () => {
+  const shapes = [{ drivesEach: 8, pools: 2, sets: 2, scatters: true }];
+  const { sites, a, b, network } = await oneWay({}, { shapes });
+  await sites.time.pass(40_000); // the backfill has ended
+  network.cut(a, b);
+  const firstMs = a.clock.nowMs();
+  const ids = [];
+  for (let i = 0; i < 10; i++) ids.push(await a.put(`k${i % 7}`, "1234"));
+  await a.delete("k0", ids[0]);
+  await a.delete("k1");
+  a.cluster.node(1).kill(true);
+  await a.start(a.cluster.node(1));
+  const requests = network.sent.length;
+  await sites.time.pass(600_000);
+  const lag = await a.lag(b);
+  expect([lag.pending, lag.failed.count]).toEqual([{ count: 11, bytes: 36 }, 0]);
+  expect(Number((lag.oldestNs ?? 0n) / 1_000_000n) - firstMs).toBeWithin(0, 1_000);
+  expect(network.sent.length - requests).toBeLessThan(40);
+  expect(await backlog(a)).toEqual(await backlog(a));
+  network.mendAll();
+  for (let i = 0; i < 7; i++) await sites.converged(`k${i}`, 90_000);
+  expect(sites.log().join()).toContain("replication target offline");
+  expect(sites.log().join()).not.toContain(CREDENTIALS.secretKey);
+});
+
+test("a target that hangs gets a bounded number of requests, and holds up neither clients nor another target", async () => {
+  const { sites, a, b, network } = await oneWay({}, { aheadMs: [0, 0, 0] });
+  const c = sites.all[2] as Site;
+  await a.replicateTo(c);
+  network.middlebox = ({ to, isWrite }, deliver) =>
+    to === b.name && isWrite ? new Promise(() => undefined) : deliver();
+  const beganMs = sites.time.now;
+  for (let i = 0; i < 300; i++) await a.put(`k${i}`);
+  expect(sites.time.now - beganMs).toBeLessThan(3_000);
+  await sites.time.pass(3_000);
+  expect([network.inFlight, (await a.lag(b)).pending.count, (await a.lag(c)).pending.count]).toEqual([32, 300, 0]);
+});
+
+test("a refused version is listed with its reason, holds up no other, and can be sent again", async () => {
+  const { sites, a, b, network } = await oneWay();
+  network.middlebox = async ({ target }, deliver) => {
+    if (target.includes("refused")) return errorResponse(400, "InvalidStorageClass");
+    if (target.includes("flaky")) return errorResponse(500, "InternalError");
+    const response = await deliver();
+    const otherId = new Map([["x-amz-version-id", "another"]]);
+    return target.includes("renamed") ? { ...response, headers: otherId } : response;
+  };
+  const id = await a.put("refused");
+  for (const key of ["flaky", "renamed", "fine"]) await a.put(key);
+  await sites.time.pass(120_000);
+  expect([await a.status("refused", id), (await b.versions("fine")).length]).toEqual(["FAILED", 1]);
+  expect((await backlog(a)).sort()).toEqual([
+    "flaky: pending",
+    expect.stringMatching(/^refused: .*InvalidStorageClass/),
+    expect.stringMatching(/^renamed: .*another id/),
+  ]);
+  const attempts = (key: string): number => sites.writes.filter(({ target }) => target.includes(key)).length;
+  expect([attempts("refused"), attempts("flaky") < 10]).toEqual([1, true]);
+  network.middlebox = null;
+  expect(await a.retryFailed()).toBe(2);
+  expect(await sites.converged("refused")).toHaveLength(1);
+});
+
+test.each([
+  [403, "InvalidAccessKeyId"],
+  [403, "AccessDenied"],
+  [404, "NoSuchBucket"],
+  [503, "SlowDown"],
+])("a target that answers everything with %d %s fails no version", async (status, code) => {
+  const { sites, a, network } = await oneWay();
+  await a.put("first");
+  await sites.time.pass(5_000);
+  network.middlebox = () => Promise.resolve(errorResponse(status, code));
+  const id = await a.put("k");
+  await sites.time.pass(30_000);
+  expect(await a.status("k", id)).toBe("PENDING");
+  network.middlebox = null;
+  await sites.converged("k");
+});
+
+test("Retry-After pauses the target", async () => {
+  const { sites, a, network } = await oneWay();
+  network.middlebox = ({ isWrite }, deliver) =>
+    isWrite ? Promise.resolve(errorResponse(429, "SlowDown", { "retry-after": "20" })) : deliver();
+  await a.put("k");
+  await sites.time.pass(1_000);
+  await a.put("other");
+  await sites.time.pass(18_000);
+  expect(sites.writes).toHaveLength(1);
+});
+
+test("filters select versions, a tag can bring one in, and deletes follow their options", async () => {
+  const filter = "<And><Prefix>in/</Prefix><Tag><Key>t</Key><Value>yes</Value></Tag></And>";
+  const { sites, a, b } = await oneWay({ filter, enables: [] });
+  const tagged = await a.put("in/tagged", "", { "x-amz-tagging": "t=yes" });
+  const [outside, later] = [await a.put("out/k", "", { "x-amz-tagging": "t=yes" }), await a.put("in/later")];
+  expect([await a.status("out/k", outside), await a.status("in/later", later)]).toEqual([undefined, undefined]);
+  await a.tag("in/later", later, "yes");
+  await sites.converged("in/later");
+  await a.tag("in/later", later, "no longer");
+  await sites.converged("in/later");
+  await a.delete("in/tagged");
+  await a.delete("in/tagged", tagged);
+  await sites.settle();
+  expect([await b.versions("out/k"), (await b.versions("in/tagged")).map((one) => one.versionId)]).toEqual([
+    [],
+    [tagged],
+  ]);
+});
+
+test("existing versions are sent only if the rule says so; a resync refills an emptied target", async () => {
+  const { sites, a, b } = await oneWay(null);
+  await a.put("old", "1");
+  await a.put("old", "22");
+  await a.delete("old");
+  await sites.time.pass(10);
+  await a.replicateTo(b, { enables: ["DeleteMarkerReplication"] });
+  await sites.time.pass(40_000);
+  expect(await b.versions("old")).toEqual([]);
+  await expect(resync(a, "refused")).rejects.toThrow("existing objects");
+  await a.replicateTo(b);
+  expect(await a.isInSync()).toBe(false);
+  expect(await sites.converged("old", 5_000)).toHaveLength(3);
+
+  for (const { versionId } of await b.versions("old")) await b.delete("old", versionId);
+  await resync(a, "first");
+  expect(await sites.converged("old")).toHaveLength(3);
+  expect(await a.do(resyncStatus(a.server.replicator, await a.bucket()))).toMatchObject([
+    { id: "first", state: "Completed", sent: { count: 3, bytes: 3 } },
+  ]);
+});
+
+test("replicas are not sent on, except those that were there before the rule", async () => {
+  const { sites, a, b } = await oneWay({}, { aheadMs: [0, 0, 0] });
+  const c = sites.all[2] as Site;
+  await a.put("before");
+  await sites.settle();
+  await b.replicateTo(c);
+  await a.put("after");
+  await sites.time.pass(40_000);
+  expect([(await c.versions("before")).length, (await c.versions("after")).length]).toEqual([1, 0]);
+});
+
+test("a disabled rule keeps its backlog, and a removed target's is discarded", async () => {
+  const { sites, a, b, network } = await oneWay();
+  network.cut(a, b);
+  const id = await a.put("kept");
+  await a.delete("purged", await a.put("purged"));
+  await a.replicateTo(b, { isDisabled: true });
+  network.mendAll();
+  await sites.time.pass(60_000);
+  expect([sites.writes.length, (await a.lag(b)).pending.count]).toEqual([0, 2]);
+  await a.replicateTo(b, null);
+  await sites.settle(60_000);
+  expect([await a.status("kept", id), await a.versions("purged"), sites.writes]).toEqual([undefined, [], []]);
+});
+
+test("a bucket cannot be deleted before its purges are sent, and its tombstones do not keep it", async () => {
+  const { sites, a, b, network } = await oneWay();
+  const id = await a.put("k");
+  await sites.settle();
+  network.cut(a, b);
+  await a.delete("k", id);
+  await expect(a.call("DELETE", "")).rejects.toThrow("not replicated yet");
+  network.mendAll();
+  await sites.settle();
+  for (const site of [a, b]) expect((await site.call("DELETE", "")).status).toBe(204);
+});
+
+test("a version does not expire before it is sent", async () => {
+  const { sites, a, b, network } = await oneWay();
+  network.cut(a, b);
+  await a.put("k");
+  const rule = "<Status>Enabled</Status><Filter></Filter><Expiration><Date>2020-01-01T00:00:00Z</Date></Expiration>";
+  await a.putXml("", { lifecycle: "" }, `<LifecycleConfiguration><Rule>${rule}</Rule></LifecycleConfiguration>`);
+  expect((await a.call("HEAD", "k")).status).toBe(200);
+  network.mendAll();
+  await sites.converged("k");
+  await expect(a.call("HEAD", "k")).rejects.toMatchObject({ status: 404 });
+});
+
+test("what MinIO has left pending or failed is sent at once", async () => {
+  const { sites, a, b } = await oneWay({ enables: ["DeleteReplication"] });
+  const [failed, purged] = [await a.put("failed"), await a.put("purged")];
+  await sites.settle();
+  await b.delete("failed", failed);
+  const asMinio = (key: string, versionId: string, name: string, status: string) => {
+    const metaSys = new Map([[name, Buffer.from(`${b.arn}=${status};`)]]);
+    const request = { bucket: BUCKET, key, reads: { versionId }, signal: NEVER_ABORTED };
+    return a.do(a.server.objects.store.commit({ ...request, decide: () => ({ kind: "patch", versionId, metaSys }) }));
+  };
+  await asMinio("failed", failed, STATUS_KEY, "FAILED");
+  await asMinio("purged", purged, PURGE_STATUS_KEY, "PENDING");
+  expect([(await sites.converged("failed", 15_000)).length, await sites.converged("purged")]).toEqual([1, []]);
+});
+
+test("encrypted and compressed versions are readable at the target, and their tags follow without a key", async () => {
+  const { sites, a, b } = await oneWay();
+  const text = "compressible ".repeat(2_000);
+  const cases: Record<string, Record<string, string>> = {
+    "plain.txt": {},
+    "s3.txt": { [SSE]: "AES256" },
+    kms: { [SSE]: "aws:kms", [`${SSE}-aws-kms-key-id`]: "key", [`${SSE}-context`]: btoa('{"a":"b"}') },
+    "customer.txt": CUSTOMER_KEY,
+    "odd/../key": { "x-amz-meta-odd": "=?UTF-8?q?a=0Ab_=3D=3F?=", "x-amz-website-redirect-location": "/there" },
+  };
+  for (const [key, headers] of Object.entries(cases)) {
+    const ids = [await a.put(key, text, headers), await a.putParts(key, [Buffer.from(text)], headers)];
+    await sites.settle(10_000);
+    for (const id of ids) await a.tag(key, id, "changed");
+    await sites.settle(10_000);
+    for (const versionId of ids) {
+      const read = async (site: Site) => {
+        const request = { query: { versionId }, headers: headers === CUSTOMER_KEY ? headers : {} };
+        const response = await site.call("GET", key, request);
+        const shown = [...response.headers].filter(([name]) => !/replication-status|x-amz-id-2/.test(name));
+        return [key, response.body.toString() === text, Object.fromEntries(shown)];
+      };
+      expect(await read(b)).toEqual(await read(a));
+    }
+  }
+});
+
+test("an interrupted upload resumes with the missing parts, within the bandwidth limit", async () => {
+  const { sites, a, network } = await oneWay({ target: { bandwidthlimit: 2 * MIB } });
+  const third = (target: string): boolean => target.includes("partNumber=3");
+  network.middlebox = ({ target }, deliver) => (third(target) ? Promise.reject(new Error("reset")) : deliver());
+  const parts = [6, 6, 5].map((size) => Buffer.alloc(size * MIB, size));
+  await a.putParts("large", parts, { "x-amz-checksum-algorithm": "CRC32", "x-amz-checksum-type": "FULL_OBJECT" });
+  const beganMs = sites.time.now;
+  await sites.time.run(() => sites.writes.filter(({ target }) => target.includes("partNumber")).length === 3, 60_000);
+  expect(sites.time.now - beganMs).toBeWithin(7_500, 10_000);
+  await sites.time.pass(100);
+  a.cluster.node(1).kill();
+  network.middlebox = null;
+  await a.start(a.cluster.node(1));
+  expect(await sites.converged("large")).toHaveLength(1);
+  const numbers = sites.writes.flatMap(({ target }) => /partNumber=(\d)/.exec(target)?.[1] ?? []);
+  expect(numbers.sort()).toEqual(["1", "2", "3", "3"]);
+  const headers = { "x-amz-checksum-mode": "ENABLED" };
+  const checksums = [];
+  for (const site of sites.all)
+    checksums.push((await site.call("HEAD", "large", { headers })).headers.get("x-amz-checksum-crc32"));
+  expect(checksums).toEqual([expect.any(String), checksums[0]]);
+});
+
+test("MinIO, which removes a marker that comes twice, is asked before each attempt", async () => {
+  const { sites, a, network } = await oneWay(null);
+  network.middlebox = async ({ isWrite }, deliver) => {
+    const response = await deliver();
+    if (isWrite) throw new Error("response lost");
+    const headers = new Map([...response.headers, ["server", "MinIO"]]);
+    headers.delete("x-sherd-replication");
+    return { ...response, headers };
+  };
+  await a.replicateTo(sites.all[1]);
+  await a.delete("k");
+  expect([(await sites.converged("k")).length, sites.writes.length]).toEqual([1, 1]);
+});
+
+test("plain S3 gets versions in order, and later changes by the ids that it assigned", async () => {
+  const { sites, a, b, network } = await oneWay(null);
+  let isRefusing = true;
+  network.middlebox = async ({ target, isWrite, body }, deliver) => {
+    if (target.includes("deleteme")) return errorResponse(404, "NoSuchKey");
+    if (isWrite && isRefusing && body.toString() === "first") return errorResponse(400, "InvalidArgument");
+    const response = await deliver();
+    return { ...response, headers: new Map([...response.headers, ["server", "AmazonS3"]]) };
+  };
+  const contents = async (): Promise<string[]> => (await b.describe("k")).map((line) => line.replace(/^\S+ \S+ /, ""));
+  const expectSame = async (): Promise<void> => {
+    await sites.settle();
+    expect(await contents()).toEqual((await a.describe("k")).map((line) => line.replace(/^\S+ \S+ /, "")));
+  };
+  await a.replicateTo(b);
+  const [first, second] = [await a.put("k", "first"), await a.put("k", "second")];
+  const marker = await a.delete("k");
+  await sites.time.pass(5_000);
+  expect(await contents()).toEqual([]);
+  isRefusing = false;
+  await a.retryFailed();
+  await expectSame();
+  expect(sites.writes.filter(({ headers }) => "x-minio-source-replication-request" in headers)).toEqual([]);
+
+  await a.tag("k", first, "changed");
+  await a.hold("k", first, "ON");
+  await a.delete("k", marker);
+  await expectSame();
+  await resync(a, "changes nothing");
+  await expectSame();
+
+  await a.hold("k", first, "OFF");
+  await sites.settle();
+  await b.delete("k", (await b.versions("k"))[1]?.versionId);
+  await resync(a, "must not make the old version the latest");
+  await sites.settle();
+  expect((await b.call("GET", "k")).body.toString()).toBe("second");
+  await a.delete("k", second);
+  await sites.settle();
+  expect(await contents()).toEqual([]);
+});
