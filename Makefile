@@ -2,7 +2,7 @@
 export PATH := $(CURDIR)/.tools/bin:$(CURDIR)/node_modules/.bin:$(PATH)
 # What image and deb are for: amd64 or arm64. Each is built on both.
 ARCH ?= $(if $(filter aarch64 arm64,$(shell uname -m)),arm64,amd64)
-.PHONY: run unit test test-busy check build image deb release packages bench model model-pools sim sim-cluster sim-planted fuzz fuzz-native native crash memory memory-limit \
+.PHONY: run unit test test-busy check build image deb release packages bench model model-pools sim sim-cluster sim-sites sim-planted fuzz fuzz-native native crash memory memory-limit \
 	cluster compat differential interop s3-tests coverage ci setup reference format clean
 
 run: build ## a server on ./data{1...4}; NODES=4: four that are one store, on ports 9000 to 9003; SITES=2: two stores that replicate a bucket
@@ -51,7 +51,10 @@ sim-cluster: setup ## several nodes that all write, under every fault: SEED=n, S
 	@scripts/codec.sh && SHERD_CLUSTER_SIM=all SHERD_CLUSTER_SEED=$(SEED) SHERD_CLUSTER_SEEDS=$(SEEDS) SHERD_CLUSTER_FAULTS=$(FAULTS) \
 		SHERD_CLUSTER_LAYOUT=$(LAYOUT) SHERD_CLUSTER_TIMES=$(TIMES) SHERD_CLUSTER_MOVING=$(MOVING) scripts/test-summary.sh test/sim/cluster/cluster.test.ts
 
-sim-planted: setup ## bugs planted in the code, one by one: each must be caught within ten minutes; PLANT=name tries one, PLANT=nodes those of a cluster
+sim-sites: setup ## two and three sites that replicate to each other, under partitions and wrong clocks: SEED=n, SEEDS=n (200)
+	@scripts/codec.sh && SHERD_SITES_SEED=$(SEED) SHERD_SITES_SEEDS=$(or $(SEEDS),200) scripts/test-summary.sh test/sim/sites
+
+sim-planted: setup ## bugs planted in the code, one by one: each must be caught within ten minutes; PLANT=name tries one, PLANT=nodes those of a cluster, PLANT=sites those of replication
 	@scripts/codec.sh && PLANT='$(PLANT)' bun test/sim/planted/main.ts
 
 fuzz: setup ## SECONDS_EACH=n bounds each target, SEED=n takes another sequence

@@ -69,6 +69,11 @@ const READ_ONLY: ReadonlySet<number> = new Set([
   Op.readFrames,
   Op.encode,
   Op.digest,
+  Op.dareSeal,
+  Op.dareOpen,
+  Op.s2Decode,
+  Op.s2Check,
+  Op.s2Chunk,
   Op.rebuild,
   Op.keep,
   Op.use,
@@ -418,6 +423,11 @@ export class SimulatedDisk implements SharedDisk {
     switch (s.op) {
       case Op.encode:
       case Op.digest:
+      case Op.dareSeal:
+      case Op.dareOpen:
+      case Op.s2Decode:
+      case Op.s2Check:
+      case Op.s2Chunk:
       case Op.rebuild:
       case Op.rebuildSlots:
       case Op.verifyFrame:
@@ -464,6 +474,16 @@ export class SimulatedDisk implements SharedDisk {
       return 0;
     };
     if (op === Op.encode) return must(symbols.sherd_encode(number(0), at(1), number(2), number(3)) === 0, Errno.EINVAL);
+    if (op === Op.dareSeal || op === Op.dareOpen) {
+      const run = op === Op.dareSeal ? symbols.sherd_dare_seal : symbols.sherd_dare_open;
+      return must(run(at(0), at(1), number(2), at(3), number(4), number(5)) === 0, Errno.EBADMSG);
+    }
+    if (op === Op.s2Chunk) return Number(symbols.sherd_s2_chunk(at(0), number(1), at(2)));
+    if (op === Op.s2Check) return must(symbols.sherd_s2_check(at(0), number(1), number(2)) !== 0, Errno.EBADMSG);
+    if (op === Op.s2Decode) {
+      const bytes = Number(symbols.sherd_s2_decode(at(0), number(1), at(2), number(3), number(4)));
+      return must(bytes >= 0, Errno.EBADMSG) + bytes;
+    }
     if (op === Op.rebuildSlots)
       return must(
         symbols.sherd_rebuild_slots(number(0), at(1), number(2), number(3), number(4), 1) === 0,

@@ -4,7 +4,9 @@
  * test. The first ones are rules of the commit protocol (docs/protocol.md §3), the others of its properties
  * (docs/protocol.md §7.2) and of the commit log.
  */
+
 import { CLUSTER_PLANTS } from "./cluster-plants.ts";
+import { SITE_PLANTS } from "./site-plants.ts";
 
 export interface Plant {
   readonly name: string;
@@ -494,4 +496,5 @@ export const PLANTS: readonly Plant[] = [
     test: "half of a set cannot say",
   },
   ...CLUSTER_PLANTS,
+  ...SITE_PLANTS,
 ];

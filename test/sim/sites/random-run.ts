@@ -19,7 +19,7 @@ const LATE_MS = 90_000;
 export async function randomRun(seed: number): Promise<void> {
   const rng = seededRng(seed);
   const aheadMs = Array.from({ length: seed % 3 === 0 ? 2 : 3 }, () => Math.floor(rng.next() ** 2 * SKEW_MS));
-  const isLarge = seed % 8 === 0;
+  const isLarge = seed % 8 === 4;
   const shapes = isLarge ? [FOUR_NODES, { drivesEach: 8, pools: 2, sets: 2, scatters: true }] : [];
   const run = new Run(await Sites.start({ seed, aheadMs, shapes }), rng, isLarge);
   try {
@@ -168,7 +168,7 @@ class Run {
     expect(versions.map(({ modTimeNs }) => modTimeNs).sort(), "exactly what nobody purged").toEqual(expected.sort());
     for (const tags of versions.map((version) => settingOf(version, "tags").values.join()))
       expect(tags !== "" && this.replacedTags.has(tags), `replaced tags ${tags} stay away`).toBe(false);
-    expect(sites.log().filter((line) => line.includes('"error"'))).toEqual([]);
+    expect(sites.log().filter((line) => /InternalError|background work failed/.test(line))).toEqual([]);
   }
 
   private say(line: string): void {

@@ -3,6 +3,6 @@ import { test } from "bun:test";
 import { randomRun } from "./random-run.ts";
 
 const only = process.env["SHERD_SITES_SEED"] ?? "";
-const count = Number(process.env["SHERD_SITES_SEEDS"] || 8);
+const count = Number(process.env["SHERD_SITES_SEEDS"] || 4);
 
 test.each(only === "" ? Array.from({ length: count }, (_, i) => i + 1) : [Number(only)])("sites, seed %d", randomRun);

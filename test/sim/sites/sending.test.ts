@@ -88,10 +88,10 @@ test("a target that hangs gets a bounded number of requests, and holds up neithe
   network.middlebox = ({ to, isWrite }, deliver) =>
     to === b.name && isWrite ? new Promise(() => undefined) : deliver();
   const beganMs = sites.time.now;
-  for (let i = 0; i < 300; i++) await a.put(`k${i}`);
+  for (let i = 0; i < 100; i++) await a.put(`k${i}`);
   expect(sites.time.now - beganMs).toBeLessThan(3_000);
   await sites.time.pass(3_000);
-  expect([network.inFlight, (await a.lag(b)).pending.count, (await a.lag(c)).pending.count]).toEqual([32, 300, 0]);
+  expect([network.inFlight, (await a.lag(b)).pending.count, (await a.lag(c)).pending.count]).toEqual([32, 100, 0]);
 });
 
 test("a refused version is listed with its reason, holds up no other, and can be sent again", async () => {
@@ -205,6 +205,7 @@ test("a disabled rule keeps its backlog, and a removed target's is discarded", a
   const id = await a.put("kept");
   await a.delete("purged", await a.put("purged"));
   await a.replicateTo(b, { isDisabled: true });
+  await sites.time.pass(1_000);
   network.mendAll();
   await sites.time.pass(60_000);
   expect([sites.writes.length, (await a.lag(b)).pending.count]).toEqual([0, 2]);

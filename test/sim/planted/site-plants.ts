@@ -1,0 +1,123 @@
+/** Bugs in the rules by which sites converge, which the simulator of several sites must catch. MinIO has the last five. */
+import type { Plant } from "./plants.ts";
+
+const META = "src/object/context/replication-meta.ts";
+const RULES = "src/object/context/replica-rules.ts";
+const CHANGES = "src/object/replica/replica-changes.ts";
+const MARKING = "src/replication/marking.ts";
+
+function plant(name: string, file: string, find: string, replace: string, test: string): Plant {
+  return { name: `sites: ${name}`, file, find, replace, by: "test/sim/sites/convergence.test.ts", test };
+}
+
+export const SITE_PLANTS: readonly Plant[] = [
+  plant(
+    "COMPLETED is recorded without comparing",
+    "src/replication/delivery.ts",
+    "if (!isStillDue(version, sentVersion, arn)) return;",
+    "",
+    "while its version is being sent",
+  ),
+  plant(
+    "a put that finds its version there loses the settings",
+    "src/remote/replica-target.ts",
+    "const result = await this.put(replica, content, options);",
+    "const none = { tags: null, retention: null, legalHold: null };\n const result = await this.put({ ...replica, settings: none }, content, options);\n if (result) return result;",
+    "a late put",
+  ),
+  plant(
+    "a new version may be older than a replica",
+    "src/erasure/write/change-version.ts",
+    "return modTimeNs !== undefined && modTimeNs > above ? modTimeNs : above;",
+    "return above;",
+    "is the latest",
+  ),
+  plant("times from the future are accepted", "src/s3/call/replica.ts", "aheadNs <= AHEAD_NS_MAX", "true", "far ahead"),
+  plant(
+    "a changed setting takes the clock's time",
+    META,
+    "nowNs > timeNs ? nowNs : timeNs + 1n",
+    "nowNs",
+    "tags replace those",
+  ),
+  plant(
+    "of equal times the last arrival wins",
+    META,
+    "if (text === otherText) return one.timeNs > other.timeNs;",
+    "if (text !== undefined) return true;",
+    "with the same time",
+  ),
+  plant(
+    "retention is ordered by time alone",
+    META,
+    'name === "retention" && mode === "COMPLIANCE"',
+    "false",
+    "shorter retention",
+  ),
+  plant(
+    "a tombstone has no grace period",
+    "src/replication/queue-handlers.ts",
+    "TOMBSTONE_GRACE_NS = 3_600_000_000_000n",
+    "TOMBSTONE_GRACE_NS = 0n",
+    "a late copy",
+  ),
+  plant(
+    "a received purge is not sent on",
+    MARKING,
+    'origin === "replica" && isTombstone(change)',
+    "false",
+    "purge is sent on",
+  ),
+  plant(
+    "a repeated purge is sent on again",
+    CHANGES,
+    "held?.isPurged === true && !isNew(request, held)",
+    "false",
+    "do not echo",
+  ),
+  plant(
+    "a purge does not say when the hold ended",
+    MARKING,
+    "const holdTimeNs = timeOf(version.metaSys, SETTINGS.legalHold.timeKey);",
+    "const holdTimeNs = null;",
+    "lifting a hold",
+  ),
+  plant(
+    "a refused purge is never retried",
+    "src/replication/marks.ts",
+    "+ RETRY_FAILED_NS <= nowNs",
+    "< 0n",
+    "fails against",
+  ),
+  plant(
+    "a purge removes a newer null version",
+    CHANGES,
+    "versionId === NULL_VERSION && held.modTimeNs > modTimeNs",
+    "false",
+    "spares a newer",
+  ),
+  plant("received settings are sent on", MARKING, 'origin !== "client" ||', 'origin === "server" ||', "do not echo"),
+  plant(
+    "the last arrival of a setting wins",
+    RULES,
+    "if (!outranks(name, setting, settingOf(held, name))) continue;",
+    "",
+    "older tags",
+  ),
+  plant(
+    "the last arrival of a null version wins",
+    RULES,
+    "held.modTimeNs < modTimeNs",
+    "held.modTimeNs !== modTimeNs",
+    "two null versions",
+  ),
+  plant("a marker that comes again is removed", CHANGES, "if (isRepeated ||", "if (", "arrives twice"),
+  plant("a purge ignores locks", RULES, "return isProtected(locks, nowMs, true);", "return false;", "fails against"),
+  plant(
+    "a received purge leaves no tombstone",
+    CHANGES,
+    'if (bucket.versioning.status === "") return held',
+    "if (bucket) return held",
+    "a late copy",
+  ),
+];
