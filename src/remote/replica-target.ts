@@ -16,6 +16,7 @@ import {
   integrityHeaders,
   NO_PROXY,
   type Replica,
+  type Setting,
   SOURCE_DELETE_MARKER,
   SOURCE_ETAG,
   SOURCE_MTIME,
@@ -123,6 +124,7 @@ export class ReplicaTarget {
   async copySettings(replica: Replica, signal?: AbortSignal): Promise<"copied" | "missing"> {
     try {
       if (this.kind === "s3") await this.putSettings(replica, signal);
+      else if (this.kind === "minio") await this.copyAtMinio(replica, signal);
       else await this.copyOntoItself(replica, signal);
       return "copied";
     } catch (error) {
@@ -190,6 +192,19 @@ export class ReplicaTarget {
     if (this.kind === "s3" || versionId === version.versionId) return { outcome: "stored", versionId };
     const message = `${this.client.host} stored version ${version.versionId} under another id`;
     throw new RemoteError("BadResponse", message);
+  }
+
+  /**
+   * MinIO removes a tag set or a lock that comes with a time no later than the one it has, even if it is unchanged. So
+   * all settings are sent with the current time, and the last arrival wins there.
+   */
+  private copyAtMinio(replica: Replica, signal: AbortSignal | undefined): Promise<void> {
+    const nowNs = this.client.clock.nowNs();
+    const renewed = <T>(setting: Setting<T> | null): Setting<T> | null =>
+      setting === null || setting.timeNs > nowNs ? setting : { ...setting, timeNs: nowNs };
+    const { tags, retention, legalHold } = replica.settings;
+    const settings = { tags: renewed(tags), retention: renewed(retention), legalHold: renewed(legalHold) };
+    return this.copyOntoItself({ ...replica, settings }, signal);
   }
 
   private async copyOntoItself(replica: Replica, signal: AbortSignal | undefined): Promise<void> {

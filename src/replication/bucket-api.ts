@@ -130,8 +130,13 @@ export class BucketReplicationApi {
     const total = addTraffic(links.map(({ traffic }) => traffic));
     const rates = ({ bytesPerSecond, peakBytesPerSecond, sent }: Traffic): object => {
       const avgRate = (1000 * sent.bytes) / Math.max(1, uptimeMs);
-      const rate = { currRate: bytesPerSecond, avgRate, peakRate: peakBytesPerSecond, n: sent.count };
-      return { Total: rate };
+      const rate = {
+        currRate: bytesPerSecond,
+        avgRate,
+        peakRate: Math.max(avgRate, peakBytesPerSecond),
+        n: sent.count,
+      };
+      return { Small: rate, Total: rate }; // sizes are not told apart
     };
     return {
       nodeName: node === "" ? this.nodeName : node,
@@ -160,5 +165,5 @@ function counters({ sent, errors }: Traffic, lags: readonly TargetLag[]): object
 
 /** The backlog has no history, so its average and maximum are its current value. */
 function gauge(amount: Amount): object {
-  return { curr: amount, avg: amount, max: amount };
+  return { curr: amount, avg: amount, max: amount, peak: amount };
 }

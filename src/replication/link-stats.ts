@@ -87,13 +87,13 @@ export class LinkStats {
   }
 
   transferred(bytes: number): void {
-    this.rate.add(bytes, this.clock.elapsedMs());
+    const nowMs = this.clock.elapsedMs();
+    this.rate.add(bytes, nowMs);
+    this.peakBytesPerSecond = Math.max(this.peakBytesPerSecond, this.rate.bytesPerSecond(nowMs));
   }
 
   snapshot(active: number): Traffic {
     const nowMs = this.clock.elapsedMs();
-    const bytesPerSecond = this.rate.bytesPerSecond(nowMs);
-    this.peakBytesPerSecond = Math.max(this.peakBytesPerSecond, bytesPerSecond);
     return {
       sent: { ...this.sentTotal },
       errors: {
@@ -101,7 +101,7 @@ export class LinkStats {
         lastHour: this.errorHour.sum(nowMs),
         totals: { ...this.errorTotal },
       },
-      bytesPerSecond,
+      bytesPerSecond: this.rate.bytesPerSecond(nowMs),
       peakBytesPerSecond: this.peakBytesPerSecond,
       active,
     };

@@ -48,6 +48,11 @@ export async function checkRules(
 function unusable({ bucket, endpoint }: RemoteTarget, cause: RemoteError): ReplicationError {
   if (cause.s3Code === "NoSuchBucket")
     return new ReplicationError("NoSuchTarget", `The remote bucket ${bucket} does not exist`);
+  if (cause.s3Code === "AccessDenied")
+    return new ReplicationError(
+      "TargetDenies",
+      `The user of the remote target needs s3:GetBucketVersioning on ${bucket}`,
+    );
   const reason =
     cause.s3Code !== "" && cause.status !== 0
       ? cause.message

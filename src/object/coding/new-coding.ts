@@ -114,7 +114,7 @@ export function newCoding(ctx: ObjectContext, what: NewContent, isUpload = false
     key: what.place.key,
     contentType: what.contentType,
     sizeBytes: isUpload ? Number.MAX_SAFE_INTEGER : what.sizeBytes,
-    isEncrypted: encryption !== undefined,
+    encryption: encryption?.kind ?? null,
   });
   const metaSys = compressed ? COMPRESSED : NOTHING;
   return encryption === undefined
@@ -172,10 +172,12 @@ function shouldCompress(
     readonly key: string;
     readonly contentType: string;
     readonly sizeBytes: number;
-    readonly isEncrypted: boolean;
+    readonly encryption: Encryption["kind"] | null;
   },
 ): boolean {
-  if (rules === null || object.sizeBytes <= SIZE_MIN || (object.isEncrypted && !rules.encrypted)) return false;
+  // SSE-C replicates as ciphertext, and the protocol cannot tell the target that it is compressed.
+  if (object.encryption === "SSE-C") return false;
+  if (rules === null || object.sizeBytes <= SIZE_MIN || (object.encryption !== null && !rules.encrypted)) return false;
   const key = object.key.toLowerCase();
   const type = object.contentType.toLowerCase();
   if (NEVER_EXTENSIONS.some((e) => key.endsWith(e)) || NEVER_TYPES.some((t) => matchesType(t, type))) return false;

@@ -171,13 +171,11 @@ test("a purge spares a newer null version", async () => {
 test("of two null versions the newer one wins, whichever arrives last", async () => {
   const sites = await Sites.start();
   const [a, b] = sites.all;
-  let newer: string[] = [];
-  await sites.partitioned(async () => {
-    await a.put("folder/");
-    await sites.time.pass(100);
-    await b.put("folder/");
-    newer = await b.describe("folder/");
-  });
+  const older = await sites.holdBack(a, b, "request", () => a.put("folder/"));
+  await b.put("folder/");
+  const newer = await b.describe("folder/");
+  await sites.time.pass(5_000);
+  await older.release();
   expect(await sites.converged("folder/")).toEqual(newer);
 });
 

@@ -89,6 +89,7 @@ export class Sites {
   async partitioned(work: () => Promise<void>): Promise<void> {
     for (const from of this.all) for (const to of this.all) this.network.cut(from, to);
     await work();
+    await this.time.pass(100); // requests under way fail
     this.network.mendAll();
   }
 
