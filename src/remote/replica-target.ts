@@ -15,6 +15,7 @@ import {
   HOLD_TIME,
   integrityHeaders,
   NO_PROXY,
+  REPLICATION_REQUEST,
   type Replica,
   type Setting,
   SOURCE_DELETE_MARKER,
@@ -31,6 +32,7 @@ import { abortUpload, type PutOptions, type ReplicaContent, ReplicaUpload } from
  * the body, and the connection could break before that response is read.
  */
 const UNASKED_BYTES_MAX = 8 * 1024 * 1024;
+const SSE = "x-amz-server-side-encryption";
 
 export interface PutResult {
   /** "present": the target had the version, or a newer null version, or has purged it. */
@@ -195,24 +197,38 @@ export class ReplicaTarget {
   }
 
   /**
-   * MinIO removes a tag set or a lock that comes with a time no later than the one it has, even if it is unchanged. So
-   * all settings are sent with the current time, and the last arrival wins there.
+   * MinIO's copy rewrites an SSE-S3 or SSE-KMS version, and sometimes a multipart one, which changes its ETag. Those
+   * get their settings by the ordinary operations, if the credentials allow them.
    */
-  private copyAtMinio(replica: Replica, signal: AbortSignal | undefined): Promise<void> {
+  private async copyAtMinio(replica: Replica, signal: AbortSignal | undefined): Promise<void> {
+    if (replica.parts !== null || SSE in replica.headers)
+      try {
+        return await this.putSettings(replica, signal);
+      } catch (error) {
+        if (!isRefusal(error, 403)) throw error;
+      }
+    // MinIO removes a setting whose time is not later than the stored one, even if its value is unchanged.
     const nowNs = this.client.clock.nowNs();
     const renewed = <T>(setting: Setting<T> | null): Setting<T> | null =>
       setting === null || setting.timeNs > nowNs ? setting : { ...setting, timeNs: nowNs };
     const { tags, retention, legalHold } = replica.settings;
     const settings = { tags: renewed(tags), retention: renewed(retention), legalHold: renewed(legalHold) };
-    return this.copyOntoItself({ ...replica, settings }, signal);
+    // Without these headers the rewritten version would be stored in plaintext.
+    const encryption = Object.entries(replica.headers).filter(([name]) => name.startsWith(SSE));
+    await this.copyOntoItself({ ...replica, settings }, signal, Object.fromEntries(encryption));
   }
 
-  private async copyOntoItself(replica: Replica, signal: AbortSignal | undefined): Promise<void> {
+  private async copyOntoItself(
+    replica: Replica,
+    signal: AbortSignal | undefined,
+    more: Record<string, string> = {},
+  ): Promise<void> {
     const { key, versionId, settings } = replica;
     const headers = {
       ...(settings.retention === null
         ? {}
         : { "x-amz-object-lock-mode": "", "x-amz-object-lock-retain-until-date": "" }),
+      ...more,
       "x-amz-tagging": "",
       ...settingHeaders(settings, this.kind, this.client.clock.nowMs()),
       ...AS_REPLICA,
@@ -229,7 +245,8 @@ export class ReplicaTarget {
   private async putSettings({ key, versionId, settings }: Replica, signal: AbortSignal | undefined): Promise<void> {
     const put = async (resource: string, document: XmlContent, more: Record<string, string> = {}): Promise<void> => {
       const body = Buffer.from(writeElement(document));
-      const headers = { ...more, "content-md5": createHash("md5").update(body).digest("base64") };
+      const asPeer = this.kind === "s3" ? {} : { ...REPLICATION_REQUEST, ...NO_PROXY };
+      const headers = { ...more, ...asPeer, "content-md5": createHash("md5").update(body).digest("base64") };
       const query = { [resource]: "", versionId };
       await this.client.call({ method: "PUT", bucket: this.bucket, key, query, headers, body, signal });
     };

@@ -1,4 +1,5 @@
 /** The sender: what is sent, how failures are handled, and what it reports. Several tests name a fault of MinIO. */
+
 import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { listBacklog } from "../../../src/replication/backlog.ts";
@@ -6,6 +7,7 @@ import { resyncStatus, startResync } from "../../../src/replication/resync.ts";
 import { PURGE_STATUS_KEY, STATUS_KEY } from "../../../src/storage/xl-meta/replication-status.ts";
 import { errorResponse } from "./exchange.ts";
 import { BUCKET, CREDENTIALS, type RuleOptions, type Site } from "./site.ts";
+import type { Middlebox } from "./site-network.ts";
 import { FOUR_NODES, Sites, type SitesPlan } from "./sites.ts";
 
 const MIB = 1024 * 1024;
@@ -243,13 +245,13 @@ test("what MinIO has left pending or failed is sent at once", async () => {
   const [failed, purged] = [await a.put("failed"), await a.put("purged")];
   await sites.settle();
   await b.delete("failed", failed);
-  const asMinio = (key: string, versionId: string, name: string, status: string) => {
+  const leaveAsMinio = (key: string, versionId: string, name: string, status: string) => {
     const metaSys = new Map([[name, Buffer.from(`${b.arn}=${status};`)]]);
     const request = { bucket: BUCKET, key, reads: { versionId }, signal: NEVER_ABORTED };
     return a.do(a.server.objects.store.commit({ ...request, decide: () => ({ kind: "patch", versionId, metaSys }) }));
   };
-  await asMinio("failed", failed, STATUS_KEY, "FAILED");
-  await asMinio("purged", purged, PURGE_STATUS_KEY, "PENDING");
+  await leaveAsMinio("failed", failed, STATUS_KEY, "FAILED");
+  await leaveAsMinio("purged", purged, PURGE_STATUS_KEY, "PENDING");
   expect([(await sites.converged("failed", 15_000)).length, await sites.converged("purged")]).toEqual([1, []]);
 });
 
@@ -303,18 +305,54 @@ test("an interrupted upload resumes with the missing parts, within the bandwidth
   expect(checksums).toEqual([expect.any(String), checksums[0]]);
 });
 
+/** Makes the target look like MinIO. */
+const asMinio: Middlebox = async (_, deliver) => {
+  const response = await deliver();
+  const headers = new Map([...response.headers, ["server", "MinIO"]]);
+  headers.delete("x-sherd-replication");
+  return { ...response, headers };
+};
+
 test("MinIO, which removes a marker that comes twice, is asked before each attempt", async () => {
-  const { sites, a, network } = await oneWay(null);
-  network.middlebox = async ({ isWrite }, deliver) => {
-    const response = await deliver();
-    if (isWrite) throw new Error("response lost");
-    const headers = new Map([...response.headers, ["server", "MinIO"]]);
-    headers.delete("x-sherd-replication");
-    return { ...response, headers };
+  const { sites, a, b, network } = await oneWay(null);
+  network.middlebox = async (message, deliver) => {
+    const response = await asMinio(message, deliver);
+    if (message.isWrite) throw new Error("response lost");
+    return response;
   };
-  await a.replicateTo(sites.all[1]);
+  await a.replicateTo(b);
   await a.delete("k");
   expect([(await sites.converged("k")).length, sites.writes.length]).toEqual([1, 1]);
+});
+
+test("MinIO, which drops a retention that comes again with its old time, gets a newer time", async () => {
+  const { sites, a, b, network } = await oneWay(null);
+  network.middlebox = asMinio;
+  await a.replicateTo(b);
+  const id = await a.put("k");
+  await sites.settle();
+  await a.retain("k", id, "GOVERNANCE", 60_000);
+  await sites.settle();
+  await a.hold("k", id, "ON");
+  await sites.converged("k");
+  const times = sites.writes.flatMap(({ headers }) => headers["x-minio-source-replication-retention-timestamp"] ?? []);
+  expect(Date.parse(times[1] ?? "")).toBeGreaterThan(Date.parse(times[0] ?? ""));
+});
+
+test("MinIO, whose copy rewrites a version in plaintext, gets the tags of an encrypted one without a copy", async () => {
+  const { sites, a, b, network } = await oneWay(null);
+  network.middlebox = asMinio;
+  await a.replicateTo(b);
+  const id = await a.put("k", "secret", { [SSE]: "AES256" });
+  await sites.settle();
+  await a.tag("k", id, "first");
+  await sites.settle();
+  expect(sites.writes.at(-1)?.target).toContain("tagging");
+  network.middlebox = async (message, deliver) =>
+    message.target.includes("tagging") ? errorResponse(403, "AccessDenied") : await asMinio(message, deliver);
+  await a.tag("k", id, "without the right");
+  await sites.settle();
+  expect(sites.writes.at(-1)?.headers).toMatchObject({ [SSE]: "AES256", "x-amz-tagging-directive": "REPLACE" });
 });
 
 test("plain S3 gets versions in order, and later changes by the ids that it assigned", async () => {

@@ -1,0 +1,116 @@
+/** Replication between two buckets of a real server, and what `mc replicate` and `sherd replicate` are told about it. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { PROGRAM } from "../cluster/program.ts";
+import { AdminClient } from "./admin-client.ts";
+import { enableVersioning, KEYS, md5Header, type S3Server, startServer } from "./server.ts";
+
+const LOCKED = { headers: { "x-amz-bucket-object-lock-enabled": "true" } };
+const OPTIONS = ["DeleteMarkerReplication", "DeleteReplication", "ExistingObjectReplication"];
+
+let s3: S3Server;
+let admin: AdminClient;
+let arn: string;
+
+async function addTarget(targetbucket: string, accessKey = KEYS.user, secretKey = KEYS.secret): Promise<string> {
+  const sealed = {
+    endpoint: `127.0.0.1:${s3.port}`,
+    credentials: { accessKey, secretKey },
+    targetbucket,
+    type: "replication",
+  };
+  return (await admin.call("PUT", "set-remote-target", { query: "bucket=source", sealed })).json;
+}
+
+function addRule(target: string) {
+  const options = OPTIONS.map((name) => `<${name}><Status>Enabled</Status></${name}>`).join("");
+  const rule = `<Status>Enabled</Status><Filter></Filter><Destination><Bucket>${target}</Bucket></Destination>${options}`;
+  const body = `<ReplicationConfiguration><Rule>${rule}</Rule></ReplicationConfiguration>`;
+  return s3.call("PUT", "/source", { query: "replication", body });
+}
+
+async function json(method: string, query: string) {
+  return JSON.parse((await s3.call(method, "/source", { query })).text);
+}
+
+/** Each request waits for the key index, which paces the loop. */
+async function untilNothingIsPending() {
+  for (;;) {
+    const { currStats } = await json("GET", "replication-metrics=2");
+    if (currStats.pendingReplicationCount === 0) return currStats;
+  }
+}
+
+async function sherdReplicate(verb: string): Promise<[number, string]> {
+  const env = { ...process.env, MC_HOST_one: `http://${KEYS.user}:${KEYS.secret}@127.0.0.1:${s3.port}` };
+  const child = Bun.spawn([...PROGRAM, "replicate", verb, "one/source"], { env, stdout: "pipe" });
+  return [await child.exited, await new Response(child.stdout).text()];
+}
+
+beforeAll(async () => {
+  s3 = await startServer({ MINIO_PROMETHEUS_AUTH_TYPE: "public" });
+  admin = new AdminClient(s3);
+  for (const bucket of ["source", "replica"]) await s3.call("PUT", `/${bucket}`, LOCKED);
+});
+afterAll(() => s3.stop());
+
+test("a rule is refused if its target lacks object lock or a right, and the corrected attempt succeeds", async () => {
+  await s3.call("PUT", "/unlocked");
+  await enableVersioning(s3, "unlocked");
+  expect((await addRule(await addTarget("unlocked"))).code).toBe("ReplicationDestinationMissingLockError");
+
+  const policy = {
+    Version: "2012-10-17",
+    Statement: [{ Effect: "Allow", Action: ["s3:Get*", "s3:Put*"], Resource: "arn:aws:s3:::*" }],
+  };
+  await admin.call("PUT", "add-service-account", {
+    sealed: { accessKey: "limited", secretKey: "limited-secret", policy },
+  });
+  expect((await addRule(await addTarget("replica", "limited", "limited-secret"))).text).toContain("s3:ReplicateObject");
+
+  arn = await addTarget("replica");
+  expect((await addRule(arn)).status).toBe(200);
+  expect((await s3.call("GET", "/source", { query: "replication-check" })).status).toBe(200);
+  const listed = await admin.call("GET", "list-remote-targets", { query: "bucket=source" });
+  expect(listed.json).toMatchObject([{ arn, isOnline: true }]);
+  expect(listed.text).not.toContain(KEYS.secret);
+});
+
+test("status, backlog, metrics and commands show a refused purge, and it can be sent again", async () => {
+  const versionId = (await s3.call("PUT", "/source/k", { body: "12345" })).headers.get("x-amz-version-id");
+  expect((await untilNothingIsPending()).Stats[arn]).toMatchObject({
+    replicationCount: 1,
+    completedReplicationSize: 5,
+  });
+  const hold = (status: string) => {
+    const body = `<LegalHold><Status>${status}</Status></LegalHold>`;
+    return s3.call("PUT", "/replica/k", { query: "legal-hold", body, headers: md5Header(body) });
+  };
+  await hold("ON");
+  await s3.call("DELETE", "/source/k", { query: `versionId=${versionId}` });
+  expect(await untilNothingIsPending()).toMatchObject({ failedReplicationCount: 1, queued: { curr: { count: 1 } } });
+  const entry = { object: "k", versionId };
+  expect((await admin.call("GET", "replication/mrf", { query: "bucket=source" })).json).toMatchObject(entry);
+  const full = await admin.call("POST", "replication/diff", { query: "bucket=source" });
+  expect(full.json).toMatchObject({ ...entry, dStatus: "FAILED" });
+  const metrics = await s3.call("GET", "/minio/v2/metrics/cluster", { anonymous: true });
+  expect(metrics.text).toMatch(/^sherd_replication_failed_versions\{bucket="source".*\} 1$/m);
+  expect(await sherdReplicate("failed")).toEqual([1, expect.stringMatching(/"k", purge .*\n.*403/)]);
+
+  await hold("OFF");
+  expect(await sherdReplicate("retry")).toEqual([0, "Failed versions queued again: 1\n"]);
+  expect(await untilNothingIsPending()).toMatchObject({ failedReplicationCount: 0 });
+  expect((await s3.call("HEAD", "/replica/k")).status).toBe(404);
+});
+
+test("a resync with mc's form of older-than skips newer versions", async () => {
+  await s3.call("PUT", "/source/new", { body: "1" });
+  const query = `replication-reset&arn=${encodeURIComponent(arn)}&reset-id=first&older-than=24ns`;
+  expect(await json("PUT", query)).toMatchObject({ target: [{ arn, resetid: "first" }] });
+  let status: { resyncStatus: string };
+  do [status] = (await json("GET", "replication-reset-status")).target;
+  while (status.resyncStatus === "Ongoing");
+  expect(status).toMatchObject({ resyncStatus: "Completed", replicationCount: 0 });
+  expect((await s3.call("PUT", "/source", { query: "replication-reset&older-than=soon" })).code).toBe(
+    "InvalidArgument",
+  );
+});
