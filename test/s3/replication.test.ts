@@ -1,4 +1,4 @@
-/** Replication between two buckets of a real server, and what `mc replicate` and `sherd replicate` are told about it. */
+/** Replication between two buckets of a real server, and what operators are told about it. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { PROGRAM } from "../cluster/program.ts";
 import { AdminClient } from "./admin-client.ts";

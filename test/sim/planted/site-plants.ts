@@ -1,4 +1,4 @@
-/** Bugs in the rules by which sites converge, which the simulator of several sites must catch. MinIO has the last five. */
+/** Bugs in the rules by which sites converge, for the simulator of several sites. MinIO has the last five. */
 import type { Plant } from "./plants.ts";
 
 const META = "src/object/context/replication-meta.ts";
