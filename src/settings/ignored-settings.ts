@@ -20,7 +20,6 @@ export const TIER_CONFIG_PATH = "config/tier-config.bin";
 export const IGNORED_DOCUMENTS: ReadonlyMap<string, string> = new Map([
   [TIER_CONFIG_PATH, "remote tiers"],
   ["config/site-replication/state.json", "site replication"],
-  ["rebalance.bin", "rebalancing of pools"],
 ]);
 
 /** Keys that change durability, access or what clients see. They are named unless they have their default. */

@@ -1,5 +1,7 @@
 /** What the states of the pools mean for a takeover from MinIO and for a return to it. */
+
 import { decodeLayout } from "../../erasure/pools/layout.ts";
+import { withRebalanceStopped } from "../../erasure/pools/minio-rebalance.ts";
 import { decodePoolMeta, layoutInPoolMeta } from "../../erasure/pools/pool-meta.ts";
 
 /** Notes for `sherd plan`. `reports`: the pool.bin of every pool that has one. Throws FormatError. */
@@ -15,6 +17,12 @@ export function advisePools(reports: readonly Uint8Array[]): string[] {
     const how = decommission.isComplete ? "has decommissioned" : "began to decommission";
     return `MinIO ${how} ${argument}: it will be read and take no new objects; \`sherd pool drain\` moves what is left`;
   });
+}
+
+/** `stored`: MinIO's rebalance.bin. Throws FormatError. */
+export function adviseRebalance(stored: Uint8Array | null): string[] {
+  if (stored === null || withRebalanceStopped(stored, 0n) === stored) return [];
+  return ["MinIO is rebalancing the pools: that will stop, and `sherd pool rebalance` starts it again"];
 }
 
 /** MinIO picks among copies of equal time by the order of the pools, so it may show the old tags of a moved version. */

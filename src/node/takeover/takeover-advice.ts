@@ -2,9 +2,11 @@
  * Determines from a MinIO deployment's drives what a takeover would involve: whether it needs a KMS key, which stored
  * settings would have no effect, and what could not be read. Writes nothing, and can run while MinIO serves the drives.
  */
+
 import { decodeBucketMetadata } from "../../bucket/metadata-format.ts";
 import type { Codec } from "../../codec/native.ts";
 import { messageOf } from "../../core/message-of.ts";
+import { REBALANCE_PATH } from "../../erasure/pools/minio-rebalance.ts";
 import { awayPools, decodePoolMeta, POOL_META_PATH, type PoolStatus } from "../../erasure/pools/pool-meta.ts";
 import { type DriveFiles, peekDocument } from "../../erasure/read/peek-document.ts";
 import type { ConfigSeal } from "../../iam/config-seal.ts";
@@ -14,7 +16,7 @@ import { ObjectError } from "../../object/context/errors.ts";
 import { isBucketName } from "../../object/context/names.ts";
 import { openObjectKey } from "../../object/context/object-key.ts";
 import { IGNORED_DOCUMENTS, ignoredBucketSettings, ignoredConfiguration } from "../../settings/ignored-settings.ts";
-import { advisePools } from "./pool-advice.ts";
+import { advisePools, adviseRebalance } from "./pool-advice.ts";
 import { adviseIdentities } from "./takeover-identities.ts";
 import { type Sample, sampleOf } from "./takeover-sample.ts";
 
@@ -57,7 +59,7 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
     if (sets.flat().some((drive) => files.names(`${drive}/.minio.sys/${path}`).includes("xl.meta"))) config.push(words);
   if (config.length > 0) notes.push(`stored but not applied by sherd: ${config.join(", ")}`);
   const reports = sets.flatMap((drives) => documentOf({ ...takeover, sets: [drives] }, POOL_META_PATH) ?? []);
-  notes.push(...advisePools(reports));
+  notes.push(...advisePools(reports), ...adviseRebalance(documentOf(takeover, REBALANCE_PATH)));
   const away = awayPools(poolsOf(takeover), poolArguments);
   if (away.length > 0)
     obstacles.push(
