@@ -74,7 +74,7 @@ shows "200 MB" mc admin replicate info two
 shows "always asynchronous" mc admin replicate update one --deployment-id "$id" --mode sync
 shows "resync started" mc admin replicate resync start one two
 # mc shows the progress only on a terminal.
-shows "Versions: +1" timeout 20 script -qec "$MC --config-dir $work/mc admin replicate resync status one two" /dev/null
+shows "Completed" timeout 20 script -qec "$MC --config-dir $work/mc admin replicate resync status one two" /dev/null </dev/null
 shows "canceled" mc admin replicate resync cancel one two
 
 mc mb two/gone
