@@ -131,7 +131,7 @@ export class RecordSync {
     );
   }
 
-  /** Applies what a peer has newer in these shards. Throws if the peer or the ledger cannot be read. */
+  /** Applies what a peer has newer in these shards, in their order. Throws if the peer or the ledger cannot be read. */
   async pull(remote: RemoteRecords, shards: readonly number[]): Promise<SyncResult> {
     const result: SyncResult = { hasNews: false, errors: new Map() };
     const incoming: Incoming[] = [];
@@ -157,9 +157,15 @@ export class RecordSync {
 
   /** `batch` is of one shard and one source. */
   private async apply(remote: RemoteRecords, batch: readonly Incoming[], result: SyncResult): Promise<void> {
-    const sent = new Map(batch.map(({ subject, theirs }) => [subject, theirs]));
+    const first = batch[0]?.subject ?? "";
+    // Another node may have applied them since they were listed.
+    const own = await this.ledger.shard(shardOf(first));
+    const left = batch.filter(
+      ({ subject, theirs }) => this.newer(subject, own.get(subject) ?? NO_STATE, theirs).size > 0,
+    );
+    if (left.length === 0) return;
+    const sent = new Map(left.map(({ subject, theirs }) => [subject, theirs]));
     const subjects = [...sent.keys()];
-    const [first = ""] = subjects;
     const values = await remote.values(subjects);
     using _ = await this.locks.acquire(`${shardOf(first)}`);
     const writes = new Map<string, SubjectWrite>();

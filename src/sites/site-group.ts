@@ -173,6 +173,7 @@ export class SiteGroup {
 
   private async compare(link: PeerLink): Promise<boolean> {
     const { clock } = this.deps.replicator.deps.objects;
+    const { place } = this.deps.replicator.deps.peers;
     const { hasNews } = link;
     link.hasNews = false;
     try {
@@ -180,7 +181,10 @@ export class SiteGroup {
       if (site !== link.site.id) throw new RemoteError("BadResponse", `${link.site.endpoint} is another site`);
       Object.assign(link, { isOnline: true, lastOnlineMs: clock.nowMs(), digests });
       await this.adopt(membership);
-      const { errors } = this.announced(await this.sync.pull(link.client, await this.differing(digests)));
+      // Each node begins at another shard, so that the nodes share a long pull instead of colliding on every subject.
+      const shards = await this.differing(digests);
+      const start = Math.floor((shards.length * place.number) / place.count);
+      const { errors } = this.announced(await this.sync.pull(link.client, [...shards.splice(start), ...shards]));
       link.failures = errors.size;
       for (const [subject, error] of errors) this.warn(link.site.name, subject, error);
       if ((await this.differing(digests)).length > 0) return false;

@@ -126,9 +126,13 @@ export class SiteReplication implements RuleSource {
       const sinceMs = hasNewPeer ? Math.max(nowMs, (stored?.sinceMs ?? 0) + 1) : (stored?.sinceMs ?? nowMs);
       return isMember ? { version: 1, membership, sinceMs } : null;
     });
-    await this.reload();
-    await iam.options.register.announce([MEMBERSHIP_PATH]);
-    await ensureSiteKeys(iam, id, this.current?.stored ?? null);
+    try {
+      // First, or it would queue behind the identities that the new group begins to pull.
+      await ensureSiteKeys(iam, id, await readMembership(iam.options.documents));
+    } finally {
+      await this.reload();
+      await iam.options.register.announce([MEMBERSHIP_PATH]);
+    }
     if (leftAs !== undefined) await new Ledger(iam.options, leftAs).clear();
   }
 
