@@ -18,6 +18,7 @@ import type { CommandRuntime, OnDrives } from "./node/commands/command.ts";
 import { flush } from "./node/commands/flush.ts";
 import { heal } from "./node/commands/heal.ts";
 import { importOrVerify } from "./node/commands/import.ts";
+import { lifecycle } from "./node/commands/lifecycle.ts";
 import { lost } from "./node/commands/lost.ts";
 import { plan } from "./node/commands/plan.ts";
 import { pool } from "./node/commands/pool.ts";
@@ -63,6 +64,10 @@ async function main(): Promise<void> {
     case "pool":
       holdProcess();
       exitFlushed(await pool(command, runtimeOf(command), print));
+      return;
+    case "lifecycle":
+      holdProcess();
+      exitFlushed(await lifecycle(command, runtimeOf(command), print));
       return;
     case "lost":
       holdProcess();

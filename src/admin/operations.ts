@@ -56,6 +56,7 @@ import {
   updateGroupMembers,
 } from "./identities/users.ts";
 import { createKmsKey, kmsKeyStatus, kmsStatus, kmsVersion, listKmsKeys } from "./kms-operations.ts";
+import { lifecycleStatus, previewRules, startRules } from "./lifecycle-operations.ts";
 import { topLocks } from "./lock-operations.ts";
 import { listLostVersions } from "./lost-operations.ts";
 import {
@@ -198,6 +199,9 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("PUT", "import-iam", "ImportIAM", importIam),
   op("PUT", "import-iam-v2", "ImportIAM", importIamV2),
 
+  op("POST", "lifecycle/preview", "DataUsageInfo", previewRules),
+  op("GET", "lifecycle/status", "DataUsageInfo", lifecycleStatus),
+  op("POST", "lifecycle/start", "ConfigUpdate", startRules),
   op("GET", "get-bucket-quota", "GetBucketQuota", getBucketQuota),
   op("PUT", "set-bucket-quota", "SetBucketQuota", setBucketQuota),
   op("GET", "list-remote-targets", "GetBucketTarget", listRemoteTargets),

@@ -6,6 +6,7 @@ import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Job } from "../jobs/job.ts";
 import { type JobKind, JobRunner, type RunnerDeps } from "../jobs/runner.ts";
 import { estimatedEndMs } from "../jobs/status.ts";
+import type { RoundWorker } from "../jobs/worker.ts";
 import type { JobFacts, MaintenanceFacts, RoundFacts } from "../observe/maintenance-families.ts";
 import { COMPARISON, ComparisonJob } from "./comparison.ts";
 import { recordNames } from "./heal/lost-records.ts";
@@ -38,6 +39,7 @@ export class MaintenanceJobs {
   /** Null: it is turned off. */
   readonly scrub: JobRunner<ScrubJob> | null;
   private readonly runners: JobRunner<Job>[] = [];
+  private readonly workers: RoundWorker[] = [];
 
   constructor(private readonly options: MaintenanceJobsOptions) {
     const { settings } = options;
@@ -62,17 +64,23 @@ export class MaintenanceJobs {
     moving.pools.layout.changes.listen(() => mover.wake());
   }
 
-  private add<J extends Job>(kind: JobKind, jobOf: (set: ManagedSet) => J): JobRunner<J> {
+  /** Registers a job. Those that need more than the drives are added from outside, before `start`. */
+  add<J extends Job>(kind: JobKind, jobOf: (set: ManagedSet) => J): JobRunner<J> {
     const runner = new JobRunner(kind, this.options.sets.map(jobOf), this.options);
     this.runners.push(runner);
     return runner;
   }
 
+  /** Registers a worker that belongs to no set. It is started and stopped with the jobs. */
+  addWorker(worker: RoundWorker): void {
+    this.workers.push(worker);
+  }
+
   start(): void {
-    for (const runner of this.runners) runner.start();
+    for (const runner of [...this.runners, ...this.workers]) runner.start();
   }
   async stop(): Promise<void> {
-    await Promise.all(this.runners.map((runner) => runner.stop()));
+    await Promise.all([...this.runners, ...this.workers].map((runner) => runner.stop()));
   }
 
   /** Called when this node has gained the lease of a set. */

@@ -122,8 +122,12 @@ function ruleOf(element: XmlElement, id: string): LifecycleRule {
 }
 
 function noncurrentOf(element: XmlElement): { days: number | null; newerKept: number | null } {
-  const days = numberIn(element, "NoncurrentDays", 1, DAYS_MAX);
-  const newerKept = numberIn(element, "NewerNoncurrentVersions", 0, NEWER_MAX) || null;
+  // MaxNoncurrentVersions is MinIO's earlier name. Overlooking it would remove the versions that it keeps.
+  const newerKept =
+    numberIn(element, "NewerNoncurrentVersions", 0, NEWER_MAX) ||
+    numberIn(element, "MaxNoncurrentVersions", 0, NEWER_MAX) ||
+    null;
+  const days = numberIn(element, "NoncurrentDays", newerKept === null ? 1 : 0, DAYS_MAX) || null;
   if (days === null && newerKept === null) throw malformed("NoncurrentDays is missing.");
   return { days, newerKept };
 }

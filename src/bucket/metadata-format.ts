@@ -46,6 +46,8 @@ export type OwnDocument =
    * Part of the lifecycle configuration: the minimum size of objects that change their tier, if it is not the default.
    */
   | "transitionMinimum"
+  /** The digest of the lifecycle rules that may remove data (lifecycle-start.ts). */
+  | "lifecycleStarted"
   | "website"
   /** A policy that MinIO could not read. `policy` is empty then. */
   | "ownPolicy"

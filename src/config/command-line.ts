@@ -5,6 +5,7 @@ import { endpointsOf, otherDrives, refuseQuotedVariables } from "./endpoint-argu
 import { type Environment, type ReadSettingFile, withSettingFiles } from "./environment-files.ts";
 import { commandHelp, shortHelp } from "./help-text.ts";
 import { twoOperandsOf } from "./import-options.ts";
+import { type LifecycleOperands, lifecycleOperandsOf } from "./lifecycle-command.ts";
 import { flagWithoutEffect, isSizeOfLogFile } from "./minio-flags.ts";
 import { nearestOrHelp } from "./nearest-name.ts";
 import { type GivenFlags, OPTION_ROWS, type OptionName, readOptions, type ServerOptions } from "./options.ts";
@@ -35,6 +36,7 @@ export type Command =
       readonly options: ServerOptions;
       readonly bucket: RemoteOperand;
     }
+  | ({ readonly name: "lifecycle"; readonly options: ServerOptions } & LifecycleOperands)
   | { readonly name: "codec"; readonly options: ServerOptions }
   /** Text to print on standard output. */
   | { readonly name: "text"; readonly text: string }
@@ -150,6 +152,10 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
       return replicateCommand(rest, readOptions(given, env), { env, read });
     case "pool":
       return poolCommandOf(rest, readOptions(given, env), { env, read });
+    case "lifecycle": {
+      const options = readOptions(given, env);
+      return { name, options, ...lifecycleOperandsOf(rest, options, { env, read }) };
+    }
     case "codec":
       if (rest.length > 0) throw new UsageError(`sherd codec takes no arguments; found "${rest[0]}"`);
       return { name, options: readOptions(given, env) };

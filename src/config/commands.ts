@@ -112,6 +112,30 @@ export const COMMANDS = {
     examples: ["sherd pool limit prod 400MiB", "sherd pool limit prod default"],
     failure: "the server could not be queried",
   },
+  "lifecycle preview": {
+    purpose: "show what a bucket's lifecycle rules would remove; changes nothing",
+    operands: "SERVER/BUCKET",
+    flags: ["rules", "at", "json", "certs-dir"],
+    examples: [
+      "sherd lifecycle preview prod/logs",
+      "sherd lifecycle preview --rules new.json --at 2030-01-02 prod/logs",
+    ],
+    failure: "the rules are invalid, or the server could not be queried",
+  },
+  "lifecycle status": {
+    purpose: "show when each bucket's last lifecycle pass ended, what it removed, and what is still due",
+    operands: "SERVER[/BUCKET]",
+    flags: ["json", "certs-dir"],
+    examples: ["sherd lifecycle status prod"],
+    failure: "keys that are due could not be changed, or the server could not be queried",
+  },
+  "lifecycle start": {
+    purpose: "start the lifecycle rules that a takeover has found now, instead of after a day",
+    operands: "SERVER[/BUCKET]",
+    flags: ["json", "certs-dir"],
+    examples: ["sherd lifecycle start prod/logs"],
+    failure: "the server refused, or could not be queried",
+  },
   quarantine: {
     purpose: "list, restore or remove versions that were quarantined because too few drives have them",
     operands: "ENDPOINT…",

@@ -38,13 +38,20 @@ export function shortHelp(): string {
   ].join("\n");
 }
 
-/** The commands of `sherd pool` share a row, so that the list fits a screen. */
+/** The commands of each of these groups share a row, so that the list fits a screen. */
+const GROUPS: Readonly<Record<string, string>> = {
+  pool: "empty or even out the pools of a running server",
+  replicate: "compare sites, and see or retry failed replication",
+  lifecycle: "see what lifecycle rules remove",
+};
+
 function commandRows(): [string, string][] {
-  const rows = Object.entries(COMMANDS).map(([name, { purpose }]): [string, string] => [name, purpose]);
-  const isPool = ([name]: [string, string]): boolean => name.startsWith("pool ");
-  const verbs = rows.filter(isPool).map(([name]) => name.slice("pool ".length));
-  const shared: [string, string] = ["pool …", `empty or even out the pools of a running server: ${verbs.join(", ")}`];
-  return rows.filter((row) => !isPool(row)).toSpliced(rows.findIndex(isPool), 0, shared);
+  const groupOf = ([name]: [string, CommandRow]): string =>
+    Object.keys(GROUPS).find((group) => name.startsWith(`${group} `)) ?? name;
+  return [...Map.groupBy(Object.entries<CommandRow>(COMMANDS), groupOf)].map(([group, rows]) => {
+    const verbs = rows.map(([name]) => name.slice(group.length + 1)).join(", ");
+    return group in GROUPS ? [`${group} …`, `${GROUPS[group]}: ${verbs}`] : [group, rows[0]?.[1].purpose ?? ""];
+  });
 }
 
 export function commandHelp(name: CommandName, rows: readonly OptionRow[]): string {

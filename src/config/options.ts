@@ -9,6 +9,7 @@ import { IDENTITY_VARIABLE, ignoredEnvironment, refuseUnknownVariables } from ".
 import type { Environment } from "./environment-files.ts";
 import { FRONT_OPTIONS } from "./front-options.ts";
 import { IMPORT_OPTIONS } from "./import-options.ts";
+import { LIFECYCLE_OPTIONS } from "./lifecycle-command.ts";
 import { MAINTENANCE_OPTIONS } from "./maintenance-options.ts";
 import { type OptionRow, row } from "./option-row.ts";
 import {
@@ -266,6 +267,7 @@ const OPTIONS = {
     help: "for `sherd quarantine`: delete this version permanently",
   }),
   ...IMPORT_OPTIONS,
+  ...LIFECYCLE_OPTIONS,
   ...PROTECTION_OPTIONS,
   connectionsMax: row({
     flag: null,

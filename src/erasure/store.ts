@@ -146,11 +146,13 @@ export interface Committed {
   readonly removed?: readonly string[];
 }
 
-/**
- * Looks up a version of the key, as it was read under the key's lock. Null: no such version, or nothing was read.
- * `withPurged`: a tombstone is returned too.
- */
-export type VersionLookup = (versionId: string, withPurged?: boolean) => StoredVersion | null;
+/** The versions of a key, as they were read under the key's lock. There are none if nothing was read. */
+export interface VersionLookup {
+  /** Null: no such version. `withPurged`: a tombstone is returned too. */
+  (versionId: string, withPurged?: boolean): StoredVersion | null;
+  /** Like `Store.readAllVersions`. */
+  all(): readonly StoredVersion[];
+}
 
 export interface CommitRequest {
   readonly bucket: string;

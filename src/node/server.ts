@@ -1,6 +1,6 @@
 /** Starts a server: opens its components, serves requests, and stops them in reverse order. */
-
 import { CertificateWatch, certificatesOf, trustStoreOf } from "../background/certificate-watch.ts";
+import { Lifecycle } from "../background/lifecycle/lifecycle.ts";
 import { BucketCatalog } from "../bucket/catalog.ts";
 import { reachableHost } from "../config/option-values.ts";
 import type { ServerOptions } from "../config/options.ts";
@@ -83,6 +83,17 @@ async function masterKeysOf(
   return { kms: withCache(counted, clock), counted };
 }
 
+/** Opens what depends only on the settings, so that they are checked before a drive is touched. */
+async function prepare(options: ServerOptions, runtime: Runtime) {
+  const { clock, rng } = runtime;
+  judgeIdentityEnvironment(options.identityEnvironment);
+  const certificates = await certificatesOf(options, runtime);
+  const trust = trustStoreOf(options, runtime);
+  const { codec, native } = startCodec(options, runtime);
+  const { kms, counted } = await masterKeysOf(options, { codec, rng, trust }, clock);
+  return { certificates, trust, codec, native, kms, counted };
+}
+
 export interface RunningSherd {
   readonly url: string;
   /**
@@ -105,17 +116,12 @@ export async function startServer(
   endpoints: readonly string[],
   given: Runtime,
 ): Promise<RunningSherd> {
-  const { clock, rng, log } = given;
+  const { clock, log } = given;
   const turns = new LongTurns(clock, log, threadCpuMs);
   const { watch: work } = turns;
   const runtime: Runtime = { ...given, work };
 
-  // Settings are checked before a drive is touched.
-  judgeIdentityEnvironment(options.identityEnvironment);
-  const certificates = await certificatesOf(options, runtime);
-  const trust = trustStoreOf(options, runtime);
-  const { codec, native } = startCodec(options, runtime);
-  const { kms, counted } = await masterKeysOf(options, { codec, rng, trust }, clock);
+  const { certificates, trust, codec, native, kms, counted } = await prepare(options, runtime);
 
   const slowClients = new SlowClients([]);
   const sendBulk = threadSender(codec, native);
@@ -137,7 +143,8 @@ export async function startServer(
   const clockOf = (job: string): Clock => namedWaits(clock, work, job);
   const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log });
   const replication = await openReplication(store, objects, identities, { log, trust });
-  const sources = metricSources(store, maintenance, peerNodes, counted, replication);
+  const lifecycle = new Lifecycle({ objects, pools, jobs: maintenance.jobs, log });
+  const sources = { ...metricSources(store, maintenance, peerNodes, counted, replication), lifecycle };
   const server = `${reachableHost(options.address)}:${options.address.port}`;
   const metrics = new Metrics({ sources, clock, lag: maintenance.lag, turns, server, version: VERSION });
 

@@ -2,6 +2,7 @@
  * Creates, lists and deletes buckets, and reads and sets their documents. Throws ObjectError.
  */
 import type { Bucket } from "../bucket/catalog.ts";
+import { hasStarted, startEntry } from "../bucket/lifecycle-start.ts";
 import type { BucketDocument, OwnDocument, OwnDocuments } from "../bucket/metadata-format.ts";
 import { type LockConfiguration, storedLockConfiguration } from "../bucket/object-lock.ts";
 import { placedTagging, taggingOf } from "../bucket/tagging.ts";
@@ -159,8 +160,23 @@ export async function putLifecycle(
 ): Promise<void> {
   const bucket = await bucketOf(ctx, name);
   const document = judge({ hasObjectLock: bucket.metadata.documents.objectLock.length > 0 });
-  const own = new Map([["transitionMinimum", new TextEncoder().encode(transitionMinimum)] as const]);
+  const own = new Map<OwnDocument, Uint8Array>([
+    ["transitionMinimum", new TextEncoder().encode(transitionMinimum)],
+    startEntry(document),
+  ]);
   await ctx.buckets.setDocument(settingsTarget(ctx, bucket), "lifecycle", document, own);
+}
+
+/** Lets the rules of `bucket` remove data. Throws InvalidRequest if they have been replaced meanwhile. */
+export async function startLifecycle(ctx: ObjectContext, bucket: Bucket): Promise<void> {
+  if (hasStarted(bucket)) return;
+  const { lifecycle } = bucket.metadata.documents;
+  const confirm = async (current: Bucket): Promise<void> => {
+    await ctx.confirm?.(current);
+    if (Buffer.compare(current.metadata.documents.lifecycle, lifecycle) !== 0)
+      throw new ObjectError("InvalidRequest", "The lifecycle rules have changed meanwhile.");
+  };
+  await ctx.buckets.setOwnDocuments({ name: bucket.name, confirm }, new Map([startEntry(lifecycle)]));
 }
 
 /**

@@ -57,8 +57,8 @@ export async function listObjects(ctx: ObjectContext, request: ListObjectsReques
 }
 
 /**
- * Leaves out expired objects, so that a page can have fewer than `maxKeys`. Rules that depend on tags are ignored,
- * because listings have no tags. Common prefixes are shown until their objects are removed. In buckets with object lock
+ * Leaves out expired objects, so that a page can have fewer than `maxKeys`. Common prefixes are shown
+ * until their objects are removed. In buckets with object lock
  * all objects are shown, because listings do not know which are protected.
  */
 function alive(ctx: ObjectContext, bucket: Bucket, entries: readonly ListedKey[]): readonly ListedKey[] {
@@ -67,7 +67,8 @@ function alive(ctx: ObjectContext, bucket: Bucket, entries: readonly ListedKey[]
   return entries.filter(({ key, versions }) => {
     const latest = versions[0];
     if (latest === undefined) return true;
-    const subject = { key, sizeBytes: latest.sizeBytes, tags: null, modTimeMs: latest.modTimeMs };
+    const tags = latest.tagging === "" ? null : new Map(new URLSearchParams(latest.tagging));
+    const subject = { key, sizeBytes: latest.sizeBytes, tags, modTimeMs: latest.modTimeMs };
     const due = expiryOf(bucket.lifecycle, subject);
     return due === null || due.atMs > now;
   });

@@ -124,7 +124,7 @@ export class VersionWrite implements Disposable {
     decide: Decide<Extra>,
     send: Send<Extra>,
   ): Promise<CommittedChange | null> {
-    const { key, by, origin = "client" } = this.target;
+    const { key, by, cause, origin = "client" } = this.target;
     const { buckets, hooks, hasTiers, store } = this.ctx;
     let kind: VersionChange["kind"] = "put";
     let before: CommittedChange["before"];
@@ -153,19 +153,19 @@ export class VersionWrite implements Disposable {
       return null;
     }
     const outcome = { kind, before, after: reported(kind, committed), change: present(final, "a committed change") };
-    const change = { bucket: this.currentBucket(), key, by, origin, ...outcome };
+    const change = { bucket: this.currentBucket(), key, by, origin, cause, ...outcome };
     if (!hooks.isEmpty) await hooks.afterCommit(change);
     return change;
   }
 
   private beforeCommit(decided: VersionChange, versionOf: VersionLookup): VersionChange {
-    const { key, by, origin = "client" } = this.target;
+    const { key, by, cause, origin = "client" } = this.target;
     const bucket = this.currentBucket();
     const change: VersionChange =
       decided.kind === "delete-versions" && this.ctx.hooks.rewritesRemovals(bucket, key)
         ? { kind: "delete-version", versionId: present(decided.versionIds[0], "a version to remove") }
         : decided;
-    return this.ctx.hooks.beforeCommit({ bucket, key, by, origin, change, versionOf });
+    return this.ctx.hooks.beforeCommit({ bucket, key, by, origin, cause, change, versionOf });
   }
 
   private currentBucket(): Bucket {

@@ -94,6 +94,7 @@ const GROUPS: readonly Group[] = [
       cluster_objects_version_distribution: "version_count_distribution",
     },
   },
+  { path: "/ilm", from: "node", names: renamed("node_ilm_", "expiry_pending_tasks versions_scanned") },
   {
     path: "/replication",
     from: "node",
@@ -143,7 +144,7 @@ const GROUPS: readonly Group[] = [
 
 /** MinIO's other groups. They describe parts that sherd does not have, or figures that it shows in version 2 only. */
 const MISSING_GROUPS = [
-  ...["/audit", "/cluster/config", "/cluster/iam", "/debug/go", "/ilm", "/logger/webhook"],
+  ...["/audit", "/cluster/config", "/cluster/iam", "/debug/go", "/logger/webhook"],
   ...["/notification", "/scanner", "/system/network/internode"],
 ];
 

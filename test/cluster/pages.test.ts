@@ -81,6 +81,7 @@ test
     "docs/migrate-from-minio.md",
     "docs/durability.md",
     "docs/encryption.md",
+    "docs/lifecycle.md",
     "docs/operations/monitoring.md",
     ...(LEFT_OUT.includes("mc") ? [] : ["docs/identities.md", "docs/operations/backup.md"]),
   ])("%s", async (page) => {

@@ -93,8 +93,6 @@ test("an expired object is absent at once for GET, HEAD, copies, tags, attribute
   expect(codes).toEqual(codes.map(() => [404, "NoSuchKey"]));
   for (const query of ["", "list-type=2"])
     expect(texts((await s3.call("GET", "/gone", { query })).text, "Key")).toEqual(["kept"]);
-  await s3.call("DELETE", "/gone", { query: "lifecycle" });
-  expect((await s3.call("GET", "/gone/old/a")).text).toBe("x");
 });
 
 test("in a versioned bucket an expired version can be read by its id, and a held one does not expire", async () => {

@@ -570,9 +570,10 @@ interface VersionRequest {
 
 function decisionOf(request: CommitRequest, located: LocatedKey | null): VersionChange | null {
   const named = typeof request.reads === "string" ? undefined : request.reads.versionId;
-  return request.decide(versionIn(located, named), (versionId, withPurged) =>
-    withPurged === true ? entryIn(located, versionId) : versionIn(located, versionId),
-  );
+  const versionOf = (versionId: string, withPurged?: boolean): StoredVersion | null =>
+    withPurged === true ? entryIn(located, versionId) : versionIn(located, versionId);
+  versionOf.all = (): readonly StoredVersion[] => (located === null ? [] : entriesIn(located));
+  return request.decide(versionIn(located, named), versionOf);
 }
 
 /** Makes `writeOnRead` retry. */

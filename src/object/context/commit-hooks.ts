@@ -4,7 +4,7 @@
  */
 import type { Bucket } from "../../bucket/catalog.ts";
 import type { Committed, VersionChange as StoreChange, StoredVersion, VersionLookup } from "../../erasure/store.ts";
-import type { Caller, Origin } from "./types.ts";
+import type { Caller, Cause, Origin } from "./types.ts";
 
 interface ChangedKey {
   /** The bucket with its settings at the time of the commit. */
@@ -12,6 +12,8 @@ interface ChangedKey {
   readonly key: string;
   readonly by: Caller;
   readonly origin: Origin;
+  /** Only with the origin "server". */
+  readonly cause?: Cause | undefined;
 }
 
 /** A change that an operation has decided on, and that is not committed yet. */

@@ -153,7 +153,11 @@ export interface Permit {
 /** Where a change comes from: a client's request, another site's replication, or the server's own housekeeping. */
 export type Origin = "client" | "replica" | "server";
 
+/** The feature on whose behalf the server makes a change. */
+export type Cause = "lifecycle";
+
 export interface ObjectTarget {
+  readonly cause?: Cause | undefined;
   readonly bucket: string;
   readonly key: string;
   readonly by: Caller;

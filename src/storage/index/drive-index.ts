@@ -31,9 +31,9 @@ const BUILT_TO = "built-to";
 const IDENTITY = "identity";
 /**
  * The kinds of keys that have rows, as a number in the mark. A version that knows other kinds does not use the index.
- * "2": escaped keys are included. "3": rows list their replication queue entries.
+ * "2": escaped keys are included. "3": rows list their replication queue entries. "4": versions have their tags.
  */
-const ROWS = "3";
+const ROWS = "4";
 
 export interface IndexOptions {
   readonly tables: Tables;

@@ -25,6 +25,8 @@ export interface VersionSummary {
    * owner of the bucket.
    */
   readonly owner: string;
+  /** URL-encoded tags. Lifecycle rules filter by them without reading the key. */
+  readonly tagging: string;
 }
 
 /**
@@ -53,6 +55,7 @@ export function deleteMarkerSummary(versionId: string, modTimeMs: number): Versi
     storageClass: "STANDARD",
     checksum: null,
     owner: "",
+    tagging: "",
   };
 }
 
@@ -69,6 +72,7 @@ export function summarize(version: AnyVersion): VersionSummary {
     storageClass: tierOf(version) ?? meta.get("x-amz-storage-class") ?? "STANDARD",
     checksum: version.type === 1 ? checksumShape(version.metaSys) : null,
     owner: version.type === 1 ? ownerOf(version.metaSys) : "",
+    tagging: meta.get("X-Amz-Tagging") ?? "",
   };
 }
 
@@ -120,15 +124,16 @@ function checksumShape(metaSys: ReadonlyMap<string, Uint8Array>): VersionSummary
 
 /** The text form; null = a field has characters that the text form cannot hold. */
 export function summaryText(v: VersionSummary): string | null {
-  const { etag, storageClass, checksum, owner } = v;
+  const { etag, storageClass, checksum, owner, tagging } = v;
   const algorithm = checksum?.algorithm ?? "";
   const type = checksum?.type ?? "";
-  const texts = `${etag} ${storageClass} ${algorithm} ${type} ${owner}`;
+  const texts = `${etag} ${storageClass} ${algorithm} ${type} ${owner} ${tagging}`;
   // biome-ignore lint/suspicious/noControlCharactersInRegex: these two are the separators
   if (/[\u001e\u001f]/.test(texts) || !texts.isWellFormed()) return null;
   const numbers = `${v.versionId}${FIELD}${v.modTimeMs}${FIELD}${v.isDeleteMarker ? 1 : 0}${FIELD}${v.sizeBytes}`;
   const text = `${numbers}${FIELD}${etag}${FIELD}${storageClass}${FIELD}${algorithm}${FIELD}${type}`;
-  // Only versions with an owner have this field, and older rows never do.
+  // Empty fields at the end are left out.
+  if (tagging !== "") return `${text}${FIELD}${owner}${FIELD}${tagging}`;
   return owner === "" ? text : `${text}${FIELD}${owner}`;
 }
 
@@ -144,6 +149,7 @@ export function summaryOfFields(fields: readonly string[], at: number): VersionS
     storageClass: fields[at + 5] as string,
     checksum: algorithm === "" ? null : { algorithm, type: fields[at + 7] as string },
     owner: fields[at + 8] ?? "",
+    tagging: fields[at + 9] ?? "",
   };
 }
 

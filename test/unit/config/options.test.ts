@@ -165,6 +165,8 @@ describe("values", () => {
       follow: false,
       final: false,
       sinceMs: null,
+      rulesFile: "",
+      previewAt: "",
       deep: false,
       workers: 16,
       fromAccessKey: "",
@@ -374,7 +376,7 @@ describe("help", () => {
   test("without a command fits a screen and names every command", () => {
     const text = helpOf();
     for (const name of Object.keys(COMMANDS))
-      expect(text).toMatch(name.startsWith("pool ") ? new RegExp(`\n  pool .* ${name.slice(5)}\\b`) : `\n  ${name} `);
+      expect(text).toMatch(new RegExp(`\n  ${name.replace(" ", " (?:….* )?")}[ ,\n]`));
     expect(text.split("\n").length).toBeLessThan(30);
     for (const same of [["--help"], ["help"], ["drive", "--help"]]) expect(helpOf(...same)).toBe(text);
   });

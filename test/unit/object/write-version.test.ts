@@ -7,6 +7,8 @@ import { type CommitHook, CommitHooks, type CommittedChange } from "../../../src
 import type { ObjectContext } from "../../../src/object/context/context.ts";
 import { VersionWrite } from "../../../src/object/write-version.ts";
 
+const NO_VERSIONS = Object.assign(() => null, { all: () => [] });
+
 const bucket = { name: "b", lifecycle: [] } as unknown as Bucket;
 const by = { accessKey: "who", signal: new AbortController().signal };
 const there = { versionId: "v1", modTimeNs: 1n, metaSys: new Map() } as unknown as StoredVersion;
@@ -15,7 +17,7 @@ const REMOVAL = { kind: "delete-version", versionId: "v1" } as const;
 /** A store in which `there` is the only version. */
 function write(hook?: CommitHook, sent: VersionChange[] = []): VersionWrite {
   const commit = ({ decide, reads }: CommitRequest): Promise<Committed | null> => {
-    const change = decide(reads === "none" ? null : there, () => null);
+    const change = decide(reads === "none" ? null : there, NO_VERSIONS);
     if (change !== null) sent.push(change);
     return Promise.resolve(
       change === null ? null : { versionId: "versionId" in change ? change.versionId : "", modTimeNs: 2n, stamp: 2n },
@@ -58,7 +60,7 @@ test.each([
 ])("drives that lack a bucket which exists: %p get it, and the write is made again", async (isThere, told) => {
   let isOnDrives = false;
   const commit = ({ decide }: CommitRequest): Promise<Committed> =>
-    decide(null, () => null) !== null && isOnDrives
+    decide(null, NO_VERSIONS) !== null && isOnDrives
       ? Promise.resolve({ versionId: "v1", modTimeNs: 2n, stamp: 2n })
       : Promise.reject(new QuorumError("WriteQuorum", "0 of 3 needed drives", { lacksBucket: true }));
   const keep = (): Promise<boolean> => Promise.resolve((isOnDrives = isThere));

@@ -1,0 +1,55 @@
+/** Lifecycle connects the parts that apply lifecycle rules on one node: the job of each set, and recent writes. */
+import type { Pools } from "../../erasure/pools/pools.ts";
+import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
+import type { JobRunner } from "../../jobs/runner.ts";
+import type { ObjectContext } from "../../object/context/context.ts";
+import type { LifecycleFacts } from "../../observe/lifecycle-families.ts";
+import type { Log } from "../../observe/log.ts";
+import type { MaintenanceJobs } from "../maintenance-jobs.ts";
+import { KeyActions } from "./key-actions.ts";
+import { LIFECYCLE, LifecycleJob } from "./lifecycle-job.ts";
+import { RecentKeys } from "./recent-keys.ts";
+import { RuledBuckets } from "./ruled-buckets.ts";
+
+export interface LifecycleDeps {
+  readonly objects: ObjectContext;
+  readonly pools: Pools;
+  /** Starts and stops the job with the others. */
+  readonly jobs: Pick<MaintenanceJobs, "add" | "addWorker">;
+  readonly log: Log;
+}
+
+export class Lifecycle {
+  private readonly runner: JobRunner<LifecycleJob>;
+  private readonly actions: KeyActions;
+  private readonly recent: RecentKeys;
+
+  constructor({ objects, pools, jobs, log }: LifecycleDeps) {
+    const actions = new KeyActions(objects);
+    const ruled = new RuledBuckets(objects.buckets, objects.clock);
+    const setOf = (bucket: string): ErasureSet | undefined =>
+      pools.allSets[Bun.hash.crc32(bucket) % pools.allSets.length];
+    const wake = (set: ErasureSet): void => this.runner.on(set)?.wake();
+    this.actions = actions;
+    this.runner = jobs.add(
+      LIFECYCLE,
+      ({ set }) => new LifecycleJob(set, { objects, actions, log, ruled, setOf, wake }),
+    );
+    this.recent = new RecentKeys(objects, actions, log);
+    objects.hooks.add(this.recent);
+    jobs.addWorker(this.recent.worker);
+    objects.buckets.changes.listen((name) => {
+      ruled.invalidate(name);
+      for (const loop of this.runner.loops) if (name === null || setOf(name) === loop.job.set) loop.wake();
+    });
+  }
+
+  /** This node's counters, and the last pass of each bucket for which it holds the lease. */
+  facts(): LifecycleFacts {
+    const leased = this.runner.loops.filter(({ status }) => status !== null);
+    const buckets = leased.flatMap(({ job }) =>
+      [...job.states].flatMap(([bucket, { last }]) => (last === null ? [] : [{ bucket, ...last }])),
+    );
+    return { ...this.actions.totals, queued: this.recent.length, buckets };
+  }
+}

@@ -1,0 +1,140 @@
+/**
+ * planKey decides what a bucket's lifecycle rules do to one key. It is pure, and shared by the search in the key index,
+ * the decision under the key's lock and the dry run, so that the three cannot disagree (ADR 0095).
+ */
+import { compareKeys } from "../core/key-order.ts";
+import { applies, dueAfter, type LifecycleFilter, type LifecycleRule } from "./lifecycle.ts";
+
+export interface PlannedVersion {
+  readonly versionId: string;
+  readonly modTimeMs: number;
+  readonly isDeleteMarker: boolean;
+  /** As the client sent it. */
+  readonly sizeBytes: number;
+  /** URL-encoded, as in `x-amz-tagging`. */
+  readonly tagging: string;
+  /** Under retention or legal hold, or not replicated yet. The key index does not know it. */
+  readonly isHeld?: boolean;
+}
+
+export type StepAction =
+  /** Does what a DELETE without a version id does. */
+  | "expire"
+  | "remove-noncurrent"
+  /** Removes a delete marker that is the key's only version. */
+  | "remove-marker"
+  /** ExpiredObjectAllVersions or DelMarkerExpiration. */
+  | "remove-all";
+
+export interface Step {
+  readonly action: StepAction;
+  readonly version: PlannedVersion;
+  readonly ruleId: string;
+}
+
+export interface KeyPlan {
+  /** Oldest version first, so that stopping after any step uncovers no older version. */
+  readonly steps: readonly Step[];
+  /** What is due, but must wait because of a hold. */
+  readonly held: readonly Step[];
+}
+
+const NOTHING: KeyPlan = { steps: [], held: [] };
+
+/** `versions`: all that clients can see, newest first. `nowMs`: ms since 1970. */
+export function planKey(
+  allRules: readonly LifecycleRule[],
+  key: string,
+  versions: readonly PlannedVersion[],
+  nowMs: number,
+): KeyPlan {
+  const [latest] = versions;
+  const rules = allRules.filter(({ isEnabled, filter }) => isEnabled && key.startsWith(filter.prefix));
+  if (latest === undefined || rules.length === 0) return NOTHING;
+  const planner = new Planner(rules, key, nowMs);
+  const wipe = planner.find(latest, (rule) => planner.endsKey(rule, latest));
+  if (wipe !== undefined) {
+    const all = versions.map((version): Step => ({ action: "remove-all", version, ruleId: wipe.id })).reverse();
+    if (!versions.some(({ isHeld }) => isHeld)) return { steps: all, held: [] };
+    planner.held.push(...all.filter(({ version }) => version.isHeld));
+  }
+  for (let at = versions.length - 1; at > 0; at--) {
+    const successorMs = (versions[at - 1] as PlannedVersion).modTimeMs;
+    planner.add("remove-noncurrent", versions[at] as PlannedVersion, (rule) =>
+      planner.endsNoncurrent(rule, at - 1, successorMs),
+    );
+  }
+  if (!latest.isDeleteMarker) planner.add("expire", latest, (rule) => planner.endsCurrent(rule, latest));
+  else if (planner.steps.length === versions.length - 1)
+    planner.add("remove-marker", latest, (rule) => planner.endsLoneMarker(rule, latest));
+  const { steps, held } = planner;
+  return { steps, held: held.length < 2 ? held : [...new Map(held.map((step) => [step.version, step])).values()] };
+}
+
+/** Whether a write can make this rule due immediately, instead of at some later midnight. */
+export function actsAtOnce({ isEnabled, expiration, noncurrent }: LifecycleRule, nowMs: number): boolean {
+  if (!isEnabled) return false;
+  const isPastDate = expiration?.dateMs != null && expiration.dateMs <= nowMs;
+  // A new version also pushes an old one beyond NewerNoncurrentVersions.
+  return isPastDate || expiration?.loneMarker === true || noncurrent?.newerKept != null;
+}
+
+/** The fewest prefixes that cover these rules. They are in byte order, and none starts with another. */
+export function prefixesOf(rules: readonly LifecycleRule[]): string[] {
+  const sorted = rules.map(({ filter }) => filter.prefix).sort(compareKeys);
+  const merged: string[] = [];
+  for (const prefix of sorted)
+    if (merged.length === 0 || !prefix.startsWith(merged.at(-1) as string)) merged.push(prefix);
+  return merged;
+}
+
+class Planner {
+  readonly steps: Step[] = [];
+  readonly held: Step[] = [];
+
+  constructor(
+    private readonly rules: readonly LifecycleRule[],
+    private readonly key: string,
+    private readonly nowMs: number,
+  ) {}
+
+  find(version: PlannedVersion, isDue: (rule: LifecycleRule) => boolean): LifecycleRule | undefined {
+    return this.rules.find((rule) => isDue(rule) && this.matches(rule.filter, version));
+  }
+
+  add(action: StepAction, version: PlannedVersion, isDue: (rule: LifecycleRule) => boolean): void {
+    const rule = this.find(version, isDue);
+    if (rule !== undefined) (version.isHeld ? this.held : this.steps).push({ action, version, ruleId: rule.id });
+  }
+
+  endsKey({ markerDays, expiration }: LifecycleRule, { isDeleteMarker, modTimeMs }: PlannedVersion): boolean {
+    if (isDeleteMarker) return this.isOver(modTimeMs, markerDays);
+    return expiration?.allVersions === true && this.isOver(modTimeMs, expiration.days);
+  }
+
+  /** `newer`: the number of newer noncurrent versions. A version's age counts from the time of its successor. */
+  endsNoncurrent({ noncurrent }: LifecycleRule, newer: number, successorMs: number): boolean {
+    if (noncurrent === null || newer < (noncurrent.newerKept ?? 0)) return false;
+    return noncurrent.days === null || this.isOver(successorMs, noncurrent.days);
+  }
+
+  endsCurrent({ expiration }: LifecycleRule, { modTimeMs }: PlannedVersion): boolean {
+    if (expiration === null) return false;
+    return expiration.dateMs === null ? this.isOver(modTimeMs, expiration.days) : expiration.dateMs <= this.nowMs;
+  }
+
+  endsLoneMarker({ expiration }: LifecycleRule, { modTimeMs }: PlannedVersion): boolean {
+    return expiration !== null && (expiration.loneMarker || this.isOver(modTimeMs, expiration.days));
+  }
+
+  private isOver(fromMs: number, days: number | null): boolean {
+    return days !== null && dueAfter(fromMs, days) <= this.nowMs;
+  }
+
+  /** A delete marker matches no tag and every size. */
+  private matches(filter: LifecycleFilter, { isDeleteMarker, sizeBytes, modTimeMs, tagging }: PlannedVersion): boolean {
+    if (isDeleteMarker) return filter.tags.length === 0;
+    const tags = filter.tags.length === 0 || tagging === "" ? null : new Map(new URLSearchParams(tagging));
+    return applies(filter, { key: this.key, sizeBytes, modTimeMs, tags });
+  }
+}

@@ -1,0 +1,129 @@
+/**
+ * Applies a bucket's lifecycle rules to one key. Every commit plans again under the key's lock, with the current rules
+ * and the committed versions, so a version that was written, tagged or locked since the search stays (ADR 0095).
+ */
+import type { Bucket } from "../bucket/catalog.ts";
+import { actsAtOnce, type KeyPlan, type PlannedVersion, planKey, type Step } from "../bucket/lifecycle-plan.ts";
+import { hasStarted } from "../bucket/lifecycle-start.ts";
+import { isProtected } from "../bucket/object-lock.ts";
+import { modeOf } from "../bucket/versioning.ts";
+import type { Cancellation } from "../core/cancellation.ts";
+import { QuorumError } from "../core/quorum-error.ts";
+import type { StoredVersion, VersionChange } from "../erasure/store.ts";
+import type { ObjectContext } from "./context/context.ts";
+import { replicationStatusOf } from "./context/replication-meta.ts";
+import { actualSize, modTimeMs, TAGGING_KEY } from "./context/version-info.ts";
+import { NULL_VERSION } from "./put-object.ts";
+import { VersionWrite } from "./write-version.ts";
+
+/** Bounds the record in the commit log, which names the data directory of each version. */
+const VERSIONS_A_COMMIT_MAX = 1000;
+/** How often the bucket's settings may go stale while the key's lock is awaited. */
+const STALE_MAX = 4;
+
+export interface LifecycleTarget {
+  readonly bucket: string;
+  readonly key: string;
+  readonly signal: Cancellation;
+}
+
+/** Receives the steps as they are committed, so that those before a failure are counted too. */
+export interface StepSink {
+  /** `isRemoved`: false if the version stays as a noncurrent one. */
+  done(key: string, step: Step, isRemoved: boolean): void;
+  held(key: string, step: Step): void;
+}
+
+interface Decision {
+  readonly plan: KeyPlan;
+  readonly change: VersionChange | null;
+}
+
+/** Makes all commits that are due for the key. Throws QuorumError. */
+export async function expireKey(ctx: ObjectContext, target: LifecycleTarget, sink: StepSink): Promise<void> {
+  const { key, signal } = target;
+  const by = { accessKey: null, signal };
+  for (let stale = 0; stale < STALE_MAX; ) {
+    const bucket = await ctx.buckets.get(target.bucket);
+    if (bucket === null || !hasStarted(bucket)) return;
+    let decision = null as Decision | null;
+    const write = new VersionWrite(ctx, bucket, { bucket: bucket.name, key, by, origin: "server", cause: "lifecycle" });
+    const committed = await write.commit("latest", (_, versionOf) => {
+      // Rules that were deleted while this waited for the lock must not remove anything.
+      const current = ctx.buckets.known(bucket.name);
+      decision = current === null || !hasStarted(current) ? null : decide(ctx, current, key, versionOf.all());
+      return decision?.change ?? null;
+    });
+    if (decision === null) {
+      stale++;
+      continue;
+    }
+    const { steps, held } = decision.plan;
+    const isMarker = committed?.kind === "delete-marker";
+    const ids = new Set(committed === null ? [] : (committed.after.removed ?? [steps[0]?.version.versionId]));
+    const done = steps.filter(({ version }) => ids.has(version.versionId));
+    for (const step of done) sink.done(key, step, !isMarker || step.version.versionId === committed.after.versionId);
+    const mayFollow = isMarker && bucket.lifecycle.some((rule) => actsAtOnce(rule, ctx.time.nowMs()));
+    if (committed !== null && (done.length < steps.length || mayFollow)) continue;
+    for (const step of held) sink.held(key, step);
+    return;
+  }
+  throw new QuorumError("WriteQuorum", `the settings of the bucket ${target.bucket} keep changing`);
+}
+
+/** Reports what `expireKey` would do at `atMs` with the rules of `bucket`, and changes nothing. */
+export async function previewKey(
+  ctx: ObjectContext,
+  { bucket, key, atMs }: { readonly bucket: Bucket; readonly key: string; readonly atMs: number },
+  sink: StepSink,
+): Promise<void> {
+  const { steps, held } = planOf(bucket, key, await ctx.store.readAllVersions(bucket.name, key), atMs);
+  const mode = modeOf(bucket.versioning, key);
+  for (const step of steps) {
+    const isReplaced = mode !== "enabled" && step.version.versionId === NULL_VERSION;
+    sink.done(key, step, step.action !== "expire" || isReplaced);
+  }
+  for (const step of held) sink.held(key, step);
+}
+
+function planOf(bucket: Bucket, key: string, stored: readonly StoredVersion[], nowMs: number): KeyPlan {
+  const versions = stored.filter(({ isPurged }) => !isPurged).map((version) => planned(version, nowMs));
+  const plan = planKey(bucket.lifecycle, key, versions, nowMs);
+  const last = plan.steps.at(-1);
+  // Without versioning, the delete marker would replace the null version, which may be an older one.
+  const replacesHeld =
+    last?.action === "expire" &&
+    modeOf(bucket.versioning, key) !== "enabled" &&
+    versions.some(({ versionId, isHeld }) => versionId === NULL_VERSION && isHeld);
+  return replacesHeld ? { steps: plan.steps.slice(0, -1), held: [...plan.held, last] } : plan;
+}
+
+function planned(version: StoredVersion, nowMs: number): PlannedVersion {
+  const replication = replicationStatusOf(version.metaSys);
+  return {
+    versionId: version.versionId,
+    modTimeMs: modTimeMs(version),
+    isDeleteMarker: version.isDeleteMarker,
+    sizeBytes: actualSize(version),
+    tagging: version.metaUsr.get(TAGGING_KEY) ?? "",
+    isHeld: replication === "PENDING" || replication === "FAILED" || isProtected(version.metaUsr, nowMs, false),
+  };
+}
+
+/**
+ * Returns the first commit of the key's plan. The latest version is changed last and alone: a batch may be cut short,
+ * and would then uncover an older version.
+ */
+function decide(ctx: ObjectContext, bucket: Bucket, key: string, stored: readonly StoredVersion[]): Decision {
+  const plan = planOf(bucket, key, stored, ctx.time.nowMs());
+  const latestId = stored.find(({ isLatest }) => isLatest)?.versionId;
+  const older = plan.steps.map(({ version }) => version.versionId).filter((id) => id !== latestId);
+  if (older.length > 0)
+    return { plan, change: { kind: "delete-versions", versionIds: older.slice(0, VERSIONS_A_COMMIT_MAX) } };
+  const [step] = plan.steps;
+  if (step === undefined) return { plan, change: null };
+  const mode = modeOf(bucket.versioning, key);
+  if (step.action !== "expire" || mode === "unversioned" || key.endsWith("/"))
+    return { plan, change: { kind: "delete-version", versionId: step.version.versionId } };
+  return { plan, change: { kind: "delete-marker", versionId: mode === "enabled" ? ctx.rng.uuid() : NULL_VERSION } };
+}

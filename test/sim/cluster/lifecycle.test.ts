@@ -1,0 +1,175 @@
+/** Lifecycle on four simulated nodes with two pools: schedule, holds, a dead node, and races with clients. */
+import { expect, test } from "bun:test";
+import { Lifecycle } from "../../../src/background/lifecycle/lifecycle.ts";
+import { statusOf } from "../../../src/background/lifecycle/status.ts";
+import type { Bucket } from "../../../src/bucket/catalog.ts";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { OperatingError } from "../../../src/core/errors.ts";
+import { processLocks } from "../../../src/core/process-locks.ts";
+import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
+import { Maintenance } from "../../../src/node/maintenance.ts";
+import { putLifecycle, putVersioning } from "../../../src/object/buckets.ts";
+import { CommitHooks } from "../../../src/object/context/commit-hooks.ts";
+import type { ObjectContext } from "../../../src/object/context/context.ts";
+import { expireKey } from "../../../src/object/expire-key.ts";
+import { createLog } from "../../../src/observe/log.ts";
+import { seededRng } from "../seeded.ts";
+import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
+
+const codec = loadCodec({ isa: -1 });
+const DAY_MS = 86_400_000;
+const SHAPE = { nodes: 4, drivesEach: 2, pools: 2, scatters: true, parity: 2, inlineBytesMax: 64, hasCare: false };
+const { signal } = new AbortController();
+const NO_SINK = { done: () => undefined, held: () => undefined };
+
+function documentOf(...rules: string[]): Uint8Array {
+  const all = rules.map((rule, i) => `<Rule><ID>${i}</ID><Status>Enabled</Status>${rule}</Rule>`).join("");
+  return Buffer.from(`<LifecycleConfiguration>${all}</LifecycleConfiguration>`);
+}
+
+class World {
+  /** How far the time of the rules is ahead of the simulation. */
+  aheadMs = 0;
+  readonly contexts: ObjectContext[];
+
+  private constructor(readonly cluster: SimulatedCluster) {
+    this.contexts = cluster.nodes.map((node) => {
+      const { store, catalog, clock } = node.process as NodeProcess;
+      const time = { nowMs: () => clock.nowMs() + this.aheadMs };
+      const parts = { store: store.pools, buckets: catalog, clock, time, rng: seededRng(node.number) };
+      return { ...parts, hooks: new CommitHooks(), ending: processLocks() } as unknown as ObjectContext;
+    });
+  }
+
+  static async start(seed: number, isVersioned: boolean): Promise<World> {
+    const world = new World(await SimulatedCluster.start(codec, seed, SHAPE));
+    await world.run(world.on(1).buckets.create("logs"));
+    const versioning = { status: "Enabled", excludedPrefixes: [], excludeFolders: false } as const;
+    if (isVersioned) await world.run(putVersioning(world.on(1), "logs", versioning));
+    return world;
+  }
+
+  on(node: number): ObjectContext {
+    return this.contexts[node - 1] as ObjectContext;
+  }
+  run<T>(work: Promise<T>): Promise<T> {
+    return this.cluster.time.finish(work, 600_000);
+  }
+  wait(ms: number): Promise<void> {
+    return this.run(this.on(1).clock.sleep(ms));
+  }
+
+  startJobs(): void {
+    for (const node of this.cluster.nodes) {
+      const { store, clock } = node.process as NodeProcess;
+      const log = createLog({ json: true, quiet: false, debug: false, clock, write: (l) => this.cluster.log.push(l) });
+      const scan = {
+        scanSpeed: "slowest",
+        scanIntervalMs: DAY_MS,
+        scanGraceMs: DAY_MS,
+        staleUploadMs: DAY_MS,
+      } as const;
+      const settings = { ...scan, scrubDays: 0, scrubBytesPerSecond: null, moveBytesPerSecond: 0 };
+      const maintenance = new Maintenance({ store, clock, clockOf: () => clock, log, settings });
+      new Lifecycle({ objects: this.on(node.number), pools: store.pools, jobs: maintenance.jobs, log });
+      maintenance.start();
+    }
+  }
+
+  async put(node: number, key: string, versionId: string, usr: Record<string, string> = {}, sys = {}): Promise<void> {
+    const { store } = this.on(node);
+    const content = { body: sourceOf(new Uint8Array(10)), sizeBytes: 10, digests: 1, storageClass: "STANDARD" };
+    await using staged = await store.stage({ bucket: "logs", key, ...content, inline: "unversioned", signal });
+    const metaUsr = new Map(Object.entries({ etag: "e", ...usr }));
+    const metaSys = new Map(Object.entries<string>(sys).map(([name, text]) => [name, Buffer.from(text)]));
+    const change = { kind: "put", versionId, staged, metaUsr, metaSys } as const;
+    await store.commit({ bucket: "logs", key, reads: "latest", decide: () => change, signal });
+  }
+
+  /** Each key with its versions, newest first: "d" for data, "m" for a delete marker. */
+  async contents(): Promise<string[]> {
+    const where = { bucket: "logs", prefix: "", delimiter: "", after: "", inclusive: false };
+    const { entries } = await this.run(this.on(1).store.list({ ...where, limit: 1000, allVersions: true, signal }));
+    return entries.map(({ key, versions }) => `${key} ${versions.map((v) => (v.isDeleteMarker ? "m" : "d")).join("")}`);
+  }
+}
+
+test("passes follow the days, keep what is held, and move to another node", async () => {
+  const world = await World.start(1, true);
+  const id = (): string => world.cluster.rng.uuid();
+  for (const node of [1, 2, 3]) await world.run(world.put(node, "plain", id()));
+  await world.run(world.put(1, "locked", id(), { "x-amz-object-lock-legal-hold": "ON" }));
+  await world.run(world.put(1, "locked", id()));
+  await world.run(world.put(1, "owed", id(), {}, { "x-minio-internal-replication-status": "arn=FAILED;" }));
+  const noncurrent = "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>";
+  const abort =
+    "<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload>";
+  await world.run(
+    putLifecycle(world.on(2), "logs", () => documentOf(`<Expiration><Days>3</Days></Expiration>${noncurrent}`, abort)),
+  );
+  const upload = { bucket: "logs", key: "open", versionId: id(), storageClass: "STANDARD" };
+  const { ref } = await world.run(
+    world.on(1).store.createUpload({ ...upload, metaUsr: new Map(), metaSys: new Map() }),
+  );
+  const isOpen = async (): Promise<boolean> =>
+    (await world.run(world.on(1).store.openUpload("logs", "open", ref.uploadId))) !== null;
+  world.startJobs();
+  await world.wait(3_000);
+  expect([await world.contents(), await isOpen()]).toEqual([["locked dd", "owed d", "plain ddd"], true]);
+
+  world.aheadMs = 2 * DAY_MS;
+  await world.wait(12_000);
+  expect([await world.contents(), await isOpen()]).toEqual([["locked dd", "owed d", "plain d"], false]);
+
+  const bucket = (await world.run(world.on(1).buckets.get("logs"))) as Bucket;
+  expect((await world.run(statusOf(world.on(3), bucket))).last).toMatchObject({ versions: 2, held: 1, uploads: 1 });
+  world.cluster.node(2).kill();
+  world.aheadMs = 4 * DAY_MS;
+  await world.wait(25_000);
+  // The simulation's own clock dates the new markers, so they are four days old at once.
+  expect((await world.contents()).slice(0, 2)).toEqual(["locked mdd", "owed d"]);
+});
+
+test("rules that were found start a day after their dry run", async () => {
+  const world = await World.start(2, false);
+  await world.run(world.put(1, "old", "null"));
+  const rules = documentOf("<Expiration><Date>2001-01-01T00:00:00Z</Date></Expiration>");
+  await world.run(world.on(1).buckets.setDocument({ name: "logs" }, "lifecycle", rules));
+  world.startJobs();
+  await world.wait(3_000);
+  expect(world.cluster.log.find((line) => line.includes("rules start in 24 hours"))).toContain('"versions":1');
+  world.aheadMs = DAY_MS - 60_000;
+  await world.wait(11_000);
+  expect(await world.contents()).toEqual(["old d"]);
+  world.aheadMs = DAY_MS;
+  await world.wait(11_000);
+  expect(await world.contents()).toEqual([]);
+});
+
+test.each([1, 2, 3])("what a client has written or untagged meanwhile stays, seed %d", async (seed) => {
+  const world = await World.start(seed, false);
+  const filter = "<Filter><Tag><Key>old</Key><Value>yes</Value></Tag></Filter>";
+  const rules = documentOf(`${filter}<Expiration><Date>2001-01-01T00:00:00Z</Date></Expiration>`);
+  await world.run(putLifecycle(world.on(1), "logs", () => rules));
+  const { store, clock } = world.on(2);
+  const untag = async (key: string): Promise<boolean> => {
+    const patch = { kind: "patch", versionId: "null", metaUsr: new Map([["X-Amz-Tagging", null]]) } as const;
+    const request = { bucket: "logs", key, reads: "latest", signal } as const;
+    return (await store.commit({ ...request, decide: (current) => current && patch })) !== null;
+  };
+  const unknown = (error: unknown): null => {
+    if (error instanceof OperatingError) return null;
+    throw error;
+  };
+  for (let round = 0; round < 12; round++) {
+    const key = `k${round}`;
+    await world.run(world.put(3, key, "null", { "X-Amz-Tagging": "old=yes" }));
+    const [expireMs, clientMs] = [world.cluster.rng.next() * 6, world.cluster.rng.next() * 6];
+    const expiry = clock.sleep(expireMs).then(() => expireKey(world.on(1), { bucket: "logs", key, signal }, NO_SINK));
+    const client = clock
+      .sleep(clientMs)
+      .then(() => (round % 2 ? untag(key) : world.put(2, key, "null").then(() => true)));
+    const [isSaved] = await world.run(Promise.all([client.catch(unknown), expiry.catch(unknown)]));
+    if (isSaved !== null) expect((await world.run(store.readVersion("logs", key))) !== null).toBe(isSaved);
+  }
+});
