@@ -14,6 +14,7 @@ import { LOST_REVIEW, LostReviewJob } from "./heal/lost-review.ts";
 import type { RepairDeps } from "./heal/repair-key.ts";
 import { REPLAY, ReplayJob } from "./hint-replay.ts";
 import type { ManagedSet } from "./managed-set.ts";
+import { MARKING, MarkJob } from "./mark-job.ts";
 import { MOVE, type MoveDeps, MoveJob, type MoveSettings, STREAMS_MAX } from "./move/mover.ts";
 import type { OrphanedHints } from "./orphaned-hints.ts";
 import { REBUILD, RebuildJob } from "./rebuild.ts";
@@ -61,7 +62,11 @@ export class MaintenanceJobs {
     if (moving === undefined || moving.pools.options.pools.length === 1) return;
     const streams = new Semaphore(STREAMS_MAX);
     const mover = this.add(MOVE, ({ set }) => new MoveJob(set, { ...options, ...moving, streams }));
-    moving.pools.layout.changes.listen(() => mover.wake());
+    const marking = this.add(MARKING, ({ set }) => new MarkJob(set, { pools: moving.pools, log: options.log }));
+    moving.pools.layout.changes.listen(() => {
+      mover.wake();
+      marking.wake();
+    });
   }
 
   /** Registers a job. Those that need more than the drives are added from outside, before `start`. */

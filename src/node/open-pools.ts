@@ -86,7 +86,12 @@ interface Pending extends Omit<SeenLayout, "pool"> {
 export async function openPools(layouts: readonly PoolLayout[], opening: Opening): Promise<OpenedPools> {
   const { others } = opening.deps;
   const opener = new PoolOpener(layouts, opening);
-  return others === undefined ? await opener.onSingleNode() : await opener.inCluster(others);
+  const opened = others === undefined ? await opener.onSingleNode() : await opener.inCluster(others);
+  const { pools, sets, reports } = opened;
+  // MinIO puts versions into other pools whatever their marks say.
+  const hasMinioRun = reports.layout === null || sets.some(({ hintStore }) => hintStore.hasForeignWrites);
+  pools.layout.needsNewEra = hasMinioRun && pools.hasSeveralPools;
+  return opened;
 }
 
 /** On a cluster, work that lacks drives is tried again until enough of them are online. */
@@ -349,6 +354,7 @@ class PoolOpener {
       deps.log.info("drained pool is still in the arguments", { pool: argument });
     const store = new Pools({ deploymentId: this.deploymentId ?? "", background, pools, layout });
     store.linkSets();
+    layout.needsNewEra = true; // until the drives have told who used them last
     return {
       pools: store,
       sets: this.opened.flatMap(({ managed }) => managed),

@@ -57,7 +57,7 @@ async function objectContext(
     buckets: new BucketCatalog(store.pools, clock, store.register, {
       log,
       cacheBytes: budget.bucketCacheBytes,
-      readsAhead: store.pools.allSets.length > 1,
+      readsAhead: store.pools.everySet.length > 1,
     }),
     codec,
     clock,

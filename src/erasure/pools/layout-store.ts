@@ -9,7 +9,16 @@ import { QuorumError } from "../../core/quorum-error.ts";
 import type { Log } from "../../observe/log.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { ChangeRegister } from "./change-register.ts";
-import { decodeLayout, encodeLayout, isAsked, isMoving, LAYOUT_PATH, type Layout, withPools } from "./layout.ts";
+import {
+  decodeLayout,
+  encodeLayout,
+  isAsked,
+  isMoving,
+  LAYOUT_PATH,
+  type Layout,
+  withNewEra,
+  withPools,
+} from "./layout.ts";
 import { REBALANCE_PATH, withRebalanceStopped } from "./minio-rebalance.ts";
 import type { Pool } from "./pool-layout.ts";
 import { type Reports, readReports, withMinioReport, writeReport } from "./pool-report.ts";
@@ -60,12 +69,13 @@ export class LayoutStore {
     await this.refresh();
     const wanted = started(this.current);
     try {
-      if (!Bun.deepEquals(wanted, this.current)) await this.commit(started);
+      if (!Bun.deepEquals(wanted, this.current)) await this.commitAndAnnounce(started);
     } catch (error) {
       // A new spelling of an argument can be recorded later, and must not stop a start while a pool is offline.
       if (!(error instanceof QuorumError) || statesOf(wanted) !== statesOf(this.current)) throw error;
     }
     if (reports.minioHash !== "") await this.stopMinioRebalance();
+    await this.beginEra().catch(ignoreUnavailable);
     await this.publish().catch((error: unknown) => this.logUnreported(error));
   }
 
@@ -79,6 +89,21 @@ export class LayoutStore {
       });
       if (stopped !== null) log.warn("MinIO's rebalance was stopped");
     }
+  }
+
+  private async beginEra(): Promise<void> {
+    const { pools, clock } = this.deps;
+    if (!pools.layout.needsNewEra) return;
+    await this.commitAndAnnounce((layout) => withNewEra(layout, clock.nowMs()));
+    await this.publish(); // a node that starts while a pool is offline takes the era from there
+    pools.layout.needsNewEra = false;
+  }
+
+  /** Does not wait for the other nodes, which may be starting too. */
+  private async commitAndAnnounce(change: (current: Layout) => Layout): Promise<void> {
+    const { pools, register } = this.deps;
+    if ((await this.commit(change)).isChanged)
+      pools.background.track(register.announce([LAYOUT_PATH]).catch(ignoreUnavailable));
   }
 
   /** Starts to poll for what the register cannot deliver. */
@@ -100,6 +125,7 @@ export class LayoutStore {
     const { pools, register } = this.deps;
     const isBusy = this.current.pools.some(({ state }) => isMoving(state));
     if (pools.isShared && (isBusy || !register.isGood)) await this.refresh();
+    await this.beginEra().catch(ignoreUnavailable);
     await this.publish().catch(ignoreUnavailable);
   }
 

@@ -186,6 +186,9 @@ export class KnownLayout {
   /** Emits after a newer layout was adopted. */
   readonly changes = new Emitter();
 
+  /** MinIO may have written to the drives since the era began, so no mark counts until there is a new one. */
+  needsNewEra = false;
+
   constructor(private newest: Layout = NO_LAYOUT) {}
 
   get current(): Layout {

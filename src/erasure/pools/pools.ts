@@ -8,15 +8,7 @@ import { Emitter } from "../../core/emitter.ts";
 import { OperatingError } from "../../core/errors.ts";
 import { processLocks } from "../../core/process-locks.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
-import {
-  type Drive,
-  type DriveErrorCode,
-  type DriveOutcome,
-  nameOf,
-  type ObjectPath,
-  type PartNumbers,
-  type Stamp,
-} from "../../storage/drive/drive.ts";
+import { type Drive, type DriveErrorCode, type DriveOutcome, nameOf, type ObjectPath, type PartNumbers, type Stamp } from "../../storage/drive/drive.ts";
 import { dataDirectoryName, storedAs } from "../../storage/drive/key-path.ts";
 import { isUploadKey, SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { bucketUsage } from "../list/bucket-usage.ts";
@@ -25,20 +17,7 @@ import { pageOverPools } from "../list/removed-meanwhile.ts";
 import { clearAfterDelete, recheckAfterMiss, recheckUnlessLost, removeLeftoversBelow } from "../list/stale-rows.ts";
 import { Overtaken, writeOnRead } from "../protocol/commit-version.ts";
 import { readLocked, whenDecided } from "../protocol/when-decided.ts";
-import {
-  combine,
-  entriesIn,
-  entryIn,
-  findVersion,
-  highestOf,
-  isSameReading,
-  type LocatedKey,
-  locateKey,
-  placeOf,
-  readPools,
-  storedIn,
-  versionIn,
-} from "../read/locate.ts";
+import { combine, entriesIn, entryIn, findVersion, highestOf, isSameReading, type LocatedKey, locateKey, placeOf, readPools, storedIn, versionIn } from "../read/locate.ts";
 import { NO_DATA, openData, PinnedVersion } from "../read/open-version.ts";
 import { quickRead } from "../read/quick-read.ts";
 import { clearDamage } from "../repair/clear-damage.ts";
@@ -52,26 +31,8 @@ import { ReadPin } from "../set/read-pin.ts";
 import { parityFor } from "../set/redundancy.ts";
 import { hasSucceeded, writeToDrives, writeToQuorum } from "../set/write-to-drives.ts";
 import { stageShards } from "../shards/write-shards.ts";
-import type {
-  CommitRequest,
-  Committed,
-  CompleteRequest,
-  DocumentChange,
-  ListPage,
-  ListRequest,
-  Remains,
-  Staged,
-  StageRequest,
-  Store,
-  StoredUsage,
-  StoredVersion,
-  UploadPart,
-  UploadRef,
-  UploadState,
-  VersionChange,
-  VersionReader,
-} from "../store.ts";
-import { changeOld, putDeleteMarker, putVersion, removeVersions, Underreplicated } from "../write/change-version.ts";
+import type { CommitRequest, Committed, CompleteRequest, DocumentChange, ListPage, ListRequest, Remains, Staged, StageRequest, Store, StoredUsage, StoredVersion, UploadPart, UploadRef, UploadState, VersionChange, VersionReader } from "../store.ts";
+import { changeOld, putDeleteMarker, putVersion, removeVersions, Underreplicated, type LockedKey } from "../write/change-version.ts";
 import { hasLargeMeta, inlineFits } from "../write/inline-data.ts";
 import { madeRedundant, StagedShards } from "../write/staged-shards.ts";
 import { addParity } from "./add-parity.ts";
@@ -84,6 +45,9 @@ import type { Pool, PoolsOptions } from "./pool-layout.ts";
 import { recommit } from "./recommit.ts";
 import { dropShadowed, mayHold } from "./shadowed-copies.ts";
 import { Uploads } from "./uploads.ts";
+import { MARK_KEY } from "../protocol/pool-mark.ts";
+import { KeyLocator, namingOfflinePool } from "../read/key-locator.ts";
+import { markKey, withMark } from "./mark-key.ts";
 
 /** How long the removal of a bucket waits for its deletes to be settled. Milliseconds. */
 const SETTLED_MS = 5000;
@@ -119,6 +83,7 @@ export class Pools implements Store {
   readonly chooser: PoolChooser;
   private readonly documents = new Documents(this);
   private fallback: DocumentFallback | null = null;
+  private readonly locator = new KeyLocator(() => this.markEra);
   readonly uploads: Uploads;
   /** The pools that are not drained. */
   private asked: readonly { readonly sets: readonly ErasureSet[]; readonly chooser: SetChooser }[] = [];
@@ -187,6 +152,10 @@ export class Pools implements Store {
     return isUploadKey(key) ? NO_SETS : this.setsOf(key).filter((other) => other !== set);
   }
 
+  /** The era from which on marks count; null = none does now. */
+  get markEra(): number | null {
+    return this.layout.needsNewEra ? null : this.layout.current.era;
+  }
   get isShared(): boolean {
     return (this.allSets[0] as ErasureSet).isShared;
   }
@@ -290,19 +259,23 @@ export class Pools implements Store {
 
   // ---- versions
 
-  /** Reads a key in all its sets, for a reader. `isLocked`: the caller has the key's lock. */
+  /** Reads a key for a reader: in all pools, or in the one that has its mark. `isLocked`: the caller has its lock. */
   locate(path: ObjectPath, isLocked = false): Promise<LocatedKey> {
     const sets = this.setsOf(path);
-    return this.isShared || this.hasSeveralPools
-      ? this.tracked(whenDecided(this, isLocked ? nameOf(path) : null, () => locateKey(sets, path)))
-      : locateKey(sets, path);
+    if (!this.isShared && !this.hasSeveralPools) return locateKey(sets, path);
+    const read = (): Promise<LocatedKey> =>
+      sets.length === 1 ? locateKey(sets, path) : this.locator.locate(sets, path);
+    return this.tracked(whenDecided(this, isLocked ? nameOf(path) : null, read));
   }
 
   async readVersion(bucket: string, key: string, versionId?: string): Promise<StoredVersion | null> {
     const place = placeOf(this, bucket, key);
     const path = place instanceof Promise ? await place : place;
     const sets = this.setsOf(path);
-    const tried = quickRead(sets, path, versionId, false);
+    const tried =
+      sets.length === 1
+        ? quickRead(sets, path, versionId, false)
+        : this.locator.quickRead(sets, path, versionId, false);
     const quick = tried instanceof Promise ? await tried : tried;
     if (quick !== null) return quick.version;
     const located = await this.locate(path);
@@ -325,7 +298,8 @@ export class Pools implements Store {
     const place = placeOf(this, bucket, key);
     const path = place instanceof Promise ? await place : place;
     const sets = this.setsOf(path);
-    const tried = quickRead(sets, path, versionId, true);
+    const tried =
+      sets.length === 1 ? quickRead(sets, path, versionId, true) : this.locator.quickRead(sets, path, versionId, true);
     const quick = tried instanceof Promise ? await tried : tried;
     if (quick !== null) return new PinnedVersion(quick.version, quick.data, NOTHING_TO_KEEP);
     const pin = new ReadPin(sets, path); // before reading, so that what is found stays
@@ -398,8 +372,8 @@ export class Pools implements Store {
   private async setForWrite(path: ObjectPath, sizeBytes: number): Promise<ErasureSet> {
     const sets = this.setsOf(path);
     if (sets.length === 1) return sets[0] as ErasureSet;
-    const located = await whenDecided(this, null, () => readPools(sets, path, false));
-    return await this.chooser.choose(sets, path, { sizeBytes, home: located.versions[0]?.set });
+    const home = await whenDecided(this, null, () => this.locator.homeOf(sets, path));
+    return await this.chooser.choose(sets, path, { sizeBytes, home });
   }
 
   async commit(request: CommitRequest): Promise<Committed | null> {
@@ -438,22 +412,26 @@ export class Pools implements Store {
       : decisionOf(request, located);
     if (change === null) return null;
     const at = { key: path, located, above: located === null ? 0n : highestOf(located), background: this.background };
-    if (change.kind === "put") {
-      const { set } = change.staged as StagedShards;
+    if (change.kind === "put" || change.kind === "delete-marker") {
+      const sets = this.setsOf(path);
+      const set =
+        change.kind === "put"
+          ? (change.staged as StagedShards).set
+          : hasSeveralPools
+            ? await this.chooser.choose(sets, path, { sizeBytes: 0, home: located?.versions[0]?.set })
+            : (sets[0] as ErasureSet);
       if (!this.allSets.includes(set))
         throw new QuorumError("WriteQuorum", `pool ${set.poolIndex + 1} was drained during the request`);
-      if (!hasSeveralPools) return await putVersion(at, change);
-      const committed = await this.chooser.watch(set, putVersion(at, change));
-      this.dropLater(path, located, set, change.versionId);
-      return committed;
-    }
-    if (change.kind === "delete-marker") {
-      const sets = this.setsOf(path);
-      const wanted = { sizeBytes: 0, home: located?.versions[0]?.set };
-      const set = hasSeveralPools ? await this.chooser.choose(sets, path, wanted) : (sets[0] as ErasureSet);
-      const committed = await putDeleteMarker(at, set, change);
-      if (hasSeveralPools) this.dropLater(path, located, set, change.versionId);
-      return committed;
+      if (located === null || !hasSeveralPools)
+        return await (change.kind === "put" ? putVersion(at, change) : putDeleteMarker(at, set, change));
+      // The version leaves the pool that has the mark.
+      if (!located.pools.some((pool) => pool.set === set))
+        return await this.commitLocked(
+          request,
+          path,
+          await whenDecided(this, nameOf(path), () => readPools(sets, path, true)),
+        );
+      return await this.putAmongPools({ ...at, located }, set, change);
     }
     if (hasSeveralPools && change.kind !== "patch") {
       const versionIds = change.kind === "delete-versions" ? change.versionIds : [change.versionId];
@@ -469,8 +447,10 @@ export class Pools implements Store {
    */
   private async decideOn<T>(path: ObjectPath, located: LocatedKey | null, decide: () => T | null): Promise<T | null> {
     const confirm = async (): Promise<void> => {
-      if (located === null || !this.hasSeveralPools) return;
-      if (!isSameReading(located, await this.locateLocked(path))) throw changed(path);
+      if (located === null || located.pools.length === 1) return;
+      const sets = located.pools.map(({ set }) => set);
+      if (!isSameReading(located, await whenDecided(this, nameOf(path), () => readPools(sets, path, true))))
+        throw changed(path);
     };
     let decision: T | null;
     try {
@@ -483,30 +463,30 @@ export class Pools implements Store {
     return decision;
   }
 
-  /** Drops the copies in other pools that a version has shadowed by its commit in `set`. The client does not wait. */
-  private dropLater(path: ObjectPath, before: LocatedKey | null, set: ErasureSet, versionId: string): void {
-    if (before?.pools.some((pool) => pool.set !== set && mayHold(pool, versionId)) !== true) return;
-    const name = nameOf(path);
-    const step = async (): Promise<void> => {
-      const located = await this.locateLocked(path);
-      const at = { key: path, located, above: highestOf(located), background: this.background };
-      if (await dropShadowed(at, [versionId])) throw changed(path);
-    };
-    const drop = async (): Promise<void> => {
-      using _ = await this.locks.acquire(name);
-      try {
-        await writeOnRead(NO_SETS, name, step);
-      } catch (error) {
-        if (!(error instanceof QuorumError)) throw error; // the next write or removal of the version drops the copy
-      }
-    };
-    this.background.track(drop(), path.bucket);
+  /** Commits a version with its mark if it can have one. Copies that it shadows are dropped after the response. */
+  private async putAmongPools(
+    at: LockedKey & { readonly located: LocatedKey },
+    set: ErasureSet,
+    change: Extract<VersionChange, { kind: "put" | "delete-marker" }>,
+  ): Promise<Committed> {
+    const { key, located } = at;
+    const marked = withMark(change, located, set, this.markEra);
+    const committing = marked.kind === "put" ? putVersion(at, marked) : putDeleteMarker(at, set, marked);
+    const committed = await this.chooser.watch(set, committing);
+    if (marked.metaSys?.has(MARK_KEY) === true) this.locator.remember(key, set);
+    if (located.pools.some((pool) => pool.set !== set && mayHold(pool, change.versionId)))
+      this.background.track(
+        markKey(this, key, true).then(() => undefined, leaveToNextWrite),
+        key.bucket,
+      );
+    return committed;
   }
 
   list(request: ListRequest): Promise<ListPage> {
     const { bucket, prefix, signal } = request;
     const keys = { setsOf: (key: ObjectPath) => this.setsOf(key), allSets: this.allSets, bucket, prefix, signal };
-    return this.tracked(whenDecided(this, null, () => pageOverPools(keys, request, listPage)));
+    const page = this.tracked(whenDecided(this, null, () => pageOverPools(keys, request, listPage)));
+    return this.hasSeveralPools ? namingOfflinePool(this.allSets, page) : page;
   }
 
   usage(bucket: string): Promise<StoredUsage | null> {
@@ -554,12 +534,17 @@ export class Pools implements Store {
   placeNew(path: ObjectPath): Promise<ErasureSet> {
     return this.setForWrite(path, 0);
   }
-  private locateLocked(path: ObjectPath): Promise<LocatedKey> {
+  /** Reads a key for a writer that holds its lock: in all pools, or in the one that has its mark. */
+  locateLocked(path: ObjectPath): Promise<LocatedKey> {
     const sets = this.setsOf(path);
-    return this.isShared || this.hasSeveralPools
-      ? whenDecided(this, nameOf(path), () => readPools(sets, path, true))
-      : readPools(sets, path, true);
+    if (sets.length > 1) return whenDecided(this, nameOf(path), () => this.locator.read(sets, path, true));
+    return whenDecided(this, nameOf(path), () => readPools(sets, path, true));
   }
+}
+
+/** The next write or removal of the version drops a shadowed copy that could not be dropped now. */
+function leaveToNextWrite(error: unknown): void {
+  if (!(error instanceof QuorumError)) throw error;
 }
 
 interface VersionRequest {

@@ -39,6 +39,7 @@ import type { KeyReading } from "./judge-key.ts";
 import type { MergedVersion } from "./merge-versions.ts";
 import { type NextStep, nextStep } from "./next-step.ts";
 import { keepUnchanged } from "./other-pools.ts";
+import { unmarkPlan } from "./pool-mark.ts";
 import type { PoolReading } from "./read-version.ts";
 import {
   addHintsForMissed,
@@ -269,7 +270,21 @@ async function demandLevel(set: ErasureSet, { key, states, merged }: KeyReading,
   throw mayLevel ? new Overtaken(key, error) : error;
 }
 
+/** While a pool has the key's mark, readers and writers ignore all others. Throws Overtaken after removing it. */
+async function demandUnmarked(pool: PoolReading, background: BackgroundWork): Promise<void> {
+  const plan = unmarkPlan(pool);
+  if (plan === null) return;
+  try {
+    await commitChange(pool.set, plan, background);
+  } catch (error) {
+    // The caller's own change has not been sent, so its outcome is not in doubt.
+    if (!(error instanceof QuorumError) || error.code !== "OutcomeUnknown") throw error;
+  }
+  throw new Overtaken(plan.key, new QuorumError("WriteQuorum", "the key keeps being marked in another pool"));
+}
+
 async function demandUnchanged(pools: readonly PoolReading[], stamp: Stamp, background: BackgroundWork): Promise<void> {
+  for (const pool of pools) await demandUnmarked(pool, background);
   const unchanged = await Promise.all(pools.map((pool) => keepUnchanged(pool, stamp, background)));
   const changed = pools[unchanged.indexOf(false)];
   if (changed === undefined) return;

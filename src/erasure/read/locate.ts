@@ -42,7 +42,8 @@ const NO_VERSIONS: readonly PlacedVersion[] = [];
  * changes during every reading.
  */
 export function locateKey(sets: readonly ErasureSet[], key: ObjectPath): Promise<LocatedKey> {
-  return sets.length === 1 ? readPools(sets, key, false) : readUntilStable(sets, key);
+  const first = readPools(sets, key, false);
+  return sets.length === 1 ? first : first.then((located) => readUntilStable(sets, key, located));
 }
 
 /**
@@ -55,8 +56,12 @@ export async function readPools(sets: readonly ErasureSet[], key: ObjectPath, al
 }
 
 /** One reading could see a shadowed copy before a DELETE and the shown copy's pool after it, and serve old content. */
-async function readUntilStable(sets: readonly ErasureSet[], key: ObjectPath): Promise<LocatedKey> {
-  let before = await readPools(sets, key, false);
+export async function readUntilStable(
+  sets: readonly ErasureSet[],
+  key: ObjectPath,
+  first: LocatedKey,
+): Promise<LocatedKey> {
+  let before = first;
   for (let reread = 0; reread < REREADS_MAX; reread++) {
     const now = await readPools(sets, key, false);
     if (isSameReading(before, now)) return now;

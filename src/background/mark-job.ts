@@ -1,0 +1,66 @@
+/**
+ * MarkJob marks the keys of a set that have no mark yet: those that MinIO wrote, that predate the second pool, or that
+ * a mover has brought. A marked key is read and changed without the other pools (docs/protocol.md §3.10).
+ */
+import { isMoving } from "../erasure/pools/layout.ts";
+import { markKey } from "../erasure/pools/mark-key.ts";
+import type { Pools } from "../erasure/pools/pools.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import type { Entry, Job, Pass } from "../jobs/job.ts";
+import type { JobKind } from "../jobs/runner.ts";
+import { hasPassed, type JobStatus } from "../jobs/status.ts";
+import type { Log } from "../observe/log.ts";
+import { isPoolLocal, isUploadKey, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
+
+/** A key loses its mark when the marked version is deleted, and gets it back with the next version or pass. */
+const REPEAT_MS = 7 * 24 * 60 * 60_000;
+
+export const MARKING: JobKind = {
+  name: "mark",
+  scope: "leased",
+  pollMs: 60_000,
+  speed: { operationsPerSecond: 4_000, bytesPerSecond: Number.POSITIVE_INFINITY },
+};
+
+export class MarkJob implements Job {
+  /** Commits that run together share their fsyncs. */
+  readonly concurrency = 8;
+
+  constructor(
+    readonly set: ErasureSet,
+    private readonly deps: { readonly pools: Pools; readonly log: Log },
+  ) {}
+
+  /** A new pass begins with each era, and whenever a drain or a rebalance has begun or ended. */
+  due({ id, endedMs, startedMs }: JobStatus): string | null {
+    const { markEra, layout } = this.deps.pools;
+    if (!this.isWanted) return null;
+    const moves = layout.current.pools.flatMap(({ state, drain }) => (drain === null ? [] : [`${drain.id} ${state}`]));
+    const givers = layout.current.rebalance?.givers.map(({ endedMs: ms }) => ms);
+    const wanted = Bun.hash
+      .xxHash64(JSON.stringify([markEra, moves, givers, layout.current.rebalance?.stoppedMs]))
+      .toString(16);
+    return id !== wanted || endedMs === null || hasPassed(REPEAT_MS, startedMs, this.set.clock.nowMs()) ? wanted : null;
+  }
+
+  /** The mover would have to remove each mark again in a pool that gives keys away. */
+  private get isWanted(): boolean {
+    const { pools } = this.deps;
+    return pools.hasSeveralPools && pools.markEra !== null && !isMoving(pools.stateOf(this.set));
+  }
+
+  async visit({ key }: Entry, pass: Pass): Promise<void> {
+    if (isUploadKey(key) || isPoolLocal(key) || !this.isWanted) return;
+    // MinIO keeps caches below `buckets/` under the same name in every pool. They do not shadow each other.
+    const dropsShadowed =
+      key.bucket !== SYSTEM_BUCKET || key.path.startsWith("config/") || key.path.endsWith("/.metadata.bin");
+    const marking = await markKey(this.deps.pools, key, dropsShadowed);
+    if (marking === "spread" && dropsShadowed) pass.status.found++;
+    if (marking === "marked") await pass.pace(2);
+  }
+
+  end({ status: { keys, found } }: Pass): void {
+    const { poolIndex: pool, setIndex: set } = this.set;
+    if (this.isWanted) this.deps.log.info("keys marked", { pool, set, keys, inSeveralPools: found });
+  }
+}
