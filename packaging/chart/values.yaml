@@ -21,7 +21,9 @@ additionalAnnotations: {}
 # --- Pods and drives. One pod with one volume: `--set mode=standalone`.
 mode: distributed
 replicas: 16            # pods in a pool
-pools: 1
+pools: 1                # all that were ever added; see docs/expand.md
+pendingPools: 0         # not in MinIO's chart: the last so many pools are in the arguments, but have no pods yet
+removedPools: 0         # not in MinIO's chart: the first so many pools are drained, and have neither pods nor arguments
 drivesPerNode: 1
 persistence:
   enabled: true

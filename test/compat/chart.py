@@ -121,6 +121,28 @@ def weaknesses(chart):
                 yield f"{key} gets {name} from no secret of the chart"
 
 
+def pool_steps(chart):
+    """The steps of docs/expand.md: which pods exist, and which pools their arguments name."""
+    steps = [("pools: 1", 0, 4, ["0...3"]), ("pools: 2, pendingPools: 1", 0, 4, ["0...3", "4...7"]),
+             ("pools: 2", 0, 8, ["0...3", "4...7"]), ("pools: 2, removedPools: 1", 4, 4, ["4...7"]),
+             ("pools: 3, removedPools: 1, pendingPools: 1", 4, 4, ["4...7", "8...11"])]
+    templates = []
+    for values, first, pods, pools in steps:
+        spec = render(chart, "{replicas: 4, rootPassword: the-same, %s}" % values)["StatefulSet", "release-minio"]["spec"]
+        named = [one.split("{")[1].split("}")[0] for one in spec["template"]["spec"]["containers"][0]["args"] if "://" in one]
+        found = (spec.get("ordinals", {}).get("start", 0), spec["replicas"], named)
+        templates.append(spec["template"])
+        if found != (first, pods, pools):
+            yield f"{values}: {found}"
+    if templates[1] != templates[2]:
+        yield "starting the new pods restarts the old ones again"
+    try:
+        render(chart, "{pools: 2, removedPools: 1, pendingPools: 1}")
+        yield "values that leave no pod are accepted"
+    except ValueError:
+        pass
+
+
 def main(chart, other=None):
     passed = failed = skipped = 0
 
@@ -134,6 +156,7 @@ def main(chart, other=None):
         check(f"{name}: Kubernetes takes each object", objections(chart, values))
         if other:
             check(f"{name}: it goes on with what MinIO's chart made", differences(chart, other, values))
+    check("pools are added and removed by values", pool_steps(chart))
     check("T27, T28: secrets are in Secrets only, and nothing is open by default", weaknesses(chart))
     if not other:
         skipped = 1

@@ -6,6 +6,9 @@ import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { loadCodec } from "../../src/codec/native.ts";
+import { PasswordEnvelope } from "../../src/iam/password-envelope.ts";
+import { realRng } from "../../src/sys/rng.ts";
 import { NodeProcesses } from "../cluster/node-processes.ts";
 import { type Answer, type CallOptions, S3Client } from "../cluster/s3-client.ts";
 import { SECRET, USER } from "../cluster/server-process.ts";
@@ -14,7 +17,6 @@ import { each, pathsOf, size, tell } from "./trial.ts";
 
 /** The AWS SDKs make three attempts, and wait up to a second and then up to two. */
 const BACKOFF_MS = [500, 1_000];
-const EMPTY_SHA256 = new Bun.CryptoHasher("sha256").digest("hex");
 const DEADLINE_MS = 240_000;
 
 /** An SDK in front of a load balancer, which sends each attempt to the next node that is in service. */
@@ -96,12 +98,9 @@ class Operator implements AsyncDisposable {
     }
   }
 
-  admin(method: string, action: string, pool: PoolShape): Promise<Answer> {
-    const query = `pool=${encodeURIComponent(this.argumentOf(pool))}`;
-    return this.balancer.call(method, `/minio/admin/v3/pools/${action}`, {
-      query,
-      headers: { "x-amz-content-sha256": EMPTY_SHA256 },
-    });
+  admin(method: string, operation: string, query: string, body: Uint8Array = new Uint8Array(0)): Promise<Answer> {
+    const headers = { "x-amz-content-sha256": new Bun.CryptoHasher("sha256").update(body).digest("hex") };
+    return this.balancer.call(method, `/minio/admin/v3/${operation}`, { query, headers, ...(body.length > 0 ? { body } : {}) });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -118,9 +117,10 @@ class Operator implements AsyncDisposable {
 const OLD = { name: "old", first: 1, last: 4 };
 
 test.each([
-  ["on new hosts", { name: "new", first: 5, last: 8 }],
-  ["on the same hosts", { name: "new", first: 1, last: 4 }],
-])("a pool %s replaces the first one, and no client sees an error", async (_, added) => {
+  ["on new hosts", { name: "new", first: 5, last: 8 }, "before"],
+  ["on hosts that start last, as with Helm,", { name: "new", first: 5, last: 8 }, "after"],
+  ["on the same hosts", { name: "new", first: 1, last: 4 }, "before"],
+])("a pool %s replaces the first one, and no client sees an error", async (_, added, launch) => {
   const folder = mkdtempSync(join(tmpdir(), "sherd-pools-"));
   await using operator = new Operator(await NodeProcesses.create(folder, { count: added.last, drivesEach: 2 }), folder);
   const { balancer } = operator;
@@ -136,8 +136,9 @@ test.each([
   await using traffic = new Traffic({ through: [balancer], below: "/trial/load", clients: 4, pauseMs: 50 });
   done("one pool");
 
-  for (const node of newNodes) operator.launch(node, [OLD, added]);
+  if (launch === "before") for (const node of newNodes) operator.launch(node, [OLD, added]);
   await operator.roll(nodesOf(OLD), [OLD, added]);
+  if (launch === "after") for (const node of newNodes) operator.launch(node, [OLD, added]);
   for (const node of newNodes) await operator.putInService(node);
   let probes = 0;
   await until("the new pool takes objects", async () => {
@@ -149,9 +150,10 @@ test.each([
   });
   done("two pools");
 
-  expect((await operator.admin("POST", "decommission", OLD)).text).toBe("");
+  const first = `pool=${encodeURIComponent(operator.argumentOf(OLD))}`;
+  expect((await operator.admin("POST", "pools/decommission", first)).text).toBe("");
   await until("the drain ends", async () =>
-    (await operator.admin("GET", "status", OLD)).text.includes('"complete":true'),
+    (await operator.admin("GET", "pools/status", first)).text.includes('"complete":true'),
   );
   done("drained");
 
@@ -164,4 +166,49 @@ test.each([
   expect(traffic.refused).toEqual([]);
   await each(paths, 8, async (path) => expect((await balancer.get(path)).text).toBe(path));
   tell(`${traffic.acknowledged} writes acknowledged, ${balancer.retries} retries, slowest ${traffic.slowest.ms} ms`);
+});
+
+test.each([0, 1])("while pool %d is offline, a user reads and overwrites the keys of the other one", async (down) => {
+  const folder = mkdtempSync(join(tmpdir(), "sherd-pools-"));
+  const nodes = await NodeProcesses.create(folder, { count: 4, drivesEach: 2 });
+  await using operator = new Operator(nodes, folder);
+  const pools = [{ name: "old", first: 1, last: 2 }, { name: "new", first: 3, last: 4 }];
+  const start = async (named: readonly PoolShape[]): Promise<void> => {
+    for (const node of named.flatMap(nodesOf)) operator.launch(node, named);
+    for (const node of named.flatMap(nodesOf)) await operator.putInService(node);
+  };
+  const { balancer } = operator;
+  const body = Buffer.alloc(600_000); // it has a directory at once, which shows its pool
+  const [before, after] = [pathsOf("before", 20), pathsOf("after", 40)];
+  await start(pools.slice(0, 1));
+  expect((await balancer.call("PUT", "/trial")).status).toBe(200);
+  const secret = Buffer.from(JSON.stringify({ secretKey: "anna-secret", status: "enabled" }));
+  const sealed = await new PasswordEnvelope(loadCodec(), realRng()).seal(SECRET, secret);
+  expect((await operator.admin("PUT", "add-user", "accessKey=anna", sealed)).status).toBe(200);
+  const attach = "isGroup=false&policyName=readwrite&userOrGroup=anna";
+  expect((await operator.admin("PUT", "set-user-or-group-policy", attach)).status).toBe(200);
+  await each(before, 4, async (path) => expect((await balancer.put(path, body)).status).toBe(200));
+  for (const node of [1, 2]) await operator.stop(node);
+  await start(pools);
+  await each(after, 4, async (path) => expect((await balancer.put(path, body)).status).toBe(200));
+  await until("the old keys are marked", () => [1, 2].some((node) => nodes.node(node).lines.join().includes('"keys marked"')));
+
+  const [lost, live] = [pools[down], pools[1 - down]] as [PoolShape, PoolShape];
+  const held = new Set(readdirSync(`${operator.foldersOf(live)[0]}/trial`).map((name) => `/trial/${name}`));
+  const anna = new S3Client(nodes.urlOf(live.first), "anna", "anna-secret");
+  const audit = (): Promise<void> =>
+    each([...before, ...after], 4, async (path) => {
+      const answers = [await anna.get(path), await anna.put(path, body)];
+      const errors = answers.map(({ status, text }) => (status === 200 ? "" : text));
+      if (held.has(path)) expect(errors).toEqual(["", ""]);
+      else for (const error of errors) expect(error).toContain(`waiting for pool ${down + 1}`);
+    });
+  for (const node of nodesOf(lost)) await nodes.node(node).kill();
+  await Bun.sleep(6_000); // longer than a node trusts its caches without the change register
+  await audit();
+  await operator.stop(live.first);
+  operator.launch(live.first, pools);
+  await operator.putInService(live.first);
+  await audit();
+  tell(`${held.size} of ${before.length + after.length} keys lie in the other pool, and were served`);
 });

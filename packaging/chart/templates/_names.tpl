@@ -43,6 +43,36 @@ heritage: {{ .Release.Service }}
 {{ if eq .Values.mode "distributed" }}{{ mul (int .Values.replicas) (int .Values.pools) }}{{ else }}1{{ end }}
 {{- end }}
 
+{{/* Pods are numbered through all pools. Those of removed and of pending pools do not exist. */}}
+{{- define "sherd.firstPod" -}}
+{{ mul (int .Values.replicas) (int .Values.removedPools) }}
+{{- end }}
+{{- define "sherd.replicas" -}}
+{{- $absent := add (int .Values.removedPools) (int .Values.pendingPools) -}}
+{{- if and (gt $absent 0) (or (ne .Values.mode "distributed") (ge $absent (int .Values.pools))) -}}
+{{- fail "removedPools and pendingPools need mode=distributed, and must leave at least one of the pools" -}}
+{{- end -}}
+{{ sub (int (include "sherd.pods" .)) (mul (int .Values.replicas) $absent) }}
+{{- end }}
+
+{{/*
+A pod of a new pool is not ready until all old pods name the pool, and a StatefulSet updates no pod while another one is
+not ready. So the old pods must be updated before the new ones exist. Takes the root context and the live StatefulSet.
+*/}}
+{{- define "sherd.checkExpansion" -}}
+{{- $root := index . 0 -}}
+{{- $live := index . 1 -}}
+{{- $end := add (int (include "sherd.firstPod" $root)) (int (include "sherd.replicas" $root)) -}}
+{{- $liveEnd := add (int (dig "spec" "ordinals" "start" 0 $live)) (int (dig "spec" "replicas" 0 $live)) -}}
+{{- if and (gt (int (dig "spec" "replicas" 0 $live)) 0) (gt $end $liveEnd) -}}
+{{- $isNamed := contains (printf "...%d}." (sub $end 1)) (toJson $live.spec.template.spec.containers) -}}
+{{- $isUpdated := eq (int (dig "status" "updatedReplicas" 0 $live)) (int $live.spec.replicas) -}}
+{{- if not (and $isNamed $isUpdated) -}}
+{{- fail "a pool is added in two upgrades: first with pendingPools set to the number of new pools, and when all pods are updated with pendingPools=0" -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
 {{/* The drives as arguments of the server: a folder for one pod, else a URL for each pool. */}}
 {{- define "sherd.drives" -}}
 {{- $folder := .Values.bucketRoot | default .Values.mountPath -}}
@@ -54,7 +84,7 @@ heritage: {{ .Release.Service }}
 {{- else }}
 {{- $full := include "sherd.fullname" . }}
 {{- $count := int .Values.replicas }}
-{{- range $pool := until (int .Values.pools) }}
+{{- range $pool := untilStep (int .Values.removedPools) (int .Values.pools) 1 }}
 {{- $pods := printf "%s-{%d...%d}" $full (mul $pool $count) (sub (mul (add $pool 1) $count) 1) }}
 - {{ printf "%s://%s.%s-svc.%s.svc%s" (include "sherd.scheme" $) $pods $full $.Release.Namespace $folder | quote }}
 {{- end }}

@@ -21,12 +21,20 @@ metadata:
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  replicas: {{ include "sherd.pods" . }}
+  replicas: {{ include "sherd.replicas" . }}
   selector:
     matchLabels: {{- include "sherd.selector" . | nindent 6 }}
   {{- if $isSet }}
   serviceName: {{ $full }}-svc
   podManagementPolicy: Parallel
+  {{- include "sherd.checkExpansion" (list . (lookup "apps/v1" "StatefulSet" .Release.Namespace $full)) }}
+  {{- if gt (int .Values.removedPools) 0 }}
+  {{- if semverCompare "<1.27.0-0" .Capabilities.KubeVersion.Version }}
+  {{- fail "removedPools needs Kubernetes 1.27 or later" }}
+  {{- end }}
+  ordinals:
+    start: {{ include "sherd.firstPod" . }}
+  {{- end }}
   updateStrategy:
     type: {{ .Values.statefulSetUpdate.updateStrategy }}
   {{- else }}

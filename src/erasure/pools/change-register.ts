@@ -10,7 +10,7 @@
  * is written to a majority and a node reads at least half, so the two overlap and a lost set blocks neither (ADR 0070).
  *
  * Every pool has its own copies, which are never moved. The same rule holds one level up: a change is written to more
- * than half of the pools and a node reads at least half, so a pool that is offline does not lock users out.
+ * than half of the pools and a node reads at least half, so a pool that is offline does not lock users out (ADR 0089).
  */
 import { Emitter } from "../../core/emitter.ts";
 import { messageOf } from "../../core/message-of.ts";

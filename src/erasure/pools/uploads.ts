@@ -27,6 +27,7 @@ import { INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { decodeVersion, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import { commitChange } from "../protocol/commit-version.ts";
 import { Contention } from "../protocol/contention.ts";
+import { inPool } from "../read/key-locator.ts";
 import { type PlacedVersion, placeOf, storedVersion } from "../read/locate.ts";
 import { UPLOAD_ENDED } from "../repair/heal-upload.ts";
 import { agreedParts, type DriveParts, layoutOf, type UploadPlace, verifyUnchanged } from "../repair/upload-parts.ts";
@@ -148,10 +149,17 @@ export class Uploads {
     const uploadDir = decodeUploadId(uploadId);
     if (uploadDir === null) return null;
     const path = uploadPath(bucket, key, uploadDir);
-    for (const set of this.pools.setsOf(await placeOf(this.pools, bucket, key))) {
-      const found = this.ended.has(path) ? undefined : await findUpload(this.pools, set, systemKey(path));
-      if (found !== undefined) return stateOf(found, { bucket, key, uploadId, path });
-    }
+    const sets = this.pools.setsOf(await placeOf(this.pools, bucket, key));
+    let failure: unknown = null;
+    for (const set of sets)
+      try {
+        const found = this.ended.has(path) ? undefined : await findUpload(this.pools, set, systemKey(path));
+        if (found !== undefined) return stateOf(found, { bucket, key, uploadId, path });
+      } catch (error) {
+        if (!(error instanceof QuorumError) || sets.length === 1) throw error;
+        failure = inPool(error, set); // an upload lies in one pool, which may be a later one
+      }
+    if (failure !== null) throw failure;
     return null;
   }
 

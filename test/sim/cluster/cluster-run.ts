@@ -5,6 +5,8 @@
 
 import type { Codec } from "../../../src/codec/native.ts";
 import { LEASE_MS } from "../../../src/core/locks.ts";
+import { holdsNothing, markedVersion } from "../../../src/erasure/protocol/pool-mark.ts";
+import { readPools } from "../../../src/erasure/read/locate.ts";
 import { nameOf, type ObjectPath } from "../../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { listRequest } from "../simulated-store.ts";
@@ -155,6 +157,10 @@ class Run {
     if (lists.size !== 1) problems.push(`nodes list different things: ${[...lists].join(" and ")}`);
     for (const path of KEYS) {
       const key = { bucket: "bucket", path };
+      const { pools } = await readPools(cluster.store(1).pools.setsOf(key), key, true);
+      const holders = pools.filter((pool) => !holdsNothing(pool));
+      if (holders.length > 1 && holders.some(({ reading }) => markedVersion(reading, 0) !== undefined))
+        problems.push(`${path} is marked, and lies in ${holders.length} pools`);
       for (const { drives } of cluster.store(1).pools.setsOf(key))
         problems.push(...(await this.differences(key, new Set(drives.map((drive) => drive?.endpoint)))));
     }
@@ -267,6 +273,7 @@ export async function runCluster(codec: Codec, seed: number, plan: RunPlan): Pro
     inlineBytesMax,
     hasCare: true,
     hasKeyLocks: seed % 4 < 2,
+    hasMarks: seed % 5 !== 0,
     ...plan.shape,
   });
   if (seed % 11 === 0) for (const { disk } of cluster.nodes) disk.hasCache = false;

@@ -2,6 +2,7 @@
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { moveKey } from "../../../src/erasure/move/move-key.ts";
 import { OrderError, startDrain } from "../../../src/erasure/move/orders.ts";
+import { markKey } from "../../../src/erasure/pools/mark-key.ts";
 import type { Pool } from "../../../src/erasure/pools/pool-layout.ts";
 import { readKey } from "../../../src/erasure/protocol/read-version.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
@@ -59,6 +60,7 @@ export class Movers {
       const key = { bucket: "bucket", path: this.pick([...this.keys, ...this.keys, ...STILL]) };
       const commits = await moveKey(pools, key, this.pick(pools.setsOf(key)), { pace: () => Promise.resolve() });
       this.commits += commits;
+      if (commits % 2 === 0) await markKey(pools, key, true); // as the job that marks keys would, at any time
     });
   }
 

@@ -38,6 +38,8 @@ export interface ClusterShape {
   readonly drivesEach: number;
   /** Each set of each pool has an even share of the drives of every node. Default: 1. */
   readonly pools?: number;
+  /** So many of the pools, the last ones, are not formatted, and no node names them at first. Default: 0. */
+  readonly newPools?: number;
   /** In each pool. Default: 1. */
   readonly sets?: number;
   /** New versions go to any pool, as if pools were filling up all the time. No safety may rest on the choice. */
@@ -56,6 +58,8 @@ export interface ClusterShape {
   readonly hasTwinStamps?: boolean;
   /** False: writes of a contended key take no lock, so that the rules of the drives meet every race. Default: true. */
   readonly hasKeyLocks?: boolean;
+  /** False: no key is marked, as before the job has reached it, so every request meets all pools. Default: true. */
+  readonly hasMarks?: boolean;
   /** As `--debug`. */
   readonly logsDebug?: boolean;
   /** The drives have key indexes. A process that starts builds them anew. */
@@ -83,6 +87,8 @@ export class SimulatedNode {
   readonly asNode = new TravellingNode();
   /** Of the process that runs or starts. */
   peers: SimulatedPeers | null = null;
+  /** The indices of the pools that its next process names. Null: all but the new ones. */
+  namedPools: readonly number[] | null = null;
   /** Called when a client of the node was told that its change is done. */
   onAnswer: (() => void) | null = null;
   /** Of the process that is there: the guards of its own drives, when it has opened them. */
@@ -102,6 +108,14 @@ export class SimulatedNode {
 
   get isFrozen(): boolean {
     return this.lift !== null;
+  }
+
+  /** Whether the endpoint is in a pool of this node's arguments. */
+  names(endpoint: string): boolean {
+    const { layouts, shape } = this.cluster;
+    if (this.namedPools === null && shape.newPools === undefined) return true;
+    const pool = layouts.findIndex(({ endpoints }) => endpoints.includes(endpoint));
+    return this.namedPools?.includes(pool) ?? pool < layouts.length - (shape.newPools ?? 0);
   }
 
   /** The drive that this node has at the endpoint, when its process has opened it. */
@@ -132,6 +146,7 @@ export class SimulatedNode {
     });
     const store = await this.assemble(this.deps(rng, log));
     if (cluster.shape.hasKeyLocks === false) for (const { set } of store.sets) set.contended = null;
+    if (cluster.shape.hasMarks === false) Object.defineProperty(store.pools, "markEra", { value: null });
     if (cluster.shape.scatters === true)
       store.pools.chooser.choose = (sets, _, { excludes }) => {
         const allowed = sets.filter((set) => excludes?.(set) !== true);
@@ -148,7 +163,8 @@ export class SimulatedNode {
     const { parity, reducedParity = parity, inlineBytesMax } = shape;
     const settings = { standardParity: parity, reducedParity, inlineBytesMax, parityGrows: false };
     const room = { writeBytesMax: BLOCKS_BYTES_MAX, readBytesMax: BLOCKS_BYTES_MAX };
-    return await assembleStore(layouts, deps, { ...settings, ...room });
+    const named = layouts.filter(({ endpoints }) => this.names(endpoints[0] as string));
+    return await assembleStore(named, deps, { ...settings, ...room });
   }
 
   private deps(rng: Rng, log: StoreDeps["log"]): StoreDeps {
@@ -269,7 +285,8 @@ export class SimulatedCluster {
       const endpoints = Array.from({ length: sets }, (__, set) => ofSet(set)).flat();
       const setSize = endpoints.length / sets;
       const formats = freshFormats(deployment, sets, setSize, () => this.rng.uuid());
-      for (const [i, format] of formats.entries()) this.formats.set(endpoints[i] as string, format);
+      if (pool < pools - (shape.newPools ?? 0))
+        for (const [i, format] of formats.entries()) this.formats.set(endpoints[i] as string, format);
       return { argument: endpoints.join(" "), endpoints, setSize, setCount: sets };
     });
   }
@@ -285,7 +302,8 @@ export class SimulatedCluster {
 
   private async format(node: SimulatedNode, endpoint: string): Promise<void> {
     const tmp = tmpFormat(this.rng, endpoint);
-    const format = this.formats.get(endpoint) as DriveFormat;
+    const format = this.formats.get(endpoint);
+    if (format === undefined) return;
     const { error } = await node.disk.run([...prepareFormat(endpoint, tmp, format), ...takeFormat(endpoint, tmp)]);
     if (error !== 0) throw new Error(`${endpoint} cannot be formatted: ${error}`);
   }
@@ -308,17 +326,18 @@ export class SimulatedCluster {
     const { clock } = from; // of the process that asks
     const way: Way = {
       get isOpen() {
-        return network.canReach(from.number, to.number);
+        return network.canReach(from.number, to.number) && to.names(endpoint);
       },
       call: (serve) =>
         from.clock === clock
-          ? network.call(from.number, to.number, async (caller) => await serve(await to.drive(endpoint), caller))
+          ? to.names(endpoint)
+            ? network.call(from.number, to.number, async (caller) => await serve(await to.drive(endpoint), caller))
+            : Promise.resolve("refused" as const)
           : new Promise(() => undefined), // the process is dead
     };
-    const driveId = (this.formats.get(endpoint) as DriveFormat).driveId;
     const silence = this.shape.tellsSilence === true ? { isUnresponsive: { get: () => to.isFrozen } } : {};
     return {
-      drive: () => Object.defineProperties(new TravellingDrive(driveId, endpoint, way, to.asNode), silence),
+      drive: (driveId) => Object.defineProperties(new TravellingDrive(driveId, endpoint, way, to.asNode), silence),
       prepareFormat: () => Promise.resolve("the drives are formatted before"),
       readFormat: async () => {
         const answer = await network.call(from.number, to.number, async () => {

@@ -1,6 +1,7 @@
 /** A Race with two pools. */
 import { expect } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
+import { readPools } from "../../../src/erasure/read/locate.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import { PATH, Race, REFUSED } from "./race.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -12,9 +13,9 @@ export const ALL = [1, 2, 3, 4];
 export class TwoPools extends Race {
   private pool = 0;
 
-  static async open(nodes = 4, drivesEach = 2): Promise<TwoPools> {
+  static async open(nodes = 4, drivesEach = 2, hasMarks = false): Promise<TwoPools> {
     const shape = { nodes, drivesEach, pools: 2, parity: 2, inlineBytesMax: 4096, hasCare: false, hasKeyLocks: false };
-    const at = new TwoPools(await SimulatedCluster.start(codec, 1, shape));
+    const at = new TwoPools(await SimulatedCluster.start(codec, 1, { ...shape, hasMarks }));
     await at.all.time.finish(Promise.all(at.all.nodes.map((node) => node.rest())));
     return at;
   }
@@ -44,7 +45,7 @@ export class TwoPools extends Race {
   }
 
   async versionsByPool(): Promise<number[]> {
-    const { pools } = await this.all.time.finish(this.all.store(1).pools.locate(PATH));
+    const { pools } = await this.all.time.finish(readPools(this.all.store(1).pools.setsOf(PATH), PATH, true));
     return pools.map(({ reading }) => reading.merged.versions.length);
   }
 }

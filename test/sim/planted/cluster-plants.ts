@@ -17,6 +17,8 @@ const POOLS = "test/sim/cluster/pool-races.test.ts";
 const MOVES = "test/sim/cluster/moves.test.ts";
 const MOVE_KEY = "src/erasure/move/move-key.ts";
 const PROOF = "src/erasure/move/prove-empty.ts";
+const MARKS = "test/sim/cluster/marks.test.ts";
+const JOINS = "test/sim/cluster/joins.test.ts";
 const LOCKS = "test/sim/cluster/locks.test.ts";
 const HEALING = "test/sim/cluster/healing.test.ts";
 
@@ -575,5 +577,61 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
       '  await proof.search({ bucket: "bucket", path: "" });\n  proof.buckets = () => Promise.resolve([]);\n  for (const path of [SYSTEM_PATHS.multipart,',
     by: MOVES,
     test: "completed during the proof",
+  },
+  {
+    name: "nodes: marks: a version goes to another pool while the mark stands",
+    file: "src/erasure/protocol/commit-version.ts",
+    find: "if (plan === null) return;",
+    replace: "if (plan !== undefined) return;",
+    by: MARKS,
+    test: "takes the mark away first",
+  },
+  {
+    name: "nodes: marks: a put is marked although another pool has the key",
+    file: "src/erasure/pools/mark-key.ts",
+    find: ": holdsNothing(pool),",
+    replace: ": true,",
+    by: MARKS,
+    test: "joins others in two pools",
+  },
+  {
+    name: "nodes: marks: a key is marked without fences",
+    file: "src/erasure/pools/mark-key.ts",
+    find: "elsewhere: otherPools(located, home.set)",
+    replace: "elsewhere: undefined",
+    by: MARKS,
+    test: "marking a key fences",
+  },
+  {
+    name: "nodes: marks: an older era counts",
+    file: "src/erasure/protocol/pool-mark.ts",
+    find: "eraOf(version) >= era;",
+    replace: "eraOf(version) >= 0;",
+    by: MARKS,
+    test: "before MinIO ran",
+  },
+  {
+    name: "nodes: marks: MinIO's run begins no era",
+    file: "src/node/open-pools.ts",
+    find: "hasMinioRun && pools.hasSeveralPools",
+    replace: "false",
+    by: MARKS,
+    test: "before MinIO ran",
+  },
+  {
+    name: "nodes: joins: a pool opens during older requests",
+    file: "src/erasure/pools/membership.ts",
+    find: "await pools.earlierRequests();",
+    replace: "",
+    by: JOINS,
+    test: "is in flight",
+  },
+  {
+    name: "nodes: joins: a pool is listed before every node names it",
+    file: "src/erasure/pools/membership.ts",
+    find: "obstacle === null && acts",
+    replace: "acts",
+    by: JOINS,
+    test: "while a node lacks it",
   },
 ];
