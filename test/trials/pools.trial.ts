@@ -100,7 +100,11 @@ class Operator implements AsyncDisposable {
 
   admin(method: string, operation: string, query: string, body: Uint8Array = new Uint8Array(0)): Promise<Answer> {
     const headers = { "x-amz-content-sha256": new Bun.CryptoHasher("sha256").update(body).digest("hex") };
-    return this.balancer.call(method, `/minio/admin/v3/${operation}`, { query, headers, ...(body.length > 0 ? { body } : {}) });
+    return this.balancer.call(method, `/minio/admin/v3/${operation}`, {
+      query,
+      headers,
+      ...(body.length > 0 ? { body } : {}),
+    });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -172,7 +176,10 @@ test.each([0, 1])("while pool %d is offline, a user reads and overwrites the key
   const folder = mkdtempSync(join(tmpdir(), "sherd-pools-"));
   const nodes = await NodeProcesses.create(folder, { count: 4, drivesEach: 2 });
   await using operator = new Operator(nodes, folder);
-  const pools = [{ name: "old", first: 1, last: 2 }, { name: "new", first: 3, last: 4 }];
+  const pools = [
+    { name: "old", first: 1, last: 2 },
+    { name: "new", first: 3, last: 4 },
+  ];
   const start = async (named: readonly PoolShape[]): Promise<void> => {
     for (const node of named.flatMap(nodesOf)) operator.launch(node, named);
     for (const node of named.flatMap(nodesOf)) await operator.putInService(node);
@@ -191,7 +198,9 @@ test.each([0, 1])("while pool %d is offline, a user reads and overwrites the key
   for (const node of [1, 2]) await operator.stop(node);
   await start(pools);
   await each(after, 4, async (path) => expect((await balancer.put(path, body)).status).toBe(200));
-  await until("the old keys are marked", () => [1, 2].some((node) => nodes.node(node).lines.join().includes('"keys marked"')));
+  await until("the old keys are marked", () =>
+    [1, 2].some((node) => nodes.node(node).lines.join().includes('"keys marked"')),
+  );
 
   const [lost, live] = [pools[down], pools[1 - down]] as [PoolShape, PoolShape];
   const held = new Set(readdirSync(`${operator.foldersOf(live)[0]}/trial`).map((name) => `/trial/${name}`));

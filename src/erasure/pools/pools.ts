@@ -8,7 +8,15 @@ import { Emitter } from "../../core/emitter.ts";
 import { OperatingError } from "../../core/errors.ts";
 import { processLocks } from "../../core/process-locks.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
-import { type Drive, type DriveErrorCode, type DriveOutcome, nameOf, type ObjectPath, type PartNumbers, type Stamp } from "../../storage/drive/drive.ts";
+import {
+  type Drive,
+  type DriveErrorCode,
+  type DriveOutcome,
+  nameOf,
+  type ObjectPath,
+  type PartNumbers,
+  type Stamp,
+} from "../../storage/drive/drive.ts";
 import { dataDirectoryName, storedAs } from "../../storage/drive/key-path.ts";
 import { isUploadKey, SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { bucketUsage } from "../list/bucket-usage.ts";
@@ -16,8 +24,23 @@ import { listPage } from "../list/list-page.ts";
 import { pageOverPools } from "../list/removed-meanwhile.ts";
 import { clearAfterDelete, recheckAfterMiss, recheckUnlessLost, removeLeftoversBelow } from "../list/stale-rows.ts";
 import { Overtaken, writeOnRead } from "../protocol/commit-version.ts";
+import { MARK_KEY } from "../protocol/pool-mark.ts";
 import { readLocked, whenDecided } from "../protocol/when-decided.ts";
-import { combine, entriesIn, entryIn, findVersion, highestOf, isSameReading, type LocatedKey, locateKey, placeOf, readPools, storedIn, versionIn } from "../read/locate.ts";
+import { KeyLocator, namingOfflinePool } from "../read/key-locator.ts";
+import {
+  combine,
+  entriesIn,
+  entryIn,
+  findVersion,
+  highestOf,
+  isSameReading,
+  type LocatedKey,
+  locateKey,
+  placeOf,
+  readPools,
+  storedIn,
+  versionIn,
+} from "../read/locate.ts";
 import { NO_DATA, openData, PinnedVersion } from "../read/open-version.ts";
 import { quickRead } from "../read/quick-read.ts";
 import { clearDamage } from "../repair/clear-damage.ts";
@@ -31,23 +54,46 @@ import { ReadPin } from "../set/read-pin.ts";
 import { parityFor } from "../set/redundancy.ts";
 import { hasSucceeded, writeToDrives, writeToQuorum } from "../set/write-to-drives.ts";
 import { stageShards } from "../shards/write-shards.ts";
-import type { CommitRequest, Committed, CompleteRequest, DocumentChange, ListPage, ListRequest, Remains, Staged, StageRequest, Store, StoredUsage, StoredVersion, UploadPart, UploadRef, UploadState, VersionChange, VersionReader } from "../store.ts";
-import { changeOld, putDeleteMarker, putVersion, removeVersions, Underreplicated, type LockedKey } from "../write/change-version.ts";
+import type {
+  CommitRequest,
+  Committed,
+  CompleteRequest,
+  DocumentChange,
+  ListPage,
+  ListRequest,
+  Remains,
+  Staged,
+  StageRequest,
+  Store,
+  StoredUsage,
+  StoredVersion,
+  UploadPart,
+  UploadRef,
+  UploadState,
+  VersionChange,
+  VersionReader,
+} from "../store.ts";
+import {
+  changeOld,
+  type LockedKey,
+  putDeleteMarker,
+  putVersion,
+  removeVersions,
+  Underreplicated,
+} from "../write/change-version.ts";
 import { hasLargeMeta, inlineFits } from "../write/inline-data.ts";
 import { madeRedundant, StagedShards } from "../write/staged-shards.ts";
 import { addParity } from "./add-parity.ts";
 import { bucketDirectoryTime, listBucketDirectories } from "./bucket-directories.ts";
 import { type DocumentFallback, Documents, fallBack } from "./documents.ts";
 import { isAsked, KnownLayout, type PoolState } from "./layout.ts";
+import { markKey, withMark } from "./mark-key.ts";
 import { removePlainly } from "./plain-removal.ts";
 import { PoolChooser } from "./pool-choice.ts";
 import type { Pool, PoolsOptions } from "./pool-layout.ts";
 import { recommit } from "./recommit.ts";
 import { dropShadowed, mayHold } from "./shadowed-copies.ts";
 import { Uploads } from "./uploads.ts";
-import { MARK_KEY } from "../protocol/pool-mark.ts";
-import { KeyLocator, namingOfflinePool } from "../read/key-locator.ts";
-import { markKey, withMark } from "./mark-key.ts";
 
 /** How long the removal of a bucket waits for its deletes to be settled. Milliseconds. */
 const SETTLED_MS = 5000;
