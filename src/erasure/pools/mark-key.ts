@@ -1,11 +1,11 @@
 /** Sets the mark of a key (docs/protocol.md §3.10): with a new version, or by a commit of its own. */
-import { QuorumError } from "../../core/quorum-error.ts";
 import { nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
-import { commitChange, Overtaken, writeOnRead } from "../protocol/commit-version.ts";
+import { commitChange, writeOnRead } from "../protocol/commit-version.ts";
 import { otherPools } from "../protocol/other-pools.ts";
 import { holdsNothing, MARK_KEY, markEntry, markedVersion, markPlan } from "../protocol/pool-mark.ts";
 import { highestOf, type LocatedKey, placedEntries } from "../read/locate.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { changed } from "./confirm-reading.ts";
 import type { UploadHost } from "./pool-layout.ts";
 import { dropShadowed } from "./shadowed-copies.ts";
 
@@ -62,7 +62,7 @@ export async function markKey(host: MarkHost, key: ObjectPath, dropsShadowed: bo
     if (other !== undefined) {
       const ids = placedEntries(located).map(({ merged }) => merged.header.versionId);
       if (!dropsShadowed || !(await dropShadowed({ key, located, above, background }, ids))) return "spread";
-      throw new Overtaken(key, new QuorumError("WriteQuorum", `${name} keeps changing in several pools`));
+      throw changed(key);
     }
     if (markEra === null) return "unchanged";
     // A patch would postpone the removal of a tombstone.

@@ -5,7 +5,6 @@
  */
 import { present } from "../../core/assert.ts";
 import { Emitter } from "../../core/emitter.ts";
-import { OperatingError } from "../../core/errors.ts";
 import { processLocks } from "../../core/process-locks.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import {
@@ -23,7 +22,7 @@ import { bucketUsage } from "../list/bucket-usage.ts";
 import { listPage } from "../list/list-page.ts";
 import { pageOverPools } from "../list/removed-meanwhile.ts";
 import { clearAfterDelete, recheckAfterMiss, recheckUnlessLost, removeLeftoversBelow } from "../list/stale-rows.ts";
-import { Overtaken, writeOnRead } from "../protocol/commit-version.ts";
+import { writeOnRead } from "../protocol/commit-version.ts";
 import { MARK_KEY } from "../protocol/pool-mark.ts";
 import { readLocked, whenDecided } from "../protocol/when-decided.ts";
 import { KeyLocator, namingOfflinePool } from "../read/key-locator.ts";
@@ -33,7 +32,6 @@ import {
   entryIn,
   findVersion,
   highestOf,
-  isSameReading,
   type LocatedKey,
   locateKey,
   placeOf,
@@ -85,6 +83,7 @@ import { hasLargeMeta, inlineFits } from "../write/inline-data.ts";
 import { madeRedundant, StagedShards } from "../write/staged-shards.ts";
 import { addParity } from "./add-parity.ts";
 import { bucketDirectoryTime, listBucketDirectories } from "./bucket-directories.ts";
+import { changed, decideOn } from "./confirm-reading.ts";
 import { type DocumentFallback, Documents, fallBack } from "./documents.ts";
 import { isAsked, KnownLayout, type PoolState } from "./layout.ts";
 import { markKey, withMark } from "./mark-key.ts";
@@ -454,7 +453,7 @@ export class Pools implements Store {
     const isBlind = request.reads === "none";
     const located = isBlind && !hasSeveralPools ? null : (guess ?? (await this.locateLocked(path)));
     const change = hasSeveralPools
-      ? await this.decideOn(path, located, () => decisionOf(request, isBlind ? null : located))
+      ? await decideOn(this, path, located, () => decisionOf(request, isBlind ? null : located))
       : decisionOf(request, located);
     if (change === null) return null;
     const at = { key: path, located, above: located === null ? 0n : highestOf(located), background: this.background };
@@ -485,28 +484,6 @@ export class Pools implements Store {
     }
     if (change.kind === "delete-versions") return await removeVersions(at, change.versionIds);
     return await changeOld(at, change, request.isPlainRemoval === true);
-  }
-
-  /**
-   * Returns the result of `decide` for a writer's reading. A request that ends without a change (null, or an error)
-   * sends no fence that would confirm the reading, so it rereads the pools. Throws Overtaken if they have changed.
-   */
-  private async decideOn<T>(path: ObjectPath, located: LocatedKey | null, decide: () => T | null): Promise<T | null> {
-    const confirm = async (): Promise<void> => {
-      if (located === null || located.pools.length === 1) return;
-      const sets = located.pools.map(({ set }) => set);
-      if (!isSameReading(located, await whenDecided(this, nameOf(path), () => readPools(sets, path, true))))
-        throw changed(path);
-    };
-    let decision: T | null;
-    try {
-      decision = decide();
-    } catch (error) {
-      if (error instanceof OperatingError) await confirm();
-      throw error;
-    }
-    if (decision === null) await confirm();
-    return decision;
   }
 
   /** Commits a version with its mark if it can have one. Copies that it shadows are dropped after the response. */
@@ -605,9 +582,4 @@ function decisionOf(request: CommitRequest, located: LocatedKey | null): Version
     withPurged === true ? entryIn(located, versionId) : versionIn(located, versionId);
   versionOf.all = (): readonly StoredVersion[] => (located === null ? [] : entriesIn(located));
   return request.decide(versionIn(located, named), versionOf);
-}
-
-/** Makes `writeOnRead` retry. */
-function changed(path: ObjectPath): Overtaken {
-  return new Overtaken(path, new QuorumError("WriteQuorum", `${nameOf(path)} keeps changing in several pools`));
 }

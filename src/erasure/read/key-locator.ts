@@ -74,7 +74,7 @@ export class KeyLocator {
     return combine(sets, readings);
   }
 
-  /** The set that has the key's newest version, as far as that is cheap to tell; undefined = the key seems to be new. */
+  /** The set with the key's newest version, as far as that is cheap to tell; undefined = the key seems to be new. */
   async homeOf(sets: readonly ErasureSet[], key: ObjectPath): Promise<ErasureSet | undefined> {
     const cached = this.cached(sets, key);
     const guess = typeof cached === "object" && cached !== null ? cached : await this.probe(sets, key, 0, true);

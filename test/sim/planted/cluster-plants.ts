@@ -466,7 +466,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: pools: a refusal that is not confirmed",
-    file: "src/erasure/pools/pools.ts",
+    file: "src/erasure/pools/confirm-reading.ts",
     find: "if (decision === null) await confirm();",
     replace: "",
     by: POOLS,

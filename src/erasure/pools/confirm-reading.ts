@@ -1,0 +1,39 @@
+/** A writer reads several pools once, at different instants. Its fences confirm the reading, or a second one does. */
+import { OperatingError } from "../../core/errors.ts";
+import { QuorumError } from "../../core/quorum-error.ts";
+import { nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
+import { Overtaken } from "../protocol/commit-version.ts";
+import { whenDecided } from "../protocol/when-decided.ts";
+import { isSameReading, type LocatedKey, readPools } from "../read/locate.ts";
+
+/**
+ * Returns the result of `decide` for a writer's reading. A request that ends without a change (null, or an error) sends
+ * no fence that would confirm the reading, so it rereads the pools. Throws Overtaken if they have changed.
+ */
+export async function decideOn<T>(
+  host: Parameters<typeof whenDecided>[0],
+  path: ObjectPath,
+  located: LocatedKey | null,
+  decide: () => T | null,
+): Promise<T | null> {
+  const confirm = async (): Promise<void> => {
+    if (located === null || located.pools.length === 1) return;
+    const sets = located.pools.map(({ set }) => set);
+    const again = await whenDecided(host, nameOf(path), () => readPools(sets, path, true));
+    if (!isSameReading(located, again)) throw changed(path);
+  };
+  let decision: T | null;
+  try {
+    decision = decide();
+  } catch (error) {
+    if (error instanceof OperatingError) await confirm();
+    throw error;
+  }
+  if (decision === null) await confirm();
+  return decision;
+}
+
+/** Makes `writeOnRead` retry. */
+export function changed(path: ObjectPath): Overtaken {
+  return new Overtaken(path, new QuorumError("WriteQuorum", `${nameOf(path)} keeps changing in several pools`));
+}
