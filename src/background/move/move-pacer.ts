@@ -74,7 +74,8 @@ export class MovePacer {
     }
   }
 
-  private hasClients(): boolean {
+  /** True if this node has served a client within the last second. */
+  hasClients(): boolean {
     const { clock, load } = this.deps;
     const nowMs = clock.elapsedMs();
     if (load.inFlight > 0 || load.begun !== this.begun) this.busyUntilMs = nowMs + BUSY_MS;

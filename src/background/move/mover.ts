@@ -185,8 +185,10 @@ export class MoveJob implements Job {
           prepaid = sizeBytes;
           return null;
         }
-        await this.deps.streams.acquire(1);
-        return { [Symbol.dispose]: () => this.deps.streams.release(1) };
+        // The blocks of several streams would queue up in front of the clients' small requests.
+        const slots = this.pacer.hasClients() ? STREAMS_MAX : 1;
+        await this.deps.streams.acquire(slots);
+        return { [Symbol.dispose]: () => this.deps.streams.release(slots) };
       },
       copied: (sizeBytes) => {
         record.versions++;
