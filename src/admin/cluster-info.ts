@@ -50,7 +50,7 @@ async function drivesWithProgress(context: AdminContext): Promise<JsonObject[]> 
   return drives.map((drive) => withHealInfo(drive, status, context.clock.nowMs()));
 }
 
-/** What `mc admin heal ALIAS` shows. Source: docs/admin.md §3.6. */
+/** The status that `mc admin heal ALIAS` shows. Source: docs/admin.md §3.6. */
 export async function backgroundHealStatus({ context }: AdminCall): Promise<AdminReply> {
   const { pools, healReports, server, clock } = context;
   const [plain, status] = await Promise.all([drivesOf(context), healStatus(pools, healReports)]);

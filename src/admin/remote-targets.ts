@@ -177,7 +177,7 @@ export async function removeRemoteTarget(call: AdminCall): Promise<AdminReply> {
 }
 
 /**
- * Imports targets from an export. It is trusted, so the remote servers are not asked. Existing targets stay as they
+ * Imports targets from an export. It is trusted, so the remote servers are not contacted. Existing targets stay as they
  * are.
  */
 export async function importTargets(call: AdminCall, name: string, content: Uint8Array): Promise<void> {

@@ -15,7 +15,7 @@ const SERVICE = new RpcTopic(PEER_TOPIC.service, {
   response: z.object({}),
 });
 
-/** Registers the RPC handler that restarts or stops this node when an administrator has asked a peer to. */
+/** Registers the RPC handler that restarts or stops this node when an administrator has requested that on a peer. */
 export function handleServiceRequests(peers: Peers, clock: Clock, control: AdminContext["control"]): void {
   SERVICE.handle(peers, ({ action, dryRun }) => {
     if (!dryRun) clock.after(RESPONSE_MS, () => control(action));

@@ -92,7 +92,10 @@ export class ComparisonJob implements Job {
     }
   }
 
-  /** What a drive still lacks afterwards becomes a hint, so that the drive counts as behind until it has it. */
+  /**
+   * Each key that a drive still lacks afterwards is recorded as a hint, so the drive counts as lagging until it is
+   * healed.
+   */
   async visit({ key }: Entry, { status }: Pass): Promise<void> {
     try {
       const { healed, lacking } = await repairKey(this.set, key, this.deps, { deep: false });

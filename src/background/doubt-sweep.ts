@@ -25,7 +25,7 @@ export interface DoubtSweepOptions {
 
 export class DoubtSweep {
   private readonly worker: RoundWorker;
-  /** What was in doubt at the last poll. Only what is still in doubt is resolved. */
+  /** The operations that were in doubt at the last poll. Only those still in doubt are resolved. */
   private seen: ReadonlyMap<string, Stamp> = new Map();
 
   constructor(private readonly options: DoubtSweepOptions) {

@@ -239,8 +239,8 @@ export class BucketCatalog {
   }
 
   /**
-   * Yields the buckets whose names are wanted, sorted by name. Settings are read a few at a time as the caller goes on,
-   * and only those that are not cached. Throws QuorumError if no set can list the buckets.
+   * Yields the buckets whose names are wanted, sorted by name. Settings are read a few at a time as the caller
+   * continues, and only those that are not cached. Throws QuorumError if no set can list the buckets.
    */
   async *list(isWanted: (name: string) => boolean = () => true): AsyncGenerator<ListedBucket> {
     const names = (await this.store.listBuckets()).map(({ name }) => name).filter(isWanted);

@@ -42,8 +42,8 @@ export function legalHoldOf(metadata: ReadonlyMap<string, string>): "ON" | "OFF"
 }
 
 /**
- * Whether the lock forbids deleting the version. `bypass` means that the caller asked to override GOVERNANCE and is
- * allowed to.
+ * Whether the lock forbids deleting the version. `bypass` means that the caller requested a GOVERNANCE override and is
+ * allowed one.
  */
 export function isProtected(metadata: ReadonlyMap<string, string>, nowMs: number, bypass: boolean): boolean {
   if (legalHoldOf(metadata) === "ON") return true;

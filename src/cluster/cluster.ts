@@ -165,7 +165,10 @@ export class Cluster implements Peers {
   poolIndexAt({ remote }: PeerNode, pool: number): number {
     return matchPools(this.self.facts.pools, remote.facts.pools)[pool] ?? -1;
   }
-  /** Tells the other nodes which pools they must name, by index. Those that do not will close their connections. */
+  /**
+   * Announces which pools the other nodes must have in their arguments, by index. Nodes that lack one will close their
+   * connections.
+   */
   requirePools(areRequired: readonly boolean[]): void {
     const { facts } = this.self;
     const pools = facts.pools.map(

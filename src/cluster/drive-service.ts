@@ -90,7 +90,7 @@ const ROWS: readonly (Row | undefined)[] = Object.entries(PLAIN_CALLS).reduce<(R
 );
 const { read, commit } = PLAIN_CALLS;
 
-/** What this node presents to its peers. When it changes, a new hello is sent. */
+/** The state that this node advertises to its peers. When it changes, a new hello is sent. */
 export interface ServedSelf {
   /** Their indices are their numbers in frames. More may be appended. */
   readonly drives: readonly Drive[];

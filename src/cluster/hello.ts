@@ -1,6 +1,6 @@
 /**
- * What a node reports about itself: a hello before its first response and after every change, and a heartbeat in
- * response to each ping.
+ * The messages in which a node reports its state: a hello before its first response and after every change, and a
+ * heartbeat in response to each ping.
  */
 import type { DriveState } from "../storage/drive/drive.ts";
 import { DRIVE_STATES } from "./wire/drive-error-shape.ts";

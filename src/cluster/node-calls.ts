@@ -95,7 +95,7 @@ export function isNodeCall(number: number): boolean {
   return number === NODE_CALL.settle || number === NODE_CALL.copyMetas;
 }
 
-/** What serves the calls of one connection. */
+/** The handler for the calls of one connection. */
 export interface NodeDeps extends Pick<LinkOptions, "clock" | "room"> {
   readonly copier: MetaCopier;
 }

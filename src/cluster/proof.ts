@@ -19,8 +19,8 @@ import { type RecordCiphers, SealedConnection } from "./sealed-connection.ts";
 /** No HTTP request begins with this byte, so no HTTP proxy passes a handshake on. */
 export const FIRST_BYTE = 0xf5;
 /**
- * What a connection is for. "tunnel": the acceptor is to forward its bytes (relay.ts). "relayed": it runs through such
- * a tunnel, so its ends share no TLS session.
+ * The purpose of a connection. "tunnel": the acceptor is to forward its bytes (relay.ts). "relayed": it runs through
+ * such a tunnel, so its ends share no TLS session.
  */
 export type Route = (typeof ROUTES)[number];
 const ROUTES = ["direct", "tunnel", "relayed"] as const;

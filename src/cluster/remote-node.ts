@@ -32,7 +32,7 @@ export class RemoteNode implements Lanes {
   get drives(): readonly RemoteDrive[] {
     return (this.hello?.drives ?? []).map(({ id, endpoint }) => this.drive(id, endpoint));
   }
-  /** What the node last reported. */
+  /** The node's last reported state. */
   get facts(): NodeFacts {
     return this.hello?.facts ?? NO_FACTS;
   }

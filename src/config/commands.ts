@@ -7,7 +7,7 @@ export interface CommandRow {
   /** The flags shown in this command's help. `server` shows all flags. */
   readonly flags: readonly string[];
   readonly examples: readonly string[];
-  /** What exit code 1 means for this command. */
+  /** The meaning of exit code 1 for this command. */
   readonly failure: string;
 }
 

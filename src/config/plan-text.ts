@@ -6,7 +6,7 @@
 import { bytesText } from "../core/formats/bytes-text.ts";
 import type { PoolLayout } from "./endpoints.ts";
 
-/** What was found at a drive's path. */
+/** The result of inspecting a drive's path. */
 export interface DriveFacts {
   /** Such as "formatted" or "empty". */
   readonly state: string;

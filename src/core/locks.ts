@@ -22,7 +22,7 @@ export const LEASE_MS = 2_000;
 
 export interface LockSpec {
   readonly name: string;
-  /** What the lock is for, as shown to operators. */
+  /** The purpose of the lock, as shown to operators. */
   readonly purpose: string;
   /** Numbers of the nodes that grant the lock. All nodes must use the same voters for a given name. */
   readonly voters: readonly number[];

@@ -14,7 +14,7 @@ export const PEER_TOPIC = {
   prepareFormat: 3,
   /** A lock is claimed or renewed. */
   requestLock: 4,
-  /** Tells a claimant that its lock is granted, or that it must yield. */
+  /** Notifies a claimant that its lock is granted, or that it must yield. */
   lockTurn: 5,
   releaseLock: 6,
   listLocks: 7,

@@ -30,7 +30,7 @@ export class Semaphore {
     await promise;
   }
 
-  /** Acquires `units` if they are free and nobody waits. */
+  /** Acquires `units` if they are free and there are no waiters. */
   tryAcquire(units: number, client?: Client): boolean {
     const want = Math.min(units, this.capacity);
     if (this.waiting.length > 0 || this.used + want > this.capacity || !this.isInShare(want, client)) return false;

@@ -103,7 +103,7 @@ export function canonicalQuery(query: readonly (readonly [string, string])[]): s
   return encoded.map(([k, v]) => `${k}=${v}`).join("&");
 }
 
-/** What S3 encodes and `encodeURIComponent` does not. */
+/** The characters that S3 encodes and `encodeURIComponent` does not. */
 const UNENCODED = Object.entries({ "!": "%21", "'": "%27", "(": "%28", ")": "%29", "*": "%2A" });
 
 /** Percent-encodes the UTF-8 bytes of a text, except for unreserved characters and, in paths, "/". */

@@ -114,7 +114,7 @@ interface NewEntry {
   readonly modTimeNs?: bigint | undefined;
 }
 
-/** What a commit does to one key. */
+/** The effect of a commit on one key. */
 export type VersionChange =
   | (NewEntry & {
       readonly kind: "put";
@@ -164,8 +164,8 @@ export interface CommitRequest {
    */
   decide(current: StoredVersion | null, versionOf: VersionLookup): VersionChange | null;
   /**
-   * What `decide` sees. "none": nothing is read, and `decide` gets null. "latest": the latest version. {versionId}:
-   * that version.
+   * The state passed to `decide`. "none": nothing is read, and `decide` gets null. "latest": the latest version.
+   * {versionId}: that version.
    */
   readonly reads: "none" | "latest" | { readonly versionId: string };
   /**
@@ -208,7 +208,7 @@ export interface ListRequest {
   readonly delimiter: string;
   /** The listing starts strictly after this key. If it is a common prefix, all keys below it are skipped. */
   readonly after: string;
-  /** With `allVersions`: begins with the key `after` itself, to go on within its versions. */
+  /** With `allVersions`: begins with the key `after` itself, to continue within its versions. */
   readonly inclusive: boolean;
   /**
    * The most entries and common prefixes together. Keys whose latest version is a delete marker count only with
@@ -219,7 +219,7 @@ export interface ListRequest {
   readonly signal: Cancellation;
 }
 
-/** What a delete does with the remains of a key that is too damaged to be read. */
+/** How a delete treats the remains of a key that is too damaged to be read. */
 export type Remains = "keep" | "set aside" | "remove";
 
 /** Names a multipart upload in progress. `handle` is opaque to callers and contains its pool and set. */

@@ -26,7 +26,7 @@ export interface BodyRules {
   readonly work?: TurnWatch | undefined;
 }
 
-/** What a body needs of its connection. */
+/** The connection interface that a body uses. */
 export interface BodyCarrier {
   readonly inbox: Inbox;
   sendContinue(): void;

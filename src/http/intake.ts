@@ -7,7 +7,7 @@ import type { Holder, MemoryShares } from "./memory-shares.ts";
 import type { Socket } from "./socket.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 
-/** What reading costs, in units of one byte of a large body. */
+/** The cost of reading, in units of one byte of a large body. */
 export const COST = {
   turn: 8 * 1024 * 1024,
   /** A request, or a part of a long head. A turn begins 32 requests at most. */
@@ -41,7 +41,7 @@ export type InputKind =
   | "unwanted body"
   | "text";
 
-/** What the inboxes of a server share. */
+/** State shared by the inboxes of a server. */
 export interface Intake {
   readonly budget: TurnBudget;
   /** Bounds the inboxes of requests that a user has signed. */

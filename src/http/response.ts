@@ -69,7 +69,7 @@ export interface ResponseRules {
   readonly standardHeaders: StandardHeaders;
 }
 
-/** What a response needs of its connection. */
+/** The connection interface that a response uses. */
 export interface ResponseCarrier {
   readonly socket: Socket;
   /** Whether the connection is closed after this response. */
@@ -84,7 +84,7 @@ export interface ResponseCarrier {
   close(): void;
 }
 
-/** What a response needs to know of its request. */
+/** The request properties that a response depends on. */
 export interface Asked {
   readonly head: RequestHead;
   readonly client: Client;

@@ -89,7 +89,10 @@ export class IamChange implements IamWriter {
     await this.evict(kind, accessKey);
   }
 
-  /** Removes an identity without treating that as a revocation, because no caller has been told that it is gone. */
+  /**
+   * Removes an identity without treating that as a revocation, because its removal has not been acknowledged to any
+   * caller.
+   */
   async evict(kind: IdentityKind, accessKey: string): Promise<void> {
     await this.replace(identityPath(kind, accessKey), null);
     this.state.dropIdentity(kind, accessKey);

@@ -228,7 +228,7 @@ export class IamStore implements Identities, IamWriter {
       const name = documentName(path);
       if (name === null || this.stopped) return;
       const bytes = await this.options.documents.read(path).catch((error: unknown) => {
-        // Temporary keys come and go all the time, and one that is left out takes nobody else's rights along.
+        // Temporary keys change constantly, and skipping one affects no other identity's permissions.
         if (error instanceof QuorumError && !this.loaded && name.type === "identity" && name.kind === "sts")
           return null;
         throw error;
@@ -346,7 +346,7 @@ export class IamStore implements Identities, IamWriter {
       });
     } catch (error) {
       const message = messageOf(error);
-      // Nobody can use expired keys. The next reload tries again.
+      // Expired keys are unusable anyway. The next reload tries again.
       this.options.log.warn("cannot delete expired credentials", { message });
     }
   }

@@ -1,6 +1,6 @@
 /**
- * What a background job supplies to the runner (ADR 0060). A Job object works on one erasure set. It says when a pass
- * is due and what to do with a key; the runner does the rest.
+ * The interface between a background job and the runner (ADR 0060). A Job object works on one erasure set. It says when
+ * a pass is due and what to do with a key; the runner does the rest.
  */
 import type { DriveView } from "../erasure/repair/walk-set.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
@@ -13,11 +13,11 @@ export interface Entry {
   readonly key: ObjectPath;
   /** False: a bucket or a directory without an object. */
   readonly isObject?: boolean;
-  /** What the walk saw on each drive, by position. */
+  /** The entries that the walk found on each drive, by position. */
   readonly views?: readonly (DriveView | null)[];
 }
 
-/** What the runner gives a job while it works. */
+/** The context that the runner passes to a running job. */
 export interface Pass {
   /** Aborts when the server stops or the lease is lost. */
   readonly signal: AbortSignal;

@@ -17,7 +17,7 @@ import { RoundWorker } from "./worker.ts";
 
 const NEVER = new AbortController().signal;
 
-/** What is the same for a job on all sets. */
+/** The parts of a job that all sets share. */
 export interface JobKind {
   /** Names the job in logs and metrics, and the folder of its status. */
   readonly name: string;
@@ -85,7 +85,7 @@ export class SetLoop<J extends Job> {
   status: JobStatus | null = null;
   /** True during a pass. */
   isRunning = false;
-  /** Why the job cannot go on; "" = it can. */
+  /** Why the job cannot continue; "" = it can. */
   error = "";
   private errors = 0;
   private isForced = false;

@@ -14,7 +14,7 @@ const BUSY_SHARE = 0.1;
 const BUSY_MS = 1_000;
 /** A pass aims at this share of its deadline. The rest is for restarts, outages and wrong estimates. */
 const AIM = 0.8;
-/** A pass that is behind runs at most this many times its even speed, so that it does not take the drives over. */
+/** A pass that is behind runs at most this many times its average speed, so that it does not saturate the drives. */
 const CATCH_UP_MAX = 4;
 
 /** Numbers of clients' requests: in flight, and started so far. */
@@ -30,7 +30,7 @@ export interface ThrottleOptions {
   readonly lateness: () => number;
 }
 
-/** The least speed that meets a deadline. */
+/** The minimum speed that meets a deadline. */
 export interface Floor extends Speed {
   readonly isBehind: boolean;
 }
@@ -47,7 +47,7 @@ export function floorOf({ withinMs, bytes, bytesPerSecondMax }: Deadline, status
       : Math.min(CATCH_UP_MAX * even, Math.max(even, (total - done) / (seconds - spent)));
   };
   const extrapolated = status.bytes > 0 ? (status.operations * bytes) / status.bytes : 0;
-  // Operations must not be what holds the pass up: they are spread unevenly, and their number is a guess.
+  // The operation rate must not be the bottleneck: operations are spread unevenly, and their number is an estimate.
   const operations = 2 * Math.max(status.lastOperations, extrapolated);
   return {
     operationsPerSecond: rate(operations, status.operations),
@@ -69,7 +69,7 @@ export class Throttle {
     this.operations = new TokenBucket(operationsPerSecond, now);
   }
 
-  /** Waits until the work may be done. Called before it. Throws the signal's reason when it aborts. */
+  /** Call before each unit of work; waits until the rate limit allows it. Throws the signal's reason when it aborts. */
   async take(operations: number, bytes: number, signal: AbortSignal, floor = NO_FLOOR): Promise<void> {
     const { clock, load, lateness } = this.options;
     signal.throwIfAborted();

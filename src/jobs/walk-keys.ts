@@ -12,7 +12,7 @@ import { HEALED_SYSTEM_FOLDERS, SYSTEM_BUCKET } from "../storage/drive/paths.ts"
 import type { Entry, Pass } from "./job.ts";
 import { bucketsOfSet } from "./set-buckets.ts";
 
-/** What is erasure-coded in the system bucket. Its other files belong to one drive. */
+/** The erasure-coded paths in the system bucket. Its other files belong to one drive. */
 const SYSTEM_ROOTS: readonly string[] = [...HEALED_SYSTEM_FOLDERS, POOL_META_PATH];
 
 export interface WalkKeysOptions {

@@ -1,6 +1,6 @@
 /**
  * CachedKms keeps the decrypted data keys of a remote KMS for TTL_MS. Reading an object in ranges, or listing a page of
- * objects, then asks the KMS once. Keys are wiped when they leave the cache. A revoked master key therefore stays
+ * objects, then calls the KMS once. Keys are wiped when they leave the cache. A revoked master key therefore stays
  * usable for at most TTL_MS. The state of the KMS is cached for STATUS_MS.
  */
 import type { Clock } from "../sys/clock.ts";

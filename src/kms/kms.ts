@@ -45,7 +45,7 @@ export interface Kms {
   createKey(keyId: string): Promise<void>;
   /** Returns the names that start with `prefix`, sorted. */
   listKeys(prefix: string): Promise<readonly string[]>;
-  /** Asks the server for its state. Never throws. */
+  /** Queries the server for its state. Never throws. */
   status(): Promise<KmsStatus>;
 }
 

@@ -7,7 +7,7 @@ import { KmsError, type KmsErrorCode } from "./kms.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
-/** Asks the endpoints in order and returns the first response. */
+/** Tries the endpoints in order and returns the first response. */
 export async function fromFirst(
   endpoints: readonly string[],
   ask: (endpoint: string) => Promise<HttpResult>,

@@ -15,7 +15,10 @@ interface BucketSetting {
   /** The sub-resource of S3, except for "quota". */
   readonly name: string;
   readonly stage: Stage;
-  /** Servers return a document also for a setting that was never made. Only one that matches says something. */
+  /**
+   * Servers return a document also for a setting that was never made. Only a document that matches counts as
+   * configured.
+   */
   readonly isSet: RegExp;
 }
 
@@ -65,7 +68,7 @@ export async function copyBucketSettings(from: Place, to: Place, stage: Stage, t
   if (rules !== null) tally.note(`replication of bucket ${from.bucket}`, "its rules are not copied: set them up again");
 }
 
-/** Of another vendor's bucket only this is copied, so that the locks of its objects can be. */
+/** The only setting copied from another vendor's bucket. Copying object locks requires it. */
 export async function copyObjectLock(from: Place, to: Place): Promise<void> {
   const [versioning, lock] = SETTINGS as [BucketSetting, BucketSetting];
   const wanted = await read(from, lock).catch((error) => (isLasting(error) ? null : Promise.reject(error)));

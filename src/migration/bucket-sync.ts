@@ -20,7 +20,7 @@ import { MigrationError, type Place, withRetries } from "./server.ts";
 import { VersionCopy } from "./version-copy.ts";
 import { type Headers, headVersion, needsCustomerKey } from "./version-details.ts";
 
-/** A key that changes while it is copied is listed and copied again so many times in all. */
+/** A key that changes while it is copied is listed and copied again this many times in all. */
 const ROUNDS_MAX = 3;
 /** Sources other than MinIO list whole seconds. */
 const TIME_GRAIN_MS = 1_000;
@@ -40,7 +40,7 @@ export class BucketSync {
   private readonly scope: Scope;
   /** Requests in a row that found no server, each after its retries. */
   private unanswered = 0;
-  /** An empty source is more likely the wrong one, or is being taken down, than a wish to delete everything. */
+  /** An empty source more likely means a wrong address or a teardown than an intent to delete everything. */
   private isSourceEmpty = false;
 
   constructor(
@@ -145,7 +145,7 @@ export class BucketSync {
     if (copy !== undefined && version.versionId !== "null")
       throw new RemoteError("BadResponse", `${this.to.name} has other content under this version id`);
     if (copy !== undefined && copy.modTimeMs >= version.modTimeMs) {
-      // The target keeps the newer of two null versions. If it got its own from the source within the grain of the
+      // The target keeps the newer of two null versions. If it got its own from the source within the resolution of the
       // source's times, the source's is the newer one all the same.
       const isClose = copy.modTimeMs < version.modTimeMs + TIME_GRAIN_MS;
       if (!isClose || !isReplica(await withRetries(this.to, () => headVersion(this.to, key, "null")))) {
@@ -170,7 +170,8 @@ export class BucketSync {
     const there = mayRemove ? await withRetries(to, () => headVersion(to, key, versionId)) : undefined;
     if (there === null) return;
     if (there === undefined || !isReplica(there)) return tally.add("onlyAtTarget");
-    // The source's listing may be older than the copy, or incomplete. A removal cannot be undone, so ask again.
+    // The source's listing may be older than the copy, or incomplete. A removal cannot be undone, so query the source
+    // again.
     if ((await withRetries(from, () => headVersion(from, key, this.copier.idAtSource(copy)))) !== null) return;
     // The end of the listed millisecond covers the version's exact time, and spares a null version that is newer.
     const modTimeNs = BigInt(modTimeMs + 1) * NS_PER_MS - 1n;

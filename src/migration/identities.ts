@@ -1,6 +1,6 @@
 /**
  * Copies users, groups, policies and access keys through the admin API's export and import. Only entries that differ
- * are sent. Nothing is removed at the target: what only it has is noted. Throws RemoteError.
+ * are sent. Nothing is removed at the target: entries that exist only there are reported. Throws RemoteError.
  */
 import { unzipSync, zipSync } from "fflate";
 import { z } from "zod";

@@ -77,7 +77,10 @@ export class Import {
     });
   }
 
-  /** Returns the number of versions by the source's last scan, for a progress bar. Null if it does not tell. */
+  /**
+   * Returns the number of versions by the source's last scan, for a progress bar. Null if the source does not report
+   * it.
+   */
   async estimateVersions(): Promise<number | null> {
     const { client, bucket, prefix, kind, signal } = this.from;
     if (kind === "s3" || prefix !== "") return null;
@@ -116,7 +119,7 @@ export class Import {
   }
 }
 
-/** A refusal concerns one subject, and the import goes on with the next. An outage ends the pass. */
+/** A refusal concerns one subject, and the import continues with the next. An outage ends the pass. */
 async function reported(subject: string, tally: Tally, work: () => Promise<void>): Promise<void> {
   try {
     await work();

@@ -8,7 +8,7 @@ import type { TargetKind } from "../remote/replica.ts";
 /** With these waits a request outlasts a restart of its server. */
 const BACKOFF_MS = [250, 1_000, 2_000, 5_000, 10_000, 20_000];
 
-/** Ends a command. Failures of single keys are reported instead, and the command goes on. */
+/** Ends a command. Failures of single keys are reported instead, and the command continues. */
 export class MigrationError extends OperatingError<"CannotConnect" | "NoSuchBucket" | "WrongTarget" | "Offline"> {}
 
 export interface Server {

@@ -121,7 +121,8 @@ export class VersionCopy {
       const content = (_: number, sink: ByteSink): Promise<void> => pump(response.body, sink, events);
       return (await this.target.put({ ...replica, md5 }, content, { signal: this.to.signal })).outcome;
     };
-    // A wrong digest is damage on the way if it comes once. If it comes again, the source has such an ETag.
+    // A wrong digest is treated as corruption in transit the first time. If it recurs, the source's ETag is not the
+    // content's MD5.
     for (let tries = 0; tries < 2; tries++) {
       try {
         return await withRetries(this.to, () => attempt(true));

@@ -109,7 +109,7 @@ export function checksumOf(headers: Headers): ReplicaChecksum | null {
 }
 
 /**
- * Returns the parts of a multipart version, or null if the server does not tell them. `headers` are those of the
+ * Returns the parts of a multipart version, or null if the server does not report them. `headers` are those of the
  * version.
  */
 export async function partsOf(
@@ -132,7 +132,7 @@ export async function partsOf(
     );
     if (isWhole(listed)) return listed;
     // MinIO lists the stored sizes of compressed and encrypted parts, and AWS lists only parts that have checksums.
-    // Both tell the size of the n-th part in a HEAD.
+    // Both report the size of the n-th part in a HEAD.
     const parts = await mapLimit([...Array(count).keys()], HEADS_AT_ONCE, async (index) => {
       const head = await place.client.call({ ...request, query: { versionId, partNumber: String(index + 1) } });
       const checksum = head.headers.get(`x-amz-checksum-${algorithm.toLowerCase()}`) ?? null;

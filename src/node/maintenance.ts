@@ -22,7 +22,7 @@ import type { Clock } from "../sys/clock.ts";
 import type { AssembledStore } from "./assemble-store.ts";
 
 /**
- * Asks peers to replay their hints. A drive that missed a delete cannot remove the bucket, and only the node that
+ * Triggers hint replay on the peers. A drive that missed a delete cannot remove the bucket, and only the node that
  * deleted the version has the hint for it.
  */
 const REPLAY_HINTS = new RpcTopic(PEER_TOPIC.replayHints, { request: z.object({}), response: z.object({}) });

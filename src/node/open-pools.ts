@@ -1,7 +1,7 @@
 /**
  * openPools: from the pools of the command line to the sets of a store. A single node needs every pool. A node of a
- * cluster needs one pool whose pool.bin it can read: that says which of the others are new, drained or only offline, so
- * that a rolling restart can change the arguments (ADR 0088).
+ * cluster needs one pool whose pool.bin it can read: that file records which of the others are new, drained or only
+ * offline, so that a rolling restart can change the arguments (ADR 0088).
  */
 import { ManagedSet } from "../background/managed-set.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
@@ -161,7 +161,10 @@ class PoolOpener {
     return result;
   }
 
-  /** Opens the pools that can be opened now. Returns the reports when all are open, else what is missing. */
+  /**
+   * Opens the pools that can be opened now. Returns the reports when all are open, otherwise a description of what is
+   * missing.
+   */
   private async tryToOpenAll(): Promise<Reports | string> {
     const pending = await this.openFormatted();
     const why = pending.flatMap(({ seen }) => ("why" in seen ? [seen.why] : []))[0];
@@ -175,7 +178,7 @@ class PoolOpener {
     if (this.layouts.length === 1) await this.meet(this.opened);
     try {
       const reports = await this.readReports();
-      // A pool that has not joined yet has no pool.bin, so its having none says nothing about the others.
+      // A pool that has not joined yet has no pool.bin, so a missing file implies nothing about the others.
       const isKnown = reports.pools.length > 0 || this.opened.some(({ format }) => !isDerived(format));
       if (!isKnown && why !== undefined) return why;
       return (await this.openRest(pending, reports)) ?? reports;
@@ -192,7 +195,7 @@ class PoolOpener {
       const places = placesOf(layout, this.inspectDeps);
       const seen = await inspectOnce(places);
       const format = formatOf(seen);
-      // Only the layout tells whether an empty drive belongs to a new pool, or replaces one and needs a rebuild.
+      // Only the layout determines whether an empty drive belongs to a new pool, or replaces one and needs a rebuild.
       const mayBeNew = format !== null && isDerived(format) && ownEmptyDrives(seen.roots).length > 0;
       if (format === null || (mayBeNew && this.opened.length > 0)) pending.push({ layout, places, seen });
       else await this.open({ layout, places }, seen as SeenPool);
@@ -277,7 +280,7 @@ class PoolOpener {
     return pools.map((pool, i) => ({ ...pool, nodes: hosts[i]?.map((host) => numbers.get(host) as number) ?? [] }));
   }
 
-  // ---- steps of both ways
+  // ---- steps shared by single-node and cluster startup
 
   private get pools(): readonly Pool[] {
     return this.opened.map(({ pool }) => pool);
@@ -313,7 +316,7 @@ class PoolOpener {
     if (sets.length > 0) await this.opening.deps.meet?.(sets);
   }
 
-  /** Loads the hints, and decides the writes that a crash left in doubt. */
+  /** Loads the hinted-handoff records, and resolves the writes that a crash left in doubt. */
   private async recover({ managed }: Opened): Promise<void> {
     for (const { hintStore } of managed) await hintStore.open();
     for (const { set } of managed) {

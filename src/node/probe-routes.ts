@@ -73,7 +73,7 @@ async function metricsResponse(
   return text(200, await metrics.renderV3(selection, /(?:^|&)list(?:$|[=&])/.test(rawQuery)));
 }
 
-/** `isLeaving`: the client asks whether the store can do without this node. */
+/** `isLeaving`: the probe checks whether this node can be stopped safely. */
 async function health(
   what: string,
   isLeaving: boolean,

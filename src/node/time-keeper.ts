@@ -14,7 +14,7 @@ import type { Clock } from "../sys/clock.ts";
 
 const NOTE = "time";
 const SYNC_MS = 10 * 60_000;
-/** MinIO's scanner rewrites this document in each cycle, so its date tells when MinIO last ran. */
+/** MinIO's scanner rewrites this document in each cycle, so its date shows when MinIO last ran. */
 const MINIO_HEARTBEAT = { bucket: SYSTEM_BUCKET, path: "buckets/.bloomcycle.bin" };
 /** Tolerance between two readings of the same clock. */
 const LAG_MS_MIN = 60_000;

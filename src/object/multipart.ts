@@ -54,7 +54,7 @@ const PARTS_READ_MIN = 64;
 export async function createUpload(ctx: ObjectContext, request: CreateUploadRequest): Promise<CreateUploadResult> {
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);
-  typeOf(request.checksumAlgorithm, request.checksumType); // before the KMS is asked
+  typeOf(request.checksumAlgorithm, request.checksumType); // before the KMS is called
   const metaUsr = userMetadata(new Map([...request.metadata, ...lockOfNewVersion(ctx, bucket, request.lock)]), {
     etag: "",
     tagging: request.tagging,

@@ -25,7 +25,7 @@ export interface MoveFacts {
   readonly failures: readonly { readonly bucket: string; readonly key: string; readonly message: string }[];
   /** Nothing but failing keys has been left for minutes. */
   readonly isStuck: boolean;
-  /** What else holds it up; "" = nothing. */
+  /** Any other reason for a delay; "" = none. */
   readonly obstacle: string;
 }
 

@@ -11,7 +11,7 @@ export interface ProgressOptions {
   readonly write: (text: string) => void;
 }
 
-/** What is counted, such as "objects". */
+/** The unit, such as "objects". */
 export interface Step {
   readonly done: number;
   /** Null if it is not known. */

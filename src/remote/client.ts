@@ -363,7 +363,7 @@ function errorIn(body: Buffer): { readonly code: string; readonly message: strin
   }
 }
 
-/** Bounds a text from another server, and keeps its control characters away from logs and terminals. */
+/** Bounds a text from another server, and keeps its control characters out of logs and terminals. */
 function printable(text: string): string {
   return text.slice(0, ERROR_MESSAGE_MAX).replace(/\p{Cc}/gu, " ");
 }

@@ -20,7 +20,7 @@ export interface Refusal {
   readonly headers: ReadonlyMap<string, string>;
 }
 
-/** These concern all requests to the server alike, and end when an operator or a clock sets things right. */
+/** These concern all requests to the server alike, and end when the configuration or the clock is corrected. */
 const TRANSIENT_CODES: ReadonlySet<string> = new Set([
   "AuthorizationHeaderMalformed",
   "ExpiredToken",
@@ -69,7 +69,7 @@ export function isRefusal(error: unknown, ...statuses: readonly number[]): error
   return error instanceof RemoteError && statuses.includes(error.status);
 }
 
-/** Whether `error` says that the key or version does not exist. A missing bucket is another matter. */
+/** Whether `error` says that the key or version does not exist. A missing bucket does not count. */
 export function isMissing(error: unknown): boolean {
   return isRefusal(error, 404) && error.s3Code !== "NoSuchBucket";
 }

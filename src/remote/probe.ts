@@ -1,4 +1,4 @@
-/** Finds out what kind of server a replication target is, and whether its bucket and its rights will do. */
+/** Detects what kind of server a replication target is, and whether its bucket and permissions are sufficient. */
 import { formatRfc3339 } from "../core/formats/go-time.ts";
 import { textOf } from "../core/formats/xml.ts";
 import type { RemoteClient, RemoteRequest } from "./client.ts";
@@ -17,7 +17,7 @@ export interface TargetFacts {
   readonly isVersioned: boolean;
   /** False also if the credentials may not read the bucket's lock configuration. */
   readonly hasObjectLock: boolean;
-  /** Why the target would refuse versions, or deletes. Null if it would not. Plain S3 cannot be asked. */
+  /** Why the target would refuse versions, or deletes. Null if it would not. Plain S3 cannot be queried for this. */
   readonly putRefusal: RemoteError | null;
   readonly deleteRefusal: RemoteError | null;
   /** The round trip of the first request. */
@@ -68,7 +68,8 @@ export async function probeTarget(
   };
   const check = { bucket, key: prefix + PROBE.key, query: { versionId: PROBE.versionId }, headers, signal };
   const purge = await outcomeOf(client, { ...check, method: "DELETE" });
-  // A proxy may have replaced the Server header. Then the check tells, or the health endpoint if the check is denied.
+  // A proxy may have replaced the Server header. Then the permission check identifies the server, or the health
+  // endpoint if the check is denied.
   const knowsReplicas =
     /^(?:sherd|MinIO)/.test(server) ||
     isPassed(purge) ||
@@ -94,7 +95,7 @@ function isPassed(outcome: string | RemoteError): boolean {
   return outcome instanceof RemoteError && outcome.s3Code === "ReplicationPermissionCheck";
 }
 
-/** Returns the body of a success, or a lasting refusal. */
+/** Returns the body of a success, or a non-retryable error response. */
 async function outcomeOf(client: RemoteClient, request: RemoteRequest): Promise<string | RemoteError> {
   try {
     return (await client.call({ ...request, timeoutMs: TIMEOUT_MS })).body.toString();

@@ -28,8 +28,8 @@ import {
 import { abortUpload, type PutOptions, type ReplicaContent, ReplicaUpload } from "./replica-upload.ts";
 
 /**
- * Before a larger single PUT the target is asked whether it has the version. It would refuse the PUT without reading
- * the body, and the connection could break before that response is read.
+ * Before a larger single PUT the sender checks whether the target has the version. It would refuse the PUT without
+ * reading the body, and the connection could break before that response is read.
  */
 const UNASKED_BYTES_MAX = 8 * 1024 * 1024;
 const SSE = "x-amz-server-side-encryption";

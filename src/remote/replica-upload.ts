@@ -22,7 +22,7 @@ const PARTS_AT_ONCE = 4;
 const PARTS_MAX = 10_000;
 const ABORT_TIMEOUT_MS = 5_000;
 
-/** Writes the bytes of `replica.parts[index]`, or all bytes if there are no parts. Parts are asked for concurrently. */
+/** Writes the bytes of `replica.parts[index]`, or all bytes if there are no parts. Parts are requested concurrently. */
 export type ReplicaContent = (index: number, sink: ByteSink) => Promise<void>;
 
 export interface PutOptions {

@@ -152,7 +152,8 @@ export class Backfill {
         const settledMs = Math.min(sinceMs, nowMs) + RULES_SETTLED_MS;
         const backfill = newScan({
           ...{ arn, kind: "backfill", id: `${sinceNs}`, startedMs: nowMs },
-          // What was imported or received before the target existed counts as existing. Later replicas are not sent on.
+          // Versions imported or received before the target existed count as existing objects. Later replicas are not
+          // forwarded.
           replicasBeforeMs: before?.replicasBeforeMs ?? sinceMs,
           restartMs: nowMs < settledMs ? settledMs : null,
         });

@@ -1,4 +1,4 @@
-/** What the S3 API needs of replication: checks of rules, and MinIO's JSON documents for status and resync. */
+/** Replication support for the S3 API: checks of rules, and MinIO's JSON documents for status and resync. */
 import type { Bucket } from "../bucket/catalog.ts";
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
 import { ReplicationError } from "./errors.ts";
@@ -136,7 +136,7 @@ export class BucketReplicationApi {
         peakRate: Math.max(avgRate, peakBytesPerSecond),
         n: sent.count,
       };
-      return { Small: rate, Total: rate }; // sizes are not told apart
+      return { Small: rate, Total: rate }; // not broken down by size
     };
     return {
       nodeName: node === "" ? this.nodeName : node,

@@ -1,6 +1,6 @@
 /**
- * Sends what one key owes to one target, oldest version first, and records the outcome in each version. Every step can
- * be repeated, so a crash or a second sender at any point costs only requests.
+ * Sends one key's pending changes to one target, oldest version first, and records the outcome in each version. Every
+ * step can be repeated, so a crash or a second sender at any point costs only requests.
  */
 import { messageOf } from "../core/message-of.ts";
 import { QuorumError } from "../core/quorum-error.ts";
@@ -35,7 +35,7 @@ export interface DeliveryJob extends KeyContext {
   readonly releaseSlot: () => void;
 }
 
-/** "idle": nothing was due. "retry": something is still due, after a failure that may pass. */
+/** "idle": nothing was due. "retry": something is still due, after a transient failure. */
 export type DeliveryOutcome = "progress" | "idle" | "retry";
 
 /** Throws what reading or patching the key throws. Failures of the target are outcomes. */
@@ -169,7 +169,7 @@ async function recordFailure(job: DeliveryJob, sentVersion: StoredVersion, reaso
     log.warn("replication failed", { bucket: bucket.name, key, versionId, target: arn, message: reason });
 }
 
-/** A change that was committed while the request was under way must stay pending: the target has not seen it. */
+/** A change that was committed while the request was in flight must stay pending: the target has not seen it. */
 function isStillDue(now: StoredVersion, sent: StoredVersion, arn: string): boolean {
   return (
     isOutstanding(statusesOf(now).get(arn)) &&

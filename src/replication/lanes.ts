@@ -1,6 +1,6 @@
 /**
- * Lanes divide the keys among the nodes, so that each key has one sender (ADR 0080). A node sends the keys of the lanes
- * whose leases it holds. Leases cost heartbeats, so they are held only while there is work.
+ * Lanes are hash partitions that divide the keys among the nodes, so that each key has one sender (ADR 0080). A node
+ * sends the keys of the lanes whose leases it holds. Leases cost heartbeats, so they are held only while there is work.
  */
 import type { NodeLocks } from "../core/locks.ts";
 import type { Peers } from "../core/peers.ts";
@@ -8,7 +8,7 @@ import { SpreadLeases } from "../jobs/spread-leases.ts";
 import { SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import type { Clock } from "../sys/clock.ts";
 
-/** Every node with a lane reads all queues, so more lanes would cost more than they bring. */
+/** Every node with a lane reads all queues, so more lanes would cost more than they gain. */
 const LANES_MAX = 16;
 const IDLE_MS = 30_000;
 

@@ -1,4 +1,4 @@
-/** What one node has sent to one target since it started. */
+/** Counters of one node's transfers to one target since the node started. */
 import { z } from "zod";
 import type { Clock } from "../sys/clock.ts";
 

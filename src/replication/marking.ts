@@ -1,6 +1,6 @@
 /**
- * Adds replication marks to a change before it is committed, so that the change and the duty to send it are atomic
- * (ADR 0080). Received versions and settings are never sent on: each site has a rule to every other.
+ * Adds replication marks to a change before it is committed, so that the change and its pending status are atomic (ADR
+ * 0080). Received versions and settings are never forwarded: each site has a rule to every other.
  */
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
 import type { StoredVersion, VersionChange } from "../erasure/store.ts";

@@ -25,7 +25,7 @@ export const UPLOAD_KEY = "x-minio-internal-sherd-outbox-upload";
 /** The last resync that has queued the version, so that a repeated scan does not queue it again. */
 export const RESYNC_KEY = "x-minio-internal-sherd-outbox-resync";
 
-/** How long a version that a target has refused rests before the next attempt. */
+/** How long a version that a target has refused waits before the next attempt. */
 export const RETRY_FAILED_NS = 3_600_000_000_000n;
 
 type Marked = Pick<StoredVersion, "metaSys" | "isPurged">;
@@ -114,7 +114,7 @@ export function hasOutstanding(version: Marked): boolean {
   return [...statusesOf(version).values()].some(isOutstanding);
 }
 
-/** A key on which the server works for itself. */
+/** A key that the server accesses internally, without a client request. */
 export interface KeyContext {
   readonly objects: ObjectContext;
   readonly bucket: Bucket;

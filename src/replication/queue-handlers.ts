@@ -1,4 +1,4 @@
-/** What is done with the entries of each kind of queue: send them, discard them, or remove old tombstones. */
+/** Handlers for each kind of queue: they send entries, discard them, or remove old tombstones. */
 import type { Bucket } from "../bucket/catalog.ts";
 import { OperatingError } from "../core/errors.ts";
 import { FormatError } from "../core/format-error.ts";
@@ -22,7 +22,7 @@ import type { Dispatcher, QueueHandler, Task } from "./queue-worker.ts";
 import type { RuleBook } from "./rule-book.ts";
 import type { TargetLink } from "./target-link.ts";
 
-/** A tombstone outlives every request that was under way when its version was purged. */
+/** A tombstone outlives every request that was in flight when its version was purged. */
 const TOMBSTONE_GRACE_NS = 3_600_000_000_000n;
 /** Another node may mark versions for a new target before this node's cached settings have it. */
 const MISSING_TARGET_GRACE_MS = 10_000;

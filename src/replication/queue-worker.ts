@@ -85,7 +85,10 @@ export class QueueWorker {
     this.wakeup.wake();
   }
 
-  /** Resolves when the queue is empty or the server stops. `onEnd` is called in the turn of that decision. */
+  /**
+   * Resolves when the queue is empty or the server stops. `onEnd` is called in the same event-loop turn as that
+   * decision.
+   */
   async run(onEnd: () => void): Promise<void> {
     const { clock, stopping } = this.deps;
     try {

@@ -1,6 +1,6 @@
 /**
- * ReadThrough asks the targets of a bucket for a version that has not arrived here yet. It must not bring back what was
- * deleted here, and a target that is down must not slow down the reads of missing keys.
+ * ReadThrough queries the targets of a bucket for a version that has not arrived here yet. It must not bring back what
+ * was deleted here, and a target that is down must not slow down the reads of missing keys.
  */
 import type { Bucket } from "../bucket/catalog.ts";
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
@@ -13,7 +13,7 @@ import type { RuleBook } from "./rule-book.ts";
 import type { RemoteTarget } from "./targets.ts";
 
 const LOOKUP_TIMEOUT_MS = 2_000;
-/** After a failure a server is left alone for so long. Then a single read tries it. */
+/** After a failure a server is skipped for this long. Then a single read tries it. */
 const PAUSE_MS = 5_000;
 /** Further reads are answered from local data. The sender needs the other connections that `fetch` allows. */
 const READS_AT_ONCE = 64;

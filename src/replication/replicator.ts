@@ -71,7 +71,7 @@ export class Replicator {
   private readonly running = new Set<Promise<void>>();
   private readonly cleanupSlots = new Semaphore(CLEANUPS_AT_ONCE);
   private readonly polling: Wakeup;
-  /** Queues that the other nodes have not been told about yet. */
+  /** Queues that the other nodes have not been notified of yet. */
   private readonly unannounced = new Set<string>();
   private readonly announcing: Wakeup;
   private nextLogMs = 0;
@@ -123,7 +123,7 @@ export class Replicator {
     if (bucket === null || this.links.known(bucket).length > 0) this.polling.wake();
   }
 
-  /** Tells the workers of all nodes that a pending queue has new entries. */
+  /** Notifies the workers of all nodes that a pending queue has new entries. */
   queued(queue: string): void {
     this.wake(queue);
     if (this.deps.peers.others.length === 0 || this.unannounced.size >= WAKE_QUEUES_MAX) return;
@@ -135,7 +135,7 @@ export class Replicator {
     for (const loop of [this.poll(), this.announce(), this.backfill.run()]) this.track(loop);
   }
 
-  /** Aborts the requests under way. Their versions stay pending. */
+  /** Aborts the requests in flight. Their versions stay pending. */
   async stop(): Promise<void> {
     this.stopping.abort(new Error("the server stops"));
     while (this.running.size > 0) await Promise.all(this.running);

@@ -1,4 +1,4 @@
-/** ReplicationStatus answers what operators ask about replication, for the whole deployment, from any node. */
+/** ReplicationStatus reports the state of replication for the whole deployment, from any node. */
 
 import { z } from "zod";
 import type { Bucket } from "../bucket/catalog.ts";
@@ -31,7 +31,7 @@ const TRAFFIC = new RpcTopic(PEER_TOPIC.replicationTraffic, {
   response: NodeTraffic,
 });
 
-/** What one target of one bucket is missing. */
+/** The backlog of one target of one bucket. */
 export interface TargetLag {
   readonly bucket: string;
   readonly arn: string;

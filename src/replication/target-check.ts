@@ -8,7 +8,7 @@ import { probeTarget, type TargetFacts } from "../remote/probe.ts";
 import { ReplicationError } from "./errors.ts";
 import type { RemoteTarget } from "./targets.ts";
 
-/** Checks that the target is reachable and versioned. `prefix` is where the permission check asks to write. */
+/** Checks that the target is reachable and versioned. `prefix` is where the permission check tests write access. */
 export async function checkTarget(deps: RemoteDeps, target: RemoteTarget, prefix = ""): Promise<TargetFacts> {
   let facts: TargetFacts;
   try {

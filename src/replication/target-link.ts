@@ -131,8 +131,8 @@ export class TargetLink {
   }
 
   /**
-   * Judges a failed request. Returns true if the version should stay pending, and false if the target objects to this
-   * very version. A removed bucket or a revoked right must not turn the whole backlog into failures.
+   * Classifies a failed request. Returns true if the version should stay pending, and false if the target objects to
+   * this very version. A removed bucket or a revoked right must not turn the whole backlog into failures.
    */
   async isTransient(error: RemoteError, isFirstAttempt: boolean): Promise<boolean> {
     this.history.lastError = error.message;
@@ -232,7 +232,7 @@ export class TargetLink {
   }
 }
 
-/** A quarter of the trouble's duration so far: exponential growth, and a short outage is noticed to be over soon. */
+/** A quarter of the outage's duration so far: exponential growth, and the end of a short outage is detected quickly. */
 function backoffMs(troubleMs: number): number {
   return Math.min(BACKOFF_MS_MAX, Math.max(BACKOFF_MS_MIN, troubleMs / 4));
 }

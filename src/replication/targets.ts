@@ -13,7 +13,7 @@ export interface RemoteTarget {
   readonly bytesPerSecond: number;
   /** Replaces the storage class of replicas, unless it is "". */
   readonly storageClass: string;
-  /** What the target turned out to be at set-up. Null if it was not recorded. */
+  /** The kind of server detected at set-up. Null if it was not recorded. */
   readonly kind: TargetKind | null;
   readonly allowsReadThrough: boolean;
 }

@@ -1,7 +1,7 @@
 /**
  * The sub-systems of the server's configuration with their keys and defaults, named as in MinIO. Unknown names are
- * refused. `identity_*` takes effect after a restart. The others have no effect and say so in their description; they
- * are kept because MinIO reads the same document. Source: docs/admin.md §4.
+ * refused. `identity_*` takes effect after a restart. The others have no effect and state that in their description;
+ * they are kept because MinIO reads the same document. Source: docs/admin.md §4.
  */
 export interface SubSystem {
   readonly description: string;

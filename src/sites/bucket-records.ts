@@ -38,7 +38,7 @@ const NEVER_ABORTED = new AbortController().signal;
 
 export interface BucketRecordsDeps {
   readonly objects: ObjectContext;
-  /** Drops the tombstones that only other sites wait for. Their bucket is gone, so they would wait for ever. */
+  /** Drops the tombstones that only other sites wait for. Their bucket is gone, so they would wait forever. */
   readonly dropTombstones: (bucket: Bucket) => Promise<void>;
   /** Called before a removal is declined. The other sites will get the bucket back, and need its objects. */
   readonly keptBucket: (bucket: Bucket) => Promise<void>;

@@ -74,7 +74,7 @@ export class IamRecords implements RecordSource {
   }
 
   /**
-   * Nobody may gain a right from a change that has arrived in part. So keys go first, and come after the policies,
+   * A partly applied change must not grant any permission. So keys are removed first, and are added after the policies,
    * groups and mappings that may restrict them.
    */
   rank(subject: string, isRemoval: boolean): number {

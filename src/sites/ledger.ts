@@ -11,7 +11,7 @@ import type { Clock } from "../sys/clock.ts";
 import { digestOf, isExpired, SHARDS, type ShardDigest, SubjectState, type Subjects } from "./records.ts";
 
 const FOLDER = "config/sherd-sites/ledger/";
-/** A node that died between a write and its announcement leaves caches stale for so long. */
+/** A node that died between a write and its announcement leaves caches stale for this long. */
 const CACHED_MS = 60_000;
 const READS_AT_ONCE = 8;
 export const ALL_SHARDS: readonly number[] = Array.from({ length: SHARDS }, (_, shard) => shard);

@@ -16,7 +16,7 @@ export const Site = z.object({
   /** Such as `https://host:9000`. */
   endpoint: z.url({ protocol: /^https?$/ }),
   region: z.string(),
-  /** Random, and new each time that the site joins. So what a version says of an earlier membership does not count. */
+  /** Random, and new each time that the site joins. So a version's status from an earlier membership is ignored. */
   token: z.string().regex(/^[0-9a-f]{8,32}$/),
   /** The secret with which this site signs its requests to the others. */
   secretKey: z.string().min(32),

@@ -18,7 +18,7 @@ const Amount = z.object({ count: z.number(), bytes: z.number() });
 const Summary = z.object({ site: z.string(), membership: Membership, digests: z.array(z.string()).length(SHARDS) });
 
 export const PEER_CALLS = {
-  /** What `add` checks before it changes anything. Signed by root. */
+  /** The preconditions that `add` checks before it changes anything. Signed by root. */
   describe: {
     request: z.object({}),
     response: z.object({

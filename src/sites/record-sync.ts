@@ -38,7 +38,7 @@ const READS_AT_ONCE = 16;
 /** Subject -> field -> value. */
 export type Values = ReadonlyMap<string, ReadonlyMap<string, string>>;
 
-/** What a site reads of a peer's records. */
+/** Read access to a peer's records. */
 export interface RemoteRecords {
   shard(shard: number): Promise<Subjects>;
   /** The response may leave subjects out. */
@@ -48,7 +48,7 @@ export interface RemoteRecords {
 export interface SyncResult {
   /** Whether this site has made records that the others need. */
   hasNews: boolean;
-  /** What could not be read or applied, by subject. A source that failed as a whole is named by its prefix. */
+  /** Read and apply errors, by subject. A source that failed as a whole is named by its prefix. */
   readonly errors: Map<string, unknown>;
 }
 

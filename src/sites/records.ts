@@ -7,7 +7,7 @@
 import { createHash } from "node:crypto";
 import { z } from "zod";
 
-/** Subjects are spread over so many documents, and sites compare one digest for each. */
+/** Subjects are spread over this many documents, and sites compare one digest for each. */
 export const SHARDS = 64;
 /** Older removals are left out of digests, so that sites can drop them independently. */
 const REMOVAL_KEPT_MS = 24 * 3_600_000;
@@ -31,7 +31,7 @@ export type SubjectState = z.infer<typeof SubjectState>;
 export type Subjects = ReadonlyMap<string, SubjectState>;
 export const NO_STATE: SubjectState = { fields: {} };
 
-/** What a site stores of a subject. A field that is not set is absent. */
+/** The values that a site stores for a subject. A field that is not set is absent. */
 export interface Content {
   readonly values: ReadonlyMap<string, string>;
   readonly expiresMs?: number | undefined;
@@ -43,7 +43,7 @@ export interface SubjectWrite {
   readonly subject: string;
   /** Null removes a field. */
   readonly values: ReadonlyMap<string, string | null>;
-  /** What the subject was when the write was decided. */
+  /** The subject's state when the write was decided. */
   readonly expected: Hashes;
 }
 

@@ -28,7 +28,9 @@ interface Candidate extends SiteAddress, Description {
   readonly client: PeerClient;
 }
 
-/** What another site checks before this one joins. `providers` is a hash of the identity providers' settings. */
+/**
+ * The facts that another site checks before this one joins. `providers` is a hash of the identity providers' settings.
+ */
 export async function describeSite(sites: SiteReplication, providers: string): Promise<Description> {
   const { id, iam, replicator } = sites.deps;
   const { objects } = replicator.deps;
@@ -126,7 +128,7 @@ function checkGroup(ownId: string, before: Membership | null, candidates: readon
   if (missing !== undefined) throw invalid(`All sites of the group must be listed, and ${missing.name} is not.`);
 }
 
-/** Merging what has grown apart could hand a bucket or a right to somebody else. */
+/** Merging diverged state could give a bucket or a permission to the wrong user. */
 function checkCompatible(before: Membership | null, candidates: readonly Candidate[]): void {
   const [first] = candidates as readonly [Candidate];
   for (const { name, providers, hasKms } of candidates) {

@@ -38,12 +38,12 @@ export interface SiteDeps {
   readonly replicator: Replicator;
 }
 
-/** What this node knows of a peer. Times are in ms since 1970. */
+/** This node's view of a peer. Times are in ms since 1970. */
 export interface PeerLink {
   readonly site: Site;
   readonly client: PeerClient;
   readonly wakeup: Wakeup;
-  /** Whether the peer has to be told that this site has new records. */
+  /** Whether the peer has to be notified that this site has new records. */
   hasNews: boolean;
   /** Null before the first attempt. */
   isOnline: boolean | null;
@@ -54,7 +54,7 @@ export interface PeerLink {
   digests: readonly string[] | null;
   /** Subjects of the last pull that could not be applied. */
   failures: number;
-  /** So many more comparisons resend what the peer has refused. */
+  /** This many more comparisons resend what the peer has refused. */
   resends: number;
 }
 
@@ -117,7 +117,7 @@ export class SiteGroup {
     this.loops = Promise.all([this.repeat(this.observing, this.own.name, () => this.maintain()), ...peers]);
   }
 
-  /** Aborts the requests under way, and resolves when the loops have ended. */
+  /** Aborts the requests in flight, and resolves when the loops have ended. */
   async stop(): Promise<void> {
     this.stopping.abort(new Error("site replication stops"));
     await this.loops;
@@ -129,7 +129,7 @@ export class SiteGroup {
     this.observing.wake();
   }
 
-  /** Records the local changes, and tells the peers if there are any. */
+  /** Records the local changes, and notifies the peers if there are any. */
   async observe(): Promise<SyncResult> {
     return this.announced(await this.sync.observe());
   }

@@ -46,7 +46,7 @@ export class SiteReplication implements RuleSource {
     this.reloading = new Wakeup(objects.clock, this.stopping.signal);
     register.listen((paths) => {
       this.current?.sync.ledger.invalidate(paths);
-      // A failure must not hold up the register, on which every sign-in depends.
+      // A failure must not hold up the ChangeRegister, on which every sign-in depends.
       return paths === null || paths.includes(MEMBERSHIP_PATH) ? this.attempt(() => this.reload()) : undefined;
     });
     iam.changes.listen(() => this.current?.changed("identity"));
@@ -98,7 +98,7 @@ export class SiteReplication implements RuleSource {
 
   async targetsOf(bucket: Bucket): Promise<readonly RemoteTarget[]> {
     if (this.current === undefined) {
-      // A bucket's own rules go on, unless the backlog of a site would be discarded as that of a removed target.
+      // A bucket's own rules stay active, unless the backlog of a site would be discarded as that of a removed target.
       const { targets } = await this.deps.replicator.status.lag(bucket.name);
       if (targets.length > 0 && !targets.some(({ arn }) => isSiteArn(arn))) return [];
     }
@@ -155,7 +155,7 @@ export class SiteReplication implements RuleSource {
     }
   }
 
-  /** Makes up for what a crash or a lost quorum has left undone. */
+  /** Completes work that a crash or a lost quorum interrupted. */
   private async repair(): Promise<void> {
     const { iam, id } = this.deps;
     if (this.current === null) {

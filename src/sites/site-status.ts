@@ -68,7 +68,7 @@ export async function reportOf(sites: SiteReplication): Promise<SiteReport> {
   return { ...(await group.summary()), unreadable, behind: [...behind], backlog };
 }
 
-/** Asks every site. Throws SiteError if this site belongs to no group. */
+/** Queries every site. Throws SiteError if this site belongs to no group. */
 export async function groupStatus(sites: SiteReplication): Promise<GroupStatus> {
   const group = sites.demandGroup();
   const nowMs = sites.deps.iam.options.clock.nowMs();

@@ -12,7 +12,7 @@ export class TableError extends OperatingError<"Damaged" | "Io"> {}
 export interface TableRow {
   readonly key: string;
   readonly value: string;
-  /** Null if there is none, or if it was not asked for. */
+  /** Null if there is none, or if it was not requested. */
   readonly extra: string | null;
 }
 export interface TableChange {
@@ -23,7 +23,7 @@ export interface TableChange {
   /** Stored with the row, but not returned by `range`. */
   readonly own: string;
   readonly extra: string | null;
-  /** What the row adds to the sums of its group: pairs of a sum's number and an amount, in one list. */
+  /** The row's contribution to the sums of its group: pairs of a sum's number and an amount, in one list. */
   readonly counts: readonly number[];
   /** Replaces the row's secondary rows, in the same transaction. */
   readonly secondary?: readonly SecondaryRow[] | undefined;

@@ -26,7 +26,7 @@ export function keepFilesPrivate(): void {
 
 /** Ends the process after its output is written. `process.exit` alone could lose the last lines. */
 export function exitFlushed(code: number): void {
-  setTimeout(() => process.exit(code), FLUSH_MS); // nobody reads the output
+  setTimeout(() => process.exit(code), FLUSH_MS); // the output has no reader
   process.stdout.write("", () => process.exit(code));
 }
 

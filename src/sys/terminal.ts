@@ -1,4 +1,4 @@
-/** What the terminal of the process can show. */
+/** The capabilities of the process's terminal. */
 
 interface Program {
   readonly stdout: { readonly isTTY?: boolean };

@@ -8,7 +8,7 @@ import { AdminError } from "../errors.ts";
 import { demandEverything } from "../rights.ts";
 
 const TYPES: Readonly<Record<string, string>> = { openid: "identity_openid", ldap: "identity_ldap" };
-/** The key whose value tells that a provider is configured. */
+/** The key whose value indicates that a provider is configured. */
 const MAIN_KEY: Readonly<Record<string, string>> = { openid: "config_url", ldap: "server_addr" };
 
 function providerOf(call: AdminCall): { readonly type: string; readonly subSystem: string; readonly name: string } {

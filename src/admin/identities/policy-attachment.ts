@@ -111,7 +111,7 @@ export function changePolicies(
 async function change(call: AdminCall, how: "attach" | "detach", whose: "builtin" | "ldap"): Promise<AdminReply> {
   demandToAttach(call);
   const body = await call.openedJson();
-  demandToAttach(call); // before the LDAP server is asked
+  demandToAttach(call); // before the LDAP server is queried
   const [user, group] = [textField(body, "user"), textField(body, "group")];
   const policies = textsField(body, "policies");
   if ((user === "") === (group === "") || policies.length === 0)

@@ -86,7 +86,7 @@ export async function listUsers(call: AdminCall): Promise<AdminReply> {
   return await call.sealedText(await jsonObjectOf(call, state.identities.user, (user) => userInfo(state, user)));
 }
 
-/** Requires the action for the status that is asked for, and returns whether that is "enabled". */
+/** Requires the action for the status that is requested, and returns whether that is "enabled". */
 function requireStatus(call: AdminCall, what: "User" | "Group"): boolean {
   const isDisabling = ["disabled", "off"].includes(call.optional("status"));
   call.require(`${isDisabling ? "Disable" : "Enable"}${what}`);

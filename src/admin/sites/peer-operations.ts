@@ -9,7 +9,7 @@ import { reportOf } from "../../sites/site-status.ts";
 import type { AdminCall, AdminReply } from "../call.ts";
 import { AdminError } from "../errors.ts";
 
-/** The settings that decide which provider vouches for whom. Addresses of replicas and secrets may differ. */
+/** The settings that decide which provider authenticates which users. Addresses of replicas and secrets may differ. */
 const PROVIDER_KEYS = {
   identity_openid: ["config_url", "client_id", "claim_name", "claim_prefix", "role_policy"],
   identity_ldap: ["user_dn_search_base_dn", "user_dn_search_filter", "group_search_base_dn", "group_search_filter"],

@@ -135,7 +135,7 @@ async function resyncProgress(call: AdminCall) {
   };
 }
 
-/** Answers the calls by which MinIO's sites join each other. MinIO shows the message to the administrator. */
+/** Handles the RPCs by which MinIO's sites join each other. MinIO shows the message to the administrator. */
 export function refuseMinioPeer(): Promise<AdminReply> {
   throw new AdminError(
     "NotImplemented",

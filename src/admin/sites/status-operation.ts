@@ -1,6 +1,6 @@
 /**
  * `mc admin replicate status`. mc counts as in sync whatever the response does not list, so everything is listed that
- * differs, that has unconfirmed objects, or that a site has not vouched for. Source: docs/admin.md §3.4.
+ * differs, that has unconfirmed objects, or that a site has not confirmed. Source: docs/admin.md §3.4.
  */
 import { documentName } from "../../iam/iam-state.ts";
 import { addAmounts } from "../../replication/link-stats.ts";
@@ -138,7 +138,7 @@ function summaryOf(entities: Record<Kind, Map<string, Entity>>, site: number): o
   return Object.fromEntries(counts);
 }
 
-/** What this site has sent, and what it still has to send. */
+/** This site's transfer counters and backlog. */
 async function metricsOf({ context }: AdminCall, group: SiteGroup, { views }: GroupStatus): Promise<object> {
   const nodes = await context.replicator.status.traffic(null);
   const [own, ...peers] = views;

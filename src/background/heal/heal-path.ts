@@ -40,7 +40,7 @@ export interface HealItem {
   readonly bucket: string;
   readonly key: string;
   readonly versionId: string;
-  /** What went wrong; "" = nothing. */
+  /** The error message; "" = none. */
   readonly detail: string;
   readonly dataShards: number;
   readonly sizeBytes: number;

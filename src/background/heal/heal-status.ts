@@ -22,7 +22,7 @@ export interface HealingDrive extends HealWork {
 }
 
 export interface HealStatus {
-  /** Names of the nodes that did not respond. What only they know is not counted. */
+  /** Names of the nodes that did not respond. Data that only they have is not counted. */
   readonly silentNodes: readonly string[];
   readonly scanned: number;
   /** In rebuild order. Empty unless a drive is offline or being rebuilt. */

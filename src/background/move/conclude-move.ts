@@ -1,6 +1,7 @@
 /**
  * concludeMove ends the drain or the rebalance of a pool when the movers of all its sets have nothing left to do. Their
- * status records only say when it is worth trying. That a pool is drained follows from the proof alone.
+ * status records only indicate when to try. Only the emptiness check (prove-empty.ts) establishes that a pool is
+ * drained.
  */
 import { messageOf } from "../../core/message-of.ts";
 import { QuorumError } from "../../core/quorum-error.ts";

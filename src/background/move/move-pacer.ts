@@ -1,18 +1,18 @@
 /**
  * MovePacer paces the mover of one set. Bytes follow the operator's limit, which may change at any time. Unlike the
  * scanner, the mover keeps that speed while clients are served: at a tenth, draining 100 TB would take months. But it
- * then moves one key at a time and rests in between, because small keys cost the JavaScript thread that clients need.
+ * then moves one key at a time and pauses in between, because small keys cost the JavaScript thread that clients need.
  */
 import { Semaphore } from "../../core/semaphore.ts";
 import { TokenBucket } from "../../core/token-bucket.ts";
 import type { ClientLoadFacts } from "../../jobs/throttle.ts";
 import type { Clock } from "../../sys/clock.ts";
 
-/** Clients count as active for so long after a request. */
+/** Clients count as active for this long after a request. */
 const BUSY_MS = 1_000;
-/** While they are, each key is followed by a rest of this many times its duration. */
+/** While clients are active, each key is followed by a pause of this many times its duration. */
 const REST_FACTOR = 2;
-/** A large key mostly waits for drives or for the limit, so it holds up the next one only so long. */
+/** A large key mostly waits for drives or for the limit, so it delays the next one by at most this long. */
 const TURN_MS_MAX = 20;
 const LATE_SECONDS = 0.05;
 const LATE_REST_MS = 100;
@@ -23,7 +23,7 @@ const BURST_SECONDS = 0.25;
 export interface PacerDeps {
   readonly clock: Clock;
   readonly load: ClientLoadFacts;
-  /** Returns how late the JavaScript thread is, in seconds. */
+  /** Returns the event-loop lag, in seconds. */
   readonly lateness: () => number;
   /** Returns the limit; 0 = none. */
   readonly bytesPerSecond: () => number;
@@ -37,7 +37,7 @@ export class MovePacer {
 
   constructor(private readonly deps: PacerDeps) {}
 
-  /** Waits until so many more bytes are allowed, or until the limit changes. Throws on abort. */
+  /** Waits until this many more bytes are allowed, or until the limit changes. Throws on abort. */
   async take(bytes: number, signal: AbortSignal): Promise<void> {
     const { clock, bytesPerSecond } = this.deps;
     signal.throwIfAborted();

@@ -1,4 +1,4 @@
-/** What the mover of a set keeps in its job status, where every node can read it. Times are ms since 1970. */
+/** The progress of a set's mover, stored in its job status so that every node can read it. Times are ms since 1970. */
 import { z } from "zod";
 import { entryOf, type Layout, type PoolName } from "../../erasure/pools/layout.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
@@ -10,7 +10,7 @@ const count = z.number().default(0);
 const MOVE_RECORD = z.object({
   /** The id of the drain or the rebalance. */
   id: z.string(),
-  /** Copied so far. A crash forgets the last seconds. */
+  /** Copied so far. A crash loses the last few seconds of the count. */
   versions: count,
   bytes: count,
   /** The rates of the last seconds, and when they were measured. */

@@ -1,7 +1,7 @@
 /**
- * MoveJob takes the keys of one set to other pools while its pool is draining or giving (ADR 0085). A drain repeats
- * passes until one finds nothing. A rebalance makes one pass, which ends when the set is down to the level. The job of
- * the pool's first set also concludes the move (conclude-move.ts).
+ * MoveJob takes the keys of one set to other pools while its pool is draining or is a rebalance source ("giving") (ADR
+ * 0085). A drain repeats passes until one finds nothing. A rebalance makes one pass, which ends when the set is down to
+ * the target utilization. The job of the pool's first set also concludes the move (conclude-move.ts).
  */
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { Semaphore } from "../../core/semaphore.ts";
@@ -29,7 +29,7 @@ const LARGE_BYTES = 8 * MIB;
 export const STREAMS_MAX = 4;
 const PAUSE_MS_MAX = 15_000;
 const RATE_MS = 5_000;
-/** A rebalance measures the free space again after so many bytes, or after RATE_MS. */
+/** A rebalance measures the free space again after this many bytes, or after RATE_MS. */
 const MEASURE_BYTES = 16 * MIB;
 const UPLOAD_KEYS_MAX = 20;
 
@@ -53,13 +53,13 @@ export class MoveJob implements Job {
   readonly checkpointMs = 1_000;
   private readonly pool: Pool;
   private readonly pacer: MovePacer;
-  /** Of this pass. */
+  /** For the current pass. */
   private commits = 0;
   private uploads: string[] = [];
   private uploadCount = 0;
   private record: MoveRecord | null = null;
   private sample = { atMs: 0, versions: 0, bytes: 0 };
-  /** The sets that a rebalance has filled to its level. */
+  /** The sets that a rebalance has filled to its target utilization. */
   private filled: ReadonlySet<ErasureSet> = new Set();
   private lastBucket: { readonly name: string; readonly made: Promise<void> } | null = null;
 
@@ -124,7 +124,7 @@ export class MoveJob implements Job {
     }
   }
 
-  /** Measures the sets. True: this one has given enough, or no other has room below the level. */
+  /** Measures the sets. True: this set has reached the target utilization, or no other set is below it. */
   private async isLevel(): Promise<boolean> {
     const { pools } = this.deps;
     const level = pools.layout.current.rebalance?.level ?? 1;
@@ -140,7 +140,10 @@ export class MoveJob implements Job {
     return (own ?? 1) <= level || this.filled.size === open.length;
   }
 
-  /** True if most drives show nothing of the key. The others have missed its removal, and the proof ignores them. */
+  /**
+   * True if most drives have no entry for the key. The others have missed its removal, and the emptiness check ignores
+   * them.
+   */
   private isLeftover({ views }: Entry): boolean {
     const without = views?.filter(
       (view, at) => view?.hasMeta === false && !view.inDoubt && !this.set.rebuilding.has(at),

@@ -1,6 +1,7 @@
 /**
- * PoolMoves: what operators ask of the movers. Orders change the layout, and the status is put together from the
- * layout, the drives and the movers' saved records. So any node can answer, and none has to know who moves.
+ * PoolMoves is the operator API for drains and rebalances. Commands change the layout, and the status is assembled from
+ * the layout, the drives and the movers' saved records. Any node can therefore serve a request without knowing which
+ * nodes run the movers.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
 import { storedOn } from "../../erasure/list/bucket-usage.ts";
@@ -20,11 +21,11 @@ import type { Rng } from "../../sys/rng.ts";
 import { loadMoverStatus, type MoveRecord, recordIn } from "./move-record.ts";
 import type { MoveSettings } from "./mover.ts";
 
-/** What a version takes on each drive besides its data: a directory and an xl.meta. */
+/** The space that a version takes on each drive besides its data: a directory and an xl.meta. */
 const VERSION_BYTES = 8192;
-/** A rate that is older than this is of a mover that has stopped. */
+/** A rate that is older than this belongs to a mover that has stopped. */
 const RATE_FRESH_MS = 20_000;
-/** A drain counts as failed when it has had only failing keys for so long. A node's restart must not cause that. */
+/** A drain counts as failed when it has had only failing keys for this long. A node's restart must not cause that. */
 const STUCK_MS = 120_000;
 const NAMED_MAX = 100;
 const ID_DIGITS = "23456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
@@ -49,7 +50,7 @@ export class PoolMoves {
     return this.deps.layoutStore.current.bandwidth ?? this.deps.settings.moveBytesPerSecond;
   }
 
-  // ---- orders. They throw OrderError and QuorumError.
+  // ---- operator commands. They throw OrderError and QuorumError.
 
   async drain(some: readonly Pool[], confirm: Confirm): Promise<void> {
     const order = await this.order(true);
@@ -102,7 +103,7 @@ export class PoolMoves {
     return { id, nowMs: clock.nowMs(), sizes: new Map(await Promise.all(sizes)) };
   }
 
-  /** Null: the key indexes are incomplete, or too few drives answer. */
+  /** Null: the key indexes are incomplete, or too few drives respond. */
   private async storedIn({ sets }: Pool): Promise<{ versions: number; bytes: number } | null> {
     const buckets = await orNull(bucketsOfSet(sets[0] as ErasureSet));
     return buckets === null
@@ -118,7 +119,8 @@ export class PoolMoves {
   /** The pools of the command line, in its order. */
   async status(): Promise<PoolMoveFacts[]> {
     const { pools, layoutStore } = this.deps;
-    // "Drained" tells the operator to unplug the pool. A node that has missed it must then find it in pool.bin.
+    // "Drained" tells the operator to unplug the pool. A node that missed the state change must then find it in
+    // pool.bin.
     const isReported = (await orNull(layoutStore.publish())) !== null;
     return await Promise.all(
       pools.options.pools.map(async (pool, index) => {

@@ -123,7 +123,7 @@ export class FrameWriter {
     for (const onSent of callbacks) onSent();
   }
 
-  /** What was copied since the last cut becomes a piece. */
+  /** The bytes copied since the last cut become a piece. */
   private cut(last: number): void {
     if (this.used > this.cutAt) this.enqueue({ bytes: this.batch.subarray(this.cutAt, this.used), last });
     this.cutAt = this.used;

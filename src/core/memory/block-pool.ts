@@ -62,7 +62,7 @@ export class Block implements Disposable {
   }
 }
 
-/** What a block needs from its pool. */
+/** The pool interface that a block uses. */
 interface Lender {
   takeBack(block: Block): void;
   /** Called when only hung drives still hold the block. */

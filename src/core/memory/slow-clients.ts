@@ -1,7 +1,7 @@
 /**
  * SlowClients reclaims memory from responses whose clients are not reading, when other requests need it. The response
- * that has waited longest yields its memory ("gives way") first. The next one is asked only if a request is still
- * waiting after that.
+ * that has waited longest yields its memory ("gives way") first. The next one yields only if a request is still waiting
+ * after that.
  */
 
 import type { Client } from "../client-queue.ts";
@@ -38,7 +38,7 @@ export class SlowClients extends MemoryPressure {
   }
 
   /**
-   * Asks the next response to give way if memory is wanted. A response that gave way calls this after releasing its
+   * Signals the next response to give way if memory is wanted. A response that gave way calls this after releasing its
    * memory.
    */
   askNext(): void {

@@ -112,7 +112,7 @@ function partSources(
   });
 }
 
-/** Commits a copy whose data are staged. `source` is from the reading in `at`, so no change of its tags is lost. */
+/** Commits a copy whose data are staged. `source` is from the quorum read in `at`, so no change of its tags is lost. */
 export async function commitCopy(at: LockedKey, source: PlacedVersion, staged: StagedShards): Promise<void> {
   const body = bodyOf(source);
   const { versionId, modTime } = source.merged.header;

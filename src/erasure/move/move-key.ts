@@ -1,7 +1,7 @@
 /**
  * moveKey takes every version of a key out of one pool (docs/protocol.md §3.8). It repeats two steps, each a commit
  * under the fence of all other pools: copy a version that the pool shows, and drop a copy that another pool shadows.
- * Neither changes what clients see. So a mover may die at any point, run twice, or act on an order that was withdrawn.
+ * Neither changes what clients see. So a mover may die at any point, run twice, or act on a command that was canceled.
  */
 
 import { QuorumError } from "../../core/quorum-error.ts";
@@ -23,13 +23,13 @@ import type { StagedShards } from "../write/staged-shards.ts";
 import { bodyOf, bytesToCopy, classParityOf, commitCopy, commitMetadataCopy, stageCopy } from "./copy-version.ts";
 
 /**
- * How often one version is tried before the key is left for later. Clients may keep replacing it, and a mover with an
- * old order may keep bringing it back.
+ * How often one version is tried before the key is left for later. Clients may keep replacing it, and a mover with a
+ * stale command may keep bringing it back.
  */
 const ATTEMPTS_MAX = 4;
 
 export interface MoveControl {
-  /** Awaited before so many bytes are copied, never under the key's lock. It may throw to end the move. */
+  /** Awaited before this many bytes are copied, never under the key's lock. It may throw to end the move. */
   pace(bytes: number): Promise<void>;
   /** Awaited before data are streamed from files. The result is disposed when they are staged. */
   admit?(sizeBytes: number): Promise<Disposable | null>;
@@ -53,7 +53,7 @@ export async function moveKey(
   return await move.run();
 }
 
-/** What follows a step: nothing, another step, or the staging of a version's files. */
+/** The action after a step: nothing, another step, or the staging of a version's files. */
 type Next = "done" | "step" | { readonly located: LocatedKey; readonly version: PlacedVersion };
 
 class KeyMove implements AsyncDisposable {
@@ -64,7 +64,7 @@ class KeyMove implements AsyncDisposable {
   private copy: { readonly staged: StagedShards; readonly of: PlacedVersion } | null = null;
   /** Bytes that were copied under the lock and are paced after it. */
   private unpacedBytes = 0;
-  /** The copy that this move has just committed with spare shards. */
+  /** The copy that this move has just committed with more shards than a read needs. */
   private acknowledged: { readonly set: ErasureSet; readonly versionId: string } | null = null;
 
   constructor(
@@ -76,7 +76,8 @@ class KeyMove implements AsyncDisposable {
 
   async run(): Promise<number> {
     for (;;) {
-      using pin = new ReadPin([this.source], this.key); // before the reading, so that the files it names stay
+      // before the read, so that the files it references are not deleted
+      using pin = new ReadPin([this.source], this.key);
       const next = await this.lockedStep();
       if (next === "done") return this.commits;
       await this.control.pace(this.unpacedBytes);
@@ -100,7 +101,7 @@ class KeyMove implements AsyncDisposable {
     if (own === undefined) return "done";
     const { versions, undecided } = own.reading.merged;
     if (versions.length + undecided.length === 0) return "done";
-    // An undecided copy may be an acknowledged write, which a copy with a new stamp would shadow.
+    // An in-doubt copy may be an acknowledged write, which a copy with a new stamp would shadow.
     if (located.pools.some(({ reading }) => reading.merged.undecided.length > 0))
       throw new QuorumError("ReadQuorum", `too few drives have or answer for a version of ${nameOf(key)}`);
     const held = versions.map((merged): PlacedVersion => ({ set: source, reading: own.reading, merged }));
@@ -215,7 +216,10 @@ function isSameWrite(one: XlHeader, other: XlHeader | undefined): boolean {
   return one.versionId === other?.versionId && one.born === other.born;
 }
 
-/** By version id, the copy that counts. Readers ignore free versions, so of these the newest write counts. */
+/**
+ * By version id, the authoritative copy. Readers ignore free versions (MinIO's records of tiered data to delete), so
+ * among these the newest write wins.
+ */
 function shownCopies(located: LocatedKey, source: ErasureSet): ReadonlyMap<string, PlacedVersion> {
   const shown = new Map<string, PlacedVersion>();
   for (const { set, reading } of located.pools)

@@ -1,10 +1,10 @@
-/** How orders of an operator and results of the mover change the layout. Pure. Times are ms since 1970. */
+/** Layout transitions for operator commands and mover results. Pure functions. Times are ms since 1970. */
 
 import { OperatingError } from "../../core/errors.ts";
 import { bytesText } from "../../core/formats/bytes-text.ts";
 import { type Drain, entryOf, type Layout, type PoolEntry, type Rebalance, withEntry } from "../pools/layout.ts";
 
-/** A pool gives in a rebalance if its used fraction is so far above that of all open pools together. */
+/** A pool is a rebalance source if its utilization is this far above that of all open pools together. */
 const IMBALANCE = 0.05;
 /** A drain needs this much more room than it moves, because sets fill unevenly and clients keep writing. */
 const HEADROOM = 1.1;
@@ -15,7 +15,7 @@ export class OrderError extends OperatingError<"DrainRefused" | "RebalanceRefuse
 export interface PoolSize {
   readonly totalBytes: number;
   readonly freeBytes: number;
-  /** What its objects would take in another pool. */
+  /** The space that its objects would need in another pool. */
   readonly storedBytes: number;
 }
 
@@ -38,7 +38,7 @@ function refuseDuringRebalance({ pools }: Layout): void {
     throw new OrderError("RebalanceRunning", "A rebalance is running: wait for its end, or stop it.");
 }
 
-/** Starts to drain the pools with these ids. Repeating the order changes nothing. Throws OrderError. */
+/** Starts to drain the pools with these ids. Repeating the command changes nothing. Throws OrderError. */
 export function startDrain(layout: Layout, poolIds: readonly string[], { id, nowMs, sizes }: Order): Layout {
   refuseDuringRebalance(layout);
   const pools = layout.pools.map((entry): PoolEntry => {
@@ -95,7 +95,7 @@ export function finishDrain(layout: Layout, poolId: string, moved: Drain["moved"
   return withEntry(layout, poolId, { state: "drained", changedMs: nowMs, drain });
 }
 
-/** Makes givers of the pools that are fuller than the rest. There may be none. Throws OrderError. */
+/** Marks the pools that are fuller than the rest as rebalance sources. There may be none. Throws OrderError. */
 export function startRebalance(layout: Layout, { id, nowMs, sizes }: Order): Layout {
   refuseDuringRebalance(layout);
   if (layout.pools.some(isDraining))
@@ -124,7 +124,9 @@ export function stopRebalance(layout: Layout, nowMs: number): Layout {
   return { ...opened, rebalance: { ...layout.rebalance, stoppedMs: nowMs } };
 }
 
-/** Opens a giver that has reached the level. Does nothing if that rebalance was stopped meanwhile. */
+/**
+ * Reopens a source pool that has reached the target utilization. Does nothing if that rebalance was stopped meanwhile.
+ */
 export function finishGiving(layout: Layout, poolId: string, rebalanceId: string, nowMs: number): Layout {
   const { rebalance } = layout;
   if (rebalance?.id !== rebalanceId || entryOf(layout, { id: poolId })?.state !== "giving") return layout;

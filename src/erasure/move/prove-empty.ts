@@ -1,7 +1,8 @@
 /**
  * The proof that a set is drained (docs/protocol.md §3.8). A majority of its drives is sealed, so no new version can
  * reach a quorum. Then a majority of the sealed drives shows no upload, so none can be completed. Then, for every key,
- * such a majority shows nothing, committed or in doubt. What is left on the other drives can never count again.
+ * such a majority shows nothing, committed or in doubt. What is left on the other drives can never reach a quorum
+ * again.
  */
 import { forEachLimit } from "../../core/map-limit.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
@@ -13,8 +14,8 @@ import { deleteQuorum } from "../set/quorum.ts";
 const BUCKETS_AT_ONCE = 8;
 
 /**
- * Seals the drives of the set, and returns the name of a key or an upload that may still count; null = the set is
- * empty for good. Throws QuorumError if too few drives take part.
+ * Seals the drives of the set, and returns the name of a key or an upload that may still exist; null = the set is
+ * permanently empty. Throws QuorumError if too few drives take part.
  */
 export async function sealAndProve(set: ErasureSet): Promise<string | null> {
   // A drive that is being rebuilt lacks keys that exist.

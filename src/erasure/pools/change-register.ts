@@ -1,7 +1,8 @@
 /**
  * ChangeRegister: cluster-wide cache invalidation for documents. The document `config/.sherd-changes` holds the number
  * of changes so far and the paths of the last PATHS_MAX changed documents. A node that changes documents records them
- * there and asks its peers to poll, before it responds to its client. Every node also polls on its own every POLL_MS.
+ * there and notifies its peers to poll, before it responds to its client. Every node also polls on its own every
+ * POLL_MS.
  *
  * A node's document caches are valid for LEASE_MS from the start of its last successful poll, so a partitioned node
  * detects that by itself. A node without peers does none of this.

@@ -1,7 +1,7 @@
 /**
  * LayoutStore reads and changes the layout document, and keeps this node's KnownLayout up to date. A change is
- * announced through the register and reported in the pool.bin of every pool. A node that cannot read the document,
- * for example because it has not heard that a pool was drained and unplugged, reads those reports.
+ * announced through the ChangeRegister and copied to the pool.bin of every pool (its "report"). A node that cannot read
+ * the document, for example because it missed that a pool was drained and unplugged, falls back to those reports.
  */
 import { FormatError } from "../../core/format-error.ts";
 import { messageOf } from "../../core/message-of.ts";
@@ -54,8 +54,8 @@ export class LayoutStore {
   }
 
   /**
-   * Brings the layout in line with the command line and with what MinIO has left. `reports`: as they were before any
-   * new pool was formatted. Throws QuorumError if the layout must change and cannot.
+   * Reconciles the layout with the command line and with MinIO's pool state. `reports`: as they were before any new
+   * pool was formatted. Throws QuorumError if the layout must change and cannot.
    */
   async open(reports: Reports): Promise<void> {
     const { pools, clock } = this.deps;
@@ -106,7 +106,7 @@ export class LayoutStore {
       pools.background.track(register.announce([LAYOUT_PATH]).catch(ignoreUnavailable));
   }
 
-  /** Starts to poll for what the register cannot deliver. */
+  /** Starts to poll for changes that the ChangeRegister cannot deliver. */
   start(): void {
     if (this.isStopped || this.deps.pools.options.pools.length === 1) return;
     this.cancelTimer = this.deps.clock.after(POLL_MS, () => {
@@ -143,13 +143,13 @@ export class LayoutStore {
   }
 
   /**
-   * Changes the layout, tells the other nodes, and writes the reports. `change` may be called several times, and may
+   * Changes the layout, notifies the other nodes, and writes the reports. `change` may be called several times, and may
    * throw. If it returns an equal layout, nothing is written. Throws QuorumError if the document cannot be changed.
    */
   async change(change: (current: Layout) => Layout): Promise<Layout> {
     const { isChanged, layout } = await this.commit(change);
     if (!isChanged) return layout;
-    // The change is made. The register retries its announcement, and `poll` the reports.
+    // The change is made. The ChangeRegister retries the announcement, and `poll` retries the reports.
     await this.deps.register.announce([LAYOUT_PATH]).catch(ignoreUnavailable);
     await this.publish().catch((error: unknown) => this.logUnreported(error));
     return layout;
@@ -175,7 +175,8 @@ export class LayoutStore {
   async publish(): Promise<void> {
     const layout = this.current;
     if (layout.revision <= this.reported) return;
-    // MinIO reads the report of the first pool, also of a drained one. Its nodes may be gone, so nobody waits for it.
+    // MinIO reads the report of the first pool, also of a drained one. Its nodes may be gone, so that write is not
+    // awaited.
     for (const [pool, alone] of this.alone)
       if (this.deps.pools.layout.stateOf(pool) === "drained")
         this.deps.pools.background.track(writeReport(alone, layout).catch(ignoreUnavailable));

@@ -1,7 +1,7 @@
 /**
  * The layout: the state of every pool of a deployment (docs/protocol.md §3.8). It is a document with a revision, and
- * every node keeps the newest one that it has seen. No safety rests on how fast a node hears of a change: a node that
- * is late puts keys where the mover finds them again, and the drives of a sealed pool refuse them.
+ * every node keeps the newest one that it has seen. Safety does not depend on how fast a change propagates: a node with
+ * a stale layout puts keys where the mover finds them again, and the drives of a sealed pool refuse them.
  */
 import { z } from "zod";
 import { Emitter } from "../../core/emitter.ts";
@@ -10,11 +10,11 @@ import { FormatError } from "../../core/format-error.ts";
 /**
  * - joining: not every node reads the pool yet, so nothing is written to it.
  * - open: it takes new keys.
- * - giving: a rebalance moves keys out. The keys that it has are still overwritten in place.
+ * - giving: a rebalance moves keys out. Existing keys are still overwritten in place.
  * - closed: MinIO had begun to decommission it. It takes no new data, and nothing moves.
  * - draining: it takes no new data, and its keys are moved out.
- * - sealed: as draining, and its drives refuse new data for good.
- * - drained: it is proved to be empty, and nobody reads it.
+ * - sealed: as draining, and its drives refuse new data permanently.
+ * - drained: it is proved to be empty, and no node reads it.
  */
 const POOL_STATE = z.enum(["joining", "open", "giving", "closed", "draining", "sealed", "drained"]);
 
@@ -29,7 +29,7 @@ const DRAIN = z.looseObject({
   endedMs: z.number().nullable(),
   startFreeBytes: z.number(),
   totalBytes: z.number(),
-  /** Filled in at the end, because the status records go away with the pool. */
+  /** Filled in at the end, because the status records are removed with the pool. */
   moved: MOVED,
   /** MinIO called it complete. That proves nothing, but the operator may leave the pool out, as with MinIO. */
   isCompleteInMinio: z.boolean().default(false),
@@ -51,7 +51,7 @@ const POOL_ENTRY = z.looseObject({
     .object({ sets: z.array(z.array(z.string())), distribution: z.enum(["SIPMOD+PARITY", "SIPMOD", "CRCMOD"]) })
     .nullable()
     .default(null),
-  /** It is drained, and no node names it any more. */
+  /** It is drained, and no longer in any node's arguments. */
   isRemoved: z.boolean().default(false),
 });
 
@@ -60,9 +60,9 @@ const REBALANCE = z.looseObject({
   id: z.string(),
   startedMs: z.number(),
   stoppedMs: z.number().nullable(),
-  /** The used fraction of all open pools together at the start. Givers move keys out until they are down to it. */
+  /** The utilization of all open pools together at the start. Source pools move keys out until they reach it. */
   level: z.number(),
-  /** `endedMs`: when the pool reached the level; null = it has not. */
+  /** `endedMs`: when the pool reached the target utilization; null = it has not. */
   givers: z.array(z.looseObject({ id: z.string(), bytesToGive: z.number(), endedMs: z.number().nullable() })),
 });
 
@@ -70,7 +70,10 @@ const REBALANCE = z.looseObject({
 const LAYOUT = z.looseObject({
   /** Grows with every change. 0 = there is no document yet. */
   revision: z.number().int(),
-  /** Grows when MinIO may have written to the drives, which voids what sherd has noted in versions about the pools. */
+  /**
+   * Grows when MinIO may have written to the drives, which invalidates the cross-pool markers that sherd has stored in
+   * versions.
+   */
   era: z.number().int(),
   pools: z.array(POOL_ENTRY),
   rebalance: REBALANCE.nullable(),
@@ -80,7 +83,7 @@ const LAYOUT = z.looseObject({
   imported: z.string(),
 });
 
-/** "unlisted": a pool of the command line that the layout does not name yet. It is empty, and nobody reads it. */
+/** "unlisted": a pool of the command line that the layout does not name yet. It is empty, and no node reads it. */
 export type PoolState = z.infer<typeof POOL_STATE> | "unlisted";
 export type Drain = z.infer<typeof DRAIN>;
 export type PoolEntry = z.infer<typeof POOL_ENTRY>;
@@ -89,7 +92,7 @@ export type Layout = z.infer<typeof LAYOUT>;
 
 /** A pool of the command line. */
 export interface PoolName extends Pick<PoolEntry, "id" | "argument">, Partial<Pick<PoolEntry, "nodes" | "format">> {
-  /** It is added to a cluster whose other nodes may not name it yet (membership.ts). */
+  /** It is added to a cluster whose other nodes may not have it in their arguments yet (membership.ts). */
   readonly isNew?: boolean;
   /** It is known to have no keys yet. */
   readonly startsEmpty?: boolean;
@@ -159,7 +162,10 @@ export function withNewPool(layout: Layout, pool: PoolName, state: "joining" | "
   return pool.startsEmpty === true ? next : withNewEra(next, nowMs);
 }
 
-/** Voids all marks. The time keeps eras growing even if an earlier layout was lost. */
+/**
+ * Invalidates all cross-pool markers. Using the time keeps the era (an epoch number) increasing even if an earlier
+ * layout was lost.
+ */
 export function withNewEra(layout: Layout, nowMs: number): Layout {
   return { ...layout, era: Math.max(layout.era + 1, Math.floor(nowMs / 1000)) };
 }
@@ -195,7 +201,7 @@ export class KnownLayout {
     return this.newest;
   }
 
-  /** Ignores a layout that is not newer, because readings may arrive out of order. */
+  /** Ignores a layout that is not newer, because read results may arrive out of order. */
   adopt(layout: Layout): void {
     if (layout.revision <= this.newest.revision) return;
     this.newest = layout;

@@ -2,11 +2,11 @@
  * PoolMembership lets pools join and leave a running cluster (docs/protocol.md §3.9). A pool takes its first key only
  * when every request of every node reads it:
  *
- * 1. Unlisted. When every node names the pool and can write to it, the layout lists it as joining.
+ * 1. Unlisted. When every node has the pool in its arguments and can write to it, the layout lists it as joining.
  * 2. Joining. Each node reads the pool from now on, waits for its requests that do not, and makes sure that pool.bin
- *    names the pool, so that it cannot restart without it. When every node has done so, the pool opens.
+ *    lists the pool, so that it cannot restart without it. When every node has done so, the pool opens.
  *
- * A drained pool that no node names any more is marked as removed, after which its argument can name a new pool.
+ * A drained pool that is in no node's arguments is marked as removed, after which its argument can name a new pool.
  */
 import { z } from "zod";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
@@ -23,7 +23,7 @@ import { POOL_META_PATH } from "./pool-meta.ts";
 import type { Pools } from "./pools.ts";
 
 const ROUND_MS = 500;
-/** A join that has not advanced for so long is explained in the log. */
+/** A join that has not advanced for this long is explained in the log. */
 const STALLED_MS = 5_000;
 
 /** Ids of pools. */
@@ -50,7 +50,7 @@ export interface MembershipDeps {
 }
 
 export class PoolMembership {
-  /** By the argument of a pool that is not open yet: what it waits for. */
+  /** Why each pool is not open yet, keyed by its command-line argument. */
   readonly waitsFor = new Map<string, string>();
   /** Ids of the joining pools that every request of this node reads. */
   private readonly read = new Set<string>();
@@ -82,7 +82,7 @@ export class PoolMembership {
     return options.pools.filter((pool) => ["unlisted", "joining"].includes(layout.stateOf(pool)));
   }
 
-  /** Ids of the drained pools that this node does not name, and others may. */
+  /** Ids of the drained pools that are not in this node's arguments but may be in its peers'. */
   private get leaving(): readonly string[] {
     const { named } = this.status();
     const drained = this.deps.layoutStore.current.pools.filter(
@@ -126,11 +126,12 @@ export class PoolMembership {
       await pools.earlierRequests();
       await layoutStore.publish();
     }
-    // The survey follows those requests on the same connections, so even a commit that timed out has arrived by then.
+    // The status RPC follows those requests on the same connections, so even a commit that timed out has arrived by
+    // then.
     const others = await this.survey();
     if (others.every(({ status }) => status !== null)) for (const { id } of joining) this.read.add(id);
     const nodes = [...others, { name: "this node", number: peers.place.number, status: this.status() }];
-    // Any node could change the layout. One does, to avoid conflicts.
+    // Any node could change the layout. Only one does, to avoid conflicts.
     const acts = nodes.every(({ number }) => number >= peers.place.number);
     for (const pool of this.newPools) {
       const state = pools.layout.stateOf(pool);
@@ -143,7 +144,7 @@ export class PoolMembership {
       for (const id of removed) await layoutStore.change((layout) => withEntry(layout, id, { isRemoved: true }));
   }
 
-  /** Asks the nodes that may serve requests. Those of a drained pool may be gone for good. */
+  /** Queries the nodes that may serve requests. Those of a drained pool may be permanently gone. */
   private async survey(): Promise<readonly Surveyed[]> {
     const { pools, peers, nodesOf, clock } = this.deps;
     const needed = new Set(pools.everySet.filter((set) => pools.stateOf(set) !== "drained").flatMap(nodesOf));

@@ -94,7 +94,7 @@ function decommissionOf({ state, drain }: PoolEntry): Decommission | null {
 
 /**
  * Takes over what MinIO has recorded: a pool that it began to decommission is closed, and nothing moves until an
- * operator says so. Pools that sherd has sealed stay as they are, because their drives refuse new data.
+ * operator starts a drain. Pools that sherd has sealed stay as they are, because their drives refuse new data.
  */
 export function withMinioReport(layout: Layout, { pools, minioHash }: Reports, nowMs: number): Layout {
   if (minioHash === "" || minioHash === layout.imported) return layout;

@@ -146,7 +146,7 @@ export class Pools implements Store {
     this.layout.changes.listen(() => this.followLayout());
   }
 
-  /** A drained pool is empty for good, so requests that still read it and those that do not see the same. */
+  /** A drained pool is permanently empty, so requests that still read it and those that do not see the same. */
   private followLayout(): void {
     const { pools, deploymentId } = this.options;
     this.asked = pools

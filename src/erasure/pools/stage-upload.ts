@@ -60,7 +60,7 @@ export async function stageUpload(place: UploadPlace, parts: readonly UploadPart
   );
 }
 
-/** What each drive has of the parts, by position. `hasSeveral`: some drive also has another attempt of a part. */
+/** The parts that each drive has, by position. `hasSeveral`: some drive also has another attempt of a part. */
 async function readHeld(
   place: UploadPlace,
   parts: readonly UploadPart[],

@@ -157,7 +157,7 @@ interface Changed {
   readonly removed: readonly string[];
 }
 
-/** What the operation in doubt changed. */
+/** The changes made by the in-doubt operation. */
 export function changeOf(doubt: KeyState): Changed {
   const before = new Map(versionsOf(doubt.prev?.meta ?? null).map(({ header }) => [versionName(header), header]));
   const after = versionsOf(doubt.meta);

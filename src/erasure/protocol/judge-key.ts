@@ -13,9 +13,9 @@ import { deleteQuorum, readQuorum } from "../set/quorum.ts";
 import { doubtQuorum, judgeDoubts } from "./doubts.ts";
 import { type Merged, type MergedVersion, mergeVersions, type View } from "./merge-versions.ts";
 
-/** What a drive shows of a key. */
+/** One drive's state for a key. */
 export interface ReadState extends KeyState {
-  /** The fingerprint of the xl.meta that the drive has lost, if it was asked for that (vanished-copies.ts). */
+  /** The fingerprint of the xl.meta that the drive has lost, if that was requested (vanished-copies.ts). */
   readonly vanished?: string;
 }
 

@@ -23,7 +23,7 @@ import type { PoolReading } from "./read-version.ts";
 /** Maximum random backoff after a conflict, in ms. */
 const PAUSE_MS = 32;
 
-/** What was read in the pools other than that of `set`. Undefined: there is only one pool. */
+/** The state read from the pools other than that of `set`. Undefined: there is only one pool. */
 export function otherPools(
   located: { readonly pools: readonly PoolReading[] } | null,
   set: ErasureSet,

@@ -63,7 +63,7 @@ export async function rollForwardDrives(
   return accepted;
 }
 
-/** The change that does on this drive what the operation did on its holders. Null: it cannot be constructed. */
+/** The change that reproduces the operation on this drive. Null: it cannot be constructed. */
 async function changeFor(
   set: ErasureSet,
   { key, doubt, answers }: RollForward,
@@ -104,7 +104,7 @@ function versionIn(meta: Uint8Array | null, versionId: string): XlVersion | unde
   return typeof found === "string" ? undefined : found.find(versionId);
 }
 
-/** The drives that have this version, as a reading of the key. */
+/** The drives that have this version, in the form of a quorum read result. */
 function holdersOf(
   set: ErasureSet,
   key: ObjectPath,

@@ -1,5 +1,5 @@
 /**
- * What happens once a write has its quorum: the drives get SETTLE, now or when they respond, and a hint is recorded for
+ * The steps after a write has its quorum: the drives get SETTLE, now or when they respond, and a hint is recorded for
  * each drive that missed the write. The client waits for none of this.
  */
 import { assert } from "../../core/assert.ts";
@@ -50,11 +50,11 @@ export interface CommitPlan {
   readonly wantsAll?: boolean;
   /** The change for each drive, by position. Null: the drive failed during staging and cannot accept it. */
   changesAt(stamp: Stamp): Changes;
-  /** What was read under the lock. A drive whose state has changed since refuses the change. Null = no condition. */
+  /** The state read under the lock. A drive whose state has changed since refuses the change. Null = no condition. */
   readonly reading: KeyReading | null;
   /** The highest stamp that other pools have of the key. The commit's stamp must be above it. */
   readonly above?: Stamp;
-  /** What was read in other pools, if the change depends on that too (other-pools.ts). */
+  /** The state read from other pools, if the change depends on that too (other-pools.ts). */
   readonly elsewhere?: readonly PoolReading[] | undefined;
   /**
    * Called if every drive accepted the first attempt, so that nothing reads the changes' memory any more. After any

@@ -4,7 +4,7 @@
  * then votes on whether it has the write.
  *
  * That a few drives have the write settled does not prove that it committed. Resolvers also settle a refused write when
- * a later one has replaced or removed its version, because they cannot tell the difference.
+ * a later one has replaced or removed its version, because they cannot distinguish the two cases.
  */
 import { good } from "../../core/fan-out.ts";
 import type { CommitTerms, Drive, FenceResponse, KeyState, Stamp } from "../../storage/drive/drive.ts";
@@ -26,7 +26,7 @@ const FINISHING_ROUNDS = 14;
 /** A refusal is evidence for this many ms. After that its drive may have been replaced and rebuilt. */
 const REFUSAL_MS = 10_000;
 
-/** What is sent to the drives in one attempt. */
+/** The request sent to the drives in one attempt. */
 export interface Attempt {
   readonly plan: CommitPlan;
   readonly changes: Changes;
@@ -35,7 +35,7 @@ export interface Attempt {
   readonly sentMs: number;
 }
 
-/** What became of a write that did not reach its quorum. "gone": it has no effect, and never will have one. */
+/** The outcome of a write that did not reach its quorum. "gone": it has no effect, and never will have one. */
 export type WriteOutcome = "committed" | "gone" | "unknown";
 
 /** One drive's vote. */

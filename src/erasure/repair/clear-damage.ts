@@ -25,7 +25,7 @@ import { quarantineId, replaceOn } from "./quarantine-version.ts";
 /** The version id under which quarantine keeps data without a readable version. */
 const DAMAGED = "damaged";
 
-/** What a listing shows of an unreadable key: one delete marker, so that a client can delete the key. */
+/** The listing entry for an unreadable key: one delete marker, so that a client can delete the key. */
 export const REMAINS: readonly VersionSummary[] = [deleteMarkerSummary(NULL_VERSION_ID, 0)];
 
 interface Remnant {

@@ -147,7 +147,7 @@ async function targetsOf(set: ErasureSet, reading: KeyReading, how: HealHow): Pr
   return found.filter((target) => target !== null);
 }
 
-/** What the drive at this position needs. Null: nothing, or it does not respond. */
+/** The repair that the drive at this position needs. Null: none, or the drive does not respond. */
 async function targetAt(set: ErasureSet, reading: KeyReading, position: number, how: HealHow): Promise<Target | null> {
   const drive = set.drives[position] ?? null;
   const stamp = reading.states[position]?.stamp ?? (await stampOfReplaced(set, reading.key, position));
@@ -268,7 +268,7 @@ function bodyOn(reading: KeyReading, version: MergedVersion, position: number): 
   return decodeVersion(present(reading.metas[position]?.find(version.header.versionId), "a holder's version").body);
 }
 
-/** What is staged for a drive. */
+/** The data staged for a drive. */
 interface Staging extends Target {
   readonly op: string;
   readonly meta: XlMeta;
@@ -407,7 +407,7 @@ async function commitHealed(set: ErasureSet, key: ObjectPath, staging: Staging, 
   return true;
 }
 
-/** What each target has, if the key is as it was before. Null: it has changed, or is about to. */
+/** Each target's state, if the key is unchanged. Null: the key has changed, or is about to. */
 async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly Target[]): Promise<KeyState[] | null> {
   const { key } = before;
   for (let attempt = 0; attempt < 2; attempt++) {

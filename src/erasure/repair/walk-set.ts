@@ -87,7 +87,7 @@ function hasMoreBelow({ views }: Visit): boolean {
   return views.some((view) => view?.directories.some((name) => !named.has(name)) === true);
 }
 
-/** What each drive shows of a key and of the directories below it, by position. */
+/** Each drive's entries for a key and of the directories below it, by position. */
 export async function readViews(set: ErasureSet, key: ObjectPath): Promise<readonly (DriveView | null)[]> {
   const outcomes = await set.each((drive) => drive.readWithChildren(key));
   return outcomes.map((outcome) => {

@@ -44,7 +44,7 @@ export interface LostVersion {
   readonly reason: string;
 }
 
-/** What a heal of one key has done. */
+/** The result of healing one key. */
 export interface HealOutcome {
   /** Positions of the drives that were repaired. */
   readonly healed: readonly number[];

@@ -135,7 +135,7 @@ function* planPieces(layout: ShardLayout, offset: number, length: number): Gener
   }
 }
 
-/** What was read, to be sent in order. */
+/** The data that was read, to be sent in order. */
 interface Readable {
   send(sink: ByteSink): Promise<void>;
   release(): void;

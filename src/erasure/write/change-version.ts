@@ -32,7 +32,7 @@ const TRUE = new TextEncoder().encode("true");
 /** The key that is changed. The caller holds its lock. */
 export interface LockedKey {
   readonly key: ObjectPath;
-  /** What was read of the key in all pools; null = nothing was. */
+  /** The key's state as read from all pools; null = not read. */
   readonly located: LocatedKey | null;
   /** The highest stamp that any pool has of the key. */
   readonly above: Stamp;

@@ -33,7 +33,10 @@ export interface Content {
   readonly kept?: KeptFields | undefined;
 }
 
-/** What the copy of a version keeps from another server's xl.meta, although sherd itself would not write it. */
+/**
+ * The fields that the copy of a version keeps from another server's xl.meta, although sherd itself would not write
+ * them.
+ */
 export type KeptFields = Pick<ObjectVersion, "partEtags" | "partIndices" | "writerRelease" | "unknownKeys">;
 
 /** Shard files that are not where `stage` puts them. */
@@ -79,7 +82,7 @@ export class StagedShards implements Staged {
     return this.elsewhere?.source !== undefined;
   }
 
-  /** What the drive at a position commits; null = it has no shard. */
+  /** The change that the drive at a position commits; null = the drive has no shard. */
   dataFor(position: number): DataSource | null {
     const { inline, holders, op } = this.current;
     if (inline !== null)

@@ -220,7 +220,7 @@ function principalsOf(item: Record<string, unknown>): Patterns<string> {
     if (!["AWS", "CanonicalUser", "Service", "Federated"].includes(type))
       throw malformed("Invalid principal in policy");
     // Services and federated sessions do not exist here. Their names are kept, so that a statement for them alone
-    // matches nobody.
+    // matches no principal.
     for (const name of textsOf(names, "Principal")) list.push(type === "AWS" ? name : `${type}:${name}`);
   }
   if (list.length === 0) throw malformed("Invalid principal in policy");

@@ -1,4 +1,6 @@
-/** `sherd lost`: asks a running server for the lost versions of the whole store. Exits with 1 if there may be any. */
+/**
+ * `sherd lost`: queries a running server for the lost versions of the whole store. Exits with 1 if there may be any.
+ */
 import { z } from "zod";
 import { trustStoreOf } from "../../background/certificate-watch.ts";
 import type { Command } from "../../config/command-line.ts";

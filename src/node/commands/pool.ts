@@ -12,7 +12,7 @@ import type { CommandRuntime } from "./command.ts";
 import { clientOf } from "./endpoint.ts";
 
 const POLL_MS = 500;
-/** A node that is followed may restart. The command gives up when it has not answered for so long. */
+/** A node that is followed may restart. The command gives up when it has not answered for this long. */
 const SILENCE_MS_MAX = 120_000;
 
 const [count, text] = [z.number(), z.string()];

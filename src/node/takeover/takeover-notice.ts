@@ -66,7 +66,7 @@ async function exists(store: Store, path: string): Promise<boolean> {
   return (await store.readVersion(SYSTEM_BUCKET, path)) !== null;
 }
 
-/** What cannot be read is logged, and the rest is still checked. */
+/** Read errors are logged, and the rest is still checked. */
 async function logIgnoredSettings({ objects, config, log }: NoticeDeps, stop: AbortSignal): Promise<void> {
   const { store, clock } = objects;
   let lines = 0;

@@ -34,7 +34,7 @@ export interface CommittedChange extends ChangedKey {
   readonly before: StoredVersion | null | undefined;
   /** The version that was created, changed or removed, and the stamp of the commit. */
   readonly after: Committed;
-  /** What was committed, with the additions of all hooks. Staged data must not be read any more. */
+  /** The committed change, with the additions of all hooks. Staged data must not be read any more. */
   readonly change: StoreChange;
 }
 

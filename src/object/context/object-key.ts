@@ -28,7 +28,7 @@ const KEY_BYTES = 32;
 const NONCE_BYTES = 12;
 const CONTEXT_BYTES_MAX = 16 * 1024;
 
-/** What opening a key needs. */
+/** The dependencies for opening a key. */
 type Opening = Pick<Transforms, "kms" | "codec">;
 type MetaSys = ReadonlyMap<string, Uint8Array>;
 export interface Place {

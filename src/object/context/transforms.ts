@@ -37,8 +37,8 @@ export interface Transforms {
   /** Bounds what slow clients hold of `writeBlocks`. */
   readonly senders: SlowSenders;
   /**
-   * Memory to decompress uploaded archives. It is a separate pool, so that slow clients of such uploads delay nobody
-   * else.
+   * Memory to decompress uploaded archives. It is a separate pool, so that slow clients of such uploads delay no other
+   * request.
    */
   readonly unpackBlocks: BlockPool;
   readonly etags: KnownEtags;

@@ -36,7 +36,7 @@ export interface Checksum {
 export interface ObjectBody extends ByteSource {
   /** Length of the payload. For aws-chunked it is the decoded length. */
   readonly sizeBytes: number;
-  /** Whether `sizeBytes` is only an upper bound. Forms do not tell how long their file is. */
+  /** Whether `sizeBytes` is only an upper bound. Forms do not declare their file's length. */
   readonly sizeIsMax?: boolean;
   /** Digests that `verify` needs. */
   readonly digests: DigestFlags;
@@ -165,7 +165,7 @@ export interface ObjectTarget {
   readonly origin?: Origin | undefined;
 }
 
-/** What is known of a write once it has passed its checks, before its data are written. */
+/** The properties of a write once it has passed its checks, before its data are written. */
 export interface AcceptedWrite {
   /** null if the response names no version. */
   readonly versionId: string | null;
@@ -378,7 +378,7 @@ export interface ListPartsResult {
   readonly checksumType: ChecksumType | null;
 }
 export interface CompleteUploadRequest extends ObjectTarget, LongWrite {
-  /** What a replica keeps of its source. `etag`: "" = that of the parts. */
+  /** The fields that a replica keeps from its source. `etag`: "" = that of the parts. */
   readonly replica?: {
     readonly modTimeNs: bigint;
     readonly etag: string;

@@ -84,7 +84,7 @@ export interface PostedForm {
   readonly key: string;
   /** The form's fields, with `bucket` and `key` as they will be used. */
   readonly fields: ReadonlyMap<string, string>;
-  /** Who signed the policy. A form without one is anonymous. */
+  /** The signer of the policy. A form without one is anonymous. */
   readonly identity: Identity;
   readonly file: RawBody;
 }

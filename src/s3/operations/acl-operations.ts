@@ -170,8 +170,8 @@ export async function demandOwnBucket(call: Call): Promise<void> {
 
 /**
  * Returns the MetaSys entries for the owner and ACL of a new version, by the request's headers. There are none if the
- * bucket's owner owns it and nobody else has grants. Throws AccessControlListNotSupported or AccessDenied if the bucket
- * does not accept the ACL.
+ * bucket's owner owns it and no other principal has grants. Throws AccessControlListNotSupported or AccessDenied if the
+ * bucket does not accept the ACL.
  */
 export async function aclOfNewVersion(call: Call): Promise<ReadonlyMap<string, Uint8Array>> {
   const bucket = knownBucket(call.objects, call.bucket) ?? (await bucketOf(call.objects, call.bucket));

@@ -8,7 +8,7 @@ import { Float, integer, isNumeric, parseNumber, type Value } from "./value.ts";
 
 export type Numeric = number | bigint | Float;
 
-/** Returns the number that a value is. With `untyped`, which CSV needs, strings are parsed. */
+/** Converts a value to a number. With `untyped`, which CSV needs, strings are parsed. */
 export function numericOf(value: Value, untyped: boolean): Numeric {
   if (isNumeric(value)) return value;
   const parsed = untyped && typeof value === "string" ? parseNumber(value) : null;

@@ -49,7 +49,7 @@ export interface OpenedPool {
   readonly replaced: readonly number[];
 }
 
-/** What was found at a pool's paths, and the verdict on it. Nothing has been written yet. */
+/** The result of inspecting a pool's paths, and the verdict. Nothing has been written yet. */
 export interface SeenPool {
   readonly roots: readonly Root[];
   readonly verdict: Extract<PoolVerdict, { readonly kind: "fresh" | "ready" }>;

@@ -82,7 +82,7 @@ export class ApplyLog {
   checkpointMs: number;
   /** Keys written to or removed from the tree, for the metrics. */
   applied = 0;
-  /** Set while the tree has no space for new files; removals go on. Null = it has space. */
+  /** Set while the tree has no space for new files; removals continue. Null = it has space. */
   full: DriveError | null = null;
   /** The value of `full` as found so far by the current pass. */
   private fullNow: DriveError | null = null;
@@ -284,7 +284,7 @@ export class ApplyLog {
     for (const { name } of this.parts.overlay.all()) {
       const entry = this.parts.overlay.get(name); // the entry may have changed since the list was made
       if (entry === undefined || entry.doubt !== null || entry.placed.sequence > limit) continue;
-      if (this.fullNow !== null && entry.image !== null) continue; // removals go on, because they may make space
+      if (this.fullNow !== null && entry.image !== null) continue; // removals continue, because they may make space
       some.push(entry);
       if (some.length < KEYS_PER_TASK) continue;
       const beganMs = clock.elapsedMs();

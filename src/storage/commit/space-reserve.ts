@@ -25,7 +25,7 @@ const SEGMENT_BYTES_MIN = MIB;
 const SEGMENT_SHARE = 1 / 256;
 const BALLAST_SHARE = 1 / 64;
 const BALLAST_MIB = { min: 4, max: 64 };
-/** What a small key takes in the tree: a block for its directory, and one for its xl.meta. */
+/** The space that a small key takes in the tree: a block for its directory, and one for its xl.meta. */
 const KEY_BYTES = 8 * KIB;
 const FREE_INODES_MIN = 64;
 /** Several files, because a start needs inodes too. */

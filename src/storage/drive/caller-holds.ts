@@ -1,6 +1,6 @@
 /**
- * CallerHolds: the key holds that a remote caller has taken over one connection. Losing the connection releases them
- * all, so a dead node pins no data.
+ * CallerHolds: the holds (read pins on keys) that a remote caller has taken over one connection. Losing the connection
+ * releases them all, so a dead node pins no data.
  */
 import { type Drive, type DriveOutcome, nameOf, type ObjectPath } from "./drive.ts";
 

@@ -53,7 +53,7 @@ export function nameOf({ name, bucket, path }: ObjectPath): string {
   return name ?? `${bucket}/${path}`;
 }
 
-/** What a drive holds for one key. */
+/** A drive's state for one key. */
 export interface KeyState {
   /** xl.meta, or null = absent. */
   readonly meta: Uint8Array | null;

@@ -1,13 +1,13 @@
 /**
- * KeyMemory: the per-key stamps that a drive remembers besides the xl.meta (docs/protocol.md §1). Keys unused for long
- * are evicted into a single floor: any of them may have promised, fenced and accepted up to that stamp. This is
- * volatile state; after a restart the commit log restores it, and the checkpoint note restores the floor.
+ * KeyMemory: the per-key stamps that a drive remembers besides the xl.meta (docs/protocol.md §1). Long-unused keys are
+ * evicted and summarized by one stamp, the floor: any of them may have promised, fenced and accepted up to that stamp.
+ * This is volatile state; after a restart the commit log restores it, and the checkpoint note restores the floor.
  */
 import { Generations } from "../../core/generations.ts";
 import type { Stamp } from "./drive.ts";
 
 const REMEMBERED_MAX = 2 * 16_384;
-/** Half of it must exceed the writes in flight, or the floor would refuse them. */
+/** Half of this limit must exceed the writes in flight, or the floor would refuse them. */
 const REMEMBERED_MIN = 4096;
 const ACCEPTED_MAX = 16;
 
@@ -57,7 +57,7 @@ export class KeyMemory {
     return later(this.keys.peek(name)?.promised ?? 0n, this.floor);
   }
 
-  /** The memory of a key, made if there is none. The caller may change it. */
+  /** The remembered stamps of a key, created if absent. The caller may change it. */
   of(name: string): Memory {
     const known = this.keys.get(name);
     if (known !== undefined) return known;

@@ -50,7 +50,7 @@ export interface CountedVersion {
   readonly sizeBytes: number;
 }
 
-/** What one key adds to the sums, as pairs of number and amount. `versions`: newest first. */
+/** One key's contribution to the sums, as pairs of number and amount. `versions`: newest first. */
 export function countsOf(versions: readonly CountedVersion[]): number[] {
   const counts: number[] = [];
   const [latest] = versions;

@@ -12,7 +12,7 @@ import { indexRow } from "./index-row.ts";
 
 const READS_AT_ONCE = 32;
 
-/** What the build reads from the drive. */
+/** The drive interface that the build reads from. */
 export interface Tree {
   buckets(): Promise<DriveOutcome<readonly string[]>>;
   /** Names of the subdirectories; none if the directory does not exist. */
@@ -57,7 +57,7 @@ interface Level {
   /** The path of the directory: "", or ending in a slash. */
   readonly base: string;
   readonly names: readonly string[];
-  /** What an earlier build has done below `base`, as the components of its last path; empty = nothing. */
+  /** The progress of an earlier build below `base`, as the components of its last path; empty = nothing. */
   readonly done: readonly string[];
 }
 

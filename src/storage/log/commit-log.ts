@@ -68,7 +68,7 @@ export interface CommitLogOptions {
   /** The sequence of the next record. */
   readonly nextSequence: number;
   readonly mark: number;
-  /** Called when the log needs space to go on. */
+  /** Called when the log needs space to continue. */
   readonly hurry: () => void;
   /** How much of the memory for the keys of the log is used, from 0 to 1. */
   readonly keysFraction?: () => number;

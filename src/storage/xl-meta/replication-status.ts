@@ -1,5 +1,5 @@
 /**
- * The MetaSys entries that record what a version still owes to its replication targets. Each is a list of the form
+ * The MetaSys entries that record a version's pending work for each replication target. Each is a list of the form
  * `ARN=VALUE;ARN=VALUE;`. The two status entries are MinIO's, so a backlog survives a takeover in either direction.
  */
 

@@ -59,7 +59,7 @@ export function deleteMarkerSummary(versionId: string, modTimeMs: number): Versi
   };
 }
 
-/** What a listing shows of a decoded version. */
+/** The listing entry for a decoded version. */
 export function summarize(version: AnyVersion): VersionSummary {
   const common = { versionId: version.versionId, modTimeMs: Number(version.modTime / 1_000_000n) };
   if (version.type === 2) return deleteMarkerSummary(common.versionId, common.modTimeMs);
