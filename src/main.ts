@@ -25,6 +25,7 @@ import { pool } from "./node/commands/pool.ts";
 import { quarantine } from "./node/commands/quarantine.ts";
 import { repair } from "./node/commands/repair.ts";
 import { failedOrRetry } from "./node/commands/replicate.ts";
+import { tier } from "./node/commands/tier.ts";
 import { startServer } from "./node/server.ts";
 import { createLog, type Log } from "./observe/log.ts";
 import { Progress } from "./observe/progress.ts";
@@ -68,6 +69,10 @@ async function main(): Promise<void> {
     case "lifecycle":
       holdProcess();
       exitFlushed(await lifecycle(command, runtimeOf(command), print));
+      return;
+    case "tier":
+      holdProcess();
+      exitFlushed(await tier(command, runtimeOf(command), print));
       return;
     case "lost":
       holdProcess();

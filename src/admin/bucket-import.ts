@@ -76,9 +76,9 @@ const IMPORTS: readonly (readonly [file: string, result: string, set: Setter, ac
     "lifecycle.xml",
     "lifecycle",
     async ({ objects }, bucket, content) =>
-      await putLifecycle(objects, bucket, ({ hasObjectLock }) => {
+      await putLifecycle(objects, bucket, ({ hasObjectLock, tiers }) => {
         const root = parseXmlDocument(content, "LifecycleConfiguration");
-        return storedLifecycle(root, () => objects.rng.uuid().replaceAll("-", ""), hasObjectLock);
+        return storedLifecycle(root, () => objects.rng.uuid().replaceAll("-", ""), hasObjectLock, tiers);
       }),
     "s3:PutLifecycleConfiguration",
   ],

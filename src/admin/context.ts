@@ -17,6 +17,7 @@ import type { SiteReplication } from "../sites/site-replication.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import type { Rng } from "../sys/rng.ts";
+import type { Tiers } from "../tiers/tiers.ts";
 
 export interface AdminContext {
   readonly iam: IamStore;
@@ -24,6 +25,7 @@ export interface AdminContext {
   readonly config: ConfigStore;
   readonly buckets: Buckets;
   readonly pools: Pools;
+  readonly tiers: Tiers;
   readonly objects: ObjectContext;
   readonly clock: Clock;
   readonly rng: Rng;

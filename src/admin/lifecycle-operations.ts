@@ -69,7 +69,12 @@ async function withRules({ context }: AdminCall, bucket: Bucket, body: Uint8Arra
   try {
     const root = await parseLongXmlDocument(body, "LifecycleConfiguration", pause);
     let unnamed = 0;
-    const document = storedLifecycle(root, () => `unnamed-${++unnamed}`, hasObjectLock(bucket));
+    const document = storedLifecycle(
+      root,
+      () => `unnamed-${++unnamed}`,
+      hasObjectLock(bucket),
+      await context.tiers.names(),
+    );
     return { ...bucket, lifecycle: await readStoredLifecycle(document, pause) };
   } catch (cause) {
     if (!(cause instanceof FormatError)) throw cause;

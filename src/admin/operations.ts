@@ -3,6 +3,7 @@
  * the permission in their handler, because it depends on the parameters or on whose account is meant. Operations that
  * only MinIO has answer NotImplemented. Source: docs/admin.md §3.
  */
+
 import { trimEndOf } from "../core/formats/trim.ts";
 import { exportBucketMetadata } from "./bucket-export.ts";
 import { importBucketMetadata } from "./bucket-import.ts";
@@ -89,6 +90,7 @@ import {
   siteReplicationInfo,
 } from "./sites/site-operations.ts";
 import { siteReplicationStatus } from "./sites/status-operation.ts";
+import { addTier, checkTier, editTier, listTiers, removeTier, surveyTier, tierStats } from "./tier-operations.ts";
 
 export interface AdminOperation {
   readonly method: string;
@@ -227,10 +229,14 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   missing("GET", "status-job", "ListBatchJobs"),
   missing("GET", "describe-job", "DescribeBatchJob"),
   missing("DELETE", "cancel-job", "CancelBatchJob"),
-  missing("PUT", "tier", "SetTier"),
-  missing("GET", "tier", "ListTier"),
-  missing("GET", "tier-stats", "ListTier"),
-  ...["GET", "POST", "DELETE"].map((method) => missing(method, "tier/*", "SetTier")),
+  op("PUT", "tier", "SetTier", addTier),
+  op("GET", "tier", "ListTier", listTiers),
+  op("GET", "tier-stats", "ListTier", tierStats),
+  op("GET", "tier/*", "ListTier", checkTier),
+  op("POST", "tier/*", "SetTier", editTier),
+  op("DELETE", "tier/*", "SetTier", removeTier),
+  op("POST", "tier/*/verify", "SetTier", surveyTier("verify")),
+  op("POST", "tier/*/recall", "SetTier", surveyTier("recall")),
   missing("GET", "idp/ldap/list-access-keys", "ListServiceAccounts"),
   missing("GET", "idp/ldap/list-access-keys-bulk", "ListServiceAccounts"),
   missing("PUT", "idp/ldap/add-service-account", "CreateServiceAccount"),

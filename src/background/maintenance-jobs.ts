@@ -40,7 +40,7 @@ export class MaintenanceJobs {
   /** Null: it is turned off. */
   readonly scrub: JobRunner<ScrubJob> | null;
   private readonly runners: JobRunner<Job>[] = [];
-  private readonly workers: RoundWorker[] = [];
+  private readonly workers: Pick<RoundWorker, "start" | "stop">[] = [];
 
   constructor(private readonly options: MaintenanceJobsOptions) {
     const { settings } = options;
@@ -77,7 +77,7 @@ export class MaintenanceJobs {
   }
 
   /** Registers a worker that belongs to no set. It is started and stopped with the jobs. */
-  addWorker(worker: RoundWorker): void {
+  addWorker(worker: Pick<RoundWorker, "start" | "stop">): void {
     this.workers.push(worker);
   }
 

@@ -1,6 +1,6 @@
 /**
  * The lifecycle document. Rules from clients are checked like AWS does, with MinIO's extensions. Stored rules are read
- * without these checks. Transitions are refused, because sherd has no tiers. Source: docs/s3.md §4.13.1.
+ * without these checks. Source: docs/s3.md §4.13.1.
  */
 
 import { FormatError } from "../core/format-error.ts";
@@ -14,7 +14,7 @@ import {
   type XmlElement,
 } from "../core/formats/xml.ts";
 import { DocumentError, invalidElement, malformed } from "./document-error.ts";
-import type { Expiration, LifecycleFilter, LifecycleRule } from "./lifecycle.ts";
+import type { Expiration, LifecycleFilter, LifecycleRule, Transition } from "./lifecycle.ts";
 import { storedDocument } from "./stored-document.ts";
 
 const RULES_MAX = 1000;
@@ -25,7 +25,12 @@ const CONDITIONS = ["Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessTha
 const DAY_MS = 86_400_000;
 
 /** Checks a client's document and returns it as it is stored. `newId` makes ids for rules without one. */
-export function storedLifecycle(root: XmlElement, newId: () => string, hasObjectLock: boolean): Uint8Array {
+export function storedLifecycle(
+  root: XmlElement,
+  newId: () => string,
+  hasObjectLock: boolean,
+  tiers: ReadonlySet<string> = new Set(),
+): Uint8Array {
   const rules = allChildren(root, "Rule");
   if (rules.length === 0 || rules.length > RULES_MAX) throw malformed(`Between 1 and ${RULES_MAX} rules are needed.`);
   const ids = new Set<string>();
@@ -34,7 +39,7 @@ export function storedLifecycle(root: XmlElement, newId: () => string, hasObject
     if (id.length > ID_MAX) throw invalidElement(`ID length should not exceed allowed limit of ${ID_MAX}`, "ID", id);
     if (ids.has(id)) throw invalidElement("Rule ID must be unique. Found same ID for more than one rule", "ID", id);
     ids.add(id);
-    const rule = checked(element, id);
+    const rule = checked(element, id, tiers);
     if (hasObjectLock && (rule.expiration?.allVersions === true || rule.markerDays !== null))
       throw new DocumentError("LifecycleWithObjectLock", "Object lock forbids rules that remove all versions.");
     return ["Rule", [["ID", id], ...element.children.filter((c) => c.name !== "ID").map(contentOf)]];
@@ -74,18 +79,18 @@ export function storedRules(root: XmlElement, onSkipped?: (id: string, why: stri
 }
 
 /** Checks and parses a client's rule. */
-function checked(element: XmlElement, id: string): LifecycleRule {
+function checked(element: XmlElement, id: string, tiers: ReadonlySet<string>): LifecycleRule {
   const status = textOf(element, "Status");
   if (status !== "Enabled" && status !== "Disabled") throw malformed("The status must be Enabled or Disabled.");
   if (firstChild(element, "Prefix") !== undefined && (firstChild(element, "Filter")?.children.length ?? 0) > 0)
     throw malformed("A rule has a Filter, or the Prefix of older clients, and not both.");
-  for (const action of ["Transition", "NoncurrentVersionTransition"]) {
-    for (const transition of allChildren(element, action)) transitionOf(transition, action);
-  }
+  const transitions = transitionsOf(element);
+  if (transitions.some(({ tier }) => !tiers.has(tier)))
+    throw new DocumentError("InvalidStorageClass", "The storage class does not exist.");
   const rule = ruleOf(element, id);
   const { markerDays, noncurrent, abortDays, filter } = rule;
   const hasExpiration = firstChild(element, "Expiration") !== undefined;
-  if (!hasExpiration && markerDays === null && noncurrent === null && abortDays === null)
+  if (!hasExpiration && markerDays === null && noncurrent === null && abortDays === null && transitions.length === 0)
     throw new DocumentError("InvalidRequest", "At least one action needs to be specified in a rule.");
   if (markerDays !== null && filter.tags.length > 0)
     throw new DocumentError("InvalidRequest", "Rules for delete markers cannot have tags.");
@@ -94,13 +99,18 @@ function checked(element: XmlElement, id: string): LifecycleRule {
   return rule;
 }
 
-/**
- * Refuses a transition. Its dates and days are checked first, so that the client gets the error that AWS would give.
- */
-function transitionOf(element: XmlElement, action: string): never {
-  if (action === "Transition") dateOrDays(element, action, 0);
-  else numberIn(element, "NoncurrentDays", 0, DAYS_MAX);
-  throw new DocumentError("InvalidStorageClass", "The storage class does not exist.");
+function transitionsOf(rule: XmlElement): Transition[] {
+  const tierOf = (element: XmlElement): string => textOf(element, "StorageClass") ?? "";
+  const current = allChildren(rule, "Transition").map((element) => {
+    const { days, dateMs } = dateOrDays(element, "Transition", 0);
+    return { tier: tierOf(element), isNoncurrent: false, days: days ?? 0, dateMs, newerKept: 0 };
+  });
+  const noncurrent = allChildren(rule, "NoncurrentVersionTransition").map((element) => {
+    const days = numberIn(element, "NoncurrentDays", 0, DAYS_MAX) ?? 0;
+    const newerKept = numberIn(element, "NewerNoncurrentVersions", 0, NEWER_MAX) ?? 0;
+    return { tier: tierOf(element), isNoncurrent: true, days, dateMs: null, newerKept };
+  });
+  return [...current, ...noncurrent];
 }
 
 function ruleOf(element: XmlElement, id: string): LifecycleRule {
@@ -118,6 +128,7 @@ function ruleOf(element: XmlElement, id: string): LifecycleRule {
     markerDays: marker === undefined ? null : (numberIn(marker, "Days", 1, DAYS_MAX) ?? null),
     noncurrent: kept,
     abortDays,
+    transitions: transitionsOf(element).filter(({ tier }) => tier !== ""),
   };
 }
 

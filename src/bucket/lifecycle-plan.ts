@@ -3,7 +3,7 @@
  * the decision under the key's lock and the dry run, so that the three cannot disagree (ADR 0095).
  */
 import { compareKeys } from "../core/key-order.ts";
-import { applies, dueAfter, type LifecycleFilter, type LifecycleRule } from "./lifecycle.ts";
+import { applies, dueAfter, type LifecycleFilter, type LifecycleRule, type Transition } from "./lifecycle.ts";
 
 export interface PlannedVersion {
   readonly versionId: string;
@@ -15,6 +15,8 @@ export interface PlannedVersion {
   readonly tagging: string;
   /** Under retention or legal hold, or not replicated yet. The key index does not know it. */
   readonly isHeld?: boolean;
+  /** The name of the tier, if the data are in one. */
+  readonly storageClass?: string;
 }
 
 export type StepAction =
@@ -71,9 +73,41 @@ export function planKey(
   return { steps, held: held.length < 2 ? held : [...new Map(held.map((step) => [step.version, step])).values()] };
 }
 
+export interface Move {
+  readonly version: PlannedVersion;
+  readonly tier: string;
+  readonly ruleId: string;
+}
+
+/** The versions that are due for a tier. Arguments as for `planKey`. Those that it removes or expires are left out. */
+export function planMoves(
+  allRules: readonly LifecycleRule[],
+  key: string,
+  versions: readonly PlannedVersion[],
+  nowMs: number,
+): Move[] {
+  const rules = allRules.filter(
+    (rule) => rule.isEnabled && rule.transitions.length > 0 && key.startsWith(rule.filter.prefix),
+  );
+  if (rules.length === 0) return [];
+  const planner = new Planner(rules, key, nowMs);
+  const removed = new Set(planKey(allRules, key, versions, nowMs).steps.map(({ version }) => version));
+  return versions.flatMap((version, at) => {
+    const isLocal = /^(?:STANDARD|REDUCED_REDUNDANCY)$/.test(version.storageClass ?? "STANDARD");
+    if (!isLocal || version.isDeleteMarker || version.isHeld || removed.has(version)) return [];
+    const sinceMs = (versions[at - 1] ?? version).modTimeMs;
+    const isDue = ({ isNoncurrent, newerKept, days, dateMs }: Transition): boolean =>
+      (isNoncurrent ? at > newerKept : at === 0) && (dateMs ?? (days === 0 ? 0 : dueAfter(sinceMs, days))) <= nowMs;
+    const rule = planner.find(version, ({ transitions }) => transitions.some(isDue));
+    const tier = rule?.transitions.find(isDue)?.tier;
+    return rule === undefined || tier === undefined ? [] : [{ version, tier, ruleId: rule.id }];
+  });
+}
+
 /** Whether a write can make this rule due immediately, instead of at some later midnight. */
-export function actsAtOnce({ isEnabled, expiration, noncurrent }: LifecycleRule, nowMs: number): boolean {
+export function actsAtOnce({ isEnabled, expiration, noncurrent, transitions }: LifecycleRule, nowMs: number): boolean {
   if (!isEnabled) return false;
+  if (transitions.some(({ days, dateMs }) => (dateMs === null ? days === 0 : dateMs <= nowMs))) return true;
   const isPastDate = expiration?.dateMs != null && expiration.dateMs <= nowMs;
   // A new version also pushes an old one beyond NewerNoncurrentVersions.
   return isPastDate || expiration?.loneMarker === true || noncurrent?.newerKept != null;

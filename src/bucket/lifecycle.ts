@@ -21,6 +21,18 @@ export interface LifecycleRule {
   readonly noncurrent: { readonly days: number | null; readonly newerKept: number | null } | null;
   /** Days after which an incomplete upload is removed. */
   readonly abortDays: number | null;
+  readonly transitions: readonly Transition[];
+}
+
+export interface Transition {
+  readonly tier: string;
+  /** True: it moves noncurrent versions, whose age counts from the time of their successor. */
+  readonly isNoncurrent: boolean;
+  /** 0 means at once. Ignored if there is a date. */
+  readonly days: number;
+  readonly dateMs: number | null;
+  /** The number of newer noncurrent versions that stay on the drives. */
+  readonly newerKept: number;
 }
 
 export interface Expiration {

@@ -5,7 +5,7 @@ import { endpointsOf, otherDrives, refuseQuotedVariables } from "./endpoint-argu
 import { type Environment, type ReadSettingFile, withSettingFiles } from "./environment-files.ts";
 import { commandHelp, shortHelp } from "./help-text.ts";
 import { twoOperandsOf } from "./import-options.ts";
-import { type LifecycleOperands, lifecycleOperandsOf } from "./lifecycle-command.ts";
+import { type LifecycleOperands, lifecycleOperandsOf, type TierOperands, tierOperandsOf } from "./lifecycle-command.ts";
 import { flagWithoutEffect, isSizeOfLogFile } from "./minio-flags.ts";
 import { nearestOrHelp } from "./nearest-name.ts";
 import { type GivenFlags, OPTION_ROWS, type OptionName, readOptions, type ServerOptions } from "./options.ts";
@@ -37,6 +37,7 @@ export type Command =
       readonly bucket: RemoteOperand;
     }
   | ({ readonly name: "lifecycle"; readonly options: ServerOptions } & LifecycleOperands)
+  | ({ readonly name: "tier"; readonly options: ServerOptions } & TierOperands)
   | { readonly name: "codec"; readonly options: ServerOptions }
   /** Text to print on standard output. */
   | { readonly name: "text"; readonly text: string }
@@ -155,6 +156,10 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
     case "lifecycle": {
       const options = readOptions(given, env);
       return { name, options, ...lifecycleOperandsOf(rest, options, { env, read }) };
+    }
+    case "tier": {
+      const options = readOptions(given, env);
+      return { name, options, ...tierOperandsOf(rest, options, { env, read }) };
     }
     case "codec":
       if (rest.length > 0) throw new UsageError(`sherd codec takes no arguments; found "${rest[0]}"`);

@@ -136,6 +136,20 @@ export const COMMANDS = {
     examples: ["sherd lifecycle start prod/logs"],
     failure: "the server refused, or could not be queried",
   },
+  "tier verify": {
+    purpose: "check that a remote tier has the data of every version that was moved there, and list its orphans",
+    operands: "SERVER[/BUCKET] TIER",
+    flags: ["certs-dir"],
+    examples: ["sherd tier verify prod WARM"],
+    failure: "data are missing in the tier, or the server could not be queried",
+  },
+  "tier recall": {
+    purpose: "bring the versions in a remote tier back to the drives, and delete them in the tier",
+    operands: "SERVER[/BUCKET] TIER",
+    flags: ["certs-dir"],
+    examples: ["sherd tier recall prod WARM", "sherd tier recall prod/logs WARM"],
+    failure: "some versions are still in the tier, or a lifecycle rule still moves versions there",
+  },
   quarantine: {
     purpose: "list, restore or remove versions that were quarantined because too few drives have them",
     operands: "ENDPOINT…",

@@ -42,6 +42,8 @@ export function shortHelp(): string {
 const GROUPS: Readonly<Record<string, string>> = {
   pool: "empty or even out the pools of a running server",
   replicate: "compare sites, and see or retry failed replication",
+  tier: "check or empty a remote tier",
+  drive: "apply or repair the commit logs of drives",
   lifecycle: "see what lifecycle rules remove",
 };
 

@@ -1,4 +1,4 @@
-/** The options and operands of `sherd lifecycle`. */
+/** The options and operands of `sherd lifecycle` and `sherd tier`. */
 import { z } from "zod";
 import type { Environment, ReadSettingFile } from "./environment-files.ts";
 import { row } from "./option-row.ts";
@@ -84,4 +84,24 @@ function elementOf(name: string, value: unknown): string {
       ? Object.entries(value).map(([child, inner]) => elementOf(child, inner))
       : [Bun.escapeHTML(String(value))];
   return `<${name}>${content.join("")}</${name}>`;
+}
+
+export interface TierOperands {
+  readonly verb: "verify" | "recall";
+  readonly server: RemoteOperand;
+  readonly tierName: string;
+}
+
+/** `words`: what follows "tier". Throws UsageError. */
+export function tierOperandsOf(
+  [verb, target, name, extra]: readonly string[],
+  { rootUser, rootPassword }: { readonly rootUser: string; readonly rootPassword: string },
+  { env, read }: { readonly env: Environment; readonly read: ReadSettingFile },
+): TierOperands {
+  const usage = new UsageError("usage: sherd tier verify|recall SERVER[/BUCKET] TIER");
+  if ((verb !== "verify" && verb !== "recall") || target === undefined || extra !== undefined) throw usage;
+  const keys = { accessKey: rootUser, secretKey: rootPassword, from: "SHERD_ROOT_USER and SHERD_ROOT_PASSWORD" };
+  const server = remoteOperandOf(target, keys, env, read);
+  if (name === undefined || !/^\w[^/]*$/.test(name) || server.prefix !== "") throw usage;
+  return { verb, server, tierName: name.toUpperCase() };
 }

@@ -26,6 +26,7 @@ import { errorCodeOf, errorMessageOf, errorStatusOf } from "../s3/wire/error-rep
 import type { SiteReplication } from "../sites/site-replication.ts";
 import { fetchTransport } from "../sys/net/transport.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
+import type { Tiers } from "../tiers/tiers.ts";
 import type { Maintenance } from "./maintenance.ts";
 import type { OpenedIdentities } from "./open-identities.ts";
 import type { OpenedStore, Runtime } from "./open-store.ts";
@@ -39,6 +40,7 @@ export interface FrontOptions {
   readonly maintenance: Maintenance;
   readonly peerNodes: PeerNodes | null;
   readonly objects: ObjectContext;
+  readonly tiers: Tiers;
   readonly identities: OpenedIdentities;
   readonly metrics: Metrics;
   readonly replicator: Replicator;
@@ -128,6 +130,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
     context: {
       ...identities,
       buckets: objects.buckets,
+      tiers: shared.tiers,
       pools: store.pools,
       objects,
       clock,

@@ -1,4 +1,5 @@
 /** Starts a server: opens its components, serves requests, and stops them in reverse order. */
+
 import { CertificateWatch, certificatesOf, trustStoreOf } from "../background/certificate-watch.ts";
 import { Lifecycle } from "../background/lifecycle/lifecycle.ts";
 import { BucketCatalog } from "../bucket/catalog.ts";
@@ -19,6 +20,7 @@ import { openKms } from "../kms/open-kms.ts";
 import { CommitHooks } from "../object/context/commit-hooks.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { QuotaLedger } from "../object/context/quota.ts";
+import { NO_TIERS } from "../object/context/remote-data.ts";
 import { newTransforms } from "../object/context/transforms.ts";
 import type { Log } from "../observe/log.ts";
 import { LongTurns, namedWaits } from "../observe/long-turns.ts";
@@ -26,7 +28,9 @@ import { Metrics } from "../observe/metrics.ts";
 import { judgeIdentityEnvironment } from "../settings/identity-environment.ts";
 import type { Clock } from "../sys/clock.ts";
 import { threadCpuMs } from "../sys/machine.ts";
+import { fetchTransport } from "../sys/net/transport.ts";
 import { withSharedTurns } from "../sys/shared-turns.ts";
+import { Tiers } from "../tiers/tiers.ts";
 import { connectionsMaxOf } from "./descriptors.ts";
 import { entranceOf } from "./entrance.ts";
 import { frontOf } from "./front.ts";
@@ -66,6 +70,7 @@ async function objectContext(
     region: options.region,
     ending: processLocks(),
     hasTiers: await hasTiers(store.pools),
+    tiers: NO_TIERS,
     hooks: new CommitHooks(),
     quotas: new QuotaLedger(),
     defaultChecksum: options.defaultChecksum ? "CRC64NVME" : null,
@@ -143,14 +148,15 @@ export async function startServer(
   const clockOf = (job: string): Clock => namedWaits(clock, work, job);
   const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log });
   const replication = await openReplication(store, objects, identities, { log, trust });
+  const tiers = new Tiers({ objects, pools, register, jobs: maintenance.jobs, log, transport: fetchTransport(trust) });
   const lifecycle = new Lifecycle({ objects, pools, jobs: maintenance.jobs, log });
-  const sources = { ...metricSources(store, maintenance, peerNodes, counted, replication), lifecycle };
+  const sources = { ...metricSources(store, maintenance, peerNodes, counted, replication), lifecycle, tiers };
   const server = `${reachableHost(options.address)}:${options.address.port}`;
   const metrics = new Metrics({ sources, clock, lag: maintenance.lag, turns, server, version: VERSION });
 
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const asked = Promise.withResolvers<"restart" | "stop">();
-  const parts = { store, maintenance, peerNodes, objects, identities, metrics, ...replication };
+  const parts = { tiers, store, maintenance, peerNodes, objects, identities, metrics, ...replication };
   const front = { ...parts, options, runtime, trust, scheme, asked: asked.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
   const handlerAt = (port: number): HttpHandler => maintenance.load.counted(frontOf(front, port));

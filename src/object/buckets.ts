@@ -155,11 +155,14 @@ export async function lifecycleOf(
 export async function putLifecycle(
   ctx: ObjectContext,
   name: string,
-  judge: (bucket: { readonly hasObjectLock: boolean }) => Uint8Array,
+  judge: (bucket: { readonly hasObjectLock: boolean; readonly tiers: ReadonlySet<string> }) => Uint8Array,
   transitionMinimum = "",
 ): Promise<void> {
   const bucket = await bucketOf(ctx, name);
-  const document = judge({ hasObjectLock: bucket.metadata.documents.objectLock.length > 0 });
+  const document = judge({
+    hasObjectLock: bucket.metadata.documents.objectLock.length > 0,
+    tiers: ctx.hasTiers ? await ctx.tiers.names() : new Set(),
+  });
   const own = new Map<OwnDocument, Uint8Array>([
     ["transitionMinimum", new TextEncoder().encode(transitionMinimum)],
     startEntry(document),

@@ -19,6 +19,8 @@ import { demandConditions, NULL_VERSION, putObject } from "./put-object.ts";
 const NOT_COPIED = [
   "etag",
   "x-amz-restore",
+  "X-Amz-Restore-Expiry-Days",
+  "X-Amz-Restore-Request-Date",
   "X-Amz-Replication-Status",
   "x-amz-storage-class",
   "X-Amz-Tagging",

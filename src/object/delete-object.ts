@@ -13,7 +13,7 @@ import { type EtagOf, etagForConditions } from "./context/known-etag.ts";
 import { checkKey } from "./context/names.ts";
 import { hasWriteConditions, judgeWrite, preconditionFailed } from "./context/precondition.ts";
 import type { Conditions, DeleteObjectRequest, DeleteObjectResult, Permit } from "./context/types.ts";
-import { actualSize, modTimeMs, refuseIfInTier } from "./context/version-info.ts";
+import { actualSize, modTimeMs } from "./context/version-info.ts";
 import { demandReplaceable, hasObjectLock, locked } from "./object-lock.ts";
 import { NULL_VERSION } from "./put-object.ts";
 import { VersionWrite } from "./write-version.ts";
@@ -183,7 +183,6 @@ class Batch implements Permit {
           if (current === null) unchanged.set(request, { versionId: request.versionId, isDeleteMarker: false });
           else {
             demandUnlocked(this.ctx, request, current);
-            refuseIfInTier(current);
             allowed.set(request, current);
           }
         } catch (error) {

@@ -9,7 +9,6 @@ import type { ListedKey } from "../erasure/store.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { checkKey } from "./context/names.ts";
 import type { ObjectTarget } from "./context/types.ts";
-import { refuseIfInTier } from "./context/version-info.ts";
 import { deleteVersions } from "./delete-object.ts";
 
 const KEYS_AT_ONCE = 1000;
@@ -32,8 +31,6 @@ export interface DeletePrefixRequest extends ObjectTarget {
 export async function deletePrefix(ctx: ObjectContext, request: DeletePrefixRequest): Promise<void> {
   await bucketOf(ctx, request.bucket);
   if (request.key !== "") checkKey(request.key);
-  // Checked first, so that a request that cannot finish deletes nothing.
-  if (ctx.hasTiers) for await (const keys of pages(ctx, request)) await refuseTiered(ctx, request.bucket, keys);
   for await (const keys of pages(ctx, request)) await removeAll(ctx, request, keys);
 }
 
@@ -51,13 +48,6 @@ async function* pages(ctx: ObjectContext, request: DeletePrefixRequest): AsyncGe
     if (!isTruncated) return;
     after = next;
   }
-}
-
-/** A listing shows the name of a version's tier as its storage class. */
-async function refuseTiered(ctx: ObjectContext, bucket: string, keys: readonly ListedKey[]): Promise<void> {
-  for (const { key, versions } of keys)
-    for (const { versionId, storageClass } of versions)
-      if (storageClass !== "STANDARD") refuseIfInTier(await ctx.store.readVersion(bucket, key, versionId));
 }
 
 function page(

@@ -2,8 +2,17 @@
  * Applies a bucket's lifecycle rules to one key. Every commit plans again under the key's lock, with the current rules
  * and the committed versions, so a version that was written, tagged or locked since the search stays (ADR 0095).
  */
+
 import type { Bucket } from "../bucket/catalog.ts";
-import { actsAtOnce, type KeyPlan, type PlannedVersion, planKey, type Step } from "../bucket/lifecycle-plan.ts";
+import {
+  actsAtOnce,
+  type KeyPlan,
+  type Move,
+  type PlannedVersion,
+  planKey,
+  planMoves,
+  type Step,
+} from "../bucket/lifecycle-plan.ts";
 import { hasStarted } from "../bucket/lifecycle-start.ts";
 import { isProtected } from "../bucket/object-lock.ts";
 import { modeOf } from "../bucket/versioning.ts";
@@ -11,6 +20,7 @@ import type { Cancellation } from "../core/cancellation.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { StoredVersion, VersionChange } from "../erasure/store.ts";
 import type { ObjectContext } from "./context/context.ts";
+import { remoteDataOf } from "./context/remote-data.ts";
 import { replicationStatusOf } from "./context/replication-meta.ts";
 import { actualSize, modTimeMs, TAGGING_KEY } from "./context/version-info.ts";
 import { NULL_VERSION } from "./put-object.ts";
@@ -32,10 +42,13 @@ export interface StepSink {
   /** `isRemoved`: false if the version stays as a noncurrent one. */
   done(key: string, step: Step, isRemoved: boolean): void;
   held(key: string, step: Step): void;
+  /** The version is due for a tier. */
+  moving?(key: string, move: Move): void;
 }
 
 interface Decision {
   readonly plan: KeyPlan;
+  readonly moves?: readonly Move[];
   readonly change: VersionChange | null;
 }
 
@@ -51,7 +64,13 @@ export async function expireKey(ctx: ObjectContext, target: LifecycleTarget, sin
     const committed = await write.commit("latest", (_, versionOf) => {
       // Rules that were deleted while this waited for the lock must not remove anything.
       const current = ctx.buckets.known(bucket.name);
-      decision = current === null || !hasStarted(current) ? null : decide(ctx, current, key, versionOf.all());
+      decision = null;
+      if (current === null || !hasStarted(current)) return null;
+      const stored = versionOf.all();
+      decision = {
+        ...decide(ctx, current, key, stored),
+        moves: dueTransitions(current, key, stored, ctx.time.nowMs()),
+      };
       return decision?.change ?? null;
     });
     if (decision === null) {
@@ -66,6 +85,7 @@ export async function expireKey(ctx: ObjectContext, target: LifecycleTarget, sin
     const mayFollow = isMarker && bucket.lifecycle.some((rule) => actsAtOnce(rule, ctx.time.nowMs()));
     if (committed !== null && (done.length < steps.length || mayFollow)) continue;
     for (const step of held) sink.held(key, step);
+    for (const move of decision.moves ?? []) sink.moving?.(key, move);
     return;
   }
   throw new QuorumError("WriteQuorum", `the settings of the bucket ${target.bucket} keep changing`);
@@ -77,13 +97,22 @@ export async function previewKey(
   { bucket, key, atMs }: { readonly bucket: Bucket; readonly key: string; readonly atMs: number },
   sink: StepSink,
 ): Promise<void> {
-  const { steps, held } = planOf(bucket, key, await ctx.store.readAllVersions(bucket.name, key), atMs);
+  const stored = await ctx.store.readAllVersions(bucket.name, key);
+  const { steps, held } = planOf(bucket, key, stored, atMs);
+  for (const move of dueTransitions(bucket, key, stored, atMs)) sink.moving?.(key, move);
   const mode = modeOf(bucket.versioning, key);
   for (const step of steps) {
     const isReplaced = mode !== "enabled" && step.version.versionId === NULL_VERSION;
     sink.done(key, step, step.action !== "expire" || isReplaced);
   }
   for (const step of held) sink.held(key, step);
+}
+
+/** The versions of a key that the bucket's rules make due for a tier at `nowMs`. */
+export function dueTransitions(bucket: Bucket, key: string, stored: readonly StoredVersion[], nowMs: number): Move[] {
+  if (bucket.lifecycle.every(({ transitions }) => transitions.length === 0)) return [];
+  const versions = stored.filter(({ isPurged }) => !isPurged).map((version) => planned(version, nowMs));
+  return planMoves(bucket.lifecycle, key, versions, nowMs);
 }
 
 function planOf(bucket: Bucket, key: string, stored: readonly StoredVersion[], nowMs: number): KeyPlan {
@@ -105,6 +134,7 @@ function planned(version: StoredVersion, nowMs: number): PlannedVersion {
     modTimeMs: modTimeMs(version),
     isDeleteMarker: version.isDeleteMarker,
     sizeBytes: actualSize(version),
+    storageClass: remoteDataOf(version)?.tier ?? "STANDARD",
     tagging: version.metaUsr.get(TAGGING_KEY) ?? "",
     isHeld: replication === "PENDING" || replication === "FAILED" || isProtected(version.metaUsr, nowMs, false),
   };

@@ -19,9 +19,9 @@ import type { CommittedChange } from "./context/commit-hooks.ts";
 import { noSuchBucket, type ObjectContext } from "./context/context.ts";
 import { expiryOfVersion, isExpired } from "./context/expiry.ts";
 import { NO_ROOM, type Room, takeRoom } from "./context/quota.ts";
+import { type RemoteData, remoteDataOf } from "./context/remote-data.ts";
 import { isTombstone } from "./context/replication-meta.ts";
 import type { ObjectTarget, Permit } from "./context/types.ts";
-import { refuseIfInTier } from "./context/version-info.ts";
 
 /** Attempts for a write that conflicts with a bucket deletion or a permission change. */
 const ATTEMPTS = 3;
@@ -56,6 +56,13 @@ export function beginWrite(
 /** Something that the caller's permissions depend on has changed while its write waited for the key's lock. */
 class PermitOutdated extends Error {}
 
+/** The change would drop the only references to these objects in tiers. */
+class Unreleased extends Error {
+  constructor(readonly remotes: readonly RemoteData[]) {
+    super();
+  }
+}
+
 /**
  * Wraps a commit so that it happens only while the caller is still authorized. `commit` calls `guard` under the key's
  * lock. The permission checks may read from drives, so they run outside the lock, and the commit is then restarted.
@@ -79,6 +86,9 @@ function withPermit<T>(permit: Permit | undefined, commit: (guard?: () => void) 
 
 /** One change of one key. Changes that add no content are constructed directly, others by `beginWrite`. */
 export class VersionWrite implements Disposable {
+  /** Names of the remote objects that this write has journaled. */
+  private released: ReadonlySet<string> | null = null;
+
   constructor(
     private readonly ctx: ObjectContext,
     private bucket: Bucket,
@@ -140,13 +150,11 @@ export class VersionWrite implements Disposable {
         const change = decide(reads === "latest" ? this.unlessExpired(current) : (before ?? null), versionOf, ...extra);
         if (change === null) return null;
         kind = isTombstone(change) ? "delete-version" : change.kind;
-        if (change.kind === "delete-versions")
-          for (const id of change.versionIds) this.protectTier(id, current, versionOf);
-        else if (kind !== "patch") this.protectTier(change.versionId, current, versionOf);
+        if (hasTiers || current !== null) this.requireReleased(change, current, versionOf);
         final = hooks.isEmpty ? change : this.beforeCommit(change, versionOf);
         return final;
       });
-    const permitted = withPermit(by.permit, commit);
+    const permitted = this.withReleases(withPermit(by.permit, commit));
     const committed = await permitted().catch((error: unknown) => this.again(error, permitted));
     if (committed === null) {
       if (before === null) await store.clearAbsent(this.target.bucket, key); // a delete of nothing
@@ -178,10 +186,27 @@ export class VersionWrite implements Disposable {
     return isExpired(this.ctx, expiryOfVersion(this.ctx, this.bucket, this.target.key, latest)) ? null : latest;
   }
 
-  /** Throws if removing or replacing the version with this id would orphan data in a remote tier. */
-  private protectTier(versionId: string, current: StoredVersion | null, versionOf: VersionLookup): void {
-    if (current?.versionId === versionId) refuseIfInTier(current);
-    else if (this.ctx.hasTiers) refuseIfInTier(versionOf(versionId));
+  /** Throws Unreleased if the change would drop a reference to data in a tier that the tier journal does not have. */
+  private requireReleased(change: VersionChange, current: StoredVersion | null, versionOf: VersionLookup): void {
+    if (change.kind === "patch") return;
+    const remotes = (change.kind === "delete-versions" ? change.versionIds : [change.versionId]).flatMap((id) => {
+      const version = current?.versionId === id ? current : this.ctx.hasTiers ? versionOf(id, true) : null;
+      const remote = version === null ? null : remoteDataOf(version);
+      return remote === null || this.released?.has(remote.name) === true ? [] : [remote];
+    });
+    if (remotes.length > 0) throw new Unreleased(remotes);
+  }
+
+  /** Wraps a commit: data in a tier are journaled outside the key's lock, and the commit is then restarted. */
+  private withReleases<T>(commit: () => Promise<T>): () => Promise<T> {
+    const attempt = (): Promise<T> =>
+      commit().catch(async (error: unknown) => {
+        if (!(error instanceof Unreleased)) throw error;
+        const settle = await this.ctx.tiers.release(this.target, error.remotes);
+        this.released = new Set([...(this.released ?? []), ...error.remotes.map(({ name }) => name)]);
+        return await attempt().finally(settle);
+      });
+    return attempt;
   }
 
   /**

@@ -15,7 +15,7 @@ import {
 } from "./activity-families.ts";
 import type { EventLoopLag } from "./event-loop-lag.ts";
 import type { Families, Labels, MetricsKind, Row } from "./families.ts";
-import { type LifecycleFacts, lifecycleFamilies } from "./lifecycle-families.ts";
+import { type LifecycleFacts, lifecycleFamilies, type TierFacts, tierFamilies } from "./lifecycle-families.ts";
 import { type LogFacts, logFamilies } from "./log-families.ts";
 import type { LongTurns } from "./long-turns.ts";
 import { type MaintenanceFacts, maintenanceFamilies } from "./maintenance-families.ts";
@@ -101,6 +101,7 @@ export interface MetricSources {
   healedMs(): number | null;
   /** Null if no KMS is configured. */
   kms(): Promise<KmsFacts | null>;
+  readonly tiers?: { facts(): TierFacts };
   readonly lifecycle?: { facts(): LifecycleFacts };
   driveCalls(): readonly DriveCallFacts[];
   /** Facts about hints, scanner and scrub. Null if they do not run. */
@@ -182,6 +183,8 @@ export class Metrics {
       lastActivityFamilies(families, { scannedMs, healedMs: this.options.sources.healedMs() }, nowMs);
       const lifecycle = this.options.sources.lifecycle?.facts();
       if (lifecycle !== undefined) lifecycleFamilies(families, lifecycle);
+      const tiers = this.options.sources.tiers?.facts();
+      if (tiers !== undefined) tierFamilies(families, tiers);
       const kms = await this.options.sources.kms();
       if (kms !== null) kmsFamilies(families, kms);
       logFamilies(families, this.options.sources.commitLogs());

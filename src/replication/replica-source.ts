@@ -2,15 +2,17 @@
  * Turns an open version into what `remote/` sends. Compressed, SSE-S3 and SSE-KMS versions travel as plaintext, and the
  * target encrypts them again. SSE-C versions travel as stored, because only the client has their key.
  */
+
 import { OperatingError } from "../core/errors.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
 import type { StoredVersion, VersionReader } from "../erasure/store.ts";
 import { contentOf } from "../object/coding/content.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { ENCRYPTED_MULTIPART, encryptionKind, type Place } from "../object/context/object-key.ts";
+import { throughTier } from "../object/context/remote-data.ts";
 import { SETTINGS, type SettingName, settingOf, textOf } from "../object/context/replication-meta.ts";
 import type { EncryptionInfo, VersionInfo } from "../object/context/types.ts";
-import { actualSize, COMPRESSION_KEY, CRC_KEY, demandReachable, OWN_CRC_KEY } from "../object/context/version-info.ts";
+import { actualSize, COMPRESSION_KEY, CRC_KEY, OWN_CRC_KEY } from "../object/context/version-info.ts";
 import { headerValue } from "../remote/client.ts";
 import type { Replica, ReplicaPart, ReplicaSettings, Setting, TargetKind } from "../remote/replica.ts";
 
@@ -56,14 +58,13 @@ export async function openReplica(
   to: Destination,
 ): Promise<ReplicaSource> {
   const { version } = reader;
-  demandReachable(version);
   const { versionId, modTimeNs } = version;
   const common = { key: place.key, versionId, modTimeNs, settings: replicaSettings(version) };
   const headers = metadataHeaders(version, to);
   if (encryptionKind(version.metaSys) === "SSE-C") {
     const sealed = sealedFields(version, place, to);
     const replica = { ...common, ...sealed, headers: { ...headers, ...sealed.headers } };
-    return { replica, write: writerOf(replica, reader), [Symbol.dispose]: () => undefined };
+    return { replica, write: writerOf(replica, throughTier(objects, reader)), [Symbol.dispose]: () => undefined };
   }
   const content = await contentOf(objects, place, reader, undefined);
   const { info } = content;

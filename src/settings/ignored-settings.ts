@@ -18,7 +18,6 @@ export const TIER_CONFIG_PATH = "config/tier-config.bin";
 
 /** Path below `.minio.sys` → what the document's presence means. */
 export const IGNORED_DOCUMENTS: ReadonlyMap<string, string> = new Map([
-  [TIER_CONFIG_PATH, "remote tiers"],
   ["config/site-replication/state.json", "site replication"],
 ]);
 
@@ -98,7 +97,7 @@ function isUsablePolicy(document: Uint8Array): boolean {
 
 function ignoredLifecycle(document: Uint8Array): string[] {
   if (isEmpty(document)) return [];
-  const ignored = new TextDecoder().decode(document).includes("Transition>") ? ["moves to tiers"] : [];
+  const ignored: string[] = [];
   try {
     storedRules(parseXmlDocument(document, "LifecycleConfiguration"), (id, why) =>
       ignored.push(`lifecycle rule "${id}" (${why})`),

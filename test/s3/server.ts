@@ -59,11 +59,12 @@ export interface S3Server {
 export async function startServer(
   environment: Readonly<Record<string, string>> = {},
   root = mkdtempSync(join(tmpdir(), "sherd-s3-")),
+  drives = "./d{1...4}",
 ): Promise<S3Server> {
   // A preloaded file changes the sources while they are loaded, which it cannot do to an executable.
   const program = environment["BUN_OPTIONS"] === undefined ? PROGRAM : FROM_SOURCES;
   const spawn = (address: string) =>
-    Bun.spawn([...program, "server", "--json", "--address", address, "./d{1...4}"], {
+    Bun.spawn([...program, "server", "--json", "--address", address, drives], {
       cwd: root,
       env: {
         ...process.env,

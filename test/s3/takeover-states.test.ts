@@ -15,7 +15,7 @@ import { LOG_DEFAULTS } from "../../src/storage/commit/drive-log.ts";
 import { realClock } from "../../src/sys/clock.ts";
 import { realRng } from "../../src/sys/rng.ts";
 import { NO_SIGNAL, putBytes, simulatedStore } from "../sim/simulated-store.ts";
-import { beginUpload, completeDocument, md5Header, type S3Server, startServer, texts } from "./server.ts";
+import { type S3Server, startServer, texts } from "./server.ts";
 
 const [OLD, NEW] = ["11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"];
 const PURGED = { "x-minio-internal-purgestatus": "arn:minio:replication::1:dst=PENDING;" };
@@ -55,7 +55,7 @@ async function write(pools: Pools): Promise<void> {
   await pools.writeDocument("buckets/bucket/.metadata.bin", encodeBucketMetadata(bucket));
   const locked = { ...newBucketMetadata("locked", 1n), lockEnabled: true };
   await pools.writeDocument("buckets/locked/.metadata.bin", encodeBucketMetadata(locked));
-  await pools.writeDocument("config/tier-config.bin", Buffer.from("tiers"));
+  await pools.writeDocument("config/tier-config.bin", Uint8Array.of(1, 0, 2, 0, 0x80));
   await pools.writeDocument("config/config.json", Buffer.from(JSON.stringify(CONFIG)));
 }
 
@@ -80,7 +80,6 @@ afterAll(() => s3.stop());
 test("the start names the stored settings that have no effect", async () => {
   const settings = async (): Promise<unknown> => JSON.parse(await s3.logged(/stored settings/)).settings;
   expect(await settings()).toBe("storage_class standard, api root_access, notify_webhook");
-  expect(await settings()).toBe("remote tiers");
   expect(await settings()).toBe('lifecycle rule "odd" (A filter has no condition Colour.)');
 });
 
@@ -107,27 +106,10 @@ test("a version whose purge waits for replication is gone, and the one before it
   expect(texts(listed.text, "Key")).toEqual(["purged/large", "purged/marker"]);
 });
 
-test("a version in a tier is neither deleted nor replaced", async () => {
-  const id = await beginUpload(s3, "/bucket/tiered");
-  const part = await s3.call("PUT", "/bucket/tiered", { query: `partNumber=1&uploadId=${id}`, body: "x" });
-  const parts = completeDocument([{ number: 1, etag: part.headers.get("etag") ?? "" }]);
-  const force = { headers: { "x-minio-force-delete": "true" } };
-  const answers = [
-    await s3.call("DELETE", "/bucket/tiered"),
-    await s3.call("DELETE", "/bucket/tiered", { query: "versionId=null" }),
-    await s3.call("DELETE", "/bucket/tiered", force),
-    await s3.call("DELETE", "/bucket", force),
-    await s3.call("PUT", "/bucket/tiered", { body: "x" }),
-    await s3.call("PUT", "/bucket/tiered", { headers: { "x-amz-copy-source": "/bucket/a" } }),
-    await s3.call("POST", "/bucket/tiered", { query: `uploadId=${id}`, body: parts }),
-  ];
-  expect(answers.map(({ code }) => code)).toEqual(answers.map(() => "NotImplemented"));
-  const body =
-    "<Delete><Object><Key>tiered</Key></Object><Object><Key>tiered</Key><VersionId>null</VersionId></Object></Delete>";
-  const many = await s3.call("POST", "/bucket", { query: "delete", body, headers: md5Header(body) });
-  expect(texts(many.text, "Code")).toEqual(["NotImplemented", "NotImplemented"]);
-  expect((await s3.call("GET", "/bucket/a")).text).toBe("old");
+test("a version in a tier that is not configured is listed, and unavailable instead of absent", async () => {
   expect(texts((await s3.call("GET", "/bucket", { query: "prefix=tiered" })).text, "StorageClass")).toEqual(["WARM"]);
+  expect((await s3.call("HEAD", "/bucket/tiered")).headers.get("x-amz-storage-class")).toBe("WARM");
+  expect((await s3.call("GET", "/bucket/tiered")).status).toBe(503);
 });
 
 test("the old field LockEnabled stands for object lock and versioning", async () => {

@@ -39,6 +39,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   jobs: ["core", "sys", "observe", "storage", "erasure"],
   background: ["core", "sys", "http", "observe", "storage", "erasure", "jobs", "bucket", "object"],
   replication: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote"],
+  tiers: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote"],
   sites: ["core", "sys", "observe", "erasure", "bucket", "iam", "object", "remote", "replication"],
   s3: ["core", "sys", "http", "observe", "codec", "bucket", "object", "select", "iam", "replication"],
   admin: [
@@ -56,6 +57,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
     "background",
     "remote",
     "replication",
+    "tiers",
     "sites",
   ],
   console: ["core", "sys"],
@@ -112,7 +114,8 @@ const BANNED_CALLS: readonly Ban[] = [
   {
     rule: "version change",
     pattern: /\bstore\.(?:commit|completeUpload|clearDamage)\s*\(/g,
-    allowed: ["src/object/write-version.ts"],
+    // The tier configuration is a system document, which Store.changeDocument cannot encrypt as MinIO does.
+    allowed: ["src/object/write-version.ts", "src/tiers/tier-config.ts"],
     instead: "a version comes, changes and goes through src/object/write-version.ts only",
   },
   {

@@ -68,6 +68,8 @@ export function nextPassMs(bucket: Bucket, { running, last, failedPasses }: Buck
   if (last.isDryRun) return last.endedMs + DAY_MS;
   const times = [(Math.floor(last.startedMs / DAY_MS) + 1) * DAY_MS];
   if (bucket.lifecycle.some((rule) => actsAtOnce(rule, nowMs))) times.push(last.endedMs + HOUR_MS);
+  // The queue of transitions may have overflowed, failed, or been lost in a restart.
+  if (last.transitions > 0) times.push(last.endedMs + 5 * MINUTE_MS);
   if (failedPasses > 0) times.push(last.endedMs + Math.min(HOUR_MS, (MINUTE_MS / 4) * 2 ** (failedPasses - 1)));
   return Math.min(...times);
 }

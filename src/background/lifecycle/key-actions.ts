@@ -27,6 +27,10 @@ export class KeyActions {
         sink?.done(key, step, isRemoved);
       },
       held: (key, step) => sink?.held(key, step),
+      moving: (key, move) => {
+        this.objects.tiers.queueTransitions(target);
+        sink?.moving?.(key, move);
+      },
     };
     try {
       await expireKey(this.objects, target, counting);

@@ -4,7 +4,7 @@
  */
 import type { Bucket } from "../../bucket/catalog.ts";
 import { abortOf } from "../../bucket/lifecycle.ts";
-import { planKey, prefixesOf } from "../../bucket/lifecycle-plan.ts";
+import { planKey, planMoves, prefixesOf } from "../../bucket/lifecycle-plan.ts";
 import type { Cancellation } from "../../core/cancellation.ts";
 import { compareKeys } from "../../core/key-order.ts";
 import { Pace } from "../../core/pace.ts";
@@ -36,7 +36,9 @@ export interface SearchedPage {
 export async function* searchKeys(ctx: ObjectContext, search: Search, cursor: string): AsyncGenerator<SearchedPage> {
   const { bucket, atMs, signal } = search;
   const rules = bucket.lifecycle.filter(
-    (rule) => rule.isEnabled && (rule.expiration !== null || rule.noncurrent !== null || rule.markerDays !== null),
+    (rule) =>
+      rule.isEnabled &&
+      (rule.expiration !== null || rule.noncurrent !== null || rule.markerDays !== null || rule.transitions.length > 0),
   );
   const request = { bucket: bucket.name, delimiter: "", inclusive: false, limit: PAGE_KEYS, allVersions: true, signal };
   const pace = new Pace(ctx.clock);
@@ -53,7 +55,8 @@ export async function* searchKeys(ctx: ObjectContext, search: Search, cursor: st
       for (const [at, entry] of page.entries.entries()) {
         if (at % 64 === 0) await pace.pause(); // a thousand rules may apply to each key
         versions += entry.versions.length;
-        if (planKey(below, entry.key, entry.versions, atMs).steps.length > 0) due.push(entry.key);
+        const args = [below, entry.key, entry.versions, atMs] as const;
+        if (planKey(...args).steps.length > 0 || planMoves(...args).length > 0) due.push(entry.key);
       }
       hasMore = page.isTruncated;
       after = hasMore ? page.next : (page.entries.at(-1)?.key ?? after);

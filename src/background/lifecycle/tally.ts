@@ -12,6 +12,8 @@ export const COUNTS = z.object({
   markersAdded: count,
   markersRemoved: count,
   uploads: count,
+  /** Versions that are due for a tier. A queue moves them, so they may not be there yet. */
+  transitions: count,
   /** Versions that are due, but locked or not replicated yet. */
   held: count,
 });
@@ -39,6 +41,9 @@ export function countingSink(countsOf: (key: string, ruleId: string) => Counts):
     },
     held(key, { ruleId }) {
       countsOf(key, ruleId).held++;
+    },
+    moving(key, { ruleId }) {
+      countsOf(key, ruleId).transitions++;
     },
     aborted(key, ruleId) {
       countsOf(key, ruleId).uploads++;

@@ -4,8 +4,7 @@
  * shadows its source (docs/protocol.md §3.8).
  */
 import { Digest } from "../../codec/checksum.ts";
-import type { ByteSink } from "../../core/streams/byte-stream.ts";
-import { sourceOf } from "../../core/streams/byte-stream.ts";
+import { type ByteSink, sourceOf } from "../../core/streams/byte-stream.ts";
 import { pipeContent } from "../../core/streams/pipe-content.ts";
 import type { ObjectPath } from "../../storage/drive/drive.ts";
 import { dataDirectoryName } from "../../storage/drive/key-path.ts";
@@ -30,6 +29,7 @@ import {
   putChanges,
   putDeleteMarker,
   putVersion,
+  quorumsWithoutShards,
   readingOf,
 } from "../write/change-version.ts";
 import { hasLargeMeta, inlineFits } from "../write/inline-data.ts";
@@ -37,6 +37,8 @@ import { madeRedundant, nextDataDir, StagedShards } from "../write/staged-shards
 
 const NO_SIGNAL = new AbortController().signal;
 const INTERNAL = /^x-minio-internal-/i;
+
+type Metadata = Pick<NewVersion, "metaSys" | "metaUsr">;
 
 /** The version with the metadata that were changed last. */
 export function bodyOf({ reading, merged }: PlacedVersion): AnyVersion {
@@ -113,18 +115,28 @@ function partSources(
 }
 
 /** Commits a copy whose data are staged. `source` is from the quorum read in `at`, so no change of its tags is lost. */
-export async function commitCopy(at: LockedKey, source: PlacedVersion, staged: StagedShards): Promise<void> {
+export async function commitCopy(
+  at: LockedKey,
+  source: PlacedVersion,
+  staged: StagedShards,
+  edited?: Metadata,
+): Promise<void> {
   const body = bodyOf(source);
   const { versionId, modTime } = source.merged.header;
-  await putVersion(at, { kind: "put", versionId, staged, modTimeNs: modTime, ...metadataOf(body) });
+  await putVersion(at, { kind: "put", versionId, staged, modTimeNs: modTime, ...metadataOf(body, edited) });
 }
 
 /** Commits the copy of a version that has no data on the drives. */
-export async function commitMetadataCopy(at: LockedKey, source: PlacedVersion, target: ErasureSet): Promise<void> {
+export async function commitMetadataCopy(
+  at: LockedKey,
+  source: PlacedVersion,
+  target: ErasureSet,
+  edited?: Metadata & { readonly dataDir: string },
+): Promise<void> {
   const { key, located, above, background } = at;
   const body = bodyOf(source);
   const { versionId, modTime: modTimeNs } = source.merged.header;
-  const { metaSys, metaUsr } = metadataOf(body);
+  const { metaSys, metaUsr } = metadataOf(body, edited);
   if (body.type === 2) {
     await putDeleteMarker(at, target, { kind: "delete-marker", versionId, modTimeNs, metaSys });
     return;
@@ -133,11 +145,13 @@ export async function commitMetadataCopy(at: LockedKey, source: PlacedVersion, t
   const k = target.size - m;
   const version: NewVersion = {
     ...{ versionId, modTimeNs, metaSys, metaUsr, k, m, dist: target.distribution(key), kept: keptOf(body) },
-    ...{ dataDir: body.dataDir, sizeBytes: body.sizeBytes, parts: storedParts(body) },
+    ...{ dataDir: edited?.dataDir ?? body.dataDir, sizeBytes: body.sizeBytes, parts: storedParts(body) },
   };
+  const quorum = Math.max(writeQuorum(k, m), deleteQuorum(target.size));
   const plan = {
     key,
-    quorum: Math.max(writeQuorum(k, m), deleteQuorum(target.size)),
+    // An edited version replaces its source at once, so it needs spare copies like a client's write.
+    ...(edited === undefined ? { quorum } : quorumsWithoutShards(target, quorum)),
     removes: false,
     changesAt: putChanges(version, () => ({ kind: "none" })),
     reading: readingOf(located, target),
@@ -148,15 +162,18 @@ export async function commitMetadataCopy(at: LockedKey, source: PlacedVersion, t
 }
 
 /** The format from before 2020 has one map for both kinds of metadata. */
-function metadataOf(body: AnyVersion): Pick<NewVersion, "metaSys" | "metaUsr"> {
+function metadataOf(body: AnyVersion, edited?: Metadata): Metadata {
   if (body.type !== 3) {
-    const metaSys = new Map(body.metaSys);
+    const metaSys = new Map((edited ?? body).metaSys);
     metaSys.delete(INLINE_DATA_KEY);
-    return { metaSys, metaUsr: body.type === 1 ? body.metaUsr : new Map() };
+    return { metaSys, metaUsr: body.type === 1 ? (edited ?? body).metaUsr : new Map() };
   }
-  const entries = [...body.meta];
+  const entries = [...(edited?.metaUsr ?? body.meta)];
+  const internal = entries
+    .filter(([name]) => INTERNAL.test(name))
+    .map(([name, text]) => [name, Buffer.from(text)] as const);
   return {
-    metaSys: new Map(entries.flatMap(([name, text]) => (INTERNAL.test(name) ? [[name, Buffer.from(text)]] : []))),
+    metaSys: new Map([...internal, ...(edited?.metaSys ?? [])]),
     metaUsr: new Map(entries.filter(([name]) => !INTERNAL.test(name))),
   };
 }

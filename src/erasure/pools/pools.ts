@@ -3,6 +3,7 @@
  * and ties together this layer's read, write, list and repair code. A bucket is a directory on every drive of every
  * pool.
  */
+
 import { present } from "../../core/assert.ts";
 import { Emitter } from "../../core/emitter.ts";
 import { processLocks } from "../../core/process-locks.ts";
@@ -18,6 +19,7 @@ import {
 } from "../../storage/drive/drive.ts";
 import { dataDirectoryName, storedAs } from "../../storage/drive/key-path.ts";
 import { isUploadKey, SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
+import { TRANSITION_STATUS_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { bucketUsage } from "../list/bucket-usage.ts";
 import { listPage } from "../list/list-page.ts";
 import { pageOverPools } from "../list/removed-meanwhile.ts";
@@ -357,7 +359,8 @@ export class Pools implements Store {
         return null;
       }
       const version = storedIn(located, found);
-      const opening = version.isDeleteMarker ? NO_DATA : openData(found.set, found.reading, found.merged);
+      const isRemote = !found.merged.header.usesDataDir && version.metaSys.has(TRANSITION_STATUS_KEY);
+      const opening = version.isDeleteMarker || isRemote ? NO_DATA : openData(found.set, found.reading, found.merged);
       const data = opening instanceof Promise ? await opening : opening;
       const held = data === null || data.files === null || pin.reach(found.set, data.files);
       const isHeld = held instanceof Promise ? await held : held;

@@ -95,6 +95,7 @@ function countsText(counts: Counts, would: string): string {
     [counts.markersAdded, `${counted(counts.markersAdded, "delete marker")} ${would}added`],
     [counts.markersRemoved, `${counted(counts.markersRemoved, "delete marker")} ${would}removed`],
     [counts.uploads, `${counted(counts.uploads, "upload")} ${would}aborted`],
+    [counts.transitions, `${counted(counts.transitions, "version")} due for a tier`],
     [counts.held, `${counted(counts.held, "version")} due but locked or not replicated yet`],
   ];
   return parts.flatMap(([count, text]) => (count === 0 ? [] : [text])).join(", ") || "nothing due";

@@ -110,7 +110,7 @@ async function adviseObjects(
     }
   }
   if (moved !== null)
-    obstacles.push(`objects were moved to a tier (such as ${moved}), where this release cannot read them`);
+    notes.push(`objects were moved to a tier (such as ${moved}): they can be read only if its type is s3 or minio`);
   if (unreadable !== null)
     obstacles.push(`some objects are in a form that this release cannot read, or are damaged (such as ${unreadable})`);
   if (releaseMs !== null) {

@@ -3,6 +3,7 @@
  * the checksum. Content that is neither encrypted nor compressed is passed on without another step. Source:
  * docs/format.md §5.12, §5.13.
  */
+
 import { PACKAGE_BYTES, plainSize, SEALED_PACKAGE_BYTES } from "../../codec/dare.ts";
 import { startFor } from "../../codec/s2.ts";
 import type { Block } from "../../core/memory/block-pool.ts";
@@ -23,9 +24,10 @@ import {
   partKey,
   shownEtag,
 } from "../context/object-key.ts";
+import { throughTier } from "../context/remote-data.ts";
 import type { Transforms } from "../context/transforms.ts";
 import type { EncryptionInfo, EncryptionKind, VersionInfo } from "../context/types.ts";
-import { COMPRESSION_KEY, demandReachable, versionInfo } from "../context/version-info.ts";
+import { COMPRESSION_KEY, versionInfo } from "../context/version-info.ts";
 import { DECOMPRESS_BYTES, DecompressSink } from "./decompress-sink.ts";
 import { DECRYPT_BYTES_MAX, DecryptSink, sealedRange } from "./decrypt-sink.ts";
 
@@ -43,11 +45,11 @@ export interface Content {
 export function contentOf(
   ctx: ObjectContext,
   place: Place,
-  reader: VersionReader,
+  opened: VersionReader,
   customerKey: Uint8Array | undefined,
 ): Content | Promise<Content> {
+  const reader = throughTier(ctx, opened);
   const { version } = reader;
-  demandReachable(version);
   const kind = encryptionKind(version.metaSys);
   const isCompressed = version.metaSys.has(COMPRESSION_KEY);
   if (kind === null && customerKey !== undefined && !version.isDeleteMarker)

@@ -1,6 +1,7 @@
 /**
  * ObjectContext has what all operations of the object layer need. The server has one, built in node/server.ts.
  */
+
 import type { Bucket, Buckets, SettingsTarget } from "../../bucket/catalog.ts";
 import type { Codec } from "../../codec/native.ts";
 import type { Locks } from "../../core/locks.ts";
@@ -11,6 +12,7 @@ import type { CommitHooks } from "./commit-hooks.ts";
 import { ObjectError } from "./errors.ts";
 import { checkBucketName } from "./names.ts";
 import type { QuotaLedger } from "./quota.ts";
+import type { TierAccess } from "./remote-data.ts";
 import type { Transforms } from "./transforms.ts";
 import type { ChecksumName } from "./types.ts";
 
@@ -27,8 +29,10 @@ export interface ObjectContext {
   readonly region: string;
   /** Serializes requests that complete or abort the same upload, by upload id. */
   readonly ending: Locks;
-  /** MinIO had remote tiers, or that is not known yet. Every overwrite then reads what it replaces. */
+  /** Remote tiers are configured, or that is not known yet. Every overwrite then reads what it replaces. */
   hasTiers: boolean;
+  /** Set once, before the first request. */
+  tiers: TierAccess;
   readonly hooks: CommitHooks;
   readonly quotas: QuotaLedger;
   /** The checksum algorithm for uploads without a checksum. null if they get none. */

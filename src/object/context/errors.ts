@@ -45,6 +45,9 @@ export type ObjectErrorCode =
   | "ObjectTampered"
   | "KmsNotConfigured"
   | "KmsKeyNotFound"
+  | "TierUnavailable"
+  | "InvalidObjectState"
+  | "RestoreAlreadyInProgress"
   | "KmsUnavailable";
 
 export class ObjectError extends OperatingError<ObjectErrorCode> {}

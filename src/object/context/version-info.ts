@@ -3,7 +3,6 @@
  */
 import { type ChecksumRecord, checksumToBase64, decodeChecksumRecords } from "../../codec/checksum.ts";
 import type { StoredVersion } from "../../erasure/store.ts";
-import { ObjectError } from "./errors.ts";
 import { opaqueEtag } from "./object-key.ts";
 import type { Checksum, EncryptionInfo, VersionInfo } from "./types.ts";
 
@@ -142,27 +141,6 @@ export function isEncrypted(version: Pick<StoredVersion, "metaSys">): boolean {
 }
 function isTransformed(version: Pick<StoredVersion, "metaSys">): boolean {
   return isEncrypted(version) || version.metaSys.has(COMPRESSION_KEY);
-}
-
-function isInTier({ metaSys }: StoredVersion): boolean {
-  const status = metaSys.get("x-minio-internal-transition-status");
-  return status !== undefined && Buffer.from(status).toString() === "complete";
-}
-
-/** Throws if the content was moved to a remote tier. */
-export function demandReachable(version: StoredVersion): void {
-  if (isInTier(version))
-    throw new ObjectError("NotImplemented", "The object is in a remote tier, which this release cannot read.");
-}
-
-/** Throws if the version is in a remote tier: its xl.meta is the only reference to the data there. */
-export function refuseIfInTier(version: StoredVersion | null): void {
-  if (version !== null && isInTier(version))
-    throw new ObjectError(
-      "NotImplemented",
-      "The object is in a remote tier. This release cannot remove it there, and so does not delete or replace it.",
-      { versionId: version.versionId },
-    );
 }
 
 /** Returns MetaUsr of a new version: the client's metadata, object lock, tags, storage class and ETag. */

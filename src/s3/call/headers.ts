@@ -2,10 +2,12 @@
  * Parses and writes headers of S3 requests: metadata, tags, conditions, ranges, checksums, copy sources, and the
  * headers that GET and HEAD answer. Throws WireError. Source: docs/s3.md §4.1, §4.2, §4.4.
  */
+
 import { isTagText, TAG_KEY_MAX, TAG_VALUE_MAX } from "../../bucket/tagging.ts";
 import { checksumAlgorithmOf } from "../../codec/checksum.ts";
 import { decodeMetadata, headerText } from "../../core/formats/rfc2047.ts";
 import { type Header, headerValue } from "../../http/response.ts";
+import { shownStorageClass } from "../../object/context/remote-data.ts";
 import { replicationStatusOf } from "../../object/context/replication-meta.ts";
 import type { ChecksumName, ChecksumType, Conditions, NewMetadata, VersionInfo } from "../../object/context/types.ts";
 import { REDIRECT_LOCATION_KEY } from "../../object/context/version-info.ts";
@@ -311,7 +313,8 @@ export function objectHeaders(info: VersionInfo): Header[] {
   const headers: Header[] = [["ETag", quoted(info.etag)], ["Last-Modified", httpDate(info.modTimeNs)], ACCEPT_RANGES];
   const id = versionIdHeader(info);
   if (id !== null) headers.push(["x-amz-version-id", id]);
-  if (info.storageClass !== "STANDARD") headers.push(["x-amz-storage-class", info.storageClass]);
+  const storageClass = shownStorageClass(info);
+  if (storageClass !== "STANDARD") headers.push(["x-amz-storage-class", storageClass]);
   if (info.tagging !== "") headers.push(["x-amz-tagging-count", String(decodeTags(info.tagging).length)]);
   const replication = replicationStatusOf(info.internal) ?? info.metadata.get("X-Amz-Replication-Status");
   if (replication !== undefined) headers.push(["x-amz-replication-status", toWire(replication)]);

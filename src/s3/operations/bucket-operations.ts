@@ -18,6 +18,7 @@ import {
 import { bucketOf } from "../../object/context/context.ts";
 import { deletePrefix } from "../../object/delete-prefix.ts";
 import { hasObjectLock } from "../../object/object-lock.ts";
+import { requestRestore } from "../../object/restore-object.ts";
 import { getTagging, putTagging } from "../../object/tagging.ts";
 import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
 import { checkTags, encodeTags, isoDate, versionIdFrom } from "../call/headers.ts";
@@ -283,24 +284,15 @@ async function setTags(call: Call, tagging: string, status: number): Promise<Rep
   return reply(status, { "x-amz-version-id": result.versionId === "null" ? null : result.versionId });
 }
 
-/**
- * Always throws. No object is archived, because this server has no tiers. Objects that MinIO moved to a tier cannot be
- * reached.
- */
+/** Responds 202 if a copy is being made, and 200 if there is one already. */
 export async function restoreObject(call: Call): Promise<Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "RestoreRequest");
   if (!/^[1-9]\d{0,5}$/.test(childText(root, "Days") ?? ""))
     throw new WireError("MalformedXML", "Days must be at least 1.");
   const versionId = versionIdFrom(call.query.get("versionId"));
-  const info = await getTagging(call.objects, {
-    bucket: call.bucket,
-    key: call.key,
-    by: call,
-    ...(versionId === undefined ? {} : { versionId }),
-  });
-  if (info.internal.has("x-minio-internal-transition-status"))
-    throw new WireError("NotImplemented", "The object is in a remote tier, which this release cannot read.");
-  throw new WireError("InvalidObjectState", "The operation is not valid for the current state of the object.");
+  const request = { bucket: call.bucket, key: call.key, by: call, ...(versionId === undefined ? {} : { versionId }) };
+  await getTagging(call.objects, request); // refuses a missing bucket, and an expired object
+  return reply((await requestRestore(call.objects, request, Number(childText(root, "Days")))) ? 200 : 202);
 }
 
 // ---- settings that MinIO may have stored, and settings that no bucket has

@@ -13,8 +13,8 @@ import { WireError } from "../wire/wire-error.ts";
 
 const DOCUMENT_BYTES_MAX = 2 * 1024 * 1024;
 /**
- * Stored and returned because infrastructure tools compare it. It has no effect, because objects do not change their
- * tier.
+ * Stored and returned because infrastructure tools compare it. It has no effect, because transitions move
+ * objects of any size, as in MinIO.
  */
 const TRANSITION_MINIMUM = "x-amz-transition-default-minimum-object-size";
 const DEFAULT_MINIMUM = "all_storage_classes_128K";
@@ -44,7 +44,8 @@ export async function putBucketLifecycle(call: Call): Promise<Reply> {
   await putLifecycle(
     call.objects,
     call.bucket,
-    (bucket) => storedLifecycle(root, () => call.objects.rng.uuid().replaceAll("-", ""), bucket.hasObjectLock),
+    (bucket) =>
+      storedLifecycle(root, () => call.objects.rng.uuid().replaceAll("-", ""), bucket.hasObjectLock, bucket.tiers),
     minimum === DEFAULT_MINIMUM ? "" : minimum,
   );
   return reply(200, { [TRANSITION_MINIMUM]: minimum });

@@ -1,10 +1,12 @@
 /**
  * Operations on multipart uploads, and GetObjectAttributes. Source: docs/s3.md §4.5, §4.6, §4.9.
  */
+
 import { CHECKSUM_ALGORITHMS, checksumAlgorithmOfHeader, isChecksum } from "../../codec/checksum.ts";
 import { encodeS3 } from "../../core/sigv4.ts";
 import { completeUpload as complete } from "../../object/complete-upload.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
+import { shownStorageClass } from "../../object/context/remote-data.ts";
 import type {
   Checksum,
   ChecksumName,
@@ -432,7 +434,7 @@ export async function getObjectAttributes(call: Call): Promise<Reply> {
         ]
       : null,
     asked.includes("ObjectParts") && info.isMultipart ? objectParts(call, info) : null,
-    asked.includes("StorageClass") ? ["StorageClass", info.storageClass] : null,
+    asked.includes("StorageClass") ? ["StorageClass", shownStorageClass(info)] : null,
     asked.includes("ObjectSize") ? ["ObjectSize", info.sizeBytes] : null,
   ];
   return xmlReply(200, xmlDocument("GetObjectAttributesResponse", nodes), {

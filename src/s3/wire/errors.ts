@@ -132,6 +132,7 @@ export const S3_ERRORS = {
   RequestTimeout: row(503, "A timeout occurred while trying to process the request, please reduce your request rate."),
   ServerSideEncryptionConfigurationNotFoundError: row(404, "The server side encryption configuration was not found"),
   ReplicationPermissionCheck: row(400, "The caller may replicate to this bucket. Nothing was written."),
+  RestoreAlreadyInProgress: row(409, "Object restore is already in progress."),
   ServiceUnavailable: row(503, "A service that the request needs cannot be reached, please try again."),
   SignatureDoesNotMatch: row(
     403,
@@ -229,6 +230,9 @@ export const OBJECT_ERRORS = {
   KmsNotConfigured: "NotImplemented",
   KmsKeyNotFound: "KMS.NotFoundException",
   ClockAhead: "ServiceUnavailable",
+  TierUnavailable: "ServiceUnavailable",
+  InvalidObjectState: "InvalidObjectState",
+  RestoreAlreadyInProgress: "RestoreAlreadyInProgress",
   KmsUnavailable: "ServiceUnavailable",
 } as const satisfies Record<ObjectErrorCode, S3Code>;
 

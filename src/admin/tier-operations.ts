@@ -1,0 +1,172 @@
+/** Admin API: remote tiers, for `mc ilm tier` and `sherd tier`. Source: docs/tiers.md. */
+import { z } from "zod";
+import type { Bucket } from "../bucket/catalog.ts";
+import type { ByteSink } from "../core/streams/byte-stream.ts";
+import { bucketOf } from "../object/context/context.ts";
+import { RemoteError } from "../remote/errors.ts";
+import { listVersions, recallTier, verifyTier } from "../tiers/survey.ts";
+import { BACKEND, type Backend, backendOf, TIER_TYPES, type TierConfig } from "../tiers/tier-config.ts";
+import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField } from "./call.ts";
+import { AdminError } from "./errors.ts";
+
+const RESERVED = ["STANDARD", "REDUCED_REDUNDANCY"];
+const NEW_TIER = z.object({ Name: z.string(), Type: z.string(), S3: BACKEND.nullish(), MinIO: BACKEND.nullish() });
+
+/** Adds a tier after writing, reading and deleting an object there. */
+export async function addTier(call: AdminCall): Promise<AdminReply> {
+  const given = NEW_TIER.safeParse(await call.openedJson()).data;
+  if (given === undefined) throw new AdminError("XMinioAdminTierInvalidConfig", "The body is not a tier.");
+  const { Name, Type } = given;
+  if (Name === "") throw new AdminError("XMinioAdminTierNameEmpty", "A tier needs a name.");
+  if (Name !== Name.toUpperCase() || !/^[!-~]{1,255}$/.test(Name))
+    throw new AdminError("XMinioAdminTierNameNotUpperCase", "The name of a tier must be upper case ASCII.");
+  if (RESERVED.includes(Name)) throw new AdminError("XMinioAdminTierReserved", `${Name} is a storage class.`);
+  const backend = Type === "s3" ? given.S3 : Type === "minio" ? given.MinIO : null;
+  if (backend == null || backend.AccessKey === "")
+    throw new AdminError(
+      "XMinioAdminTierTypeUnsupported",
+      "Tiers must have the type s3 or minio, and an access key. Azure, Google Cloud and AWS roles are not supported.",
+    );
+  const blocks = { S3: Type === "s3" ? backend : null, Azure: null, GCS: null, MinIO: Type === "s3" ? null : backend };
+  await change(call, async (tiers) => {
+    if (tiers.has(Name)) throw new AdminError("XMinioAdminTierAlreadyExists", "Specified remote tier already exists");
+    await probe(call, backend);
+    if (call.optional("force") !== "true" && !(await isEmpty(call, backend)))
+      throw new AdminError("XMinioAdminTierBackendInUse", "There are objects below the tier's prefix already.");
+    tiers.set(Name, { Version: "v1", Type: TIER_TYPES.indexOf(Type as "s3"), Name, ...blocks });
+  });
+  return emptyReply(204);
+}
+
+/** Lists the tiers without their secrets. */
+export async function listTiers(call: AdminCall): Promise<AdminReply> {
+  const shown = (block: unknown): object => {
+    const { Endpoint, AccessKey, Bucket, Prefix, Region, StorageClass } = BACKEND.parse(block ?? {});
+    return block == null ? {} : { Endpoint, AccessKey, SecretKey: "REDACTED", Bucket, Prefix, Region, StorageClass };
+  };
+  return jsonReply(
+    [...(await call.context.tiers.registry.all()).values()].map((tier) => ({
+      ...{ Version: "v1", Type: TIER_TYPES[tier.Type], Name: tier.Name },
+      ...{ S3: shown(tier.S3), Azure: shown(tier["Azure"]), GCS: shown(tier["GCS"]), MinIO: shown(tier.MinIO) },
+    })),
+  );
+}
+
+/** Checks that the tier can be written, read and deleted from. */
+export async function checkTier(call: AdminCall): Promise<AdminReply> {
+  await probe(call, namedIn(call, await call.context.tiers.registry.all()));
+  return emptyReply(204);
+}
+
+/** Replaces the keys of a tier. */
+export async function editTier(call: AdminCall): Promise<AdminReply> {
+  const keys = await call.openedJson();
+  const [AccessKey, SecretKey] = [textField(keys, "access"), textField(keys, "secret")];
+  if (AccessKey === "" || SecretKey === "")
+    throw new AdminError("XMinioAdminTierMissingCredentials", "An access key and a secret key are needed.");
+  await change(call, (tiers) => probe(call, Object.assign(namedIn(call, tiers), { AccessKey, SecretKey })));
+  return emptyReply(204);
+}
+
+/** Removes a tier that no rule names. Without `force` it must be empty. */
+export async function removeTier(call: AdminCall): Promise<AdminReply> {
+  const name = call.names[0] ?? "";
+  await change(call, async (tiers) => {
+    if (!tiers.has(name)) return;
+    await demandUnused(call, name, "");
+    if (call.optional("force") !== "true" && !(await isEmpty(call, namedIn(call, tiers))))
+      throw new AdminError("XMinioAdminTierBackendNotEmpty", "The tier is not empty: see `sherd tier recall`.");
+    tiers.delete(name);
+  });
+  return emptyReply(204);
+}
+
+/** Counts the versions of each tier and storage class in the key index. There are no daily figures. */
+export async function tierStats(call: AdminCall): Promise<AdminReply> {
+  const { objects, tiers, clock } = call.context;
+  const configs = await tiers.registry.all();
+  if (configs.size === 0) return jsonReply(null);
+  const none = () => ({ totalSize: 0, numVersions: 0, numObjects: 0 });
+  const stats = new Map([...RESERVED, ...configs.keys()].map((name) => [name, none()]));
+  for await (const page of listVersions({ objects, bucket: "", signal: call.request.signal }))
+    for (const { version, isLatest } of page) {
+      const sum = stats.get(version.storageClass) ?? none();
+      sum.totalSize += version.sizeBytes;
+      sum.numVersions++;
+      sum.numObjects += Number(isLatest);
+    }
+  const DailyStats = { Bins: Array.from({ length: 24 }, none), UpdatedAt: new Date(clock.nowMs()).toISOString() };
+  const typeOf = (name: string): string => TIER_TYPES[configs.get(name)?.Type ?? -1] ?? "internal";
+  return jsonReply([...stats].map(([Name, Stats]) => ({ Name, Type: typeOf(Name), Stats, DailyStats })));
+}
+
+/** Streams the progress and the problems of `sherd tier verify` or `recall`, as lines of JSON. */
+export function surveyTier(verb: "verify" | "recall"): (call: AdminCall) => Promise<AdminReply> {
+  return async (call) => {
+    const { objects, tiers } = call.context;
+    const survey = {
+      objects,
+      tiers,
+      tier: call.names[0] ?? "",
+      bucket: call.optional("bucket"),
+      signal: call.request.signal,
+    };
+    namedIn(call, await tiers.registry.all());
+    if (survey.bucket !== "") await bucketOf(objects, survey.bucket);
+    if (verb === "recall") await demandUnused(call, survey.tier, survey.bucket);
+    async function* lines(): AsyncGenerator<string> {
+      for await (const line of (verb === "verify" ? verifyTier : recallTier)(survey)) {
+        call.confirm();
+        yield `${JSON.stringify(line)}\n`;
+      }
+    }
+    return { status: 200, headers: [["Content-Type", "application/x-ndjson"]], body: lines() };
+  };
+}
+
+function change(call: AdminCall, edit: (tiers: Map<string, TierConfig>) => Promise<void>): Promise<void> {
+  return call.context.tiers.registry.change(edit, () => call.confirm());
+}
+
+function namedIn(call: AdminCall, tiers: ReadonlyMap<string, TierConfig>): Backend {
+  const tier = tiers.get(call.names[0] ?? "");
+  if (tier === undefined) throw new AdminError("XMinioAdminTierNotFound", "Specified remote tier was not found");
+  const backend = backendOf(tier);
+  if (backend === null)
+    throw new AdminError("XMinioAdminTierTypeUnsupported", "Only tiers of the types s3 and minio are supported.");
+  return backend;
+}
+
+async function demandUnused(call: AdminCall, name: string, only: string): Promise<void> {
+  const uses = ({ lifecycle }: Bucket): boolean =>
+    lifecycle.some(({ isEnabled, transitions }) => isEnabled && transitions.some(({ tier }) => tier === name));
+  for await (const { settings } of call.context.buckets.list((bucket) => only === "" || bucket === only))
+    if (settings !== null && uses(settings))
+      throw new AdminError(
+        "XMinioAdminTierBackendInUse",
+        `A lifecycle rule of ${settings.name} moves objects to ${name}: remove it first.`,
+      );
+}
+
+function isEmpty(call: AdminCall, backend: Backend): Promise<boolean> {
+  return reaching(async () => (await call.context.tiers.registry.connect(backend).list().next()).done === true);
+}
+
+function probe({ context }: AdminCall, backend: Backend): Promise<void> {
+  return reaching(async () => {
+    const client = context.tiers.registry.connect(backend);
+    const name = `probe-${context.rng.uuid()}`;
+    const source = { stream: (sink: ByteSink) => sink.write(Uint8Array.of(0)) };
+    const remote = { name, versionId: await client.write(name, source, 1) };
+    await client.read(remote, 1, { write: () => Promise.resolve() }, [0, 1]).finally(() => client.remove(remote));
+  });
+}
+
+async function reaching<T>(work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (cause) {
+    if (!(cause instanceof RemoteError)) throw cause;
+    throw new AdminError("XMinioAdminTierInsufficientPermissions", `The tier cannot be used: ${cause.message}`);
+  }
+}

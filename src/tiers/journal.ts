@@ -1,0 +1,41 @@
+/**
+ * The tier journal: one system document for each piece of unfinished work. A record is written before the change that
+ * it is about, and says only where to look. The key's committed versions decide what is done (ADR 0096).
+ */
+import { z } from "zod";
+import type { Store } from "../erasure/store.ts";
+import { parseNote } from "../jobs/status.ts";
+
+const FOLDER = "config/sherd-tier-journal/";
+/** A sweep lists one folder at a time, which bounds its memory. */
+export const JOURNAL_FOLDERS: readonly string[] = [..."0123456789abcdef"].map((digit) => `${FOLDER}${digit}/`);
+
+const REMOTE = z.object({ tier: z.string(), name: z.string(), versionId: z.string() });
+const COMMON = z.object({ bucket: z.string(), key: z.string(), createdMs: z.number() });
+const RECORD = z.discriminatedUnion("kind", [
+  /** The key may have dropped its references to these objects. */
+  COMMON.extend({ kind: z.literal("release"), remotes: z.array(REMOTE).readonly() }),
+  /** This object may have been uploaded without being committed. */
+  COMMON.extend({ kind: z.literal("upload"), remote: REMOTE, isMultipart: z.boolean() }),
+  /** This version may need a restored copy, or have one that will expire. */
+  COMMON.extend({ kind: z.literal("restore"), versionId: z.string() }),
+]);
+export type JournalRecord = z.infer<typeof RECORD>;
+
+/** Returns the record's path. Records with the same `id` replace each other. Throws QuorumError. */
+export async function writeRecord(store: Store, id: string, record: JournalRecord): Promise<string> {
+  const hash = new Bun.CryptoHasher("sha256").update(id).digest("hex");
+  const path = `${FOLDER}${hash[0]}/${hash.slice(1, 33)}.json`;
+  await store.writeDocument(path, Buffer.from(JSON.stringify(record)));
+  return path;
+}
+
+/** Returns null if the record is gone or cannot be decoded. Throws QuorumError. */
+export async function readRecord(store: Store, path: string): Promise<JournalRecord | null> {
+  return parseNote(RECORD, await store.readDocument(path));
+}
+
+/** Removes the record, unless it has been replaced since it was read. Throws QuorumError. */
+export async function removeRecord(store: Store, path: string, { createdMs }: JournalRecord): Promise<void> {
+  await store.changeDocument(path, (bytes) => (parseNote(RECORD, bytes)?.createdMs === createdMs ? null : bytes));
+}

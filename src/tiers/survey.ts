@@ -1,0 +1,111 @@
+/** Goes through the versions that are in one tier, to count, verify or recall them. */
+import { z } from "zod";
+import type { Cancellation } from "../core/cancellation.ts";
+import { OperatingError } from "../core/errors.ts";
+import { mapLimit } from "../core/map-limit.ts";
+import type { ListedVersion, StoredVersion } from "../erasure/store.ts";
+import type { ObjectContext } from "../object/context/context.ts";
+import { type KeyName, type RemoteData, remoteDataOf } from "../object/context/remote-data.ts";
+import type { Tiers } from "./tiers.ts";
+
+const VERSIONS_AT_ONCE = 8;
+/** Orphans are looked for only up to this many versions, whose names are kept in memory. */
+const NAMES_MAX = 500_000;
+
+/** One line of a response. `versions` counts those visited so far. The last line has `isDone`. */
+export const SURVEY_LINE = z.object({
+  versions: z.number(),
+  problems: z.array(z.string()).default([]),
+  notes: z.array(z.string()).default([]),
+  isDone: z.boolean().default(false),
+});
+type Line = z.input<typeof SURVEY_LINE>;
+
+export interface Survey {
+  readonly objects: ObjectContext;
+  readonly tiers: Tiers;
+  readonly tier: string;
+  /** "" for all buckets. */
+  readonly bucket: string;
+  readonly signal: Cancellation;
+}
+
+type Listed = KeyName & { readonly version: ListedVersion; readonly isLatest: boolean };
+
+/** Yields all versions with data, a page of keys at a time. The storage class of a tiered one is its tier. */
+export async function* listVersions({
+  objects,
+  bucket: only,
+  signal,
+}: Omit<Survey, "tiers" | "tier">): AsyncGenerator<Listed[]> {
+  const request = { prefix: "", delimiter: "", inclusive: false, limit: 1000, allVersions: true, signal };
+  for (const { name: bucket } of only === "" ? await objects.store.listBuckets() : [{ name: only }])
+    for (let after: string | null = ""; after !== null; ) {
+      await objects.clock.yieldNow();
+      signal.throwIfAborted();
+      const page = await objects.store.list({ ...request, bucket, after });
+      after = page.isTruncated ? page.next : null;
+      const all = page.entries.flatMap(({ key, versions }) =>
+        versions.map((version, at) => ({ bucket, key, version, isLatest: at === 0 })),
+      );
+      yield all.filter(({ version }) => !version.isDeleteMarker);
+    }
+}
+
+/** Reports versions whose remote object is missing or has another size, and remote objects that no version names. */
+export async function* verifyTier(survey: Survey): AsyncGenerator<Line> {
+  const client = await survey.tiers.registry.clientOf(survey.tier);
+  const names = new Set<string>();
+  const versions = yield* visit(survey, async (_, { sizeBytes }, remote) => {
+    if (names.size < NAMES_MAX) names.add(remote.name);
+    const found = await client.head(remote);
+    if (found === null) return `${remote.name} is missing in the tier`;
+    return found.sizeBytes === sizeBytes ? null : `${remote.name} has ${found.sizeBytes} bytes instead of ${sizeBytes}`;
+  });
+  if (survey.bucket !== "" || names.size === NAMES_MAX) yield { versions, notes: ["orphans were not looked for"] };
+  else {
+    let listed = 0;
+    for await (const name of client.list())
+      if (!names.has(name)) yield { versions, notes: [`no version names ${name}`] };
+      else if (++listed % 1000 === 0) yield { versions };
+  }
+  yield { versions, isDone: true };
+}
+
+/** Brings every version back to the drives. */
+export async function* recallTier(survey: Survey): AsyncGenerator<Line> {
+  const versions = yield* visit(survey, async (place, version, remote) =>
+    (await survey.tiers.work.recall(place, version, remote)) ? null : "it changed meanwhile: run the recall again",
+  );
+  yield { versions, isDone: true };
+}
+
+/** `check` returns a problem or null. Returns the number of versions. */
+async function* visit(
+  survey: Survey,
+  check: (place: KeyName, version: StoredVersion, remote: RemoteData) => Promise<string | null>,
+): AsyncGenerator<Line, number> {
+  const one = async ({ bucket, key, version: { versionId } }: Listed): Promise<string[]> => {
+    const named = (problem: string | null): string[] =>
+      problem === null ? [] : [`${bucket}/${key} (${versionId}): ${problem}`];
+    try {
+      const version = await survey.objects.store.readVersion(bucket, key, versionId);
+      const remote = version === null ? null : remoteDataOf(version);
+      return version === null || remote === null ? [] : named(await check({ bucket, key }, version, remote));
+    } catch (error) {
+      if (error instanceof OperatingError) return named(error.message);
+      throw error;
+    }
+  };
+  let versions = 0;
+  for await (const page of listVersions(survey)) {
+    const own = page.filter(({ version }) => version.storageClass === survey.tier);
+    yield { versions };
+    for (let at = 0; at < own.length; at += VERSIONS_AT_ONCE) {
+      const problems = await mapLimit(own.slice(at, at + VERSIONS_AT_ONCE), VERSIONS_AT_ONCE, one);
+      versions += problems.length;
+      yield { versions, problems: problems.flat() };
+    }
+  }
+  return versions;
+}

@@ -1,0 +1,84 @@
+/** The background jobs of tiers: the sweep of the journal, and a walk that finds what MinIO has left unfinished. */
+import { removeFreeVersion } from "../erasure/move/rewrite-version.ts";
+import type { Pools } from "../erasure/pools/pools.ts";
+import { storedVersion } from "../erasure/read/locate.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import type { Entry, Job, Pass } from "../jobs/job.ts";
+import type { JobKind } from "../jobs/runner.ts";
+import { hasPassed, type JobStatus } from "../jobs/status.ts";
+import type { ObjectContext } from "../object/context/context.ts";
+import { RESTORE_KEY, remoteIn } from "../object/context/remote-data.ts";
+import { decodeKey } from "../storage/drive/key-path.ts";
+import { SYSTEM_BUCKET } from "../storage/drive/paths.ts";
+import { JOURNAL_FOLDERS } from "./journal.ts";
+import type { TierWork } from "./tier-work.ts";
+
+const SWEEP_MS = 10 * 60_000;
+const WALK_MS = 30 * 24 * 3_600_000;
+const speed = { operationsPerSecond: 500, bytesPerSecond: 2 ** 40 };
+
+export const TIER_SWEEP: JobKind = { name: "tier-sweep", scope: "leased", pollMs: 60_000, speed };
+export const TIER_WALK: JobKind = { name: "tier-walk", scope: "leased", pollMs: 60_000, speed };
+
+export interface TierJobDeps {
+  readonly objects: ObjectContext;
+  readonly pools: Pools;
+  readonly work: TierWork;
+}
+
+/** Settles the records that their own node has not: after a crash, or while a tier was down. */
+export class SweepJob implements Job {
+  readonly concurrency = 8;
+
+  constructor(
+    readonly set: ErasureSet,
+    private readonly deps: TierJobDeps,
+  ) {}
+
+  due({ endedMs }: JobStatus): string | null {
+    const { objects, pools } = this.deps;
+    if (!objects.hasTiers || pools.allSets[0] !== this.set) return null;
+    return endedMs === null || hasPassed(SWEEP_MS, endedMs, this.set.clock.nowMs()) ? "" : null;
+  }
+
+  async *entries(): AsyncGenerator<Entry> {
+    for (const folder of JOURNAL_FOLDERS)
+      for (const path of await this.deps.pools.listDocuments(folder)) yield { key: { bucket: SYSTEM_BUCKET, path } };
+  }
+
+  async visit({ key }: Entry, pass: Pass): Promise<void> {
+    await pass.pace(1);
+    await this.deps.work.settle(key.path);
+  }
+}
+
+/** Finds MinIO's free versions and restored copies, which no listing shows and the journal does not know. */
+export class WalkJob implements Job {
+  readonly concurrency = 4;
+
+  constructor(
+    readonly set: ErasureSet,
+    private readonly deps: TierJobDeps,
+  ) {}
+
+  due({ endedMs }: JobStatus): string | null {
+    const { objects, pools } = this.deps;
+    if (!objects.hasTiers || !pools.allSets.includes(this.set)) return null;
+    return endedMs === null || hasPassed(WALK_MS, endedMs, this.set.clock.nowMs()) ? "" : null;
+  }
+
+  async visit({ key }: Entry): Promise<void> {
+    const { objects, pools, work } = this.deps;
+    if (key.bucket === SYSTEM_BUCKET) return;
+    const place = { bucket: key.bucket, key: decodeKey(key.path) };
+    const reading = (await pools.locate(key)).pools.find(({ set }) => set === this.set)?.reading;
+    for (const merged of reading?.merged.versions ?? []) {
+      if (reading === undefined) return;
+      const { metaSys, metaUsr, versionId } = storedVersion(reading, merged, { isLatest: false, versionCount: 0 });
+      if (merged.header.isFreeVersion) {
+        await work.deleteUnnamed(place, [remoteIn(metaSys)]);
+        await removeFreeVersion(pools, this.set, key, versionId);
+      } else if (metaUsr.has(RESTORE_KEY)) (await objects.tiers.noteRestore(place, versionId))();
+    }
+  }
+}

@@ -1,0 +1,70 @@
+/** TierRegistry caches the configured tiers, and makes their clients. */
+import { Emitter } from "../core/emitter.ts";
+import type { ChangeRegister } from "../erasure/pools/change-register.ts";
+import type { ObjectContext } from "../object/context/context.ts";
+import { ObjectError } from "../object/context/errors.ts";
+import type { Transport } from "../sys/net/transport.ts";
+import { TierClient } from "./tier-client.ts";
+import { type Backend, backendOf, CONFIG_PLACE, readTiers, type TierConfig, writeTiers } from "./tier-config.ts";
+
+type Configs = ReadonlyMap<string, TierConfig>;
+
+export class TierRegistry {
+  /** Emits when any node may have changed the tiers. */
+  readonly changes = new Emitter();
+  private cached: Promise<Configs> | null = null;
+
+  /** `signal` ends all requests to tiers. */
+  constructor(
+    private readonly objects: ObjectContext,
+    private readonly register: ChangeRegister,
+    private readonly transport: Transport,
+    private readonly signal: AbortSignal,
+  ) {
+    register.listen(async (paths) => {
+      if (paths !== null && !paths.includes(CONFIG_PLACE.key)) return;
+      this.cached = null;
+      objects.hasTiers ||= (await objects.store.readVersion(CONFIG_PLACE.bucket, CONFIG_PLACE.key)) !== null;
+      this.changes.emit();
+    });
+  }
+
+  /** Throws as `readTiers`. */
+  async all(): Promise<Configs> {
+    this.cached ??= readTiers(this.objects).then(({ tiers }) => tiers);
+    try {
+      return await this.cached;
+    } catch (error) {
+      this.cached = null;
+      throw error;
+    }
+  }
+
+  /** Applies `edit` to the stored tiers, and waits until every node uses the result. */
+  async change(edit: (tiers: Map<string, TierConfig>) => Promise<void>, confirm: () => void): Promise<void> {
+    const { tiers, born } = await readTiers(this.objects);
+    const changed = new Map(tiers);
+    await edit(changed);
+    this.objects.hasTiers = true;
+    await writeTiers(this.objects, { tiers: changed, born }, confirm).finally(() => {
+      this.cached = null;
+    });
+    // A node that does not know of tiers would overwrite a tiered version unread, and orphan its data.
+    await this.register.announce([CONFIG_PLACE.key], true);
+    await this.register.awaitRevocations();
+    this.changes.emit();
+  }
+
+  /** Throws TierUnavailable if there is no such tier of a supported type. */
+  async clientOf(name: string): Promise<TierClient> {
+    const config = (await this.all()).get(name);
+    const backend = config === undefined ? null : backendOf(config);
+    if (backend === null)
+      throw new ObjectError("TierUnavailable", `The tier ${name} is not configured, or not of the type s3 or minio.`);
+    return this.connect(backend);
+  }
+
+  connect(backend: Backend): TierClient {
+    return new TierClient(backend, { transport: this.transport, clock: this.objects.clock }, this.signal);
+  }
+}

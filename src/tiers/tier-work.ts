@@ -1,0 +1,212 @@
+/**
+ * The steps that change where a version's data are: transition, restore, recall, and the deletion of remote objects.
+ * Each may be repeated, run twice at once, or be cut off anywhere. All throw QuorumError, RemoteError or ObjectError.
+ */
+import { dueAfter } from "../bucket/lifecycle.ts";
+import { hasStarted } from "../bucket/lifecycle-start.ts";
+import type { ByteSink } from "../core/streams/byte-stream.ts";
+import { type Rewrite, rewriteVersion } from "../erasure/move/rewrite-version.ts";
+import type { Pools } from "../erasure/pools/pools.ts";
+import type { CommitRequest, StoredVersion } from "../erasure/store.ts";
+import type { ObjectContext } from "../object/context/context.ts";
+import {
+  type KeyName,
+  REMOTE_KEYS,
+  RESTORE_DAYS_KEY,
+  RESTORE_KEY,
+  RESTORING,
+  type RemoteData,
+  remoteDataOf,
+  remoteEntries,
+  restoredUntil,
+  restoredUntilMs,
+} from "../object/context/remote-data.ts";
+import { textOf } from "../object/context/replication-meta.ts";
+import { dueTransitions } from "../object/expire-key.ts";
+import { VersionWrite } from "../object/write-version.ts";
+import { RemoteError } from "../remote/errors.ts";
+import { type JournalRecord, readRecord, removeRecord, writeRecord } from "./journal.ts";
+import { PART_BYTES } from "./tier-client.ts";
+import type { TierRegistry } from "./tier-registry.ts";
+
+/** In a version that is being uploaded: the name of the only remote object that its transition may commit. */
+const CLAIM_KEY = "x-minio-internal-sherd-transition";
+const RESTORE_KEYS = [RESTORE_KEY, RESTORE_DAYS_KEY, "X-Amz-Restore-Request-Date"];
+/** How long a record waits for the change that it announces. It affects wasted work and orphans, never data. */
+const GRACE_MS = 24 * 3_600_000;
+const NO_SIGNAL = new AbortController().signal;
+
+export class TierWork {
+  readonly totals = { transitions: 0, transitionedBytes: 0, restores: 0, deletes: 0, failures: 0 };
+
+  constructor(
+    private readonly objects: ObjectContext,
+    private readonly pools: Pools,
+    private readonly registry: TierRegistry,
+  ) {}
+
+  /** Moves the versions of a key that the bucket's rules make due. */
+  async transitionKey(place: KeyName): Promise<void> {
+    const { objects } = this;
+    const bucket = await objects.buckets.get(place.bucket);
+    if (bucket === null || !hasStarted(bucket)) return;
+    const stored = await objects.store.readAllVersions(place.bucket, place.key);
+    for (const { version, tier } of dueTransitions(bucket, place.key, stored, objects.time.nowMs()))
+      await this.transition(
+        place,
+        stored.find(({ versionId }) => versionId === version.versionId) as StoredVersion,
+        tier,
+      );
+  }
+
+  /**
+   * Claim, record, upload, commit. The claim precedes the record, and the sweep withdraws it before it deletes. So an
+   * object that a sweep has deleted can never be committed, however slow this node is.
+   */
+  private async transition(place: KeyName, { versionId, born }: StoredVersion, tier: string): Promise<void> {
+    const { store, rng, time } = this.objects;
+    const client = await this.registry.clientOf(tier);
+    const id = rng.uuid();
+    const folder = Bun.hash.xxHash3(`${this.pools.options.deploymentId}/${place.bucket}`).toString(16);
+    const name = `${folder}/${id.slice(0, 2)}/${id.slice(2, 4)}/${id}`;
+    await client.head({ name, versionId: "" }); // a tier that is down must not cost commits and records
+    const claim = { kind: "patch", versionId, metaSys: new Map([[CLAIM_KEY, Buffer.from(name)]]) } as const;
+    const decide = (current: StoredVersion | null) => (current?.born === born ? claim : null);
+    await this.patch(place, { versionId }, decide);
+    await using reader = await store.openVersion(place.bucket, place.key, versionId);
+    if (reader === null || textOf(reader.version.metaSys, CLAIM_KEY) !== name) return;
+    const { sizeBytes } = reader.version;
+    const intent = { remote: { tier, name, versionId: "" }, isMultipart: sizeBytes > PART_BYTES };
+    const record = { kind: "upload", ...place, createdMs: time.nowMs(), ...intent } as const;
+    const path = await writeRecord(store, name, record);
+    const finish = (): Promise<void> => this.settleUpload(record).then(() => removeRecord(store, path, record));
+    try {
+      const remote = { tier, name, versionId: await client.write(name, reader, sizeBytes) };
+      const isMoved = await this.rewrite(place, versionId, null, (current, _, metaSys) => {
+        for (const [entry, value] of remoteEntries(remote)) metaSys.set(entry, value);
+        return textOf(current.metaSys, CLAIM_KEY) === name && metaSys.delete(CLAIM_KEY);
+      });
+      this.totals.transitions += Number(isMoved);
+      this.totals.transitionedBytes += isMoved ? sizeBytes : 0;
+    } catch (error) {
+      // An upload without a response may still arrive, so its record stays for the sweep.
+      if (error instanceof RemoteError && error.code === "Refused") await finish();
+      throw error;
+    }
+    await finish();
+  }
+
+  /** Does what a journal record asks for, and removes the record if nothing more can come of it. */
+  async settle(path: string): Promise<void> {
+    const { store, time } = this.objects;
+    const record = await readRecord(store, path);
+    if (record === null) return;
+    const isOld = Math.abs(time.nowMs() - record.createdMs) > GRACE_MS;
+    let isDone = isOld;
+    if (record.kind === "release") isDone = (await this.deleteUnnamed(record, record.remotes)) || isOld;
+    else if (record.kind === "restore") isDone = !(await this.settleRestore(record, record.versionId)) && isOld;
+    else if (isOld) await this.settleUpload(record);
+    if (isDone) await removeRecord(store, path, record);
+  }
+
+  private async settleUpload({
+    bucket,
+    key,
+    remote,
+    isMultipart,
+  }: Extract<JournalRecord, { kind: "upload" }>): Promise<void> {
+    const metaSys = new Map([[CLAIM_KEY, null]]);
+    await this.patch({ bucket, key }, "latest", (_, versionOf) => {
+      const claimed = versionOf.all().find((version) => textOf(version.metaSys, CLAIM_KEY) === remote.name);
+      return claimed === undefined ? null : { kind: "patch", versionId: claimed.versionId, metaSys };
+    });
+    if ((await this.deleteUnnamed({ bucket, key }, [remote])) && isMultipart)
+      await (await this.registry.clientOf(remote.tier)).abortUploads(remote.name);
+  }
+
+  /** Deletes the objects that no version of the key names or claims. Returns whether those were all. */
+  async deleteUnnamed({ bucket, key }: KeyName, remotes: readonly RemoteData[]): Promise<boolean> {
+    const versions = await this.objects.store.readAllVersions(bucket, key);
+    const named = new Set(versions.flatMap((one) => [remoteDataOf(one)?.name, textOf(one.metaSys, CLAIM_KEY)]));
+    const unnamed = remotes.filter(({ name }) => name !== "" && !named.has(name));
+    for (const remote of unnamed) {
+      await (await this.registry.clientOf(remote.tier)).remove(remote);
+      this.totals.deletes++;
+    }
+    return unnamed.length === remotes.length;
+  }
+
+  /** Makes a requested copy, or frees an expired one. Returns whether the version may still have a copy. */
+  async settleRestore(place: KeyName, versionId: string): Promise<boolean> {
+    const { store, time } = this.objects;
+    const version = await store.readVersion(place.bucket, place.key, versionId);
+    const remote = version === null ? null : remoteDataOf(version);
+    if (version === null || remote === null) return false;
+    const state = version.metaUsr.get(RESTORE_KEY);
+    const isSame = (current: StoredVersion): boolean =>
+      remoteDataOf(current)?.name === remote.name && current.metaUsr.get(RESTORE_KEY) === state;
+    if (state === RESTORING) {
+      const until = restoredUntil(dueAfter(time.nowMs(), Number(version.metaUsr.get(RESTORE_DAYS_KEY)) || 1));
+      const isRestored = await this.rewrite(
+        place,
+        versionId,
+        await this.sourceOf(version, remote),
+        (current, metaUsr) => {
+          metaUsr.set(RESTORE_KEY, until);
+          return isSame(current);
+        },
+      );
+      this.totals.restores += Number(isRestored);
+      return true;
+    }
+    const untilMs = restoredUntilMs(version);
+    if (untilMs === null || untilMs > time.nowMs()) return untilMs !== null;
+    // The copy may be the last one.
+    if ((await (await this.registry.clientOf(remote.tier)).head(remote))?.sizeBytes !== version.sizeBytes) return true;
+    return !(await this.rewrite(place, versionId, null, (current, metaUsr) => {
+      for (const name of RESTORE_KEYS) metaUsr.delete(name);
+      return isSame(current);
+    }));
+  }
+
+  /** Brings a version back to the drives for good, and deletes its remote object. */
+  async recall(place: KeyName, version: StoredVersion, remote: RemoteData): Promise<boolean> {
+    const { store, time } = this.objects;
+    const record = { kind: "release", ...place, createdMs: time.nowMs(), remotes: [remote] } as const;
+    const path = await writeRecord(store, this.objects.rng.uuid(), record);
+    const source = await this.sourceOf(version, remote);
+    const isBack = await this.rewrite(place, version.versionId, source, (current, metaUsr, metaSys) => {
+      for (const name of RESTORE_KEYS) metaUsr.delete(name);
+      for (const name of REMOTE_KEYS) metaSys.delete(name);
+      return remoteDataOf(current)?.name === remote.name;
+    });
+    await this.settle(path);
+    return isBack;
+  }
+
+  private async patch(place: KeyName, reads: CommitRequest["reads"], decide: CommitRequest["decide"]): Promise<void> {
+    const bucket = await this.objects.buckets.get(place.bucket);
+    if (bucket === null) return;
+    const target = {
+      ...place,
+      by: { accessKey: null, signal: NO_SIGNAL },
+      origin: "server",
+      cause: "lifecycle",
+    } as const;
+    await new VersionWrite(this.objects, bucket, target).commit(reads, decide);
+  }
+
+  private async sourceOf({ sizeBytes }: StoredVersion, remote: RemoteData): Promise<Rewrite["data"]> {
+    const client = await this.registry.clientOf(remote.tier);
+    return { stream: (sink: ByteSink, offset, length) => client.read(remote, sizeBytes, sink, [offset, length]) };
+  }
+
+  private rewrite(
+    { bucket, key }: KeyName,
+    versionId: string,
+    data: Rewrite["data"],
+    edit: Rewrite["edit"],
+  ): Promise<boolean> {
+    return rewriteVersion(this.pools, { bucket, key, versionId, data, edit });
+  }
+}

@@ -1,0 +1,116 @@
+/** Tiers connects the parts of remote tiers on one node, and serves the object layer (ADR 0096). */
+import { messageOf } from "../core/message-of.ts";
+import type { ByteSink } from "../core/streams/byte-stream.ts";
+import type { ChangeRegister } from "../erasure/pools/change-register.ts";
+import type { Pools } from "../erasure/pools/pools.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import type { Job } from "../jobs/job.ts";
+import { LogLimiter } from "../jobs/log-limiter.ts";
+import type { JobKind } from "../jobs/runner.ts";
+import type { ObjectContext } from "../object/context/context.ts";
+import { ObjectError } from "../object/context/errors.ts";
+import type { KeyName, RemoteData, TierAccess } from "../object/context/remote-data.ts";
+import type { TierFacts } from "../observe/lifecycle-families.ts";
+import type { Log } from "../observe/log.ts";
+import { RemoteError } from "../remote/errors.ts";
+import type { Transport } from "../sys/net/transport.ts";
+import { writeRecord } from "./journal.ts";
+import { SweepJob, TIER_SWEEP, TIER_WALK, WalkJob } from "./tier-jobs.ts";
+import { TierRegistry } from "./tier-registry.ts";
+import { TierWork } from "./tier-work.ts";
+import { WorkQueue } from "./work-queue.ts";
+
+export interface TiersDeps {
+  readonly objects: ObjectContext;
+  readonly pools: Pools;
+  readonly register: ChangeRegister;
+  readonly transport: Transport;
+  readonly log: Log;
+  /** Starts and stops the background work. */
+  readonly jobs: {
+    add(kind: JobKind, jobOf: (of: { readonly set: ErasureSet }) => Job): { wake(how: "forced"): void };
+    addWorker(worker: { start(): void; stop(): Promise<void> }): void;
+  };
+}
+
+export class Tiers implements TierAccess {
+  readonly registry: TierRegistry;
+  readonly work: TierWork;
+  private readonly objects: ObjectContext;
+  /** Separate, so that a backlog of uploads delays no restore or delete. */
+  private readonly transitions: WorkQueue;
+  private readonly records: WorkQueue;
+
+  constructor({ objects, pools, register, transport, log, jobs }: TiersDeps) {
+    const { clock } = objects;
+    const stopping = new AbortController();
+    const limiter = new LogLimiter(clock);
+    this.objects = objects;
+    this.registry = new TierRegistry(objects, register, transport, stopping.signal);
+    const work = new TierWork(objects, pools, this.registry);
+    this.work = work;
+    const failed = (error: unknown): void => {
+      work.totals.failures++;
+      if (limiter.shouldLog("")) log.warn("tier operation failed", { message: messageOf(error) });
+    };
+    this.transitions = new WorkQueue({ name: "transition", clock, log }, failed);
+    this.records = new WorkQueue({ name: "tier journal", clock, log }, failed);
+    const sweep = jobs.add(TIER_SWEEP, ({ set }) => new SweepJob(set, { objects, pools, work }));
+    const walk = jobs.add(TIER_WALK, ({ set }) => new WalkJob(set, { objects, pools, work }));
+    // New keys may let work succeed that is backing off.
+    this.registry.changes.listen(() => {
+      for (const runner of [sweep, walk]) runner.wake("forced");
+    });
+    jobs.addWorker(this.transitions.worker);
+    jobs.addWorker(this.records.worker);
+    jobs.addWorker({
+      start: () => undefined,
+      stop: () => Promise.resolve(stopping.abort(new Error("the server stops"))),
+    });
+    objects.tiers = this;
+  }
+
+  async names(): Promise<ReadonlySet<string>> {
+    return new Set(this.objects.hasTiers ? (await this.registry.all()).keys() : []);
+  }
+
+  async stream(remote: RemoteData, sizeBytes: number, sink: ByteSink, range: readonly [number, number]): Promise<void> {
+    try {
+      await (await this.registry.clientOf(remote.tier)).read(remote, sizeBytes, sink, range);
+    } catch (cause) {
+      if (!(cause instanceof RemoteError)) throw cause;
+      this.work.totals.failures++;
+      // Never a 404: a client would take the object for deleted.
+      throw new ObjectError(
+        "TierUnavailable",
+        `The tier ${remote.tier} cannot be read: ${cause.message}`,
+        {},
+        { cause },
+      );
+    }
+  }
+
+  async release({ bucket, key }: KeyName, remotes: readonly RemoteData[]): Promise<() => void> {
+    const { store, rng, time } = this.objects;
+    return this.settler(
+      await writeRecord(store, rng.uuid(), { kind: "release", bucket, key, remotes, createdMs: time.nowMs() }),
+    );
+  }
+
+  async noteRestore({ bucket, key }: KeyName, versionId: string): Promise<() => void> {
+    const record = { kind: "restore", bucket, key, versionId, createdMs: this.objects.time.nowMs() } as const;
+    return this.settler(await writeRecord(this.objects.store, `${bucket}/${key}/${versionId}`, record));
+  }
+
+  queueTransitions({ bucket, key }: KeyName): void {
+    this.transitions.add(`${bucket}/${key}`, () => this.work.transitionKey({ bucket, key }));
+  }
+
+  facts(): TierFacts {
+    return { ...this.work.totals, queued: this.transitions.length };
+  }
+
+  private settler(path: string): () => void {
+    return () => this.records.add(path, () => this.work.settle(path));
+  }
+}

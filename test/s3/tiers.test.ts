@@ -1,0 +1,165 @@
+/** Tiers, with a second server as the tier: what MinIO has moved there, and the way there and back. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { mkdtempSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { PROGRAM } from "../cluster/program.ts";
+import { fixturePath } from "../fixtures.ts";
+import { AdminClient } from "./admin-client.ts";
+import {
+  beginUpload,
+  completeDocument,
+  enableVersioning,
+  KEYS,
+  md5,
+  type S3Server,
+  startServer,
+  texts,
+} from "./server.ts";
+
+const ENVIRONMENT = {
+  MINIO_CI_CD: "1",
+  MINIO_KMS_SECRET_KEY: "tiered-key:YSB0ZXN0IGtleSBmb3IgdGhlIHRpZXJlZCBkcml2ZXM=",
+};
+let s3: S3Server;
+let tier: S3Server;
+let admin: AdminClient;
+
+function unpacked(name: string): string {
+  const cwd = mkdtempSync(join(tmpdir(), "sherd-tiers-"));
+  Bun.spawnSync(["tar", "-xzf", fixturePath(`tiered/${name}.tar.gz`), "--no-same-owner"], { cwd });
+  return cwd;
+}
+
+beforeAll(async () => {
+  [s3, tier] = await Promise.all([
+    startServer(ENVIRONMENT, unpacked("tiered")),
+    startServer({ MINIO_CI_CD: "1" }, unpacked("tier"), "./d1"),
+  ]);
+  admin = new AdminClient(s3);
+});
+afterAll(() => Promise.all([s3.stop(), tier.stop()]));
+
+async function addTier(Name: string, Bucket: string, Prefix: string, query = ""): Promise<string | number> {
+  const MinIO = {
+    Endpoint: `http://${tier.host}:${tier.port}`,
+    AccessKey: KEYS.user,
+    SecretKey: KEYS.secret,
+    Bucket,
+    Prefix,
+  };
+  const { status, json } = await admin.call("PUT", "tier", {
+    query,
+    sealed: { Version: "v1", Type: "minio", Name, MinIO },
+  });
+  return json?.Code ?? status;
+}
+async function until(isDone: () => Promise<boolean>): Promise<void> {
+  while (!(await isDone())) await Bun.sleep(25);
+}
+const remoteKeys = async (bucket: string, prefix: string): Promise<string[]> =>
+  texts((await tier.call("GET", `/${bucket}`, { query: `prefix=${prefix}&versions` })).text, "Key");
+const digestOf = async (path: string, headers = {}): Promise<string> =>
+  md5((await s3.call("GET", path, { headers })).body).toString("hex");
+async function sherd(verb: string, name: string): Promise<string> {
+  const env = { ...process.env, SHERD_ROOT_USER: KEYS.user, SHERD_ROOT_PASSWORD: KEYS.secret };
+  const words = [...PROGRAM, "tier", verb, `http://${s3.host}:${s3.port}`, name];
+  return await new Response(Bun.spawn(words, { env, stderr: "inherit" }).stdout).text();
+}
+
+test("MinIO's tiers are taken over, and one that is down makes only its data unavailable", async () => {
+  const { json, text } = await admin.call("GET", "tier");
+  expect(json.map((one: { Name: string; Type: string }) => `${one.Name} ${one.Type}`).sort()).toEqual([
+    "COLD s3",
+    "WARM minio",
+  ]);
+  expect(text).not.toContain("tier-secret-key");
+  expect((await s3.call("GET", "/moved/large.bin")).status).toBe(503);
+  expect((await s3.call("GET", "/moved/restored.bin")).status).toBe(200);
+  expect((await s3.call("HEAD", "/moved/large.bin")).headers.get("x-amz-storage-class")).toBe("WARM");
+  expect((await admin.call("DELETE", "tier/WARM", { query: "force=true" })).status).toBe(409);
+});
+
+test("what MinIO has moved is read, and deleted in the tier after it is deleted here", async () => {
+  // The recorded tiers name a fixed port, so they are added again.
+  for (const [bucket, name, prefix] of [
+    ["moved", "WARM", "site-a/"],
+    ["history", "COLD", ""],
+  ] as const) {
+    await s3.call("DELETE", `/${bucket}`, { query: "lifecycle" });
+    await admin.call("DELETE", `tier/${name}`, { query: "force=true" });
+    expect(await addTier(name, name.toLowerCase(), prefix)).toBe("XMinioAdminTierBackendInUse");
+    expect(await addTier(name, name.toLowerCase(), prefix, "force=true")).toBe(204);
+  }
+  for (const path of [
+    "moved/small.bin",
+    "moved/large.bin",
+    "moved/empty.bin",
+    "moved/sealed.bin",
+    "moved/packed.log",
+    "history/current.bin",
+  ])
+    expect(`"${await digestOf(`/${path}`)}"`).toBe((await s3.call("HEAD", `/${path}`)).headers.get("etag") ?? "");
+  const [warm, cold] = [
+    (await remoteKeys("warm", "")).filter((key) => !key.includes("8969e2cf")),
+    await remoteKeys("cold", ""),
+  ];
+  await s3.call("DELETE", "/moved/small.bin");
+  await s3.call("PUT", "/moved/large.bin", { body: "new" });
+  await s3.call("DELETE", "/history/three.bin", { headers: { "x-minio-force-delete": "true" } });
+  await s3.call("DELETE", "/history/current.bin"); // only a marker: the data must stay
+  // The free version's object, 8969e2cf, goes too.
+  await until(async () => (await remoteKeys("warm", "")).length === warm.length - 2);
+  await until(async () => (await remoteKeys("cold", "")).length === cold.length - 2);
+  expect(await sherd("verify", "COLD")).toBe("COLD: 2 of 2 versions are intact\n");
+});
+
+test("versions go to a tier, are restored, and are recalled", async () => {
+  expect(await addTier("NEW", "absent", "")).toBe("XMinioAdminTierInsufficientPermissions");
+  expect(await addTier("NEW", "cold", "new")).toBe(204);
+  await s3.call("PUT", "/own");
+  await enableVersioning(s3, "own");
+  const data = crypto.getRandomValues(new Uint8Array(5 * 1024 * 1024));
+  const id = await beginUpload(s3, "/own/parts", { "x-amz-server-side-encryption": "AES256" });
+  const parts = [];
+  for (const [at, body] of [data, data.subarray(0, 99)].entries()) {
+    const { headers } = await s3.call("PUT", "/own/parts", { query: `partNumber=${at + 1}&uploadId=${id}`, body });
+    parts.push({ number: at + 1, etag: headers.get("etag") ?? "" });
+  }
+  await s3.call("POST", "/own/parts", { query: `uploadId=${id}`, body: completeDocument(parts) });
+  await s3.call("PUT", "/own/empty");
+  const listing = async (): Promise<string> => (await s3.call("GET", "/own", { query: "versions" })).text;
+  const rule =
+    "<Rule><Status>Enabled</Status><Transition><Days>0</Days><StorageClass>NEW</StorageClass></Transition></Rule>";
+  await s3.call("PUT", "/own/small", { body: "small" });
+  const [before, whole] = [await listing(), await digestOf("/own/parts")];
+  await s3.call("PUT", "/own", {
+    query: "lifecycle",
+    body: `<LifecycleConfiguration>${rule}</LifecycleConfiguration>`,
+  });
+  await until(async () => (await listing()) === before.replaceAll("STANDARD", "NEW"));
+  const shards = new Bun.Glob("d*/own/**/part.*");
+  await until(
+    async () => (await Array.fromAsync(shards.scan(s3.root)).catch(() => ["a directory vanished"])).length === 0,
+  );
+  await s3.restart();
+  expect(await digestOf("/own/parts")).toBe(whole);
+  const across = Buffer.concat([data.subarray(-10), data.subarray(0, 10)]);
+  expect(await digestOf("/own/parts", { range: `bytes=${data.length - 10}-${data.length + 9}` })).toBe(
+    md5(across).toString("hex"),
+  );
+
+  const restore = { query: "restore", body: "<RestoreRequest><Days>2</Days></RestoreRequest>" };
+  expect((await s3.call("POST", "/own/small", restore)).status).toBe(202);
+  await until(async () => /expiry-date/.test((await s3.call("HEAD", "/own/small")).headers.get("x-amz-restore") ?? ""));
+  expect([(await s3.call("POST", "/own/small", restore)).status, (await s3.call("GET", "/own/small")).text]).toEqual([
+    200,
+    "small",
+  ]);
+
+  await s3.call("DELETE", "/own", { query: "lifecycle" });
+  expect(await sherd("recall", "NEW")).toBe("NEW: 3 of 3 versions recalled\n");
+  expect([await remoteKeys("cold", "new"), await listing()]).toEqual([[], before]);
+  expect([await digestOf("/own/parts"), (await s3.call("GET", "/own/small")).text]).toEqual([whole, "small"]);
+  expect((await admin.call("DELETE", "tier/NEW")).status).toBe(204);
+});

@@ -1,0 +1,84 @@
+/** Transitions on four simulated nodes with two pools, cut off or overtaken at the upload. The tier is a map. */
+import { expect, test } from "bun:test";
+import { loadCodec } from "../../../src/codec/native.ts";
+import type { ByteSink } from "../../../src/core/streams/byte-stream.ts";
+import { putLifecycle } from "../../../src/object/buckets.ts";
+import { CommitHooks } from "../../../src/object/context/commit-hooks.ts";
+import type { ObjectContext } from "../../../src/object/context/context.ts";
+import { remoteDataOf } from "../../../src/object/context/remote-data.ts";
+import { JOURNAL_FOLDERS } from "../../../src/tiers/journal.ts";
+import type { TierRegistry } from "../../../src/tiers/tier-registry.ts";
+import { TierWork } from "../../../src/tiers/tier-work.ts";
+import { seededRng } from "../seeded.ts";
+import { putBytes } from "../simulated-store.ts";
+import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
+
+const codec = loadCodec({ isa: -1 });
+const SHAPE = { nodes: 4, drivesEach: 2, pools: 2, parity: 2, inlineBytesMax: 64, hasCare: false };
+const PLACE = { bucket: "bucket", key: "key" };
+const RULES = Buffer.from(
+  "<LifecycleConfiguration><Rule><Status>Enabled</Status><Transition><StorageClass>COLD</StorageClass></Transition></Rule></LifecycleConfiguration>",
+);
+
+test.each(["nothing", "a crash", "a sweep", "an overwrite"])(
+  "%s after the upload leaves no orphan and no loss",
+  async (event) => {
+    const cluster = await SimulatedCluster.start(codec, 1, SHAPE);
+    const run = <T>(work: Promise<T>): Promise<T> => cluster.time.finish(work, 600_000);
+    const tier = new Set<string>();
+    const [uploaded, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const client = {
+      head: () => Promise.resolve(null),
+      remove: ({ name }: { name: string }) => Promise.resolve(tier.delete(name)),
+      async write(
+        name: string,
+        source: { stream(sink: ByteSink, at: number, length: number): Promise<void> },
+        size: number,
+      ) {
+        await source.stream({ write: () => Promise.resolve() }, 0, size);
+        tier.add(name);
+        uploaded.resolve();
+        await resumed.promise;
+        return "";
+      },
+    };
+    const workOn = (node: number, aheadMs: number) => {
+      const { store, catalog, clock } = cluster.node(node).process as NodeProcess;
+      const time = { nowMs: () => clock.nowMs() + aheadMs };
+      const objects = {
+        store: store.pools,
+        buckets: catalog,
+        clock,
+        time,
+        rng: seededRng(node),
+        hooks: new CommitHooks(),
+      } as unknown as ObjectContext;
+      const registry = { clientOf: () => Promise.resolve(client) } as unknown as TierRegistry;
+      return { objects, work: new TierWork(objects, store.pools, registry) };
+    };
+    const [mover, sweeper] = [workOn(1, 0), workOn(2, 2 * 86_400_000)];
+    const { pools } = cluster.store(2);
+    const sweep = async (): Promise<void> => {
+      for (const folder of JOURNAL_FOLDERS)
+        for (const path of await pools.listDocuments(folder)) await sweeper.work.settle(path);
+    };
+    await run(putLifecycle(mover.objects, "bucket", () => RULES));
+    await run(putBytes(pools, "key", Buffer.alloc(5000, 1)));
+    if (event === "nothing") cluster.node(4).kill();
+    const transition = mover.work.transitionKey(PLACE);
+    await run(Promise.race([uploaded.promise, transition]));
+    if (event === "a sweep") await run(sweep());
+    if (event === "an overwrite") await run(putBytes(pools, "key", Buffer.alloc(5000, 2)));
+    if (event === "a crash") cluster.node(1).kill();
+    else {
+      resumed.resolve();
+      await run(transition);
+    }
+    await run(sweep());
+
+    const version = await run(pools.readVersion("bucket", "key"));
+    const remote = version === null ? null : remoteDataOf(version);
+    expect([version?.sizeBytes, remote !== null]).toEqual([5000, event === "nothing"]);
+    expect([...tier]).toEqual(remote === null ? [] : [remote.name]);
+  },
+);
