@@ -83,6 +83,8 @@ describe("admin operations", () => {
     readonly query?: string;
     readonly sealed?: unknown;
     readonly body?: string | Uint8Array;
+    /** The request is authorized, but this server has no sites or tiers, so it fails afterwards. */
+    readonly isInvalid?: true;
   }
   const OPENID = "config_url=http://127.0.0.1:1/x client_id=a";
   const IMPORTED = zipOf([{ name: "iam-assets/users.json", content: `{"imported":{"secretKey":"${SECRET}"}}` }]);
@@ -119,11 +121,20 @@ describe("admin operations", () => {
       },
     },
     "PUT import-bucket-metadata": { body: zipOf([{ name: "imported/quota.json", content: '{"quota":1}' }]) },
+    "POST lifecycle/preview": { query: "bucket=source", body: "<a/>", isInvalid: true },
+    "PUT site-replication/edit": { sealed: {}, isInvalid: true },
+    "PUT site-replication/remove": { body: "{}", isInvalid: true },
+    "PUT site-replication/resync/op": { query: "operation=start", body: "{}", isInvalid: true },
+    "PUT tier": { sealed: {}, isInvalid: true },
+    "POST tier/*": { path: "tier/COLD", sealed: { access: "a", secret: "s" }, isInvalid: true },
   });
+  const ROOT_ONLY = ["PUT site-replication/add", "POST site-replication/sherd/*"];
   const WITHOUT_BODY = `POST service, POST background-heal/status, PUT restore-config-history-kv,
     DELETE clear-config-history-kv, DELETE idp-config/*/*, DELETE remove-user, PUT set-user-status, PUT set-group-status,
     DELETE remove-canned-policy, PUT set-user-or-group-policy, DELETE delete-service-account, POST revoke-tokens/*,
-    DELETE remove-remote-target, POST kms/status, POST kms/key/create, POST key/create`.split(/,\s+/);
+    DELETE remove-remote-target, POST kms/status, POST kms/key/create, POST key/create,
+    POST pools/bandwidth, POST lifecycle/start, POST replication/diff, POST replication/retry, DELETE tier/*,
+    POST tier/*/verify, POST tier/*/recall`.split(/,\s+/);
 
   async function holdAll(keys: Keys): Promise<Map<string, HeldRequest>> {
     const held = new Map<string, HeldRequest>();
@@ -155,9 +166,9 @@ describe("admin operations", () => {
     for (const [{ method, path }, api] of rows) {
       const name = `${method} ${path.join("/")}`;
       if (method === "GET" || name in samples()) continue;
-      const target = `/minio/${api}/${path.join("/").replaceAll("*", "x")}`;
+      const target = `/minio/${api}/${path.join("/").replace("sherd/*", "sherd/report").replaceAll("*", "x")}`;
       const request = await hold(s3, requestOf(s3, method, target, { keys, body: "{}" }));
-      const isRefused = [405, 501].includes(await request.finish());
+      const isRefused = (ROOT_ONLY.includes(name) ? [403] : [405, 501]).includes(await request.finish());
       if (request.isHeld || !(isRefused || WITHOUT_BODY.includes(name))) uncovered.push(name);
     }
     expect(uncovered).toEqual([]);
@@ -175,7 +186,10 @@ describe("admin operations", () => {
   test("all succeed if only somebody else is revoked", async () => {
     const held = await holdAll(await newCaller());
     await setPolicy((await newCaller()).user, "");
-    const isDone = (name: string, status: number): boolean => (name.includes("/ldap/") ? status === 501 : status < 300);
+    const isDone = (name: string, status: number): boolean => {
+      if (samples()[name]?.isInvalid === true) return status !== 403 && status < 500;
+      return name.includes("/ldap/") ? status === 501 : status < 300;
+    };
     expect(await unexpected(held, isDone)).toEqual([]);
   });
 
@@ -252,6 +266,7 @@ describe("S3 operations", () => {
     PutObject: "content",
     UploadPart: "content",
   });
+  const WITHOUT_BODY = ["CreateMultipartUpload", "ResetBucketReplicationStart"];
   const KEY_OF: Readonly<Record<string, string>> = { AppendObject: "log" };
   const HEADERS: Readonly<Record<string, string>> = { "x-amz-meta-snowball-auto-extract": "true" };
 
@@ -280,7 +295,7 @@ describe("S3 operations", () => {
     const values: Readonly<Record<string, string>> = { partNumber: "2", uploadId };
     const held = new Map<string, HeldRequest>();
     for (const { name, method, target, query: names, header, hasSource, isForm } of OPERATIONS) {
-      if ((method !== "PUT" && method !== "POST") || hasSource || name === "CreateMultipartUpload") continue;
+      if ((method !== "PUT" && method !== "POST") || hasSource || WITHOUT_BODY.includes(name)) continue;
       const body = bodies[name] ?? "<a/>";
       const path =
         name === "CreateBucket"

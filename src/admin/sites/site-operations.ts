@@ -32,9 +32,13 @@ export function peerInfo({ endpoint, name, id, bytesPerSecond }: Site): object {
 
 export async function addSiteReplication(call: AdminCall): Promise<AdminReply> {
   // The other sites get everything, including root's access keys.
-  if (!isUnrestricted(call.principal)) throw new AdminError("AccessDenied", "Only root can add sites.");
+  const demandRoot = (): void => {
+    if (!isUnrestricted(call.principal)) throw new AdminError("AccessDenied", "Only root can add sites.");
+  };
+  demandRoot();
   refuseLifecycle(call, "replicateILMExpiry");
   const addresses = parsed(Addresses, await call.opened()).map((site) => ({ ...site, endpoint: site.endpoints }));
+  demandRoot(); // the key may have been restricted while the body was held back
   const failures = await addSites(call.context.sites, addresses);
   if (failures.length > 0)
     throw refused(`Not all sites have joined. Run the same command again. ${failures.join("; ")}`);
