@@ -30,7 +30,7 @@ elif [ -n "${SHORT:-}" ]; then
   lane partition freeze
 else
   lane latency
-  lane kill drain &
+  lane kill drain replication &
   lane outage partition odd-requests &
   lane freeze &
   lane known-losses

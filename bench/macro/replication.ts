@@ -52,7 +52,9 @@ class Pair implements AsyncDisposable {
 
   static async start(program: string): Promise<Pair> {
     const start = () => startServer(program, values.where, CREDENTIALS);
-    const pair = new Pair(await start(), await start());
+    await using unready = new AsyncDisposableStack();
+    const owned = async () => unready.adopt(await start(), (server) => server.stop());
+    const pair = new Pair(await owned(), await owned());
     const [from, to] = [pair.source, pair.target].map(({ endpoint }) => ({
       url: endpoint,
       accessKey: CREDENTIALS.user,
@@ -65,6 +67,7 @@ class Pair implements AsyncDisposable {
     ] as const)
       await makeVersionedBucket(site, bucket);
     await replicateBucket(from, to, "sent");
+    unready.move();
     return pair;
   }
 
