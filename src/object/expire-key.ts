@@ -15,13 +15,14 @@ import {
 } from "../bucket/lifecycle-plan.ts";
 import { hasStarted } from "../bucket/lifecycle-start.ts";
 import { isProtected } from "../bucket/object-lock.ts";
+import { matchRules } from "../bucket/replication-rules.ts";
 import { modeOf } from "../bucket/versioning.ts";
 import type { Cancellation } from "../core/cancellation.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { StoredVersion, VersionChange } from "../erasure/store.ts";
 import type { ObjectContext } from "./context/context.ts";
 import { remoteDataOf } from "./context/remote-data.ts";
-import { replicationStatusOf } from "./context/replication-meta.ts";
+import { replicationStatusOf, STATUS_KEY, statusesOf } from "./context/replication-meta.ts";
 import { actualSize, modTimeMs, TAGGING_KEY } from "./context/version-info.ts";
 import { NULL_VERSION } from "./put-object.ts";
 import { VersionWrite } from "./write-version.ts";
@@ -111,12 +112,12 @@ export async function previewKey(
 /** The versions of a key that the bucket's rules make due for a tier at `nowMs`. */
 export function dueTransitions(bucket: Bucket, key: string, stored: readonly StoredVersion[], nowMs: number): Move[] {
   if (bucket.lifecycle.every(({ transitions }) => transitions.length === 0)) return [];
-  const versions = stored.filter(({ isPurged }) => !isPurged).map((version) => planned(version, nowMs));
+  const versions = stored.filter(({ isPurged }) => !isPurged).map((version) => planned(bucket, key, version, nowMs));
   return planMoves(bucket.lifecycle, key, versions, nowMs);
 }
 
 function planOf(bucket: Bucket, key: string, stored: readonly StoredVersion[], nowMs: number): KeyPlan {
-  const versions = stored.filter(({ isPurged }) => !isPurged).map((version) => planned(version, nowMs));
+  const versions = stored.filter(({ isPurged }) => !isPurged).map((version) => planned(bucket, key, version, nowMs));
   const plan = planKey(bucket.lifecycle, key, versions, nowMs);
   const last = plan.steps.at(-1);
   // Without versioning, the delete marker would replace the null version, which may be an older one.
@@ -127,8 +128,17 @@ function planOf(bucket: Bucket, key: string, stored: readonly StoredVersion[], n
   return replacesHeld ? { steps: plan.steps.slice(0, -1), held: [...plan.held, last] } : plan;
 }
 
-function planned(version: StoredVersion, nowMs: number): PlannedVersion {
-  const replication = replicationStatusOf(version.metaSys);
+/** A version that is older than a replication rule has no mark until the backfill reaches it. */
+function awaitsReplication(bucket: Bucket, key: string, { metaSys, metaUsr, isDeleteMarker }: StoredVersion): boolean {
+  const status = replicationStatusOf(metaSys);
+  if (status === "PENDING" || status === "FAILED") return true;
+  if (status === "REPLICA" || isDeleteMarker || bucket.replication.length === 0) return false;
+  const marked = statusesOf(metaSys, STATUS_KEY);
+  const rules = matchRules(bucket.replication, key, metaUsr.get(TAGGING_KEY) ?? "");
+  return rules.some(({ arn, existingObjects }) => existingObjects && !marked.has(arn));
+}
+
+function planned(bucket: Bucket, key: string, version: StoredVersion, nowMs: number): PlannedVersion {
   return {
     versionId: version.versionId,
     modTimeMs: modTimeMs(version),
@@ -136,7 +146,7 @@ function planned(version: StoredVersion, nowMs: number): PlannedVersion {
     sizeBytes: actualSize(version),
     storageClass: remoteDataOf(version)?.tier ?? "STANDARD",
     tagging: version.metaUsr.get(TAGGING_KEY) ?? "",
-    isHeld: replication === "PENDING" || replication === "FAILED" || isProtected(version.metaUsr, nowMs, false),
+    isHeld: awaitsReplication(bucket, key, version) || isProtected(version.metaUsr, nowMs, false),
   };
 }
 

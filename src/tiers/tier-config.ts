@@ -53,15 +53,23 @@ export async function readTiers(ctx: ObjectContext): Promise<StoredTiers> {
     return Promise.resolve();
   };
   await reader.stream({ write }, 0, sizeBytes);
+  return { tiers: await decodeTiers(ctx.transforms, Buffer.concat(pieces), metaSys), born };
+}
+
+/** Decodes the stored bytes of the document. Throws FormatError, or ObjectError if the KMS fails. */
+export async function decodeTiers(
+  keys: Pick<ObjectContext["transforms"], "kms" | "codec">,
+  stored: Uint8Array,
+  metaSys: ReadonlyMap<string, Uint8Array>,
+): Promise<Map<string, TierConfig>> {
   // Not read as an object's content: MinIO records the encrypted size as the plain one here.
-  const key =
-    encryptionKind(metaSys) === null ? null : await openObjectKey(ctx.transforms, CONFIG_PLACE, metaSys, null);
-  const plain = key === null ? Buffer.concat(pieces) : openStream(ctx.codec, key, Buffer.concat(pieces));
+  const key = encryptionKind(metaSys) === null ? null : await openObjectKey(keys, CONFIG_PLACE, metaSys, null);
+  const plain = key === null ? stored : openStream(keys.codec, key, stored);
   key?.fill(0);
   if (plain === null) throw new FormatError(`${CONFIG_PLACE.key} cannot be decrypted`);
   try {
     const value: unknown = new Unpackr({ useRecords: false }).unpack(plain.subarray(HEADER.length));
-    return { tiers: new Map(Object.entries(CONFIG.parse(value).Tiers ?? {})), born };
+    return new Map(Object.entries(CONFIG.parse(value).Tiers ?? {}));
   } catch {
     throw new FormatError(`${CONFIG_PLACE.key} cannot be decoded`); // the parser's message could quote a secret
   }

@@ -19,6 +19,7 @@ import { IGNORED_DOCUMENTS, ignoredBucketSettings, ignoredConfiguration } from "
 import { advisePools, adviseRebalance } from "./pool-advice.ts";
 import { adviseIdentities } from "./takeover-identities.ts";
 import { type Sample, sampleOf } from "./takeover-sample.ts";
+import { tierObstacles } from "./takeover-tiers.ts";
 
 export interface Takeover {
   readonly codec: Codec;
@@ -55,6 +56,7 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
   const obstacles: string[] = [];
   const { files, sets, seal, rootUser, poolArguments } = takeover;
   const config = await configurationOf(takeover, obstacles);
+  obstacles.push(...(await tierObstacles(takeover)));
   for (const [path, words] of IGNORED_DOCUMENTS)
     if (sets.flat().some((drive) => files.names(`${drive}/.minio.sys/${path}`).includes("xl.meta"))) config.push(words);
   if (config.length > 0) notes.push(`stored but not applied by sherd: ${config.join(", ")}`);
@@ -109,8 +111,7 @@ async function adviseObjects(
       obstacles.push(`objects are encrypted with the master key ${keyId} (${example}): ${error.message}`);
     }
   }
-  if (moved !== null)
-    notes.push(`objects were moved to a tier (such as ${moved}): they can be read only if its type is s3 or minio`);
+  if (moved !== null) notes.push(`objects were moved to a tier (such as ${moved}): check it with sherd tier verify`);
   if (unreadable !== null)
     obstacles.push(`some objects are in a form that this release cannot read, or are damaged (such as ${unreadable})`);
   if (releaseMs !== null) {

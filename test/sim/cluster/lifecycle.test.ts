@@ -173,3 +173,17 @@ test.each([1, 2, 3])("what a client has written or untagged meanwhile stays, see
     if (isSaved !== null) expect((await world.run(store.readVersion("logs", key))) !== null).toBe(isSaved);
   }
 });
+
+test("a version that the backfill of a replication rule has not reached stays", async () => {
+  const world = await World.start(3, true);
+  for (const key of ["copied/a", "other"]) await world.run(world.put(1, key, world.cluster.rng.uuid()));
+  const existing = "<ExistingObjectReplication><Status>Enabled</Status></ExistingObjectReplication>";
+  const rule = `<Status>Enabled</Status><Prefix>copied/</Prefix>${existing}<Destination><Bucket>arn</Bucket></Destination>`;
+  const replication = Buffer.from(`<ReplicationConfiguration><Rule>${rule}</Rule></ReplicationConfiguration>`);
+  await world.run(world.on(1).buckets.setDocument({ name: "logs" }, "replication", replication));
+  await world.run(putLifecycle(world.on(1), "logs", () => documentOf("<Expiration><Days>1</Days></Expiration>")));
+  world.aheadMs = 3 * DAY_MS;
+  for (const key of ["copied/a", "other"])
+    await world.run(expireKey(world.on(1), { bucket: "logs", key, signal }, NO_SINK));
+  expect(await world.contents()).toEqual(["copied/a d", "other md"]);
+});
