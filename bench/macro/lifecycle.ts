@@ -8,6 +8,7 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { forEachLimit } from "../../src/core/map-limit.ts";
 import { S3Client } from "../../test/cluster/s3-client.ts";
+import { callAt } from "../../test/s3/server.ts";
 import { writeIndexes } from "./indexed-drives.ts";
 import { type StartedServer, serve, usageOf } from "./server-process.ts";
 
@@ -31,18 +32,20 @@ for (const drive of drives) mkdirSync(drive);
 let server: StartedServer = await serve(values.start, drives, CREDENTIALS);
 
 async function send(method: string, path: string, query = "", body: string | Uint8Array = ""): Promise<string> {
-  const client = new S3Client(server.endpoint, CREDENTIALS.user, CREDENTIALS.password);
-  const response = await client.call(method, path, { query, body });
-  if (response.status === 0 || response.status >= 300) throw new Error(`${method} ${path}: ${response.text}`);
+  const { hostname: host, port } = new URL(server.endpoint);
+  const keys = { user: CREDENTIALS.user, secret: CREDENTIALS.password, region: "us-east-1" };
+  const response = await callAt({ host, port: Number(port) }, method, path, { query, body, keys });
+  if (response.status >= 300) throw new Error(`${method} ${path}: ${response.text}`);
   return response.text;
 }
 
 function eachKey(method: string, bucket: string, count: number, body?: Uint8Array): Promise<void> {
-  return forEachLimit(
-    new Array(count).keys(),
-    CLIENTS,
-    async (i) => void (await send(method, `/${bucket}/${i}`, "", body)),
-  );
+  // This client keeps its connections, so that a DELETE does not pay for a new one.
+  const client = new S3Client(server.endpoint, CREDENTIALS.user, CREDENTIALS.password);
+  return forEachLimit(new Array(count).keys(), CLIENTS, async (i) => {
+    const { status, text } = await client.call(method, `/${bucket}/${i}`, body === undefined ? {} : { body });
+    if (status === 0 || status >= 300) throw new Error(`${method}: ${text}`);
+  });
 }
 
 /** Puts a rule, and waits for the end of its pass. */
