@@ -20,6 +20,8 @@ const TYPE = "replication";
 const BANDWIDTH_MIN = 100_000_000;
 const NEVER = "0001-01-01T00:00:00Z";
 const ARN = /^arn:minio:[a-z]+:[^:]*:[^:]+:[^:]+$/;
+/** The region becomes part of the ARN, and versions store their status in a list of the form `ARN=STATUS;`. */
+const REGION = /^[\w.-]{0,64}$/;
 const ENDPOINT = /^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9.-]+)(:\d{1,5})?$/;
 
 /** A stored target. Fields of newer releases are kept. */
@@ -207,6 +209,8 @@ function newTarget(bucket: string, asked: JsonObject): Target {
     throw new AdminError("XMinioAdminConfigBadJSON", "The credentials of the remote target are missing.");
   if (!ENDPOINT.test(fields.endpoint))
     throw new AdminError("XMinioAdminConfigBadJSON", "The endpoint of the remote target must be a host, or host:port.");
+  if (!REGION.test(fields.region))
+    throw new AdminError("XMinioAdminConfigBadJSON", "The region of the remote target is invalid.");
   if (!isBucketName(fields.targetbucket))
     throw new AdminError("XMinioAdminConfigBadJSON", "The bucket name of the remote target is invalid.");
   if (fields.bandwidthlimit > 0 && fields.bandwidthlimit < BANDWIDTH_MIN)

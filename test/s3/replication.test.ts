@@ -75,6 +75,18 @@ test("a rule is refused if its target lacks object lock or a right, and the corr
   expect(listed.text).not.toContain(KEYS.secret);
 });
 
+test("a region that would break the status list of a version is refused", async () => {
+  const credentials = { accessKey: KEYS.user, secretKey: KEYS.secret };
+  const sealed = {
+    endpoint: `localhost:${s3.port}`,
+    credentials,
+    targetbucket: "replica",
+    type: "replication",
+    region: "a;b",
+  };
+  expect((await admin.call("PUT", "set-remote-target", { query: "bucket=source", sealed })).text).toContain("region");
+});
+
 test("status, backlog, metrics and commands show a refused purge, and it can be sent again", async () => {
   const versionId = (await s3.call("PUT", "/source/k", { body: "12345" })).headers.get("x-amz-version-id");
   expect((await untilNothingIsPending()).Stats[arn]).toMatchObject({
