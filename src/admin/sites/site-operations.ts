@@ -56,6 +56,10 @@ export function siteReplicationInfo({ context }: AdminCall): Promise<AdminReply>
 export async function editSiteReplication(call: AdminCall): Promise<AdminReply> {
   refuseLifecycle(call, "enableILMExpiryReplication");
   const { deploymentID: id, endpoint, sync, defaultbandwidth: limit } = parsed(PeerInfo, await call.opened());
+  // The other sites would send all objects to the new address.
+  const known = call.context.sites.demandGroup().membership.sites.find((site) => site.id === id);
+  if (endpoint !== "" && endpoint !== known?.endpoint && !isUnrestricted(call.principal))
+    throw new AdminError("AccessDenied", "Only root can change the address of a site.");
   if (sync === "enable") throw new AdminError("NotImplemented", "Replication is always asynchronous.");
   const bytesPerSecond = limit?.set === true ? limit.bandwidthLimitPerBucket : undefined;
   const failures = await updateSite(call.context.sites, { id, endpoint: endpoint || undefined, bytesPerSecond });
