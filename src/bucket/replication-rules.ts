@@ -23,6 +23,8 @@ export interface ReplicationRule {
   readonly existingObjects: boolean;
   /** Whether changes to the tags and locks of a received replica are replicated. */
   readonly replicaChanges: boolean;
+  /** Whether replicas from outside the group of sites are sent on. Only the rules of site replication have it. */
+  readonly forwardsReplicas?: true;
 }
 
 /** Parses a stored document. One that is not XML has no rules, so that the bucket stays usable. */

@@ -4,7 +4,7 @@
  */
 import { forEachLimit } from "../core/map-limit.ts";
 import type { Semaphore } from "../core/semaphore.ts";
-import { RemoteError } from "../remote/errors.ts";
+import { isRefusal, RemoteError } from "../remote/errors.ts";
 import {
   hasSameContent,
   isEmpty,
@@ -162,7 +162,7 @@ export class BucketSync {
     return outcome === "stored" ? "copied" : outcome;
   }
 
-  /** Only replicas are removed: what a client wrote at the target is never touched. */
+  /** What a client wrote at the target, or at a site that replicates to it, is never touched. */
   private async removeIfImported(key: string, copy: ListedVersion, tally: Tally): Promise<void> {
     const { from, to } = this;
     const { versionId, modTimeMs } = copy;
@@ -178,8 +178,13 @@ export class BucketSync {
     // The source has deleted the version, so a hold on it has ended there.
     const wasHeld = there.get("x-amz-object-lock-legal-hold") === "ON";
     const holdTimeNs = wasHeld ? BigInt(Date.parse(there.get("date") ?? "") + 1_000) * NS_PER_MS : null;
-    await withRetries(to, () => this.copier.target.purge({ key, versionId, modTimeNs, holdTimeNs }, to.signal));
-    tally.add("removed");
+    try {
+      await withRetries(to, () => this.copier.target.purge({ key, versionId, modTimeNs, holdTimeNs }, to.signal));
+      tally.add("removed");
+    } catch (error) {
+      if (!isRefusal(error, 412)) throw error;
+      tally.add("onlyAtTarget"); // a replica from another site
+    }
   }
 
   private async relist(key: string): Promise<KeyPair> {

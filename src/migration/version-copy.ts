@@ -46,7 +46,7 @@ export class VersionCopy {
     private readonly to: Place,
     private readonly uploads: Semaphore,
   ) {
-    this.target = new ReplicaTarget(to.client, to.bucket, to.kind);
+    this.target = new ReplicaTarget(to.client.withHeaders({ "x-sherd-import": "true" }), to.bucket, to.kind);
   }
 
   /** The id by which the source knows a listed version. Of plain S3 only current objects are listed. */

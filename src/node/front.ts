@@ -110,7 +110,7 @@ function s3Handler(shared: Shared, port: number): HttpHandler {
     replication: new BucketReplicationApi(shared.replicator, endpointOf(shared, port)),
     codec: objects.codec,
     auth,
-    access: new AccessFacts(objects, auth.identities, options, log),
+    access: new AccessFacts(objects, auth.identities, options, log, (key) => shared.sites.isPeerKey(key)),
     dropsLeadingSlashes: options.leadingSlashes === "drop",
     usableSpace: () => usableSpaceOf(store.pools.allSets),
     domains: options.domains,

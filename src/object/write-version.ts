@@ -20,6 +20,7 @@ import { noSuchBucket, type ObjectContext } from "./context/context.ts";
 import { expiryOfVersion, isExpired } from "./context/expiry.ts";
 import { NO_ROOM, type Room, takeRoom } from "./context/quota.ts";
 import { type RemoteData, remoteDataOf } from "./context/remote-data.ts";
+import { changeBy } from "./context/replica-sender.ts";
 import { isTombstone } from "./context/replication-meta.ts";
 import type { ObjectTarget, Permit } from "./context/types.ts";
 
@@ -147,8 +148,9 @@ export class VersionWrite implements Disposable {
       send(reads === "none" && hasTiers ? "latest" : reads, (current, versionOf, ...extra) => {
         guard?.();
         if (reads !== "none") before = current;
-        const change = decide(reads === "latest" ? this.unlessExpired(current) : (before ?? null), versionOf, ...extra);
-        if (change === null) return null;
+        const asked = decide(reads === "latest" ? this.unlessExpired(current) : (before ?? null), versionOf, ...extra);
+        if (asked === null) return null;
+        const change = this.forSender(asked, versionOf);
         kind = isTombstone(change) ? "delete-version" : change.kind;
         if (hasTiers || current !== null) this.requireReleased(change, current, versionOf);
         final = hooks.isEmpty ? change : this.beforeCommit(change, versionOf);
@@ -164,6 +166,12 @@ export class VersionWrite implements Disposable {
     const change = { bucket: this.currentBucket(), key, by, origin, cause, ...outcome };
     if (!hooks.isEmpty) await hooks.afterCommit(change);
     return change;
+  }
+
+  private forSender(change: VersionChange, versionOf: VersionLookup): VersionChange {
+    const { sender } = this.target.by;
+    if (sender === undefined) return change;
+    return changeBy(sender, change, { bucket: this.currentBucket(), versionOf, nowMs: this.ctx.time.nowMs() });
   }
 
   private beforeCommit(decided: VersionChange, versionOf: VersionLookup): VersionChange {

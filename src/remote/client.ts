@@ -92,7 +92,11 @@ export class RemoteClient {
   private readonly transport: Transport;
 
   /** Throws RemoteError Unsendable if the origin is not a URL. */
-  constructor(endpoint: RemoteEndpoint, deps: RemoteDeps) {
+  constructor(
+    endpoint: RemoteEndpoint,
+    deps: RemoteDeps,
+    private readonly commonHeaders: Readonly<Record<string, string>> = {},
+  ) {
     const url = URL.parse(endpoint.origin);
     if (url === null || !/^https?:$/.test(url.protocol))
       throw new RemoteError("Unsendable", "the endpoint is not an http or https URL");
@@ -105,7 +109,16 @@ export class RemoteClient {
 
   /** Returns a client for the same server that signs for another region. */
   inRegion(region: string): RemoteClient {
-    return new RemoteClient({ ...this.#endpoint, region }, { transport: this.transport, clock: this.clock });
+    return new RemoteClient(
+      { ...this.#endpoint, region },
+      { transport: this.transport, clock: this.clock },
+      this.commonHeaders,
+    );
+  }
+
+  /** Returns a client for the same server that adds these headers to every request. */
+  withHeaders(headers: Readonly<Record<string, string>>): RemoteClient {
+    return new RemoteClient(this.#endpoint, { transport: this.transport, clock: this.clock }, headers);
   }
 
   /**
@@ -179,7 +192,7 @@ export class RemoteClient {
       this.#signer = { scope, key: signingKey(scope, secretKey) };
     }
     const { scope, key } = this.#signer;
-    const headers = new Map(Object.entries(given));
+    const headers = new Map(Object.entries({ ...this.commonHeaders, ...given }));
     headers.set("host", this.host).set("x-amz-date", date).set("x-amz-content-sha256", request.payloadHash);
     if (sessionToken !== "") headers.set("x-amz-security-token", sessionToken);
     for (const [name, value] of headers)

@@ -1,6 +1,6 @@
 /**
- * Adds replication marks to a change before it is committed, so that the change and its pending status are atomic (ADR
- * 0080). Received versions and settings are never forwarded: each site has a rule to every other.
+ * Adds replication marks to a change before it is committed, so that the change and its pending status are atomic
+ * (ADR 0080). Received changes are forwarded only if their sender does not know this site's targets; see `forwards`.
  */
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
 import type { StoredVersion, VersionChange } from "../erasure/store.ts";
@@ -14,6 +14,7 @@ import {
   timeOf,
   tombstoneOf,
 } from "../object/context/replication-meta.ts";
+import type { Sender } from "../object/context/types.ts";
 import { TAGGING_KEY } from "../object/context/version-info.ts";
 import { MarkEdit, REMOTE_ID_KEY, statusesOf, UPLOAD_KEY } from "./marks.ts";
 import type { RuleBook } from "./rule-book.ts";
@@ -25,15 +26,21 @@ const SETTING_ENTRIES: readonly string[] = SETTING_NAMES.flatMap((name) => SETTI
 
 /** Returns the change to commit in place of the proposed one. */
 export function markChange(book: RuleBook, proposed: ProposedChange, nowNs: bigint): VersionChange {
-  const { bucket, key, origin, change, versionOf } = proposed;
-  const match = (tagging: string | null): readonly ReplicationRule[] => book.match(bucket, key, tagging);
+  const { bucket, key, by, origin, change, versionOf } = proposed;
+  if (origin === "server" || change.kind === "delete-versions") return change;
   if (origin === "replica" && isTombstone(change)) {
     // This site may have sent the version to a target after that target's own tombstone was gone.
-    const purged = versionOf(change.versionId, true);
-    const rules = match(null).filter(({ arn, purges }) => purges && purged !== null && statusesOf(purged).has(arn));
-    return purged === null || rules.length === 0 ? change : markPurge(change, purged, rules, nowNs);
+    const purged = versionOf(change.versionId, true) ?? UNMARKED;
+    const rules = book
+      .match(bucket, key, null)
+      .filter((rule) => rule.purges && (statusesOf(purged).has(rule.arn) || forwards(rule, by.sender)));
+    return rules.length === 0 ? change : markPurge(change, purged, rules, nowNs);
   }
-  if (origin !== "client" || change.kind === "delete-versions") return change;
+  const match = (tagging: string | null): readonly ReplicationRule[] => {
+    const rules = book.match(bucket, key, tagging);
+    if (origin === "client") return rules;
+    return rules.filter((rule) => forwards(rule, by.sender)).map((rule) => ({ ...rule, replicaChanges: true }));
+  };
   if (change.kind === "put") return markNew(change, match(change.metaUsr.get(TAGGING_KEY) ?? ""));
   if (change.kind === "delete-marker")
     return markNew(
@@ -44,13 +51,24 @@ export function markChange(book: RuleBook, proposed: ProposedChange, nowNs: bigi
   if (version === null) return change;
   // A target that has the version keeps getting its changes, even if the tags no longer match the filter.
   const byTags = match(taggingAfter(version, change));
-  const known = match(null).filter(({ arn }) => statusesOf(version).has(arn) && !byTags.some((by) => by.arn === arn));
+  const known = match(null).filter(
+    ({ arn }) => statusesOf(version).has(arn) && !byTags.some((rule) => rule.arn === arn),
+  );
   const rules = [...byTags, ...known];
   if (change.kind === "patch") return markSettings(change, version, rules, nowNs);
   const purging = rules.filter((rule) => rule.purges);
   if (purging.length === 0) return change;
   const holdTimeNs = timeOf(version.metaSys, SETTINGS.legalHold.timeKey);
   return markPurge(tombstoneOf({ ...version, holdTimeNs, statuses: new Map(), nowNs }), version, purging, nowNs);
+}
+
+/**
+ * Whether a received change goes on to the rule's target. An import knows no targets, and a server outside the group
+ * knows only one of its sites. What is sent on comes from a rule or a site, so it cannot travel in a circle.
+ */
+function forwards(rule: ReplicationRule, sender: Sender | undefined): boolean {
+  if (sender?.kind === "import") return rule.existingObjects;
+  return sender?.kind === "rule" && rule.forwardsReplicas === true;
 }
 
 function taggingAfter(version: StoredVersion, change: Change<"patch" | "delete-version">): string {
@@ -80,7 +98,7 @@ function markSettings(
 
 function markPurge(
   tombstone: Tombstone,
-  purged: StoredVersion,
+  purged: Pick<StoredVersion, "metaSys">,
   rules: readonly ReplicationRule[],
   nowNs: bigint,
 ): VersionChange {

@@ -21,7 +21,7 @@ import {
   type StoredMembership,
 } from "./membership.ts";
 import { type SiteDeps, SiteGroup } from "./site-group.ts";
-import { ensureSiteKeys } from "./site-keys.ts";
+import { accessKeyOf, ensureSiteKeys } from "./site-keys.ts";
 import { isSiteArn } from "./site-rules.ts";
 
 const RETRY_MS = 5_000;
@@ -89,6 +89,11 @@ export class SiteReplication implements RuleSource {
     const { group } = this;
     if (group === null) throw new SiteError("NotMember", "Site replication is not enabled on this site.");
     return group;
+  }
+
+  /** Whether a peer signs its requests with this access key. */
+  isPeerKey(accessKey: string): boolean {
+    return this.current?.links.some(({ site }) => accessKeyOf(site) === accessKey) === true;
   }
 
   rulesOf(bucket: Bucket): RuleSet | null {

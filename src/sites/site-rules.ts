@@ -50,6 +50,7 @@ export class SiteRules {
       purges: true,
       existingObjects: true,
       replicaChanges: true,
+      forwardsReplicas: true,
     });
     const rules = { rules: this.peers.map(ruleFor), sinceNs: BigInt(this.sinceMs) * 1_000_000n };
     this.rules.set(name, rules);

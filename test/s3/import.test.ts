@@ -4,10 +4,11 @@
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
+import { makeVersionedBucket, replicateBucket } from "../../scripts/replicate-bucket.ts";
 import { PROGRAM } from "../cluster/program.ts";
 import { findMinio, type Server, startMinio, startSherd } from "../differential/servers.ts";
 import { AdminClient } from "./admin-client.ts";
-import { type Answer, KEYS, md5 } from "./server.ts";
+import { type Answer, KEYS, md5, texts } from "./server.ts";
 
 const IS_MINIO = process.env["IMPORT_FROM"] === "minio";
 const MIB = 1024 * 1024;
@@ -207,6 +208,32 @@ test("--follow copies what is written while it runs, and --since does not bring 
   expect([(await to.call("HEAD", "/live/first")).status, (await to.call("HEAD", "/live/last")).status]).toEqual([
     404, 200,
   ]);
+});
+
+test("an import reaches the second site, and --final keeps what clients wrote there", async () => {
+  const siteOf = ({ port }: Server) => ({
+    url: `http://127.0.0.1:${port}`,
+    accessKey: KEYS.user,
+    secretKey: KEYS.secret,
+  });
+  const second = await startSherd();
+  await using _ = { [Symbol.asyncDispose]: () => second.stop() };
+  for (const server of [from, to, second]) await makeVersionedBucket(siteOf(server), "twice");
+  await replicateBucket(siteOf(to), siteOf(second), "twice");
+  await replicateBucket(siteOf(second), siteOf(to), "twice");
+  const keysAtSecond = async (): Promise<string[]> => {
+    for (const server of [second, to])
+      while (!(await send(server, "GET", "/twice?replication-metrics=2")).text.includes('"queued":{"curr":{"count":0'));
+    return texts((await send(second, "GET", "/twice?versions=")).text, "Key");
+  };
+  await send(from, "PUT", "/twice/kept", "1");
+  const gone = idOf(await send(from, "PUT", "/twice/gone", "2"));
+  await send(second, "PUT", "/twice/native", "3");
+  await sherd("import", "old/twice", "new");
+  expect(await keysAtSecond()).toEqual(["gone", "kept", "native"]);
+  await send(from, "DELETE", `/twice/gone?versionId=${gone}`);
+  expect(await sherd("import", "--final", "old/twice", "new")).toEqual(succeeded("1 removed, 1 only at new"));
+  expect(await keysAtSecond()).toEqual(["kept", "native"]);
 });
 
 test("an empty source removes nothing, and wrong credentials are named without the secret", async () => {

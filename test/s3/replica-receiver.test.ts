@@ -350,9 +350,14 @@ describe("settings", () => {
 });
 
 describe("rights", () => {
+  /** An action that begins with "!" is denied. */
   async function user(...actions: string[]): Promise<Options> {
     const [admin, name] = [new AdminClient(s3), `u${randomUUID().slice(0, 8)}`];
-    const Statement = [{ Effect: "Allow", Action: actions.map((one) => `s3:${one}`), Resource: "arn:aws:s3:::*" }];
+    const Statement = actions.map((one) => ({
+      Effect: one.startsWith("!") ? "Deny" : "Allow",
+      Action: `s3:${one.replace("!", "")}`,
+      Resource: "arn:aws:s3:::*",
+    }));
     await admin.call("PUT", "add-canned-policy", {
       query: `name=${name}`,
       plain: { Version: "2012-10-17", Statement },
@@ -393,6 +398,37 @@ describe("rights", () => {
     await tagged.put("x", tags("secret=1", 11));
     const asked = await s3.call("HEAD", tagged.path, { ...client, headers: { "x-amz-tagging-directive": "ACCESS" } });
     expect([asked.status, asked.headers.has("x-amz-tagging")]).toEqual([200, false]);
+  });
+
+  test("the headers of replication do not pass a Deny of s3:BypassGovernanceRetention", async () => {
+    const by = await user("*", "!BypassGovernanceRetention");
+    const [sent, free] = [new Sent("ldst"), new Sent("ldst")];
+    await sent.put("x", retention("GOVERNANCE", FAR, 10));
+    await free.put();
+    const source = { "x-amz-copy-source": `${sent.path}?versionId=${sent.id}` };
+    const answers = [
+      await sent.send("PUT", { ...source, ...retention("GOVERNANCE", "2099-06-01T00:00:00.000Z", 11) }, by),
+      await sent.send("PUT", { ...source, ...retention("", "", 12) }, by),
+      await sent.send("PUT", retention("GOVERNANCE", at(20), 13), by),
+      await sent.send("DELETE", {}, by),
+      await free.send("DELETE", {}, by),
+    ];
+    expect(answers.map(({ status }) => status)).toEqual([200, 403, 403, 403, 204]);
+  });
+
+  test("nor do they replace a null version or remove a marker against a Deny of s3:DeleteObjectVersion", async () => {
+    const by = await user("*", "!DeleteObjectVersion");
+    const [old, marker] = [new Sent("dst", "null"), new Sent()];
+    const answers = [
+      await old.send("PUT", {}, { ...by, body: "kept" }),
+      await old.send("PUT", {}, by),
+      await old.send("PUT", time(11), by),
+      await old.send("DELETE", { ...MARKER, ...time(12) }, by),
+      await marker.send("DELETE", MARKER, by),
+      await marker.send("DELETE", { ...MARKER, ...time(11) }, by),
+    ];
+    expect(answers.map(({ status }) => status)).toEqual([200, 412, 403, 403, 204, 403]);
+    expect((await old.get()).text).toBe("kept");
   });
 
   test("a client cannot continue the upload of a replica", async () => {

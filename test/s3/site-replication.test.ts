@@ -134,6 +134,39 @@ test("a new bucket has versioning at once and keeps it, and arrives with its set
   expect(texts((await a.s3("GET", "/new", { query: "cors" })).text, "AllowedOrigin")).toEqual(["*"]);
 });
 
+test("a replica from outside the group reaches every site, and so do its tags and its removal", async () => {
+  const query = `versionId=${crypto.randomUUID()}`;
+  const headers = { "x-minio-source-replication-request": "true" };
+  const tags = { "x-amz-tagging": "a=1", "x-minio-source-replication-tagging-timestamp": "2099-01-01T00:00:00Z" };
+  await a.s3("PUT", "/new/outside", { query, headers, body: "outside" });
+  await inSync(a);
+  expect([await b.text("/new/outside"), await c.text("/new/outside")]).toEqual(["outside", "outside"]);
+  await a.s3("PUT", "/new/outside", { query, headers: { ...headers, ...tags } });
+  await inSync(a);
+  expect((await c.s3("HEAD", "/new/outside")).headers.get("x-amz-tagging-count")).toBe("1");
+  await b.s3("DELETE", "/new/outside", { query, headers });
+  await inSync(a);
+  for (const site of [a, c]) expect(await site.text("/new/outside")).toContain("NoSuchKey");
+});
+
+test("a bucket policy that admits only one user does not lock out the other sites", async () => {
+  const Condition = { StringNotEquals: { "aws:username": "alice" } };
+  const Statement = [{ Effect: "Deny", Principal: "*", Action: "s3:*", Resource: "arn:aws:s3:::new/own/*", Condition }];
+  await a.s3("PUT", "/new", { query: "policy", body: JSON.stringify({ ...POLICY, Statement }) });
+  await inSync(a);
+  await new AdminClient(a.server, "alice", "user-secret").s3("PUT", "/new/own/k", { body: "hers" });
+  await until(async () => (await a.s3("HEAD", "/new/own/k")).headers.get("x-amz-replication-status") !== "PENDING");
+  await inSync(a);
+  expect(await b.text("/new/own/k")).toBe("hers");
+});
+
+test("only root can change the address to which the other sites send", async () => {
+  const { sites } = (await a.root.call("GET", "site-replication/info")).json;
+  const sealed = { deploymentID: sites[0].deploymentID, endpoint: "http://127.0.0.1:9" };
+  const alice = new AdminClient(a.server, "alice", "user-secret");
+  expect((await alice.call("PUT", "site-replication/edit", { sealed })).status).toBe(403);
+});
+
 test("a session works on every site, and ends everywhere with its user", async () => {
   const form = { "content-type": "application/x-www-form-urlencoded" };
   const keys = { user: "alice", secret: "user-secret", region: "us-east-1", service: "sts" };

@@ -138,6 +138,16 @@ export interface Caller {
   readonly signal: Cancellation;
   /** Absent if the caller cannot lose its permissions: root, and the server itself. */
   readonly permit?: Permit | undefined;
+  /** Set if the request is a replicated write. */
+  readonly sender?: Sender | undefined;
+}
+
+/** The server or program that sends a replicated write. */
+export interface Sender {
+  /** "site": a peer in site replication. "import": `sherd import`. "rule": a bucket's rule on any other server. */
+  readonly kind: "site" | "import" | "rule";
+  /** Throws AccessDenied if a policy denies the action. A sender needs no Allow for it: its source has judged that. */
+  demandNotDenied(action: "s3:BypassGovernanceRetention" | "s3:DeleteObjectVersion"): void;
 }
 
 /** The permissions under which a request was admitted. They are checked again when its change is committed. */

@@ -49,6 +49,8 @@ export class AccessFacts {
     identities: Identities,
     { objectOwnership: defaultOwnership, versionActions }: AccessOptions,
     private readonly log: Log,
+    /** Whether a peer in site replication signs with this access key. */
+    readonly isSiteKey: (accessKey: string) => boolean = () => false,
   ) {
     this.defaultOwnership = defaultOwnership;
     this.needsVersionActions = versionActions === "aws";

@@ -3,6 +3,7 @@
  * policies, the session policy, the bucket policy and access control lists (ACLs). An explicit Deny in any policy wins.
  * Rules (docs/adr/0009-authorization.md):
  * - Root may do everything, whatever the bucket policy says.
+ * - So may a peer in site replication. It has judged its clients by the same policies, which know nothing of it.
  * - By default all users are one account. Then an identity policy, a bucket policy or an ACL suffices.
  * - If the server's option makes each user an account, access to another account's resources also needs the bucket
  *   policy or an ACL.
@@ -86,9 +87,15 @@ export class Access {
     return isUnrestricted(this.principal);
   }
 
+  /** Whether the caller is another site of this site's group. */
+  get isSitePeer(): boolean {
+    const { canonicalId, accessKey } = this.principal;
+    return canonicalId === ROOT_ACCOUNT_ID && this.facts.isSiteKey(accessKey);
+  }
+
   async may(wanted: Wanted): Promise<boolean> {
     const { principal } = this;
-    if (this.mayEverything) return true;
+    if (this.mayEverything || this.isSitePeer) return true;
     const isThere = wanted.bucket !== "" && wanted.isNew !== true;
     const bucket = isThere ? (wanted.settings ?? (await this.bucket(wanted.bucket))) : null;
     if (isThere && bucket === null && principal.kind === "anonymous")

@@ -6,7 +6,7 @@ import type { ByteSource } from "../../core/streams/byte-stream.ts";
 import type { Header, HeaderList, HttpResponder } from "../../http/response.ts";
 import type { HttpRequest } from "../../http/server.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
-import type { Caller, Digests } from "../../object/context/types.ts";
+import type { Caller, Digests, Sender } from "../../object/context/types.ts";
 import type { BucketReplicationApi } from "../../replication/bucket-api.ts";
 import type { Access } from "../auth/access.ts";
 import type { Identity } from "../auth/authenticate.ts";
@@ -21,6 +21,8 @@ export interface Call extends Caller {
   readonly key: string;
   readonly query: ReadonlyMap<string, string>;
   readonly identity: Identity;
+  /** Set before the handler of a replicated write runs. */
+  sender: Sender | undefined;
   /** Decides what the caller may do. */
   readonly access: Access;
   /**

@@ -11,7 +11,7 @@ import type { HeaderList, HttpResponder } from "../../http/response.ts";
 import type { HttpRequest } from "../../http/server.ts";
 import { findAgain, type Principal } from "../../iam/principal.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
-import type { Caller, Digests } from "../../object/context/types.ts";
+import type { Caller, Digests, Sender } from "../../object/context/types.ts";
 import type { BucketReplicationApi } from "../../replication/bucket-api.ts";
 import { Access, denied } from "../auth/access.ts";
 import type { AccessFacts } from "../auth/access-facts.ts";
@@ -61,6 +61,7 @@ export class RequestCall implements Call, PermitDeps {
   private readonly hoisted: ReadonlyMap<string, string> | null;
   private knownAccess: Access | null = null;
   permit: RequestPermit | undefined = undefined;
+  sender: Sender | undefined = undefined;
 
   constructor(
     private readonly deps: CallDeps,

@@ -42,7 +42,7 @@ import {
   timeFrom,
 } from "../call/replica.ts";
 import { requestBody } from "../call/request-body.ts";
-import { demandSignedReplication } from "../rights/replica-rights.ts";
+import { demandSignedReplication, senderOf } from "../rights/replica-rights.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { xmlDocument } from "../wire/xml.ts";
 import { completeWith, uploadCreated, uploadPartWith } from "./multipart-operations.ts";
@@ -58,6 +58,7 @@ export function replicated(handler: (call: Call) => Promise<Reply>): Operation["
   return async (call) => {
     demandSignedReplication(call);
     refuseUnsupported(call);
+    call.sender = await senderOf(call);
     if (!call.request.headers.has(REPLICATION_CHECK)) return await handler(call);
     await bucketOf(call.objects, call.bucket);
     throw new WireError("ReplicationPermissionCheck", "The caller may replicate to this bucket. Nothing was written.");

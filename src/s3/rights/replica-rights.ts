@@ -2,6 +2,7 @@
  * The permissions that a replicated write needs: those of the same write by a client, and `s3:ReplicateObject` or
  * `s3:ReplicateDelete`. Source: docs/s3.md §4.18.
  */
+import type { Sender } from "../../object/context/types.ts";
 import { denied } from "../auth/access.ts";
 import type { Call } from "../call/call.ts";
 import type { Rights } from "../call/operation.ts";
@@ -38,4 +39,22 @@ export function demandSignedReplication({ identity, request }: Call): void {
   if (identity.isPresigned || identity.signatureVersion !== "AWS4-HMAC-SHA256") throw denied();
   const signed = /SignedHeaders=([^,\s]*)/.exec(request.headers.get("authorization") ?? "")?.[1]?.split(";") ?? [];
   for (const name of request.headers.keys()) if (MUST_BE_SIGNED.test(name) && !signed.includes(name)) throw denied();
+}
+
+/**
+ * Describes the sender of a replicated write. `s3:*` includes the rights to replicate, so without `demandNotDenied`
+ * the headers of replication would get any such user past a Deny that protects versions or their retention.
+ */
+export async function senderOf({ access, request, bucket, key, query }: Call): Promise<Sender> {
+  const action = request.method === "DELETE" ? "s3:ReplicateDelete" : "s3:ReplicateObject";
+  const wanted = onObject(action, bucket, key, query.get("versionId"));
+  const deniedActions = new Set<string>();
+  for (const implies of ["s3:BypassGovernanceRetention", "s3:DeleteObjectVersion"])
+    if (!(await access.may({ ...wanted, implies }))) deniedActions.add(implies);
+  return {
+    kind: access.isSitePeer ? "site" : request.headers.has("x-sherd-import") ? "import" : "rule",
+    demandNotDenied(implied) {
+      if (deniedActions.has(implied)) throw denied();
+    },
+  };
 }
