@@ -92,14 +92,14 @@ try {
   for (const bucket of ["deleted", "expired"]) await eachKey("PUT", bucket, REMOVALS, new Uint8Array(4096));
   await server.stop(); // applies the commit log, so that both measurements start alike
   server = await serve(values.start, drives, CREDENTIALS);
-  await measure(`DELETE to free drives, ${REMOVALS} objects of 4 KiB`, REMOVALS, async () => {
+  await measure(`DELETE, ${REMOVALS} objects of 4 KiB`, REMOVALS, async () => {
     await eachKey("DELETE", "deleted", REMOVALS);
-    await untilFree("deleted");
   });
-  await measure(`rule to free drives, ${REMOVALS} objects of 4 KiB`, REMOVALS, async () => {
-    await pass("expired", PAST, REMOVALS);
-    await untilFree("expired");
-  });
+  await server.stop();
+  server = await serve(values.start, drives, CREDENTIALS);
+  // Unlike the DELETEs, this includes the part of the files' removal that has begun when the pass is seen to end.
+  await measure(`rule, ${REMOVALS} objects of 4 KiB`, REMOVALS, () => pass("expired", PAST, REMOVALS));
+  await measure("from there to free drives", REMOVALS, () => untilFree("expired"));
   await server.stop();
   await writeIndexes(drives, KEYS);
   server = await serve(values.start, drives, CREDENTIALS);

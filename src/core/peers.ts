@@ -38,6 +38,8 @@ export const PEER_TOPIC = {
   reaches: 40,
   /** Which pools does the node name, and which does it read? */
   poolMembership: 50,
+  /** Lifecycle has removed versions: apply the commit logs, so that their files go. */
+  applyLogs: 70,
 } as const;
 export type PeerTopic = (typeof PEER_TOPIC)[keyof typeof PEER_TOPIC];
 

@@ -149,7 +149,7 @@ export async function startServer(
   const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log });
   const replication = await openReplication(store, objects, identities, { log, trust });
   const tiers = new Tiers({ objects, pools, register, jobs: maintenance.jobs, log, transport: fetchTransport(trust) });
-  const lifecycle = new Lifecycle({ objects, pools, jobs: maintenance.jobs, log });
+  const lifecycle = new Lifecycle({ objects, store, jobs: maintenance.jobs, log });
   const sources = { ...metricSources(store, maintenance, peerNodes, counted, replication), lifecycle, tiers };
   const server = `${reachableHost(options.address)}:${options.address.port}`;
   const metrics = new Metrics({ sources, clock, lag: maintenance.lag, turns, server, version: VERSION });

@@ -28,6 +28,8 @@ export interface BucketPassDeps {
   readonly objects: ObjectContext;
   readonly actions: KeyActions;
   readonly log: Log;
+  /** Has all nodes free the files of removed versions. A small one otherwise stays until its removal has aged. */
+  readonly freeSpace: () => Promise<unknown>;
 }
 
 export class BucketPass {
@@ -54,7 +56,10 @@ export class BucketPass {
   async runSlice(): Promise<void> {
     const { pass, state, bucket } = this;
     const { objects } = this.deps;
-    if (await this.searchSome()) {
+    const removedBefore = pass.versions;
+    const isAtEnd = await this.searchSome();
+    if (!pass.isDryRun && pass.versions > removedBefore) await this.deps.freeSpace();
+    if (isAtEnd) {
       await forEachLimit(searchUploads(objects, this.search), 4, ({ ref, ruleId }) =>
         this.attempt(ref.key, () => this.abort(ref, ruleId)),
       );

@@ -1,4 +1,7 @@
 /** Lifecycle connects the parts that apply lifecycle rules on one node: the job of each set, and recent writes. */
+import { z } from "zod";
+import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
+import { RpcTopic } from "../../core/rpc-topic.ts";
 import type { Pools } from "../../erasure/pools/pools.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import type { JobRunner } from "../../jobs/runner.ts";
@@ -11,9 +14,16 @@ import { LIFECYCLE, LifecycleJob } from "./lifecycle-job.ts";
 import { RecentKeys } from "./recent-keys.ts";
 import { RuledBuckets } from "./ruled-buckets.ts";
 
+const APPLY_LOGS = new RpcTopic(PEER_TOPIC.applyLogs, { request: z.object({}), response: z.object({}) });
+
 export interface LifecycleDeps {
   readonly objects: ObjectContext;
-  readonly pools: Pools;
+  readonly store: {
+    readonly pools: Pools;
+    readonly peers: Peers;
+    /** This node's drives. */
+    drives(): readonly { applyWhenIdle(): void }[];
+  };
   /** Starts and stops the job with the others. */
   readonly jobs: Pick<MaintenanceJobs, "add" | "addWorker">;
   readonly log: Log;
@@ -24,7 +34,17 @@ export class Lifecycle {
   private readonly actions: KeyActions;
   private readonly recent: RecentKeys;
 
-  constructor({ objects, pools, jobs, log }: LifecycleDeps) {
+  constructor({ objects, store, jobs, log }: LifecycleDeps) {
+    const { pools, peers } = store;
+    const applyLogs = (): Record<string, never> => {
+      for (const drive of store.drives()) drive.applyWhenIdle();
+      return {};
+    };
+    APPLY_LOGS.handle(peers, applyLogs);
+    const freeSpace = (): Promise<unknown> => {
+      applyLogs();
+      return APPLY_LOGS.broadcast(peers.others, {}, objects.clock);
+    };
     const actions = new KeyActions(objects);
     const ruled = new RuledBuckets(objects.buckets, objects.clock);
     const setOf = (bucket: string): ErasureSet | undefined =>
@@ -33,7 +53,7 @@ export class Lifecycle {
     this.actions = actions;
     this.runner = jobs.add(
       LIFECYCLE,
-      ({ set }) => new LifecycleJob(set, { objects, actions, log, ruled, setOf, wake }),
+      ({ set }) => new LifecycleJob(set, { objects, actions, log, ruled, setOf, wake, freeSpace }),
     );
     this.recent = new RecentKeys(objects, actions, log);
     objects.hooks.add(this.recent);

@@ -100,6 +100,8 @@ export class ApplyLog {
   private isClosed = false;
   /** The timer is set to IDLE_MS or less. */
   private isDueSoon = false;
+  /** The next pass does not wait for its records to age. */
+  private isHastened = false;
 
   constructor(private readonly parts: ApplyParts) {
     this.checkpointSequence = parts.checkpoint;
@@ -139,11 +141,22 @@ export class ApplyLog {
     this.wait(IDLE_MS);
   }
 
+  /** Applies the current records as soon as the drive is idle, whatever their age. */
+  applyWhenIdle(): void {
+    if (this.parts.overlay.size === 0 || this.isTight || this.full !== null) return;
+    this.isHastened = true;
+    if (this.running !== null) return; // the running pass reschedules when it ends
+    this.stopTimer?.();
+    this.stopTimer = null;
+    this.schedule();
+  }
+
   /** Schedules a pass for when the current records are old enough. */
   private schedule(): void {
     if (this.stopTimer !== null || this.isClosed) return;
     this.dueSequence = this.parts.log.durableSequence;
-    this.wait(Math.max(IDLE_MS, this.parts.afterMs));
+    this.wait(this.isHastened ? IDLE_MS : Math.max(IDLE_MS, this.parts.afterMs));
+    this.isHastened = false;
   }
 
   private wait(ms: number): void {
@@ -169,6 +182,7 @@ export class ApplyLog {
     else {
       this.running = null; // the pass was interrupted; resume when the drive is idle again
       if (this.isTight) this.applySoon();
+      else if (this.isHastened) this.schedule();
       else if (this.stopTimer === null && !this.isClosed) this.wait(IDLE_MS);
     }
   }

@@ -189,6 +189,10 @@ export class LocalDrive implements Drive {
   get writeFailure(): DriveError | null {
     return this.log.health.failure;
   }
+  /** Lets the removals in the commit log free their files now, instead of in a minute or two. */
+  applyWhenIdle(): void {
+    this.log.apply.applyWhenIdle();
+  }
   /** The state of the commit log, for the metrics. */
   logStats(): LogStats {
     const { log, apply, overlay, health } = this.log;
@@ -416,9 +420,7 @@ export class LocalDrive implements Drive {
   read(key: ObjectPath): Promise<DriveOutcome<KeyState>> {
     return this.log.commits.read(key);
   }
-  /**
-   * Staged data stays while its commit is in flight, and also after an "Io" error, because the record may be durable.
-   */
+  /** Staged data stays while its commit is in flight, and after an "Io" error, because the record may be durable. */
   commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitResponse>> {
     const op = operationOf(change);
     const staged = op === null ? undefined : this.staged.get(op);

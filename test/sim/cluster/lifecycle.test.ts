@@ -71,7 +71,7 @@ class World {
       } as const;
       const settings = { ...scan, scrubDays: 0, scrubBytesPerSecond: null, moveBytesPerSecond: 0 };
       const maintenance = new Maintenance({ store, clock, clockOf: () => clock, log, settings });
-      new Lifecycle({ objects: this.on(node.number), pools: store.pools, jobs: maintenance.jobs, log });
+      new Lifecycle({ objects: this.on(node.number), store, jobs: maintenance.jobs, log });
       maintenance.start();
     }
   }
