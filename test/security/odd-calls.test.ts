@@ -176,7 +176,8 @@ test("no call of a peer ends a node, or touches a file outside of its drives", a
   const samples = nodes
     .node(1)
     .log()
-    .filter(({ event }) => event === "topic");
+    // A peer may restart or stop the node with this topic. It gets only the malformed requests below.
+    .filter(({ event, topic }) => event === "topic" && topic !== PEER_TOPIC.service);
   expect(samples.length).toBeGreaterThan(5);
   for (const { topic, request } of samples)
     for (const odd of oddJson(request)) await attacker.ask(topic as number, encodeMessage(odd));
