@@ -6,6 +6,7 @@ import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, posix, resolve } from "node:path";
 import { judgeCitations, libraryOf } from "./tidy/citations.ts";
+import { importCycles } from "./tidy/import-cycles.ts";
 import { FOLDER_FILES_MAX, LAYERS } from "./tidy/layers.ts";
 import { judgeWidth, LINE_COLUMNS_MAX } from "./tidy/line-width.ts";
 import { formatViolation, IMPORT_TABLE, judge } from "./tidy/rules.ts";
@@ -27,6 +28,21 @@ test("the source tree keeps every house rule", () => {
   const files = filesOf("src/**/*.{ts,c,h,inc}");
   expect(files.length).toBeGreaterThan(10);
   expect(files.flatMap(judge).map(formatViolation)).toEqual([]);
+});
+
+test("no imports form a cycle, not even imports of types", () => {
+  expect(importCycles(filesOf("src/**/*.ts"))).toEqual([]);
+  const planted = [
+    { path: "src/a.ts", text: 'import type { B } from "./b.ts";' },
+    { path: "src/b.ts", text: 'import { a } from "./a.ts";' },
+  ];
+  expect(importCycles(planted)).toEqual(["src/a.ts → src/b.ts → src/a.ts"]);
+});
+
+test("every ADR is in the index", () => {
+  const index = readFileSync(resolve(ROOT, "docs/adr/README.md"), "utf8");
+  const names = filesOf("docs/adr/0*.md").map(({ path }) => posix.basename(path));
+  expect(names.filter((name) => !index.includes(name))).toEqual([]);
 });
 
 test("every file of src is used by another one", () => {

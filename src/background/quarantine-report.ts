@@ -2,8 +2,7 @@
 import type { Locks } from "../core/locks.ts";
 import { dropQuarantined, restoreQuarantined } from "../erasure/repair/quarantine-version.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
-import type { DriveOutcome } from "../storage/drive/drive.ts";
-import type { QuarantinedVersion } from "../storage/drive/drive-maintenance.ts";
+import type { DriveOutcome, QuarantinedVersion } from "../storage/drive/drive.ts";
 import { decodeKey } from "../storage/drive/key-path.ts";
 
 export interface QuarantineStore {

@@ -6,7 +6,7 @@ import { compareKeys } from "../core/key-order.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline } from "../erasure/set/health.ts";
 import type { Entry, Pass } from "../jobs/job.ts";
-import type { IndexRangeRequest, IndexRangeResponse } from "../storage/drive/drive-maintenance.ts";
+import type { IndexRangeRequest, IndexRangeResponse } from "../storage/drive/drive.ts";
 import { encodeKey } from "../storage/drive/key-path.ts";
 
 const RANGE_KEYS = 1_000;

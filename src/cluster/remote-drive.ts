@@ -5,6 +5,7 @@
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
 import { Semaphore } from "../core/semaphore.ts";
+import type { DriveMaintenance } from "../storage/drive/drive.ts";
 import {
   type Change,
   type CommitResponse,
@@ -28,7 +29,6 @@ import {
   forwarding,
   MAINTENANCE_CALLS,
 } from "../storage/drive/drive-calls.ts";
-import type { DriveMaintenance } from "../storage/drive/drive-maintenance.ts";
 import type { CallClient, Request } from "./call-client.ts";
 import type { Lanes } from "./node-calls.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./wire/call-shapes.ts";

@@ -2,13 +2,12 @@
  * Builds a Store from drive directories: opens the pools in order, resolves in-doubt writes, and closes everything in
  * reverse order. The server, the commands and the simulator all use it, each with its own disk, clock and settings.
  */
+
 import { HealQueue } from "../background/heal/heal-queue.ts";
 import { repairKey } from "../background/heal/repair-key.ts";
 import type { ManagedSet } from "../background/managed-set.ts";
 import { QuorumLocks } from "../cluster/quorum-locks.ts";
-import type { Codec } from "../codec/native.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
-import type { CautiousTime } from "../core/cautious-time.ts";
 import { ContendedKeys } from "../core/contended-keys.ts";
 import { Emitter } from "../core/emitter.ts";
 import { BlockPool } from "../core/memory/block-pool.ts";
@@ -23,68 +22,20 @@ import { PoolMembership } from "../erasure/pools/membership.ts";
 import type { Reports } from "../erasure/pools/pool-report.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import { BackgroundWork } from "../erasure/set/background-work.ts";
-import type { DamageReport, DamageSink } from "../erasure/set/damage.ts";
+import type { DamageReport } from "../erasure/set/damage.ts";
 import { DigestLanes } from "../erasure/set/digest-lanes.ts";
 import type { ErasureSet, SetResources } from "../erasure/set/erasure-set.ts";
-import { type NodePlace, Stamps } from "../erasure/set/stamps.ts";
+import { Stamps } from "../erasure/set/stamps.ts";
 import type { Log } from "../observe/log.ts";
 import { closeBays, stopBays } from "../storage/bay/drive-bay.ts";
 import { flushDrives } from "../storage/bay/flush-drives.ts";
 import type { DriveDeps, OtherNodes } from "../storage/bay/use-drive.ts";
-import type { Drive } from "../storage/drive/drive.ts";
 import { GroupSyncs } from "../storage/files/group-syncs.ts";
 import type { LocalDrive } from "../storage/local/local-drive.ts";
 import { MetaCopier } from "../storage/local/meta-copier.ts";
 import type { Clock } from "../sys/clock.ts";
-import type { SharedDisk } from "../sys/disk.ts";
-import { type ClusterHosts, openPools, whenPossible } from "./open-pools.ts";
-
-/** The store's dependencies. */
-export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
-  readonly codec: Codec;
-  /** Reads and writes the drives' files, and runs the codec's jobs. */
-  readonly disk: SharedDisk;
-  readonly log: Log;
-  /** Returns a view of `clock` that attributes event loop stalls to `job`. Default: every job uses `clock`. */
-  readonly clockOf?: (job: string) => Clock;
-  /** Yields to the event loop before newly allocated memory is used. Default: no yield. */
-  readonly nextTurn?: () => Promise<void>;
-  /** This node's position in the cluster. Default: a single node. */
-  readonly node?: NodePlace;
-  /** Keeps stamps and cleanup from following a clock that is far ahead. Default: they follow it. */
-  readonly time?: CautiousTime;
-  /** The other nodes. Default: none. */
-  readonly peers?: Peers;
-  /** The numbers of the nodes that have these drives. Default: all nodes. */
-  readonly nodesWith?: (endpoints: readonly string[]) => readonly number[];
-  /** The connections to the peers. Without it, node numbers are fixed and drives are exposed by other means. */
-  readonly hosts?: ClusterHosts;
-  /** Called with the sets that requests will use, before anything is written to them. Waits for enough drives. */
-  readonly meet?: (sets: readonly ErasureSet[]) => Promise<void>;
-  /** Whether to refuse drives without a deployment, instead of formatting them. Default: no. */
-  readonly refusesNew?: boolean;
-  /** Makes the path of an endpoint absolute. */
-  readonly absolute: (endpoint: string) => string;
-  /** Receives damage reports. Default: the heal queue. */
-  readonly damage?: DamageSink;
-  /** Wraps the drive at a position of its set. Simulations inject faults here. */
-  readonly seenAs?: (drive: Drive, position: number) => Drive | null;
-}
-
-export interface StoreSettings {
-  readonly standardParity: number;
-  readonly reducedParity: number;
-  /** A PUT whose shards have at most this many bytes is stored inside `xl.meta`. */
-  readonly inlineBytesMax: number;
-  /** Whether objects written while drives are offline get more parity. */
-  readonly parityGrows: boolean;
-  readonly writeBytesMax: number;
-  readonly readBytesMax: number;
-  readonly gatheringBytes?: number;
-  readonly spareBytes?: number;
-  /** Limit for the hints of one drive. */
-  readonly hintBytesMax?: number;
-}
+import { openPools, whenPossible } from "./open-pools.ts";
+import type { StoreDeps, StoreSettings } from "./store-deps.ts";
 
 /** The store over the drives, without a network in front. */
 export interface AssembledStore {

@@ -3,6 +3,7 @@
  * cluster needs one pool whose pool.bin it can read: that file records which of the others are new, drained or only
  * offline, so that a rolling restart can change the arguments (ADR 0088).
  */
+
 import { ManagedSet } from "../background/managed-set.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
 import type { Emitter } from "../core/emitter.ts";
@@ -27,8 +28,6 @@ import {
   type UnseenPool,
 } from "../storage/bay/open-pool.ts";
 import type { DriveDeps, OtherNodes } from "../storage/bay/use-drive.ts";
-import type { Drive } from "../storage/drive/drive.ts";
-import type { StoreDeps, StoreSettings } from "./assemble-store.ts";
 import {
   inspectPools,
   missingPools,
@@ -38,18 +37,7 @@ import {
   refuseWithout,
   type SeenLayout,
 } from "./seen-pools.ts";
-
-/** The interface through which startup informs the peer connections. */
-export interface ClusterHosts {
-  /** Lets the other nodes use these drives. */
-  serve(deploymentId: string, own: readonly Drive[]): void;
-  /** The names of the hosts of these drives, each once, in the order of the drives. */
-  hostsOf(endpoints: readonly string[]): readonly string[];
-  /** Gives every host its number. */
-  renumber(numbers: ReadonlyMap<string, number>): void;
-  /** For each pool of the arguments, whether a node that lacks it must not serve. */
-  requirePools(areRequired: readonly boolean[]): void;
-}
+import type { StoreDeps, StoreSettings } from "./store-deps.ts";
 
 export interface Opening {
   readonly deps: StoreDeps;

@@ -19,10 +19,11 @@ import type { Clock } from "../sys/clock.ts";
 import type { SystemTrust } from "../sys/net/trust-store.ts";
 import type { Rng } from "../sys/rng.ts";
 import { SqliteTables } from "../sys/sqlite-tables.ts";
-import { type AssembledStore, assembleStore, type StoreDeps } from "./assemble-store.ts";
+import { type AssembledStore, assembleStore } from "./assemble-store.ts";
 import { keptFilesMaxOf } from "./descriptors.ts";
 import { checkMemoryLimit, loggedKeysOfDrive, memoryBudget } from "./memory-budget.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
+import type { StoreDeps } from "./store-deps.ts";
 import { TimeKeeper } from "./time-keeper.ts";
 
 const INLINE_BYTES_DEFAULT = 128 * 1024;

@@ -95,11 +95,9 @@ test("an invalid value is refused with the name of its key, and nothing of the r
   expect((await root.call("PUT", "config", { sealed: before })).status).toBe(200);
 });
 
-test("a request for site replication is refused with the reason", async () => {
-  for (const path of ["site-replication/peer/idp-settings", "site-replication/info"]) {
-    const { status, json } = await root.call("GET", path);
-    expect([path, status, json.Message]).toEqual([path, 501, expect.stringContaining("site replication")]);
-  }
+test("MinIO as a peer site is refused with the reason", async () => {
+  const { status, json } = await root.call("GET", "site-replication/peer/idp-settings");
+  expect([status, json.Message]).toEqual([501, expect.stringContaining("cannot be a site of a MinIO deployment")]);
 });
 
 test("with a KMS identities and configuration are encrypted on the drives", async () => {

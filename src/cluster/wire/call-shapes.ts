@@ -3,8 +3,13 @@
  * both. Client and service are generated from it. The compiler rejects a call of DRIVE_CALLS or MAINTENANCE_CALLS
  * without a row here, and a row that does not match its call. Calls that carry object data are in data-calls.ts.
  */
-import type { DriveCalls, DriveOutcome, PartAttempts } from "../../storage/drive/drive.ts";
-import type { DriveMaintenance, QuarantinedVersion } from "../../storage/drive/drive-maintenance.ts";
+import type {
+  DriveCalls,
+  DriveMaintenance,
+  DriveOutcome,
+  PartAttempts,
+  QuarantinedVersion,
+} from "../../storage/drive/drive.ts";
 import type { BucketUsage } from "../../storage/drive/usage.ts";
 import type { QueueRange } from "../../storage/xl-meta/outbox-queue.ts";
 import { change, commitResponse, fenceResponse, keyState, terms } from "./commit-shapes.ts";

@@ -8,7 +8,6 @@ import { messageOf } from "../../core/message-of.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { Log } from "../../observe/log.ts";
 import type { Clock } from "../../sys/clock.ts";
-import type { ChangeRegister } from "./change-register.ts";
 import {
   decodeLayout,
   encodeLayout,
@@ -26,9 +25,16 @@ import { Pools } from "./pools.ts";
 
 const POLL_MS = 2_000;
 
+/** The part of the change register that spreads changes of the layout. */
+interface Announcements {
+  readonly isGood: boolean;
+  announce(paths: readonly string[]): Promise<void>;
+  listen(listener: (paths: readonly string[] | null) => Promise<void>): void;
+}
+
 export interface LayoutStoreDeps {
   readonly pools: Pools;
-  readonly register: ChangeRegister;
+  readonly register: Announcements;
   readonly clock: Clock;
   readonly log: Log;
 }

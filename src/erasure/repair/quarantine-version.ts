@@ -6,8 +6,8 @@
 import { present } from "../../core/assert.ts";
 import type { Locks } from "../../core/locks.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
+import type { QuarantinedVersion } from "../../storage/drive/drive.ts";
 import { type Drive, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
-import type { QuarantinedVersion } from "../../storage/drive/drive-maintenance.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { isReadable, XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { KeyReading } from "../protocol/judge-key.ts";

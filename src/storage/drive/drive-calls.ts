@@ -2,8 +2,7 @@
  * Every call of a drive, with its timeout policy. `forwarding` builds a proxy class from such a table. GuardedDrive is
  * one, so a new call needs no code there.
  */
-import type { DriveCalls, DriveOutcome } from "./drive.ts";
-import type { DriveMaintenance } from "./drive-maintenance.ts";
+import type { DriveCalls, DriveMaintenance, DriveOutcome } from "./drive.ts";
 
 export type CallPolicy =
   /** Times out at the deadline. The call may still take effect. */

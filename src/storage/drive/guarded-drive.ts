@@ -11,6 +11,7 @@ import { DeadlineWatch, type Watched } from "../../core/deadline-watch.ts";
 import { bad, good, isAnswered } from "../../core/fan-out.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { CallTimes } from "./call-times.ts";
+import type { DriveMaintenance } from "./drive.ts";
 import {
   type Change,
   type CommitResponse,
@@ -37,7 +38,6 @@ import {
   forwarding,
   MAINTENANCE_CALLS,
 } from "./drive-calls.ts";
-import type { DriveMaintenance } from "./drive-maintenance.ts";
 import { WAIT_MS } from "./wait-limits.ts";
 
 const SUSPECT_AFTER = 3;

@@ -5,7 +5,6 @@ import { type Disk, Errno, Ignore, step } from "../../sys/disk.ts";
 import type { TableChange } from "../../sys/ordered-table.ts";
 import type { DriveLog } from "../commit/drive-log.ts";
 import { dataDirsIn } from "../commit/key-writes.ts";
-import { DriveError, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "../drive/drive.ts";
 import type {
   DataDirectory,
   DriveMaintenance,
@@ -13,7 +12,8 @@ import type {
   IndexRangeResponse,
   IndexVerified,
   QuarantinedVersion,
-} from "../drive/drive-maintenance.ts";
+} from "../drive/drive.ts";
+import { DriveError, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "../drive/drive.ts";
 import { decodeKey, encodeKey, formerPath } from "../drive/key-path.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { DriveFiles } from "../files/drive-files.ts";

@@ -6,8 +6,7 @@
  */
 import { bad, good } from "../../core/fan-out.ts";
 import { Errno, Ignore, step } from "../../sys/disk.ts";
-import type { DriveOutcome } from "../drive/drive.ts";
-import type { QuarantinedVersion } from "../drive/drive-maintenance.ts";
+import type { DriveOutcome, QuarantinedVersion } from "../drive/drive.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import { GroupSync } from "../files/group-sync.ts";
 import { DriveNotes } from "./drive-notes.ts";

@@ -5,6 +5,7 @@
 
 import { bad, good } from "../../../src/core/fan-out.ts";
 import { CallerHolds } from "../../../src/storage/drive/caller-holds.ts";
+import type { DriveMaintenance } from "../../../src/storage/drive/drive.ts";
 import {
   type Change,
   type Drive,
@@ -27,7 +28,6 @@ import {
   forwarding,
   MAINTENANCE_CALLS,
 } from "../../../src/storage/drive/drive-calls.ts";
-import type { DriveMaintenance } from "../../../src/storage/drive/drive-maintenance.ts";
 import { COPY_BYTES_MAX } from "../../../src/storage/local/meta-copier.ts";
 import type { Caller, Undelivered } from "./simulated-network.ts";
 

@@ -3,8 +3,7 @@ import { expect, test } from "bun:test";
 import { RANGE_OPERATIONS, RangeComparison } from "../../../src/background/range-compare.ts";
 import { good } from "../../../src/core/fan-out.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
-import type { DriveOutcome } from "../../../src/storage/drive/drive.ts";
-import type { IndexRangeRequest, IndexRangeResponse } from "../../../src/storage/drive/drive-maintenance.ts";
+import type { DriveOutcome, IndexRangeRequest, IndexRangeResponse } from "../../../src/storage/drive/drive.ts";
 
 test("a range of a thousand keys counts for many looks, because it takes as much time", async () => {
   const ends = ["k1", "k2", null];

@@ -1,7 +1,14 @@
 /** Arguments and an answer of every call of a drive: the compiler refuses a call that has none. */
 import type { DataCallName, PlainCallName } from "../../../src/cluster/wire/call-shapes.ts";
-import type { Change, DriveCalls, DriveOutcome, KeyState, PutChange } from "../../../src/storage/drive/drive.ts";
-import type { DriveMaintenance, QuarantinedVersion } from "../../../src/storage/drive/drive-maintenance.ts";
+import type {
+  Change,
+  DriveCalls,
+  DriveMaintenance,
+  DriveOutcome,
+  KeyState,
+  PutChange,
+  QuarantinedVersion,
+} from "../../../src/storage/drive/drive.ts";
 import { usageOf } from "../../../src/storage/drive/usage.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { put } from "../../contract/changes.ts";

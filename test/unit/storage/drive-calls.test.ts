@@ -1,9 +1,8 @@
 /** The calls of a drive, made from their table, reach the drive with all that they were given. */
 import { expect, test } from "bun:test";
 import { good } from "../../../src/core/fan-out.ts";
-import type { Drive, DriveCalls } from "../../../src/storage/drive/drive.ts";
+import type { Drive, DriveCalls, DriveMaintenance } from "../../../src/storage/drive/drive.ts";
 import { DRIVE_CALLS, MAINTENANCE_CALLS } from "../../../src/storage/drive/drive-calls.ts";
-import type { DriveMaintenance } from "../../../src/storage/drive/drive-maintenance.ts";
 import { GuardedDrive } from "../../../src/storage/drive/guarded-drive.ts";
 import { realClock } from "../../../src/sys/clock.ts";
 
