@@ -140,8 +140,8 @@ export class TargetLink {
     const isOverloaded = error.isRetryable && (error.status >= 500 || error.status === 429);
     if (error.retryAfterMs !== null) this.pause(error.retryAfterMs);
     if (!isOverloaded) await this.refresh(error.isRetryable ? 0 : PROBE_FRESH_MS);
-    // Between sites a version can overtake the creation of its bucket, which the probe may find already.
-    const isOfTarget = this.facts === null || error.s3Code === "NoSuchBucket";
+    // A version can arrive just before its bucket is created or gets versioning, which the probe then finds done.
+    const isOfTarget = this.facts === null || ["NoSuchBucket", "InvalidBucketState"].includes(error.s3Code);
     const isTransient = error.isRetryable || isOfTarget || (error.status === 403 && !!this.facts?.putRefusal);
     // Retries do not count, or a few versions that always fail would slow down all others.
     if (isTransient && isFirstAttempt) this.extendStreak();

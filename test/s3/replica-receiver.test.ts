@@ -258,7 +258,7 @@ describe("versions", () => {
   });
 
   test("what the bucket cannot keep is refused", async () => {
-    expect([await new Sent("plain").put(), await new Sent("plain", "null").delete(MARKER)]).toEqual([400, 400]);
+    expect([await new Sent("plain").put(), await new Sent("plain", "null").delete(MARKER)]).toEqual([409, 409]);
     expect([await new Sent().put("x", hold("ON", 11)), await new Sent("missing").put()]).toEqual([400, 404]);
     expect(await new Sent("dst", "00000000-0000-0000-0000-000000000000").put()).toBe(400);
     expect(await new Sent().put("x", { "x-minio-source-mtime": "yesterday" })).toBe(400);

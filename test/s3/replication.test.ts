@@ -1,5 +1,6 @@
 /** Replication between two buckets of a real server, and what operators are told about it. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { makeVersionedBucket, replicateBucket } from "../../scripts/replicate-bucket.ts";
 import { PROGRAM } from "../cluster/program.ts";
 import { AdminClient } from "./admin-client.ts";
 import { enableVersioning, KEYS, md5Header, type S3Server, startServer } from "./server.ts";
@@ -112,6 +113,32 @@ test("status, backlog, metrics and commands show a refused purge, and it can be 
   expect(await sherdReplicate("retry")).toEqual([0, "Failed versions queued again: 1\n"]);
   expect(await untilNothingIsPending()).toMatchObject({ failedReplicationCount: 0 });
   expect((await s3.call("HEAD", "/replica/k")).status).toBe(404);
+});
+
+test("a version that meets a new target bucket without versioning stays pending", async () => {
+  const site = { url: `http://127.0.0.1:${s3.port}`, accessKey: KEYS.user, secretKey: KEYS.secret };
+  let attempts = 0;
+  const other = await startServer();
+  await using _ = { [Symbol.asyncDispose]: () => other.stop() };
+  await using target = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    // The version finds no versioning, and every probe does.
+    async fetch(request) {
+      const isFirst = request.method === "PUT" && request.url.includes("/late/k?") && attempts++ === 0;
+      const headers = request.headers;
+      if (isFirst) return new Response("<Error><Code>InvalidBucketState</Code></Error>", { status: 409 });
+      const url = `http://127.0.0.1:${other.port}${request.url.replace(/^http:\/\/[^/]*/, "")}`;
+      return await fetch(url, { method: request.method, headers, body: request.body && (await request.bytes()) });
+    },
+  });
+  const remote = { ...site, url: target.url.origin };
+  for (const one of [site, remote]) await makeVersionedBucket(one, "late");
+  await replicateBucket(site, remote, "late");
+  await s3.call("PUT", "/late/k", { body: "1" });
+  const status = async () => (await s3.call("HEAD", "/late/k")).headers.get("x-amz-replication-status");
+  while ((await status()) === "PENDING");
+  expect([await status(), attempts]).toEqual(["COMPLETED", 2]);
 });
 
 test("a resync with mc's form of older-than skips newer versions", async () => {

@@ -18,10 +18,7 @@ export interface ReplicaId {
 /** Throws if the bucket cannot hold a version with this id. Any bucket holds a null version. */
 export function demandVersioned(bucket: Bucket, versionId: string): void {
   if (versionId !== "null" && bucket.versioning.status === "")
-    throw new ObjectError("InvalidArgument", "A bucket without versioning cannot keep the version id of a replica.", {
-      argumentName: "versionId",
-      argumentValue: versionId,
-    });
+    throw new ObjectError("InvalidBucketState", "A bucket without versioning cannot keep the version id of a replica.");
 }
 
 /**

@@ -81,7 +81,7 @@ export async function receiveMarker(ctx: ObjectContext, request: ReplicaTarget &
   const { versionId, modTimeNs } = request;
   const [write, bucket] = await writeOf(ctx, request);
   if (bucket.versioning.status === "")
-    throw new ObjectError("InvalidArgument", "A bucket without versioning cannot keep a delete marker.");
+    throw new ObjectError("InvalidBucketState", "A bucket without versioning cannot keep a delete marker.");
   await write.commit({ versionId }, (_, versionOf) => {
     const held = versionOf(versionId, true);
     if (held === null || isNew(request, held)) {
