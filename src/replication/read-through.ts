@@ -135,8 +135,7 @@ export class ReadThrough {
       timeoutMs: LOOKUP_TIMEOUT_MS,
     });
     const versionId = head.headers.get("x-amz-version-id") ?? "null";
-    if (await this.mayBeDeleted(bucket, rule, key, versionId, head.headers.get("x-amz-replication-status")))
-      return null;
+    if (await this.mayBeDeleted(bucket, rule, key, versionId, head.headers)) return null;
     try {
       const response = await client.send({
         ...place,
@@ -159,8 +158,9 @@ export class ReadThrough {
     rule: ReplicationRule,
     key: string,
     versionId: string,
-    status: string | undefined,
+    headers: ReadonlyMap<string, string>,
   ): Promise<boolean> {
+    const status = headers.get("x-amz-replication-status");
     const hasLifecycle = bucket.metadata.documents.lifecycle.length > 0;
     const own = (await this.objects.store.readAllVersions(bucket.name, key)).find((one) => one.versionId === versionId);
     // It has arrived since the local read, unless that found it deleted or expired.
@@ -168,7 +168,16 @@ export class ReadThrough {
     // A version that has been replicated was probably here once. If every delete reaches the target, this site must
     // have lost it, and is being filled again. Otherwise the target keeps deleted versions on purpose.
     const sendsAllDeletes = rule.purges && rule.tags.length === 0 && !hasLifecycle;
-    return !sendsAllDeletes && (status === "REPLICA" || status === "COMPLETED");
+    const mayBeKept = !sendsAllDeletes || this.hasSeenOtherRules(bucket, headers.get("last-modified") ?? "");
+    return mayBeKept && (status === "REPLICA" || status === "COMPLETED");
+  }
+
+  /** Whether a version was written before the rules last changed. Earlier rules may have been paused, or kept deletes. */
+  private hasSeenOtherRules(bucket: Bucket, lastModified: string): boolean {
+    const secondNs = BigInt(Date.parse(lastModified) || 0) * 1_000_000n;
+    // What is older than the bucket is being sent to a site that has lost its drives.
+    if (secondNs + 1_000_000_000n <= bucket.storedCreated) return false;
+    return this.book.ruleSets(bucket).some(({ sinceNs }) => secondNs <= sinceNs);
   }
 }
 

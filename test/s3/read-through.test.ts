@@ -64,6 +64,11 @@ test("a version that was deleted here does not come back from a target that keep
   expect([await statusOf("/backup/k"), (await b.call("HEAD", "/backup/k")).status]).toEqual([404, 200]);
 });
 
+test("nor does it come back when the rule replicates deletes later", async () => {
+  await replicateBucket(siteOf(a), siteOf(b), "backup");
+  expect(await statusOf("/backup/k")).toBe(404);
+});
+
 test("a caller reads through only what it could read here", async () => {
   const grant = (action: string, more: object = {}) => ({
     Effect: "Allow",
