@@ -172,7 +172,7 @@ export class ReadThrough {
     return mayBeKept && (status === "REPLICA" || status === "COMPLETED");
   }
 
-  /** Whether a version was written before the rules last changed. Earlier rules may have been paused, or kept deletes. */
+  /** Whether a version is older than the rules. Earlier rules may have been paused, or have left out deletes. */
   private hasSeenOtherRules(bucket: Bucket, lastModified: string): boolean {
     const secondNs = BigInt(Date.parse(lastModified) || 0) * 1_000_000n;
     // What is older than the bucket is being sent to a site that has lost its drives.
