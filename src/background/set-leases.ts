@@ -18,13 +18,13 @@ export interface SetLeasesOptions extends SpreadLeasesDeps {
 export class SetLeases extends SpreadLeases<ErasureSet> {
   constructor(options: SetLeasesOptions) {
     const { sets, nodesOf } = options;
-    const wishes = new Map<ErasureSet, LockSpec>();
+    const specs = new Map<ErasureSet, LockSpec>();
     for (const set of sets) {
       const nodes = nodesOf(set);
       const voters = nodes.map((_, i) => nodes[(set.setIndex + i) % nodes.length] as number);
-      const name = `${SYSTEM_BUCKET}/care/set-${set.id}`;
-      wishes.set(set, { name, purpose: "scanner and scrub", voters });
+      const name = `${SYSTEM_BUCKET}/lease/set-${set.id}`;
+      specs.set(set, { name, purpose: "scanner and scrub", voters });
     }
-    super(wishes, options);
+    super(specs, options);
   }
 }

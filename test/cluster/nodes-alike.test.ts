@@ -63,5 +63,6 @@ test("users, buckets and uploads of one node are there on all others at once", a
   expect(polls.join()).toContain('"object":"whole"');
   let locks = "[]";
   while (locks === "[]") locks = await ask(3, "GET", "top/locks");
-  expect(JSON.parse(locks)).toMatchObject([{ resource: ".minio.sys/care/pool-0/set-0", type: "WRITE", quorum: 3 }]);
+  const resource = expect.stringMatching(/^\.minio\.sys\/lease\/set-\d+$/);
+  expect(JSON.parse(locks)).toMatchObject([{ resource, type: "WRITE", quorum: 3 }]);
 });

@@ -123,7 +123,7 @@ test("an operator's heal reports a pool without quorum, and heals the other one"
   await at.run(healPath(at.store.pools, { ...order, sets: at.store.sets }, { signal, log: quietLog, emit }));
   const healed = items.filter(({ type, after }) => type === "object" && after.every((state) => state === "ok"));
   expect(healed.map(({ key }) => key)).toEqual([...keys]);
-  expect(items.some(({ sets, detail }) => sets[0] === 0 && detail !== "")).toBe(true);
+  expect(items.some(({ sets, detail }) => sets[0] === at.store.sets[0]?.id && detail !== "")).toBe(true);
 });
 
 test("a rebuild and the scanner give a drive the parts of an open upload", async () => {

@@ -204,7 +204,8 @@ test("6: an overwrite stays in its pool, and with that pool away nothing older i
         (bytes) => (isSame(bytes, next) ? "newest" : bytes === null ? "a 404" : "stale"),
         (error: unknown) => (error instanceof QuorumError ? error.code : String(error)),
       );
-      expect({ seed, pool, got }).toEqual({ seed, pool, got: "ReadQuorum" });
+      // The key is marked, so it needs only the pool that holds it (ADR 0089).
+      expect({ seed, pool, got }).toEqual({ seed, pool, got: held[pool] === true ? "ReadQuorum" : "newest" });
       for (const undo of lift) undo();
     }
   }
