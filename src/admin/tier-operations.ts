@@ -158,7 +158,11 @@ function probe({ context }: AdminCall, backend: Backend): Promise<void> {
     const name = `probe-${context.rng.uuid()}`;
     const source = { stream: (sink: ByteSink) => sink.write(Uint8Array.of(0)) };
     const remote = { name, versionId: await client.write(name, source, 1) };
-    await client.read(remote, 1, { write: () => Promise.resolve() }, [0, 1]).finally(() => client.remove(remote));
+    try {
+      await client.read(remote, 1, { write: () => Promise.resolve() }, [0, 1]);
+    } finally {
+      await client.remove(remote);
+    }
   });
 }
 

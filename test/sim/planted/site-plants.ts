@@ -96,7 +96,13 @@ export const SITE_PLANTS: readonly Plant[] = [
     "false",
     "spares a newer",
   ),
-  plant("received settings are sent on", MARKING, 'origin !== "client" ||', 'origin === "server" ||', "do not echo"),
+  plant(
+    "received settings are sent on",
+    MARKING,
+    'if (origin === "client") return rules;',
+    'if (origin === "client" || change.kind === "patch") return rules;',
+    "do not echo",
+  ),
   plant(
     "the last arrival of a setting wins",
     RULES,

@@ -66,7 +66,11 @@ export class SiteNetwork {
       const isWrite = !["GET", "HEAD"].includes(wire.method) && !wire.target.includes("deleteme");
       const carried = this.carry({ ...wire, from: source.name, to: new URL(origin).host, isWrite });
       const aborted = new Promise<never>((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
-      return streamed(await Promise.race([carried, aborted]).finally(whileAlive));
+      try {
+        return streamed(await Promise.race([carried, aborted]));
+      } finally {
+        await whileAlive();
+      }
     };
   }
 

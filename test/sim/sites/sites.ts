@@ -108,7 +108,14 @@ export class Sites {
     this.network.middlebox = (message, deliver) => {
       if (!message.isWrite || message.from !== from.name || message.to !== to.name) return deliver();
       this.network.middlebox = null;
-      if (what === "response") return (arrival = deliver().finally(() => released.promise));
+      const deliverAndHold = async (): ReturnType<typeof deliver> => {
+        try {
+          return await deliver();
+        } finally {
+          await released.promise;
+        }
+      };
+      if (what === "response") return (arrival = deliverAndHold());
       arrival = released.promise.then(() => deliver());
       return Promise.reject(new Error("connection reset"));
     };
