@@ -7,7 +7,7 @@ import { QuorumError } from "../../core/quorum-error.ts";
 import { type DriveSpace, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { drawPool, hasRoomFor, type PoolSpace, poolWeights } from "../set/placement.ts";
+import { drawPool, hasRoomFor, isMeasured, type PoolSpace, poolWeights } from "../set/placement.ts";
 import type { PoolState } from "./layout.ts";
 import { spacesOf } from "./set-space.ts";
 
@@ -66,8 +66,12 @@ export class PoolChooser {
     // Where no pool has room to spare, the drives still decide on overwrites, documents and delete markers.
     const mayTry = sizeBytes === 0 || key.bucket === SYSTEM_BUCKET;
     const set = drawn(false) ?? openHome ?? (mayTry ? (drawn(true) ?? sets.find(isOpen)) : undefined);
-    if (set === undefined) throw new QuorumError("StorageFull", "no pool has room for a new object");
-    return set;
+    if (set !== undefined) return set;
+    // Clients retry a 503, but not a 507.
+    const offline = sets.find((_, i) => spaces[i]?.isExcluded === false && !isMeasured(spaces[i]));
+    if (offline !== undefined)
+      throw new QuorumError("WriteQuorum", `waiting for pool ${offline.poolIndex + 1}: too few drives are online`);
+    throw new QuorumError("StorageFull", "no pool has room for a new object");
   }
 
   private async spaceOf(set: ErasureSet): Promise<PoolSpace> {
@@ -78,7 +82,10 @@ export class PoolChooser {
     const { placedBytes } = known;
     if (placedBytes > 0 && drives.some((drive) => drive !== null && drive.freeBytes < 4 * placedBytes))
       drives = await this.measure(set).drives;
-    return { drives, setCount: this.poolOf(set).setCount, isExcluded: false };
+    const space = { drives, setCount: this.poolOf(set).setCount, isExcluded: false };
+    // A measurement from a partition or from startup must not exclude the set after its drives have returned.
+    if (!isMeasured(space) && this.measured.get(set) === known) this.measured.delete(set);
+    return space;
   }
 
   private measure(set: ErasureSet): Measurement {

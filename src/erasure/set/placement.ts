@@ -186,11 +186,16 @@ function available(pool: PoolSpace): number {
   return free * pool.setCount;
 }
 
+/** False if too few drives have reported their space to tell whether the pool has room. */
+export function isMeasured(pool: PoolSpace): boolean {
+  return knownDrives(pool).length >= Math.max(1, Math.floor(pool.drives.length / 2));
+}
+
 /** True if the pool can take an object of `sizeBytes` (-1 = unknown) and keep a margin. */
 export function hasRoomFor(pool: PoolSpace, sizeBytes: number): boolean {
   const neededBytes = 2 * (sizeBytes < 0 ? UNKNOWN_SIZE_BYTES : sizeBytes);
   const drives = knownDrives(pool);
-  if (drives.length === 0 || drives.length < Math.floor(pool.drives.length / 2)) return false;
+  if (!isMeasured(pool)) return false;
   const perDrive = neededBytes / drives.length;
   for (const drive of drives) {
     if (drive.freeBytes <= perDrive) return false;
