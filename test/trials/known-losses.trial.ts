@@ -13,8 +13,10 @@ async function fail(trial: Trial, drives: number, at: "commit" | "rename"): Prom
   await trial.afflict(3, { failing: { drives: drives - 4, at } });
 }
 
-/** If five drives refuse the commit, the version is coded again for the other eleven (ADR 0057). */
-const succeeds = (drives: number, at: "commit" | "rename"): boolean => drives <= (at === "commit" ? 5 : 4);
+/**
+ * Without five of sixteen drives, a write is re-encoded for the others (ADR 0057, ADR 0075). Without eight, it fails.
+ */
+const succeeds = (drives: number): boolean => drives <= 5;
 
 test("1: an overwrite that fails on 4, 5 or 8 of 16 drives leaves the old object or the new one", async () => {
   await using trial = await Trial.start();
@@ -35,11 +37,11 @@ test("1: an overwrite that fails on 4, 5 or 8 of 16 drives leaves the old object
     await trial.put(2, path, old);
     await trial.becomesWhole([path]);
     await fail(trial, drives, at);
-    if (succeeds(drives, at)) await trial.put(1, path, fresh);
+    if (succeeds(drives)) await trial.put(1, path, fresh);
     else expect((await trial.client(1).put(path, bytesOf(fresh))).status, path).toBe(503);
     const meanwhile = await trial.client(2).get(path);
     await fail(trial, 0, at);
-    const content = await trial.shows(ALL, path, fresh, ...(succeeds(drives, at) ? [] : [old]));
+    const content = await trial.shows(ALL, path, fresh, ...(succeeds(drives) ? [] : [old]));
     if (meanwhile.status !== 503) expect(contentOf(meanwhile, old, fresh), path).toBeOneOf([content, old]);
     shown.set(path, content);
   }
@@ -150,19 +152,24 @@ test("6: with two pools, an overwritten object never shows its old content while
   }
 });
 
-test("8: a Complete that fails on 5 of 16 drives can be repeated on another node", async () => {
+test("8: a Complete that fails on 5 or 8 of 16 drives can be repeated on another node", async () => {
   await using trial = await Trial.start();
-  for (const at of ["commit", "rename"] as const) {
-    const path = `/trial/doomed-${at}`;
+  for (const [drives, at] of [
+    [5, "commit"],
+    [5, "rename"],
+    [8, "commit"],
+    [8, "rename"],
+  ] as const) {
+    const path = `/trial/doomed-${drives}-${at}`;
     const whole = bytesOf("6000000 parts");
     const query = uploadOf(await trial.insist(1, "POST", path, { query: "uploads" }));
     const parts = [whole.subarray(0, 5_500_000), whole.subarray(5_500_000)].map((body, i) =>
       trial.insist(2 + i, "PUT", path, { query: `partNumber=${i + 1}&${query}`, body }),
     );
     const complete = { query, body: completion(await Promise.all(parts)) };
-    await fail(trial, 5, at);
+    await fail(trial, drives, at);
     const first = await trial.client(1).call("POST", path, complete);
-    expect(first.text, path).toContain(succeeds(5, at) ? "<CompleteMultipartUploadResult" : "<Error>");
+    expect(first.text, path).toContain(succeeds(drives) ? "<CompleteMultipartUploadResult" : "<Error>");
     await fail(trial, 0, at);
     expect((await trial.insist(2, "POST", path, complete)).text).toContain("<CompleteMultipartUploadResult");
     await trial.becomesWhole([path]);
