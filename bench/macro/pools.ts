@@ -124,7 +124,8 @@ async function measure(
     for (const prefix of new Set(rows.map(([, , keys]) => keys)))
       if (prefix.startsWith(age)) await deployment.run("PUT", prefix);
   };
-  await deployment.restart(1);
+  // Without rows for old keys there is no need to expand. Right after an expansion, MinIO may not find its buckets.
+  await deployment.restart(rows.some(([, , keys]) => keys.startsWith("old")) ? 1 : pools);
   await deployment.send("PUT", "/bucket");
   await fill("old");
   await deployment.restart(pools);
