@@ -129,7 +129,11 @@ export class SpaceReserve {
     return this.refusal !== null || this.isBehind;
   }
   private get isBehind(): boolean {
-    return this.isTight && this.hasBallast && 2 * this.deps.backlog() * KEY_BYTES > this.ballastBytes;
+    return this.isTight && this.hasBallast && 2 * this.backlogBytes > this.ballastBytes;
+  }
+  /** The space that applying the log takes. Inline data count too: a few keys can fill the ballast with them. */
+  private get backlogBytes(): number {
+    return this.deps.backlog() * KEY_BYTES + this.deps.segments.usedBytes;
   }
 
   /** Rechecks free space and returns why the drive refuses new data, or null. Waits for a large backlog to drain. */
@@ -209,7 +213,7 @@ export class SpaceReserve {
         (await this.writeBallast(this.ballast, mib));
       if (!this.hasBallast) return this.refuse();
     }
-    this.tighten(this.hasBallast && freeBytes < 4 * this.ballastBytes + 2 * this.deps.backlog() * KEY_BYTES);
+    this.tighten(this.hasBallast && freeBytes < 4 * this.ballastBytes + 2 * this.backlogBytes);
     if (this.refusal === null) return;
     this.refusal = null;
     segments.isCapped = false;
