@@ -41,6 +41,9 @@ test("hosts can be renamed, and drives that two nodes have exchanged are named w
   exchange(...cables);
   await nodes.start(1, 2, 3, 4);
   for (const number of nodes.numbers) expect(await nodes.said(number, "node ready", "")).not.toBeNull();
+  // Nodes that start together do not wait for their drives to catch up.
+  for (const place of [`${nodes.urlOf(1)}/proc/self/cwd/1`, `${nodes.urlOf(3)}/proc/self/cwd/2`])
+    expect(await nodes.said(1, "missed writes replayed", place)).not.toBeNull();
   await Promise.all([nodes.node(2).kill(), nodes.node(4).kill()]); // no drive is left to spare
   expect(LARGE.equals((await nodes.client(1).get("/bucket/large")).bytes)).toBe(true);
   expect((await nodes.client(3).get("/bucket/meanwhile")).text).toBe("meanwhile");
