@@ -34,9 +34,10 @@ const START_FILE_BYTES = 32 * KIB;
 
 /**
  * While the tree is full, delete markers, patches and documents may take this fraction of the log. They stay there, so
- * the rest is kept for removals.
+ * the rest is kept for removals. It exceeds two of the four segments, because acknowledged writes can be stuck in two
+ * when another program takes the space of the ballast.
  */
-export const BACKLOG_MAX = 0.25;
+export const BACKLOG_MAX = 0.6;
 
 /** False for what users need in order to delete: removals, delete markers, patches of locks, and documents. */
 export function addsData(key: ObjectPath, change: Change): boolean {
@@ -129,7 +130,7 @@ export class SpaceReserve {
     return this.refusal !== null || this.isBehind;
   }
   private get isBehind(): boolean {
-    return this.isTight && this.hasBallast && 2 * this.backlogBytes > this.ballastBytes;
+    return this.isTight && this.hasBallast && 3 * this.backlogBytes > this.ballastBytes;
   }
   /** The space that applying the log takes. Inline data count too: a few keys can fill the ballast with them. */
   private get backlogBytes(): number {
