@@ -11,6 +11,7 @@ import type { IamStore } from "../iam/iam-store.ts";
 import type { PasswordEnvelope } from "../iam/password-envelope.ts";
 import type { StsProviders } from "../iam/sts.ts";
 import type { ObjectContext } from "../object/context/context.ts";
+import type { Observers } from "../observe/live/observers.ts";
 import type { Replicator } from "../replication/replicator.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
 import type { SiteReplication } from "../sites/site-replication.ts";
@@ -33,6 +34,7 @@ export interface AdminContext {
   /** Absent on a single node. */
   readonly nodes?: NodesSeen;
   readonly peers: Peers;
+  readonly observers: Observers;
   readonly nodeLocks: NodeLocks;
   readonly replicator: Replicator;
   readonly sites: SiteReplication;

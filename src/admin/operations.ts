@@ -58,6 +58,7 @@ import {
 } from "./identities/users.ts";
 import { createKmsKey, kmsKeyStatus, kmsStatus, kmsVersion, listKmsKeys } from "./kms-operations.ts";
 import { lifecycleStatus, previewRules, startRules } from "./lifecycle-operations.ts";
+import { trace } from "./live-operations.ts";
 import { topLocks } from "./lock-operations.ts";
 import { listLostVersions } from "./lost-operations.ts";
 import {
@@ -127,6 +128,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("POST", "background-heal/status", "Heal", backgroundHealStatus),
   op("GET", "lost-versions", "Heal", listLostVersions),
   op("GET", "top/locks", "TopLocksInfo", topLocks),
+  op("GET", "trace", "ServerTrace", trace),
 
   op("PUT", "site-replication/add", "SiteReplicationAdd", addSiteReplication),
   op("GET", "site-replication/info", "SiteReplicationInfo", siteReplicationInfo),
@@ -218,7 +220,6 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
 
   op("POST", "update", "ServerUpdate", noUpdate),
   missing("POST", "force-unlock", "ForceUnlock"),
-  missing("GET", "trace", "ServerTrace"),
   missing("GET", "log", "ConsoleLog"),
   ...["", "/object", "/drive", "/net", "/site"].map((kind) => missing("POST", `speedtest${kind}`, "OBDInfo")),
   missing("GET", "inspect-data", "InspectData"),

@@ -45,6 +45,7 @@ export function serveAdmin(exchange: HttpExchange, options: AdminOptions): Promi
 }
 
 class AdminSurface implements Surface {
+  readonly family = "admin";
   private readonly headers: HeaderList;
 
   constructor(
@@ -105,6 +106,7 @@ async function run(served: ServedRequest, options: AdminOptions): Promise<AdminR
   served.named(`${api}.${operation.path[0]}`);
   const call = new AdminCall(options.context, options.authenticate(request), names, api === "kms");
   served.exchange.signedBy(call.ownUser);
+  served.caller = call.request.signer.principal;
   if (operation.action !== null) call.require(operation.action);
   try {
     return await operation.run(call);

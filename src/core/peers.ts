@@ -40,6 +40,8 @@ export const PEER_TOPIC = {
   poolMembership: 50,
   /** Lifecycle has removed versions: apply the commit logs, so that their files go. */
   applyLogs: 70,
+  /** Fetches the queued records of live subscriptions, and renews their leases. */
+  pollFeed: 90,
 } as const;
 export type PeerTopic = (typeof PEER_TOPIC)[keyof typeof PEER_TOPIC];
 

@@ -41,6 +41,7 @@ const JOINED_BYTES_MAX = 32 * 1024;
 /** Bytes written to a socket that the BulkSender found full, so that the socket reports when it is writable again. */
 const PROBE_BYTES = 64 * 1024;
 const SENT = Promise.resolve();
+const NO_HEADERS: HeaderList = [];
 const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 const NOT_IN_HEADER_VALUE = /[^\t -~\u0080-\u00ff]/;
 
@@ -119,6 +120,7 @@ export class Responder implements HttpResponder, ByteSink {
   headSent = false;
   bytesSent = 0;
   firstByteMs = Number.NaN;
+  headers = NO_HEADERS;
   private isOnProbation = false;
   /** The response head, held back until it is sent with the first bytes of the body. */
   private unsentHead = "";
@@ -173,6 +175,7 @@ export class Responder implements HttpResponder, ByteSink {
   start(status: number, headers: HeaderList, length: number | null): ByteSink {
     const { carrier, request } = this;
     if (this.headSent) throw new Error("a response was started twice");
+    this.headers = headers;
     let text = statusLine(status);
     for (const [name, value] of headers)
       if (HEADER_NAME.test(name))
@@ -410,6 +413,8 @@ export interface HttpResponder {
   destroy(): void;
   /** Whether the head has been sent, so that the status can no longer change. */
   readonly headSent: boolean;
+  /** The headers that were passed to `send` or `start`. */
+  readonly headers: HeaderList;
   /** Bytes of the body that were written. */
   readonly bytesSent: number;
   /** When the first byte was written, by `elapsedMs` of the options. NaN before that. */

@@ -10,6 +10,7 @@ import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { HttpHandler } from "../http/server.ts";
 import { LoginLimiter } from "../iam/login-limiter.ts";
 import type { ObjectContext } from "../object/context/context.ts";
+import type { Observers } from "../observe/live/observers.ts";
 import type { Metrics } from "../observe/metrics.ts";
 import { requestIds } from "../observe/request-ids.ts";
 import type { ServingDeps } from "../observe/served-request.ts";
@@ -43,6 +44,7 @@ export interface FrontOptions {
   readonly tiers: Tiers;
   readonly identities: OpenedIdentities;
   readonly metrics: Metrics;
+  readonly observers: Observers;
   readonly replicator: Replicator;
   readonly sites: SiteReplication;
   readonly runtime: Runtime;
@@ -64,8 +66,9 @@ export function frontOf(parts: FrontOptions, port: number): HttpHandler {
   };
   const hostId = Bun.hash.xxHash64(store.pools.options.deploymentId).toString(16).padStart(16, "0");
   const { clock, log, rng } = runtime;
-  const serving = { log, newRequestId: requestIds(rng), elapsedMs: () => clock.elapsedMs() };
+  const serving = { log, newRequestId: requestIds(rng), elapsedMs: () => clock.elapsedMs(), observer: parts.observers };
   const shared: Shared = { ...parts, auth, hostId, serving };
+  parts.observers.node = endpointOf(shared, port);
   handleServiceRequests(store.peers, clock, parts.asked);
   return routerOf(routesOf(shared, port), s3Handler(shared, port));
 }
@@ -138,6 +141,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       control: asked,
       ...(peerNodes === null ? {} : { nodes: peerNodes }),
       peers: store.peers,
+      observers: shared.observers,
       nodeLocks: store.nodeLocks,
       replicator: shared.replicator,
       sites: shared.sites,

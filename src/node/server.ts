@@ -22,6 +22,7 @@ import type { ObjectContext } from "../object/context/context.ts";
 import { QuotaLedger } from "../object/context/quota.ts";
 import { NO_TIERS } from "../object/context/remote-data.ts";
 import { newTransforms } from "../object/context/transforms.ts";
+import { Observers } from "../observe/live/observers.ts";
 import type { Log } from "../observe/log.ts";
 import { LongTurns, namedWaits } from "../observe/long-turns.ts";
 import { Metrics } from "../observe/metrics.ts";
@@ -122,6 +123,7 @@ export async function startServer(
   given: Runtime,
 ): Promise<RunningSherd> {
   const { clock, log } = given;
+  const observers = new Observers(clock);
   const turns = new LongTurns(clock, log, threadCpuMs);
   const { watch: work } = turns;
   const runtime: Runtime = { ...given, work };
@@ -138,6 +140,7 @@ export async function startServer(
   });
   const store = await openStore(options, endpoints, runtime, { codec, native }, peerNodes);
   returns.listen(() => store.returns.emit());
+  observers.feeds.connect(store.peers);
   const standby = startStandby(store, { clock, log });
   const objects = await objectContext(options, store, kms, { ...runtime, work });
   await makeInitialBuckets(objects, options.initialBuckets, log);
@@ -156,7 +159,7 @@ export async function startServer(
 
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const asked = Promise.withResolvers<"restart" | "stop">();
-  const parts = { tiers, store, maintenance, peerNodes, objects, identities, metrics, ...replication };
+  const parts = { tiers, store, maintenance, peerNodes, objects, identities, metrics, observers, ...replication };
   const front = { ...parts, options, runtime, trust, scheme, asked: asked.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
   const handlerAt = (port: number): HttpHandler => maintenance.load.counted(frontOf(front, port));
@@ -176,6 +179,7 @@ export async function startServer(
     ]),
     inspectCertificates: () => watch?.pollNow(),
     async stop() {
+      observers.feeds.stop();
       const finished = await http.stop(options.drainTimeoutMs);
       watch?.stop();
       await Promise.all([identities.iam.stop(), objects.buckets.stop(), notice.stop(), replication.stop()]);

@@ -20,6 +20,36 @@ export interface ServingDeps {
   readonly newRequestId: () => string;
   readonly elapsedMs: () => number;
   readonly counts: RequestCounters;
+  readonly observer?: RequestObserver;
+}
+
+/** Receives finished requests, for traces and audit logs. */
+export interface RequestObserver {
+  /** While it is false, `finished` is not called and its argument is not built. */
+  readonly isActive: boolean;
+  finished(request: FinishedRequest): void;
+}
+
+export interface FinishedRequest {
+  readonly id: string;
+  readonly exchange: HttpExchange;
+  readonly family: Surface["family"];
+  readonly api: string;
+  readonly bucket: string;
+  readonly key: string;
+  readonly caller: Caller | null;
+  readonly status: number;
+  readonly refusal: Refusal | null;
+  readonly durationMs: number;
+  /** NaN if nothing was sent. */
+  readonly firstByteMs: number;
+}
+
+/** Who signed a request. */
+export interface Caller {
+  readonly accessKey: string;
+  /** The user who owns a service account or a session. Otherwise "". */
+  readonly parentUser: string;
 }
 
 /** An error response. */
@@ -37,6 +67,7 @@ export interface Refusal {
 }
 
 export interface Surface {
+  readonly family: "s3" | "admin" | "sts";
   /** Handles the request and sends the response. Returns its status. */
   answer(): Promise<number>;
   refusal(error: unknown): Refusal | Promise<Refusal>;
@@ -46,6 +77,9 @@ export class ServedRequest {
   readonly id: string;
   /** The bucket in the request, or "". */
   bucket = "";
+  key = "";
+  /** Null until the request is authenticated. */
+  caller: Caller | null = null;
   private readonly startedMs: number;
   private isBegun = false;
   /** The bucket counter in which this request is counted as in flight. */
@@ -70,14 +104,29 @@ export class ServedRequest {
 
   async serve(surface: Surface): Promise<void> {
     let status = 500;
+    let refusal: Refusal | null = null;
     try {
       status = await surface.answer();
     } catch (error) {
       if (error instanceof AssertionError) throw error; // a bug ends the process
-      status = await this.refuse(await surface.refusal(error), error);
+      refusal = await surface.refusal(error);
+      status = await this.refuse(refusal, error);
     } finally {
       this.count(status);
+      const { observer } = this.deps;
+      if (observer?.isActive === true) observer.finished(this.summary(surface.family, status, refusal));
     }
+  }
+
+  private summary(family: Surface["family"], status: number, refusal: Refusal | null): FinishedRequest {
+    const { id, exchange, api, bucket, key, caller, startedMs } = this;
+    const { clientLeft, firstByteMs } = exchange.response;
+    return {
+      ...{ id, exchange, family, api, bucket, key, caller, refusal },
+      status: clientLeft ? CANCELED : status,
+      durationMs: this.deps.elapsedMs() - startedMs,
+      firstByteMs: firstByteMs - startedMs,
+    };
   }
 
   private async refuse(refusal: Refusal, thrown: unknown): Promise<number> {

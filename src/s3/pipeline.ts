@@ -88,6 +88,7 @@ function serveS3(options: Serving, exchange: HttpExchange): Promise<void> {
 }
 
 class S3Surface implements Surface {
+  readonly family = "s3";
   private place = NOWHERE;
   private commonHeaders: HeaderList;
   private operation: Operation | null = null;
@@ -107,6 +108,7 @@ class S3Surface implements Surface {
     const place = placeOf(request.rawPath, request.headers.get("host") ?? "", options);
     this.place = place;
     served.bucket = place.bucket;
+    served.key = place.key;
     checkRequest(served.exchange, place);
     const pairs = parseQuery(request.rawQuery);
     const query = pairs.length === 0 ? NO_QUERY : new Map(pairs);
@@ -145,7 +147,11 @@ class S3Surface implements Surface {
     const identity = form?.identity ?? authenticate(request, pairs, authOf(options, operation), this.place.hostBucket);
     const { principal } = identity;
     exchange.signedBy(principal.parentUser === "" ? principal.userName : principal.parentUser);
-    if (form !== null) this.place = { ...this.place, key: form.key };
+    served.caller = principal;
+    if (form !== null) {
+      this.place = { ...this.place, key: form.key };
+      served.key = form.key;
+    }
     demandStreamingFits(operation, identity);
     if (operation === null) throw noOperation(found, request.method, target, query);
     const facts = { response, place: this.place, query, identity, form, requestId: served.id, commonHeaders };

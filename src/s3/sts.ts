@@ -78,6 +78,7 @@ export function serveSts(exchange: HttpExchange, options: StsOptions): Promise<v
 }
 
 class StsSurface implements Surface {
+  readonly family = "sts";
   private readonly headers: HeaderList;
 
   constructor(

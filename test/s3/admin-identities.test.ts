@@ -209,6 +209,6 @@ test("requests that are not signed, hashed or sealed are refused", async () => {
   expect((await root.call("PUT", "add-user", plain)).json.Code).toBe("XMinioAdminConfigBadJSON");
   expect((await root.call("GET", "no-such-call")).status).toBe(404);
   expect((await s3.call("GET", "/minio/admin/v4/info")).status).toBe(426);
-  expect((await root.call("GET", "trace")).status).toBe(501);
+  expect((await root.call("POST", "profile")).status).toBe(501);
   expect((await root.call("GET", "user-info", { query: "accessKey=%ZZ" })).status).toBeLessThan(500);
 });

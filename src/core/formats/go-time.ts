@@ -74,3 +74,13 @@ export function parseHttpDate(text: string): bigint | null {
   const month2 = String(month + 1).padStart(2, "0");
   return parseRfc3339(`${match[3]}-${month2}-${match[1]}T${match[4]}:${match[5]}:${match[6]}Z`);
 }
+
+const UNIT_MS: Readonly<Record<string, number>> = { ns: 1e-6, us: 1e-3, µs: 1e-3, ms: 1, s: 1e3, m: 6e4, h: 36e5 };
+
+/** Parses a duration as Go writes it, such as `1m30s` or `250µs`, into milliseconds. Null if malformed or negative. */
+export function parseGoDuration(text: string): number | null {
+  if (text === "0") return 0;
+  const parts = [...text.matchAll(/(\d{1,18}(?:\.\d{1,18})?)(ns|us|µs|ms|s|m|h)/gy)];
+  if (parts.length === 0 || parts.map(([whole]) => whole).join("") !== text) return null;
+  return parts.reduce((ms, [, count, unit]) => ms + Number(count) * (UNIT_MS[unit ?? ""] ?? 0), 0);
+}

@@ -48,7 +48,7 @@ export async function serve(
     destroy: () => {
       head = { status: 500, headers: [] };
     },
-    ...{ headSent: false, bytesSent: 0, firstByteMs: 0, clientLeft: false },
+    ...{ headSent: false, bytesSent: 0, firstByteMs: 0, clientLeft: false, headers: [] },
   };
   const [rawPath = "", rawQuery = ""] = target.split("?");
   const request = {

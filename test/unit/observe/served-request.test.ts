@@ -25,7 +25,7 @@ async function outcomeOf(answer: Surface["answer"], refusal: Partial<Refusal> = 
   const served = new ServedRequest(exchange, { log, counts, newRequestId: () => "ID", elapsedMs: () => 1_000 });
   served.named("GetObject");
   const refused = { status: 503, code: "SlowDown", headers: [], body: "", ...refusal };
-  const end = await served.serve({ answer, refusal: () => refused }).then(
+  const end = await served.serve({ family: "s3", answer, refusal: () => refused }).then(
     () => "served",
     () => "thrown",
   );

@@ -1,0 +1,58 @@
+/** Admin API: the live streams of `mc admin trace`. Source: docs/admin.md §3.10. */
+import { parseGoDuration } from "../core/formats/go-time.ts";
+import { type Feed, FeedLimitError } from "../observe/live/feed.ts";
+import { TRACE_TYPES } from "../observe/live/trace.ts";
+import type { AdminCall, AdminReply } from "./call.ts";
+import { AdminError } from "./errors.ts";
+
+/** JSON decoders skip blanks between values. */
+const KEEP_ALIVE = { text: " ", everyMs: 1_000 };
+
+/** Streams trace records. Kinds that sherd does not produce are ignored, because `mc admin trace --all` names them. */
+export function trace(call: AdminCall): Promise<AdminReply> {
+  const isSet = (name: string): boolean => call.optional(name) === "true";
+  const types = Object.entries(TRACE_TYPES).reduce(
+    (bits, [name, bit]) => bits | (isSet(name) || isSet("all") ? bit : 0),
+    0,
+  );
+  if (types === 0)
+    throw new AdminError("InvalidArgument", `sherd traces only these calls: ${Object.keys(TRACE_TYPES).join(", ")}.`);
+  const filter = { types, onlyErrors: isSet("err"), thresholdMs: durationMsOf(call, "threshold", 0) };
+  return Promise.resolve(streamReply(follow(call, call.context.observers.trace, filter)));
+}
+
+/** Reads a parameter in Go's notation, such as `1.5s`. Throws InvalidArgument. */
+export function durationMsOf(call: AdminCall, name: string, defaultMs: number): number {
+  const text = call.optional(name);
+  const ms = text === "" ? defaultMs : parseGoDuration(text);
+  if (ms === null) throw new AdminError("InvalidArgument", `${name} is not a duration such as 100ms or 2s.`);
+  return ms;
+}
+
+/** A response that proxies must pass on piece by piece. */
+export function streamReply(body: AsyncIterable<string>): AdminReply {
+  const headers = [
+    ["Content-Type", "text/event-stream"],
+    ["Cache-Control", "no-cache"],
+    ["X-Accel-Buffering", "no"],
+  ] as const;
+  return { status: 200, headers, body };
+}
+
+/** Follows a feed until the client disconnects or loses its permission. */
+async function* follow<Item, Filter>(
+  call: AdminCall,
+  feed: Feed<Item, Filter>,
+  filter: Filter,
+): AsyncGenerator<string> {
+  const check = (): void => {
+    call.request.signal.throwIfAborted();
+    call.confirm();
+  };
+  try {
+    yield* feed.stream(filter, { user: call.ownUser, keepAlive: KEEP_ALIVE, check });
+  } catch (cause) {
+    if (!(cause instanceof FeedLimitError)) throw cause;
+    throw new AdminError("InvalidRequest", cause.message, {}, { cause });
+  }
+}

@@ -1,0 +1,53 @@
+/**
+ * Removes credentials from headers and queries before they reach a trace or an audit log. Access key ids stay: they
+ * identify the caller and grant nothing.
+ */
+
+export const REDACTED = "*REDACTED*";
+
+/** Matches by kind, not by a list of names, so that headers added by proxies are covered too. */
+const SECRET_NAME = /signature|token|secret|passw|cookie|authorization|customer-key$|api-?key|assertion|jwt|^code$/i;
+/** Pagination cursors. */
+const HARMLESS_NAME = /^(?:continuation-token|clientToken)$/;
+const SIGV4 = /^(AWS4-[\w-]+ Credential=[^,\s]*,\s*SignedHeaders=[^,\s]*,\s*Signature=)/;
+const SIGV2 = /^(AWS [^:\s]*:)/;
+
+/** Returns a header's value without its secrets. */
+export function redactHeader(name: string, value: string): string {
+  if (name.toLowerCase() === "authorization")
+    return `${(SIGV4.exec(value) ?? SIGV2.exec(value))?.[1] ?? ""}${REDACTED}`;
+  if (SECRET_NAME.test(name)) return REDACTED;
+  // Referer, Location and the headers in which proxies repeat the URL can hold a presigned one.
+  const question = value.indexOf("?");
+  return question < 0 ? value : `${value.slice(0, question + 1)}${redactQuery(value.slice(question + 1))}`;
+}
+
+/** Returns a raw query string without its secrets. */
+export function redactQuery(rawQuery: string): string {
+  const redacted = (pair: string): string => {
+    const equals = pair.indexOf("=");
+    const name = decodeLeniently(pair.slice(0, Math.max(equals, 0)));
+    return SECRET_NAME.test(name) && !HARMLESS_NAME.test(name) ? `${pair.slice(0, equals + 1)}${REDACTED}` : pair;
+  };
+  return rawQuery.split("&").map(redacted).join("&");
+}
+
+/** Decodes percent escapes. Malformed text is returned unchanged. */
+export function decodeLeniently(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}
+
+/** Returns redacted headers under their canonical names, such as `Content-Type`. Repeated ones are joined. */
+export function redactHeaders(headers: Iterable<readonly [string, string]>): [name: string, value: string][] {
+  const joined = new Map<string, string>();
+  for (const [given, value] of headers) {
+    const name = given === "ETag" ? given : given.toLowerCase().replace(/(?<=^|-)[a-z]/g, (c) => c.toUpperCase());
+    const earlier = joined.get(name);
+    joined.set(name, `${earlier === undefined ? "" : `${earlier},`}${redactHeader(name, value)}`);
+  }
+  return [...joined];
+}

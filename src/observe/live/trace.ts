@@ -1,0 +1,118 @@
+/** Tracer publishes the records that `mc admin trace` shows. Their fields are MinIO's. Source: docs/admin.md §3.10. */
+import { z } from "zod";
+import { formatRfc3339 } from "../../core/formats/go-time.ts";
+import type { Clock } from "../../sys/clock.ts";
+import type { FinishedRequest } from "../served-request.ts";
+import type { Feed, Feeds } from "./feed.ts";
+import { decodeLeniently, redactHeaders, redactQuery } from "./redact.ts";
+
+/** The kinds of records that sherd produces: query parameter → bit. */
+export const TRACE_TYPES = {
+  storage: 2,
+  s3: 4,
+  internal: 8,
+  scanner: 16,
+  decommission: 32,
+  healing: 64,
+  rebalance: 1024,
+  "replication-resync": 2048,
+  ilm: 16384,
+} as const;
+export type TraceType = keyof typeof TRACE_TYPES;
+
+const FILTER = z.object({ types: z.number(), onlyErrors: z.boolean(), thresholdMs: z.number() });
+/** `types` is a set of TRACE_TYPES bits. Calls that are faster than `thresholdMs` are left out. */
+export type TraceFilter = z.infer<typeof FILTER>;
+
+/** A call that has just ended. */
+export interface Span {
+  readonly type: TraceType;
+  /** For example `s3.PutObject`. */
+  readonly name: string;
+  readonly path: string;
+  readonly durationMs: number;
+  /** Undefined if the call succeeded. */
+  readonly error?: string | undefined;
+  readonly request?: FinishedRequest;
+}
+
+/** What a part of the server needs to trace its work. */
+export interface SpanSink {
+  /** False while nobody traces. Check it before building a span. */
+  readonly isActive: boolean;
+  publish(span: Span): void;
+}
+
+/** `node` returns this node's host and port. */
+export function openTraceFeed(feeds: Feeds, node: () => string): Feed<Span, TraceFilter> {
+  return feeds.open<Span, TraceFilter>({
+    name: "trace",
+    filter: FILTER,
+    accepts: ({ types, onlyErrors, thresholdMs }, { type, error, durationMs }) =>
+      (types & TRACE_TYPES[type]) !== 0 && durationMs >= thresholdMs && (!onlyErrors || error !== undefined),
+    render: (span) => JSON.stringify(recordOf(span, node(), feeds.clock)),
+  });
+}
+
+/** Converts an HTTP request. As in MinIO, only S3 calls have the type `s3`. */
+export function spanOfRequest(request: FinishedRequest): Span {
+  const { family, api, status, durationMs, exchange, refusal } = request;
+  return {
+    type: family === "s3" ? "s3" : "internal",
+    name: api.startsWith(`${family}.`) ? api : `${family}.${api}`,
+    path: decodeLeniently(exchange.request.rawPath),
+    durationMs,
+    error: status >= 400 ? (refusal?.code ?? String(status)) : undefined,
+    request,
+  };
+}
+
+export function nanoseconds(ms: number): number {
+  return Number.isFinite(ms) ? Math.round(ms * 1e6) : 0;
+}
+
+function recordOf({ type, name, path, durationMs, error, request }: Span, node: string, clock: Clock): object {
+  const dur = nanoseconds(durationMs);
+  const endNs = BigInt(Math.floor(clock.nowMs())) * 1_000_000n;
+  const time = formatRfc3339(endNs - BigInt(dur));
+  const record = { type: TRACE_TYPES[type], nodename: node, funcname: name, time, path, dur };
+  if (request === undefined) return { ...record, error };
+  const { request: sent, response, receivedBytes } = request.exchange;
+  const http = {
+    request: {
+      time,
+      proto: "HTTP/1.1",
+      method: sent.method,
+      path: sent.rawPath,
+      rawquery: sent.rawQuery === "" ? undefined : redactQuery(sent.rawQuery),
+      headers: headersOf(sent.headers),
+      client: sent.remoteAddress,
+    },
+    response: {
+      time: formatRfc3339(endNs),
+      headers: headersOf(response.headers),
+      body: request.refusal === null ? undefined : Buffer.from(errorTextOf(request.refusal)).toString("base64"),
+      statuscode: request.status,
+    },
+    stats: {
+      inputbytes: receivedBytes,
+      outputbytes: response.bytesSent,
+      latency: dur,
+      timetofirstbyte: nanoseconds(request.firstByteMs),
+    },
+  };
+  return { ...record, bytes: receivedBytes + response.bytesSent, http };
+}
+
+function headersOf(headers: Iterable<readonly [string, string]>): Record<string, string[]> {
+  return Object.fromEntries(redactHeaders(headers).map(([name, value]) => [name, [value]]));
+}
+
+/**
+ * Returns only the code and message of an error response. The rest can quote the request: SignatureDoesNotMatch has the
+ * canonical request, with the session token and customer key.
+ */
+function errorTextOf({ code, body }: { readonly code: string; readonly body: string }): string {
+  const message = /<Message>([^<]*)|"Message":"((?:[^"\\]|\\.)*)/.exec(body);
+  return message === null ? code : `${code}: ${message[1] ?? message[2]}`;
+}

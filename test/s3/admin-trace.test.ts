@@ -1,0 +1,83 @@
+/** `mc admin trace`: records, filters, secrets, permissions. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { AdminClient } from "./admin-client.ts";
+import { AdminStream } from "./admin-stream.ts";
+import { KEYS, type S3Server, startServer } from "./server.ts";
+
+let s3: S3Server;
+let root: AdminClient;
+beforeAll(async () => {
+  s3 = await startServer();
+  root = new AdminClient(s3);
+  await s3.call("PUT", "/bucket");
+});
+afterAll(() => s3.stop());
+
+test("an S3 request is traced with MinIO's fields", async () => {
+  await using trace = await AdminStream.open(s3, "trace?s3=true&threshold=0s");
+  await root.call("GET", "info");
+  await s3.call("PUT", "/bucket/a%20b", { body: "hello", headers: { "x-amz-meta-a": "b" } });
+  expect(await trace.next()).toMatchObject({
+    type: 4,
+    nodename: `127.0.0.1:${s3.port}`,
+    funcname: "s3.PutObject",
+    path: "/bucket/a b",
+    http: {
+      request: { method: "PUT", client: "127.0.0.1", headers: { "X-Amz-Meta-A": ["b"] } },
+      response: { statuscode: 200, headers: { ETag: ['"5d41402abc4b2a76b9719d911017c592"'] } },
+      stats: { inputbytes: 5, outputbytes: 0 },
+    },
+  });
+});
+
+test("the server filters by kind, error and duration", async () => {
+  await using errors = await AdminStream.open(s3, "trace?s3=true&err=true");
+  await using internal = await AdminStream.open(s3, "trace?internal=true");
+  await using slow = await AdminStream.open(s3, "trace?s3=true&threshold=1h0m0s");
+  await s3.call("HEAD", "/bucket");
+  await s3.call("GET", "/bucket/absent");
+  await root.call("GET", "storageinfo");
+  const failed = await errors.next((record) => record.path !== "/bucket/a b");
+  expect(failed.path).toBe("/bucket/absent");
+  expect(atob(failed.http.response.body)).toStartWith("NoSuchKey: ");
+  expect((await internal.next((record) => record.funcname !== "admin.trace")).funcname).toBe("admin.storageinfo");
+  expect(slow.text.trim()).toBe("");
+  for (const query of ["os=true", "s3=true&threshold=soon"])
+    expect((await root.call("GET", "trace", { query })).status).toBe(400);
+});
+
+test("no signature, token, password or customer key is traced", async () => {
+  await using trace = await AdminStream.open(s3, "trace?s3=true&internal=true");
+  const headers = {
+    "x-amz-server-side-encryption-customer-key": "HIDDEN",
+    "x-amz-copy-source-server-side-encryption-customer-key": "HIDDEN",
+    cookie: "session=HIDDEN",
+    referer: "http://host/b/k?X-Amz-Signature=HIDDEN",
+  };
+  await s3.call("GET", "/bucket/k", { headers, keys: { ...KEYS, secret: "wrong" } });
+  await s3.call("GET", "/bucket/k", { headers: { "x-amz-security-token": "HIDDEN" } });
+  await s3.call("GET", "/bucket/k", { presignSeconds: 60, query: "X-Amz-Security-%54oken=HIDDEN" });
+  for (const authorization of ["AWS key:HIDDEN", "Bearer HIDDEN"])
+    await s3.call("GET", "/bucket/k", { anonymous: true, headers: { authorization } });
+  const query = "Action=AssumeRoleWithLDAPIdentity&LDAPPassword=HIDDEN&WebIdentityToken=HIDDEN";
+  await s3.call("POST", "/", { anonymous: true, query });
+  await trace.next(({ funcname }) => funcname.startsWith("sts."));
+  const bodies = [...trace.text.matchAll(/"body":"([^"]*)/g)].map(([, body]) => atob(body as string));
+  expect(`${trace.text}${bodies.join()}`).not.toMatch(/HIDDEN|Signature=[0-9a-f]/);
+  expect(trace.text).toContain(`Credential=${KEYS.user}/`);
+});
+
+test("a trace needs its permission, and ends when the user loses it", async () => {
+  const keys = { ...KEYS, user: "tracer", secret: "tracer-secret" };
+  const add = (policy: string) =>
+    root.call("PUT", "add-user", { query: "accessKey=tracer", sealed: { secretKey: keys.secret, policy } });
+  await add("readonly");
+  await using refused = await AdminStream.open(s3, "trace?s3=true", keys);
+  expect(refused.status).toBe(403);
+  await add("diagnostics");
+  await using trace = await AdminStream.open(s3, "trace?s3=true", keys);
+  expect(trace.status).toBe(200);
+  await root.call("DELETE", "remove-user", { query: "accessKey=tracer" });
+  await s3.call("GET", "/bucket/after");
+  expect(await trace.next(({ path }) => path === "/bucket/after")).toBeNull();
+});
