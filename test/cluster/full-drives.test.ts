@@ -134,6 +134,30 @@ test.skipIf(refusal !== null)(
   },
 );
 
+test.skipIf(refusal !== null)(
+  "concurrent deletes of inline versions leave the space that applying them needs (needs mounts)",
+  async () => {
+    using drives = new Drives();
+    drives.mount("d1", "d2", "d3", "d4");
+    await using server = await ServerProcess.start({ cwd: drives.cwd, flags: FLAGS });
+    const { client } = server;
+    await client.put("/versioned", "");
+    await client.call("PUT", "/versioned", { query: "versioning", body: VERSIONING });
+    const paths = Array.from({ length: 20 }, (_, n) => `/versioned/${n}`);
+    const ids = new Map(paths.map((path): [string, string[]] => [path, []]));
+    for (const path of paths)
+      for (let n = 0; n < 14; n++)
+        ids.get(path)?.push((await client.put(path, SMALL)).headers.get("x-amz-version-id") ?? "");
+    await putUntilFull(client, "/versioned/many", INLINE);
+    drives.fill();
+    // Together, the images of these deletes are larger than all reserves.
+    for (let round = 0; round < 2; round++) {
+      const answers = await Promise.all(paths.map((path) => client.delete(path, `versionId=${ids.get(path)?.pop()}`)));
+      expect(answers.map(({ text }) => text).join("")).toBe("");
+    }
+  },
+);
+
 test.skipIf(refusal !== null)("four nodes that are full (needs mounts)", async () => {
   using drives = new Drives();
   await using nodes = await NodeProcesses.create(drives.cwd);

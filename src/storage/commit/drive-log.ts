@@ -85,7 +85,12 @@ export class DriveLog {
     this.images = images;
     const retryMs = options.size.retryMs ?? LOG_RETRY_MS;
     this.health = new LogHealth({ endpoint: files.endpoint, clock, retryMs, warn });
-    const applying = { onTight: () => this.apply.applySoon(), backlog: () => overlay.size, drain: () => this.drain() };
+    const applying = {
+      onTight: () => this.apply.applySoon(),
+      backlog: () => overlay.size,
+      imageBytes: () => images.fileBytes,
+      drain: () => this.drain(),
+    };
     const reserve = options.size.reservesSpace ? new SpaceReserve({ files, segments, clock, warn, ...applying }) : null;
     this.reserve = reserve;
     const log = new CommitLog({

@@ -1,5 +1,7 @@
 /** RecordImages: stores the new and the old xl.meta for the record of a commit, and knows which are large. */
-import { good } from "../../core/fan-out.ts";
+
+import { bad, good } from "../../core/fan-out.ts";
+import { Errno } from "../../sys/disk.ts";
 import { type Change, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "../drive/drive.ts";
 import type { CommitRecord } from "../log/log-record.ts";
 import type { Applied } from "./commit-rules.ts";
@@ -10,7 +12,7 @@ const LARGE_KEYS_MAX = 1024;
 
 type Images = Pick<CommitRecord, "image" | "prev">;
 
-export interface RecordImagesDeps extends Pick<KeyReadsParts, "images" | "overlay"> {
+export interface RecordImagesDeps extends Pick<KeyReadsParts, "files" | "images" | "overlay"> {
   readonly reserve: SpaceReserve | null;
 }
 
@@ -37,13 +39,14 @@ export class RecordImages {
   /** Stores images of any size. On a full drive, a change that adds no data may spend the reserve for them. */
   async store(key: ObjectPath, change: Change, applied: Applied, state: KeyState): Promise<DriveOutcome<Images>> {
     const { reserve } = this.deps;
-    let stored: DriveOutcome<Images> = await this.write(key, applied, state);
-    if (stored.ok || stored.error.code !== "NoSpace" || addsData(key, change)) return stored;
-    await reserve?.retryWithSpace(async () => {
+    if (reserve === null || addsData(key, change)) return await this.write(key, applied, state);
+    let stored = reserve.isTight ? null : await this.write(key, applied, state);
+    if (stored !== null && (stored.ok || stored.error.code !== "NoSpace")) return stored;
+    await reserve.storeWithHeadroom(Math.max(applied.meta?.length ?? 0, state.meta?.length ?? 0), async () => {
       stored = await this.write(key, applied, state);
-      return stored.ok;
+      return stored.ok || stored.error.code !== "NoSpace";
     });
-    return stored;
+    return stored ?? bad(this.deps.files.error("write an image of xl.meta", Errno.ENOSPC));
   }
 
   private async write(key: ObjectPath, applied: Applied, state: KeyState): Promise<DriveOutcome<Images>> {

@@ -6,6 +6,7 @@
  * is deleted so that the log can be applied. The drive then refuses new data until the ballast fits again. Smaller
  * ballast files cover the large xl.meta files of deletes and the files created at startup. Sizes are in bytes.
  */
+import { processLocks } from "../../core/process-locks.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type Disk, Ignore, step } from "../../sys/disk.ts";
 import { type Change, DriveError, type DriveSpace, type ObjectPath } from "../drive/drive.ts";
@@ -31,6 +32,10 @@ const FREE_INODES_MIN = 64;
 /** Several files, because a start needs inodes too. */
 const START_FILES = 8;
 const START_FILE_BYTES = 32 * KIB;
+/** Room to apply a record whose image is in the log itself. */
+const HEADROOM_BYTES = 256 * KIB;
+const SETTLE_RETRIES = 100;
+const SETTLE_RETRY_MS = 20;
 
 /**
  * While the tree is full, delete markers, patches and documents may take this fraction of the log. They stay there, so
@@ -75,6 +80,8 @@ export interface SpaceReserveDeps {
   readonly onTight: () => void;
   /** The number of keys that only the log has. */
   readonly backlog: () => number;
+  /** The size of the images that are files beside the log. */
+  readonly imageBytes: () => number;
   /** Applies the log. */
   readonly drain: () => Promise<unknown>;
 }
@@ -91,6 +98,9 @@ export class SpaceReserve {
   private checking: Promise<void> | null = null;
   private isOpen = false;
   private holders = 0;
+  private readonly imageLock = processLocks();
+  /** The largest image that a delete has stored since the log was last empty. */
+  private largestImageBytes = 0;
 
   constructor(private readonly deps: SpaceReserveDeps) {}
 
@@ -134,7 +144,7 @@ export class SpaceReserve {
   }
   /** The space that applying the log takes. Inline data count too: a few keys can fill the ballast with them. */
   private get backlogBytes(): number {
-    return this.deps.backlog() * KEY_BYTES + this.deps.segments.usedBytes;
+    return this.deps.backlog() * KEY_BYTES + this.deps.segments.usedBytes + this.deps.imageBytes();
   }
 
   /** Rechecks free space and returns why the drive refuses new data, or null. Waits for a large backlog to drain. */
@@ -156,16 +166,34 @@ export class SpaceReserve {
   }
 
   /**
-   * Retries storing the images of a delete after ENOSPC, until `isStored`. Applying the log frees the images of earlier
-   * deletes. The last resort is a dedicated ballast file, which no backlog can use up.
+   * Makes room for the images of a delete, `imageBytes` each, and calls `isStored` until it returns true.
+   *
+   * Applying a record writes a copy of its image, and only then are the images freed. If deletes took the last blocks
+   * for their images, nothing could be applied and nothing freed. So they store one at a time, and leave headroom.
    */
-  async retryWithSpace(isStored: () => Promise<boolean>): Promise<void> {
-    using _ = this.hold();
-    if ((await this.spend()) && (await isStored())) return;
+  async storeWithHeadroom(imageBytes: number, isStored: () => Promise<boolean>): Promise<void> {
+    const { files, clock } = this.deps;
+    using _held = this.hold();
+    using _turn = await this.imageLock.acquire("");
+    if (this.deps.backlog() === 0) this.largestImageBytes = 0;
+    this.largestImageBytes = Math.max(this.largestImageBytes, imageBytes);
+    const attempt = async (): Promise<boolean> => {
+      const space = await files.space();
+      const neededBytes = 2 * imageBytes + this.largestImageBytes + HEADROOM_BYTES;
+      return (!space.ok || space.value.freeBytes >= neededBytes) && (await isStored());
+    };
+    if ((await attempt()) || ((await this.spend()) && (await attempt()))) return;
+    // The images of concurrent deletes can be freed as soon as those are settled.
+    for (let retries = 0; ; retries++) {
+      await this.drain();
+      if (await attempt()) return;
+      if (this.deps.backlog() === 0 || retries === SETTLE_RETRIES) break;
+      await clock.sleep(SETTLE_RETRY_MS);
+    }
+    // The last resort is a ballast file of its own, which no backlog can use up.
+    await files.disk.run([step.unlink(this.imageBallast, Ignore.any)]);
     await this.drain();
-    if (await isStored()) return;
-    await this.deps.files.disk.run([step.unlink(this.imageBallast, Ignore.any)]);
-    await isStored();
+    await attempt();
   }
 
   private drain(): Promise<unknown> {

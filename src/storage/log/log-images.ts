@@ -18,6 +18,10 @@ const REMOVE_AT_ONCE = 32;
 export class LogImages {
   /** File name -> sequence of the last record that names the file. */
   private readonly files = new Map<string, number>();
+  /** File name -> its size, for the files that this session wrote. */
+  private readonly sizes = new Map<string, number>();
+  /** The sum of those sizes. */
+  fileBytes = 0;
 
   constructor(
     private readonly parts: {
@@ -48,6 +52,8 @@ export class LogImages {
     const name = known?.kind === "file" ? known.name : `${PREFIX}${rng.uuid()}`;
     this.files.set(name, Number.MAX_SAFE_INTEGER); // keeps the file until the record that names it is written
     if (known?.kind === "file") return good({ kind: "file", name });
+    this.sizes.set(name, meta.length);
+    this.fileBytes += meta.length;
     const { error } = await disk.run([
       step.writeFile(`${directory}/${name}`, meta, { exclusive: true, sync: true }),
       step.openRead(directory),
@@ -168,6 +174,10 @@ export class LogImages {
   }
 
   private async remove(names: readonly string[]): Promise<void> {
+    for (const name of names) {
+      this.fileBytes -= this.sizes.get(name) ?? 0;
+      this.sizes.delete(name);
+    }
     const steps = names.map((name) => step.unlink(this.pathOf(name), Ignore.any));
     for (let at = 0; at < steps.length; at += REMOVE_AT_ONCE)
       await this.parts.disk.run(steps.slice(at, at + REMOVE_AT_ONCE), true);
