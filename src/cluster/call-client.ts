@@ -140,7 +140,7 @@ export class CallClient implements LinkUser {
   }
 
   /** Sends a request to the node itself rather than to one of its drives. `from`: the name of this node. */
-  ask(
+  request(
     topic: number,
     { request, from, isQuick }: { readonly request: Uint8Array; readonly from: string; readonly isQuick: boolean },
   ): Promise<DriveOutcome<Uint8Array>> {

@@ -206,7 +206,7 @@ export class Cluster implements Peers {
     // A further name of this node stays in the list, as a peer that never responds.
     return this.nodes.filter((_, index) => index !== this.index);
   }
-  answer(...[topic, handler]: Parameters<Peers["answer"]>): void {
+  handle(...[topic, handler]: Parameters<Peers["handle"]>): void {
     this.handlers.set(topic, handler);
   }
 
@@ -230,7 +230,7 @@ export class Cluster implements Peers {
     const candidates = [...linked.slice(from), ...linked.slice(0, from)].slice(0, RELAY_CANDIDATES);
     const { promise, resolve } = Promise.withResolvers<PeerNode | null>();
     const requests = candidates.map(async (node) => {
-      const answer = await node.ask(PEER_TOPIC.reaches, new TextEncoder().encode(name));
+      const answer = await node.request(PEER_TOPIC.reaches, new TextEncoder().encode(name));
       if (answer.ok && answer.value[0] === 1) resolve(node);
     });
     return await Promise.race([promise, Promise.all(requests).then(() => null)]);

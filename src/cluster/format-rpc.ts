@@ -62,7 +62,7 @@ export class RemotePosition implements RemoteBay {
   async readFormat(): Promise<FormatReading> {
     const pool = this.poolThere();
     if (pool < 0) return { kind: "offline" };
-    const response = await this.node.ask(PEER_TOPIC.readFormat, written(place, { ...this.at, pool }));
+    const response = await this.node.request(PEER_TOPIC.readFormat, written(place, { ...this.at, pool }));
     if (!response.ok) return { kind: "offline" };
     try {
       const { kind, format, reason } = readFrom(readResponse, response.value);
@@ -78,7 +78,7 @@ export class RemotePosition implements RemoteBay {
     const pool = this.poolThere();
     if (pool < 0) return "its node does not name this pool";
     const request = written(prepareRequest, { place: { ...this.at, pool }, format: serializeFormat(format) });
-    const response = await this.node.ask(PEER_TOPIC.prepareFormat, request, false);
+    const response = await this.node.request(PEER_TOPIC.prepareFormat, request, false);
     if (!response.ok) return response.error.message;
     const why = new TextDecoder().decode(response.value);
     return why === "" ? null : why;
@@ -93,7 +93,7 @@ export interface OwnPlaces {
 
 /** Registers the handlers through which peers read and prepare the formats of this node's drives. */
 export function serveFormatRpcs(peers: Peers, own: OwnPlaces): void {
-  peers.answer(PEER_TOPIC.readFormat, async (request) => {
+  peers.handle(PEER_TOPIC.readFormat, async (request) => {
     const reading = await own.readFormat(readFrom(place, request));
     return written(readResponse, {
       kind: reading.kind,
@@ -101,7 +101,7 @@ export function serveFormatRpcs(peers: Peers, own: OwnPlaces): void {
       reason: reading.kind === "corrupt" ? reading.reason : "",
     });
   });
-  peers.answer(PEER_TOPIC.prepareFormat, async (request) => {
+  peers.handle(PEER_TOPIC.prepareFormat, async (request) => {
     const { place: at, format } = readFrom(prepareRequest, request);
     return new TextEncoder().encode((await own.prepareFormat(at, parseFormat(format).format)) ?? "");
   });

@@ -7,7 +7,7 @@ import { DriveError, type DriveOutcome } from "../storage/drive/drive.ts";
 /** Maximum concurrent requests from all peers. */
 const OPEN_MAX = 64;
 
-type Handler = Parameters<Peers["answer"]>[1];
+type Handler = Parameters<Peers["handle"]>[1];
 
 export class PeerHandlers {
   private readonly handlers = new Map<number, Handler>();

@@ -106,10 +106,10 @@ export class PeerNode implements Peer {
     return this.first.promise;
   }
 
-  async ask(topic: PeerTopic, request: Uint8Array, isQuick = true): Promise<Outcome<Uint8Array>> {
+  async request(topic: PeerTopic, request: Uint8Array, isQuick = true): Promise<Outcome<Uint8Array>> {
     const { calls } = this.remote;
     if (calls === null) return bad(new DriveError("Faulty", `${this.name}: not connected`));
-    return await calls.ask(topic, { request, from: this.options.ownName(), isQuick });
+    return await calls.request(topic, { request, from: this.options.ownName(), isQuick });
   }
 
   start(): void {

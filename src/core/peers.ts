@@ -54,7 +54,7 @@ export interface Peer {
   readonly number: number;
   readonly isConnected: boolean;
   /** Sends a request. Fails if the connection is lost, the peer does not know the topic, or the request times out. */
-  ask(topic: PeerTopic, request: Uint8Array): Promise<Outcome<Uint8Array>>;
+  request(topic: PeerTopic, request: Uint8Array): Promise<Outcome<Uint8Array>>;
 }
 
 export interface Peers {
@@ -65,7 +65,7 @@ export interface Peers {
   /** The time source for stamps, which is never far ahead of the majority of nodes. Default: this node's clock. */
   readonly time?: { nowNs(): bigint; nowMs(): number };
   /** Registers the handler for a topic. Each topic has one handler. If it throws, the request fails. */
-  answer(topic: PeerTopic, answerer: (request: Uint8Array, from: string) => Promise<Uint8Array>): void;
+  handle(topic: PeerTopic, handler: (request: Uint8Array, from: string) => Promise<Uint8Array>): void;
 }
 
 /** The node with this number. Null for this node, and for a number that no node has. */
@@ -79,4 +79,4 @@ export function nodeNumbers({ place, others }: Peers): number[] {
 }
 
 /** The peers of a single node. */
-export const NO_PEERS: Peers = { place: { number: 0, count: 1 }, others: [], answer: () => undefined };
+export const NO_PEERS: Peers = { place: { number: 0, count: 1 }, others: [], handle: () => undefined };

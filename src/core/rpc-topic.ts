@@ -26,7 +26,7 @@ export class RpcTopic<Request, Response> {
 
   /** Returns null if the peer did not respond or its response is invalid. Never throws. */
   async call(peer: Peer, request: Request): Promise<Response | null> {
-    const outcome = await peer.ask(this.topic, encodeMessage(request));
+    const outcome = await peer.request(this.topic, encodeMessage(request));
     return outcome.ok ? decodeMessage(outcome.value, this.schemas.response) : null;
   }
 
@@ -41,7 +41,7 @@ export class RpcTopic<Request, Response> {
 
   /** Registers the handler for requests from peers. An invalid request fails without reaching it. */
   handle(peers: Peers, handler: (request: Request) => Response | Promise<Response>): void {
-    peers.answer(this.topic, (bytes) => {
+    peers.handle(this.topic, (bytes) => {
       const request = decodeMessage(bytes, this.schemas.request);
       if (request === null) throw new FormatError(`invalid request for RPC topic ${this.topic}`);
       const response = handler(request);

@@ -205,7 +205,7 @@ export class Responder implements HttpResponder, ByteSink {
         isSent = true;
       } catch (error) {
         if (!(error instanceof GaveWay)) throw error;
-        this.rules.slowClients.askNext();
+        this.rules.slowClients.reclaimNext();
         await this.taking;
       }
     }

@@ -19,7 +19,9 @@ export class KesKms implements Kms {
 
   async generateKey(keyId: string | null, context: KmsContext): Promise<DataKey> {
     const name = keyId ?? this.defaultKeyId;
-    const answer = await this.ask("POST", `key/generate/${encodeURIComponent(name)}`, { context: encoded(context) });
+    const answer = await this.request("POST", `key/generate/${encodeURIComponent(name)}`, {
+      context: encoded(context),
+    });
     return {
       keyId: name,
       plaintext: base64Of(answer["plaintext"], KEY_BYTES),
@@ -29,7 +31,7 @@ export class KesKms implements Kms {
 
   async decryptKey(keyId: string, ciphertext: Uint8Array, context: KmsContext): Promise<Uint8Array> {
     const body = { ciphertext: Buffer.from(ciphertext).toString("base64"), context: encoded(context) };
-    const answer = await this.ask("POST", `key/decrypt/${encodeURIComponent(keyId)}`, body, {
+    const answer = await this.request("POST", `key/decrypt/${encodeURIComponent(keyId)}`, body, {
       400: "CannotDecrypt",
       404: "KeyNotFound",
     });
@@ -37,14 +39,14 @@ export class KesKms implements Kms {
   }
 
   async createKey(keyId: string): Promise<void> {
-    await this.ask("POST", `key/create/${encodeURIComponent(keyId)}`, undefined, {
+    await this.request("POST", `key/create/${encodeURIComponent(keyId)}`, undefined, {
       400: "KeyExists",
       409: "KeyExists",
     });
   }
 
   async listKeys(prefix: string): Promise<readonly string[]> {
-    const answer = await this.ask("GET", `key/list/${encodeURIComponent(prefix)}*`);
+    const answer = await this.request("GET", `key/list/${encodeURIComponent(prefix)}*`);
     const names = Array.isArray(answer["names"]) ? (answer["names"] as unknown[]) : [];
     return names.filter((n): n is string => typeof n === "string" && n.startsWith(prefix)).sort();
   }
@@ -59,7 +61,7 @@ export class KesKms implements Kms {
     return { kind: this.kind, endpoints };
   }
 
-  private async ask(
+  private async request(
     method: string,
     path: string,
     body?: JsonObject,

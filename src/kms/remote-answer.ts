@@ -10,12 +10,12 @@ export type JsonObject = Readonly<Record<string, unknown>>;
 /** Tries the endpoints in order and returns the first response. */
 export async function fromFirst(
   endpoints: readonly string[],
-  ask: (endpoint: string) => Promise<HttpResult>,
+  request: (endpoint: string) => Promise<HttpResult>,
 ): Promise<HttpResult> {
   let last: unknown = null;
   for (const endpoint of endpoints) {
     try {
-      return await ask(endpoint);
+      return await request(endpoint);
     } catch (error) {
       if (!(error instanceof HttpClientError)) throw error;
       last = error;

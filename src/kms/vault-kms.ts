@@ -35,7 +35,7 @@ export class VaultKms implements Kms {
     // Vault would create a missing key when it encrypts.
     if (!(await this.exists(name))) throw new KmsError("KeyNotFound", `The key ${name} does not exist.`);
     const plaintext = this.rng.fill(new Uint8Array(KEY_BYTES));
-    const data = await this.ask("POST", `encrypt/${encodeURIComponent(name)}`, {
+    const data = await this.request("POST", `encrypt/${encodeURIComponent(name)}`, {
       plaintext: Buffer.from(plaintext).toString("base64"),
       associated_data: encoded(context),
     });
@@ -47,7 +47,7 @@ export class VaultKms implements Kms {
 
   async decryptKey(keyId: string, ciphertext: Uint8Array, context: KmsContext): Promise<Uint8Array> {
     const body = { ciphertext: Buffer.from(ciphertext).toString("utf8"), associated_data: encoded(context) };
-    const data = await this.ask("POST", `decrypt/${encodeURIComponent(keyId)}`, body, {
+    const data = await this.request("POST", `decrypt/${encodeURIComponent(keyId)}`, body, {
       400: "CannotDecrypt",
       404: "KeyNotFound",
     });
@@ -56,7 +56,7 @@ export class VaultKms implements Kms {
 
   async createKey(keyId: string): Promise<void> {
     if (await this.exists(keyId)) throw new KmsError("KeyExists", `The key ${keyId} exists.`);
-    await this.ask("POST", `keys/${encodeURIComponent(keyId)}`, { type: "aes256-gcm96" });
+    await this.request("POST", `keys/${encodeURIComponent(keyId)}`, { type: "aes256-gcm96" });
   }
 
   async listKeys(prefix: string): Promise<readonly string[]> {
@@ -80,7 +80,7 @@ export class VaultKms implements Kms {
     return true;
   }
 
-  private async ask(
+  private async request(
     method: string,
     path: string,
     body: JsonObject,

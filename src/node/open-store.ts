@@ -158,7 +158,7 @@ async function openOwned(
     commitLog: { ...LOG_DEFAULTS, totalBytes: options.logSizeBytes, applyAfterMs: options.applyAfterMs, keysMax },
     index: { tables, clock, summaries: new SummaryCache(), warn },
   };
-  peerNodes?.answer(native, deps);
+  peerNodes?.registerHandlers(native, deps);
   const store = await assembleStore(layouts, deps, {
     ...classes,
     inlineBytesMax: options.inlineBlockBytes ?? INLINE_BYTES_DEFAULT,

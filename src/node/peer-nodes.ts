@@ -128,7 +128,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   }
 
   /** Registers handlers for peers' requests to read or prepare the format of a local drive. */
-  answer(disk: SharedDisk, deps: Pick<DriveDeps, "allowRootDrive" | "clock" | "rng">): void {
+  registerHandlers(disk: SharedDisk, deps: Pick<DriveDeps, "allowRootDrive" | "clock" | "rng">): void {
     const own = this.options.layouts.map(({ endpoints }) => endpoints.filter((endpoint) => this.isOwn(endpoint)));
     const look = async (endpoint: string): Promise<Root> =>
       await inspectRoot({ endpoint, path: this.pathOf(endpoint), disk: disk.lane() });

@@ -67,7 +67,7 @@ export class ReadThrough {
     this.active++;
     let found: ProxiedResponse | null = null;
     try {
-      found = await this.askTargets(bucket, wanted);
+      found = await this.queryTargets(bucket, wanted);
     } finally {
       if (found === null) this.active--;
     }
@@ -84,7 +84,7 @@ export class ReadThrough {
     return this.counts.getOrInsertComputed(bucket, () => ({ GET: zero(), HEAD: zero(), tagging: zero() }));
   }
 
-  private async askTargets(bucket: Bucket, wanted: ProxiedRead): Promise<ProxiedResponse | null> {
+  private async queryTargets(bucket: Bucket, wanted: ProxiedRead): Promise<ProxiedResponse | null> {
     const { clock } = this.objects;
     // Without its targets, as while the KMS is down, the bucket is served from local data.
     const targets = await this.book.targets(bucket).catch(() => []);
@@ -99,7 +99,7 @@ export class ReadThrough {
       const counts = this.countsOf(bucket.name)[wanted.kind];
       counts.total++;
       try {
-        const response = await this.ask(bucket, rule, target, wanted);
+        const response = await this.fetchFrom(bucket, rule, target, wanted);
         this.pausedUntilMs.delete(origin);
         if (response !== null) return response;
       } catch (error) {
@@ -112,7 +112,7 @@ export class ReadThrough {
     return null;
   }
 
-  private async ask(
+  private async fetchFrom(
     bucket: Bucket,
     rule: ReplicationRule,
     target: RemoteTarget,

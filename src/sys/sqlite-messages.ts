@@ -16,7 +16,7 @@ export interface Missed {
   readonly offset: number;
   readonly bytes: number;
 }
-export interface Ask {
+export interface WriterRequest {
   readonly id: number;
   readonly request: Request;
 }

@@ -16,7 +16,14 @@ import {
   type TableRow,
   type Tables,
 } from "./ordered-table.ts";
-import { type Ask, isCorruption, type Missed, openDatabase, type Reply, type Request } from "./sqlite-messages.ts";
+import {
+  isCorruption,
+  type Missed,
+  openDatabase,
+  type Reply,
+  type Request,
+  type WriterRequest,
+} from "./sqlite-messages.ts";
 
 /** In the compiled executable, entry points keep their paths below `src`. */
 const WORKER = new URL(
@@ -79,12 +86,12 @@ export class SqliteTables implements Tables {
   private async start(path: string, fresh: boolean): Promise<OrderedTable | "absent" | "damaged"> {
     let writer = this.writers.get(path);
     if (writer === undefined) this.writers.set(path, (writer = new TableWriter(path)));
-    const { result } = await writer.ask({ op: "open", path, fresh });
+    const { result } = await writer.send({ op: "open", path, fresh });
     if (result === "absent" || result === "damaged") return result;
     try {
       return new SqliteTable(path, writer, this.cached, this.cacheKib);
     } catch (error) {
-      await writer.ask({ op: "close" });
+      await writer.send({ op: "close" });
       if (isCorruption(error)) return "damaged";
       throw tableError(path, error);
     }
@@ -102,13 +109,13 @@ class TableWriter {
 
   constructor(private readonly path: string) {}
 
-  async ask(request: Request): Promise<Reply> {
+  async send(request: Request): Promise<Reply> {
     const worker = (this.worker ??= this.begin());
     const { promise, resolve, reject } = Promise.withResolvers<Reply>();
     const id = ++this.lastId;
     this.waiting.set(id, { resolve, reject });
     worker.ref(); // keeps the process alive until the worker has answered
-    worker.postMessage({ id, request } satisfies Ask);
+    worker.postMessage({ id, request } satisfies WriterRequest);
     const reply = await promise;
     if (reply.result === "failed") throw new TableError("Io", `${this.path}: ${reply.message}`);
     return reply;
@@ -175,7 +182,7 @@ class SqliteTable implements OrderedTable {
     for (let tries = 1; ; tries++) {
       const tried = this.tryRead(work, tries > TRIES_MAX ? null : this.cached);
       if ("value" in tried) return tried.value;
-      this.demand(await this.writer.ask({ op: "fetch", missed: tried.missed }));
+      this.demand(await this.writer.send({ op: "fetch", missed: tried.missed }));
     }
   }
 
@@ -241,18 +248,18 @@ class SqliteTable implements OrderedTable {
   }
 
   async write(batch: TableBatch): Promise<void> {
-    this.demand(await this.writer.ask({ op: "write", batch: JSON.stringify(batch) }));
+    this.demand(await this.writer.send({ op: "write", batch: JSON.stringify(batch) }));
   }
   async sync(): Promise<void> {
-    this.demand(await this.writer.ask({ op: "sync" }));
+    this.demand(await this.writer.send({ op: "sync" }));
   }
   async check(): Promise<boolean> {
-    return (await this.writer.ask({ op: "check" })).result === "fine";
+    return (await this.writer.send({ op: "check" })).result === "fine";
   }
   async close(): Promise<void> {
     for (const statement of [...this.ranges, this.begin, this.commit]) statement.finalize();
     this.db.close();
-    this.demand(await this.writer.ask({ op: "close" }));
+    this.demand(await this.writer.send({ op: "close" }));
   }
 
   private demand({ result, message }: Reply): void {

@@ -6,7 +6,6 @@ import type { Database, Statement } from "bun:sqlite";
 import { existsSync, readSync, rmSync } from "node:fs";
 import type { SecondaryRow, TableBatch } from "./ordered-table.ts";
 import {
-  type Ask,
   isCorruption,
   LAYOUT,
   LAYOUT_VERSION,
@@ -14,6 +13,7 @@ import {
   openDatabase,
   type Reply,
   type Request,
+  type WriterRequest,
 } from "./sqlite-messages.ts";
 
 type RowValues = [string, string, string, string, string, string | null, string | null];
@@ -199,7 +199,7 @@ function server(): (request: Request) => Reply["result"] {
 }
 
 declare const self: {
-  onmessage: ((event: { readonly data: Ask }) => void) | null;
+  onmessage: ((event: { readonly data: WriterRequest }) => void) | null;
   postMessage(reply: Reply): void;
 };
 const answer = server();

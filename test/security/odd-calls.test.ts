@@ -84,10 +84,10 @@ class Attacker {
     return await this.send(call, oddity);
   }
 
-  async ask(topic: number, request: Uint8Array): Promise<void> {
+  async request(topic: number, request: Uint8Array): Promise<void> {
     const lane = await this.lane();
     this.last = `question ${topic}: ${Buffer.from(request).toString().slice(0, 200)}`;
-    await lane.ask(topic, { request, from: "\0", isQuick: true });
+    await lane.request(topic, { request, from: "\0", isQuick: true });
   }
 
   close(): void {
@@ -180,10 +180,10 @@ test("no call of a peer ends a node, or touches a file outside of its drives", a
     .filter(({ event, topic }) => event === "topic" && topic !== PEER_TOPIC.service);
   expect(samples.length).toBeGreaterThan(5);
   for (const { topic, request } of samples)
-    for (const odd of oddJson(request)) await attacker.ask(topic as number, encodeMessage(odd));
+    for (const odd of oddJson(request)) await attacker.request(topic as number, encodeMessage(odd));
   for (const topic of Object.values(PEER_TOPIC))
     for (const bytes of [[], [0x92, 0, 0], [0x92, 0x7f, 0x7f], [0x92, 0x92, 0, 0, 0xc4, 1, 0x7b]])
-      await attacker.ask(topic, new Uint8Array(bytes));
+      await attacker.request(topic, new Uint8Array(bytes));
   await attacker.lane();
   attacker.close();
 

@@ -21,7 +21,7 @@ export class SlowClients extends MemoryPressure {
   /** Adds pools from which the responses take their memory. */
   share(pools: readonly BlockPool[]): void {
     this.pools.push(...pools);
-    for (const pool of pools) pool.whenAwaited(() => this.askNext());
+    for (const pool of pools) pool.whenAwaited(() => this.reclaimNext());
   }
 
   /**
@@ -30,7 +30,7 @@ export class SlowClients extends MemoryPressure {
    */
   begin(giveWay: () => void, client: Client): void {
     this.waiting.set(giveWay, client);
-    this.askNext();
+    this.reclaimNext();
   }
 
   end(giveWay: () => void): void {
@@ -41,7 +41,7 @@ export class SlowClients extends MemoryPressure {
    * Signals the next response to give way if memory is wanted. A response that gave way calls this after releasing its
    * memory.
    */
-  askNext(): void {
+  reclaimNext(): void {
     const spared = new Set<string>();
     for (const [giveWay, client] of this.waiting) {
       if (spared.has(client.user)) continue;

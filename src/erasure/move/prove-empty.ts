@@ -45,7 +45,7 @@ class Proof {
   }
 
   async buckets(): Promise<readonly string[]> {
-    const listed = await this.ask((drive) => drive.listBuckets());
+    const listed = await this.queryAll((drive) => drive.listBuckets());
     return this.unrefuted(listed.map((buckets) => buckets.map(({ name }) => name)));
   }
 
@@ -59,7 +59,7 @@ class Proof {
   }
 
   private async namesInBucket(bucket: string): Promise<(readonly string[])[]> {
-    const listed = await this.ask(async (drive) => {
+    const listed = await this.queryAll(async (drive) => {
       const entries = await drive.readDirectory(bucket, "");
       return !entries.ok && entries.error.code === "NotFound" ? { ok: true, value: [] } : entries;
     });
@@ -67,12 +67,12 @@ class Proof {
   }
 
   private async namesBelowKey(key: ObjectPath): Promise<(readonly string[])[]> {
-    const looks = await this.ask((drive) => drive.readWithChildren(key));
-    const without = looks.filter(
+    const readings = await this.queryAll((drive) => drive.readWithChildren(key));
+    const without = readings.filter(
       ({ state }) => state.meta === null && state.prev === null && state.isIncomplete !== true,
     );
     if (without.length < this.majority) this.found ??= nameOf(key);
-    return looks.map(({ directories }) => directories);
+    return readings.map(({ directories }) => directories);
   }
 
   /** The names that no majority is known to lack. */
@@ -81,7 +81,7 @@ class Proof {
     return [...listers].filter(([, by]) => listed.length - by.length < this.majority).map(([name]) => name);
   }
 
-  private async ask<T>(call: (drive: Drive) => Promise<DriveOutcome<T>>): Promise<T[]> {
+  private async queryAll<T>(call: (drive: Drive) => Promise<DriveOutcome<T>>): Promise<T[]> {
     const outcomes = await Promise.all(this.sealed.map(call));
     const answers = outcomes.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
     if (answers.length >= this.majority) return answers;

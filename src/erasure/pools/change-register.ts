@@ -138,7 +138,7 @@ export class ChangeRegister {
   async start(): Promise<void> {
     if (this.isAlone) return;
     // The request names copies, one on each line. The response has a byte for each: 1 = all that it records is applied.
-    this.options.peers.answer(PEER_TOPIC.changes, async (request) => {
+    this.options.peers.handle(PEER_TOPIC.changes, async (request) => {
       const { takenIn } = await this.polls.join();
       const names = request.length === 0 ? this.copies.map(nameOf) : Buffer.from(request).toString().split("\n", 256);
       return Uint8Array.from(names, (name) => Number(takenIn.some((copy) => nameOf(copy) === name)));
@@ -196,7 +196,9 @@ export class ChangeRegister {
     const notedMs = this.options.clock.elapsedMs();
     // A peer that does not respond finds the change at its next poll, if a majority of the copies has it.
     const request = Buffer.from(visits.map(({ copy }) => nameOf(copy)).join("\n"));
-    const answers = await Promise.all(this.options.peers.others.map((peer) => peer.ask(PEER_TOPIC.changes, request)));
+    const answers = await Promise.all(
+      this.options.peers.others.map((peer) => peer.request(PEER_TOPIC.changes, request)),
+    );
     const allKnow = answers.every((response) => response.ok && written.some((copy) => response.value[copy] === 1));
     if (!hasQuorum(visits, ({ added }) => added !== null, isMajority) && !allKnow) throw failure;
     if (revokes && !allKnow) this.revokedFromMs = Math.max(this.revokedFromMs, notedMs + LEASE_MS);

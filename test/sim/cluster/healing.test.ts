@@ -227,7 +227,7 @@ test("a node whose drive takes nothing is ready after five minutes, and the next
 test("nodes of a version that gives no reports hold a rolling update up for ten seconds", async () => {
   const at = await Scene.missed();
   for (const node of [1, 2, 3])
-    at.all.node(node).peers?.answer(PEER_TOPIC.healReport, () => Promise.reject(new Error("not known")));
+    at.all.node(node).peers?.handle(PEER_TOPIC.healReport, () => Promise.reject(new Error("not known")));
   await at.start(4);
   expect([await at.becomesReady(4, 9_000), await at.becomesReady(4, 2_000)]).toEqual([false, true]);
 });

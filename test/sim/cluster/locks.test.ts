@@ -147,8 +147,8 @@ test("requests of another shape fail, and a flood of claims is bounded", async (
   // Empty, truncated, an array that claims four billion entries, and a record extension.
   const malformed = ["", "81", "ddffffffff", "d4724090"].map((hex) => Buffer.from(hex, "hex"));
   for (const bytes of [...malformed, ...odd])
-    expect((await all.time.finish(peer.ask(PEER_TOPIC.requestLock, bytes))).ok).toBe(false);
+    expect((await all.time.finish(peer.request(PEER_TOPIC.requestLock, bytes))).ok).toBe(false);
   const flood = Array.from({ length: 4_200 }, (_, i) => encodeMessage({ ...request, name: `n${i}` }));
-  await all.time.finish(Promise.all(flood.map((question) => peer.ask(PEER_TOPIC.requestLock, question))));
+  await all.time.finish(Promise.all(flood.map((question) => peer.request(PEER_TOPIC.requestLock, question))));
   expect(all.store(2).nodeLocks.size).toBe(4_096);
 });

@@ -3,7 +3,7 @@ import { bad, good, type Outcome } from "../../../src/core/fan-out.ts";
 import type { Peer, Peers, PeerTopic } from "../../../src/core/peers.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 
-type Answerer = Parameters<Peers["answer"]>[1];
+type Answerer = Parameters<Peers["handle"]>[1];
 
 /** Those of one process. */
 export class SimulatedPeers implements Peers {
@@ -25,20 +25,20 @@ export class SimulatedPeers implements Peers {
       get isConnected() {
         return network.canReach(own, node);
       },
-      ask: (topic, question) => this.ask(node, topic, new Uint8Array(question)),
+      request: (topic, question) => this.request(node, topic, new Uint8Array(question)),
     }));
   }
 
-  answer(topic: PeerTopic, answerer: Answerer): void {
-    this.answerers.set(topic, answerer);
+  handle(topic: PeerTopic, handler: Answerer): void {
+    this.answerers.set(topic, handler);
   }
 
-  private async ask(node: number, topic: PeerTopic, question: Uint8Array): Promise<Outcome<Uint8Array>> {
+  private async request(node: number, topic: PeerTopic, question: Uint8Array): Promise<Outcome<Uint8Array>> {
     const answer = await this.network.call(this.own, node, async () => {
-      const answerer = this.peersOf(node)?.answerers.get(topic);
-      if (answerer === undefined) return bad(new Error(`node ${node} does not know the topic ${topic}`));
+      const handler = this.peersOf(node)?.answerers.get(topic);
+      if (handler === undefined) return bad(new Error(`node ${node} does not know the topic ${topic}`));
       try {
-        return good(await answerer(question, `node${this.own}`));
+        return good(await handler(question, `node${this.own}`));
       } catch (error) {
         return bad(error as Error);
       }

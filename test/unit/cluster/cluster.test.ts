@@ -93,10 +93,10 @@ test("nodes find themselves among the hosts, and ask each other", async () => {
   expect(clusters.map(({ place }) => place.number)).toEqual([0, 1, 2]);
   await until(() => clusters.every(({ others }) => others.every(({ isConnected }) => isConnected)));
   const [first, second] = clusters as [Cluster, Cluster];
-  second.answer(PEER_TOPIC.changes, (request, from) =>
+  second.handle(PEER_TOPIC.changes, (request, from) =>
     Promise.resolve(new TextEncoder().encode(`${request.length} of ${from}`)),
   );
-  const answers = await Promise.all(first.others.map((peer) => peer.ask(PEER_TOPIC.changes, new Uint8Array(7))));
+  const answers = await Promise.all(first.others.map((peer) => peer.request(PEER_TOPIC.changes, new Uint8Array(7))));
   expect(answers.map((answer) => (answer.ok ? new TextDecoder().decode(answer.value) : answer.error.message))).toEqual([
     `7 of ${hosts[0]?.name}`,
     "no handler for topic 1 yet",
@@ -202,10 +202,10 @@ test("a node behind a cut link is reached through a third one, until the link is
   const [second, third] = [join(nodes[1], hosts), join(nodes[2], hosts)];
   await Promise.all([first, second, third].map((cluster) => cluster.start()));
   await until(() => [first, third].every(({ others }) => others.every(({ isDirect }) => isDirect)));
-  second.answer(PEER_TOPIC.changes, (question) => Promise.resolve(question.slice()));
+  second.handle(PEER_TOPIC.changes, (question) => Promise.resolve(question.slice()));
   const peer = first.node(nodes[1].host.name);
   const large = new Uint8Array(900_000).map((_, i) => i % 251);
-  const echo = () => peer.ask(PEER_TOPIC.changes, large);
+  const echo = () => peer.request(PEER_TOPIC.changes, large);
   link.isCut = true;
   expect((await echo()).ok).toBe(false);
   const echoes = await Promise.all([echo(), echo(), echo()]);

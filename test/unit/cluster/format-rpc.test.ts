@@ -20,7 +20,7 @@ test("each reading arrives as it was made, and so does a format that is to be wr
   ];
   const asked: unknown[] = [];
   serveFormatRpcs(
-    { ...NO_PEERS, answer: (topic, answerer) => answers.set(topic, answerer) },
+    { ...NO_PEERS, handle: (topic, handler) => answers.set(topic, handler) },
     {
       readFormat: ({ position }: DrivePlace) => Promise.resolve(readings[position] as FormatReading),
       prepareFormat: (at, format) => {
@@ -30,7 +30,7 @@ test("each reading arrives as it was made, and so does a format that is to be wr
     },
   );
   const node = {
-    ask: (topic: number, request: Uint8Array) => answers.handle(topic, request, "n1:9000"),
+    request: (topic: number, request: Uint8Array) => answers.handle(topic, request, "n1:9000"),
   } as unknown as PeerNode;
   const places = readings.map((_, position) => new RemotePosition(node, { pool: 2, position, endpoint: "/d" }));
   expect(await Promise.all(places.map((place) => place.readFormat()))).toEqual([...readings]);
@@ -40,8 +40,8 @@ test("each reading arrives as it was made, and so does a format that is to be wr
 });
 
 test("a node that does not answer has no drives, and one that answers nonsense has damaged ones", async () => {
-  const of = (ask: () => Promise<unknown>): RemotePosition =>
-    new RemotePosition({ ask } as unknown as PeerNode, { pool: 0, position: 0, endpoint: "/d" });
+  const of = (request: () => Promise<unknown>): RemotePosition =>
+    new RemotePosition({ request } as unknown as PeerNode, { pool: 0, position: 0, endpoint: "/d" });
   const away = of(() => Promise.resolve({ ok: false, error: new Error("no connection") }));
   expect([await away.readFormat(), await away.prepareFormat(FORMAT)]).toEqual([{ kind: "offline" }, "no connection"]);
   const nonsense = of(() => Promise.resolve({ ok: true, value: new Uint8Array([1, 2, 3]) }));

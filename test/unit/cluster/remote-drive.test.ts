@@ -183,7 +183,7 @@ test("a node is asked a question, and every question ends", async () => {
   must(await node.attach(calls[0], data[0]));
   const ask = async (text: string): Promise<string> => {
     const request = new TextEncoder().encode(text);
-    const answer = await (node.calls as CallClient).ask(PEER_TOPIC.changes, {
+    const answer = await (node.calls as CallClient).request(PEER_TOPIC.changes, {
       request,
       from: "n1:9000",
       isQuick: true,

@@ -14,7 +14,7 @@ async function twoNodes(...pathsByPool: readonly (readonly string[])[]) {
   const files = new Map<string, Uint8Array>();
   const world = { ms: 0, isCut: false };
   const clock = { elapsedMs: () => world.ms, nowMs: () => world.ms, after: () => () => undefined };
-  const answerers: Parameters<Peers["answer"]>[1][] = [];
+  const answerers: Parameters<Peers["handle"]>[1][] = [];
   const nodeAt = async (number: number) => {
     const lost = new Set<string>();
     const changeDocument = async (path: string, change: DocumentChange) => {
@@ -23,12 +23,12 @@ async function twoNodes(...pathsByPool: readonly (readonly string[])[]) {
       if (next !== null) files.set(path, next);
       return null;
     };
-    const ask = async (_: number, question: Uint8Array) =>
+    const request = async (_: number, question: Uint8Array) =>
       world.isCut ? bad(new Error("cut off")) : good((await answerers[1 - number]?.(question, "")) as Uint8Array);
     const peers: Peers = {
       place: { number, count: 2 },
-      others: [{ name: "peer", number: 1 - number, isConnected: true, ask }],
-      answer: (_, answerer) => answerers.push(answerer),
+      others: [{ name: "peer", number: 1 - number, isConnected: true, request }],
+      handle: (_, handler) => answerers.push(handler),
     };
     const pools = pathsByPool.map((paths, i) => ({
       id: `${i}`,

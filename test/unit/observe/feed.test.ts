@@ -18,7 +18,7 @@ class Node {
   rendered = 0;
   feeds!: Feeds;
   feed!: Feed<string, string>;
-  handler!: Parameters<Peers["answer"]>[1];
+  handler!: Parameters<Peers["handle"]>[1];
 
   constructor(
     readonly number: number,
@@ -43,14 +43,14 @@ class Node {
     this.feeds.connect({
       place: { number: this.number, count: this.all.length },
       others: this.all.filter((node) => node !== this).map((node) => this.peerOf(node)),
-      answer: (_, handler) => {
+      handle: (_, handler) => {
         this.handler = handler;
       },
     });
   }
 
   private peerOf(node: Node): Peer {
-    const ask: Peer["ask"] = async (_, request) => {
+    const request: Peer["ask"] = async (_, request) => {
       if (node.state === "frozen") await this.clock.sleep(60_000);
       return node.state === "up" && this.state === "up"
         ? good(await node.handler(request, ""))
