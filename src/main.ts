@@ -183,7 +183,7 @@ async function serve(command: OnDrives): Promise<void> {
   if (options.ignoredEnvironment.length > 0)
     runtime.log.info("ignored environment variables", { names: options.ignoredEnvironment.join(" ") });
   if (options.ignoredFlags.length > 0) runtime.log.info("ignored flags", { names: options.ignoredFlags.join(" ") });
-  const why = await Promise.race([stopRequested, server.asked]);
+  const why = await Promise.race([stopRequested, server.serviceRequested]);
   runtime.log.info("stopping", { signal: why });
   if (why !== "restart") supervisor?.stopping();
   const finished = await server.stop();

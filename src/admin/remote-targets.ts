@@ -106,10 +106,10 @@ async function withHealth(call: AdminCall, bucket: Bucket, targets: readonly Tar
 
 export async function setRemoteTarget(call: AdminCall): Promise<AdminReply> {
   const bucket = await bucketNamed(call);
-  const asked = await call.openedJson();
-  if (call.optional("update") === "true") return await updateTarget(call, bucket, asked);
-  const target = newTarget(bucket.name, asked);
-  refuseSynchronous(asked);
+  const requested = await call.openedJson();
+  if (call.optional("update") === "true") return await updateTarget(call, bucket, requested);
+  const target = newTarget(bucket.name, requested);
+  refuseSynchronous(requested);
   const same = (await targetsOf(call, bucket)).find((known) => isSame(known, target));
   if (same !== undefined && isInUse(bucket, same)) return jsonReply(same["arn"]);
   demandOther(call, bucket, target);
@@ -128,12 +128,12 @@ export async function setRemoteTarget(call: AdminCall): Promise<AdminReply> {
 }
 
 /** Changes the fields that the query names, and no others. */
-async function updateTarget(call: AdminCall, bucket: Bucket, asked: JsonObject): Promise<AdminReply> {
-  const arn = textField(asked, "arn");
+async function updateTarget(call: AdminCall, bucket: Bucket, requested: JsonObject): Promise<AdminReply> {
+  const arn = textField(requested, "arn");
   if (arn === "") throw new AdminError("XMinioAdminConfigBadJSON", "The ARN of the remote target is missing.");
   const names = CHANGES.filter(([parameter]) => call.optional(parameter) === "true").flatMap(([, fields]) => fields);
   const merged = (known: Target): Target => {
-    const fresh = { ...fieldsOf(asked), credentials: asked["credentials"] };
+    const fresh = { ...fieldsOf(requested), credentials: requested["credentials"] };
     return newTarget(bucket.name, {
       ...known,
       ...Object.fromEntries(names.map((name) => [name, fresh[name as keyof typeof fresh]])),
@@ -143,7 +143,7 @@ async function updateTarget(call: AdminCall, bucket: Bucket, asked: JsonObject):
   if (known === undefined) throw notFound();
   const changed = merged(known);
   demandOther(call, bucket, changed);
-  if (call.optional("sync") === "true") refuseSynchronous(asked);
+  if (call.optional("sync") === "true") refuseSynchronous(requested);
   const kind = await probe(call, bucket, changed);
   await changeTargets(call, bucket, (targets) => {
     const at = targets.findIndex((target) => target["arn"] === arn);
@@ -197,11 +197,11 @@ export async function importTargets(call: AdminCall, name: string, content: Uint
 // ---- one target
 
 /** Checks a new target and returns it in its stored form. */
-function newTarget(bucket: string, asked: JsonObject): Target {
-  const fields = fieldsOf(asked);
+function newTarget(bucket: string, requested: JsonObject): Target {
+  const fields = fieldsOf(requested);
   if (fields.type !== TYPE)
     throw new AdminError("XMinioAdminRemoteARNTypeInvalid", "The bucket remote ARN type is not valid");
-  const given = isObject(asked["credentials"]) ? asked["credentials"] : {};
+  const given = isObject(requested["credentials"]) ? requested["credentials"] : {};
   const [accessKey, secretKey, sessionToken] = ["accessKey", "secretKey", "sessionToken"].map((n) =>
     textField(given, n),
   );
@@ -219,35 +219,35 @@ function newTarget(bucket: string, asked: JsonObject): Target {
       "Bandwidth limit for remote target must be at least 100MBps",
     );
   const credentials = { accessKey, secretKey, ...(sessionToken === "" ? {} : { sessionToken }) };
-  return { ...asked, ...fields, sourcebucket: bucket, credentials };
+  return { ...requested, ...fields, sourcebucket: bucket, credentials };
 }
 
-function fieldsOf(asked: JsonObject) {
+function fieldsOf(requested: JsonObject) {
   const number = (name: string): number => {
-    const value = asked[name] ?? 0;
+    const value = requested[name] ?? 0;
     if (typeof value !== "number" || !Number.isSafeInteger(value) || value < 0)
       throw new AdminError("XMinioAdminConfigBadJSON", `${name} is not a number.`);
     return value;
   };
-  const flag = (name: string): boolean => asked[name] === true;
-  const path = textField(asked, "path");
+  const flag = (name: string): boolean => requested[name] === true;
+  const path = textField(requested, "path");
   if (!["", "on", "off", "auto"].includes(path))
     throw new AdminError("XMinioAdminConfigBadJSON", "path must be on, off or auto.");
   return {
-    endpoint: textField(asked, "endpoint"),
-    targetbucket: textField(asked, "targetbucket"),
+    endpoint: textField(requested, "endpoint"),
+    targetbucket: textField(requested, "targetbucket"),
     secure: flag("secure"),
     path,
-    api: textField(asked, "api"),
-    type: textField(asked, "type"),
-    region: textField(asked, "region"),
+    api: textField(requested, "api"),
+    type: textField(requested, "type"),
+    region: textField(requested, "region"),
     bandwidthlimit: number("bandwidthlimit"),
     replicationSync: flag("replicationSync"),
-    storageclass: textField(asked, "storageclass"),
+    storageclass: textField(requested, "storageclass"),
     healthCheckDuration: number("healthCheckDuration"),
     disableProxy: flag("disableProxy"),
-    resetID: textField(asked, "resetID"),
-    deploymentID: textField(asked, "deploymentID"),
+    resetID: textField(requested, "resetID"),
+    deploymentID: textField(requested, "deploymentID"),
   };
 }
 
@@ -349,8 +349,8 @@ async function probe(call: AdminCall, bucket: Bucket, target: Target): Promise<T
   }
 }
 
-function refuseSynchronous(asked: JsonObject): void {
-  if (asked["replicationSync"] === true)
+function refuseSynchronous(requested: JsonObject): void {
+  if (requested["replicationSync"] === true)
     throw new AdminError(
       "NotImplemented",
       "Synchronous replication is not supported: a write never waits for a target.",

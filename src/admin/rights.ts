@@ -78,7 +78,7 @@ export function demandToActAs(call: AdminCall, holder: Holder, granted: BucketSt
     `arn:aws:iam::${id}:user/${user}`,
     `arn:aws:iam::${id}:root`,
   ]);
-  const asker = { user, groups: [...state.groupsOf(user), ...groups] };
+  const requester = { user, groups: [...state.groupsOf(user), ...groups] };
   // A resource such as `b/${aws:username}/*` gives a user that does not exist yet no access to existing data.
   const isKnown = state.identities.user.has(user);
   demandGivenByBuckets(
@@ -86,7 +86,7 @@ export function demandToActAs(call: AdminCall, holder: Holder, granted: BucketSt
     granted,
     (statement) =>
       statement.principals?.list.some((name) => names.has(name)) === true ||
-      isChosenByCondition(statement, asker) ||
+      isChosenByCondition(statement, requester) ||
       (isKnown && statement.resources?.list.some(({ variables }) => variables.some(isOfCaller)) === true),
   );
 }

@@ -23,7 +23,7 @@ export interface ListenerOptions {
   readonly port: number;
   readonly tls: CertificateFolder | null;
   /** Whether to request client certificates, which are verified against the CAs of `tls`. Default: no. */
-  readonly asksForCertificates?: boolean | undefined;
+  readonly requestsCertificates?: boolean | undefined;
   /** Limit for open connections. See ConnectionShares for what happens beyond it. */
   readonly connectionsMax: number;
   readonly calls: SocketCalls;
@@ -42,10 +42,10 @@ export class Listener {
     private readonly options: ListenerOptions,
     ready: (socket: Socket) => void,
   ) {
-    const { tls, asksForCertificates = false, connectionsMax } = options;
+    const { tls, requestsCertificates = false, connectionsMax } = options;
     const events = { ready, accepted: () => this.accepted() };
     this.acceptor =
-      tls === null ? tcpAcceptor(events) : new TlsAcceptor(tls, asksForCertificates, connectionsMax, events);
+      tls === null ? tcpAcceptor(events) : new TlsAcceptor(tls, requestsCertificates, connectionsMax, events);
     this.accept();
   }
 

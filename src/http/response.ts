@@ -86,7 +86,7 @@ export interface ResponseCarrier {
 }
 
 /** The request properties that a response depends on. */
-export interface Asked {
+export interface RequestTraits {
   readonly head: RequestHead;
   readonly client: Client;
   /** Whether the unread rest of the request body prevents reuse of the connection. */
@@ -138,7 +138,7 @@ export class Responder implements HttpResponder, ByteSink {
 
   constructor(
     private readonly carrier: ResponseCarrier,
-    private readonly request: Asked,
+    private readonly request: RequestTraits,
     private readonly rules: ResponseRules,
   ) {}
 

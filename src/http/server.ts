@@ -24,7 +24,14 @@ import type { RequestHead } from "./head.ts";
 import { COST } from "./intake.ts";
 import { Listener, type ListenerOptions } from "./listener.ts";
 import { MemoryShares } from "./memory-shares.ts";
-import { type Asked, type HttpResponder, Responder, type ResponseRules, STALLED, StandardHeaders } from "./response.ts";
+import {
+  type HttpResponder,
+  type RequestTraits,
+  Responder,
+  type ResponseRules,
+  STALLED,
+  StandardHeaders,
+} from "./response.ts";
 import type { ClientCertificate, Socket, SocketCalls } from "./socket.ts";
 import { type Adaptation, TurnBudget } from "./turn-budget.ts";
 import { TurnQueue } from "./turn-queue.ts";
@@ -279,7 +286,7 @@ function unavailable({ response }: HttpExchange): Promise<void> {
 const EMPTY: ByteSource = { next: () => Promise.resolve(null) };
 
 /** One object is the exchange, its request and its signal, because it is made for each request. */
-class Exchange implements HttpExchange, HttpRequest, Cancellation, Asked {
+class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits {
   readonly request: HttpRequest = this;
   readonly signal: Cancellation = this;
   readonly response: Responder;
@@ -354,7 +361,7 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, Asked {
   }
 
   get clientCertificate(): ClientCertificate | null {
-    if (this.options.asksForCertificates !== true) return null;
+    if (this.options.requestsCertificates !== true) return null;
     return this.connection.socket.tls?.clientCertificate() ?? null;
   }
 

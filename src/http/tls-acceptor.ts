@@ -33,7 +33,7 @@ export class TlsAcceptor implements Acceptor {
 
   constructor(
     private readonly certificates: CertificateFolder,
-    private readonly asksForCertificates: boolean,
+    private readonly requestsCertificates: boolean,
     connectionsMax: number,
     private readonly events: AcceptorEvents,
   ) {
@@ -43,7 +43,7 @@ export class TlsAcceptor implements Acceptor {
       ALPNProtocols: ["http/1.1"],
       handshakeTimeout: HANDSHAKE_MS,
       // A certificate is requested but not required: S3 clients without one sign their requests.
-      ...(asksForCertificates ? { requestCert: true, rejectUnauthorized: false } : {}),
+      ...(requestsCertificates ? { requestCert: true, rejectUnauthorized: false } : {}),
       SNICallback: (name, found) => found(null, this.contextOf(certificates.pairFor(name))),
     });
     this.server.on("secureConnection", (stream) => this.secured(stream));
@@ -78,7 +78,7 @@ export class TlsAcceptor implements Acceptor {
 
   /** Every context must list the client CAs. A context without them would trust the system's. */
   private optionsOf({ cert, key }: CertificatePair): SecureContextOptions {
-    const authorities = this.asksForCertificates ? this.certificates.authorities : null;
+    const authorities = this.requestsCertificates ? this.certificates.authorities : null;
     return { cert, key, minVersion: "TLSv1.2", ...(authorities === null ? {} : { ca: [...authorities] }) };
   }
 

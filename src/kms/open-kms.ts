@@ -36,13 +36,13 @@ interface OpenKmsDeps extends KmsDeps {
 
 /** Returns null if no KMS is configured. Servers are not contacted, because they may start later. */
 export async function openKms(options: KmsOptions, deps: OpenKmsDeps): Promise<Kms | null> {
-  const asked = [options.kmsSecretKey !== null, options.kesEndpoint !== null, options.vaultEndpoint !== null];
-  if (asked.filter(Boolean).length > 1)
+  const configured = [options.kmsSecretKey !== null, options.kesEndpoint !== null, options.vaultEndpoint !== null];
+  if (configured.filter(Boolean).length > 1)
     throw refused("only one of MINIO_KMS_SECRET_KEY, MINIO_KMS_KES_ENDPOINT and SHERD_KMS_VAULT_ENDPOINT may be set");
   if (options.kesEndpoint !== null) return await openKes(options, options.kesEndpoint, deps.trust);
   if (options.vaultEndpoint !== null) return await openVault(options, options.vaultEndpoint, deps);
   if (options.kmsSecretKey === null) {
-    refuseRemains(options);
+    refuseLeftoverOptions(options);
     return null;
   }
   const kms = BuiltinKms.parse(options.kmsSecretKey, deps);
@@ -51,7 +51,7 @@ export async function openKms(options: KmsOptions, deps: OpenKmsDeps): Promise<K
 }
 
 /** Rejects KMS settings whose main setting is missing, because the operator wants encryption and would not get it. */
-function refuseRemains(options: KmsOptions): void {
+function refuseLeftoverOptions(options: KmsOptions): void {
   const { kesKeyName, kesApiKey, kesCertFile, kesKeyFile } = options;
   if ([kesKeyName, kesApiKey, kesCertFile, kesKeyFile].some((value) => value !== null))
     throw refused("MINIO_KMS_KES_ENDPOINT must name the KES servers of the other MINIO_KMS_KES_… settings");

@@ -13,7 +13,7 @@ import { FrontDoor } from "./front-door.ts";
 import type { Runtime } from "./open-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
 
-type Listening = Pick<HttpServerOptions, "handlerAt" | "asksForCertificates" | "upgrade">;
+type Listening = Pick<HttpServerOptions, "handlerAt" | "requestsCertificates" | "upgrade">;
 
 export interface EntranceDeps extends Runtime {
   readonly certificates: CertificateFolder | null;
@@ -41,10 +41,10 @@ export async function entranceOf(
   if (peerNodes === null)
     return {
       peerNodes,
-      open: (handlerAt, knowsCertificates) => deps.listen({ handlerAt, asksForCertificates: knowsCertificates }),
+      open: (handlerAt, knowsCertificates) => deps.listen({ handlerAt, requestsCertificates: knowsCertificates }),
     };
   const { listener: upgrade } = peerNodes.cluster;
-  const http = deps.listen({ upgrade, asksForCertificates: true, handlerAt: () => door.handle });
+  const http = deps.listen({ upgrade, requestsCertificates: true, handlerAt: () => door.handle });
   await peerNodes.find();
   return {
     peerNodes,

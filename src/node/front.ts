@@ -51,7 +51,7 @@ export interface FrontOptions {
   readonly trust: TrustStore;
   readonly scheme: "http" | "https";
   /** Called when an administrator asks for a restart or a stop through the admin API. */
-  readonly asked: (action: "restart" | "stop") => void;
+  readonly serviceRequested: (action: "restart" | "stop") => void;
 }
 
 /** `port` is the port that the server listens on. */
@@ -69,7 +69,7 @@ export function frontOf(parts: FrontOptions, port: number): HttpHandler {
   const serving = { log, newRequestId: requestIds(rng), elapsedMs: () => clock.elapsedMs(), observer: parts.observers };
   const shared: Shared = { ...parts, auth, hostId, serving };
   parts.observers.node = endpointOf(shared, port);
-  handleServiceRequests(store.peers, clock, parts.asked);
+  handleServiceRequests(store.peers, clock, parts.serviceRequested);
   return routerOf(routesOf(shared, port), s3Handler(shared, port));
 }
 
@@ -124,7 +124,8 @@ function s3Handler(shared: Shared, port: number): HttpHandler {
 }
 
 function adminOptions(shared: Shared, port: number): AdminOptions {
-  const { options, store, peerNodes, objects, identities, auth, runtime, asked, metrics, scheme, hostId } = shared;
+  const { options, store, peerNodes, objects, identities, auth, runtime, serviceRequested, metrics, scheme, hostId } =
+    shared;
   const { clock, rng } = runtime;
   const set = store.pools.allSets[0] as ErasureSet;
   return {
@@ -138,7 +139,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       objects,
       clock,
       rng,
-      control: asked,
+      control: serviceRequested,
       ...(peerNodes === null ? {} : { nodes: peerNodes }),
       peers: store.peers,
       observers: shared.observers,

@@ -8,7 +8,7 @@ import { ManagedSet } from "../background/managed-set.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
 import type { Emitter } from "../core/emitter.ts";
 import { QuorumError } from "../core/quorum-error.ts";
-import { entryOf, isAsked, KnownLayout, NO_LAYOUT, withPools } from "../erasure/pools/layout.ts";
+import { entryOf, KnownLayout, mayHoldKeys, NO_LAYOUT, withPools } from "../erasure/pools/layout.ts";
 import { poolAlone } from "../erasure/pools/layout-store.ts";
 import { numberHosts, numberLimit } from "../erasure/pools/node-numbers.ts";
 import type { Pool } from "../erasure/pools/pool-layout.ts";
@@ -143,7 +143,7 @@ class PoolOpener {
       ? withPools(NO_LAYOUT, pools, this.opening.deps.clock.nowMs())
       : NO_LAYOUT;
     const layout = new KnownLayout(reports.layout ?? seed);
-    await this.meet(this.opened.filter(({ pool }) => isAsked(layout.stateOf(pool))));
+    await this.meet(this.opened.filter(({ pool }) => mayHoldKeys(layout.stateOf(pool))));
     const result = this.result(pools, layout, reports);
     for (const opened of this.opened) await this.recover(opened);
     return result;

@@ -106,7 +106,7 @@ export interface RunningSherd {
    * Resolves when an administrator requests a restart or stop, when the node mistook itself for another host, or when
    * another process has taken a drive despite its lock.
    */
-  readonly asked: Promise<"restart" | "stop" | "drive lock lost">;
+  readonly serviceRequested: Promise<"restart" | "stop" | "drive lock lost">;
   /** Finishes the requests in flight and stops. Returns whether all of them finished before the drain timeout. */
   stop(): Promise<boolean>;
   /** Checks for renewed certificates immediately. */
@@ -158,9 +158,9 @@ export async function startServer(
   const metrics = new Metrics({ sources, clock, lag: maintenance.lag, turns, server, version: VERSION });
 
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
-  const asked = Promise.withResolvers<"restart" | "stop">();
+  const serviceRequested = Promise.withResolvers<"restart" | "stop">();
   const parts = { tiers, store, maintenance, peerNodes, objects, identities, metrics, observers, ...replication };
-  const front = { ...parts, options, runtime, trust, scheme, asked: asked.resolve };
+  const front = { ...parts, options, runtime, trust, scheme, serviceRequested: serviceRequested.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
   const handlerAt = (port: number): HttpHandler => maintenance.load.counted(frontOf(front, port));
   const http = open(handlerAt, identities.providers.certificates);
@@ -171,11 +171,11 @@ export async function startServer(
 
   return {
     url: `${scheme}://${reachableHost(options.address)}:${http.port}`,
-    asked: Promise.race([
-      asked.promise,
+    serviceRequested: Promise.race([
+      serviceRequested.promise,
       identities.wantsRestart,
       driveTaken(store, log),
-      peerNodes?.mistaken ?? asked.promise,
+      peerNodes?.mistaken ?? serviceRequested.promise,
     ]),
     inspectCertificates: () => watch?.pollNow(),
     async stop() {
@@ -201,7 +201,7 @@ function listen(
   options: ServerOptions,
   by: Pick<
     HttpServerOptions,
-    "tls" | "calls" | "sendBulk" | "asksForCertificates" | "handlerAt" | "work" | "slowClients" | "upgrade"
+    "tls" | "calls" | "sendBulk" | "requestsCertificates" | "handlerAt" | "work" | "slowClients" | "upgrade"
   > &
     Pick<Runtime, "clock" | "log" | "memoryLimitBytes">,
 ): RunningServer {
@@ -211,7 +211,7 @@ function listen(
     tls: by.tls,
     calls: by.calls,
     sendBulk: by.sendBulk,
-    asksForCertificates: by.asksForCertificates,
+    requestsCertificates: by.requestsCertificates,
     headerBytesMax: HEADER_BYTES_MAX,
     heldBytesMax: memoryBudget(by.memoryLimitBytes).heldBytes,
     bodyIdleMs: options.bodyIdleMs,

@@ -134,11 +134,11 @@ function keptOf(request: AppendObjectRequest, { info }: Content): Omit<NewMetada
 }
 
 function encryptionOf(
-  { encryption: asked }: AppendObjectRequest,
+  { encryption: requested }: AppendObjectRequest,
   stored: Content["info"]["encryption"],
 ): Encryption | undefined {
   if (stored === null) return undefined;
-  if (stored.kind === "SSE-C") return asked;
+  if (stored.kind === "SSE-C") return requested;
   if (stored.kind === "SSE-S3") return { kind: "SSE-S3" };
   return { kind: "SSE-KMS", keyId: withoutArn(stored.keyId), context: stored.context };
 }

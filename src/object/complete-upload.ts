@@ -105,8 +105,8 @@ async function repeatedResponse(
   const { key, customerKey } = request;
   const { versionId, modTimeNs, metaSys } = version;
   const isClosed = encryptionKind(metaSys) === "SSE-C" && customerKey === undefined;
-  const asked = { bucket: bucket.name, key, versionId, customerKey, conditions: {}, withoutContent: true };
-  await using opened = isClosed ? null : await openObject(ctx, asked);
+  const requested = { bucket: bucket.name, key, versionId, customerKey, conditions: {}, withoutContent: true };
+  await using opened = isClosed ? null : await openObject(ctx, requested);
   if (opened !== null && hasOtherChecksums(opened.info, request)) throw noSuchUpload(request);
   return {
     etag: version.metaUsr.get("etag") ?? "",
@@ -211,24 +211,24 @@ function pickParts(
   if (request.parts.length === 0) throw new ObjectError("InvalidRequest", "You must specify at least one part");
   const byNumber = new Map(stored.map((p) => [p.number, p]));
   const picked: UploadPart[] = [];
-  for (const [i, asked] of request.parts.entries()) {
+  for (const [i, requested] of request.parts.entries()) {
     const previous = request.parts[i - 1];
-    if (previous !== undefined && previous.partNumber >= asked.partNumber)
+    if (previous !== undefined && previous.partNumber >= requested.partNumber)
       throw new ObjectError(
         "InvalidPartOrder",
         "The list of parts was not in ascending order. Parts must be ordered by part number.",
         { uploadId: request.uploadId },
       );
-    if (declared !== null && request.replica === undefined) demandPartChecksum(declared, asked);
-    const part = byNumber.get(asked.partNumber);
+    if (declared !== null && request.replica === undefined) demandPartChecksum(declared, requested);
+    const part = byNumber.get(requested.partNumber);
     // A part lacks the listed checksum if it was sent to a presigned URL, whose query had it.
-    const known = asked.checksum === null ? undefined : part?.checksums.get(asked.checksum.algorithm);
-    const isRight = known === undefined || known === asked.checksum?.value;
-    if (part === undefined || part.etag !== asked.etag || !isRight) {
+    const known = requested.checksum === null ? undefined : part?.checksums.get(requested.checksum.algorithm);
+    const isRight = known === undefined || known === requested.checksum?.value;
+    if (part === undefined || part.etag !== requested.etag || !isRight) {
       throw new ObjectError(
         "InvalidPart",
         "One or more of the specified parts could not be found.  The part may not have been uploaded, or the specified entity tag may not match the part's entity tag.",
-        { uploadId: request.uploadId, partNumber: asked.partNumber, etag: asked.etag },
+        { uploadId: request.uploadId, partNumber: requested.partNumber, etag: requested.etag },
       );
     }
     picked.push(part);

@@ -91,19 +91,20 @@ function demandUnlocked(ctx: ObjectContext, request: DeleteObjectRequest, curren
  */
 function demandDeletable(conditions: Conditions, current: StoredVersion | null, etagOf: EtagOf): void {
   if (current === null ? conditions.ifMatch === undefined : current.isDeleteMarker && isAnything(conditions)) return;
-  const asksMore = conditions.ifMatchSizeBytes !== undefined || conditions.ifMatchModTimeMs !== undefined;
+  const hasMoreConditions = conditions.ifMatchSizeBytes !== undefined || conditions.ifMatchModTimeMs !== undefined;
   const found =
     current === null || current.isDeleteMarker
       ? null
       : { etag: etagOf(current), modTimeMs: modTimeMs(current), sizeBytes: actualSize(current) };
   const verdict = judgeWrite(conditions, found);
   if (verdict !== "go") throw preconditionFailed(verdict === "absent" ? "If-Match" : verdict);
-  if (asksMore && current?.isDeleteMarker === true) throw preconditionFailed("x-amz-if-match-size");
+  if (hasMoreConditions && current?.isDeleteMarker === true) throw preconditionFailed("x-amz-if-match-size");
 }
 
 function isAnything({ ifMatch, ifNoneMatch, ifMatchSizeBytes, ifMatchModTimeMs }: Conditions): boolean {
-  const asksMore = ifNoneMatch !== undefined || ifMatchSizeBytes !== undefined || ifMatchModTimeMs !== undefined;
-  return !asksMore && ifMatch?.includes("*") === true;
+  const hasMoreConditions =
+    ifNoneMatch !== undefined || ifMatchSizeBytes !== undefined || ifMatchModTimeMs !== undefined;
+  return !hasMoreConditions && ifMatch?.includes("*") === true;
 }
 
 // ---- several versions of one key

@@ -101,9 +101,9 @@ export async function beginUpload(
   return { uploadId: state.ref.uploadId, checksumAlgorithm, checksumType, encryption, abort };
 }
 
-function typeOf(algorithm: ChecksumName | null, asked: ChecksumType | null): ChecksumType | null {
+function typeOf(algorithm: ChecksumName | null, requested: ChecksumType | null): ChecksumType | null {
   if (algorithm === null) {
-    if (asked !== null)
+    if (requested !== null)
       throw new ObjectError(
         "InvalidRequest",
         "The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.",
@@ -111,12 +111,12 @@ function typeOf(algorithm: ChecksumName | null, asked: ChecksumType | null): Che
     return null;
   }
   const { multipartTypes } = checksumAlgorithmOf(algorithm);
-  if (asked !== null && !multipartTypes.includes(asked))
+  if (requested !== null && !multipartTypes.includes(requested))
     throw new ObjectError(
       "InvalidRequest",
-      `The ${asked} checksum type cannot be used with the ${algorithm.toLowerCase()} checksum algorithm.`,
+      `The ${requested} checksum type cannot be used with the ${algorithm.toLowerCase()} checksum algorithm.`,
     );
-  return asked ?? (multipartTypes[0] as ChecksumType);
+  return requested ?? (multipartTypes[0] as ChecksumType);
 }
 
 /** Returns an upload in progress. Throws NoSuchUpload. */

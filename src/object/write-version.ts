@@ -108,11 +108,11 @@ export class VersionWrite implements Disposable {
   ): Promise<CommittedChange | null> {
     const { bucket, key, by } = this.target;
     const { store, hooks } = this.ctx;
-    return this.run<[]>(reads, decide, (asked, decideLocked) =>
+    return this.run<[]>(reads, decide, (requested, decideLocked) =>
       store.commit({
         bucket,
         key,
-        reads: asked,
+        reads: requested,
         isPlainRemoval: isPlainRemoval && !hooks.rewritesRemovals(this.currentBucket(), key),
         signal: by.signal,
         decide: decideLocked,
@@ -123,8 +123,8 @@ export class VersionWrite implements Disposable {
   /** Commits the put that `decide` makes of the parts of an upload. */
   async complete({ reads, decide, ...upload }: Omit<CompleteRequest, "signal">): Promise<CommittedChange> {
     const { signal } = this.target.by;
-    const change = await this.run<[Staged]>(reads, decide, (asked, decideLocked) =>
-      this.ctx.store.completeUpload({ ...upload, reads: asked, signal, decide: decideLocked }),
+    const change = await this.run<[Staged]>(reads, decide, (requested, decideLocked) =>
+      this.ctx.store.completeUpload({ ...upload, reads: requested, signal, decide: decideLocked }),
     );
     return present(change, "a completed upload");
   }
@@ -148,9 +148,13 @@ export class VersionWrite implements Disposable {
       send(reads === "none" && hasTiers ? "latest" : reads, (current, versionOf, ...extra) => {
         guard?.();
         if (reads !== "none") before = current;
-        const asked = decide(reads === "latest" ? this.unlessExpired(current) : (before ?? null), versionOf, ...extra);
-        if (asked === null) return null;
-        const change = this.forSender(asked, versionOf);
+        const requested = decide(
+          reads === "latest" ? this.unlessExpired(current) : (before ?? null),
+          versionOf,
+          ...extra,
+        );
+        if (requested === null) return null;
+        const change = this.forSender(requested, versionOf);
         kind = isTombstone(change) ? "delete-version" : change.kind;
         if (hasTiers || current !== null) this.requireReleased(change, current, versionOf);
         final = hooks.isEmpty ? change : this.beforeCommit(change, versionOf);

@@ -31,7 +31,7 @@ import { abortUpload, type PutOptions, type ReplicaContent, ReplicaUpload } from
  * Before a larger single PUT the sender checks whether the target has the version. It would refuse the PUT without
  * reading the body, and the connection could break before that response is read.
  */
-const UNASKED_BYTES_MAX = 8 * 1024 * 1024;
+const UNREQUESTED_BYTES_MAX = 8 * 1024 * 1024;
 const SSE = "x-amz-server-side-encryption";
 
 export interface PutResult {
@@ -69,7 +69,7 @@ export class ReplicaTarget {
     };
     try {
       if (replica.parts !== null) return this.stored(replica, await this.upload(replica, headers, content, options));
-      if (!isPlain && replica.size > UNASKED_BYTES_MAX && versionId !== "null") {
+      if (!isPlain && replica.size > UNREQUESTED_BYTES_MAX && versionId !== "null") {
         const there = await this.head(key, versionId, options.signal);
         if (bareEtag(there?.headers.get("etag")) === replica.etag) return { outcome: "present", versionId };
       }

@@ -197,11 +197,11 @@ function slowAppend(path: string, offset: number, content: string, meanwhile: ()
   return new Promise((resolve, reject) => {
     const socket = connect(s3.port, s3.host, () => socket.write(head));
     let answer = "";
-    let isAsked = false;
+    let mayHoldKeys = false;
     socket.on("data", (bytes) => {
       answer += bytes.toString();
-      if (isAsked || !answer.startsWith("HTTP/1.1 100")) return;
-      isAsked = true;
+      if (mayHoldKeys || !answer.startsWith("HTTP/1.1 100")) return;
+      mayHoldKeys = true;
       answer = answer.slice(answer.indexOf("\r\n\r\n") + 4);
       meanwhile().then(() => socket.write(body), reject);
     });

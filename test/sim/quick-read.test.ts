@@ -99,9 +99,9 @@ test("a shard with a flipped bit is replaced by others and reported", async () =
   for (const drive of DRIVES) {
     const at = 2000; // in the middle of the shard
     store.disk.damage(`${drive}/bucket/small/xl.meta`, at);
-    const isAsked = quick(store, "small") === null;
+    const mayHoldKeys = quick(store, "small") === null;
     expect((await getBytes(store.pools, "small"))?.equals(Buffer.alloc(4096, "small"))).toBe(true);
-    expect(store.damage.length > 0).toBe(isAsked);
+    expect(store.damage.length > 0).toBe(mayHoldKeys);
     store.damage.length = 0;
     store.disk.damage(`${drive}/bucket/small/xl.meta`, at);
   }

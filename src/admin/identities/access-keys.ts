@@ -235,7 +235,7 @@ export async function listAccessKeys(call: AdminCall): Promise<AdminReply> {
   if (isAll) call.demand("ListUsers");
   call.demand("ListServiceAccounts", isSelf);
   const known = (user: string): boolean => user === options.root.accessKey || state.find(user) !== null;
-  const asked = isAll
+  const requested = isAll
     ? [...state.identities.user.keys(), options.root.accessKey]
     : users.length === 0
       ? [call.ownUser]
@@ -263,7 +263,7 @@ export async function listAccessKeys(call: AdminCall): Promise<AdminReply> {
   return await call.sealedText(
     await jsonObjectOf(
       call,
-      asked.map((user) => [user, user] as const),
+      requested.map((user) => [user, user] as const),
       shown,
     ),
   );

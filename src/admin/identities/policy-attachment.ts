@@ -148,7 +148,7 @@ export async function policyEntities(call: AdminCall): Promise<AdminReply> {
   for (const action of ["ListGroups", "ListUsers", "ListUserPolicies"]) call.demand(action);
   const [users, groups, policies] = [call.all("user"), call.all("group"), call.all("policy")];
   const { state } = call.context.iam;
-  const asksAll = users.length + groups.length + policies.length === 0;
+  const wantsAll = users.length + groups.length + policies.length === 0;
   return await call.sealed({
     timestamp: formatRfc3339(call.context.clock.nowNs()),
     ...(users.length > 0
@@ -158,7 +158,7 @@ export async function policyEntities(call: AdminCall): Promise<AdminReply> {
         )
       : {}),
     ...(groups.length > 0 ? listed("groupMappings", ofGroups(state, groups.sort())) : {}),
-    ...(policies.length > 0 || asksAll ? listed("policyMappings", await ofPolicies(call, policies)) : {}),
+    ...(policies.length > 0 || wantsAll ? listed("policyMappings", await ofPolicies(call, policies)) : {}),
   });
 }
 

@@ -43,9 +43,9 @@ export async function siteReplicationStatus(call: AdminCall): Promise<AdminReply
   const entities = entitiesOf(status);
   const ids = status.views.map(({ site }) => site.id);
   const statsOf = (kind: Kind): object => {
-    const isAsked = (name: string): boolean =>
+    const isRequested = (name: string): boolean =>
       call.optional("entity") === kind && call.optional("entityvalue") === name;
-    const listed = [...entities[kind]].filter(([name, entity]) => !isInSync(entity) || isAsked(name));
+    const listed = [...entities[kind]].filter(([name, entity]) => !isInSync(entity) || isRequested(name));
     const bySite = (entity: Entity) => ids.map((id, i) => [id, { DeploymentID: id, ...rowOf(kind, entity, i) }]);
     return Object.fromEntries(listed.map(([name, entity]) => [name, Object.fromEntries(bySite(entity))]));
   };

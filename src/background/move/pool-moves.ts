@@ -6,7 +6,7 @@
 import { QuorumError } from "../../core/quorum-error.ts";
 import { storedOn } from "../../erasure/list/bucket-usage.ts";
 import { cancelDrain, type Order, startDrain, startRebalance, stopRebalance } from "../../erasure/move/orders.ts";
-import { entryOf, isAsked, type Layout, type PoolState } from "../../erasure/pools/layout.ts";
+import { entryOf, type Layout, mayHoldKeys, type PoolState } from "../../erasure/pools/layout.ts";
 import type { LayoutStore } from "../../erasure/pools/layout-store.ts";
 import type { Pool } from "../../erasure/pools/pool-layout.ts";
 import type { Pools } from "../../erasure/pools/pools.ts";
@@ -89,8 +89,8 @@ export class PoolMoves {
 
   private async order(countsObjects: boolean): Promise<Order> {
     const { pools, clock, rng } = this.deps;
-    const asked = pools.options.pools.filter((pool) => isAsked(pools.layout.stateOf(pool)));
-    const sizes = asked.map(async (pool) => {
+    const requested = pools.options.pools.filter((pool) => mayHoldKeys(pools.layout.stateOf(pool)));
+    const sizes = requested.map(async (pool) => {
       const space = await usableSpaceOf(pool.sets);
       const stored = countsObjects ? await this.storedIn(pool) : null;
       const { dataShards } = pool.sets[0] as ErasureSet;

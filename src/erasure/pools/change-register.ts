@@ -20,7 +20,7 @@ import type { Log } from "../../observe/log.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { type Clock, untilBeat } from "../../sys/clock.ts";
 import type { Store } from "../store.ts";
-import { isAsked } from "./layout.ts";
+import { mayHoldKeys } from "./layout.ts";
 import { poolAlone } from "./layout-store.ts";
 import type { Pools } from "./pools.ts";
 
@@ -78,7 +78,7 @@ export function registerPools({ options, layout }: Pick<Pools, "options" | "layo
     const paths = [PATH];
     for (let n = 1; paths.length < Math.min(COPIES_MAX, pool.sets.length); n++)
       if (!paths.some((path) => setOf(path) === setOf(`${PATH}-${n}`))) paths.push(`${PATH}-${n}`);
-    return { id: pool.id, documents, paths, isUsed: () => isAsked(layout.stateOf(pool)) };
+    return { id: pool.id, documents, paths, isUsed: () => mayHoldKeys(layout.stateOf(pool)) };
   });
 }
 

@@ -11,10 +11,10 @@ import type { Clock } from "../../sys/clock.ts";
 import {
   decodeLayout,
   encodeLayout,
-  isAsked,
   isMoving,
   LAYOUT_PATH,
   type Layout,
+  mayHoldKeys,
   withNewEra,
   withPools,
 } from "./layout.ts";
@@ -88,7 +88,7 @@ export class LayoutStore {
   private async stopMinioRebalance(): Promise<void> {
     const { clock, log } = this.deps;
     const stop = (bytes: Uint8Array | null) => (bytes === null ? null : withRebalanceStopped(bytes, clock.nowNs()));
-    for (const pool of this.askedPools()) {
+    for (const pool of this.readablePools()) {
       const stopped = await pool.changeDocument(REBALANCE_PATH, stop).catch((error: unknown) => {
         if (!(error instanceof FormatError)) ignoreUnavailable(error); // sherd itself does not need the file
         return null;
@@ -143,7 +143,7 @@ export class LayoutStore {
       if (bytes !== null) pools.layout.adopt(decodeLayout(bytes));
     } catch (error) {
       if (!(error instanceof QuorumError || error instanceof FormatError)) throw error;
-      const { layout } = await readReports(this.askedPools());
+      const { layout } = await readReports(this.readablePools());
       if (layout !== null) pools.layout.adopt(layout);
     }
   }
@@ -186,14 +186,14 @@ export class LayoutStore {
     for (const [pool, alone] of this.alone)
       if (this.deps.pools.layout.stateOf(pool) === "drained")
         this.deps.pools.background.track(writeReport(alone, layout).catch(ignoreUnavailable));
-    for (const outcome of await Promise.allSettled(this.askedPools().map((pool) => writeReport(pool, layout))))
+    for (const outcome of await Promise.allSettled(this.readablePools().map((pool) => writeReport(pool, layout))))
       if (outcome.status === "rejected") throw outcome.reason;
     this.reported = Math.max(this.reported, layout.revision);
   }
 
-  private askedPools(): Pools[] {
+  private readablePools(): Pools[] {
     const { layout } = this.deps.pools;
-    return [...this.alone].flatMap(([pool, alone]) => (isAsked(layout.stateOf(pool)) ? [alone] : []));
+    return [...this.alone].flatMap(([pool, alone]) => (mayHoldKeys(layout.stateOf(pool)) ? [alone] : []));
   }
 
   private logUnreported(error: unknown): void {

@@ -120,7 +120,7 @@ export function entryOf({ pools }: Layout, pool: Pick<PoolName, "id">): PoolEntr
 }
 
 /** True if a pool in this state may hold keys, so that requests must read it. */
-export function isAsked(state: PoolState): boolean {
+export function mayHoldKeys(state: PoolState): boolean {
   return state !== "drained" && state !== "unlisted";
 }
 
@@ -136,7 +136,7 @@ export function withEntry(layout: Layout, id: string, fields: Partial<PoolEntry>
 
 /** True if a node must not start without this pool. */
 export function isRequired({ state, drain }: PoolEntry): boolean {
-  return isAsked(state) && !(state === "closed" && drain?.isCompleteInMinio === true);
+  return mayHoldKeys(state) && !(state === "closed" && drain?.isCompleteInMinio === true);
 }
 
 /**

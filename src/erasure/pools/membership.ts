@@ -148,9 +148,9 @@ export class PoolMembership {
   private async survey(): Promise<readonly Surveyed[]> {
     const { pools, peers, nodesOf, clock } = this.deps;
     const needed = new Set(pools.everySet.filter((set) => pools.stateOf(set) !== "drained").flatMap(nodesOf));
-    const asked = peers.others.filter(({ number, isConnected }) => isConnected || needed.has(number));
-    const responses = await STATUS.broadcast(asked, {}, clock);
-    return asked.map(({ name, number }, i) => ({ name, number, status: responses[i] ?? null }));
+    const queried = peers.others.filter(({ number, isConnected }) => isConnected || needed.has(number));
+    const responses = await STATUS.broadcast(queried, {}, clock);
+    return queried.map(({ name, number }, i) => ({ name, number, status: responses[i] ?? null }));
   }
 
   private async advance(pool: Pool, from: PoolState): Promise<void> {

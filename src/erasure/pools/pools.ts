@@ -87,7 +87,7 @@ import { addParity } from "./add-parity.ts";
 import { bucketDirectoryTime, listBucketDirectories } from "./bucket-directories.ts";
 import { changed, decideOn } from "./confirm-reading.ts";
 import { type DocumentFallback, Documents, fallBack } from "./documents.ts";
-import { isAsked, KnownLayout, type PoolState } from "./layout.ts";
+import { KnownLayout, mayHoldKeys, type PoolState } from "./layout.ts";
 import { markKey, withMark } from "./mark-key.ts";
 import { removePlainly } from "./plain-removal.ts";
 import { PoolChooser } from "./pool-choice.ts";
@@ -133,7 +133,7 @@ export class Pools implements Store {
   private readonly locator = new KeyLocator(() => this.markEra);
   readonly uploads: Uploads;
   /** The pools that are not drained. */
-  private asked: readonly { readonly sets: readonly ErasureSet[]; readonly chooser: SetChooser }[] = [];
+  private readable: readonly { readonly sets: readonly ErasureSet[]; readonly chooser: SetChooser }[] = [];
 
   /** Reads that are in flight and leave out an unlisted pool. */
   private readonly partialReads = new Set<Promise<unknown>>();
@@ -151,11 +151,11 @@ export class Pools implements Store {
   /** A drained pool is permanently empty, so requests that still read it and those that do not see the same. */
   private followLayout(): void {
     const { pools, deploymentId } = this.options;
-    this.asked = pools
-      .filter((pool) => isAsked(this.layout.stateOf(pool)))
+    this.readable = pools
+      .filter((pool) => mayHoldKeys(this.layout.stateOf(pool)))
       .map(({ sets, placement }) => ({ sets, chooser: new SetChooser(placement, deploymentId, sets.length) }));
-    this.allSets = this.asked.flatMap(({ sets }) => sets);
-    this.hasSeveralPools = this.asked.length > 1;
+    this.allSets = this.readable.flatMap(({ sets }) => sets);
+    this.hasSeveralPools = this.readable.length > 1;
     this.hasUnlistedPool = pools.some((pool) => this.layout.stateOf(pool) === "unlisted");
   }
 
@@ -216,7 +216,7 @@ export class Pools implements Store {
   }
 
   private chosenFor(path: string): readonly ErasureSet[] {
-    return this.asked.map(({ sets, chooser }) => sets[chooser.choose(path)] as ErasureSet);
+    return this.readable.map(({ sets, chooser }) => sets[chooser.choose(path)] as ErasureSet);
   }
 
   // ---- buckets
@@ -269,11 +269,11 @@ export class Pools implements Store {
   }
 
   statBucket(bucket: string): Promise<bigint | null> {
-    return bucketDirectoryTime(this.asked[0]?.sets ?? NO_SETS, bucket);
+    return bucketDirectoryTime(this.readable[0]?.sets ?? NO_SETS, bucket);
   }
 
   listBuckets(): Promise<readonly { name: string }[]> {
-    return listBucketDirectories(this.asked[0]?.sets ?? NO_SETS);
+    return listBucketDirectories(this.readable[0]?.sets ?? NO_SETS);
   }
 
   // ---- system objects: documents.ts
@@ -340,8 +340,8 @@ export class Pools implements Store {
   }
 
   /** `tries`: how often the version was replaced between reading its metadata and holding its data. */
-  private async open(asked: VersionRequest, tries: number): Promise<VersionReader | null> {
-    const { bucket, key, versionId } = asked;
+  private async open(readable: VersionRequest, tries: number): Promise<VersionReader | null> {
+    const { bucket, key, versionId } = readable;
     const place = placeOf(this, bucket, key);
     const path = place instanceof Promise ? await place : place;
     const sets = this.setsOf(path);
@@ -366,7 +366,7 @@ export class Pools implements Store {
       const isHeld = held instanceof Promise ? await held : held;
       if (data !== null && (isHeld || tries === REPLACED_MAX)) return new PinnedVersion(version, data, pin);
       pin[Symbol.dispose]();
-      const again = (): Promise<VersionReader | null> => this.open(asked, tries + 1);
+      const again = (): Promise<VersionReader | null> => this.open(readable, tries + 1);
       return await (this.isShared && tries + 1 === REPLACED_UNLOCKED ? readLocked(this, path, null, again) : again());
     } catch (error) {
       pin[Symbol.dispose]();
@@ -430,12 +430,12 @@ export class Pools implements Store {
     const name = nameOf(path);
     using _ = this.locks.take(name) ?? (await this.locks.acquire(name));
     const sets = this.isShared ? this.setsOf(path) : NO_SETS;
-    const onReading = (asked: CommitRequest): Promise<Committed | null> =>
-      writeOnRead(sets, name, () => this.commitLocked(asked, path, null));
+    const onReading = (readable: CommitRequest): Promise<Committed | null> =>
+      writeOnRead(sets, name, () => this.commitLocked(readable, path, null));
     if (request.isPlainRemoval === true && sets.length === 1)
       return await removePlainly(sets[0] as ErasureSet, path, request, {
         onReading,
-        onGuess: (asked, guess) => this.commitLocked(asked, path, combine(sets, [guess])),
+        onGuess: (readable, guess) => this.commitLocked(readable, path, combine(sets, [guess])),
       });
     try {
       return await onReading(request);
@@ -517,8 +517,8 @@ export class Pools implements Store {
 
   usage(bucket: string): Promise<StoredUsage | null> {
     const where = { bucket, prefix: "", delimiter: "", after: "", inclusive: false };
-    const asked = { ...where, limit: USAGE_KEYS_MAX, allVersions: true, signal: NO_SIGNAL };
-    return bucketUsage(this.allSets, bucket, () => this.list(asked));
+    const readable = { ...where, limit: USAGE_KEYS_MAX, allVersions: true, signal: NO_SIGNAL };
+    return bucketUsage(this.allSets, bucket, () => this.list(readable));
   }
 
   // ---- uploads: uploads.ts

@@ -14,7 +14,7 @@ import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { ChangeRegister, History } from "./change-register.ts";
 import type { DocumentFallback } from "./documents.ts";
-import { isAsked } from "./layout.ts";
+import { mayHoldKeys } from "./layout.ts";
 import { poolAlone } from "./layout-store.ts";
 import type { Pool } from "./pool-layout.ts";
 import type { Pools } from "./pools.ts";
@@ -238,7 +238,7 @@ export class Standby implements DocumentFallback {
 
   private poolsInUse(): readonly Pool[] {
     const { options, layout } = this.deps.pools;
-    return options.pools.filter((pool) => isAsked(layout.stateOf(pool)));
+    return options.pools.filter((pool) => mayHoldKeys(layout.stateOf(pool)));
   }
 
   private poolIds(): string {

@@ -41,11 +41,11 @@ async function queryIndexes(
       found++;
     }
   };
-  const asked = without.flatMap((position) => {
+  const queried = without.flatMap((position) => {
     const response = set.drives[position]?.maintenance.vanishedFile(key);
     return response === undefined ? [] : [{ position, response }];
   });
-  const slow = await set.readTimeout.collect(asked, take);
+  const slow = await set.readTimeout.collect(queried, take);
   const mayDecide = found < needed && found + slow.length >= needed;
   if (mayDecide) for (const { position, response } of slow) take(position, await response);
 }

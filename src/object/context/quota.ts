@@ -69,17 +69,17 @@ export class QuotaLedger {
  * Whether the bytes fit. A write that commits while the sum is read may be counted in the sum and as a reservation. If
  * that could matter, `fits` waits until the write has ended and reads the sum again.
  */
-async function fits(asked: {
+async function fits(requested: {
   readonly before: readonly Reservation[];
   readonly bytes: number;
   readonly limit: number;
   readonly used: () => Promise<number | null>;
 }): Promise<boolean> {
-  for (let before = asked.before; ; ) {
+  for (let before = requested.before; ; ) {
     const reserved = before.reduce((sum, { bytes }) => sum + bytes, 0);
-    const used = await asked.used();
-    if (used === null || used + reserved + asked.bytes <= asked.limit) return true;
-    if (used + asked.bytes > asked.limit) return false;
+    const used = await requested.used();
+    if (used === null || used + reserved + requested.bytes <= requested.limit) return true;
+    if (used + requested.bytes > requested.limit) return false;
     const unsure = before.filter((other) => other.isCommitting || other.isOver);
     if (unsure.length === 0) return false;
     await Promise.all(unsure.map((other) => other.ended.promise));

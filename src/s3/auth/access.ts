@@ -138,7 +138,7 @@ export class Access {
     return settings.ownership ?? (settings.isOwnershipRemoved ? "ObjectWriter" : this.facts.defaultOwnership);
   }
   /** Whether a policy that applies here uses condition keys with this prefix, for example "s3:object-lock-". */
-  async asksFor(keyPrefix: string, bucketName: string): Promise<boolean> {
+  async usesConditionKeys(keyPrefix: string, bucketName: string): Promise<boolean> {
     const bucket = await this.bucket(bucketName);
     return this.judges(bucket === null ? [] : this.facts.policyOf(bucket)).some((policy) => policy.needs(keyPrefix));
   }
@@ -212,8 +212,9 @@ export class Access {
 
   private valuesFor({ prefix, versionId }: Wanted, attached: readonly Policy[]): RequestValues {
     const values = prefix === undefined ? this.values : this.values.withPrefix(prefix);
-    const isAsked = versionId !== undefined && versionId !== "" && this.judges(attached).some((p) => p.needs(VERSION));
-    return isAsked ? values.withVersion(versionId) : values;
+    const isRequested =
+      versionId !== undefined && versionId !== "" && this.judges(attached).some((p) => p.needs(VERSION));
+    return isRequested ? values.withVersion(versionId) : values;
   }
 
   private verdictOn(action: string, wanted: Wanted, subject: Subject): Verdict {

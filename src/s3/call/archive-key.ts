@@ -5,7 +5,7 @@
 import { splitArchiveKey } from "../../object/archive/zip-archive.ts";
 import type { Call } from "./call.ts";
 
-export interface AskedArchive {
+export interface RequestedArchive {
   /** Key of the archive. */
   readonly archive: string;
   /** Path inside the archive. */
@@ -13,6 +13,6 @@ export interface AskedArchive {
 }
 
 /** Splits a key or prefix into archive and member. Returns null if the request is not for a member. */
-export function askedArchive({ request }: Pick<Call, "request">, path: string): AskedArchive | null {
+export function requestedArchive({ request }: Pick<Call, "request">, path: string): RequestedArchive | null {
   return request.headers.get("x-minio-extract") === "true" ? splitArchiveKey(path) : null;
 }

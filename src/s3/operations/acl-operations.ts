@@ -57,7 +57,7 @@ export async function getBucketAcl(call: Call): Promise<Reply> {
 export async function putBucketAcl(call: Call): Promise<Reply> {
   const { bucket, settings, hasLists } = await bucketFound(call);
   const { owner } = settings;
-  const acl = await aclAsked(call, { owner, bucketOwner: owner });
+  const acl = await requestedAcl(call, { owner, bucketOwner: owner });
   await demandAccepted(call, acl, { settings, hasLists });
   if (hasLists)
     await call.objects.buckets.setOwnDocuments(
@@ -72,7 +72,7 @@ export function bucketAclDocument(acl: Acl): Uint8Array {
   return isPrivate(acl) ? new Uint8Array(0) : encodeAcl(acl);
 }
 
-function versionAsked(call: Call): Parameters<typeof readAcl>[1] {
+function requestedVersion(call: Call): Parameters<typeof readAcl>[1] {
   const versionId = versionIdFrom(call.query.get("versionId"));
   return {
     bucket: call.bucket,
@@ -84,7 +84,7 @@ function versionAsked(call: Call): Parameters<typeof readAcl>[1] {
 
 export async function getObjectAcl(call: Call): Promise<Reply> {
   const { settings, hasLists } = await bucketFound(call);
-  const { acl: stored, info } = await readAcl(call.objects, versionAsked(call), settings.owner);
+  const { acl: stored, info } = await readAcl(call.objects, requestedVersion(call), settings.owner);
   const acl = hasLists ? byAccount(stored, (id) => call.access.accountOf(id)) : privateAcl(settings.owner);
   return xmlReply(200, aclDocument(acl, call.access.accounts, call.access.hasAccounts), {
     "x-amz-version-id": info.versionId === "null" ? null : info.versionId,
@@ -93,13 +93,13 @@ export async function getObjectAcl(call: Call): Promise<Reply> {
 
 export async function putObjectAcl(call: Call): Promise<Reply> {
   const { settings, hasLists } = await bucketFound(call);
-  const asked = versionAsked(call);
-  const { acl: current } = await readAcl(call.objects, asked, settings.owner, true);
+  const requested = requestedVersion(call);
+  const { acl: current } = await readAcl(call.objects, requested, settings.owner, true);
   const owner = hasLists ? call.access.accountOf(current.owner) : settings.owner;
-  const acl = await aclAsked(call, { owner, bucketOwner: settings.owner });
+  const acl = await requestedAcl(call, { owner, bucketOwner: settings.owner });
   await demandAccepted(call, acl, { settings, hasLists });
   if (!hasLists) return reply(200);
-  const { versionId } = await writeAcl(call.objects, asked, {
+  const { versionId } = await writeAcl(call.objects, requested, {
     bucketOwner: settings.owner,
     change: ({ owner: now }) => ({ ...acl, owner: call.access.hasAccounts ? now : owner }),
   });
@@ -110,7 +110,7 @@ export async function putObjectAcl(call: Call): Promise<Reply> {
  * Returns the ACL that a request sets: by a canned name, by grant headers or by a document. Only one of them is
  * allowed.
  */
-async function aclAsked(call: Call, owners: AclOwners): Promise<Acl> {
+async function requestedAcl(call: Call, owners: AclOwners): Promise<Acl> {
   const document = await readDocument(call, DOCUMENT_BYTES_MAX);
   const named = aclFromHeaders(call, call.access.accounts, owners);
   if (named === null) {
@@ -183,20 +183,20 @@ export async function aclOfNewVersion(call: Call): Promise<ReadonlyMap<string, U
   const isGiven =
     call.access.ownershipOf(settings) === "BucketOwnerPreferred" && canned === "bucket-owner-full-control";
   const owner = !hasLists || isGiven ? bucketOwner : account === "" ? ANONYMOUS_ID : account;
-  const asked = aclFromHeaders(call, accounts, { owner, bucketOwner });
-  if (asked !== null && isPublic(asked)) await demandNotBlocked(call, "BlockPublicAcls");
+  const requested = aclFromHeaders(call, accounts, { owner, bucketOwner });
+  if (requested !== null && isPublic(requested)) await demandNotBlocked(call, "BlockPublicAcls");
   if (!hasLists) {
-    if (asked !== null) demandHarmless(asked, canned, { settings, call });
+    if (requested !== null) demandHarmless(requested, canned, { settings, call });
     return NO_ENTRIES;
   }
-  const stored = storedAcl(asked ?? privateAcl(owner), bucketOwner);
+  const stored = storedAcl(requested ?? privateAcl(owner), bucketOwner);
   return stored === null ? NO_ENTRIES : new Map([[ACL_KEY, stored]]);
 }
 
 /** A bucket without any setting about ACLs takes every header for them, valid or not, without effect, like MinIO. */
 function ignoreAcl(call: Call, canned: string): typeof NO_ENTRIES {
-  const asked = GRANT_HEADERS.find(([name]) => call.parameter(name) !== undefined)?.[0] ?? canned.slice(0, 64);
-  if (!/^(?:|private|bucket-owner-.*)$/.test(asked)) call.access.listIgnored(call.bucket, asked);
+  const requested = GRANT_HEADERS.find(([name]) => call.parameter(name) !== undefined)?.[0] ?? canned.slice(0, 64);
+  if (!/^(?:|private|bucket-owner-.*)$/.test(requested)) call.access.listIgnored(call.bucket, requested);
   return NO_ENTRIES;
 }
 
@@ -205,12 +205,12 @@ function ignoreAcl(call: Call, canned: string): typeof NO_ENTRIES {
  * canned and ACLs are off by the server's default. A bucket that turned ACLs off itself refuses them, as on AWS.
  */
 function demandHarmless(
-  asked: Acl,
+  requested: Acl,
   canned: string,
   { settings, call }: { settings: AccessSettings; call: Call },
 ): void {
   const isStrict = settings.ownership !== null;
-  if (isPrivate(asked) && !(isStrict && canned === "private")) return;
+  if (isPrivate(requested) && !(isStrict && canned === "private")) return;
   if (isStrict || canned === "") throw notSupported();
   call.access.listIgnored(call.bucket, canned);
 }

@@ -9,7 +9,7 @@ import { bucketOf } from "../../object/context/context.ts";
 import { ObjectError } from "../../object/context/errors.ts";
 import type { OpenedObject } from "../../object/context/types.ts";
 import { openObject } from "../../object/get-object.ts";
-import type { AskedArchive } from "../call/archive-key.ts";
+import type { RequestedArchive } from "../call/archive-key.ts";
 import { type Call, pausesOf } from "../call/call.ts";
 import { readingKeyFrom } from "../call/encryption-headers.ts";
 import { conditionsFrom, httpDate, isoDate, refuseUnsupported, versionIdFrom } from "../call/headers.ts";
@@ -22,7 +22,7 @@ import { WireError } from "../wire/wire-error.ts";
  */
 export async function serveMember(
   call: Call,
-  { archive, inner }: AskedArchive,
+  { archive, inner }: RequestedArchive,
   deps: { readonly withBody: boolean; readonly overrideHeaders: (headers: Header[]) => void },
 ): Promise<null> {
   refuseUnsupported(call);
@@ -69,7 +69,7 @@ export interface MemberPage {
 /** Lists members of an archive. As in MinIO, the listing is empty if the archive does not exist. */
 export async function memberPage(
   call: Call,
-  { archive, inner }: AskedArchive,
+  { archive, inner }: RequestedArchive,
   how: {
     readonly delimiter: string;
     readonly after: string;

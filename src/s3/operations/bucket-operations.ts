@@ -52,7 +52,9 @@ export async function listBuckets(call: Call): Promise<Reply> {
     });
   const isWanted = (name: string): boolean => name.startsWith(prefix) && name > after;
   const all = wanted === "" || wanted === region ? await visibleBuckets(call, isWanted, max + 1) : [];
-  const isAsked = ["prefix", "max-buckets", "continuation-token", "bucket-region"].some((name) => call.query.has(name));
+  const isRequested = ["prefix", "max-buckets", "continuation-token", "bucket-region"].some((name) =>
+    call.query.has(name),
+  );
   const page = all.slice(0, max);
   const buckets = page.map(
     (b): XmlNode => [
@@ -60,7 +62,7 @@ export async function listBuckets(call: Call): Promise<Reply> {
       [
         ["Name", b.name],
         ["CreationDate", isoDate(b.createdNs)],
-        isAsked ? ["BucketRegion", region] : null,
+        isRequested ? ["BucketRegion", region] : null,
         ["BucketArn", arnOf(b.name)],
       ],
     ],

@@ -14,7 +14,7 @@ import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
 
 const DOCUMENT_BYTES_MAX = 64 * 1024;
-const HEADERS_ASKED_MAX = 100;
+const REQUESTED_HEADERS_MAX = 100;
 
 /** Returns the server's rules, which allow everything to these origins. */
 export function globalCors(origins: readonly string[]): readonly CorsRule[] {
@@ -47,13 +47,13 @@ export async function deleteBucketCors(call: Call): Promise<Reply> {
   return reply(204);
 }
 
-interface Asked {
+interface CorsRequest {
   readonly origin: string;
   readonly method: string;
   readonly headers: readonly string[];
 }
 
-function askedBy(request: HttpRequest): Asked | null {
+function corsRequestOf(request: HttpRequest): CorsRequest | null {
   const origin = request.headers.get("origin");
   if (origin === undefined || !/^[\x21-\x7e]{1,1024}$/.test(origin)) return null;
   const headers = (request.headers.get("access-control-request-headers") ?? "")
@@ -65,18 +65,18 @@ function askedBy(request: HttpRequest): Asked | null {
 
 /** Returns the headers for a response to a browser. There are none if no rule allows its origin. */
 export function corsHeaders(request: HttpRequest, bucket: Bucket | null, global: readonly CorsRule[]): HeaderList {
-  const asked = askedBy(request);
-  return asked === null ? [] : headersFor(asked, bucket, global);
+  const requested = corsRequestOf(request);
+  return requested === null ? [] : headersFor(requested, bucket, global);
 }
 
-function headersFor(asked: Asked, bucket: Bucket | null, global: readonly CorsRule[]): HeaderList {
-  if (asked.headers.length > HEADERS_ASKED_MAX) return [];
-  const match = matchCors(bucket?.cors ?? global, asked.origin, asked.method, asked.headers);
+function headersFor(requested: CorsRequest, bucket: Bucket | null, global: readonly CorsRule[]): HeaderList {
+  if (requested.headers.length > REQUESTED_HEADERS_MAX) return [];
+  const match = matchCors(bucket?.cors ?? global, requested.origin, requested.method, requested.headers);
   if (match === null) return [];
   const { rule } = match;
   const isOpen = match.allowOrigin === "*";
   const headers: [string, string][] = [
-    ["Access-Control-Allow-Origin", isOpen ? "*" : asked.origin],
+    ["Access-Control-Allow-Origin", isOpen ? "*" : requested.origin],
     ["Access-Control-Allow-Methods", rule.methods.join(", ")],
   ];
   if (!isOpen) headers.push(["Access-Control-Allow-Credentials", "true"]);
@@ -92,24 +92,24 @@ export function preflight(
   global: readonly CorsRule[],
   target: string,
 ): HeaderList {
-  const asked = askedBy(request);
-  if (asked === null) throw new WireError("BadRequest", "Insufficient information. Origin request header needed.");
+  const requested = corsRequestOf(request);
+  if (requested === null) throw new WireError("BadRequest", "Insufficient information. Origin request header needed.");
   if (!request.headers.has("access-control-request-method"))
     throw new WireError("BadRequest", "Invalid Access-Control-Request-Method: null");
   const methods: readonly string[] = bucket?.cors ? CORS_METHODS : global.flatMap((rule) => rule.methods);
-  if (!methods.includes(asked.method))
-    throw new WireError("BadRequest", `Invalid Access-Control-Request-Method: ${asked.method}`);
-  const odd = asked.headers.find((name) => !/^[!#$%&'*+\-.^_`|~0-9a-z]{1,256}$/.test(name));
+  if (!methods.includes(requested.method))
+    throw new WireError("BadRequest", `Invalid Access-Control-Request-Method: ${requested.method}`);
+  const odd = requested.headers.find((name) => !/^[!#$%&'*+\-.^_`|~0-9a-z]{1,256}$/.test(name));
   if (odd !== undefined)
     throw new WireError("BadRequest", `Access-Control-Request-Headers "${odd}" contains an invalid character.`);
-  const found = headersFor(asked, bucket, global);
+  const found = headersFor(requested, bucket, global);
   if (found.length === 0)
     throw new WireError(
       "AccessForbidden", // exactly AWS's text
       "CORSResponse: This CORS request is not allowed. This is usually because the evalution of Origin, request method / Access-Control-Request-Method or Access-Control-Request-Headers are not whitelisted by the resource's CORS spec.",
-      { method: asked.method, resourceType: target.toUpperCase() },
+      { method: requested.method, resourceType: target.toUpperCase() },
     );
   const headers = [...found];
-  if (asked.headers.length > 0) headers.push(["Access-Control-Allow-Headers", asked.headers.join(", ")]);
+  if (requested.headers.length > 0) headers.push(["Access-Control-Allow-Headers", requested.headers.join(", ")]);
   return headers;
 }

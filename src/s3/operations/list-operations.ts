@@ -5,7 +5,7 @@ import { trimEndOf } from "../../core/formats/trim.ts";
 import { escapeXml } from "../../core/formats/xml.ts";
 import type { ListedObject } from "../../object/context/types.ts";
 import { behindMarker, listObjects, listVersions } from "../../object/list-objects.ts";
-import { askedArchive } from "../call/archive-key.ts";
+import { requestedArchive } from "../call/archive-key.ts";
 import { type Call, type Reply, xmlReply } from "../call/call.ts";
 import { integerFrom, queryEscape } from "../call/headers.ts";
 import { onObject } from "../rights/authorize.ts";
@@ -143,7 +143,7 @@ export async function listObjectsV2(call: Call): Promise<Reply> {
   const hasToken = token !== undefined && token !== ""; // an empty token counts as none
   const after = hasToken ? decodeToken(token) : startAfter;
   const ownerXml = call.query.get("fetch-owner") === "true" ? await ownerXmlOf(call) : nobody;
-  const archive = askedArchive(call, common.prefix);
+  const archive = requestedArchive(call, common.prefix);
   if (archive !== null) await call.access.demand(onObject("s3:GetObject", call.bucket, archive.archive));
   const page =
     archive === null

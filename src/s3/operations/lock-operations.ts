@@ -10,7 +10,7 @@ import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
 import { versionIdFrom } from "../call/headers.ts";
 import { retentionFrom } from "../call/lock-headers.ts";
 import { hasBodyDigest, readXmlRequest } from "../call/request-body.ts";
-import { bypassAsked, demandLock } from "../rights/authorize.ts";
+import { demandLock, isBypassRequested } from "../rights/authorize.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { child, childText, xmlDocument } from "../wire/xml.ts";
@@ -50,7 +50,7 @@ export async function putObjectRetention(call: Call): Promise<Reply> {
   const { versionId } = await putRetention(call.objects, {
     ...versionOf(call),
     retention,
-    bypassGovernance: bypassAsked(call),
+    bypassGovernance: isBypassRequested(call),
   });
   return reply(200, { "x-amz-version-id": versionId === "null" ? null : versionId });
 }

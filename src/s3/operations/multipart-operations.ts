@@ -399,19 +399,19 @@ const ATTRIBUTES = ["ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSi
 
 export async function getObjectAttributes(call: Call): Promise<Reply> {
   refuseUnsupported(call);
-  const asked = (call.parameter("x-amz-object-attributes") ?? "")
+  const requested = (call.parameter("x-amz-object-attributes") ?? "")
     .split(",")
     .map((a) => a.trim())
     .filter((a) => a !== "");
-  if (asked.length === 0)
+  if (requested.length === 0)
     throw new WireError(
       "InvalidRequest",
       "The x-amz-object-attributes header specifying the attributes to be retrieved is either missing or empty",
     );
-  if (asked.some((a) => !(ATTRIBUTES as readonly string[]).includes(a))) {
+  if (requested.some((a) => !(ATTRIBUTES as readonly string[]).includes(a))) {
     throw new WireError("InvalidArgument", "Invalid attribute name specified.", {
       argumentName: "x-amz-object-attributes",
-      argumentValue: asked.join(","),
+      argumentValue: requested.join(","),
     });
   }
   await using opened = await openObject(call.objects, {
@@ -423,8 +423,8 @@ export async function getObjectAttributes(call: Call): Promise<Reply> {
   });
   const { info } = opened;
   const nodes: (XmlNode | null)[] = [
-    asked.includes("ETag") ? ["ETag", info.etag] : null,
-    asked.includes("Checksum") && info.checksum !== null
+    requested.includes("ETag") ? ["ETag", info.etag] : null,
+    requested.includes("Checksum") && info.checksum !== null
       ? [
           "Checksum",
           [
@@ -433,9 +433,9 @@ export async function getObjectAttributes(call: Call): Promise<Reply> {
           ],
         ]
       : null,
-    asked.includes("ObjectParts") && info.isMultipart ? objectParts(call, info) : null,
-    asked.includes("StorageClass") ? ["StorageClass", shownStorageClass(info)] : null,
-    asked.includes("ObjectSize") ? ["ObjectSize", info.sizeBytes] : null,
+    requested.includes("ObjectParts") && info.isMultipart ? objectParts(call, info) : null,
+    requested.includes("StorageClass") ? ["StorageClass", shownStorageClass(info)] : null,
+    requested.includes("ObjectSize") ? ["ObjectSize", info.sizeBytes] : null,
   ];
   return xmlReply(200, xmlDocument("GetObjectAttributesResponse", nodes), {
     "Last-Modified": httpDate(info.modTimeNs),

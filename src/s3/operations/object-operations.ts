@@ -30,7 +30,7 @@ import { deletePrefix } from "../../object/delete-prefix.ts";
 import { openObject } from "../../object/get-object.ts";
 import { hasObjectLock } from "../../object/object-lock.ts";
 import { putObject as put } from "../../object/put-object.ts";
-import { askedArchive } from "../call/archive-key.ts";
+import { requestedArchive } from "../call/archive-key.ts";
 import { type Call, type HeaderValues, pausesOf, type Reply, reply, xmlReply } from "../call/call.ts";
 import { customerKeyFrom, encryptionFrom, encryptionHeaders, readingKeyFrom } from "../call/encryption-headers.ts";
 import {
@@ -59,7 +59,7 @@ import { lockFrom } from "../call/lock-headers.ts";
 import { refuseChosenVersion } from "../call/replica.ts";
 import { readXmlRequest, requestBody } from "../call/request-body.ts";
 import { isVeeamDocument, veeamDocument } from "../call/veeam-documents.ts";
-import { bypassAsked, demandDeletion, onObject } from "../rights/authorize.ts";
+import { demandDeletion, isBypassRequested, onObject } from "../rights/authorize.ts";
 import { errorCodeOf, errorMessageOf } from "../wire/error-reply.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { child, childrenOf, childText, type XmlNode, xmlDocument } from "../wire/xml.ts";
@@ -140,12 +140,12 @@ async function showsTags({ request, access, bucket, key, query }: Call): Promise
 }
 
 async function serveObject(call: Call, withBody: boolean): Promise<Reply | null> {
-  const archive = askedArchive(call, call.key);
+  const archive = requestedArchive(call, call.key);
   if (archive !== null)
     return await serveMember(call, archive, { withBody, overrideHeaders: (headers) => overrideHeaders(call, headers) });
   refuseUnsupported(call);
   refuseOverridesOfAnonymous(call);
-  const partNumber = askedPart(call);
+  const partNumber = requestedPart(call);
   let found: OpenedObject;
   try {
     found = await openObject(call.objects, {
@@ -167,7 +167,7 @@ async function serveObject(call: Call, withBody: boolean): Promise<Reply | null>
   const expiration = expirationHeader(opened.expiry);
   if (expiration !== null) headers.push(["x-amz-expiration", expiration]);
   const part = partNumber === null ? null : partOf(info, partNumber);
-  const range = part ?? askedRange(call, info);
+  const range = part ?? requestedRange(call, info);
   const length = range === null ? info.sizeBytes : range.last - range.first + 1;
   if (range !== null && length > 0)
     headers.push(["Content-Range", `bytes ${range.first}-${range.last}/${info.sizeBytes}`]);
@@ -189,7 +189,7 @@ async function serveObject(call: Call, withBody: boolean): Promise<Reply | null>
  * Returns the range that the client asks for. The range is ignored if `If-Range` names another state of the object,
  * because the client would join parts of two states (RFC 9110 §13.1.5).
  */
-function askedRange(call: Call, info: VersionInfo): ByteRange | null {
+function requestedRange(call: Call, info: VersionInfo): ByteRange | null {
   const { headers } = call.request;
   const range = headers.get("range");
   if (range === undefined) return null;
@@ -220,7 +220,7 @@ async function streamContent(call: Call, opened: OpenedObject, what: ContentToSe
   await call.response.end();
 }
 
-function askedPart(call: Call): number | null {
+function requestedPart(call: Call): number | null {
   const value = call.query.get("partNumber");
   if (value === undefined) return null;
   if (call.request.headers.has("range"))
@@ -372,7 +372,7 @@ export async function deleteObject(call: Call): Promise<Reply> {
     key: call.key,
     by: call,
     conditions: conditionsOfDelete(call),
-    bypassGovernance: bypassAsked(call),
+    bypassGovernance: isBypassRequested(call),
     ...(versionId === undefined ? {} : { versionId }),
   });
   return reply(204, {
@@ -421,8 +421,8 @@ function deleteConditions(size: string | undefined, time: string | undefined): C
 
 export async function deleteObjects(call: Call): Promise<Reply> {
   const root = await readXmlRequest(call, DELETE_DOCUMENT_BYTES_MAX, "Delete");
-  const asked = childrenOf(root, "Object");
-  if (asked.length === 0 || asked.length > DELETE_KEYS_MAX)
+  const requested = childrenOf(root, "Object");
+  if (requested.length === 0 || requested.length > DELETE_KEYS_MAX)
     throw new WireError("MalformedXML", `Between 1 and ${DELETE_KEYS_MAX} keys may be deleted at once.`);
   await call.objects.buckets.get(call.bucket).then((bucket) => {
     if (bucket === null) throw new ObjectError("NoSuchBucket", "The specified bucket does not exist");
@@ -430,7 +430,7 @@ export async function deleteObjects(call: Call): Promise<Reply> {
   call.keepAlive();
   const quiet = childText(root, "Quiet") === "true";
   const pause = pausesOf(call);
-  const entries = asked.map(deleteEntryOf);
+  const entries = requested.map(deleteEntryOf);
   const outcomes = new Map<DeleteEntry, DeletionOutcome>();
   // Entries that name versions of one key share a commit.
   const groups = Map.groupBy(entries, (entry) => (entry.versionText === "" ? entry : entry.key)).values();
@@ -492,7 +492,7 @@ async function authorizedDeletion(call: Call, entry: DeleteEntry): Promise<Delet
   checkKey(key);
   const by = await call.callerFor(() => demandDeletion(call, key, versionId));
   const version = versionId === undefined ? {} : { versionId };
-  return { bucket: call.bucket, key, by, conditions, bypassGovernance: bypassAsked(call), ...version };
+  return { bucket: call.bucket, key, by, conditions, bypassGovernance: isBypassRequested(call), ...version };
 }
 
 function deleteResultXml({ key, versionText }: DeleteEntry, outcome: DeletionOutcome, quiet: boolean): XmlNode | null {

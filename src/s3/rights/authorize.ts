@@ -54,18 +54,18 @@ const REQUEST_TAGS = "s3:requestobjecttag";
 async function seeCopiedTags(call: Call, source: Omit<Wanted, "anyOf">): Promise<void> {
   const { access } = call;
   if (call.parameter("x-amz-tagging-directive") === "REPLACE" || access.mayEverything) return;
-  if (!(await asksForTags(call))) return;
+  if (!(await requestsTags(call))) return;
   access.values.setRequestTags(decodeTags(await access.taggingOf({ ...source, anyOf: ["s3:GetObject"] })));
 }
 
 /** Whether a policy that applies to the bucket has conditions on the tags that the request sets. */
-export function asksForTags(call: Call): Promise<boolean> {
-  return call.access.asksFor(REQUEST_TAGS, call.bucket);
+export function requestsTags(call: Call): Promise<boolean> {
+  return call.access.usesConditionKeys(REQUEST_TAGS, call.bucket);
 }
 
 /** Whether a policy that applies to the bucket has conditions on the object lock that the request sets. */
-export async function asksForLock(call: Call): Promise<boolean> {
-  return !call.access.mayEverything && (await call.access.asksFor("s3:object-lock-", call.bucket));
+export async function requestsLock(call: Call): Promise<boolean> {
+  return !call.access.mayEverything && (await call.access.usesConditionKeys("s3:object-lock-", call.bucket));
 }
 
 /**
@@ -80,7 +80,7 @@ export async function demandLock(
   const set = Object.entries(lock).flatMap(([name, value]) => (value === undefined ? [] : [[name, value] as const]));
   call.access.values.setLock(new Map(set));
   await call.require(async () => {
-    if (!(await asksForLock(call))) return;
+    if (!(await requestsLock(call))) return;
     await call.access.demand(onObject(action, call.bucket, call.key, call.query.get("versionId")));
     if (action === "s3:PutObjectRetention")
       for (const wanted of onBypass(call, call.key)) await call.access.demand(wanted);
@@ -142,7 +142,7 @@ export function onObject(action: string, bucket: string, key: string, versionId?
 
 /** Returns the permission to bypass governance retention if the request asks for that. */
 export function onBypass(call: Call, key: string): Wanted[] {
-  return bypassAsked(call) ? [onObject("s3:BypassGovernanceRetention", call.bucket, key)] : [];
+  return isBypassRequested(call) ? [onObject("s3:BypassGovernanceRetention", call.bucket, key)] : [];
 }
 
 /** Throws unless the caller may delete this key, as one of several in a request. */
@@ -190,6 +190,6 @@ async function maySee({ access }: Call, { name, settings }: ListedBucket): Promi
   return false;
 }
 
-export function bypassAsked(call: Call): boolean {
+export function isBypassRequested(call: Call): boolean {
   return call.parameter("x-amz-bypass-governance-retention")?.toLowerCase() === "true";
 }

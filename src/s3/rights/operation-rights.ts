@@ -4,12 +4,12 @@
  * §1.2 to §1.4.
  */
 import { denied, type Wanted } from "../auth/access.ts";
-import { askedArchive } from "../call/archive-key.ts";
+import { requestedArchive } from "../call/archive-key.ts";
 import type { Call } from "../call/call.ts";
 import { copySourceOf } from "../call/headers.ts";
 import type { Operation, Rights } from "../call/operation.ts";
 import { GRANT_HEADERS } from "./acl-document.ts";
-import { asksForLock, asksForTags, onBypass, onObject } from "./authorize.ts";
+import { onBypass, onObject, requestsLock, requestsTags } from "./authorize.ts";
 
 /** Needs the row's action. */
 export const byAction: Rights = (call, operation) =>
@@ -47,7 +47,7 @@ export const toDeleteBucket: Rights = ({ bucket, request }) => {
 
 /** Needs the row's action. To read a member of an archive, it is needed on the archive. */
 export const toRead: Rights = (call, operation) =>
-  onKey(call, operation, askedArchive(call, call.key)?.archive ?? call.key);
+  onKey(call, operation, requestedArchive(call, call.key)?.archive ?? call.key);
 
 export const toReadAttributes: Rights = (call, operation) => [
   ...onKey(call, operation, call.key),
@@ -64,14 +64,14 @@ export const toDeleteSome: Rights = async ({ access, bucket }) => {
 
 /** Leaves the decision to the handler (`demandTagging`) if policies have conditions on the new tags. */
 export const toTag: Rights = async (call, operation) =>
-  (await asksForTags(call)) ? [] : onKey(call, operation, call.key);
+  (await requestsTags(call)) ? [] : onKey(call, operation, call.key);
 
 /** Leaves the decision to the handler (`demandLock`) if policies have conditions on the new legal hold. */
 export const toHold: Rights = async (call, operation) =>
-  (await asksForLock(call)) ? [] : onKey(call, operation, call.key);
+  (await requestsLock(call)) ? [] : onKey(call, operation, call.key);
 /** Leaves the decision to the handler (`demandLock`) if policies have conditions on the new retention. */
 export const toRetain: Rights = async (call, operation) =>
-  (await asksForLock(call)) ? [] : [...onKey(call, operation, call.key), ...onBypass(call, call.key)];
+  (await requestsLock(call)) ? [] : [...onKey(call, operation, call.key), ...onBypass(call, call.key)];
 
 function onKey(call: Call, operation: Operation, key: string): Wanted[] {
   const wanted = [onObject(operation.action, call.bucket, key, call.query.get("versionId"))];

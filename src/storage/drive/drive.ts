@@ -499,7 +499,7 @@ export interface DriveMaintenance {
   noteNames(folder: string): Promise<DriveOutcome<readonly string[]>>;
 
   /** Hashes a range of the key index; null = there is no complete index. */
-  indexRange(asked: IndexRangeRequest, withRows: boolean): Promise<DriveOutcome<IndexRangeResponse | null>>;
+  indexRange(requested: IndexRangeRequest, withRows: boolean): Promise<DriveOutcome<IndexRangeResponse | null>>;
   /** Compares the next keys of the index with the tree, and corrects the index; null = there is no complete index. */
   verifyIndex(bucket: string, after: string, limit: number): Promise<DriveOutcome<IndexVerified | null>>;
   /** Adds the keys with these paths that the index lacks. Returns how many it lacked. */

@@ -44,9 +44,9 @@ export interface LdapDirectory {
 /** Returns a client for one LDAP server. Nothing is connected until the first call. */
 export function ldapDirectory(options: LdapOptions, trust: TrustStore): LdapDirectory {
   return {
-    find: (name) => asking(options, trust, async (client) => await findUser(client, options, name)),
+    find: (name) => withConnection(options, trust, async (client) => await findUser(client, options, name)),
     login: (name, password) =>
-      asking(options, trust, async (client) => {
+      withConnection(options, trust, async (client) => {
         if (password === "") return null; // LDAP takes an empty password for an anonymous bind, which succeeds
         const dn = await findDn(client, options, name);
         // A password is checked for unknown names, too. Otherwise the response time would reveal which users exist.
@@ -68,7 +68,11 @@ async function tlsOptionsOf(
   return { host, ...name, rejectUnauthorized: verifiesCertificate, secureContext: (await trust.current()).context };
 }
 
-async function asking<T>(options: LdapOptions, trust: TrustStore, work: (client: Client) => Promise<T>): Promise<T> {
+async function withConnection<T>(
+  options: LdapOptions,
+  trust: TrustStore,
+  work: (client: Client) => Promise<T>,
+): Promise<T> {
   const tlsOptions = options.transport === "plain" ? {} : await tlsOptionsOf(options, trust);
   const scheme = options.transport === "tls" ? "ldaps" : "ldap";
   const client = new Client({
