@@ -59,7 +59,7 @@ class AdminSurface implements Surface {
     ];
   }
 
-  async answer(): Promise<number> {
+  async handle(): Promise<number> {
     const { response } = this.served.exchange;
     const { status, headers, body } = await run(this.served, this.options);
     const allHeaders = [...headers, ...this.headers];

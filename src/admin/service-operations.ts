@@ -32,11 +32,11 @@ export async function service(call: AdminCall): Promise<AdminReply> {
   call.demand(ACTIONS[action]);
   const dryRun = call.optional("dry-run") === "true";
   const { peers, control, server } = call.context;
-  const answers = await Promise.all(peers.others.map((peer) => SERVICE.call(peer, { action, dryRun })));
+  const responses = await Promise.all(peers.others.map((peer) => SERVICE.call(peer, { action, dryRun })));
   if (!dryRun) control(action);
   if (call.optional("type") !== "2") return emptyReply();
   const others = peers.others.map(({ name }, i) =>
-    answers[i] === null ? { host: name, err: "the node did not confirm" } : { host: name },
+    responses[i] === null ? { host: name, err: "the node did not confirm" } : { host: name },
   );
   return jsonReply({ action, dryRun, results: [{ host: server.endpoint }, ...others] });
 }

@@ -230,8 +230,8 @@ export class Cluster implements Peers {
     const candidates = [...linked.slice(from), ...linked.slice(0, from)].slice(0, RELAY_CANDIDATES);
     const { promise, resolve } = Promise.withResolvers<PeerNode | null>();
     const requests = candidates.map(async (node) => {
-      const answer = await node.request(PEER_TOPIC.reaches, new TextEncoder().encode(name));
-      if (answer.ok && answer.value[0] === 1) resolve(node);
+      const response = await node.request(PEER_TOPIC.reaches, new TextEncoder().encode(name));
+      if (response.ok && response.value[0] === 1) resolve(node);
     });
     return await Promise.race([promise, Promise.all(requests).then(() => null)]);
   }

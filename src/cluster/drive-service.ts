@@ -207,7 +207,7 @@ export class DriveService implements LinkUser, Responder {
     } else if (frame.number === DATA_CALL.readFrames && this.heldBytes > REFUSED_AT * this.heldMax) {
       // Pausing does not stop the calls that are already buffered, and each of them would allocate its memory at once.
       this.begin(call);
-      call.answered(bad(new DriveError("Timeout", "the drives' flow-control windows are exceeded")));
+      call.onResponded(bad(new DriveError("Timeout", "the drives' flow-control windows are exceeded")));
     } else this.files.serve(drive, frame, call, () => this.begin(call));
   }
 
@@ -227,7 +227,7 @@ export class DriveService implements LinkUser, Responder {
     const request = bytes.read(frame.fields);
     this.begin(call);
     const { handlers } = this.options.self;
-    if (handlers === undefined) call.answered(bad(new DriveError("Faulty", "this node has no request handlers")));
+    if (handlers === undefined) call.onResponded(bad(new DriveError("Faulty", "this node has no request handlers")));
     else call.follow(handlers.handle(frame.number, request, from));
   }
 
@@ -236,7 +236,7 @@ export class DriveService implements LinkUser, Responder {
     this.begin(call);
     const state = drive.local?.readNow(key) ?? null;
     if (state === null) call.follow(drive.read(key));
-    else call.answered(good(state));
+    else call.onResponded(good(state));
   }
 
   private commit(drive: Drive, frame: Frame, call: ServedCall): void {

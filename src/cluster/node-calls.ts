@@ -1,5 +1,5 @@
 /** The calls of a DriveNode on the wire: client and server side. */
-import { bad, good, isAnswered } from "../core/fan-out.ts";
+import { bad, good, isFulfilled } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
 import type { MsgpackWriter } from "../core/formats/msgpack.ts";
 import {
@@ -132,7 +132,7 @@ export function serveNodeCall(
   if (count === 0 || fileBytes > COPY_BYTES_MAX) throw new FormatError("invalid drive count or file size");
   begin();
   const respond = (files: Copied): void => {
-    if (files === null) call.answered(DONE);
+    if (files === null) call.onResponded(DONE);
     else if (!call.completeWithBulk(files)) room.give(files);
   };
   const copied = copier.copy(drives, key, fileBytes);
@@ -143,7 +143,7 @@ export function serveNodeCall(
 function settleAll(drives: readonly Drive[], key: ObjectPath, stamp: Stamp, call: ServedCall): void {
   const responses = drives.map((drive) => drive.settle(key, stamp));
   const worst = (all: readonly DriveOutcome<void>[]): DriveOutcome<void> => all.find(({ ok }) => !ok) ?? DONE;
-  if (responses.every(isAnswered))
-    call.answered(worst(responses.map((response) => Bun.peek(response) as DriveOutcome<void>)));
+  if (responses.every(isFulfilled))
+    call.onResponded(worst(responses.map((response) => Bun.peek(response) as DriveOutcome<void>)));
   else call.follow(Promise.all(responses).then(worst));
 }

@@ -1,5 +1,5 @@
 /** PeerHandlers: this node's RPC handlers, by topic. */
-import { bad, good, isAnswered } from "../core/fan-out.ts";
+import { bad, good, isFulfilled } from "../core/fan-out.ts";
 import { messageOf } from "../core/message-of.ts";
 import { type Peers, type PeerTopic, REQUEST_BYTES_MAX } from "../core/peers.ts";
 import { DriveError, type DriveOutcome } from "../storage/drive/drive.ts";
@@ -26,7 +26,7 @@ export class PeerHandlers {
     try {
       const pending = handler(request, from);
       // A synchronous response frees its slot at once, however many such requests arrive in one event-loop tick.
-      const response = isAnswered(pending) ? (Bun.peek(pending) as Uint8Array) : await pending;
+      const response = isFulfilled(pending) ? (Bun.peek(pending) as Uint8Array) : await pending;
       return response.length > REQUEST_BYTES_MAX
         ? refused(`response too large: ${response.length} bytes`)
         : good(response);

@@ -91,8 +91,8 @@ export class QuorumLocks implements NodeLocks {
 
   async list(): Promise<readonly GrantedLock[]> {
     const { others, place } = this.peers;
-    const answers = await LIST.broadcast(others, {}, this.clock);
-    const lists = others.map(({ number }, i) => ({ voter: number, grants: answers[i] }));
+    const responses = await LIST.broadcast(others, {}, this.clock);
+    const lists = others.map(({ number }, i) => ({ voter: number, grants: responses[i] }));
     lists.push({ voter: place.number, grants: this.table.grants() });
     const found = new Map<string, GrantedLock>();
     for (const { voter, grants } of lists.sort((a, b) => a.voter - b.voter))

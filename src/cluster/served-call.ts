@@ -1,5 +1,5 @@
 /** ServedCall: a peer's call, from its arrival until its response is sent. */
-import { bad, isAnswered } from "../core/fan-out.ts";
+import { bad, isFulfilled } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
 import { messageOf } from "../core/message-of.ts";
 import { type CommitWaiter, DriveError, type DriveOutcome } from "../storage/drive/drive.ts";
@@ -32,11 +32,11 @@ export class ServedCall implements CommitWaiter {
   }
 
   follow(response: Promise<DriveOutcome<unknown>>): void {
-    if (isAnswered(response)) this.answered(Bun.peek(response) as DriveOutcome<unknown>);
-    else response.then((outcome) => this.answered(outcome), this.failed);
+    if (isFulfilled(response)) this.onResponded(Bun.peek(response) as DriveOutcome<unknown>);
+    else response.then((outcome) => this.onResponded(outcome), this.failed);
   }
 
-  answered(outcome: DriveOutcome<unknown>): void {
+  onResponded(outcome: DriveOutcome<unknown>): void {
     if (!this.responder.finish(this)) return;
     if (!outcome.ok) this.responder.refuse(this, outcome.error);
     else if (this.isCancelled) this.responder.respond(this, nothing, undefined);
@@ -46,7 +46,7 @@ export class ServedCall implements CommitWaiter {
   /** False: the bulk stays with the caller. */
   completeWithBulk(bulk: Uint8Array): boolean {
     if (this.isCancelled) {
-      this.answered({ ok: true, value: undefined });
+      this.onResponded({ ok: true, value: undefined });
       return false;
     }
     if (!this.responder.finish(this)) return false;
@@ -60,11 +60,11 @@ export class ServedCall implements CommitWaiter {
    */
   readonly failed = (error: unknown): void => {
     const code = error instanceof FormatError ? "Corrupt" : "Io";
-    this.answered({ ok: false, error: new DriveError(code, messageOf(error)) });
+    this.onResponded({ ok: false, error: new DriveError(code, messageOf(error)) });
   };
 }
 
 /** Fails a call whose stamp is out of range (storage/drive/stamp-range.ts) with "Denied". */
 export function refuseStamp(call: ServedCall): void {
-  call.answered(bad(new DriveError("Denied", "stamp out of range: before 1970, or centuries ahead")));
+  call.onResponded(bad(new DriveError("Denied", "stamp out of range: before 1970, or centuries ahead")));
 }

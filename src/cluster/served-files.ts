@@ -78,7 +78,7 @@ export class ServedFiles {
     if (this.writers.has(id)) throw new FormatError(`writer ${id} already exists`);
     begin();
     if (this.writers.size >= WRITERS_MAX) {
-      call.answered(
+      call.onResponded(
         bad(new DriveError("Faulty", `${drive.endpoint}: ${WRITERS_MAX} files are already open for writing`)),
       );
       return;
@@ -114,7 +114,7 @@ export class ServedFiles {
     begin();
     if (writer.failure !== null) {
       this.room.give(region);
-      call.answered(bad(writer.failure));
+      call.onResponded(bad(writer.failure));
       return;
     }
     writer.size += region.length - frame.place;
@@ -155,7 +155,7 @@ export class ServedFiles {
     drive.readFrames(file, frames).then((outcome) => {
       if (outcome.ok && call.completeWithBulk(region)) return;
       this.giveWhenFree(region, outcome);
-      if (!outcome.ok) call.answered(outcome);
+      if (!outcome.ok) call.onResponded(outcome);
     }, call.failed);
   }
 

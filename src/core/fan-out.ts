@@ -10,8 +10,8 @@ export const good = <T>(value: T): { readonly ok: true; readonly value: T } => (
 export const bad = <E extends Error>(error: E): { readonly ok: false; readonly error: E } => ({ ok: false, error });
 
 /** Whether the promise is already fulfilled. */
-export function isAnswered(answer: Promise<unknown>): boolean {
-  return Bun.peek.status(answer) === "fulfilled";
+export function isFulfilled(response: Promise<unknown>): boolean {
+  return Bun.peek.status(response) === "fulfilled";
 }
 
 /** Runs `work` on all items at once and waits for all. `work` must not throw; it returns failures as an Outcome. */

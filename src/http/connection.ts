@@ -40,7 +40,7 @@ export interface ConnectionOwner {
   /** A request has arrived. The connection waits for `finish` to be called. */
   requested(connection: HttpConnection, head: RequestHead, body: RequestBody | null): void;
   /** The response has been sent, or the connection was closed first. */
-  answered(connection: HttpConnection): void;
+  onResponded(connection: HttpConnection): void;
   /** The connection has authenticated as a peer node. */
   exempted(connection: HttpConnection): void;
   closed(connection: HttpConnection): void;
@@ -104,7 +104,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, ResponseCarrie
   closed(): void {
     if (this.isClosed) return;
     this.isClosed = true;
-    if (this.state === "serving") this.owner.answered(this);
+    if (this.state === "serving") this.owner.onResponded(this);
     this.endHttp().forEach(freeReceived);
     this.body?.clientLeft();
     this.drained();
@@ -142,7 +142,7 @@ export class HttpConnection implements SocketEvents, BodyCarrier, ResponseCarrie
       this.onDrain = () => this.flush();
       return;
     }
-    this.owner.answered(this);
+    this.owner.onResponded(this);
     const goesOn = !this.isLast && this.body?.isComplete !== false;
     this.inbox.keep(0);
     this.inbox.signedBy("");

@@ -60,7 +60,7 @@ export class GaveWay extends Error {}
 export interface ResponseRules {
   readonly bodyIdleMs: number;
   readonly elapsedMs: () => number;
-  readonly answers: TurnQueue;
+  readonly responses: TurnQueue;
   readonly sendBulk: BulkSender;
   readonly calls: SocketCalls;
   readonly unread: MemoryShares;
@@ -235,7 +235,7 @@ export class Responder implements HttpResponder, ByteSink {
       if (rest.length > 0) carrier.socket.write(rest);
       carrier.finish();
     };
-    if (isWhole) this.rules.answers.add(send);
+    if (isWhole) this.rules.responses.add(send);
     else send();
   }
 

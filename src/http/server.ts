@@ -188,7 +188,7 @@ function servingOptions(options: HttpServerOptions): ServingOptions {
       unsigned: new MemoryShares(held("unsigned")),
     },
     arrivals: new TurnQueue(ARRIVALS),
-    answers: new TurnQueue(RESPONSES),
+    responses: new TurnQueue(RESPONSES),
     sending: new TurnBudget(SENT_BYTES_MAX, SENDING),
     unread: new MemoryShares(held("unread")),
     standardHeaders: new StandardHeaders(options.idleMs),
@@ -244,7 +244,7 @@ class HttpServer implements ConnectionOwner {
     }
   }
 
-  answered(connection: HttpConnection): void {
+  onResponded(connection: HttpConnection): void {
     if (connection.isOfProxy) {
       this.shares.takeBack(connection);
       connection.inbox.forwardedFor("");

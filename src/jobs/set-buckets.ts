@@ -21,11 +21,14 @@ export async function bucketsOfSet(set: ErasureSet): Promise<readonly SetBucket[
     call: (drive) => drive.listBuckets(),
     extract: (outcome) => (outcome.ok ? outcome.value : null),
   });
-  const answers = listed.length;
-  if (answers < needed)
-    throw new QuorumError("ReadQuorum", `${answers} of ${needed} needed drives list the buckets`, { answers, needed });
+  const responseCount = listed.length;
+  if (responseCount < needed)
+    throw new QuorumError("ReadQuorum", `${responseCount} of ${needed} needed drives list the buckets`, {
+      responseCount,
+      needed,
+    });
   return [...Map.groupBy(listed.flat(), ({ name }) => name)]
-    .filter(([, votes]) => votes.length + set.size - answers >= needed)
+    .filter(([, votes]) => votes.length + set.size - responseCount >= needed)
     .map(([name, votes]) => ({ name, isCertain: votes.length >= needed }))
     .sort((a, b) => compareKeys(a.name, b.name));
 }

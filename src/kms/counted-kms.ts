@@ -32,9 +32,9 @@ export class CountedKms implements Kms {
     return this.inner.status();
   }
 
-  private async counted<T>(answer: Promise<T>): Promise<T> {
+  private async counted<T>(response: Promise<T>): Promise<T> {
     try {
-      const value = await answer;
+      const value = await response;
       this.succeeded++;
       return value;
     } catch (error) {

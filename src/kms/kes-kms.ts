@@ -4,7 +4,7 @@
  */
 import type { HttpCall } from "../sys/net/http-client.ts";
 import { contextText, type DataKey, type Kms, type KmsContext, type KmsStatus } from "./kms.ts";
-import { base64Of, fromFirst, isOnline, type JsonObject, jsonOf } from "./remote-answer.ts";
+import { base64Of, fromFirst, isOnline, type JsonObject, jsonOf } from "./remote-response.ts";
 
 const KEY_BYTES = 32;
 
@@ -19,23 +19,23 @@ export class KesKms implements Kms {
 
   async generateKey(keyId: string | null, context: KmsContext): Promise<DataKey> {
     const name = keyId ?? this.defaultKeyId;
-    const answer = await this.request("POST", `key/generate/${encodeURIComponent(name)}`, {
+    const response = await this.request("POST", `key/generate/${encodeURIComponent(name)}`, {
       context: encoded(context),
     });
     return {
       keyId: name,
-      plaintext: base64Of(answer["plaintext"], KEY_BYTES),
-      ciphertext: base64Of(answer["ciphertext"], null),
+      plaintext: base64Of(response["plaintext"], KEY_BYTES),
+      ciphertext: base64Of(response["ciphertext"], null),
     };
   }
 
   async decryptKey(keyId: string, ciphertext: Uint8Array, context: KmsContext): Promise<Uint8Array> {
     const body = { ciphertext: Buffer.from(ciphertext).toString("base64"), context: encoded(context) };
-    const answer = await this.request("POST", `key/decrypt/${encodeURIComponent(keyId)}`, body, {
+    const response = await this.request("POST", `key/decrypt/${encodeURIComponent(keyId)}`, body, {
       400: "CannotDecrypt",
       404: "KeyNotFound",
     });
-    return base64Of(answer["plaintext"], KEY_BYTES);
+    return base64Of(response["plaintext"], KEY_BYTES);
   }
 
   async createKey(keyId: string): Promise<void> {
@@ -46,8 +46,8 @@ export class KesKms implements Kms {
   }
 
   async listKeys(prefix: string): Promise<readonly string[]> {
-    const answer = await this.request("GET", `key/list/${encodeURIComponent(prefix)}*`);
-    const names = Array.isArray(answer["names"]) ? (answer["names"] as unknown[]) : [];
+    const response = await this.request("GET", `key/list/${encodeURIComponent(prefix)}*`);
+    const names = Array.isArray(response["names"]) ? (response["names"] as unknown[]) : [];
     return names.filter((n): n is string => typeof n === "string" && n.startsWith(prefix)).sort();
   }
 

@@ -7,7 +7,7 @@
 import type { HttpCall } from "../sys/net/http-client.ts";
 import type { Rng } from "../sys/rng.ts";
 import { contextText, type DataKey, type Kms, type KmsContext, KmsError, type KmsStatus } from "./kms.ts";
-import { base64Of, fromFirst, isOnline, type JsonObject, jsonOf } from "./remote-answer.ts";
+import { base64Of, fromFirst, isOnline, type JsonObject, jsonOf } from "./remote-response.ts";
 
 const KEY_BYTES = 32;
 
@@ -74,9 +74,9 @@ export class VaultKms implements Kms {
   }
 
   private async exists(keyId: string): Promise<boolean> {
-    const answer = await this.send("GET", `keys/${encodeURIComponent(keyId)}`);
-    if (answer.status === 404) return false;
-    jsonOf(answer, {});
+    const response = await this.send("GET", `keys/${encodeURIComponent(keyId)}`);
+    if (response.status === 404) return false;
+    jsonOf(response, {});
     return true;
   }
 

@@ -69,7 +69,7 @@ export interface Refusal {
 export interface Surface {
   readonly family: "s3" | "admin" | "sts";
   /** Handles the request and sends the response. Returns its status. */
-  answer(): Promise<number>;
+  handle(): Promise<number>;
   refusal(error: unknown): Refusal | Promise<Refusal>;
 }
 
@@ -106,7 +106,7 @@ export class ServedRequest {
     let status = 500;
     let refusal: Refusal | null = null;
     try {
-      status = await surface.answer();
+      status = await surface.handle();
     } catch (error) {
       if (error instanceof AssertionError) throw error; // a bug ends the process
       refusal = await surface.refusal(error);

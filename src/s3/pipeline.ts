@@ -102,7 +102,7 @@ class S3Surface implements Surface {
     this.commonHeaders = commonHeadersOf(options, served.id, served.exchange.request.isTls);
   }
 
-  answer(): Promise<number> {
+  handle(): Promise<number> {
     const { options, served } = this;
     const { request } = served.exchange;
     const place = placeOf(request.rawPath, request.headers.get("host") ?? "", options);
@@ -161,11 +161,11 @@ class S3Surface implements Surface {
       if (objects !== call.objects) call = callOf(operation, { ...options, objects }, request, facts);
     }
     this.handled = call;
-    const answer = await operation.run(call);
-    if (answer === null) return 200; // the handler has sent the response
-    if (call.earlyResponse?.stop() === true) await call.earlyResponse.finish(String(answer.body));
-    else await response.send(answer.status, answer.headers.concat(commonHeaders), answer.body);
-    return answer.status;
+    const handle = await operation.run(call);
+    if (handle === null) return 200; // the handler has sent the response
+    if (call.earlyResponse?.stop() === true) await call.earlyResponse.finish(String(handle.body));
+    else await response.send(handle.status, handle.headers.concat(commonHeaders), handle.body);
+    return handle.status;
   }
 
   async refusal(cause: unknown): Promise<Refusal> {

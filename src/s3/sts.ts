@@ -92,7 +92,7 @@ class StsSurface implements Surface {
     ];
   }
 
-  async answer(): Promise<number> {
+  async handle(): Promise<number> {
     const { exchange, id } = this.served;
     const { action, result } = await run(exchange.request, this.options, (name) => this.served.named(name));
     const metadata: XmlNode = ["ResponseMetadata", [["RequestId", id]]];

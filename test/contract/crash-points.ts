@@ -21,10 +21,10 @@ const CUTS_EACH = 24;
 export interface History {
   /** Done and synced before the part that is cut. */
   prepare(drive: Drive): Promise<void>;
-  /** Cut at every step. Returns after each thing that was answered, with its name, through `answered`. */
-  run(drive: Drive, answered: (what: string) => void): Promise<void>;
+  /** Cut at every step. Returns after each thing that was answered, with its name, through `onResponded`. */
+  run(drive: Drive, onResponded: (what: string) => void): Promise<void>;
   /** Returns what is wrong with the drive that opened after the cut, or []. */
-  judge(drive: Drive, answered: ReadonlySet<string>): Promise<readonly string[]>;
+  judge(drive: Drive, onResponded: ReadonlySet<string>): Promise<readonly string[]>;
 }
 
 /** How a drive is opened: the real way, or with a bug planted. */
@@ -62,14 +62,14 @@ export async function cutEverywhere(
   for (let step = 0; step < STEPS_MAX; step++) {
     const disk = start.fork(step + 1);
     const drive = await open(disk, step + 2);
-    const answered = new Set<string>();
+    const onResponded = new Set<string>();
     disk.crashAt(step);
-    const done = history.run(drive, (what) => answered.add(what));
+    const done = history.run(drive, (what) => onResponded.add(what));
     await Promise.race([done, disk.crashed]);
     const ended = !disk.hasCrashed;
     for (let cut = 0; cut < CUTS_EACH; cut++) {
       const after = disk.afterCrash(step * CUTS_EACH + cut, order);
-      for (const what of await judged(history, answered, () => open(after, step + 3)))
+      for (const what of await judged(history, onResponded, () => open(after, step + 3)))
         wrong.push(`cut before step ${step}, ${order}, ${cut}: ${what}`);
     }
     if (ended) return { steps: step, wrong };
@@ -80,11 +80,11 @@ export async function cutEverywhere(
 /** A drive that does not open, or bytes that do not decode, are wrong too. */
 async function judged(
   history: History,
-  answered: ReadonlySet<string>,
+  onResponded: ReadonlySet<string>,
   open: () => Promise<Drive>,
 ): Promise<readonly string[]> {
   try {
-    return await history.judge(await open(), answered);
+    return await history.judge(await open(), onResponded);
   } catch (error) {
     return [String(error)];
   }

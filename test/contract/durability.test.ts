@@ -58,21 +58,21 @@ const noData = (): null => null;
 const HISTORIES: Readonly<Record<string, History>> = {
   "a first write": {
     prepare: () => Promise.resolve(),
-    async run(drive, answered) {
+    async run(drive, onResponded) {
       must(await drive.settle(KEY, 10n)); // what was prepared may be in doubt again
-      if ((await commit(drive, put(20n, "new"), 20n)) === "accepted") answered("commit");
+      if ((await commit(drive, put(20n, "new"), 20n)) === "accepted") onResponded("commit");
     },
-    judge: (drive, answered) =>
-      oldOrNew(drive, { isNew: answered.has("commit"), old: null, next: "new", dataOf: noData }),
+    judge: (drive, onResponded) =>
+      oldOrNew(drive, { isNew: onResponded.has("commit"), old: null, next: "new", dataOf: noData }),
   },
   "an overwrite": {
     prepare: (drive) => settled(drive, 10n, "old"),
-    async run(drive, answered) {
+    async run(drive, onResponded) {
       must(await drive.settle(KEY, 10n)); // what was prepared may be in doubt again
-      if ((await commit(drive, put(20n, "new"), 20n)) === "accepted") answered("commit");
+      if ((await commit(drive, put(20n, "new"), 20n)) === "accepted") onResponded("commit");
     },
-    judge: (drive, answered) =>
-      oldOrNew(drive, { isNew: answered.has("commit"), old: "old", next: "new", dataOf: noData }),
+    judge: (drive, onResponded) =>
+      oldOrNew(drive, { isNew: onResponded.has("commit"), old: "old", next: "new", dataOf: noData }),
   },
   "an overwrite with data files": {
     async prepare(drive) {
@@ -80,15 +80,15 @@ const HISTORIES: Readonly<Record<string, History>> = {
       await commit(drive, put(10n, "old", { dataDir: D1, data: { kind: "staged", op: "op1" } }), 10n);
       must(await drive.settle(KEY, 10n));
     },
-    async run(drive, answered) {
+    async run(drive, onResponded) {
       must(await drive.settle(KEY, 10n)); // what was prepared may be in doubt again
       await stage(drive, { op: "op2", dataDir: D2 }, shardFile(1, 2));
       const change = put(20n, "new", { dataDir: D2, data: { kind: "staged", op: "op2" } });
-      if ((await commit(drive, change, 20n)) === "accepted") answered("commit");
+      if ((await commit(drive, change, 20n)) === "accepted") onResponded("commit");
     },
-    judge: (drive, answered) =>
+    judge: (drive, onResponded) =>
       oldOrNew(drive, {
-        isNew: answered.has("commit"),
+        isNew: onResponded.has("commit"),
         old: "old",
         next: "new",
         dataOf: (tag) => (tag === "old" ? D1 : D2),
@@ -96,17 +96,17 @@ const HISTORIES: Readonly<Record<string, History>> = {
   },
   "a retry of what was taken back, with the same staged data": {
     prepare: (drive) => settled(drive, 10n, "old"),
-    async run(drive, answered) {
+    async run(drive, onResponded) {
       must(await drive.settle(KEY, 10n)); // what was prepared may be in doubt again
       await stage(drive, { op: "op2", dataDir: D2 }, shardFile(1, 2));
       const change = (stamp: bigint): Change => put(stamp, "new", { dataDir: D2, data: { kind: "staged", op: "op2" } });
       await commit(drive, change(15n), 15n);
       must(await drive.rollBack(KEY, 15n, 15n));
-      if ((await commit(drive, change(20n), 20n)) === "accepted") answered("commit");
+      if ((await commit(drive, change(20n), 20n)) === "accepted") onResponded("commit");
     },
-    judge: (drive, answered) =>
+    judge: (drive, onResponded) =>
       oldOrNew(drive, {
-        isNew: answered.has("commit"),
+        isNew: onResponded.has("commit"),
         old: "old",
         next: "new",
         dataOf: (tag) => (tag === "old" ? null : D2),
@@ -114,12 +114,12 @@ const HISTORIES: Readonly<Record<string, History>> = {
   },
   "a delete": {
     prepare: (drive) => settled(drive, 10n, "old"),
-    async run(drive, answered) {
+    async run(drive, onResponded) {
       must(await drive.settle(KEY, 10n)); // what was prepared may be in doubt again
-      if ((await commit(drive, remove(), 20n)) === "accepted") answered("commit");
+      if ((await commit(drive, remove(), 20n)) === "accepted") onResponded("commit");
     },
-    judge: (drive, answered) =>
-      oldOrNew(drive, { isNew: answered.has("commit"), old: "old", next: null, dataOf: noData }),
+    judge: (drive, onResponded) =>
+      oldOrNew(drive, { isNew: onResponded.has("commit"), old: "old", next: null, dataOf: noData }),
   },
   "a complete of an upload": {
     async prepare(drive) {
@@ -129,13 +129,13 @@ const HISTORIES: Readonly<Record<string, History>> = {
       const meta = new Uint8Array([1]);
       must(await drive.putPart({ op: "part", uploadPath: UPLOAD, dataDir: D1, part: 1, meta }));
     },
-    async run(drive, answered) {
+    async run(drive, onResponded) {
       must(await drive.settle(KEY, 10n)); // what was prepared may be in doubt again
       const change = put(20n, "new", { dataDir: D1, data: { kind: "upload", path: UPLOAD, keepParts: [1] } });
-      if ((await commit(drive, change, 20n)) === "accepted") answered("commit");
+      if ((await commit(drive, change, 20n)) === "accepted") onResponded("commit");
     },
-    async judge(drive, answered) {
-      const isNew = answered.has("commit");
+    async judge(drive, onResponded) {
+      const isNew = onResponded.has("commit");
       const wrong = await oldOrNew(drive, { isNew, old: null, next: "new", dataOf: () => D1 });
       if (must(await drive.readParts(UPLOAD, D1)).size !== 1) wrong.push("the part is not back");
       return wrong;
@@ -143,21 +143,21 @@ const HISTORIES: Readonly<Record<string, History>> = {
   },
   "writes of many keys at once": {
     prepare: (drive) => settled(drive, 10n, "old"),
-    async run(drive, answered) {
+    async run(drive, onResponded) {
       must(await drive.settle(KEY, 10n)); // what was prepared may be in doubt again
       const other = async (i: number): Promise<void> => {
         const key = { bucket: "bucket", path: `other-${i}` };
-        if ((await commit(drive, put(20n, "other"), 20n, { key })) === "accepted") answered(`other-${i}`);
+        if ((await commit(drive, put(20n, "other"), 20n, { key })) === "accepted") onResponded(`other-${i}`);
       };
-      const own = commit(drive, put(20n, "new"), 20n).then((said) => said === "accepted" && answered("commit"));
+      const own = commit(drive, put(20n, "new"), 20n).then((said) => said === "accepted" && onResponded("commit"));
       await Promise.all([other(1), other(2), own, other(3)]);
     },
-    async judge(drive, answered) {
-      const isNew = answered.has("commit");
+    async judge(drive, onResponded) {
+      const isNew = onResponded.has("commit");
       const wrong = await oldOrNew(drive, { isNew, old: "old", next: "new", dataOf: noData });
       for (const i of [1, 2, 3]) {
         const { tags: now, prev } = await shown(drive, { bucket: "bucket", path: `other-${i}` });
-        if (answered.has(`other-${i}`) && now === null) wrong.push(`other-${i} was answered and is gone`);
+        if (onResponded.has(`other-${i}`) && now === null) wrong.push(`other-${i} was answered and is gone`);
         if (now !== null && prev === "settled") wrong.push(`other-${i} counts as settled, and nobody settled it`);
       }
       return wrong;
@@ -165,15 +165,15 @@ const HISTORIES: Readonly<Record<string, History>> = {
   },
   "a part of an upload": {
     prepare: (drive) => settled(drive, 5n, "upload", { bucket: ".minio.sys", path: UPLOAD }),
-    async run(drive, answered) {
+    async run(drive, onResponded) {
       must(await drive.settle(KEY, 10n)); // what was prepared may be in doubt again
       await stage(drive, { op: "part", dataDir: D1 }, shardFile(1, 1));
       must(await drive.putPart({ op: "part", uploadPath: UPLOAD, dataDir: D1, part: 1, meta: new Uint8Array([7, 7]) }));
-      answered("part");
+      onResponded("part");
     },
-    async judge(drive, answered) {
+    async judge(drive, onResponded) {
       const parts = [...must(await drive.readParts(UPLOAD, D1))];
-      if (parts.length === 0) return answered.has("part") ? ["the part was answered and is gone"] : [];
+      if (parts.length === 0) return onResponded.has("part") ? ["the part was answered and is gone"] : [];
       const wrong: string[] = [];
       if (!Bun.deepEquals(parts, [[1, { inPlace: new Uint8Array([7, 7]), aside: [] }]])) wrong.push("another record");
       const key = { bucket: ".minio.sys", path: UPLOAD };
@@ -186,34 +186,34 @@ const HISTORIES: Readonly<Record<string, History>> = {
       await settled(drive, 5n, "upload", { bucket: ".minio.sys", path: UPLOAD });
       await sendPart(drive, 1n);
     },
-    async run(drive, answered) {
+    async run(drive, onResponded) {
       must(await drive.settle(KEY, 10n)); // what was prepared may be in doubt again
       await sendPart(drive, 2n);
-      answered("part");
+      onResponded("part");
     },
-    async judge(drive, answered) {
+    async judge(drive, onResponded) {
       const { inPlace = null, aside = [] } = must(await drive.readParts(UPLOAD, D1)).get(1) ?? {};
       const [now, others] = [inPlace === null ? null : sentAt(inPlace), aside.map(sentAt)];
       const wrong: string[] = [];
       if (now !== 1n && !others.includes(1n)) wrong.push("the first sending is gone");
-      if (answered.has("part") && now !== 2n) wrong.push("the second sending was answered and is not in place");
+      if (onResponded.has("part") && now !== 2n) wrong.push("the second sending was answered and is not in place");
       return wrong;
     },
   },
   "a bucket": {
     prepare: () => Promise.resolve(),
-    async run(drive, answered) {
+    async run(drive, onResponded) {
       must(await drive.settle(KEY, 10n)); // what was prepared may be in doubt again
       must(await drive.makeBucket("made"));
-      answered("made");
+      onResponded("made");
       must(await drive.removeBucket("bucket"));
-      answered("removed");
+      onResponded("removed");
     },
-    async judge(drive, answered) {
+    async judge(drive, onResponded) {
       const names = must(await drive.listBuckets()).map((b) => b.name);
       return [
-        ...(answered.has("made") && !names.includes("made") ? ["the new bucket is gone"] : []),
-        ...(answered.has("removed") && names.includes("bucket") ? ["the removed bucket is back"] : []),
+        ...(onResponded.has("made") && !names.includes("made") ? ["the new bucket is gone"] : []),
+        ...(onResponded.has("removed") && names.includes("bucket") ? ["the removed bucket is back"] : []),
       ];
     },
   },

@@ -105,7 +105,7 @@ for (const maker of DRIVE_MAKERS) {
           const { promise, resolve } = Promise.withResolvers<void>();
           told = [];
           const waiter = {
-            answered(outcome: DriveOutcome<CommitResponse>): void {
+            onResponded(outcome: DriveOutcome<CommitResponse>): void {
               told.push(outcome);
               resolve();
             },

@@ -89,13 +89,13 @@ test.each(CASES)("%s", async (api, measure, method, path, options) => {
   const socket = connect(s3.port, s3.host);
   socket.write(head);
   await new Promise((resolve) => socket.write(body, resolve));
-  let isAnswered = false;
+  let isFulfilled = false;
   socket.on("data", () => {
-    isAnswered = true;
+    isFulfilled = true;
   });
   // It comes after the long work, and is answered between its turns.
   expect((await s3.call("GET", "/minio/health/live", { anonymous: true })).status).toBe(200);
-  expect(isAnswered).toBe(false);
+  expect(isFulfilled).toBe(false);
   socket.destroy();
   let seen = await look(api);
   while (seen.ended === between.ended) seen = await look(api);

@@ -160,13 +160,13 @@ const REASONS = ["stale", "doubt", "prior", "missing"] as const;
 const ACCEPTED = { accepted: true } as const;
 
 export const commitResponse: Shape<CommitResponse> = shape(
-  (to, answer) => {
-    if (answer.accepted) {
+  (to, response) => {
+    if (response.accepted) {
       to.nil();
       return;
     }
-    to.uint(REASONS.indexOf(answer.reason));
-    to.int64(answer.stamp);
+    to.uint(REASONS.indexOf(response.reason));
+    to.int64(response.stamp);
   },
   (from) => {
     if (from.takeNil()) return ACCEPTED;

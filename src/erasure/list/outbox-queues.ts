@@ -37,18 +37,18 @@ export interface QueuePage {
 
 /** Lists the non-empty queues whose names start with `prefix`. While drives differ, the fullest one counts. */
 export async function listQueues(sets: readonly ErasureSet[], prefix: string): Promise<QueueListing> {
-  const answers = await querySets(sets, (drive) => queuesOnDrive(drive, prefix));
-  const ofSets = answers.flatMap(({ pages }) => combine(pages.flat(), Math.max));
+  const responses = await querySets(sets, (drive) => queuesOnDrive(drive, prefix));
+  const ofSets = responses.flatMap(({ pages }) => combine(pages.flat(), Math.max));
   return {
     queues: combine(ofSets, (a, b) => a + b).sort((a, b) => compareKeys(a.name, b.name)),
-    isComplete: answers.every(({ isComplete }) => isComplete),
+    isComplete: responses.every(({ isComplete }) => isComplete),
   };
 }
 
 /** Reads one page of a queue, starting after the position `after`. */
 export async function readQueue(sets: readonly ErasureSet[], name: string, after: string): Promise<QueuePage> {
-  const answers = await querySets(sets, (drive) => drive.maintenance.queueEntries({ name, after, limit: PAGE_ROWS }));
-  const pages = answers.flatMap((answer) => answer.pages);
+  const responses = await querySets(sets, (drive) => drive.maintenance.queueEntries({ name, after, limit: PAGE_ROWS }));
+  const pages = responses.flatMap((response) => response.pages);
   // Beyond the end of the shortest full page, that drive's entries are unknown.
   const ends = pages.flatMap((page) => page[PAGE_ROWS - 1]?.position ?? []);
   const next = ends.sort(compareKeys)[0] ?? null;
@@ -57,7 +57,7 @@ export async function readQueue(sets: readonly ErasureSet[], name: string, after
   return {
     entries: entries.sort((a, b) => compareKeys(a.position, b.position)),
     next,
-    isComplete: answers.every(({ isComplete }) => isComplete),
+    isComplete: responses.every(({ isComplete }) => isComplete),
   };
 }
 

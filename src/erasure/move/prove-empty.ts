@@ -83,10 +83,10 @@ class Proof {
 
   private async queryAll<T>(call: (drive: Drive) => Promise<DriveOutcome<T>>): Promise<T[]> {
     const outcomes = await Promise.all(this.sealed.map(call));
-    const answers = outcomes.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
-    if (answers.length >= this.majority) return answers;
+    const responses = outcomes.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
+    if (responses.length >= this.majority) return responses;
     const { poolIndex, setIndex } = this.set;
-    const count = `${answers.length} of ${this.majority} needed drives`;
+    const count = `${responses.length} of ${this.majority} needed drives`;
     throw new QuorumError("ReadQuorum", `${count} of pool ${poolIndex + 1}, set ${setIndex + 1} are sealed and answer`);
   }
 }

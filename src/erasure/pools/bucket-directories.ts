@@ -12,9 +12,9 @@ import { readQuorum } from "../set/quorum.ts";
 
 /** The buckets, sorted by name. Throws QuorumError if no set has a read quorum. */
 export async function listBucketDirectories(sets: readonly ErasureSet[]): Promise<readonly { name: string }[]> {
-  const { answers, needed } = await queryOneSet(sets, (drive) => drive.listBuckets());
+  const { responses, needed } = await queryOneSet(sets, (drive) => drive.listBuckets());
   const votes = new Map<string, number>();
-  for (const buckets of answers) for (const { name } of buckets) votes.set(name, (votes.get(name) ?? 0) + 1);
+  for (const buckets of responses) for (const { name } of buckets) votes.set(name, (votes.get(name) ?? 0) + 1);
   const names = [...votes.keys()].filter((name) => (votes.get(name) as number) >= needed);
   return names.sort().map((name) => ({ name }));
 }
@@ -24,8 +24,8 @@ export async function listBucketDirectories(sets: readonly ErasureSet[]): Promis
  * QuorumError if no set has a read quorum.
  */
 export async function bucketDirectoryTime(sets: readonly ErasureSet[], bucket: string): Promise<bigint | null> {
-  const { answers, needed } = await queryOneSet(sets, (drive) => drive.statBucket(bucket));
-  const times = answers.filter((time) => time !== null);
+  const { responses, needed } = await queryOneSet(sets, (drive) => drive.statBucket(bucket));
+  const times = responses.filter((time) => time !== null);
   return times.length < needed ? null : (times.sort((a, b) => Number(a - b))[0] ?? null);
 }
 
@@ -33,15 +33,18 @@ export async function bucketDirectoryTime(sets: readonly ErasureSet[], bucket: s
 async function queryOneSet<T>(
   sets: readonly ErasureSet[],
   call: (drive: Drive) => Promise<DriveOutcome<T>>,
-): Promise<{ readonly answers: readonly T[]; readonly needed: number }> {
+): Promise<{ readonly responses: readonly T[]; readonly needed: number }> {
   const needed = readQuorum((sets[0] as ErasureSet).size);
   let most = 0;
   for (const set of [...sets].sort((a, b) => usableDrives(b) - usableDrives(a))) {
-    const answers = await queryDrives(set, { needed, ofAll: true, call, extract: (one) => (one.ok ? one : null) });
-    if (answers.length >= needed) return { answers: answers.map(({ value }) => value), needed };
-    most = Math.max(most, answers.length);
+    const responses = await queryDrives(set, { needed, ofAll: true, call, extract: (one) => (one.ok ? one : null) });
+    if (responses.length >= needed) return { responses: responses.map(({ value }) => value), needed };
+    most = Math.max(most, responses.length);
   }
-  throw new QuorumError("ReadQuorum", `${most} of ${needed} needed drives list the buckets`, { answers: most, needed });
+  throw new QuorumError("ReadQuorum", `${most} of ${needed} needed drives list the buckets`, {
+    responses: most,
+    needed,
+  });
 }
 
 function usableDrives({ drives, rebuilding }: ErasureSet): number {

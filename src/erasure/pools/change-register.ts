@@ -196,10 +196,10 @@ export class ChangeRegister {
     const notedMs = this.options.clock.elapsedMs();
     // A peer that does not respond finds the change at its next poll, if a majority of the copies has it.
     const request = Buffer.from(visits.map(({ copy }) => nameOf(copy)).join("\n"));
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       this.options.peers.others.map((peer) => peer.request(PEER_TOPIC.changes, request)),
     );
-    const allKnow = answers.every((response) => response.ok && written.some((copy) => response.value[copy] === 1));
+    const allKnow = responses.every((response) => response.ok && written.some((copy) => response.value[copy] === 1));
     if (!hasQuorum(visits, ({ added }) => added !== null, isMajority) && !allKnow) throw failure;
     if (revokes && !allKnow) this.revokedFromMs = Math.max(this.revokedFromMs, notedMs + LEASE_MS);
   }

@@ -42,9 +42,9 @@ async function anyCopy(set: ErasureSet, key: ObjectPath): Promise<PlacedVersion 
   await pollDrives(
     set,
     (drive) => drive.read(key),
-    (_, answer) => {
-      if (!answer.ok) return;
-      const reading = agreeing(set, key, new Array(set.size).fill({ ...answer.value, prev: null }), set.size);
+    (_, response) => {
+      if (!response.ok) return;
+      const reading = agreeing(set, key, new Array(set.size).fill({ ...response.value, prev: null }), set.size);
       found ??= reading === null ? undefined : combine([set], [reading]).versions[0];
     },
   );

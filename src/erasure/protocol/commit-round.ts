@@ -8,7 +8,7 @@
  */
 import { assert } from "../../core/assert.ts";
 import type { Watched } from "../../core/deadline-watch.ts";
-import { bad, good, isAnswered } from "../../core/fan-out.ts";
+import { bad, good, isFulfilled } from "../../core/fan-out.ts";
 import {
   type Change,
   type CommitResponse,
@@ -54,7 +54,7 @@ export interface RoundPlace {
 
 /** Receives the responses that arrive after the round has ended. */
 export interface LateListener {
-  answered(position: number, response: RoundResponse): void;
+  onResponded(position: number, response: RoundResponse): void;
 }
 
 export const NOT_SENT = good(null);
@@ -66,19 +66,19 @@ export class CommitRound implements Leaver, Watched {
    * into this array until `forwardLate` sets a listener.
    */
   readonly over: Promise<readonly (RoundResponse | null)[]>;
-  private readonly answers: (RoundResponse | null)[] = [];
+  private readonly responses: (RoundResponse | null)[] = [];
   private left: number;
   private done = 0;
   private isRefused = false;
   private isWatched = false;
   /** For each straggler: its count of completed commits at the last poll, and for how many ms that has not changed. */
-  private stalls: Map<number, { answered: number; ms: number }> | null = null;
+  private stalls: Map<number, { onResponded: number; ms: number }> | null = null;
   private isAbandoned = false;
   private isLeaving = false;
   private isOver = false;
   private listener: LateListener | null = null;
   private stopWaiting: (() => void) | null = null;
-  private readonly resolve: (answers: readonly (RoundResponse | null)[]) => void;
+  private readonly resolve: (responses: readonly (RoundResponse | null)[]) => void;
   private readonly reject: (error: unknown) => void;
 
   constructor(
@@ -91,7 +91,7 @@ export class CommitRound implements Leaver, Watched {
     this.resolve = resolve;
     this.reject = reject;
     this.left = place.size;
-    for (let i = 0; i < place.size; i++) this.answers.push(null);
+    for (let i = 0; i < place.size; i++) this.responses.push(null);
   }
 
   /** Sends COMMIT to the drive at a position. */
@@ -106,26 +106,26 @@ export class CommitRound implements Leaver, Watched {
   /** A drive reports failure as a value, so a rejection is a bug. The commit may have been accepted. */
   private broken(position: number, error: unknown): void {
     this.reject(error);
-    this.answered(position, bad(new DriveError("Io", `a commit was aborted: ${String(error)}`)));
+    this.onResponded(position, bad(new DriveError("Io", `a commit was aborted: ${String(error)}`)));
   }
 
   /** Records a response that came from the drive itself. */
   onResponse(position: number, response: DriveOutcome<CommitResponse>): void {
-    const { answered, isFailing } = this.place.lateness;
-    answered[position] = (answered[position] as number) + 1;
+    const { responseCounts, isFailing } = this.place.lateness;
+    responseCounts[position] = (responseCounts[position] as number) + 1;
     isFailing[position] = !response.ok && (response.error.code === "NoSpace" || response.error.code === "ReadOnly");
-    this.answered(position, response);
+    this.onResponded(position, response);
   }
 
   /** Records the result for the drive at a position. */
-  answered(position: number, response: RoundResponse): void {
+  onResponded(position: number, response: RoundResponse): void {
     this.left--;
     if (this.isAbandoned) this.countGivenUp(position, -1);
     if (this.listener !== null) {
-      this.listener.answered(position, response);
+      this.listener.onResponded(position, response);
       return;
     }
-    this.answers[position] = response;
+    this.responses[position] = response;
     if (this.isOver) return;
     if (hasDone(response, this.rules.removes)) this.done++;
     else if (response.ok && response.value !== null) this.isRefused = true;
@@ -146,7 +146,7 @@ export class CommitRound implements Leaver, Watched {
   /** Polls the stragglers, and abandons them if all are hung. */
   late(): void {
     if (this.isOver || this.isLeaving) return;
-    const stragglers = [...this.answers.keys()].filter((position) => this.answers[position] === null);
+    const stragglers = [...this.responses.keys()].filter((position) => this.responses[position] === null);
     if (stragglers.map((position) => this.hangs(position)).includes(false)) {
       this.ticks = 0;
       this.place.lateness.stragglers.watch(this);
@@ -162,12 +162,12 @@ export class CommitRound implements Leaver, Watched {
    */
   private hangs(position: number): boolean {
     const { lateness, drives } = this.place;
-    const answered = lateness.answered[position] as number;
+    const onResponded = lateness.responseCounts[position] as number;
     this.stalls ??= new Map();
-    const before = this.stalls.get(position) ?? { answered, ms: 0 };
+    const before = this.stalls.get(position) ?? { onResponded, ms: 0 };
     const isUnresponsive = drives?.[position]?.isUnresponsive === true;
-    const ms = before.answered === answered && !isUnresponsive ? before.ms + STRAGGLER_POLL_MS : 0;
-    this.stalls.set(position, { answered, ms });
+    const ms = before.onResponded === onResponded && !isUnresponsive ? before.ms + STRAGGLER_POLL_MS : 0;
+    this.stalls.set(position, { onResponded, ms });
     return ms >= WAIT_MS.spare || (ms >= 2 * STRAGGLER_POLL_MS && lateness.isHanging(position));
   }
 
@@ -189,7 +189,7 @@ export class CommitRound implements Leaver, Watched {
     if (this.isLeaving) return;
     this.isLeaving = true;
     const { lateness } = this.place;
-    if (this.answers.every((response, i) => response !== null || lateness.isHanging(i))) this.end();
+    if (this.responses.every((response, i) => response !== null || lateness.isHanging(i))) this.end();
     else if (this.rules.waitsForAll === true) this.waitWhileResponsive(WAIT_MS.commit);
     else lateness.leaveSoon(this);
   }
@@ -197,7 +197,7 @@ export class CommitRound implements Leaver, Watched {
   /** Ends the round after `ms`, or as soon as only drives on nodes with missed heartbeats remain. */
   private waitWhileResponsive(ms: number): void {
     const { drives, clock } = this.place;
-    if (ms <= 0 || this.answers.every((response, i) => response !== null || drives?.[i]?.isUnresponsive === true))
+    if (ms <= 0 || this.responses.every((response, i) => response !== null || drives?.[i]?.isUnresponsive === true))
       this.end();
     else this.stopWaiting = clock.after(HEARTBEAT_POLL_MS, () => this.waitWhileResponsive(ms - HEARTBEAT_POLL_MS));
   }
@@ -205,7 +205,7 @@ export class CommitRound implements Leaver, Watched {
   leaveNow(): void {
     if (this.isOver) return;
     const { lateness, clock } = this.place;
-    if (this.answers.some((response, i) => response === null && lateness.isBehind(i)))
+    if (this.responses.some((response, i) => response === null && lateness.isBehind(i)))
       this.stopWaiting = clock.after(WAIT_MS.commitBehind, () => this.end());
     else this.end();
   }
@@ -214,7 +214,7 @@ export class CommitRound implements Leaver, Watched {
     this.isOver = true;
     if (this.isWatched) this.place.lateness.stragglers.end(this);
     this.stopWaiting?.();
-    this.resolve(this.answers);
+    this.resolve(this.responses);
   }
 }
 
@@ -230,7 +230,7 @@ class PendingResponse implements CommitWaiter {
     private readonly position: number,
   ) {}
 
-  answered(response: DriveOutcome<CommitResponse>): void {
+  onResponded(response: DriveOutcome<CommitResponse>): void {
     this.round.onResponse(this.position, response);
   }
 }
@@ -258,7 +258,7 @@ export abstract class LateResponses implements Unfinished {
 
   /** Delays `over` until the work has ended. */
   protected waitFor(work: Promise<unknown>): void {
-    if (!isAnswered(work)) this.waiting.push(work);
+    if (!isFulfilled(work)) this.waiting.push(work);
   }
 
   isLate(position: number): boolean {
@@ -266,9 +266,9 @@ export abstract class LateResponses implements Unfinished {
   }
 
   /** Waits for the round's drives that have not responded. */
-  begin(round: CommitRound, answers: readonly (RoundResponse | null)[]): void {
-    for (let i = 0; i < answers.length; i++) {
-      if (answers[i] !== null) continue;
+  begin(round: CommitRound, responses: readonly (RoundResponse | null)[]): void {
+    for (let i = 0; i < responses.length; i++) {
+      if (responses[i] !== null) continue;
       this.late |= 1 << i;
       this.lateness.add(i, this.bytes);
     }
@@ -281,12 +281,12 @@ export abstract class LateResponses implements Unfinished {
     return this.whenFinished.promise;
   }
 
-  answered(position: number, response: RoundResponse): void {
+  onResponded(position: number, response: RoundResponse): void {
     this.lateness.take(position, this.bytes);
     this.late &= ~(1 << position);
     this.judge(position, response);
     if (this.late !== 0) return;
-    if (this.waiting.every(isAnswered)) this.over();
+    if (this.waiting.every(isFulfilled)) this.over();
     else this.background.track(this.waitForRest(), this.bucket);
     this.background.release(this);
     this.whenFinished?.resolve();

@@ -165,7 +165,7 @@ async function attempt(
     };
   const done = { plan, name, stamp, votes, changes: proposal.changes, isFirstTry: isFirst && anew.size === 0 };
   addHintsForMissed(set, done, anew);
-  if (votes.includes("late")) settleWithLate(set, done, { round, answers: outcomes }, background);
+  if (votes.includes("late")) settleWithLate(set, done, { round, responses: outcomes }, background);
   else settle(set, done, background);
   return null;
 }
@@ -332,9 +332,9 @@ function send(round: CommitRound, set: ErasureSet, proposal: Attempt, position: 
   const { changes, terms } = proposal;
   const drive = set.drives[position] ?? null;
   const change = changes[position] ?? null;
-  if (drive === null) round.answered(position, bad(set.noDrive(position)));
-  else if (change === null || isUnread(set, proposal.plan.reading, position)) round.answered(position, NOT_SENT);
-  else if (set.lateness.isFull(position)) round.answered(position, bad(tooLate(drive)));
+  if (drive === null) round.onResponded(position, bad(set.noDrive(position)));
+  else if (change === null || isUnread(set, proposal.plan.reading, position)) round.onResponded(position, NOT_SENT);
+  else if (set.lateness.isFull(position)) round.onResponded(position, bad(tooLate(drive)));
   else
     round.send(
       drive,
@@ -382,7 +382,7 @@ function sendOverDamage(
   const round = new CommitRound(set, plan.key, { enough: set.size, removes: plan.removes });
   for (const [i, response] of first.entries())
     if (anew.has(i)) send(round, set, again, i, priorOf(plan.reading, i, undefined));
-    else round.answered(i, response ?? NOT_SENT);
+    else round.onResponded(i, response ?? NOT_SENT);
   return round.over;
 }
 
@@ -391,10 +391,10 @@ function sendOverDamage(
  * key refuses a put, because the read error may be transient and the put would make the loss permanent. It is overruled
  * only if the write would otherwise fail (ADR 0018).
  */
-function damagedNeeded(plan: CommitPlan, answers: readonly (RoundResponse | null)[]): ReadonlySet<number> {
-  if (!answers.some(isDamaged)) return NONE;
-  const damaged = new Set([...answers.keys()].filter((i) => isDamaged(answers[i])));
-  const isNeeded = judgeCommit(votesOf(plan, answers), plan.quorum) !== "committed";
+function damagedNeeded(plan: CommitPlan, responses: readonly (RoundResponse | null)[]): ReadonlySet<number> {
+  if (!responses.some(isDamaged)) return NONE;
+  const damaged = new Set([...responses.keys()].filter((i) => isDamaged(responses[i])));
+  const isNeeded = judgeCommit(votesOf(plan, responses), plan.quorum) !== "committed";
   return isNeeded ? damaged : NONE;
 }
 

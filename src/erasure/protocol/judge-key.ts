@@ -163,18 +163,18 @@ export function judgeKey(
     if (state.stamp > highest) highest = state.stamp;
     if (state.promised > highest) highest = state.promised;
   }
-  const answers = views.length; // a drive whose xl.meta cannot be decoded does not count
-  const unresponsive = set.size - answers;
+  const responses = views.length; // a drive whose xl.meta cannot be decoded does not count
+  const unresponsive = set.size - responses;
   const smallest = copiesMin(set, key);
   const replaced = [...set.rebuilding].filter((position) => states[position] === undefined);
   const losses = { replaced: replaced.length, files: vanishedFiles(states, views) };
   const merged = withoutStale(set, mergeVersions(views, set.size, set.dataShards, losses), views);
   const isDamaged = views.length < states.filter((s) => s !== undefined).length;
   if (merged.versions.length === 0 && unresponsive >= smallest) {
-    const corrupt = states.filter((state) => state !== undefined).length - answers;
-    const counts = `${answers} valid, ${corrupt} corrupt, ${unresponsive - corrupt} offline or being rebuilt`;
+    const corrupt = states.filter((state) => state !== undefined).length - responses;
+    const counts = `${responses} valid, ${corrupt} corrupt, ${unresponsive - corrupt} offline or being rebuilt`;
     const words = `no read quorum for ${key.bucket}/${key.path}: ${counts}; ${set.size - smallest + 1} valid are needed`;
-    throw new QuorumError("ReadQuorum", words, { key, answers, isDamaged });
+    throw new QuorumError("ReadQuorum", words, { key, responses, isDamaged });
   }
   const reading = { key, states, metas, merged, highest, rolledBack: verdict.rollBack, replaced, partial: false };
   return { reading, isDamaged };

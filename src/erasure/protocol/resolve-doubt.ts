@@ -82,15 +82,15 @@ async function decide(set: ErasureSet, key: ObjectPath, doubt: KeyState, highest
   const removed = removedBy(doubt);
   if (set.unsettled.get(nameOf(key))?.stamp === stamp) return { kind: "settled", stamp, removed };
   const fence = set.resources.stamps.above(highest);
-  const answers = await callDrives(set, (drive) => drive.fence(key, fence));
-  const fenced = { key, fence, doubt, answers };
-  const votes = judge(set, answers, doubt);
+  const responses = await callDrives(set, (drive) => drive.fence(key, fence));
+  const fenced = { key, fence, doubt, responses };
+  const votes = judge(set, responses, doubt);
   set.trace("fence", key, stamp, { fence: String(fence), holders: votes.holders, without: votes.without.length });
   let { kind } = votes;
   if (kind === "waiting" && (await rollForward(set, fenced, votes))) kind = "settled";
   else if (kind === "restored" && !(await rollBack(set, fenced))) kind = "waiting";
   set.trace(TRACED[kind], key, stamp);
-  if (kind === "settled" && votes.kind === "waiting" && answers.some(({ ok }) => !ok))
+  if (kind === "settled" && votes.kind === "waiting" && responses.some(({ ok }) => !ok))
     set.rolledForward.emit({ key, stamp });
   return { kind, stamp, removed };
 }
@@ -101,13 +101,13 @@ const TRACED = { settled: "roll forward", restored: "roll back", waiting: "still
  * True if no drive that responded to the fence still has the operation. An offline or hung drive keeps it in doubt, and
  * a later resolver rolls it back there.
  */
-async function rollBack(set: ErasureSet, { key, fence, doubt, answers }: RollForward): Promise<boolean> {
+async function rollBack(set: ErasureSet, { key, fence, doubt, responses }: RollForward): Promise<boolean> {
   const back = await callDrives(set, (drive, i) => {
-    const response = answers[i];
+    const response = responses[i];
     const lacksIt = response?.ok === true && response.value.promised && response.value.state.stamp !== doubt.stamp;
     return lacksIt ? good(true) : drive.rollBack(key, fence, doubt.stamp);
   });
-  return back.every((outcome, i) => (outcome.ok ? outcome.value : answers[i]?.ok !== true));
+  return back.every((outcome, i) => (outcome.ok ? outcome.value : responses[i]?.ok !== true));
 }
 
 interface Votes {
@@ -121,14 +121,14 @@ interface Votes {
   readonly without: readonly number[];
 }
 
-function judge(set: ErasureSet, answers: readonly DriveOutcome<FenceResponse>[], doubt: KeyState): Votes {
+function judge(set: ErasureSet, responses: readonly DriveOutcome<FenceResponse>[], doubt: KeyState): Votes {
   const quorum = doubtQuorum(doubt, set.size, set.dataShards);
   const takers: KeyState[] = [];
   const without: number[] = [];
   let holders = 0;
   let lost = 0;
   const as = (kind: Votes["kind"]): Votes => ({ kind, holders, quorum, takers, without });
-  for (const [position, response] of answers.entries()) {
+  for (const [position, response] of responses.entries()) {
     if (!response.ok) continue;
     const { promised, state } = response.value;
     set.learn(position, state);
@@ -156,13 +156,13 @@ function judge(set: ErasureSet, answers: readonly DriveOutcome<FenceResponse>[],
  * newer than the holders had before it. True: the operation is committed.
  */
 async function rollForward(set: ErasureSet, completion: RollForward, votes: Votes): Promise<boolean> {
-  const { key, fence, answers, doubt } = completion;
+  const { key, fence, responses, doubt } = completion;
   const { holders, quorum, takers, without } = votes;
   if (holders < doubtCopies(doubt, set.size, set.dataShards)) return false;
   // Only takers are sources: drives that lack a version count for its removal even after its writer rolled that back.
   const isAble = (response: DriveOutcome<FenceResponse> | undefined): boolean =>
     response?.ok === true && takers.some((holder) => mayRollForward(response.value.state, holder));
-  const able = without.filter((position) => isAble(answers[position]));
+  const able = without.filter((position) => isAble(responses[position]));
   const wanted = quorum - holders;
   if (able.length < wanted) return false;
   if (holders < readQuorum(set.size) && !(await isNewestOfAllPools(set, completion))) return false;
@@ -177,8 +177,8 @@ async function rollForward(set: ErasureSet, completion: RollForward, votes: Vote
  */
 async function isNewestOfAllPools(set: ErasureSet, { key, fence, doubt }: RollForward): Promise<boolean> {
   for (const other of set.otherPoolsOf(key)) {
-    const answers = await callDrives(other, (drive) => drive.fence(key, fence));
-    const states = answers.flatMap((answer) => (answer.ok ? [answer.value.state] : []));
+    const responses = await callDrives(other, (drive) => drive.fence(key, fence));
+    const states = responses.flatMap((response) => (response.ok ? [response.value.state] : []));
     const fenced = states.filter(({ promised, isIncomplete }) => promised >= fence && isIncomplete !== true);
     if (fenced.length < deleteQuorum(other.size) || states.some((state) => lastChange(state) > doubt.stamp))
       return false;
@@ -195,8 +195,8 @@ export async function precommit(
   key: ObjectPath,
   { fence, stamp, quorum }: { readonly fence: Stamp; readonly stamp: Stamp; readonly quorum: number },
 ): Promise<boolean> {
-  const answers = await callDrives(set, (drive) => drive.precommit(key, fence, stamp));
-  const taken = answers.filter((response) => response.ok && response.value).length;
+  const responses = await callDrives(set, (drive) => drive.precommit(key, fence, stamp));
+  const taken = responses.filter((response) => response.ok && response.value).length;
   set.trace("precommit", key, stamp, { taken, needed: quorum });
   return taken >= quorum;
 }

@@ -29,7 +29,7 @@ export interface RollForward {
   readonly fence: Stamp;
   /** The state of a drive that has the operation in doubt. */
   readonly doubt: KeyState;
-  readonly answers: readonly DriveOutcome<FenceResponse>[];
+  readonly responses: readonly DriveOutcome<FenceResponse>[];
 }
 
 /**
@@ -66,7 +66,7 @@ export async function rollForwardDrives(
 /** The change that reproduces the operation on this drive. Null: it cannot be constructed. */
 async function changeFor(
   set: ErasureSet,
-  { key, doubt, answers }: RollForward,
+  { key, doubt, responses }: RollForward,
   position: number,
   op: string,
 ): Promise<Change | null> {
@@ -79,7 +79,7 @@ async function changeFor(
   const body = decodeVersion(version.body);
   const before = versionIn(doubt.prev?.meta ?? null, versionId);
   if (before?.header.born === born) {
-    const response = answers[position];
+    const response = responses[position];
     const held = versionIn(response?.ok === true ? response.value.state.meta : null, versionId);
     return patchBetween(held?.header.born === born ? held : before, version);
   }
@@ -89,7 +89,7 @@ async function changeFor(
   const { dataDir } = body;
   const own = { kind: "put", body: encodeVersion({ ...body, erasureIndex: shard + 1 }), versionId, dataDir } as const;
   if (body.sizeBytes === 0) return { ...own, data: { kind: "inline", bytes: new Uint8Array(0) } };
-  const sources = shardSources(...holdersOf(set, key, answers, version));
+  const sources = shardSources(...holdersOf(set, key, responses, version));
   if (sources.inline.filter((bytes) => bytes !== undefined).length >= body.dataShards)
     return { ...own, data: { kind: "inline", bytes: rebuildInline(set, sources)[shard] as Uint8Array } };
   if (sources.layout.places.filter((place) => place !== null).length < body.dataShards) return null;
@@ -108,10 +108,10 @@ function versionIn(meta: Uint8Array | null, versionId: string): XlVersion | unde
 function holdersOf(
   set: ErasureSet,
   key: ObjectPath,
-  answers: readonly DriveOutcome<FenceResponse>[],
+  responses: readonly DriveOutcome<FenceResponse>[],
   version: XlVersion,
 ): [KeyReading, MergedVersion] {
-  const states = answers.map((response) => (response.ok ? response.value.state : undefined));
+  const states = responses.map((response) => (response.ok ? response.value.state : undefined));
   const metas = states.map((state) => {
     const found = readMeta(state?.meta ?? null);
     return typeof found === "string" ? null : found;

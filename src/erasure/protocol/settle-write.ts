@@ -3,7 +3,7 @@
  * each drive that missed the write. The client waits for none of this.
  */
 import { assert } from "../../core/assert.ts";
-import { isAnswered } from "../../core/fan-out.ts";
+import { isFulfilled } from "../../core/fan-out.ts";
 import { type Change, type DriveOutcome, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { Committed } from "../set/damage.ts";
@@ -133,7 +133,7 @@ export function settle(set: ErasureSet, done: Acknowledged, background: Backgrou
   if (!votes.every(isDone)) reportMissed(set, plan.key);
   else if (done.isFirstTry) plan.takenByAll?.();
   const settling = sendSettle(set, done);
-  if (settling.every(isAnswered)) {
+  if (settling.every(isFulfilled)) {
     set.unsettled.delete(name); // every drive has settled it
     return;
   }
@@ -161,7 +161,7 @@ async function settleSlowly(
 export function settleWithLate(
   set: ErasureSet,
   done: Acknowledged,
-  of: { readonly round: CommitRound; readonly answers: readonly (RoundResponse | null)[] },
+  of: { readonly round: CommitRound; readonly responses: readonly (RoundResponse | null)[] },
   background: BackgroundWork,
 ): void {
   const { plan, name, votes } = done;
@@ -169,7 +169,7 @@ export function settleWithLate(
   if (votes.some((vote) => vote !== "late" && !isDone(vote))) reportMissed(set, plan.key);
   const late = new LateVotes(set, done, background);
   set.unsettled.set(name, late);
-  late.begin(of.round, of.answers);
+  late.begin(of.round, of.responses);
 }
 
 /** Tracks the late drives of one acknowledged write. The other drives get their SETTLE at once. */
@@ -224,18 +224,19 @@ export function mayHold(vote: CommitVote | undefined): boolean {
 
 /** Sends SETTLE to every drive that may have the stamp, including those whose vote is unknown. */
 function sendSettle(set: ErasureSet, { plan, stamp, votes }: Acknowledged): readonly Promise<DriveOutcome<void>>[] {
-  const answers: Promise<DriveOutcome<void>>[] = [];
+  const responses: Promise<DriveOutcome<void>>[] = [];
   let remote: number[] | null = null;
   for (let i = 0; i < votes.length; i++) {
     const drive = set.drives[i];
     if (drive == null || !mayHold(votes[i])) continue;
-    if (drive.node === undefined) answers.push(drive.settle(plan.key, stamp));
+    if (drive.node === undefined) responses.push(drive.settle(plan.key, stamp));
     else if (remote === null) remote = [i];
     else remote.push(i);
   }
   if (remote !== null)
-    for (const { node, drives } of groupByNode(set.drives, remote)) answers.push(node.settle(drives, plan.key, stamp));
-  return answers;
+    for (const { node, drives } of groupByNode(set.drives, remote))
+      responses.push(node.settle(drives, plan.key, stamp));
+  return responses;
 }
 
 /** A drive that does not respond now gets a hint. */

@@ -33,11 +33,11 @@ async function queryIndexes(
   { without, needed }: { readonly without: readonly number[]; readonly needed: number },
 ): Promise<void> {
   let found = 0;
-  const take = (position: number, answer: DriveOutcome<string | null>): void => {
-    if (!answer.ok)
+  const take = (position: number, response: DriveOutcome<string | null>): void => {
+    if (!response.ok)
       states[position] = undefined; // its lack of the file proves nothing
-    else if (answer.value !== null) {
-      states[position] = { ...(states[position] as KeyState), vanished: answer.value };
+    else if (response.value !== null) {
+      states[position] = { ...(states[position] as KeyState), vanished: response.value };
       found++;
     }
   };

@@ -59,8 +59,8 @@ function placeIn(set: ErasureSet, { key, merged, metas }: KeyReading): UploadPla
 async function healParts(place: UploadPlace, meta: HealOutcome): Promise<HealOutcome> {
   const { set, path, dataDir } = place;
   const read = await set.each((drive) => drive.readParts(path, dataDir));
-  const answers = read.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
-  const parts = agreedParts(place, answers);
+  const responses = read.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
+  const parts = agreedParts(place, responses);
   if (parts === null) throw new QuorumError("ReadQuorum", `too few drives responded with the parts of ${path}`);
   const wanted = new Map(parts.map((part) => [part.number, part]));
   const held = read.map((outcome) => heldOf(outcome, wanted));

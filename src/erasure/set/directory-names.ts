@@ -17,10 +17,10 @@ type Listed = DriveOutcome<readonly DirectoryEntry[]>;
  */
 export async function namesOnAll(set: ErasureSet, bucket: string, path: string): Promise<readonly string[]> {
   const outcomes = await set.each((drive) => drive.readDirectory(bucket, path));
-  const answers = outcomes.flatMap((outcome) => entriesIn(outcome) ?? []);
+  const responses = outcomes.flatMap((outcome) => entriesIn(outcome) ?? []);
   if (outcomes.every((outcome) => entriesIn(outcome) === null))
-    throw new QuorumError("ReadQuorum", `no drive of set ${set.setIndex} lists ${bucket}/${path}`, { answers: 0 });
-  return [...directories(answers)].sort(compareKeys);
+    throw new QuorumError("ReadQuorum", `no drive of set ${set.setIndex} lists ${bucket}/${path}`, { responses: 0 });
+  return [...directories(responses)].sort(compareKeys);
 }
 
 /** For listings: queries enough drives to see every committed key. Throws QuorumError if fewer respond. */
@@ -32,10 +32,10 @@ export async function namesOnEnough(set: ErasureSet, bucket: string, path: strin
     call: (drive) => drive.readDirectory(bucket, path),
     extract: entriesIn,
   });
-  const answers = listed.length;
-  if (answers < needed)
-    throw new QuorumError("ReadQuorum", `${answers} of ${needed} needed drives list ${bucket}/${path}`, {
-      answers,
+  const responses = listed.length;
+  if (responses < needed)
+    throw new QuorumError("ReadQuorum", `${responses} of ${needed} needed drives list ${bucket}/${path}`, {
+      responses,
       needed,
     });
   return directories(listed.flat());

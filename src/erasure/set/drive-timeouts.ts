@@ -8,7 +8,7 @@
  */
 
 import { DeadlineWatch, type Watched } from "../../core/deadline-watch.ts";
-import { isAnswered } from "../../core/fan-out.ts";
+import { isFulfilled } from "../../core/fan-out.ts";
 import type { Clock } from "../../sys/clock.ts";
 
 /** How often to check whether the awaited drives' nodes are missing heartbeats. */
@@ -86,9 +86,9 @@ export class DriveTimeouts {
     calls: readonly PendingCall<T>[],
     take: (position: number, response: T) => void,
   ): Promise<readonly PendingCall<T>[]> {
-    const waited = calls.filter(({ position, response }) => isAnswered(response) || !this.isHanging(position));
+    const waited = calls.filter(({ position, response }) => isFulfilled(response) || !this.isHanging(position));
     const responses = waited.map(({ response }) => response);
-    const found = responses.every(isAnswered)
+    const found = responses.every(isFulfilled)
       ? await Promise.all(responses)
       : await this.wait(
           waited.map(({ position }) => position),

@@ -25,7 +25,7 @@ export class Lateness {
   /** By position: when the drive last responded, or began to be late. Milliseconds of `Clock.elapsedMs`. */
   private readonly movedMs: number[] = [];
   /** By position: how many commits the drive has responded to. This distinguishes a slow drive from a hung one. */
-  readonly answered: number[];
+  readonly responseCounts: number[];
   /** By position: the drive failed its last commit, so the next one is planned without it. */
   readonly isFailing: boolean[];
   /** By position: abandoned commits that are still pending. */
@@ -37,7 +37,7 @@ export class Lateness {
     size: number,
     private readonly clock: Clock,
   ) {
-    this.answered = new Array<number>(size).fill(0);
+    this.responseCounts = new Array<number>(size).fill(0);
     this.isFailing = new Array<boolean>(size).fill(false);
     this.givenUp = new Array<number>(size).fill(0);
     this.stragglers = new DeadlineWatch((ms, run) => clock.after(ms, run), STRAGGLER_POLL_MS);

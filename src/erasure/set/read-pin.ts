@@ -3,7 +3,7 @@
  * are pinned before the key is read. Remote drives are pinned only once the data is known to be in files, which spares
  * small objects the RPC.
  */
-import { isAnswered } from "../../core/fan-out.ts";
+import { isFulfilled } from "../../core/fan-out.ts";
 import type { Drive, DriveOutcome, KeyHold, ObjectPath } from "../../storage/drive/drive.ts";
 import type { ErasureSet } from "./erasure-set.ts";
 
@@ -72,7 +72,7 @@ export class ReadPin implements Disposable {
     const released: Promise<unknown>[] = [];
     for (const hold of this.holds.splice(0)) released.push(hold.release());
     for (const drive of this.remote.splice(0)) released.push(drive.release(this.key));
-    if (!released.every(isAnswered))
+    if (!released.every(isFulfilled))
       background.track(
         Promise.all(released).then(() => undefined),
         this.key.bucket,

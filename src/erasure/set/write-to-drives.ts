@@ -2,7 +2,7 @@
  * One step of a write on a set's drives, which must succeed on enough of them. A hung drive is waited for only if the
  * others are too few. Otherwise it is skipped, and catches up later.
  */
-import { bad, isAnswered } from "../../core/fan-out.ts";
+import { bad, isFulfilled } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import {
   type Drive,
@@ -72,7 +72,7 @@ export async function callDrives<T>(
     if (response instanceof Promise) calls.push({ position, response });
     else outcomes[position] = response;
   }
-  const hanging = calls.filter(({ position, response }) => !isAnswered(response) && set.isHanging(position));
+  const hanging = calls.filter(({ position, response }) => !isFulfilled(response) && set.isHanging(position));
   const slow = await set.stepTimeout.collect(
     calls.filter((one) => !hanging.includes(one)),
     (position, outcome) => {
@@ -82,7 +82,7 @@ export async function callDrives<T>(
   const isEnough = outcomes.filter(({ ok }) => ok).length >= deleteQuorum(set.size);
   for (const { position, response } of [...slow, ...hanging])
     outcomes[position] =
-      isEnough && !isAnswered(response) ? leftOut(set.drives[position] as Drive, response) : await response;
+      isEnough && !isFulfilled(response) ? leftOut(set.drives[position] as Drive, response) : await response;
   return outcomes;
 }
 

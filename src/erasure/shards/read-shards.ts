@@ -7,7 +7,7 @@
 import { HASH_BYTES } from "../../codec/bitrot.ts";
 import { assert } from "../../core/assert.ts";
 import type { Client } from "../../core/client-queue.ts";
-import { bad, isAnswered } from "../../core/fan-out.ts";
+import { bad, isFulfilled } from "../../core/fan-out.ts";
 import type { Block } from "../../core/memory/block-pool.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
@@ -325,7 +325,7 @@ class BlockRun {
     const { k, m } = layout;
     const outcomes = m === 0 ? await Promise.all(readings) : await set.readTimeout.wait(positions, readings);
     if (outcomes.length === k && outcomes.every((outcome) => outcome?.ok === true)) return run;
-    for (const reading of readings) if (!isAnswered(reading)) block.holdUntil(reading.then(whenBuffersFreed));
+    for (const reading of readings) if (!isFulfilled(reading)) block.holdUntil(reading.then(whenBuffersFreed));
     for (const outcome of outcomes) {
       const free = outcome === null ? undefined : whenBuffersFreed(outcome);
       if (free !== undefined) block.holdUntil(free);

@@ -435,8 +435,8 @@ export async function deleteObjects(call: Call): Promise<Reply> {
   // Entries that name versions of one key share a commit.
   const groups = Map.groupBy(entries, (entry) => (entry.versionText === "" ? entry : entry.key)).values();
   await forEachLimit(groups, DELETES_AT_ONCE, (group) => deleteGroup(call, group, { outcomes, pause }));
-  const answers = entries.map((entry) => deleteResultXml(entry, outcomes.get(entry) as DeletionOutcome, quiet));
-  return xmlReply(200, xmlDocument("DeleteResult", answers));
+  const results = entries.map((entry) => deleteResultXml(entry, outcomes.get(entry) as DeletionOutcome, quiet));
+  return xmlReply(200, xmlDocument("DeleteResult", results));
 }
 
 interface DeleteEntry {

@@ -183,8 +183,10 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const applied = decideCommit(state, change, terms);
     if (applied === "damaged") return bad(this.damaged(key));
     if (typeof applied === "string") return await this.refuse(key, terms.stamp, state, applied);
-    const answer = await this.accept(key, change, { state, terms, applied });
-    return answer.ok || change.kind !== "put" ? answer : bad(await this.undoUnplaced(key, terms.stamp, answer.error));
+    const response = await this.accept(key, change, { state, terms, applied });
+    return response.ok || change.kind !== "put"
+      ? response
+      : bad(await this.undoUnplaced(key, terms.stamp, response.error));
   }
 
   /**
@@ -240,9 +242,9 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     state: KeyState,
     reason: Refusal,
   ): Promise<DriveOutcome<CommitResponse>> {
-    const answer = good({ accepted: false, reason, stamp: later(state.promised, state.stamp) } as const);
+    const response = good({ accepted: false, reason, stamp: later(state.promised, state.stamp) } as const);
     const failed = await this.promise(key, stamp, state);
-    return failed === null ? answer : bad(failed);
+    return failed === null ? response : bad(failed);
   }
 
   private async promise(key: ObjectPath, stamp: Stamp, state: KeyState): Promise<DriveError | null> {
@@ -399,8 +401,8 @@ export class KeyWrites extends KeyReads implements LocalAccess {
       const applied = decideRollForward(state, this.parts.memory.of(name), { fence, stamp, change });
       if (applied === "damaged") return bad(this.damaged(key));
       if (typeof applied === "string") return good(applied === "there");
-      const answer = await this.accept(key, change, { state, terms: { stamp }, applied });
-      return answer.ok ? good(true) : answer;
+      const response = await this.accept(key, change, { state, terms: { stamp }, applied });
+      return response.ok ? good(true) : response;
     });
   }
 

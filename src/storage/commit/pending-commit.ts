@@ -97,7 +97,7 @@ export class QuickCommit extends PendingCommit implements Recorded {
     lock[Symbol.dispose]();
     this.parts.gate.leave(this.record.key.bucket);
     if (failure === null) this.parts.onCommit();
-    waiter.answered(failure === null ? ACCEPTED : bad(failure));
+    waiter.onResponded(failure === null ? ACCEPTED : bad(failure));
   }
 }
 

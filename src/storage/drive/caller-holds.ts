@@ -9,14 +9,14 @@ export class CallerHolds {
   private isOver = false;
 
   async hold(drive: Drive, key: ObjectPath, dataDir: string): Promise<DriveOutcome<boolean>> {
-    const answer = await drive.hold(key, dataDir);
-    if (!answer.ok || !answer.value) return answer;
-    if (this.isOver) return await drive.release(key).then(() => answer);
+    const response = await drive.hold(key, dataDir);
+    if (!response.ok || !response.value) return response;
+    if (this.isOver) return await drive.release(key).then(() => response);
     const name = `${drive.id} ${nameOf(key)}`;
     const known = this.held.get(name);
     if (known === undefined) this.held.set(name, { drive, key, holds: 1 });
     else known.holds++;
-    return answer;
+    return response;
   }
 
   /** Releases only what this caller holds. */

@@ -161,7 +161,7 @@ export type CommitResponse =
 
 /** Receives the response to one commit. */
 export interface CommitWaiter {
-  answered(outcome: DriveOutcome<CommitResponse>): void;
+  onResponded(outcome: DriveOutcome<CommitResponse>): void;
 }
 
 export interface FenceResponse {

@@ -8,7 +8,7 @@
  */
 import { assert } from "../../core/assert.ts";
 import { DeadlineWatch, type Watched } from "../../core/deadline-watch.ts";
-import { bad, good, isAnswered } from "../../core/fan-out.ts";
+import { bad, good, isFulfilled } from "../../core/fan-out.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { CallTimes } from "./call-times.ts";
 import type { DriveMaintenance } from "./drive.ts";
@@ -207,9 +207,9 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     const refusal = this.refusal();
     if (refusal !== null) return bad(refusal);
     const holding = (this.drive as Drive).hold(...args);
-    const answer = await this.timed("hold", holding);
-    if (!answer.ok) holding.then((late) => (late.ok && late.value ? this.release(args[0]) : undefined), this.broken);
-    return answer;
+    const response = await this.timed("hold", holding);
+    if (!response.ok) holding.then((late) => (late.ok && late.value ? this.release(args[0]) : undefined), this.broken);
+    return response;
   }
 
   /** Also sent to an offline drive, because the hold is in its memory, but not awaited then. */
@@ -266,17 +266,17 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   // ---- the policies
 
   /** Runs a "timed" call. A result that is already available, for example from memory, needs no timer. */
-  private timed<T>(what: string, answer: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
-    if (isAnswered(answer)) {
-      const outcome = Bun.peek(answer) as DriveOutcome<T>;
+  private timed<T>(what: string, response: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
+    if (isFulfilled(response)) {
+      const outcome = Bun.peek(response) as DriveOutcome<T>;
       this.judge(outcome.ok ? null : outcome.error);
-      return answer;
+      return response;
     }
     this.inFlight++;
     const startedMs = this.options.clock.elapsedMs();
     return new Promise((resolve, reject) => {
       const call = this.watch.begin(() => resolve(this.hung(what)));
-      answer.then(
+      response.then(
         (outcome) => {
           this.ended(call, outcome, { what, startedMs });
           resolve(outcome);
@@ -476,13 +476,13 @@ class GuardedCommit implements CommitWaiter, Watched {
     readonly startedMs: number,
   ) {}
 
-  answered(outcome: DriveOutcome<CommitResponse>): void {
+  onResponded(outcome: DriveOutcome<CommitResponse>): void {
     this.guard.ended(this, outcome, this);
-    if (!this.isLate) this.waiter.answered(outcome);
+    if (!this.isLate) this.waiter.onResponded(outcome);
   }
 
   late(): void {
     this.isLate = true;
-    this.waiter.answered(this.guard.hung(this.what));
+    this.waiter.onResponded(this.guard.hung(this.what));
   }
 }

@@ -68,10 +68,10 @@ export class DriveUploads {
   /** Runs a commit that takes the data of an upload: after the parts in flight, and before later ones. */
   take(path: string, taking: Taking): Promise<DriveOutcome<CommitResponse>> {
     const before = [...(this.inFlight.get(path) ?? [])];
-    const answer = this.takeAfter(before, path, taking);
-    this.taking.set(path, answer);
-    return this.within(path, answer).finally(() => {
-      if (this.taking.get(path) === answer) this.taking.delete(path);
+    const response = this.takeAfter(before, path, taking);
+    this.taking.set(path, response);
+    return this.within(path, response).finally(() => {
+      if (this.taking.get(path) === response) this.taking.delete(path);
     });
   }
 

@@ -447,10 +447,10 @@ export class LocalDrive implements Drive {
   ): Promise<DriveOutcome<T>> {
     this.staged.delete(op);
     this.committing.add(op);
-    const answer = await commit().finally(() => this.committing.delete(op));
-    if (answer.ok || answer.error.code !== "Io") this.staged.set(op, staged);
+    const response = await commit().finally(() => this.committing.delete(op));
+    if (response.ok || response.error.code !== "Io") this.staged.set(op, staged);
     if (this.abandoned.delete(op)) await this.unstage(op);
-    return answer;
+    return response;
   }
   settle(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
     return this.log.commits.settle(key, stamp);

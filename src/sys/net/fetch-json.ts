@@ -33,9 +33,9 @@ async function fetchText(
 ): Promise<string> {
   try {
     const tls = { ca: (await trust.current()).pem };
-    const answer = await fetch(url, { headers, tls, signal: AbortSignal.timeout(limits.timeoutMs) });
-    if (!answer.ok) throw new FetchError("BadAnswer", `${url} answers ${answer.status}`);
-    const text = await boundedText(answer, limits.bytesMax);
+    const response = await fetch(url, { headers, tls, signal: AbortSignal.timeout(limits.timeoutMs) });
+    if (!response.ok) throw new FetchError("BadAnswer", `${url} answers ${response.status}`);
+    const text = await boundedText(response, limits.bytesMax);
     if (text === null) throw new FetchError("BadAnswer", `${url} returned too large a response`);
     return text;
   } catch (cause) {

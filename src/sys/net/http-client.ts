@@ -75,10 +75,10 @@ function callWith(trust: TrustStore, tls: object): HttpCall {
 }
 
 async function request(method: string, url: string, options: HttpRequestOptions, tls: object): Promise<HttpResult> {
-  let answer: Response;
+  let response: Response;
   let body: string | null;
   try {
-    answer = await fetch(url, {
+    response = await fetch(url, {
       method,
       headers: { ...options.headers },
       ...(options.body === undefined ? {} : { body: options.body }),
@@ -86,13 +86,13 @@ async function request(method: string, url: string, options: HttpRequestOptions,
       signal: AbortSignal.timeout(TIMEOUT_MS),
       tls,
     });
-    body = await boundedText(answer, RESPONSE_BYTES_MAX);
+    body = await boundedText(response, RESPONSE_BYTES_MAX);
   } catch (cause) {
     const reason = messageOf(cause);
     throw new HttpClientError("Unreachable", `${new URL(url).host} is unreachable: ${reason}`, {}, { cause });
   }
   if (body === null) throw tooLarge(url);
-  return { status: answer.status, body };
+  return { status: response.status, body };
 }
 
 /** Reads a body as UTF-8. Returns null, and reads no further, as soon as it has more than `bytesMax`. */

@@ -37,9 +37,9 @@ export class ShardLedger {
     };
     drive.commitNow = (key, change, terms, waiter) =>
       commitNow(key, change, terms, {
-        answered: (answer) => {
+        onResponded: (answer) => {
           if (answer.ok && answer.value.accepted) this.note(drive, key, change, terms.stamp);
-          waiter.answered(answer);
+          waiter.onResponded(answer);
         },
       });
     drive.rollForward = async (key, fence, stamp, change) => {

@@ -84,12 +84,12 @@ export class SimulatedNetwork {
     serve: (caller: Caller) => Promise<T>,
   ): Promise<T | Undelivered> {
     const { promise, resolve } = Promise.withResolvers<T | Undelivered>();
-    const answered = (answer: T | Undelivered): void => {
-      if (!line.asked.delete(answered)) return;
+    const onResponded = (answer: T | Undelivered): void => {
+      if (!line.asked.delete(onResponded)) return;
       this.waiting--;
       resolve(answer);
     };
-    line.asked.add(answered);
+    line.asked.add(onResponded);
     this.waiting++;
     const caller: Caller = {
       connection: line,
@@ -109,7 +109,7 @@ export class SimulatedNetwork {
         serve(caller).then(
           (answer) => {
             line.answersAt = this.arrival(line.answersAt);
-            this.carry(to, from, line.answersAt - this.time.now, () => answered(answer));
+            this.carry(to, from, line.answersAt - this.time.now, () => onResponded(answer));
           },
           (error: unknown) => {
             throw error; // what serves answers with values
@@ -216,7 +216,7 @@ export class SimulatedNetwork {
         message.deliver();
       });
     }
-    for (const answered of [...line.asked]) answered("lost");
+    for (const onResponded of [...line.asked]) onResponded("lost");
     this.time.after(lateMs, () => {
       for (const release of line.endings) release();
     });

@@ -407,7 +407,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "reads of metadata wait for a drive that hangs",
     file: "src/erasure/set/drive-timeouts.ts",
-    find: "const found = responses.every(isAnswered)",
+    find: "const found = responses.every(isFulfilled)",
     replace: "const found = responses.length > 0",
     by: "test/sim/slow-reads.test.ts",
     test: "every kind of read",
@@ -416,7 +416,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a drive that hangs is waited for again and again",
     file: "src/erasure/set/drive-timeouts.ts",
-    find: "isAnswered(response) || !this.isHanging(position)",
+    find: "isFulfilled(response) || !this.isHanging(position)",
     replace: "response !== null || position < 0",
     by: "test/sim/slow-reads.test.ts",
     test: "listings, of indexes and walked",

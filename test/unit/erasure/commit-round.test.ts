@@ -66,11 +66,11 @@ test("a round ends when every drive has answered, and gives the answers by posit
   const round = new CommitRound(placeOf(4), KEY, ALL);
   round.send(first.drive, 0, CHANGE, TERMS);
   round.send(slowDrive(promise), 1, CHANGE, TERMS);
-  round.answered(2, good(null));
+  round.onResponded(2, good(null));
   round.send(last.drive, 3, CHANGE, TERMS);
-  last.waiters[0]?.answered(NO);
+  last.waiters[0]?.onResponded(NO);
   expect(await soon(round.over)).toBeNull();
-  first.waiters[0]?.answered(YES);
+  first.waiters[0]?.onResponded(YES);
   expect(await soon(round.over)).toBeNull();
   resolve(YES);
   expect(await round.over).toEqual([YES, YES, good(null), NO]);
@@ -79,25 +79,25 @@ test("a round ends when every drive has answered, and gives the answers by posit
 test("it is over a moment after enough have taken it, and those that answer later are told to who asks for them", async () => {
   const place = placeOf(4);
   const round = new CommitRound(place, KEY, { enough: 2, removes: false });
-  round.answered(0, YES);
-  round.answered(3, NO);
-  round.answered(2, REFUSED);
+  round.onResponded(0, YES);
+  round.onResponded(3, NO);
+  round.onResponded(2, REFUSED);
   await place.clock.advance(WAIT_MS.commitGrace);
   expect(await soon(round.over)).toBeNull(); // of four, three answered and one took it
-  round.answered(1, YES);
+  round.onResponded(1, YES);
   expect(await round.over).toEqual([YES, YES, REFUSED, NO]);
 
   const other = new CommitRound(place, KEY, { enough: 2, removes: false });
-  other.answered(0, YES);
-  other.answered(2, YES);
+  other.onResponded(0, YES);
+  other.onResponded(2, YES);
   await soon(other.over);
-  other.answered(3, YES); // in time: it is no late one
+  other.onResponded(3, YES); // in time: it is no late one
   await place.clock.advance(WAIT_MS.commitGrace);
   const answers = await other.over;
   expect(answers).toEqual([YES, null, YES, YES]);
   const late: [number, RoundResponse][] = [];
-  other.forwardLate({ answered: (position, answer) => late.push([position, answer]) });
-  other.answered(1, NO);
+  other.forwardLate({ onResponded: (position, answer) => late.push([position, answer]) });
+  other.onResponded(1, NO);
   expect({ late, answers }).toEqual({ late: [[1, NO]], answers: [YES, null, YES, YES] });
 });
 
@@ -106,8 +106,8 @@ test("a drive without what is removed counts only for a removal", async () => {
   const put = new CommitRound(place, KEY, { enough: 2, removes: false });
   const removal = new CommitRound(place, KEY, { enough: 2, removes: true });
   for (const round of [put, removal]) {
-    round.answered(0, MISSING);
-    round.answered(1, YES);
+    round.onResponded(0, MISSING);
+    round.onResponded(1, YES);
   }
   await place.clock.advance(WAIT_MS.commitGrace);
   expect(await soon(put.over)).toBeNull();
@@ -120,12 +120,12 @@ test("a lagging drive is waited for, up to a bound", async () => {
   const answering = new CommitRound(place, KEY, { enough: 2, removes: false });
   const silent = new CommitRound(place, KEY, { enough: 2, removes: false });
   for (const round of [answering, silent]) {
-    round.answered(0, YES);
-    round.answered(1, YES);
+    round.onResponded(0, YES);
+    round.onResponded(1, YES);
   }
   await place.clock.advance(WAIT_MS.commitGrace + WAIT_MS.commitBehind - 1);
   expect(await soon(silent.over)).toBeNull();
-  answering.answered(2, YES);
+  answering.onResponded(2, YES);
   expect(await soon(answering.over)).toEqual([YES, YES, YES]);
   await place.clock.advance(1);
   expect(await soon(silent.over)).toEqual([YES, YES, null]);
@@ -136,7 +136,7 @@ test("a drive that stopped answering is not waited for until it answers again", 
   /** Neither, for a moment, or for longer. */
   const waits = async (): Promise<string> => {
     const round = new CommitRound(place, KEY, { enough: 1, removes: false });
-    round.answered(0, YES);
+    round.onResponded(0, YES);
     if ((await soon(round.over)) !== null) return "not";
     await place.clock.advance(WAIT_MS.commitGrace);
     return (await soon(round.over)) === null ? "longer" : "a moment";
@@ -161,11 +161,11 @@ test("a drive that throws ends the round with its error, and answered requests g
   const place = placeOf(2);
   const other = new CommitRound(place, KEY, { enough: 1, removes: false });
   other.send(slowDrive(promise), 0, CHANGE, TERMS);
-  other.answered(1, YES);
+  other.onResponded(1, YES);
   await place.clock.advance(WAIT_MS.commitGrace);
   await other.over;
   const late: RoundResponse[] = [];
-  other.forwardLate({ answered: (_, answer) => late.push(answer) });
+  other.forwardLate({ onResponded: (_, answer) => late.push(answer) });
   reject(new Error("broken"));
   await soon(promise);
   expect(late.map((answer) => !answer.ok && answer.error.code)).toEqual(["Io"]);
@@ -175,21 +175,21 @@ test("a patient round waits for the others until they hang, and for those that d
   const patient: RoundRules = { enough: 2, removes: false, waitsForAll: true };
   const place = placeOf(3);
   const round = new CommitRound(place, KEY, patient);
-  for (const position of [0, 1]) round.answered(position, YES);
+  for (const position of [0, 1]) round.onResponded(position, YES);
   await place.clock.advance(WAIT_MS.commit - 1);
   expect(await soon(round.over)).toBeNull();
   await place.clock.advance(1);
   expect(await soon(round.over)).toEqual([YES, YES, null]);
 
   const again = new CommitRound(place, KEY, patient);
-  for (const position of [0, 1]) again.answered(position, YES);
+  for (const position of [0, 1]) again.onResponded(position, YES);
   await place.clock.advance(1);
-  again.answered(2, NO);
+  again.onResponded(2, NO);
   expect(await soon(again.over)).toEqual([YES, YES, NO]);
 
   place.lateness.add(2, 1);
   await place.clock.advance(WAIT_MS.commit);
   const third = new CommitRound(place, KEY, patient);
-  for (const position of [0, 1]) third.answered(position, YES);
+  for (const position of [0, 1]) third.onResponded(position, YES);
   expect(await soon(third.over)).toEqual([YES, YES, null]);
 });

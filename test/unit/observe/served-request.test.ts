@@ -7,7 +7,7 @@ import { type ApiCounter, RequestCounters } from "../../../src/observe/request-c
 import { type Refusal, ServedRequest, type Surface } from "../../../src/observe/served-request.ts";
 
 /** Serves one request; what came of it. */
-async function outcomeOf(answer: Surface["answer"], refusal: Partial<Refusal> = {}, response: object = {}) {
+async function outcomeOf(handle: Surface["handle"], refusal: Partial<Refusal> = {}, response: object = {}) {
   const sent: unknown[] = [];
   const logged: unknown[] = [];
   const counts = new RequestCounters();
@@ -25,7 +25,7 @@ async function outcomeOf(answer: Surface["answer"], refusal: Partial<Refusal> = 
   const served = new ServedRequest(exchange, { log, counts, newRequestId: () => "ID", elapsedMs: () => 1_000 });
   served.named("GetObject");
   const refused = { status: 503, code: "SlowDown", headers: [], body: "", ...refusal };
-  const end = await served.serve({ family: "s3", answer, refusal: () => refused }).then(
+  const end = await served.serve({ family: "s3", handle, refusal: () => refused }).then(
     () => "served",
     () => "thrown",
   );
@@ -34,7 +34,7 @@ async function outcomeOf(answer: Surface["answer"], refusal: Partial<Refusal> = 
 }
 const fails = (error: Error) => () => Promise.reject(error);
 
-test("an answer is counted with the time to its first byte and not logged", async () => {
+test("an handle is counted with the time to its first byte and not logged", async () => {
   const counted = { total: 1, inflight: 0, errors4xx: 0, errors5xx: 0, canceled: 0, seconds: 0.5 };
   expect(await outcomeOf(() => Promise.resolve(200))).toEqual({ end: "served", sent: [], logged: [], counted });
 });

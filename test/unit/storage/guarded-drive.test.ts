@@ -128,11 +128,11 @@ test("a commit that hangs after it was accepted ends with one Timeout, and count
       { kind: "delete-version", versionId: "null" },
       { stamp: 1n, prior: null, settles: [] },
       {
-        answered: (outcome) => told.push(codeOf(outcome)),
+        onResponded: (outcome) => told.push(codeOf(outcome)),
       },
     );
   expect([ask(), ask(), ask()]).toEqual([true, true, false]);
-  waiting[0]?.answered(good({ accepted: true }));
+  waiting[0]?.onResponded(good({ accepted: true }));
   expect(told).toEqual(["ok"]);
   expect([ask(), ask()]).toEqual([true, false]);
   fire();
@@ -143,8 +143,8 @@ test("a commit that hangs after it was accepted ends with one Timeout, and count
   await Promise.resolve();
   // The drive is back, and both calls are still under way.
   expect({ state: drive.state, ask: ask() }).toEqual({ state: "ok", ask: false });
-  waiting[1]?.answered(good({ accepted: true }));
-  waiting[2]?.answered(bad(new DriveError("Io", "x")));
+  waiting[1]?.onResponded(good({ accepted: true }));
+  waiting[2]?.onResponded(bad(new DriveError("Io", "x")));
   expect(told).toEqual(["ok", "Timeout", "Timeout"]);
   expect(ask()).toBe(true);
 });

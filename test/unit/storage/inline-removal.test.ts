@@ -18,7 +18,7 @@ async function scene() {
   const commitNow = async (change: Change, stamp: bigint, more: Partial<CommitTerms> = {}): Promise<boolean> => {
     const { promise, resolve } = Promise.withResolvers<unknown>();
     const terms = { stamp, prior: null, settles: [], ...more };
-    if (drive.local?.commitNow(KEY, change, terms, { answered: resolve }) !== true) return false;
+    if (drive.local?.commitNow(KEY, change, terms, { onResponded: resolve }) !== true) return false;
     expect(await promise).toMatchObject({ value: { accepted: true } });
     return true;
   };
