@@ -9,7 +9,7 @@ import { judgeCitations, libraryOf } from "./tidy/citations.ts";
 import { importCycles } from "./tidy/import-cycles.ts";
 import { FOLDER_FILES_MAX, LAYERS } from "./tidy/layers.ts";
 import { judgeWidth, LINE_COLUMNS_MAX } from "./tidy/line-width.ts";
-import { formatViolation, IMPORT_TABLE, judge } from "./tidy/rules.ts";
+import { evaluate, formatViolation, IMPORT_TABLE } from "./tidy/rules.ts";
 import { maskSource, type SourceFile } from "./tidy/source-text.ts";
 
 const ROOT = resolve(import.meta.dir, "..");
@@ -21,13 +21,13 @@ function filesOf(pattern: string): SourceFile[] {
 
 /** The findings in a planted file, as "rule" or "rule@line" texts. A header is put before `code`, on line 1. */
 function planted(path: string, code: string): string[] {
-  return judge({ path, text: `/** Planted. */\n${code}` }).map((v) => `${v.rule}@${v.line}`);
+  return evaluate({ path, text: `/** Planted. */\n${code}` }).map((v) => `${v.rule}@${v.line}`);
 }
 
 test("the source tree keeps every house rule", () => {
   const files = filesOf("src/**/*.{ts,c,h,inc}");
   expect(files.length).toBeGreaterThan(10);
-  expect(files.flatMap(judge).map(formatViolation)).toEqual([]);
+  expect(files.flatMap(evaluate).map(formatViolation)).toEqual([]);
 });
 
 test("no imports form a cycle, not even imports of types", () => {
@@ -125,7 +125,7 @@ describe("imports", () => {
   });
 
   test("a failure names file, line and the allowed alternative", () => {
-    const [violation] = judge({ path: "src/s3/a.ts", text: '/** A. */\n\nimport { x } from "../erasure/x.ts";\n' });
+    const [violation] = evaluate({ path: "src/s3/a.ts", text: '/** A. */\n\nimport { x } from "../erasure/x.ts";\n' });
     expect(violation && formatViolation(violation)).toBe(
       "src/s3/a.ts:3: [import table] s3 must not import erasure (src/erasure/x.ts); s3 may import core, sys, http, observe, codec, bucket, object, select, iam, replication",
     );
@@ -258,7 +258,7 @@ describe("shape", () => {
   });
 
   test("a file without a header is refused, TypeScript and C", () => {
-    const rules = (path: string, text: string): string[] => judge({ path, text }).map((v) => v.rule);
+    const rules = (path: string, text: string): string[] => evaluate({ path, text }).map((v) => v.rule);
     expect(rules("src/core/a.ts", "export const a = 1;\n")).toEqual(["header"]);
     expect(rules("src/core/a.ts", "// Not a doc comment.\n")).toEqual(["header"]);
     expect(rules("src/codec/native/a.c", "#include <stdio.h>\n")).toEqual(["header"]);

@@ -9,7 +9,7 @@ import type { HeaderList } from "../http/response.ts";
 import { isObject, type JsonObject } from "../iam/documents.ts";
 import type { IamChange, IamWriter } from "../iam/iam-change.ts";
 import { SealError } from "../iam/password-envelope.ts";
-import { judge } from "../iam/policy/policy.ts";
+import { evaluate } from "../iam/policy/policy.ts";
 import type { ConditionValues } from "../iam/policy/policy-text.ts";
 import { type FoundIdentity, findAgain, isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "../iam/principal.ts";
 import type { ObjectContext } from "../object/context/context.ts";
@@ -117,7 +117,7 @@ export class AdminCall {
   demandNotDenied(action: string): void {
     const { policies, sessionPolicy } = this.principal;
     const question = { action: `admin:${action}`, resource: "", principalNames: [], values: this.values };
-    if (judge(sessionPolicy === null ? policies : [...policies, sessionPolicy], question) === "deny")
+    if (evaluate(sessionPolicy === null ? policies : [...policies, sessionPolicy], question) === "deny")
       throw new AdminError("AccessDenied", "Access Denied.");
   }
 
@@ -202,10 +202,10 @@ export function mayDo(
   const isRoots = principal.canonicalId === ROOT_ACCOUNT_ID;
   if (!isRoots && principal.policies.length === 0) return false;
   const question = { ...what, principalNames: [] };
-  const verdict = isRoots ? "allow" : judge(principal.policies, question);
+  const verdict = isRoots ? "allow" : evaluate(principal.policies, question);
   if (verdict === "deny") return false;
   // A restricted key needs an Allow of its session policy even for actions on its own account.
-  if (principal.sessionPolicy !== null && judge([principal.sessionPolicy], question) !== "allow") return false;
+  if (principal.sessionPolicy !== null && evaluate([principal.sessionPolicy], question) !== "allow") return false;
   return unlessDenied || verdict === "allow";
 }
 

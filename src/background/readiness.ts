@@ -108,12 +108,12 @@ export class Readiness {
   private async wait(end: AbortSignal): Promise<void> {
     const { reports, clock } = this.options;
     while (!this.isReady) {
-      this.isReady = this.judge(await reports.survey());
+      this.isReady = this.evaluate(await reports.survey());
       if (!this.isReady) await clock.sleep(POLL_MS, end);
     }
   }
 
-  private judge({ others, drives }: Survey): boolean {
+  private evaluate({ others, drives }: Survey): boolean {
     const { sets, clock, log } = this.options;
     const nowMs = clock.elapsedMs();
     const lagging = this.lagging(drives, nowMs);

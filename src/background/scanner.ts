@@ -129,7 +129,7 @@ export class ScanJob implements Job {
       status.found++;
       set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
     }
-    if (dangling.length > 0 && !this.hintStore.hasHint(key)) await this.judgeDangling(key, dangling, status);
+    if (dangling.length > 0 && !this.hintStore.hasHint(key)) await this.classifyDangling(key, dangling, status);
   }
 
   async end({ status }: Pass): Promise<void> {
@@ -159,7 +159,7 @@ export class ScanJob implements Job {
   }
 
   /** Records dangling versions, and quarantines those that were first seen more than the grace period ago. */
-  private async judgeDangling(key: ObjectPath, dangling: readonly Dangling[], status: JobStatus): Promise<void> {
+  private async classifyDangling(key: ObjectPath, dangling: readonly Dangling[], status: JobStatus): Promise<void> {
     if (key.bucket === SYSTEM_BUCKET) return; // system documents are not versioned
     const { locks, log } = this.deps;
     const graceMs = this.settings.scanGraceMs;

@@ -54,7 +54,7 @@ export interface Request<T> {
 export interface ClientOptions extends LinkOptions {
   readonly deadlineMs?: number;
   /** Called for each hello from the peer. Returns why the peer is refused, or null. */
-  readonly judge?: (message: Hello) => string | null;
+  readonly evaluate?: (message: Hello) => string | null;
   /** Called for each heartbeat response. `sentMs`: when the ping was sent, by the monotonic clock. */
   readonly onHeartbeat?: (heartbeat: Heartbeat, sentMs: number) => void;
   /** Called when the peer has missed so many heartbeats that another route is worth trying. */
@@ -220,7 +220,7 @@ export class CallClient implements LinkUser {
 
   private onHello(message: Hello): void {
     if (message.version !== PROTOCOL_VERSION) throw new FormatError(`unsupported protocol version ${message.version}`);
-    const refused = this.options.judge?.(message) ?? null;
+    const refused = this.options.evaluate?.(message) ?? null;
     if (refused !== null) {
       this.link.close(refused);
       return;

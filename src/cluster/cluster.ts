@@ -16,7 +16,7 @@ import { type Hello, NO_FACTS, type NodeFacts, type PoolFacts } from "./hello.ts
 import { dialHost, NodeListener, type PeerOptions } from "./node-connections.ts";
 import { differences, hostIndexAt, matchPools, refusalOf } from "./node-facts.ts";
 import { PeerHandlers } from "./peer-handlers.ts";
-import { type Judgement, PeerNode } from "./peer-node.ts";
+import { type HostVerdict, PeerNode } from "./peer-node.ts";
 import { RefusalLog } from "./refusal-log.ts";
 
 /** After this node has found itself, how long to wait for hosts that do not respond: they may be its names too. */
@@ -98,7 +98,7 @@ export class Cluster implements Peers {
           ownName: () => this.name,
           refused,
           reached: (id) => dialBack.reached(name, id),
-          judge: (hello) => this.judge(hello, name),
+          evaluate: (hello) => this.evaluate(hello, name),
           isInDoubt: () => !this.isConfirmed(name),
           findRelay: () => this.findRelay(name),
           dialled: () => this.reconsider(),
@@ -236,7 +236,7 @@ export class Cluster implements Peers {
     return await Promise.race([promise, Promise.all(requests).then(() => null)]);
   }
 
-  private judge({ facts }: Hello, name: string): Judgement {
+  private evaluate({ facts }: Hello, name: string): HostVerdict {
     const own = this.self.facts;
     if (facts.start === own.start) return { isSelf: true, refusal: null };
     const refusal = refusalOf(own, facts) ?? this.wrongHost(facts, name);

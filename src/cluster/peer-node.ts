@@ -30,7 +30,7 @@ interface Path {
 }
 
 /** The verdict on a host that responds. */
-export interface Judgement {
+export interface HostVerdict {
   /** It is this node. */
   readonly isSelf: boolean;
   /** Why it cannot be used; null = it can. */
@@ -47,7 +47,7 @@ export interface PeerNodeOptions extends DialOptions {
   readonly time: CommonTime;
   /** The name of this node; "" = not known yet. */
   readonly ownName: () => string;
-  readonly judge: (hello: Hello, name: string) => Judgement;
+  readonly evaluate: (hello: Hello, name: string) => HostVerdict;
   /** Whether a host that led to this node has to be dialled again. */
   readonly isInDoubt: () => boolean;
   /** Finds a node that has a working direct link to this host; null = there is none. */
@@ -77,15 +77,15 @@ export class PeerNode implements Peer {
 
   constructor(private readonly options: PeerNodeOptions) {
     this.number = options.index;
-    const judge = (hello: Hello): string | null => {
-      const { isSelf, refusal } = options.judge(hello, options.name);
+    const evaluate = (hello: Hello): string | null => {
+      const { isSelf, refusal } = options.evaluate(hello, options.name);
       this.metSelf ||= isSelf;
       const hasMoreDrives = hello.drives.length > this.remote.drives.length;
       if (!isSelf && refusal === null && this.isConnected && hasMoreDrives) queueMicrotask(options.connected);
       return isSelf ? "it is this node" : refusal;
     };
     const onHeartbeat = (heartbeat: Heartbeat, sentMs: number): void => this.compareClocks(heartbeat, sentMs);
-    this.remote = new RemoteNode({ ...options, judge, onHeartbeat, stalled: () => this.onStall() });
+    this.remote = new RemoteNode({ ...options, evaluate, onHeartbeat, stalled: () => this.onStall() });
   }
 
   get name(): string {

@@ -50,14 +50,14 @@ export class RemoteNode implements Lanes {
   async attach(calls: Connection, data: Connection): Promise<DriveOutcome<void>> {
     const lost = Promise.withResolvers<string>();
     const ended = (reason: string): void => lost.resolve(reason);
-    const judge = (hello: Hello): string | null => {
-      const refused = this.options.judge?.(hello) ?? null;
+    const evaluate = (hello: Hello): string | null => {
+      const refused = this.options.evaluate?.(hello) ?? null;
       if (refused === null) this.learn(hello);
       return refused;
     };
     const lanes = [
-      new CallClient(calls, { ...this.options, judge, ended }),
-      new CallClient(data, { ...this.options, judge: () => null, ended }),
+      new CallClient(calls, { ...this.options, evaluate, ended }),
+      new CallClient(data, { ...this.options, evaluate: () => null, ended }),
     ] as const;
     const [own, other] = await Promise.all(lanes.map((lane) => lane.hello));
     const isSame = own?.ok === true && other?.ok === true && own.value.facts.start === other.value.facts.start;

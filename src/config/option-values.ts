@@ -47,16 +47,16 @@ function parseAddress(text: string): ListenAddress | string {
   return match === null ? ADDRESS_FORM : { host: match[1] ?? match[2] ?? "", port: Number(port) };
 }
 
-function judged(text: string, context: z.RefinementCtx): ListenAddress {
+function validated(text: string, context: z.RefinementCtx): ListenAddress {
   const parsed = parseAddress(text.trim());
   if (typeof parsed !== "string") return parsed;
   context.addIssue({ code: "custom", message: `expected ${parsed}` });
   return z.NEVER;
 }
-export const listenAddress = z.string().transform(judged);
+export const listenAddress = z.string().transform(validated);
 export const optionalListenAddress = z
   .string()
-  .transform((text, context) => (text.trim() === "" ? null : judged(text, context)));
+  .transform((text, context) => (text.trim() === "" ? null : validated(text, context)));
 
 /** Returns the host under which clients on this machine reach the server, as it is written in a URL. */
 export function reachableHost({ host }: ListenAddress): string {

@@ -46,14 +46,14 @@ export class ClientQueue<T> {
   }
 
   /**
-   * Removes and returns the next item for which `judge` answers "now". "later" skips the item's user, "stop" ends the
-   * search. The user and the address of the item go to the end of the line.
+   * Removes and returns the next item for which `evaluate` answers "now". "later" skips the item's user, "stop" ends
+   * the search. The user and the address of the item go to the end of the line.
    */
-  take(judge: (item: T) => "now" | "later" | "stop"): T | undefined {
+  take(evaluate: (item: T) => "now" | "later" | "stop"): T | undefined {
     for (const [user, addresses] of this.users)
       for (const [address, items] of addresses) {
         const item = items[0] as T;
-        const verdict = judge(item);
+        const verdict = evaluate(item);
         if (verdict === "stop") return undefined;
         if (verdict === "later") break;
         items.shift();

@@ -70,13 +70,13 @@ export class Semaphore {
   /** Whether a waiting caller could be served if this user released something. */
   isWantedFrom(user: string): boolean {
     return this.waiting.isSome((next) => {
-      const verdict = this.judge(next);
+      const verdict = this.evaluate(next);
       return verdict === "stop" || (verdict === "later" && next.client?.user === user);
     });
   }
 
   private serve(): void {
-    for (let next = this.waiting.take(this.judge); next !== undefined; next = this.waiting.take(this.judge)) {
+    for (let next = this.waiting.take(this.evaluate); next !== undefined; next = this.waiting.take(this.evaluate)) {
       this.take(next.units, next.client);
       next.resolve();
     }
@@ -94,7 +94,7 @@ export class Semaphore {
     return has === 0 || has + units <= this.capacity * SHARE;
   }
 
-  private readonly judge = ({ units, client }: Waiting): "now" | "later" | "stop" => {
+  private readonly evaluate = ({ units, client }: Waiting): "now" | "later" | "stop" => {
     if (!this.isInShare(units, client)) return "later";
     return this.used + units <= this.capacity ? "now" : "stop";
   };

@@ -55,7 +55,7 @@ export class HeadParser {
   constructor(private readonly headBytesMax: number) {
     this.parser[HTTPParser.kOnHeaders] = (raw: readonly string[], target: string): void => this.add(raw, target);
     this.parser[HTTPParser.kOnHeadersComplete] = (...completion: Completion): number => {
-      this.outcome = this.judge(completion);
+      this.outcome = this.evaluate(completion);
       return STOP;
     };
   }
@@ -96,7 +96,7 @@ export class HeadParser {
     }
   }
 
-  private judge([major, minor, raw, number, url, , , , keepsAlive]: Completion): RequestHead | HeadRefusal {
+  private evaluate([major, minor, raw, number, url, , , , keepsAlive]: Completion): RequestHead | HeadRefusal {
     this.add(raw ?? [], url ?? "");
     const { headers } = this;
     const method = methods[number];

@@ -10,7 +10,7 @@ import type { IamStore } from "./iam-store.ts";
 import { normalDn } from "./ldap.ts";
 import type { LoginLimiter, Try } from "./login-limiter.ts";
 import { claimedPolicies, type OpenIdProviders, ProviderError, type VerifiedToken } from "./openid.ts";
-import { judge, type Statement } from "./policy/policy.ts";
+import { evaluate, type Statement } from "./policy/policy.ts";
 import type { ConditionValues } from "./policy/policy-text.ts";
 import { type FoundIdentity, findAgain, type Principal } from "./principal.ts";
 import { addSession, foreignClaims, SESSION_SECONDS, sessionEnd } from "./sessions.ts";
@@ -85,7 +85,7 @@ function deniesAssumeRole({ policies }: Principal, given: ConditionValues, reque
     !actions.negated && actionNames.some((name) => name.toLowerCase().startsWith("sts:"));
   const about = policies.map((policy) => ({ ...policy, statements: policy.statements.filter(isAboutSts) }));
   const values = { get: (key: string) => durationValue(key, request) ?? given.get(key) };
-  return judge(about, { action: "sts:AssumeRole", resource: "", principalNames: [], values }) === "deny";
+  return evaluate(about, { action: "sts:AssumeRole", resource: "", principalNames: [], values }) === "deny";
 }
 
 function durationValue(key: string, { duration }: SessionRequest): readonly string[] | undefined {
@@ -153,7 +153,7 @@ async function verified(
 function demandNotDenied(iam: IamStore, names: readonly string[], request: SessionRequest): void {
   const values = { get: (key: string) => durationValue(key, request) };
   const question = { action: "sts:AssumeRoleWithWebIdentity", resource: "", principalNames: [], values };
-  if (judge(iam.known.policiesNamed(names), question) === "deny")
+  if (evaluate(iam.known.policiesNamed(names), question) === "deny")
     throw new StsError("AccessDenied", "this user does not have enough permission");
 }
 

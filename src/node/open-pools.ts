@@ -18,7 +18,13 @@ import { resolveAll } from "../erasure/protocol/resolve-doubt.ts";
 import type { BackgroundWork } from "../erasure/set/background-work.ts";
 import type { SetResources } from "../erasure/set/erasure-set.ts";
 import type { DriveFormat } from "../storage/bay/format.ts";
-import { derivedFormat, formatOwnDrives, isDerived, judgedBy, ownEmptyDrives } from "../storage/bay/joining-pool.ts";
+import {
+  classifiedBy,
+  derivedFormat,
+  formatOwnDrives,
+  isDerived,
+  ownEmptyDrives,
+} from "../storage/bay/joining-pool.ts";
 import {
   inspectOnce,
   type OpenedPool,
@@ -203,7 +209,7 @@ class PoolOpener {
       const hasOtherFormat = seen.roots.some(
         ({ reading }) => reading.kind === "format" && idOf(reading.format) !== idOf(format),
       );
-      if (recorded !== null) await this.open(one, judgedBy(seen.roots, recorded));
+      if (recorded !== null) await this.open(one, classifiedBy(seen.roots, recorded));
       else if (!hasOtherFormat && (!isListed || isEmpty(seen))) fresh.push({ one, format });
       else if ("why" in seen) return seen.why;
       else await this.open(one, seen);
@@ -220,7 +226,7 @@ class PoolOpener {
     if (fresh.length > 0) refuseNested(this.layouts.map((layout) => ({ places: placesOf(layout, this.inspectDeps) })));
     for (const { one, format } of fresh) {
       await formatOwnDrives(one.places, one.seen.roots, format);
-      await this.open(one, judgedBy((await inspectOnce(one.places)).roots, format));
+      await this.open(one, classifiedBy((await inspectOnce(one.places)).roots, format));
     }
     return null;
   }

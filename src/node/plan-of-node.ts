@@ -7,7 +7,7 @@ import type { PoolLayout } from "../config/endpoints.ts";
 import type { NodeEndpoints } from "../config/node-endpoints.ts";
 import type { PlanClasses } from "../config/plan-text.ts";
 import { FormatError } from "../core/format-error.ts";
-import { type FormatReading, judgeFormats, parseFormat } from "../storage/bay/format.ts";
+import { classifyFormats, type FormatReading, parseFormat } from "../storage/bay/format.ts";
 import { driveFiles, inspectDrive } from "../sys/drive-facts.ts";
 
 const FORMAT = ".minio.sys/format.json";
@@ -44,12 +44,12 @@ function obstaclesIn(
   });
   const reference = readings.find((reading) => reading.kind === "format");
   // Assume that all remote drives have matching formats.
-  const judged = judgeFormats(
+  const assessed = classifyFormats(
     readings.map((reading) => (reading.kind === "offline" && reference !== undefined ? reference : reading)),
     setSize,
   );
-  if (judged.kind === "fatal") return [judged.reason];
-  const verdicts = judged.kind === "ready" ? judged.drives : [];
+  if (assessed.kind === "fatal") return [assessed.reason];
+  const verdicts = assessed.kind === "ready" ? assessed.drives : [];
   return endpoints.flatMap((endpoint, i) => {
     const [reading, verdict] = [readings[i], verdicts[i]];
     if (reading?.kind === "corrupt") return [`${endpoint}: ${reading.reason}`];

@@ -26,7 +26,7 @@ import { Observers } from "../observe/live/observers.ts";
 import type { Log } from "../observe/log.ts";
 import { LongTurns, namedWaits } from "../observe/long-turns.ts";
 import { Metrics } from "../observe/metrics.ts";
-import { judgeIdentityEnvironment } from "../settings/identity-environment.ts";
+import { validateIdentityEnvironment } from "../settings/identity-environment.ts";
 import type { Clock } from "../sys/clock.ts";
 import { threadCpuMs } from "../sys/machine.ts";
 import { fetchTransport } from "../sys/net/transport.ts";
@@ -92,7 +92,7 @@ async function masterKeysOf(
 /** Opens what depends only on the settings, so that they are checked before a drive is touched. */
 async function prepare(options: ServerOptions, runtime: Runtime) {
   const { clock, rng } = runtime;
-  judgeIdentityEnvironment(options.identityEnvironment);
+  validateIdentityEnvironment(options.identityEnvironment);
   const certificates = await certificatesOf(options, runtime);
   const trust = trustStoreOf(options, runtime);
   const { codec, native } = startCodec(options, runtime);

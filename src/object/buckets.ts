@@ -149,17 +149,17 @@ export async function lifecycleOf(
 }
 
 /**
- * Stores lifecycle rules. `judge` returns the document to store or throws. `transitionMinimum` "" stands for the
+ * Stores lifecycle rules. `evaluate` returns the document to store or throws. `transitionMinimum` "" stands for the
  * default.
  */
 export async function putLifecycle(
   ctx: ObjectContext,
   name: string,
-  judge: (bucket: { readonly hasObjectLock: boolean; readonly tiers: ReadonlySet<string> }) => Uint8Array,
+  evaluate: (bucket: { readonly hasObjectLock: boolean; readonly tiers: ReadonlySet<string> }) => Uint8Array,
   transitionMinimum = "",
 ): Promise<void> {
   const bucket = await bucketOf(ctx, name);
-  const document = judge({
+  const document = evaluate({
     hasObjectLock: bucket.metadata.documents.objectLock.length > 0,
     tiers: ctx.hasTiers ? await ctx.tiers.names() : new Set(),
   });
@@ -183,13 +183,13 @@ export async function startLifecycle(ctx: ObjectContext, bucket: Bucket): Promis
 }
 
 /**
- * Stores replication rules. The bucket must be versioned. `judge` gets the bucket's remote targets as JSON, and returns
- * the document to store or throws.
+ * Stores replication rules. The bucket must be versioned. `evaluate` gets the bucket's remote targets as JSON, and
+ * returns the document to store or throws.
  */
 export async function putReplication(
   ctx: ObjectContext,
   name: string,
-  judge: (targets: Uint8Array) => Uint8Array,
+  evaluate: (targets: Uint8Array) => Uint8Array,
   checkTargets?: (bucket: Bucket) => Promise<void>,
 ): Promise<void> {
   const bucket = await bucketOf(ctx, name);
@@ -199,11 +199,11 @@ export async function putReplication(
       "Versioning must be 'Enabled' on the bucket to apply a replication configuration",
     );
   if (checkTargets !== undefined) {
-    judge(await openTargets(ctx.transforms, name, bucket.metadata.documents)); // no requests for an invalid document
+    evaluate(await openTargets(ctx.transforms, name, bucket.metadata.documents)); // no requests for an invalid document
     await checkTargets(bucket);
   }
   await ctx.buckets.changeDocuments(settingsTarget(ctx, bucket), async ({ metadata }) => ({
-    replication: judge(await openTargets(ctx.transforms, name, metadata.documents)),
+    replication: evaluate(await openTargets(ctx.transforms, name, metadata.documents)),
   }));
 }
 

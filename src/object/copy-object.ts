@@ -8,7 +8,7 @@ import { CopiedBody } from "./coding/copied-body.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { ObjectError } from "./context/errors.ts";
 import { checkKey } from "./context/names.ts";
-import { judgeRead, preconditionFailed } from "./context/precondition.ts";
+import { evaluateReadConditions, preconditionFailed } from "./context/precondition.ts";
 import type { CopyObjectRequest, CopyObjectResult, CopySource, OpenedObject, VersionInfo } from "./context/types.ts";
 import { modTimeMs, REDIRECT_LOCATION_KEY } from "./context/version-info.ts";
 import { openObject } from "./get-object.ts";
@@ -33,7 +33,7 @@ export async function openSource(ctx: ObjectContext, source: CopySource): Promis
   try {
     const opened = await openObject(ctx, { ...source, conditions: {} });
     const { info } = opened;
-    const failed = judgeRead(source.conditions, { etag: info.etag, modTimeMs: modTimeMs(info) });
+    const failed = evaluateReadConditions(source.conditions, { etag: info.etag, modTimeMs: modTimeMs(info) });
     if (failed === null) return opened;
     await opened[Symbol.asyncDispose]();
     throw preconditionFailed(`x-amz-copy-source-${failed}`);

@@ -11,7 +11,7 @@ import type { CommitRequest, Remains, StoredVersion } from "../erasure/store.ts"
 import { bucketOf, knownBucket, type ObjectContext } from "./context/context.ts";
 import { type EtagOf, etagForConditions } from "./context/known-etag.ts";
 import { checkKey } from "./context/names.ts";
-import { hasWriteConditions, judgeWrite, preconditionFailed } from "./context/precondition.ts";
+import { evaluateWriteConditions, hasWriteConditions, preconditionFailed } from "./context/precondition.ts";
 import type { Conditions, DeleteObjectRequest, DeleteObjectResult, Permit } from "./context/types.ts";
 import { actualSize, modTimeMs } from "./context/version-info.ts";
 import { demandReplaceable, hasObjectLock, locked } from "./object-lock.ts";
@@ -96,7 +96,7 @@ function demandDeletable(conditions: Conditions, current: StoredVersion | null, 
     current === null || current.isDeleteMarker
       ? null
       : { etag: etagOf(current), modTimeMs: modTimeMs(current), sizeBytes: actualSize(current) };
-  const verdict = judgeWrite(conditions, found);
+  const verdict = evaluateWriteConditions(conditions, found);
   if (verdict !== "go") throw preconditionFailed(verdict === "absent" ? "If-Match" : verdict);
   if (hasMoreConditions && current?.isDeleteMarker === true) throw preconditionFailed("x-amz-if-match-size");
 }

@@ -12,7 +12,7 @@ import { bucketOf, knownBucket, type ObjectContext } from "./context/context.ts"
 import { notFound, ObjectError } from "./context/errors.ts";
 import { demandAlive, expiryOfVersion } from "./context/expiry.ts";
 import { checkKey } from "./context/names.ts";
-import { isNotModified, judgeRead, preconditionFailed } from "./context/precondition.ts";
+import { evaluateReadConditions, isNotModified, preconditionFailed } from "./context/precondition.ts";
 import { replicationStatusOf } from "./context/replication-meta.ts";
 import type { OpenedObject, OpenObjectRequest, VersionInfo } from "./context/types.ts";
 import { modTimeMs } from "./context/version-info.ts";
@@ -45,7 +45,7 @@ export async function openObject(ctx: ObjectContext, request: OpenObjectRequest)
 }
 
 function demandConditions({ conditions }: OpenObjectRequest, info: VersionInfo, version: StoredVersion): void {
-  const failed = judgeRead(conditions, { etag: info.etag, modTimeMs: modTimeMs(version) });
+  const failed = evaluateReadConditions(conditions, { etag: info.etag, modTimeMs: modTimeMs(version) });
   if (failed === null) return;
   if (isNotModified(failed)) throw new ObjectError("NotModified", "Not Modified", { info });
   throw preconditionFailed(failed, { info });

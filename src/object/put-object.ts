@@ -14,7 +14,7 @@ import { ObjectError } from "./context/errors.ts";
 import { expiryOfNew } from "./context/expiry.ts";
 import { etagForConditions } from "./context/known-etag.ts";
 import { checkKey } from "./context/names.ts";
-import { judgeWrite, preconditionFailed } from "./context/precondition.ts";
+import { evaluateWriteConditions, preconditionFailed } from "./context/precondition.ts";
 import type { Checksum, Conditions, PutObjectRequest, PutObjectResult } from "./context/types.ts";
 import { modTimeMs, userMetadata } from "./context/version-info.ts";
 import { demandLockable, demandReplaceable, lockOfNewVersion, readsForWrite } from "./object-lock.ts";
@@ -118,7 +118,7 @@ export function demandConditions<V extends Pick<StoredVersion, "isDeleteMarker" 
 ): void {
   const found =
     current === null || current.isDeleteMarker ? null : { etag: etagOf(current), modTimeMs: modTimeMs(current) };
-  const verdict = judgeWrite(conditions, found);
+  const verdict = evaluateWriteConditions(conditions, found);
   if (verdict === "absent") throw new ObjectError("NoSuchKey", "The specified key does not exist.");
   if (verdict !== "go") throw preconditionFailed(verdict);
 }

@@ -10,7 +10,7 @@ import { variableOf } from "./config-text.ts";
 export class IdentitySettingError extends OperatingError<"BadIdentitySetting"> {}
 
 /** Validates `MINIO_IDENTITY_…` variables. Throws IdentitySettingError for an unknown name or a bad value. */
-export function judgeIdentityEnvironment(environment: ReadonlyMap<string, string>): void {
+export function validateIdentityEnvironment(environment: ReadonlyMap<string, string>): void {
   for (const [name, value] of environment) {
     const key = keyOf(name);
     if (key === null) fail(`${name} is not a known setting of an identity provider`);

@@ -73,7 +73,7 @@ export class Load implements AsyncDisposable {
     for (const [path, content] of this.known) {
       const answer = await client.get(path);
       if (deleted !== "deleted" && content === null && answer.status === 503) continue;
-      const words = this.judge(path, answer);
+      const words = this.evaluate(path, answer);
       if (words !== null) wrong.push(words);
     }
     return wrong;
@@ -110,12 +110,12 @@ export class Load implements AsyncDisposable {
       this.note(answer);
       return;
     }
-    const words = this.judge(path, answer);
+    const words = this.evaluate(path, answer);
     if (words === null) this.succeeded.reads++;
     else this.wrong.push(words);
   }
 
-  private judge(path: string, { status, bytes, code }: Answer): string | null {
+  private evaluate(path: string, { status, bytes, code }: Answer): string | null {
     const may = [this.known.get(path) ?? null, ...(this.open.get(path) ?? [])];
     const isOne = may.some((content) =>
       content === null ? status === 404 : status === 200 && bytes.equals(contentOf(content)),

@@ -82,7 +82,7 @@ export class Traffic implements AsyncDisposable {
         await Bun.sleep(50);
         answer = await this.pick(through).get(path);
       }
-      this.judgeRead(path, answer);
+      this.evaluateReadConditions(path, answer);
     }
     return this.wrong;
   }
@@ -140,7 +140,7 @@ export class Traffic implements AsyncDisposable {
 
   private async get(path: string): Promise<void> {
     const answer = await this.call("GET", path);
-    if (!isRefusal(answer)) this.judgeRead(path, answer);
+    if (!isRefusal(answer)) this.evaluateReadConditions(path, answer);
   }
 
   private async list(path: string): Promise<void> {
@@ -148,17 +148,19 @@ export class Traffic implements AsyncDisposable {
     const { status, text } = await this.call("GET", `/${bucket}`, { query: `list-type=2&prefix=${key.join("%2F")}` });
     if (status !== 200) return;
     const etag = /<ETag>[^<]*?([0-9a-f]{32})/.exec(text)?.[1] ?? "nothing";
-    this.judge(path, `listed as ${etag}`, (one) => (one === null ? etag === "nothing" : etagsOf(one).includes(etag)));
+    this.evaluate(path, `listed as ${etag}`, (one) =>
+      one === null ? etag === "nothing" : etagsOf(one).includes(etag),
+    );
   }
 
-  private judgeRead(path: string, { status, bytes }: Answer): void {
-    this.judge(path, `${status} ${bytes.toString("latin1", 0, status === 200 ? 50 : 300)}`, (one) =>
+  private evaluateReadConditions(path: string, { status, bytes }: Answer): void {
+    this.evaluate(path, `${status} ${bytes.toString("latin1", 0, status === 200 ? 50 : 300)}`, (one) =>
       one === null ? status === 404 : status === 200 && bytes.equals(bytesOf(one)),
     );
   }
 
   /** What was acknowledged before the content that is seen must never be seen again. */
-  private judge(path: string, seen: string, is: (content: Content) => boolean): void {
+  private evaluate(path: string, seen: string, is: (content: Content) => boolean): void {
     const may = this.known.get(path) ?? [null];
     const at = may.findIndex(is);
     if (at < 0) this.wrong.push(`${new Date().toISOString()} ${path}: ${seen}, none of ${JSON.stringify(may)}`);

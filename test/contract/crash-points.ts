@@ -24,7 +24,7 @@ export interface History {
   /** Cut at every step. Returns after each thing that was answered, with its name, through `onResponded`. */
   run(drive: Drive, onResponded: (what: string) => void): Promise<void>;
   /** Returns what is wrong with the drive that opened after the cut, or []. */
-  judge(drive: Drive, onResponded: ReadonlySet<string>): Promise<readonly string[]>;
+  evaluate(drive: Drive, onResponded: ReadonlySet<string>): Promise<readonly string[]>;
 }
 
 /** How a drive is opened: the real way, or with a bug planted. */
@@ -84,7 +84,7 @@ async function judged(
   open: () => Promise<Drive>,
 ): Promise<readonly string[]> {
   try {
-    return await history.judge(await open(), onResponded);
+    return await history.evaluate(await open(), onResponded);
   } catch (error) {
     return [String(error)];
   }

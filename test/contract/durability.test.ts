@@ -62,7 +62,7 @@ const HISTORIES: Readonly<Record<string, History>> = {
       must(await drive.settle(KEY, 10n)); // what was prepared may be in doubt again
       if ((await commit(drive, put(20n, "new"), 20n)) === "accepted") onResponded("commit");
     },
-    judge: (drive, onResponded) =>
+    evaluate: (drive, onResponded) =>
       oldOrNew(drive, { isNew: onResponded.has("commit"), old: null, next: "new", dataOf: noData }),
   },
   "an overwrite": {
@@ -71,7 +71,7 @@ const HISTORIES: Readonly<Record<string, History>> = {
       must(await drive.settle(KEY, 10n)); // what was prepared may be in doubt again
       if ((await commit(drive, put(20n, "new"), 20n)) === "accepted") onResponded("commit");
     },
-    judge: (drive, onResponded) =>
+    evaluate: (drive, onResponded) =>
       oldOrNew(drive, { isNew: onResponded.has("commit"), old: "old", next: "new", dataOf: noData }),
   },
   "an overwrite with data files": {
@@ -86,7 +86,7 @@ const HISTORIES: Readonly<Record<string, History>> = {
       const change = put(20n, "new", { dataDir: D2, data: { kind: "staged", op: "op2" } });
       if ((await commit(drive, change, 20n)) === "accepted") onResponded("commit");
     },
-    judge: (drive, onResponded) =>
+    evaluate: (drive, onResponded) =>
       oldOrNew(drive, {
         isNew: onResponded.has("commit"),
         old: "old",
@@ -104,7 +104,7 @@ const HISTORIES: Readonly<Record<string, History>> = {
       must(await drive.rollBack(KEY, 15n, 15n));
       if ((await commit(drive, change(20n), 20n)) === "accepted") onResponded("commit");
     },
-    judge: (drive, onResponded) =>
+    evaluate: (drive, onResponded) =>
       oldOrNew(drive, {
         isNew: onResponded.has("commit"),
         old: "old",
@@ -118,7 +118,7 @@ const HISTORIES: Readonly<Record<string, History>> = {
       must(await drive.settle(KEY, 10n)); // what was prepared may be in doubt again
       if ((await commit(drive, remove(), 20n)) === "accepted") onResponded("commit");
     },
-    judge: (drive, onResponded) =>
+    evaluate: (drive, onResponded) =>
       oldOrNew(drive, { isNew: onResponded.has("commit"), old: "old", next: null, dataOf: noData }),
   },
   "a complete of an upload": {
@@ -134,7 +134,7 @@ const HISTORIES: Readonly<Record<string, History>> = {
       const change = put(20n, "new", { dataDir: D1, data: { kind: "upload", path: UPLOAD, keepParts: [1] } });
       if ((await commit(drive, change, 20n)) === "accepted") onResponded("commit");
     },
-    async judge(drive, onResponded) {
+    async evaluate(drive, onResponded) {
       const isNew = onResponded.has("commit");
       const wrong = await oldOrNew(drive, { isNew, old: null, next: "new", dataOf: () => D1 });
       if (must(await drive.readParts(UPLOAD, D1)).size !== 1) wrong.push("the part is not back");
@@ -152,7 +152,7 @@ const HISTORIES: Readonly<Record<string, History>> = {
       const own = commit(drive, put(20n, "new"), 20n).then((said) => said === "accepted" && onResponded("commit"));
       await Promise.all([other(1), other(2), own, other(3)]);
     },
-    async judge(drive, onResponded) {
+    async evaluate(drive, onResponded) {
       const isNew = onResponded.has("commit");
       const wrong = await oldOrNew(drive, { isNew, old: "old", next: "new", dataOf: noData });
       for (const i of [1, 2, 3]) {
@@ -171,7 +171,7 @@ const HISTORIES: Readonly<Record<string, History>> = {
       must(await drive.putPart({ op: "part", uploadPath: UPLOAD, dataDir: D1, part: 1, meta: new Uint8Array([7, 7]) }));
       onResponded("part");
     },
-    async judge(drive, onResponded) {
+    async evaluate(drive, onResponded) {
       const parts = [...must(await drive.readParts(UPLOAD, D1))];
       if (parts.length === 0) return onResponded.has("part") ? ["the part was answered and is gone"] : [];
       const wrong: string[] = [];
@@ -191,7 +191,7 @@ const HISTORIES: Readonly<Record<string, History>> = {
       await sendPart(drive, 2n);
       onResponded("part");
     },
-    async judge(drive, onResponded) {
+    async evaluate(drive, onResponded) {
       const { inPlace = null, aside = [] } = must(await drive.readParts(UPLOAD, D1)).get(1) ?? {};
       const [now, others] = [inPlace === null ? null : sentAt(inPlace), aside.map(sentAt)];
       const wrong: string[] = [];
@@ -209,7 +209,7 @@ const HISTORIES: Readonly<Record<string, History>> = {
       must(await drive.removeBucket("bucket"));
       onResponded("removed");
     },
-    async judge(drive, onResponded) {
+    async evaluate(drive, onResponded) {
       const names = must(await drive.listBuckets()).map((b) => b.name);
       return [
         ...(onResponded.has("made") && !names.includes("made") ? ["the new bucket is gone"] : []),

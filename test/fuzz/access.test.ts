@@ -2,7 +2,7 @@
 import { expect } from "bun:test";
 import { decodeAcl, encodeAcl } from "../../src/bucket/acl.ts";
 import { minioReads } from "../../src/iam/policy/minio-policy.ts";
-import { judge, parsePolicy } from "../../src/iam/policy/policy.ts";
+import { evaluate, parsePolicy } from "../../src/iam/policy/policy.ts";
 import { PolicyError } from "../../src/iam/policy/policy-error.ts";
 import { isPublicPolicy } from "../../src/iam/policy/public-policy.ts";
 import { ROOT_ACCOUNT_ID } from "../../src/iam/principal.ts";
@@ -50,9 +50,9 @@ fuzz("a policy document", {
       principalNames: ["u"],
       values,
     };
-    const verdict = judge([policy], question);
+    const verdict = evaluate([policy], question);
     expect(["allow", "deny", "none"]).toContain(verdict);
-    expect(judge([policy, policy], question)).toBe(verdict);
+    expect(evaluate([policy, policy], question)).toBe(verdict);
     isPublicPolicy(policy);
     // MinIO gets only JSON of the version that it knows.
     if (minioReads(policy)) expect(policy.version).toBe("2012-10-17");

@@ -1,6 +1,6 @@
 /**
  * What the answers of drives prove (docs/protocol.md §3.3). Pure functions. The code has them in
- * src/erasure/protocol/doubts.ts, src/erasure/set/quorum.ts and src/erasure/protocol/judge-key.ts.
+ * src/erasure/protocol/doubts.ts, src/erasure/set/quorum.ts and src/erasure/protocol/reconcile-key.ts.
  */
 import { PRECOMMITTED, type Stamp, type State, type Version, type Versions } from "./drive.ts";
 import type { Answers, World } from "./world.ts";

@@ -76,7 +76,7 @@ class History {
   }
 
   /** Returns what is wrong with the drive that opened after the cut. The history goes on from what the drive shows. */
-  async judge(drive: LocalDrive): Promise<string[]> {
+  async evaluate(drive: LocalDrive): Promise<string[]> {
     const wrong: string[] = [];
     if (drive.writeFailure !== null) wrong.push(drive.writeFailure.message);
     for (const [path, known] of this.keys) {
@@ -149,7 +149,7 @@ async function run(
     const opened = await open().catch(reason);
     if (typeof opened === "string") return [opened];
     drive = opened;
-    const wrong = await history.judge(drive).catch((error: unknown) => [reason(error)]);
+    const wrong = await history.evaluate(drive).catch((error: unknown) => [reason(error)]);
     if (wrong.length > 0) return wrong.map((what) => `seed ${seed}, ${order}, round ${round}: ${what}`);
   }
   return [];

@@ -76,7 +76,7 @@ async function recorded(seed: number, rest: number): Promise<{ points: Point[]; 
   return { points, kinds };
 }
 
-async function judge({ step, allowed, images }: Point, seed: number): Promise<void> {
+async function evaluate({ step, allowed, images }: Point, seed: number): Promise<void> {
   for (const { order, disk } of images) {
     const where = `seed ${seed}, step ${step}, ${order}`;
     const shown = new Map<string, Buffer | null>();
@@ -111,7 +111,7 @@ test.each([1, 2])(
     let points = 0;
     for (let pass = 0; pass < PASSES; pass++) {
       const run = await recorded(seed, (seed * 5 + pass) % STRIDE);
-      for (const point of run.points) await judge(point, seed);
+      for (const point of run.points) await evaluate(point, seed);
       points += run.points.length;
       const wanted = [Op.pwrite, Op.fdatasync, Op.syncfs, Op.rename, Op.place, Op.unlink];
       expect(wanted.filter((op) => !run.kinds.has(op))).toEqual([]);

@@ -106,7 +106,7 @@ class Run {
     await turns();
   }
 
-  async judge(store: SimulatedStore, where: string): Promise<void> {
+  async evaluate(store: SimulatedStore, where: string): Promise<void> {
     const [index, walk] = [await listed(store.pools, "index"), await listed(store.pools, "walk")];
     expect({ where, index }).toEqual({ where, index: walk });
     const names = (walk as { entries: { key: string }[] }).entries.map(({ key }) => key);
@@ -148,7 +148,7 @@ async function runSeeds(seeds: number): Promise<{ believed: number; rebuilt: num
       store = await run.open();
       sum.believed += run.believed;
       sum.rebuilt += run.rebuilt;
-      await run.judge(store, `seed ${seed}, round ${round}`);
+      await run.evaluate(store, `seed ${seed}, round ${round}`);
     }
   }
   return sum;

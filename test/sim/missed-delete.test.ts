@@ -56,7 +56,7 @@ async function heldBy({ set }: SimulatedStore, path: string): Promise<number> {
   return states.filter((o) => o.ok && o.value.meta !== null).length;
 }
 
-async function judge(store: SimulatedStore): Promise<void> {
+async function evaluate(store: SimulatedStore): Promise<void> {
   expect({ k: await getBytes(store.pools, "k"), small: await getBytes(store.pools, "small") }).toEqual({
     k: null,
     small: null,
@@ -80,7 +80,7 @@ async function replaceTheOthers(
     expect((await healDrives(store.pools, { deep: false, signal })).failed).toBe(0);
     await unmarkRebuild(now, prefix);
     store.set.rebuilding.clear();
-    await judge(store);
+    await evaluate(store);
   }
   return store;
 }

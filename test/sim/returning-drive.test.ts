@@ -41,7 +41,7 @@ async function write({ pools }: ManagedStore, model: Model, seed: number, what: 
 const UNKNOWN = Buffer.from("503");
 
 /** Every key with one drive after the other failing: the truth or an honest 503. */
-async function judge(
+async function evaluate(
   disk: SimulatedDisk,
   { pools, clock }: Kept,
   model: Model,
@@ -85,11 +85,11 @@ for (let seed = 1; seed <= 4; seed++) {
       endpoint: DRIVES[position],
       state: "ok",
     });
-    await judge(disk, store, model, others);
+    await evaluate(disk, store, model, others);
 
     const again = disk.afterCrash(seed, "ordered");
     const next = await open(again, seed + 1, store.clock);
-    await judge(again, next, model, others);
+    await evaluate(again, next, model, others);
     await next.replay.round(signal);
     expect(await unlike(next, model.keys())).toEqual([]);
   });
@@ -125,7 +125,7 @@ test("a replaced drive that comes back does not undo the writes of its replaceme
     rebuildingSize: store.set.rebuilding.size,
     isIncomplete: store.hintStore.facts()[3]?.isIncomplete,
   }).toEqual({ state: "ok", rebuildingSize: 0, isIncomplete: true });
-  await judge(disk, store, model, ["/d1", "/d2", "/d3"]);
+  await evaluate(disk, store, model, ["/d1", "/d2", "/d3"]);
   await store.replay.round(signal);
   expect(await unlike(store, model.keys())).toEqual([]);
 });

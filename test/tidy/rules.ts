@@ -344,7 +344,7 @@ function judgeRegularExpressions(file: SourceFile): Violation[] {
 }
 
 /** All violations in one file of `src`: TypeScript by every rule, C by size, header and name. */
-export function judge(file: SourceFile): Violation[] {
+export function evaluate(file: SourceFile): Violation[] {
   const found = judgeShape(file);
   if (!file.path.endsWith(".ts")) return found;
   const masked = maskSource(file.text);

@@ -4,9 +4,9 @@
  */
 import { z } from "zod";
 import { QuorumError } from "../../core/quorum-error.ts";
-import type { KeyReading } from "../../erasure/protocol/judge-key.ts";
 import type { MergedVersion } from "../../erasure/protocol/merge-versions.ts";
 import { readKeyUnreported } from "../../erasure/protocol/read-version.ts";
+import type { KeyReading } from "../../erasure/protocol/reconcile-key.ts";
 import type { LostVersion } from "../../erasure/set/damage.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { parseNote } from "../../jobs/status.ts";

@@ -299,11 +299,11 @@ class SetListing {
   private isSame = false;
 
   head(): SetItem | null {
-    if (this.held === undefined) this.held = this.judge();
+    if (this.held === undefined) this.held = this.evaluate();
     return this.held;
   }
 
-  private judge(): SetItem | null {
+  private evaluate(): SetItem | null {
     const first = this.drives[0]?.head;
     let least = first;
     let isSame = first !== undefined && !first.inDoubt;

@@ -21,8 +21,8 @@ import {
   unescaped,
 } from "../../storage/drive/key-path.ts";
 import type { VersionSummary } from "../../storage/xl-meta/version-summary.ts";
-import type { KeyReading } from "../protocol/judge-key.ts";
 import { readKey } from "../protocol/read-version.ts";
+import type { KeyReading } from "../protocol/reconcile-key.ts";
 import { combine, isSameReading, listedVersions, locateKey, readPools } from "../read/locate.ts";
 import { isBeyondReading, isOfDamage, REMAINS } from "../repair/clear-damage.ts";
 import { namesOnEnough } from "../set/directory-names.ts";

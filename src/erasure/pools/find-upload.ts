@@ -1,7 +1,7 @@
 /** Reads the xl.meta of an open upload on its set. Throws QuorumError. */
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { ObjectPath } from "../../storage/drive/drive.ts";
-import { agreeing } from "../protocol/judge-key.ts";
+import { agreeing } from "../protocol/reconcile-key.ts";
 import { whenDecided } from "../protocol/when-decided.ts";
 import { combine, findVersion, locateKey, type PlacedVersion } from "../read/locate.ts";
 import { isBeyondReading, isOfDamage } from "../repair/clear-damage.ts";

@@ -6,8 +6,8 @@
 import { OperatingError } from "../../core/errors.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type KeyState, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
-import { agreeing, type KeyReading } from "../protocol/judge-key.ts";
 import { isWhole } from "../protocol/read-version.ts";
+import { agreeing, type KeyReading } from "../protocol/reconcile-key.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { CommitRequest, Committed, StoredVersion } from "../store.ts";
 

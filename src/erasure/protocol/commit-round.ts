@@ -252,7 +252,7 @@ export abstract class LateResponses implements Unfinished {
   ) {}
 
   /** Called once for each late drive, with its response. */
-  protected abstract judge(position: number, response: RoundResponse): void;
+  protected abstract onLateResponse(position: number, response: RoundResponse): void;
   /** Called when all late drives have responded and the work passed to `waitFor` has ended. */
   protected abstract over(): void;
 
@@ -284,7 +284,7 @@ export abstract class LateResponses implements Unfinished {
   onResponded(position: number, response: RoundResponse): void {
     this.lateness.take(position, this.bytes);
     this.late &= ~(1 << position);
-    this.judge(position, response);
+    this.onLateResponse(position, response);
     if (this.late !== 0) return;
     if (this.waiting.every(isFulfilled)) this.over();
     else this.background.track(this.waitForRest(), this.bucket);
@@ -303,7 +303,7 @@ export type CommitVote = "accepted" | "missing" | "refused" | "untouched" | "unk
 export type CommitVerdict = "committed" | "refused" | "unknown";
 
 /** "committed": W drives have it. "refused": W can no longer be reached. "unknown": neither is certain. */
-export function judgeCommit(votes: readonly CommitVote[], quorum: number): CommitVerdict {
+export function evaluateCommit(votes: readonly CommitVote[], quorum: number): CommitVerdict {
   assert(2 * quorum > votes.length, "any two write quorums share a drive");
   let done = 0;
   let never = 0;

@@ -30,17 +30,17 @@ import {
   CommitRound,
   type CommitVerdict,
   type CommitVote,
-  judgeCommit,
+  evaluateCommit,
   NOT_SENT,
   type RoundResponse,
 } from "./commit-round.ts";
 import { Contention } from "./contention.ts";
-import type { KeyReading } from "./judge-key.ts";
 import type { MergedVersion } from "./merge-versions.ts";
 import { type NextStep, nextStep } from "./next-step.ts";
 import { keepUnchanged } from "./other-pools.ts";
 import { unmarkPlan } from "./pool-mark.ts";
 import type { PoolReading } from "./read-version.ts";
+import type { KeyReading } from "./reconcile-key.ts";
 import {
   addHintsForMissed,
   type CommitPlan,
@@ -154,7 +154,7 @@ async function attempt(
   const anew = damagedNeeded(plan, first);
   const outcomes = anew.size === 0 ? first : await sendOverDamage(set, proposal, anew, first);
   const votes = votesOf(plan, outcomes);
-  const verdict = judgeCommit(votes, fastQuorum);
+  const verdict = evaluateCommit(votes, fastQuorum);
   if (verdict !== "committed")
     return {
       proposal,
@@ -210,7 +210,7 @@ async function afterFailure(
   const isCleared = reasons.has("doubt") && (await contention.clear(background));
   const hasUnreadDrive = outcomes.every((o) => o?.ok === true) && hasSlowDrive(set, reading);
   const isConflict = reasons.size > 0;
-  const mayGiveUp = writeOutcome === "gone" && (!isConflict || judgeCommit(votes, quorum) === "committed");
+  const mayGiveUp = writeOutcome === "gone" && (!isConflict || evaluateCommit(votes, quorum) === "committed");
   const hasNewPlan = mayGiveUp && giveUpOn?.(missedIn(votes), isConflict || hasUnreadDrive) === true;
   const step = nextStep({ writeOutcome, reasons, isCleared, hasUnreadDrive, hasNewPlan });
   set.trace("write refused", key, proposal.terms.stamp, {
@@ -394,7 +394,7 @@ function sendOverDamage(
 function damagedNeeded(plan: CommitPlan, responses: readonly (RoundResponse | null)[]): ReadonlySet<number> {
   if (!responses.some(isDamaged)) return NONE;
   const damaged = new Set([...responses.keys()].filter((i) => isDamaged(responses[i])));
-  const isNeeded = judgeCommit(votesOf(plan, responses), plan.quorum) !== "committed";
+  const isNeeded = evaluateCommit(votesOf(plan, responses), plan.quorum) !== "committed";
   return isNeeded ? damaged : NONE;
 }
 

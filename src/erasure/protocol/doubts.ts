@@ -189,7 +189,7 @@ export type DoubtVerdict =
  * `isShared`: other nodes write. A drive that lacks a version may then still accept a write that depends on it, so it
  * counts for a removal only under a resolver's fence.
  */
-export function judgeDoubts(
+export function evaluateDoubts(
   states: readonly (KeyState | undefined)[],
   quorumOf: (state: KeyState) => number,
   isShared = false,

@@ -17,8 +17,8 @@ import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum } from "../set/quorum.ts";
 import { Contention } from "./contention.ts";
-import type { KeyReading } from "./judge-key.ts";
 import type { PoolReading } from "./read-version.ts";
+import type { KeyReading } from "./reconcile-key.ts";
 
 /** Maximum random backoff after a conflict, in ms. */
 const PAUSE_MS = 32;

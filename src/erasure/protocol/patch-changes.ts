@@ -5,8 +5,8 @@ import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { type AnyVersion, decodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { VersionChange } from "../store.ts";
-import type { KeyReading } from "./judge-key.ts";
 import type { MergedVersion } from "./merge-versions.ts";
+import type { KeyReading } from "./reconcile-key.ts";
 
 type Patch = Extract<Change, { kind: "patch" }>;
 

@@ -7,10 +7,10 @@ import { QuorumError } from "../../core/quorum-error.ts";
 import { nameOf } from "../../storage/drive/drive.ts";
 import { decodedVersion, type XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { deleteQuorum } from "../set/quorum.ts";
-import type { KeyReading } from "./judge-key.ts";
 import type { MergedVersion } from "./merge-versions.ts";
 import { patchChanges } from "./patch-changes.ts";
 import type { PoolReading } from "./read-version.ts";
+import type { KeyReading } from "./reconcile-key.ts";
 import type { CommitPlan } from "./settle-write.ts";
 
 export const MARK_KEY = "x-minio-internal-sherd-home";

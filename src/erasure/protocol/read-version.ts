@@ -1,6 +1,6 @@
 /**
  * Reads what a set holds of one key. It queries the first few drives, which hold the data shards; if they agree, that
- * suffices. Otherwise it queries all, and judge-key.ts decides. A hung drive is waited for only if the others are
+ * suffices. Otherwise it queries all, and reconcile-key.ts decides. A hung drive is waited for only if the others are
  * inconclusive. Throws QuorumError without a quorum. Never writes.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
@@ -9,7 +9,7 @@ import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
 import type { PendingCall } from "../set/drive-timeouts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum, readQuorum, writeQuorum } from "../set/quorum.ts";
-import { agreeing, InDoubt, judgeKey, type KeyReading, UnstableKey } from "./judge-key.ts";
+import { agreeing, InDoubt, type KeyReading, reconcileKey, UnstableKey } from "./reconcile-key.ts";
 import { addVanished } from "./vanished-copies.ts";
 
 const REREADS_MAX = 16;
@@ -37,17 +37,17 @@ function responsesToWrite({ size, standardParity: m, isShared }: ErasureSet): nu
 
 /** Reads a key from every drive, and waits for each however long it takes. */
 export function readKeyWaitingForAll(set: ErasureSet, key: ObjectPath): Promise<KeyReading> {
-  return readEach(set, key, judge);
+  return readEach(set, key, reconcile);
 }
 
 /**
  * As `readKeyWaitingForAll`, but drives that differ are not reported, so that nothing is healed because of this read.
  */
 export function readKeyUnreported(set: ErasureSet, key: ObjectPath): Promise<KeyReading> {
-  return readEach(set, key, (_, __, seen) => judgeKey(set, key, seen, distrusted(set, key, seen)).reading);
+  return readEach(set, key, (_, __, seen) => reconcileKey(set, key, seen, distrusted(set, key, seen)).reading);
 }
 
-async function readEach(set: ErasureSet, key: ObjectPath, by: typeof judge): Promise<KeyReading> {
+async function readEach(set: ErasureSet, key: ObjectPath, by: typeof reconcile): Promise<KeyReading> {
   const states = noStates(set);
   const order = readOrder(set, key);
   await awaitSlow(set, await query(set, key, order, { into: states, how: plainRead }), states);
@@ -124,7 +124,7 @@ async function verdict(set: ErasureSet, pending: ReadState): Promise<KeyReading>
   }
   const querying = addVanished(set, key, states);
   if (querying !== null) await querying;
-  return await settled(set, judge(set, key, states), how);
+  return await settled(set, reconcile(set, key, states), how);
 }
 
 /**
@@ -137,7 +137,7 @@ async function withoutSlow(set: ErasureSet, { key, states: first, how }: ReadSta
   let [before, states]: [readonly (KeyState | undefined)[] | null, (KeyState | undefined)[]] = [null, first];
   for (let reread = 0; reread <= REREADS_MAX; reread++) {
     await addVanished(set, key, states);
-    const found = tryToJudge(set, key, states);
+    const found = tryReconcile(set, key, states);
     const isStable = before?.every((state, i) => isUnchanged(state, states[i])) === true;
     if (found instanceof InDoubt && set.isShared && responding.length >= deleteQuorum(set.size)) throw found;
     if (found instanceof QuorumError) {
@@ -151,20 +151,25 @@ async function withoutSlow(set: ErasureSet, { key, states: first, how }: ReadSta
   return null;
 }
 
-function tryToJudge(
+function tryReconcile(
   set: ErasureSet,
   key: ObjectPath,
   states: readonly (KeyState | undefined)[],
 ): KeyReading | QuorumError {
   try {
-    return judge(set, key, states);
+    return reconcile(set, key, states);
   } catch (error) {
     if (error instanceof QuorumError) return error;
     throw error;
   }
 }
 
-function settled(set: ErasureSet, reading: KeyReading, how: ReadCall, by = judge): Promise<KeyReading> | KeyReading {
+function settled(
+  set: ErasureSet,
+  reading: KeyReading,
+  how: ReadCall,
+  by = reconcile,
+): Promise<KeyReading> | KeyReading {
   return mayBeChanging(set, reading) ? rereadUntilStable(set, reading, how, by) : reading;
 }
 
@@ -215,7 +220,7 @@ async function rereadUntilStable(
   set: ErasureSet,
   first: KeyReading,
   how: ReadCall,
-  by: typeof judge,
+  by: typeof reconcile,
 ): Promise<KeyReading> {
   let before = first;
   for (let reread = 1; reread <= REREADS_MAX; reread++) {
@@ -223,7 +228,7 @@ async function rereadUntilStable(
     const { key } = before;
     const slow = await query(set, key, [...states.keys()], { into: states, how });
     const early =
-      slow.length > 0 && by === judge ? await withoutSlow(set, { key, states, how, slow, needed: 0 }) : null;
+      slow.length > 0 && by === reconcile ? await withoutSlow(set, { key, states, how, slow, needed: 0 }) : null;
     if (early !== null) return early;
     await awaitSlow(set, slow, states);
     await addVanished(set, key, states);
@@ -333,8 +338,8 @@ async function awaitSlow(set: ErasureSet, slow: readonly Slow[], into: (KeyState
 }
 
 /** Judges the responses, and reports the key as damaged if drives differ. */
-function judge(set: ErasureSet, key: ObjectPath, states: readonly (KeyState | undefined)[]): KeyReading {
-  const { reading, isDamaged } = judgeKey(set, key, states, distrusted(set, key, states));
+function reconcile(set: ErasureSet, key: ObjectPath, states: readonly (KeyState | undefined)[]): KeyReading {
+  const { reading, isDamaged } = reconcileKey(set, key, states, distrusted(set, key, states));
   // A drive that differs may be about to accept the unsettled write.
   if ((reading.merged.differing.length > 0 || isDamaged) && !set.unsettled.has(nameOf(key)))
     set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" });

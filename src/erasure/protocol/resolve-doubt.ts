@@ -84,7 +84,7 @@ async function decide(set: ErasureSet, key: ObjectPath, doubt: KeyState, highest
   const fence = set.resources.stamps.above(highest);
   const responses = await callDrives(set, (drive) => drive.fence(key, fence));
   const fenced = { key, fence, doubt, responses };
-  const votes = judge(set, responses, doubt);
+  const votes = evaluate(set, responses, doubt);
   set.trace("fence", key, stamp, { fence: String(fence), holders: votes.holders, without: votes.without.length });
   let { kind } = votes;
   if (kind === "waiting" && (await rollForward(set, fenced, votes))) kind = "settled";
@@ -121,7 +121,7 @@ interface Votes {
   readonly without: readonly number[];
 }
 
-function judge(set: ErasureSet, responses: readonly DriveOutcome<FenceResponse>[], doubt: KeyState): Votes {
+function evaluate(set: ErasureSet, responses: readonly DriveOutcome<FenceResponse>[], doubt: KeyState): Votes {
   const quorum = doubtQuorum(doubt, set.size, set.dataShards);
   const takers: KeyState[] = [];
   const without: number[] = [];

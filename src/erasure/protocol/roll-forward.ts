@@ -18,9 +18,9 @@ import { decodeVersion, encodeVersion } from "../../storage/xl-meta/xl-meta-vers
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { rebuildFiles, rebuildInline } from "../shards/rebuild-shards.ts";
 import { changeOf } from "./doubts.ts";
-import type { KeyReading } from "./judge-key.ts";
 import type { MergedVersion } from "./merge-versions.ts";
 import { patchBetween } from "./patch-changes.ts";
+import type { KeyReading } from "./reconcile-key.ts";
 import { shardSources } from "./shard-sources.ts";
 
 export interface RollForward {

@@ -11,13 +11,13 @@ import { type ErasureSet, groupByNode, type Unsettled } from "../set/erasure-set
 import {
   type CommitRound,
   type CommitVote,
-  judgeCommit,
+  evaluateCommit,
   LateResponses,
   type RoundResponse,
   voteOfError,
 } from "./commit-round.ts";
-import type { KeyReading } from "./judge-key.ts";
 import type { PoolReading } from "./read-version.ts";
+import type { KeyReading } from "./reconcile-key.ts";
 import { decideNewest } from "./resolve-doubt.ts";
 
 /** Approximate memory of a drive's record without inline data. */
@@ -129,7 +129,7 @@ export function settleInBackground(set: ErasureSet, decided: Committed, backgrou
 /** Sends SETTLE to the drives. What they cannot do at once continues after the response to the client. */
 export function settle(set: ErasureSet, done: Acknowledged, background: BackgroundWork): void {
   const { plan, name, stamp, votes } = done;
-  assert(judgeCommit(votes, plan.quorum) === "committed", "no write is settled below its quorum");
+  assert(evaluateCommit(votes, plan.quorum) === "committed", "no write is settled below its quorum");
   if (!votes.every(isDone)) reportMissed(set, plan.key);
   else if (done.isFirstTry) plan.takenByAll?.();
   const settling = sendSettle(set, done);
@@ -165,7 +165,7 @@ export function settleWithLate(
   background: BackgroundWork,
 ): void {
   const { plan, name, votes } = done;
-  assert(judgeCommit(votes, plan.quorum) === "committed", "no write is settled below its quorum");
+  assert(evaluateCommit(votes, plan.quorum) === "committed", "no write is settled below its quorum");
   if (votes.some((vote) => vote !== "late" && !isDone(vote))) reportMissed(set, plan.key);
   const late = new LateVotes(set, done, background);
   set.unsettled.set(name, late);
@@ -194,7 +194,7 @@ class LateVotes extends LateResponses implements Unsettled {
     return this.done.stamp;
   }
 
-  protected judge(position: number, response: RoundResponse): void {
+  protected onLateResponse(position: number, response: RoundResponse): void {
     const { set, done } = this;
     const { plan, stamp } = done;
     const vote = voteOf(plan, response);

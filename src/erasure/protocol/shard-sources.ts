@@ -8,8 +8,8 @@ import { decodedVersion, type XlVersion } from "../../storage/xl-meta/xl-meta-co
 import type { AnyVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { ShardPlace, ShardSources } from "../shards/read-shards.ts";
 import type { StoredPart } from "../store.ts";
-import type { KeyReading } from "./judge-key.ts";
 import type { MergedVersion } from "./merge-versions.ts";
+import type { KeyReading } from "./reconcile-key.ts";
 
 /**
  * Finds the shards of a version from the metadata of the drives that have copies. A copy's own shard number decides,

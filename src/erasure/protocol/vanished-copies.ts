@@ -7,7 +7,7 @@ import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { readQuorum } from "../set/quorum.ts";
-import type { ReadState } from "./judge-key.ts";
+import type { ReadState } from "./reconcile-key.ts";
 
 /**
  * If only a minority of the drives has an xl.meta of the key, queries the others' indexes for what they should have,

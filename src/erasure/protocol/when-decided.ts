@@ -8,7 +8,7 @@ import { nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { Contention } from "./contention.ts";
-import { InDoubt, UnstableKey } from "./judge-key.ts";
+import { InDoubt, UnstableKey } from "./reconcile-key.ts";
 
 /** How long a read is retried, in ms. One listing page may meet many such writes. */
 const DECIDING_MS = 20_000;

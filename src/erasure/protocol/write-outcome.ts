@@ -72,7 +72,7 @@ export async function outcomeOf(
     if (roundIndex > 0 || votes.includes("refused")) await contention.pause();
     const round = await collectVotes(set, proposal, votes);
     const { voters } = round;
-    const found = removed.size === 0 ? judgeWrite(proposal, voters) : judgeRemoval(proposal, removed, voters);
+    const found = removed.size === 0 ? evaluateWrite(proposal, voters) : evaluateRemoval(proposal, removed, voters);
     set.trace("fence", proposal.plan.key, proposal.terms.stamp, { fence: String(round.fence), found });
     if (found === "committed") return found;
     if (found === "short" && (await isGone(set, proposal, round))) return "gone";
@@ -109,7 +109,7 @@ function fencedHolders(voters: readonly DriveVote[]): readonly KeyState[] {
   return voters.flatMap(({ fenced, isInDoubt }) => (isInDoubt && fenced?.promised === true ? [fenced.state] : []));
 }
 
-function judgeWrite({ plan: { quorum, fastQuorum = quorum } }: Attempt, voters: readonly DriveVote[]): Finding {
+function evaluateWrite({ plan: { quorum, fastQuorum = quorum } }: Attempt, voters: readonly DriveVote[]): Finding {
   if (fastQuorum === quorum && count(voters, isHolder) >= quorum) return "committed";
   if (isHalf(voters, isHolder) && voters.some(hasSettled)) return "committed";
   const without = count(voters, ({ has }) => has === false);
@@ -122,7 +122,7 @@ function judgeWrite({ plan: { quorum, fastQuorum = quorum } }: Attempt, voters: 
  * Drives that lack the version count for every removal of it, so only a quorum of its own proves that this removal
  * removed the version. For a plain removal it suffices that the version is gone.
  */
-function judgeRemoval(proposal: Attempt, versionIds: ReadonlySet<string>, voters: readonly DriveVote[]): Finding {
+function evaluateRemoval(proposal: Attempt, versionIds: ReadonlySet<string>, voters: readonly DriveVote[]): Finding {
   const { quorum, isPlainRemoval = false } = proposal.plan;
   if (count(voters, ({ has, vote }) => has === true || vote === "missing") >= quorum) return "committed";
   if (isPlainRemoval && isVersionGone(quorum, versionIds, voters)) return "committed";

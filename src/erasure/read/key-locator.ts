@@ -5,9 +5,9 @@
  */
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, type KeyState, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
-import { InDoubt, UnstableKey } from "../protocol/judge-key.ts";
 import { eraIn, markedVersion, mayHaveMark } from "../protocol/pool-mark.ts";
 import { readKey } from "../protocol/read-version.ts";
+import { InDoubt, UnstableKey } from "../protocol/reconcile-key.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { setHealth } from "../set/health.ts";
 import { combine, type LocatedKey, readPools, readUntilStable } from "./locate.ts";

@@ -14,9 +14,9 @@ import { summarize, type VersionSummary } from "../../storage/xl-meta/version-su
 import { decodedVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { compareHeaders, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import type { AnyVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import { type KeyReading, pickVersion, UnstableKey } from "../protocol/judge-key.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";
 import { type PoolReading, readKey } from "../protocol/read-version.ts";
+import { type KeyReading, pickVersion, UnstableKey } from "../protocol/reconcile-key.ts";
 import { storedParts, versionOn } from "../protocol/shard-sources.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { versionQuorum } from "../set/quorum.ts";

@@ -1,9 +1,9 @@
 /** Judges the format.json files of a pool as a start of the server would, without starting it or writing anything. */
 import { FormatError } from "../../core/format-error.ts";
-import { type FormatReading, judgeFormats, parseFormat } from "../../storage/bay/format.ts";
+import { classifyFormats, type FormatReading, parseFormat } from "../../storage/bay/format.ts";
 import type { DriveFiles } from "./peek-document.ts";
 
-export interface PoolJudgement {
+export interface PoolAssessment {
   /** No drive has a format.json: a start would make a new deployment. */
   readonly isNew: boolean;
   readonly deploymentId: string | null;
@@ -14,7 +14,7 @@ export interface PoolJudgement {
 }
 
 /** `drives`: absolute paths in the order of the endpoints. */
-export function peekFormats(files: DriveFiles, drives: readonly string[], setSize: number): PoolJudgement {
+export function peekFormats(files: DriveFiles, drives: readonly string[], setSize: number): PoolAssessment {
   const readings = drives.map((drive): FormatReading => {
     const bytes = files.read(`${drive}/.minio.sys/format.json`);
     if (bytes === null) return { kind: "unformatted" };
@@ -25,7 +25,7 @@ export function peekFormats(files: DriveFiles, drives: readonly string[], setSiz
       return { kind: "corrupt", reason: error.message };
     }
   });
-  const verdict = judgeFormats(readings, setSize);
+  const verdict = classifyFormats(readings, setSize);
   if (verdict.kind === "fresh") return { isNew: true, deploymentId: null, obstacle: null, notes: [] };
   if (verdict.kind !== "ready") return { isNew: false, deploymentId: null, obstacle: verdict.reason, notes: [] };
   const notes = verdict.drives.flatMap((drive, i) => {

@@ -53,7 +53,7 @@ export function quickRead(
   const few = fewOf(set);
   if (few > metaComparer.slots.length) return null;
   if (set.isShared) return readWithPeers(set, key, versionId, withContent);
-  return takeFiles(set, key, few, metaComparer) ? judged(metaComparer, few, versionId, withContent) : null;
+  return takeFiles(set, key, few, metaComparer) ? compared(metaComparer, few, versionId, withContent) : null;
 }
 
 /**
@@ -107,7 +107,7 @@ async function readWithPeers(
     using copies = response?.ok === true ? response.value : null;
     isComplete &&= fillSlots(codec.metaComparer, order, positions, copies?.files ?? null);
   }
-  return isComplete && isWhole(set, key) ? judged(codec.metaComparer, few, versionId, withContent) : null;
+  return isComplete && isWhole(set, key) ? compared(codec.metaComparer, few, versionId, withContent) : null;
 }
 
 /** Puts the files of the drives at `positions` into the slots that `order` gives them. False: there are no files. */
@@ -128,7 +128,7 @@ function fillSlots(
 }
 
 /** The version that the files in the first `few` slots prove. */
-function judged(
+function compared(
   metaComparer: MetaComparer,
   few: number,
   versionId: string | undefined,

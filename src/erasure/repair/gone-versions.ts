@@ -12,8 +12,8 @@
  */
 import type { Stamp } from "../../storage/drive/drive.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
-import type { KeyReading } from "../protocol/judge-key.ts";
 import { versionName } from "../protocol/merge-versions.ts";
+import type { KeyReading } from "../protocol/reconcile-key.ts";
 import { deleteQuorum, readQuorum } from "../set/quorum.ts";
 
 export interface Missed {

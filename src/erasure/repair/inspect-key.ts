@@ -6,8 +6,8 @@
 
 import type { ObjectPath } from "../../storage/drive/drive.ts";
 import { decodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import type { KeyReading } from "../protocol/judge-key.ts";
 import { readKeyWaitingForAll } from "../protocol/read-version.ts";
+import type { KeyReading } from "../protocol/reconcile-key.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { ReadPin } from "../set/read-pin.ts";
 import { type HealHow, lackingVersions } from "./heal-version.ts";

@@ -2,9 +2,9 @@
 
 import type { ObjectPath } from "../../storage/drive/drive.ts";
 import { decodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import { isFree, type KeyReading } from "../protocol/judge-key.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";
 import { readKeyUnreported } from "../protocol/read-version.ts";
+import { isFree, type KeyReading } from "../protocol/reconcile-key.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { isOnline } from "../set/health.ts";
 import { versionQuorum } from "../set/quorum.ts";

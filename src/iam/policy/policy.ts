@@ -1,8 +1,8 @@
 /**
- * The policy language. `parsePolicy` compiles a JSON document, `judge` evaluates policies by AWS's rules: an explicit
- * Deny wins over an Allow, and without either the verdict is "none". Identity policies must not name principals,
- * resource policies must. Matching takes time proportional to the pattern times the text, and uses no regular
- * expressions from users. A policy has at most 20 KiB and 400 statements. Source: docs/s3.md §4.15.
+ * The policy language. `parsePolicy` compiles a JSON document, `evaluate` evaluates policies by AWS's rules: an
+ * explicit Deny wins over an Allow, and without either the verdict is "none". Identity policies must not name
+ * principals, resource policies must. Matching takes time proportional to the pattern times the text, and uses no
+ * regular expressions from users. A policy has at most 20 KiB and 400 statements. Source: docs/s3.md §4.15.
  */
 import { Glob } from "../../core/formats/glob.ts";
 import { type Condition, parseConditions } from "./condition.ts";
@@ -71,7 +71,7 @@ export interface AccessRequest {
 export type Verdict = "allow" | "deny" | "none";
 
 /** Evaluates policies for one request: "deny" if any Deny applies, else "allow" if any Allow does, else "none". */
-export function judge(policies: readonly Policy[], question: AccessRequest): Verdict {
+export function evaluate(policies: readonly Policy[], question: AccessRequest): Verdict {
   const action = question.action.toLowerCase();
   let verdict: Verdict = "none";
   for (const { statements } of policies) {

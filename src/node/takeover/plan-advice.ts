@@ -45,14 +45,14 @@ export async function planAdvice(pools: readonly PlannedPool[], deps: PlanDeps):
   const notes = [...ownersOf(found), ...openOf(found)];
   const obstacles = problemsOf(found);
   if (obstacles.length > 0) return advice(notes, obstacles, false);
-  const judged = pools.map(({ drives, setSize }) => peekFormats(deps.files, drives, setSize));
-  for (const { notes: more, obstacle } of judged) {
+  const assessed = pools.map(({ drives, setSize }) => peekFormats(deps.files, drives, setSize));
+  for (const { notes: more, obstacle } of assessed) {
     notes.push(...more);
     if (obstacle !== null) obstacles.push(obstacle);
   }
-  const deployments = new Set(judged.flatMap(({ deploymentId }) => (deploymentId === null ? [] : [deploymentId])));
+  const deployments = new Set(assessed.flatMap(({ deploymentId }) => (deploymentId === null ? [] : [deploymentId])));
   if (deployments.size > 1) obstacles.push("the pools belong to different deployments");
-  const isNew = judged.every((pool) => pool.isNew);
+  const isNew = assessed.every((pool) => pool.isNew);
   const refused = isNew ? await deps.whyNotFormatted(found.map(({ path }) => path)) : null;
   if (refused !== null) obstacles.push(refused);
   if (obstacles.length > 0 || isNew) return advice(notes, obstacles, isNew);

@@ -16,7 +16,7 @@ export interface Validators {
 export type FailedCondition = "If-Match" | "If-None-Match" | "If-Modified-Since" | "If-Unmodified-Since";
 
 /** Returns the condition that forbids reading an existing object, or null if none does. */
-export function judgeRead(conditions: Conditions, found: Validators): FailedCondition | null {
+export function evaluateReadConditions(conditions: Conditions, found: Validators): FailedCondition | null {
   const seconds = Math.floor(found.modTimeMs / 1000) * 1000;
   if (conditions.ifMatch !== undefined) {
     if (!matches(conditions.ifMatch, found.etag)) return "If-Match";
@@ -46,7 +46,7 @@ export type WriteVerdict =
  * Evaluates the conditions of a write or delete. `found` is null if the key does not exist or its latest version is a
  * delete marker.
  */
-export function judgeWrite(conditions: Conditions, found: Validators | null): WriteVerdict {
+export function evaluateWriteConditions(conditions: Conditions, found: Validators | null): WriteVerdict {
   if (conditions.ifMatch !== undefined) {
     if (found === null) return "absent";
     if (!matches(conditions.ifMatch, found.etag)) return "If-Match";

@@ -12,7 +12,7 @@
 import type { AccessSettings, Ownership } from "../../bucket/access-settings.ts";
 import { type Acl, allows, type Permission } from "../../bucket/acl.ts";
 import type { Bucket } from "../../bucket/catalog.ts";
-import { type AccessRequest, allowsSome, judge, type Policy, type Verdict } from "../../iam/policy/policy.ts";
+import { type AccessRequest, allowsSome, evaluate, type Policy, type Verdict } from "../../iam/policy/policy.ts";
 import { isPublicPolicy } from "../../iam/policy/public-policy.ts";
 import { type Accounts, isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
 import { ObjectError } from "../../object/context/errors.ts";
@@ -140,7 +140,9 @@ export class Access {
   /** Whether a policy that applies here uses condition keys with this prefix, for example "s3:object-lock-". */
   async usesConditionKeys(keyPrefix: string, bucketName: string): Promise<boolean> {
     const bucket = await this.bucket(bucketName);
-    return this.judges(bucket === null ? [] : this.facts.policyOf(bucket)).some((policy) => policy.needs(keyPrefix));
+    return this.applicablePolicies(bucket === null ? [] : this.facts.policyOf(bucket)).some((policy) =>
+      policy.needs(keyPrefix),
+    );
   }
   /** Returns the version's tags, URL-encoded. "" means that there are none. */
   async taggingOf(wanted: Wanted): Promise<string> {
@@ -190,7 +192,7 @@ export class Access {
     const hasLists = this.ownershipOf(settings) !== "BucketOwnerEnforced";
     const isOfObject =
       wanted.key !== "" && wanted.isForOwner !== true && wanted.anyOf.some((action) => OBJECT_PERMISSIONS.has(action));
-    const needsTags = wanted.key !== "" && this.judges(attached).some((p) => p.needs(EXISTING_TAGS));
+    const needsTags = wanted.key !== "" && this.applicablePolicies(attached).some((p) => p.needs(EXISTING_TAGS));
     const needsVersion = needsTags || (hasLists && isOfObject);
     this.hasReadVersion ||= needsVersion;
     const version = needsVersion ? await facts.version(wanted, settings.owner) : null;
@@ -205,7 +207,7 @@ export class Access {
   }
 
   /** Returns all policies that apply to the request. */
-  private judges(attached: readonly Policy[]): readonly Policy[] {
+  private applicablePolicies(attached: readonly Policy[]): readonly Policy[] {
     const { policies, sessionPolicy } = this.principal;
     return sessionPolicy === null ? [...policies, ...attached] : [...policies, sessionPolicy, ...attached];
   }
@@ -213,17 +215,17 @@ export class Access {
   private valuesFor({ prefix, versionId }: Wanted, attached: readonly Policy[]): RequestValues {
     const values = prefix === undefined ? this.values : this.values.withPrefix(prefix);
     const isRequested =
-      versionId !== undefined && versionId !== "" && this.judges(attached).some((p) => p.needs(VERSION));
+      versionId !== undefined && versionId !== "" && this.applicablePolicies(attached).some((p) => p.needs(VERSION));
     return isRequested ? values.withVersion(versionId) : values;
   }
 
   private verdictOn(action: string, wanted: Wanted, subject: Subject): Verdict {
     const { principal } = this;
     const question = questionOf(action, wanted, { principal, values: subject.values });
-    const byIdentity = principal.canonicalId === ROOT_ACCOUNT_ID ? "allow" : judge(principal.policies, question);
-    const byPolicy = judge(subject.attached, question);
+    const byIdentity = principal.canonicalId === ROOT_ACCOUNT_ID ? "allow" : evaluate(principal.policies, question);
+    const byPolicy = evaluate(subject.attached, question);
     if (byPolicy === "deny" || byIdentity === "deny") return "deny";
-    const bySession = principal.sessionPolicy === null ? "allow" : judge([principal.sessionPolicy], question);
+    const bySession = principal.sessionPolicy === null ? "allow" : evaluate([principal.sessionPolicy], question);
     if (bySession !== "allow") return bySession;
     const byResource = (byPolicy === "allow" && this.policyCounts(subject)) || this.listAllows(action, subject);
     const isOwn = !this.hasAccounts || subject.settings === null || subject.owner === principal.canonicalId;

@@ -19,7 +19,7 @@ export interface PermitDeps {
    */
   presentPrincipal(): Principal;
   /** Makes the checks that follow see this caller, and this state of the bucket if it is not null. */
-  judgeAs(principal: Principal, bucket: Bucket | null): void;
+  evaluateAs(principal: Principal, bucket: Bucket | null): void;
 }
 
 export class RequestPermit implements Permit {
@@ -55,7 +55,7 @@ export class RequestPermit implements Permit {
     const { deps } = this;
     const bucket = stored ?? (isBucketName(deps.bucket) ? await deps.buckets.get(deps.bucket) : null);
     const principal = deps.presentPrincipal();
-    deps.judgeAs(principal, stored);
+    deps.evaluateAs(principal, stored);
     for (const check of this.checks.values()) await check();
     this.principal = principal;
     this.bucket = bucket;

@@ -120,7 +120,7 @@ export class RequestCall implements Call, PermitDeps {
     const principal = this.presentPrincipal();
     const permit = new RequestPermit(this, principal);
     permit.add(check);
-    this.judgeAs(principal, null);
+    this.evaluateAs(principal, null);
     await check();
     return { accessKey: this.accessKey, signal: this.signal, permit };
   }
@@ -141,7 +141,7 @@ export class RequestCall implements Call, PermitDeps {
     return present.principal;
   }
 
-  judgeAs(principal: Principal, stored: Bucket | null): void {
+  evaluateAs(principal: Principal, stored: Bucket | null): void {
     const { values, principal: before } = this.access;
     const present = principal === before ? values : values.withPrincipal(principal);
     this.knownAccess = new Access(this.deps.access, principal, present, stored);

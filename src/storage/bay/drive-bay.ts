@@ -14,7 +14,7 @@ import type { LocalDrive } from "../local/local-drive.ts";
 import { closeDrives, type OpenedDrive } from "./close-drives.ts";
 import { inUse } from "./drive-owners.ts";
 import { inspectRoot } from "./drive-root.ts";
-import { type DriveFormat, formatAt, judgeDrive } from "./format.ts";
+import { classifyDrive, type DriveFormat, formatAt } from "./format.ts";
 import type { OpenedPlace } from "./open-pool.ts";
 import { type DriveDeps, type Used, useDrive } from "./use-drive.ts";
 
@@ -182,7 +182,7 @@ export class DriveBay implements OpenedDrive {
       return;
     }
     const root = await inspectRoot(place);
-    const verdict = judgeDrive(root.reading, format, position);
+    const verdict = classifyDrive(root.reading, format, position);
     const wasEmpty = this.wasEmpty;
     this.wasEmpty = verdict.kind === "heal";
     if (this.wasEmpty && !wasEmpty) {

@@ -1,7 +1,7 @@
 /**
  * format.json: a drive's identity and its position in its pool. Parsing, serialization and validation; no I/O. All
  * drives of a pool must agree on it, and the position in `sets` is authoritative. Throws FormatError for a file that is
- * invalid for an erasure-coded pool; `judgeFormats` returns its verdict on a whole pool as a value. Source:
+ * invalid for an erasure-coded pool; `classifyFormats` returns its verdict on a whole pool as a value. Source:
  * docs/format.md §1.1, §1.2.
  */
 import { FormatError } from "../../core/format-error.ts";
@@ -186,7 +186,7 @@ export type PoolVerdict =
   | { readonly kind: "ready"; readonly reference: DriveFormat; readonly drives: readonly DriveVerdict[] };
 
 /** Judges the formats of a pool with sets of `setSize` drives. `readings`: in the order of its endpoints. */
-export function judgeFormats(readings: readonly FormatReading[], setSize: number): PoolVerdict {
+export function classifyFormats(readings: readonly FormatReading[], setSize: number): PoolVerdict {
   const total = readings.length;
   const unformatted = readings.filter(({ kind }) => kind === "unformatted").length;
   if (unformatted === total) return { kind: "fresh" };
@@ -204,7 +204,7 @@ export function judgeFormats(readings: readonly FormatReading[], setSize: number
       reason: `${reference?.count ?? 0} of ${total} drives agree on a format, ${needed} are needed`,
     };
   }
-  const drives = readings.map((reading, position) => judgeDrive(reading, reference.format, position));
+  const drives = readings.map((reading, position) => classifyDrive(reading, reference.format, position));
   return { kind: "ready", reference: reference.format, drives };
 }
 
@@ -236,7 +236,7 @@ function mostCommon(readings: readonly FormatReading[]): { format: DriveFormat; 
 }
 
 /** Judges one drive of a pool whose format is known. */
-export function judgeDrive(reading: FormatReading, reference: DriveFormat, position: number): DriveVerdict {
+export function classifyDrive(reading: FormatReading, reference: DriveFormat, position: number): DriveVerdict {
   if (reading.kind === "offline") return { kind: "offline" };
   if (reading.kind === "unformatted") return { kind: "heal", format: formatAt(reference, position) };
   if (reading.kind === "corrupt") return { kind: "refused", reason: reading.reason, belongsAt: null };

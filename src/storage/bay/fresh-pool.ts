@@ -8,7 +8,7 @@ import { Ignore, step } from "../../sys/disk.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import { whileResponsive } from "../files/while-responsive.ts";
 import { preparedFormats, type Root, whyNot } from "./drive-root.ts";
-import { type DriveFormat, freshFormats, judgeDrive } from "./format.ts";
+import { classifyDrive, type DriveFormat, freshFormats } from "./format.ts";
 import { nestingOf } from "./nested-drives.ts";
 import { type DriveDeps, prepareFormat, takeFormat, tmpFormat } from "./use-drive.ts";
 
@@ -59,7 +59,7 @@ export async function finishFormats(roots: readonly Root[]): Promise<boolean> {
   for (const [position, root] of roots.entries()) {
     if (root.reading.kind !== "unformatted" || root.remote != null) continue;
     const prepared = [...(await preparedFormats(root))];
-    const own = prepared.find(([, found]) => judgeDrive(found, reference.format, position).kind === "accepted");
+    const own = prepared.find(([, found]) => classifyDrive(found, reference.format, position).kind === "accepted");
     if (own !== undefined) isChanged = (await root.disk.run(takeFormat(root.path, own[0]))).error === 0 || isChanged;
   }
   return isChanged;

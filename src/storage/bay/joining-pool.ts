@@ -5,7 +5,7 @@
  */
 import { createHash } from "node:crypto";
 import type { Root } from "./drive-root.ts";
-import { type DriveFormat, formatAt, freshFormats, judgeDrive } from "./format.ts";
+import { classifyDrive, type DriveFormat, formatAt, freshFormats } from "./format.ts";
 import { objectionToFormat, prepare } from "./fresh-pool.ts";
 import { type OpenPoolOptions, type SeenPool, StartError } from "./open-pool.ts";
 import { takeFormat, tmpFormat } from "./use-drive.ts";
@@ -65,7 +65,7 @@ export async function formatOwnDrives(
 }
 
 /** Judges the drives by a format that is known without a quorum of them. */
-export function judgedBy(roots: readonly Root[], reference: DriveFormat): SeenPool {
-  const drives = roots.map(({ reading }, position) => judgeDrive(reading, reference, position));
+export function classifiedBy(roots: readonly Root[], reference: DriveFormat): SeenPool {
+  const drives = roots.map(({ reading }, position) => classifyDrive(reading, reference, position));
   return { roots, verdict: { kind: "ready", reference, drives } };
 }

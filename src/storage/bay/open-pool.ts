@@ -12,7 +12,7 @@ import { whileResponsive } from "../files/while-responsive.ts";
 import type { LocalDrive } from "../local/local-drive.ts";
 import { isMarkedForRebuild } from "../repair/rebuild-mark.ts";
 import { inspectRoot, mountKindOf, type Place, type Root, unreadable, whyNot } from "./drive-root.ts";
-import { type DriveFormat, type DriveVerdict, judgeFormats, type PoolVerdict } from "./format.ts";
+import { classifyFormats, type DriveFormat, type DriveVerdict, type PoolVerdict } from "./format.ts";
 import { type Fresh, finishFormats, objectionToFormat, prepareFormats } from "./fresh-pool.ts";
 import { canRebuild, type DriveDeps, open, refusalText, takeFormat, type Used, unused, useDrive } from "./use-drive.ts";
 
@@ -81,7 +81,7 @@ export async function inspectOnce(options: Omit<OpenPoolOptions, "deploymentId">
   refuseTwice(roots);
   if (await finishFormats(roots)) return await inspectOnce(options);
   const readings = roots.map((root) => root.reading);
-  const verdict = judgeFormats(readings, options.setSize);
+  const verdict = classifyFormats(readings, options.setSize);
   if (verdict.kind === "fatal")
     throw new StartError(
       "BadFormat",

@@ -366,13 +366,13 @@ export class ApplyLog {
       while (owners.length < steps.length) owners.push(entry);
     }
     steps.push(this.presence());
-    const failed = this.judgeSteps(await disk.run(steps), steps, owners);
+    const failed = this.checkStepResults(await disk.run(steps), steps, owners);
     if (failed !== null) return failed;
     for (const entry of entries) if (!this.deferred.delete(entry)) this.finished(entry);
     return null;
   }
 
-  private judgeSteps(
+  private checkStepResults(
     { results, error }: DiskResult,
     steps: readonly Step[],
     owners: readonly (Entry | null)[],
@@ -382,14 +382,14 @@ export class ApplyLog {
       const errno = -(results[at] ?? 0);
       const owner = owners[at] ?? null;
       if (errno <= 0 || owner === null || (op !== Op.place && op !== Op.unlink)) continue;
-      failed ??= this.judge(owner, errno);
+      failed ??= this.evaluate(owner, errno);
     }
     if (failed === null && error !== 0) failed = this.parts.files.error("apply the commit log", error);
     return failed;
   }
 
   /** Classifies one key's error. On ENOSPC the key stays in the log and the others proceed. */
-  private judge(entry: Entry, errno: number): DriveError | null {
+  private evaluate(entry: Entry, errno: number): DriveError | null {
     if (errno === 0 || HARMLESS.includes(errno)) return null;
     const { overlay } = this.parts;
     const now = overlay.get(entry.name);
@@ -426,7 +426,7 @@ export class ApplyLog {
   private async applyFile(entry: Entry): Promise<DriveError | null> {
     const { files, images } = this.parts;
     const meta = await images.read(entry.image);
-    if (!meta.ok) return this.judge(entry, Errno.EIO);
+    if (!meta.ok) return this.evaluate(entry, Errno.EIO);
     const directory = files.objectDirectory(entry.key);
     const tmp = files.newTmpPath();
     const steps = [
@@ -440,7 +440,7 @@ export class ApplyLog {
     const { error, failedStep } = await files.disk.run(steps);
     if (error !== 0) await files.disk.run([step.unlink(tmp, Ignore.any)]);
     const isPresence = (error !== 0 && failedStep <= this.parts.guard.length) || failedStep === steps.length - 1;
-    return error !== 0 && isPresence ? this.error(entry, error) : this.judge(entry, error);
+    return error !== 0 && isPresence ? this.error(entry, error) : this.evaluate(entry, error);
   }
 
   private finished(entry: Entry): void {

@@ -234,7 +234,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   readNow(key: ObjectPath): KeyState | null {
     if (this.state !== "ok" || this.isIncomplete) return null;
     const state = this.drive?.local?.readNow(key) ?? null;
-    if (state !== null) this.judge(null);
+    if (state !== null) this.recordOutcome(null);
     return state;
   }
   readRun(file: ShardFile, run: FrameRun): Promise<DriveOutcome<void>> {
@@ -246,7 +246,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   copyNow(key: ObjectPath, into: Uint8Array): number {
     if (this.state !== "ok" || this.isIncomplete) return -1;
     const bytes = this.drive?.local?.copyNow(key, into) ?? -1;
-    if (bytes > 0) this.judge(null);
+    if (bytes > 0) this.recordOutcome(null);
     return bytes;
   }
   copy(key: ObjectPath, into: Uint8Array): Promise<DriveOutcome<number>> {
@@ -269,7 +269,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   private timed<T>(what: string, response: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
     if (isFulfilled(response)) {
       const outcome = Bun.peek(response) as DriveOutcome<T>;
-      this.judge(outcome.ok ? null : outcome.error);
+      this.recordOutcome(outcome.ok ? null : outcome.error);
       return response;
     }
     this.inFlight++;
@@ -308,7 +308,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     const nowMs = this.options.clock.elapsedMs();
     this.times.note(what, nowMs - startedMs, nowMs);
     this.inFlight--;
-    this.judge(outcome.ok ? null : outcome.error);
+    this.recordOutcome(outcome.ok ? null : outcome.error);
     this.watch.end(call);
   }
 
@@ -383,7 +383,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     this.inFlight++;
     try {
       const outcome = await running;
-      this.judge(outcome.ok ? null : outcome.error);
+      this.recordOutcome(outcome.ok ? null : outcome.error);
       return outcome;
     } finally {
       this.inFlight--;
@@ -412,7 +412,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     return new DriveError("Faulty", `${this.endpoint}: ${max} calls are already in flight`);
   }
 
-  private judge(error: DriveError | null): void {
+  private recordOutcome(error: DriveError | null): void {
     if (error?.code === "Io") this.ioErrors++;
     if (error?.code === "NoSpace") this.noSpaceErrors++;
     if (error?.code === "Faulty" || error?.code === "Io" || error?.code === "Timeout") this.troubles++;

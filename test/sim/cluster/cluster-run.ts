@@ -185,7 +185,7 @@ class Run {
     return areAlike ? [] : [`drives differ in ${nameOf(key)}: ${told.join("; ")}`];
   }
 
-  async judge(): Promise<string[]> {
+  async evaluate(): Promise<string[]> {
     const { cluster, clients } = this;
     const problems: string[] = [...clients.problems];
     let unwhole = ["not looked at"];
@@ -292,7 +292,7 @@ export async function runCluster(codec: Codec, seed: number, plan: RunPlan): Pro
   await cluster.time.finish(work, RUN_MS_MAX);
   await cluster.time.finish(Promise.all([trouble.stop(), troubled]));
   if (plan.moving === "operator") await movers.finishDrains();
-  const problems = [...(await run.judge()), ...movers.problems];
+  const problems = [...(await run.evaluate()), ...movers.problems];
   const histories = [...run.clients.histories].map(([key, history]) => `${key}:\n${describe(history)}`);
   return { problems, moves: movers.commits, story: [`seed ${seed}`, ...trouble.told, ...histories].join("\n") };
 }

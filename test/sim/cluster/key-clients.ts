@@ -287,8 +287,8 @@ export class KeyClients {
     const { promise: gaveUp, resolve: giveUp } = Promise.withResolvers<void>();
     const stop = time.after(TIMEOUT_MS, giveUp);
     const doing = work(process.store.pools, told).then(
-      () => this.judge(op, told, null, key),
-      (error: unknown) => this.judge(op, told, error, key),
+      () => this.evaluate(op, told, null, key),
+      (error: unknown) => this.evaluate(op, told, error, key),
     );
     await Promise.race([doing, process.ended, gaveUp]);
     stop();
@@ -297,7 +297,7 @@ export class KeyClients {
     return op;
   }
 
-  private judge(op: KeyOperation, told: KeyOperation, error: unknown, key: string): void {
+  private evaluate(op: KeyOperation, told: KeyOperation, error: unknown, key: string): void {
     if (Object.isFrozen(op)) return;
     if (error === null) {
       op.outcome = "ok";

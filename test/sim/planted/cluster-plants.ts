@@ -49,7 +49,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: a reader counts a drive without the version for its removal",
-    file: "src/erasure/protocol/judge-key.ts",
+    file: "src/erasure/protocol/reconcile-key.ts",
     find: ", set.isShared);",
     replace: ");",
     by: REMOVALS,
@@ -202,7 +202,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: read-no-quorum",
-    file: "src/erasure/protocol/judge-key.ts",
+    file: "src/erasure/protocol/reconcile-key.ts",
     find: "unresponsive >= smallest",
     replace: "unresponsive >= set.size",
     by: RACES,

@@ -55,7 +55,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "read-no-quorum",
-    file: "src/erasure/protocol/judge-key.ts",
+    file: "src/erasure/protocol/reconcile-key.ts",
     find: "if (merged.versions.length === 0 && unresponsive >= smallest) {",
     replace: "if (merged.versions.length === 0 && unresponsive > set.size) {",
     by: "test/sim/commit-crash.test.ts",
@@ -489,7 +489,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "pools: half of a set proves absence",
-    file: "src/erasure/protocol/judge-key.ts",
+    file: "src/erasure/protocol/reconcile-key.ts",
     find: "unresponsive >= smallest",
     replace: "unresponsive > smallest",
     by: "test/sim/known-losses.test.ts",

@@ -72,7 +72,7 @@ class Run {
     network.middlebox = null;
     network.mendAll();
     await this.calmDown();
-    await this.judge();
+    await this.evaluate();
   }
 
   private async client(site: Site): Promise<void> {
@@ -159,7 +159,7 @@ class Run {
     }
   }
 
-  private async judge(): Promise<void> {
+  private async evaluate(): Promise<void> {
     const { sites, key, written } = this;
     await sites.converged(key);
     const newest = written.toSorted().at(-1);

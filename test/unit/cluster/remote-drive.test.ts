@@ -157,8 +157,8 @@ test("a drive that its node does not have any more is away, and comes back with 
 
 test("a node that is refused for what it says of itself is not used, also when it says so later", async () => {
   const clock = new TestClock();
-  const judge = ({ facts }: Hello): string | null => (facts.deployment === "other" ? "another deployment" : null);
-  const node = new RemoteNode({ clock, room: new SpareBuffers(), judge });
+  const evaluate = ({ facts }: Hello): string | null => (facts.deployment === "other" ? "another deployment" : null);
+  const node = new RemoteNode({ clock, room: new SpareBuffers(), evaluate });
   const [calls, data] = [MemoryConnection.pair(), MemoryConnection.pair()];
   const self = { drives: [served({})], facts: NO_FACTS };
   const services = [calls, data].map(

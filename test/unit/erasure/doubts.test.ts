@@ -1,6 +1,6 @@
 /** What drives tell of operations in doubt: truth tables. */
 import { describe, expect, test } from "bun:test";
-import { doubtQuorum, type Evidence, evidenceOf, judgeDoubts } from "../../../src/erasure/protocol/doubts.ts";
+import { doubtQuorum, type Evidence, evaluateDoubts, evidenceOf } from "../../../src/erasure/protocol/doubts.ts";
 import { applyChange } from "../../../src/storage/commit/commit-rules.ts";
 import type { Change, KeyState } from "../../../src/storage/drive/drive.ts";
 import { STAMP_KEY, stampEntry } from "../../../src/storage/xl-meta/version-stamp.ts";
@@ -10,7 +10,7 @@ function state(stamp: bigint, prev: bigint | null): KeyState {
   return { meta: null, stamp, prev: prev === null ? null : { meta: null, stamp: prev }, promised: stamp };
 }
 
-describe("judgeDoubts", () => {
+describe("evaluateDoubts", () => {
   const old = state(10n, null);
   const doubt = state(20n, 10n);
   const settled = state(20n, null);
@@ -32,7 +32,7 @@ describe("judgeDoubts", () => {
     ["a failed write beside a committed one", [doubt, doubt, doubt, other], "behind 15"],
     ["a newer failed write that found the older one settled", [state(30n, 20n), doubt, old, old], "behind 30"],
   ])("%s", (_, states, verdict) => {
-    const found = judgeDoubts(states, () => 3);
+    const found = evaluateDoubts(states, () => 3);
     const shown =
       found.kind === "unknown"
         ? "unknown"
@@ -52,7 +52,7 @@ describe("judgeDoubts", () => {
       prev: null,
       promised: stamp,
     });
-    const verdict = (other: KeyState): unknown => judgeDoubts([deleted, holds(found, 20n), other], () => 2);
+    const verdict = (other: KeyState): unknown => evaluateDoubts([deleted, holds(found, 20n), other], () => 2);
     expect(verdict({ ...holds(stale, 10n), promised: 30n })).toEqual({ kind: "clear", rollBack: new Set([30n]) });
     expect(verdict(holds(found, 20n))).toEqual({ kind: "clear", rollBack: new Set([30n]) });
     expect(verdict({ ...holds(null, 0n), promised: 30n })).toEqual({ kind: "clear", rollBack: new Set() });

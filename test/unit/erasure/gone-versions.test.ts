@@ -1,7 +1,7 @@
 /** Which versions are proven to be gone from a drive, on four drives, 2+2. */
 import { expect, test } from "bun:test";
-import type { KeyReading } from "../../../src/erasure/protocol/judge-key.ts";
 import { mergeVersions } from "../../../src/erasure/protocol/merge-versions.ts";
+import type { KeyReading } from "../../../src/erasure/protocol/reconcile-key.ts";
 import { goneVersions } from "../../../src/erasure/repair/gone-versions.ts";
 import { applyChange } from "../../../src/storage/commit/commit-rules.ts";
 import type { KeyState } from "../../../src/storage/drive/drive.ts";

@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
-import { agreeing, copiesMin, judgeKey, pickVersion } from "../../../src/erasure/protocol/judge-key.ts";
+import { agreeing, copiesMin, pickVersion, reconcileKey } from "../../../src/erasure/protocol/reconcile-key.ts";
 import { applyChange } from "../../../src/storage/commit/commit-rules.ts";
 import type { KeyState } from "../../../src/storage/drive/drive.ts";
 import type { XlHeader } from "../../../src/storage/xl-meta/xl-meta-header.ts";
@@ -36,7 +36,7 @@ const statesOf = (said: readonly Said[]): (KeyState | undefined)[] =>
 function verdict(said: Four, behind: readonly number[] = [], rebuilding: readonly number[] = []): string {
   try {
     const owed = behind.length === 0 ? null : new Set(behind);
-    const { merged, metas } = judgeKey(shapeOf(rebuilding), KEY, statesOf(said), owed).reading;
+    const { merged, metas } = reconcileKey(shapeOf(rebuilding), KEY, statesOf(said), owed).reading;
     const [version] = merged.versions;
     const holder = version === undefined ? null : metas[version.holders[0] as number];
     const tag = holder == null ? "absent" : (tagsOf(holder.encode())?.[0] ?? "absent");
@@ -47,7 +47,7 @@ function verdict(said: Four, behind: readonly number[] = [], rebuilding: readonl
   }
 }
 
-describe("judgeKey", () => {
+describe("reconcileKey", () => {
   test.each<[Four, string]>([
     [["new", "new", "new", "new"], "new"],
     [["new", "new", "new", "old"], "new"],

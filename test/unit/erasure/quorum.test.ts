@@ -1,6 +1,6 @@
 /** Truth tables of the quorum rules: who counts, what is committed, what is looked behind, what is not known. */
 import { describe, expect, test } from "bun:test";
-import { type CommitVote, judgeCommit, voteOfError } from "../../../src/erasure/protocol/commit-round.ts";
+import { type CommitVote, evaluateCommit, voteOfError } from "../../../src/erasure/protocol/commit-round.ts";
 import { mergeVersions } from "../../../src/erasure/protocol/merge-versions.ts";
 import { deleteQuorum, versionQuorum, writeQuorum } from "../../../src/erasure/set/quorum.ts";
 import { applyChange } from "../../../src/storage/commit/commit-rules.ts";
@@ -41,7 +41,7 @@ describe("quorums", () => {
   });
 });
 
-describe("judgeCommit", () => {
+describe("evaluateCommit", () => {
   const ok = "accepted";
   const none = "missing";
   const no = "refused";
@@ -66,7 +66,7 @@ describe("judgeCommit", () => {
     [ok, lost, lost, gone, "unknown"],
     [lost, lost, lost, lost, "unknown"],
   ])("%p %p %p %p is %s", (a, b, c, d, verdict) => {
-    expect(judgeCommit([a, b, c, d], 3)).toBe(verdict as "committed");
+    expect(evaluateCommit([a, b, c, d], 3)).toBe(verdict as "committed");
   });
 
   test("no set of votes is both committed and refused, and one more acceptance never makes the verdict worse", () => {
@@ -75,9 +75,9 @@ describe("judgeCommit", () => {
     for (let code = 0; code < 5 ** 4; code++) {
       const row = [0, 1, 2, 3].map((i) => votes[Math.floor(code / 5 ** i) % 5] as CommitVote);
       for (const quorum of [3, 4]) {
-        const before = judgeCommit(row, quorum);
+        const before = evaluateCommit(row, quorum);
         for (const i of row.keys())
-          expect(rank[judgeCommit(row.with(i, ok), quorum)]).toBeGreaterThanOrEqual(rank[before]);
+          expect(rank[evaluateCommit(row.with(i, ok), quorum)]).toBeGreaterThanOrEqual(rank[before]);
       }
     }
   });

@@ -12,7 +12,7 @@ import { IamError } from "../../../src/iam/iam-error.ts";
 import { IamStore } from "../../../src/iam/iam-store.ts";
 import { PasswordEnvelope } from "../../../src/iam/password-envelope.ts";
 import { putPolicy, setAttached } from "../../../src/iam/policies.ts";
-import { judge } from "../../../src/iam/policy/policy.ts";
+import { evaluate } from "../../../src/iam/policy/policy.ts";
 import { addSession } from "../../../src/iam/sessions.ts";
 import { addMembers, putUser, setGroupStatus } from "../../../src/iam/users.ts";
 import { BuiltinKms } from "../../../src/kms/builtin-kms.ts";
@@ -81,7 +81,7 @@ function verdict(iam: IamStore, user: string): string {
   const found = iam.find(user);
   if (found === null) return "unknown";
   const values = { get: () => undefined };
-  return judge(found.principal.policies, {
+  return evaluate(found.principal.policies, {
     action: "s3:GetObject",
     resource: "arn:aws:s3:::b/k",
     principalNames: [],

@@ -3,7 +3,7 @@
  * variables, limits.
  */
 import { describe, expect, test } from "bun:test";
-import { judge, parsePolicy, type Verdict } from "../../../src/iam/policy/policy.ts";
+import { evaluate, parsePolicy, type Verdict } from "../../../src/iam/policy/policy.ts";
 import { conditionKey } from "../../../src/iam/policy/policy-text.ts";
 
 type Facts = Readonly<Record<string, string | readonly string[]>>;
@@ -16,7 +16,7 @@ function asked(
   const values = new Map(
     Object.entries(what.facts ?? {}).map(([k, v]) => [conditionKey(k), typeof v === "string" ? [v] : v]),
   );
-  return judge([parsePolicy(JSON.stringify(policy), kind)], {
+  return evaluate([parsePolicy(JSON.stringify(policy), kind)], {
     action: what.action ?? "s3:GetObject",
     resource: what.resource ?? "arn:aws:s3:::bucket/key",
     principalNames: what.names ?? [],
@@ -244,7 +244,7 @@ test.each([
   );
   const values = { get: () => undefined };
   const verdict = (action: string, resource: string) =>
-    judge([policy], { action, resource, principalNames: [], values });
+    evaluate([policy], { action, resource, principalNames: [], values });
   expect(verdict("admin:ListUsers", "")).toBe(administration);
   expect(verdict("s3:GetObject", "arn:aws:s3:::b/k")).toBe(object);
 });

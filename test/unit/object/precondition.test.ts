@@ -1,6 +1,10 @@
 /** The truth tables of preconditions. Source: docs/s3.md §4.1. */
 import { expect, test } from "bun:test";
-import { hasWriteConditions, judgeRead, judgeWrite } from "../../../src/object/context/precondition.ts";
+import {
+  evaluateReadConditions,
+  evaluateWriteConditions,
+  hasWriteConditions,
+} from "../../../src/object/context/precondition.ts";
 
 const found = { etag: "e", modTimeMs: 10_500, sizeBytes: 3 };
 
@@ -20,7 +24,7 @@ test.each([
   [{ ifModifiedSinceMs: 10_000 }, "If-Modified-Since"],
   [{ ifModifiedSinceMs: 9_000 }, null],
 ] as const)("row %#: a read with these conditions", (conditions, verdict) => {
-  expect(judgeRead(conditions, found)).toBe(verdict);
+  expect(evaluateReadConditions(conditions, found)).toBe(verdict);
 });
 
 test.each([
@@ -36,6 +40,6 @@ test.each([
   [{ ifMatchModTimeMs: 10_000 }, found, "go"],
   [{ ifMatchModTimeMs: 11_000 }, found, "x-amz-if-match-last-modified-time"],
 ] as const)("row %#: a write with these conditions", (conditions, current, verdict) => {
-  expect(judgeWrite(conditions, current)).toBe(verdict);
+  expect(evaluateWriteConditions(conditions, current)).toBe(verdict);
   expect(hasWriteConditions(conditions)).toBe(Object.keys(conditions).length > 0);
 });

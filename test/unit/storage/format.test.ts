@@ -1,11 +1,11 @@
 import { describe, expect, test } from "bun:test";
 import { FormatError } from "../../../src/core/format-error.ts";
 import {
+  classifyFormats,
   type DriveFormat,
   type FormatReading,
   formatAt,
   freshFormats,
-  judgeFormats,
   parseFormat,
   serializeFormat,
 } from "../../../src/storage/bay/format.ts";
@@ -125,27 +125,27 @@ describe("a pool's formats together", () => {
     [[at(0), at(1), strange, broken], "ready accepted accepted refused refused"],
     [[at(1), at(0), at(2), at(3)], "ready refused refused accepted accepted"],
   ])("%#: %#", (readings, expected) => {
-    const verdict = judgeFormats(readings, 4);
+    const verdict = classifyFormats(readings, 4);
     const shown =
       verdict.kind === "ready" ? ["ready", ...verdict.drives.map(({ kind }) => kind)].join(" ") : verdict.kind;
     expect(shown).toBe(expected);
   });
 
   test("a healed drive gets the same file that it lost", () => {
-    const verdict = judgeFormats([at(0), EMPTY, at(2), at(3)], 4);
+    const verdict = classifyFormats([at(0), EMPTY, at(2), at(3)], 4);
     const drive = verdict.kind === "ready" ? verdict.drives[1] : undefined;
     expect(drive?.kind === "heal" && serializeFormat(drive.format)).toEqual(serializeFormat(pool[1] as DriveFormat));
     expect(() => formatAt(pool[0] as DriveFormat, 4)).toThrow(FormatError);
   });
 
   test("a format of another size than the command line's is fatal", () => {
-    expect(judgeFormats([at(0), at(1)], 2)).toMatchObject({ kind: "fatal" });
-    expect(judgeFormats([at(0), at(1), at(2), at(3)], 2)).toMatchObject({ kind: "fatal" });
+    expect(classifyFormats([at(0), at(1)], 2)).toMatchObject({ kind: "fatal" });
+    expect(classifyFormats([at(0), at(1), at(2), at(3)], 2)).toMatchObject({ kind: "fatal" });
   });
 
   test("a single drive needs no other format", () => {
     const [only] = formats(1, 1) as [DriveFormat];
-    expect(judgeFormats([read(only)], 1)).toMatchObject({ kind: "ready" });
-    expect(judgeFormats([OFFLINE], 1)).toMatchObject({ kind: "wait" });
+    expect(classifyFormats([read(only)], 1)).toMatchObject({ kind: "ready" });
+    expect(classifyFormats([OFFLINE], 1)).toMatchObject({ kind: "wait" });
   });
 });

@@ -10,7 +10,7 @@ import { readMeta, type XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { deleteQuorum, readQuorum } from "../set/quorum.ts";
-import { doubtQuorum, judgeDoubts } from "./doubts.ts";
+import { doubtQuorum, evaluateDoubts } from "./doubts.ts";
 import { type Merged, type MergedVersion, mergeVersions, type View } from "./merge-versions.ts";
 
 /** One drive's state for a key. */
@@ -64,7 +64,7 @@ export class UnstableKey extends QuorumError {
   }
 }
 
-interface Judged {
+interface Reconciled {
   readonly reading: KeyReading;
   /** Some drive has an xl.meta of the key that cannot be decoded. */
   readonly isDamaged: boolean;
@@ -140,13 +140,13 @@ function isSame(a: XlHeader, b: XlHeader): boolean {
  * Judges the responses of all drives; undefined = no response. `behind`: drives that missed a write of the key, which
  * can corroborate others but decide nothing alone. Throws QuorumError if too few drives respond.
  */
-export function judgeKey(
+export function reconcileKey(
   set: SetShape,
   key: ObjectPath,
   states: readonly (ReadState | undefined)[],
   behind: ReadonlySet<number> | null,
-): Judged {
-  const verdict = judgeDoubts(states, (state) => doubtQuorum(state, set.size, set.dataShards), set.isShared);
+): Reconciled {
+  const verdict = evaluateDoubts(states, (state) => doubtQuorum(state, set.size, set.dataShards), set.isShared);
   if (verdict.kind === "unknown") throw new InDoubt(key, verdict.stamp);
   const metas: (XlMeta | null | undefined)[] = [];
   const views: View[] = [];
