@@ -30,7 +30,7 @@ import { startServer } from "./node/server.ts";
 import { createLog, type Log } from "./observe/log.ts";
 import { Progress } from "./observe/progress.ts";
 import { IdentitySettingError } from "./settings/identity-environment.ts";
-import { OwnerError } from "./storage/bay/drive-owners.ts";
+import { OwnerError } from "./storage/slot/drive-owners.ts";
 import { realClock } from "./sys/clock.ts";
 import { coreCount, homeFolder, processName } from "./sys/machine.ts";
 import { cgroupMemoryLimit } from "./sys/memory-limit.ts";

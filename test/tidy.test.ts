@@ -112,7 +112,7 @@ describe("imports", () => {
   });
 
   test.each([
-    ["src/storage/bay/a.ts", 'import { x } from "../drive/x.ts";'],
+    ["src/storage/slot/a.ts", 'import { x } from "../drive/x.ts";'],
     ["src/select/a.ts", 'import { x } from "./values/x.ts";'],
     ["src/s3/a.ts", 'import { x } from "../object/x.ts";'],
     ["src/s3/a.ts", 'import { x } from "./b.ts";'],

@@ -9,7 +9,7 @@ import { resolveDoubtsOf } from "../erasure/protocol/resolve-doubt.ts";
 import type { BackgroundWork } from "../erasure/set/background-work.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Log } from "../observe/log.ts";
-import type { Arrival } from "../storage/bay/drive-bay.ts";
+import type { Arrival } from "../storage/slot/drive-slot.ts";
 import { type Clock, untilBeat } from "../sys/clock.ts";
 import type { ManagedSet } from "./managed-set.ts";
 
@@ -44,10 +44,10 @@ export class DriveWatch {
 
   /** Checks all bays at once, so that a hanging drive delays no other. */
   poll(): void {
-    for (const { bays } of this.options.sets)
-      for (const bay of bays)
-        bay.poll().then(undefined, (error: unknown) => {
-          this.options.log.warn("drive", { message: `${bay.endpoint} cannot be checked: ${messageOf(error)}` });
+    for (const { slots } of this.options.sets)
+      for (const slot of slots)
+        slot.poll().then(undefined, (error: unknown) => {
+          this.options.log.warn("drive", { message: `${slot.endpoint} cannot be checked: ${messageOf(error)}` });
         });
   }
 

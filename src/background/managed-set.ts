@@ -8,16 +8,16 @@ import { HintStore } from "../erasure/repair/hint-store.ts";
 import type { BackgroundWork } from "../erasure/set/background-work.ts";
 import { ErasureSet, type SetResources } from "../erasure/set/erasure-set.ts";
 import type { Log } from "../observe/log.ts";
-import { type Arrival, type BayOptions, DriveBay, type SetOfBay } from "../storage/bay/drive-bay.ts";
-import { canRebuild } from "../storage/bay/use-drive.ts";
 import type { Drive } from "../storage/drive/drive.ts";
 import { unmarkRebuild } from "../storage/repair/rebuild-mark.ts";
+import { type Arrival, DriveSlot, type DriveSlotOptions, type SetOfSlot } from "../storage/slot/drive-slot.ts";
+import { canRebuild } from "../storage/slot/use-drive.ts";
 
 export interface ManagedSetOptions {
   readonly poolIndex: number;
   readonly setIndex: number;
   /** One entry for each position of the set. */
-  readonly bays: readonly Omit<BayOptions, "set">[];
+  readonly slots: readonly Omit<DriveSlotOptions, "set">[];
   readonly standardParity: number;
   readonly reducedParity: number;
   readonly resources: SetResources;
@@ -29,54 +29,54 @@ export interface ManagedSetOptions {
   readonly seenAs?: ((drive: Drive, position: number) => Drive | null) | undefined;
 }
 
-export class ManagedSet implements SetOfBay {
-  readonly bays: readonly DriveBay[];
+export class ManagedSet implements SetOfSlot {
+  readonly slots: readonly DriveSlot[];
   readonly set: ErasureSet;
   readonly hintStore: HintStore;
   /** Emits when a drive has joined the set. */
   readonly arrivals = new Emitter<Arrival>();
   private readonly log: Log;
 
-  constructor({ bays, resources, background, log, ...shape }: ManagedSetOptions) {
+  constructor({ slots, resources, background, log, ...shape }: ManagedSetOptions) {
     this.log = log;
-    this.bays = bays.map((one) => new DriveBay({ ...one, set: this }));
-    const drives = this.bays.map(({ guard, remote }) => remote ?? guard);
+    this.slots = slots.map((one) => new DriveSlot({ ...one, set: this }));
+    const drives = this.slots.map(({ guard, remote }) => remote ?? guard);
     const seen = drives.map((drive, i) => (shape.seenAs === undefined ? drive : shape.seenAs(drive, i)));
     const { poolIndex, setIndex, standardParity, reducedParity } = shape;
     const hintsOf = (set: ErasureSet): HintStore => new HintStore(set, background, shape.hintBytesMax);
     this.set = new ErasureSet(poolIndex, setIndex, seen, standardParity, reducedParity, resources, hintsOf);
     this.hintStore = this.set.hints as HintStore;
     // Before any operation is resolved: a drive that lacks keys must not vote on them.
-    for (const [position, bay] of this.bays.entries()) if (bay.isIncomplete) this.set.rebuilding.add(position);
+    for (const [position, slot] of this.slots.entries()) if (slot.isIncomplete) this.set.rebuilding.add(position);
   }
 
-  canRebuild(place: DriveBay): boolean {
-    const others = this.bays.filter((bay) => bay !== place);
-    const whole = others.filter((bay) => bay.remote !== null || (bay.drive !== null && !bay.isIncomplete));
+  canRebuild(place: DriveSlot): boolean {
+    const others = this.slots.filter((slot) => slot !== place);
+    const whole = others.filter((slot) => slot.remote !== null || (slot.drive !== null && !slot.isIncomplete));
     return canRebuild(whole.length, this.set.size);
   }
 
-  async arrives(place: DriveBay, { drive, isReplaced }: Arrival): Promise<void> {
-    const position = this.bays.indexOf(place);
+  async arrives(place: DriveSlot, { drive, isReplaced }: Arrival): Promise<void> {
+    const position = this.slots.indexOf(place);
     const isIncomplete = isReplaced || drive.hasGap;
     if (isIncomplete) this.set.rebuilding.add(position);
     await this.hintStore.joins(position, drive, isReplaced);
     if (!isIncomplete) this.set.rebuilding.delete(position); // the original drive is back in place of its replacement
   }
 
-  async arrived(place: DriveBay, arrival: Arrival): Promise<void> {
-    await this.hintStore.joined(this.bays.indexOf(place));
+  async arrived(place: DriveSlot, arrival: Arrival): Promise<void> {
+    await this.hintStore.joined(this.slots.indexOf(place));
     this.arrivals.emit(arrival);
     if (arrival.isReplaced) this.trustReplacedDrives();
   }
 
   /** Marks drives as complete. From now on, and after a restart, they vote like the others. */
-  async markRebuilt(whole: readonly DriveBay[] = this.bays): Promise<void> {
-    for (const bay of whole) {
-      if (!bay.isReplaced || bay.drive === null || (await bay.drive.missing()) !== null) continue;
-      await unmarkRebuild(bay.disk, bay.path);
-      bay.isReplaced = false;
-      if (!bay.isIncomplete) this.set.rebuilding.delete(this.bays.indexOf(bay));
+  async markRebuilt(whole: readonly DriveSlot[] = this.slots): Promise<void> {
+    for (const slot of whole) {
+      if (!slot.isReplaced || slot.drive === null || (await slot.drive.missing()) !== null) continue;
+      await unmarkRebuild(slot.disk, slot.path);
+      slot.isReplaced = false;
+      if (!slot.isIncomplete) this.set.rebuilding.delete(this.slots.indexOf(slot));
     }
   }
 
@@ -86,11 +86,11 @@ export class ManagedSet implements SetOfBay {
    * set's state. Otherwise the set would serve no request, and its rebuild could not begin.
    */
   trustReplacedDrives(): void {
-    const { set, bays } = this;
-    const marked = [...bays.keys()].filter((position) => bays[position]?.isReplaced === true);
+    const { set, slots } = this;
+    const marked = [...slots.keys()].filter((position) => slots[position]?.isReplaced === true);
     if (marked.length <= Math.floor(set.size / 2) || marked.every((position) => !set.rebuilding.has(position))) return;
     const message = `${marked.length} of ${set.size} drives of a set need a rebuild: objects that no drive has count as deleted`;
     this.log.warn("drives counted in quorum before rebuild", { message });
-    for (const position of marked) if (bays[position]?.drive?.hasGap !== true) set.rebuilding.delete(position);
+    for (const position of marked) if (slots[position]?.drive?.hasGap !== true) set.rebuilding.delete(position);
   }
 }

@@ -97,7 +97,7 @@ export class Readiness {
     const isUnknown = others.some(({ peer, report }) => peer.isConnected && report === null);
     const behind = drives.filter(isBehind);
     const ids = new Set(behind.map(({ set, position }) => this.setWith(set)?.set.drives[position]?.id));
-    for (const { bays } of sets) for (const { remote, guard } of bays) if (remote === null) ids.add(guard.id);
+    for (const { slots } of sets) for (const { remote, guard } of slots) if (remote === null) ids.add(guard.id);
     return clusterHealth(pools.allSets, { without: (id) => isUnknown || ids.has(id) });
   }
 
@@ -142,8 +142,10 @@ export class Readiness {
   /** The reports that show a local drive as lagging. A failed or full drive cannot catch up, and is ignored. */
   private lagging(drives: readonly DriveReport[], nowMs: number): readonly DriveReport[] {
     const own = drives.filter(({ set, position }) => {
-      const bay = this.setWith(set)?.bays[position];
-      return bay?.remote === null && isOnline(bay.guard) && bay.guard.noSpaceErrors === 0 && !bay.drive?.writeFailure;
+      const slot = this.setWith(set)?.slots[position];
+      return (
+        slot?.remote === null && isOnline(slot.guard) && slot.guard.noSpaceErrors === 0 && !slot.drive?.writeFailure
+      );
     });
     if (own.some(({ isOffline }) => isOffline)) this.offlineMs = nowMs;
     // A survey takes up to a second, and a node may have written without the drive until the next one.

@@ -9,9 +9,9 @@ import { backoffMs } from "../jobs/failed-keys.ts";
 import type { Entry, Job, Pass } from "../jobs/job.ts";
 import type { JobKind } from "../jobs/runner.ts";
 import { hasPassed, type JobStatus } from "../jobs/status.ts";
-import type { DriveBay } from "../storage/bay/drive-bay.ts";
 import { SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import { REBUILD_ID_NOTE } from "../storage/repair/rebuild-mark.ts";
+import type { DriveSlot } from "../storage/slot/drive-slot.ts";
 import { DriveHeal, HealProgress, RebuildLog } from "./heal/drive-healer.ts";
 import { type HealWork, NO_WORK } from "./heal/heal-work.ts";
 import type { RepairDeps } from "./heal/repair-key.ts";
@@ -22,10 +22,10 @@ export const REBUILD: JobKind = { name: "rebuild", scope: "node", pollMs: 60_000
 
 /** A drive that is being filled. */
 interface Target {
-  readonly bay: DriveBay;
+  readonly slot: DriveSlot;
   readonly position: number;
   /** The opened drive. It changes when the disk is taken out, even if the same one comes back. */
-  readonly drive: DriveBay["drive"];
+  readonly drive: DriveSlot["drive"];
   /** Random, and kept on the drive, so that a cursor is never applied to another empty disk in the same place. */
   readonly id: string;
 }
@@ -115,7 +115,7 @@ export class RebuildJob extends DriveHeal implements Job {
     if (this.id === "" || status.id !== this.id || status.endedMs === null || this.progress.failed > 0) return;
     await this.managed.hintStore.flush();
     this.requireTargets();
-    await this.managed.markRebuilt(this.targets.map(({ bay }) => bay));
+    await this.managed.markRebuilt(this.targets.map(({ slot }) => slot));
     (this.lines ?? this.newLines()).end(this.progress); // after a restart only retries may have been left
     this.lines = null;
     this.repeats = 0;
@@ -134,25 +134,25 @@ export class RebuildJob extends DriveHeal implements Job {
     return this.targets.map(({ id }) => id).join();
   }
   private get troubles(): number {
-    return this.targets.reduce((sum, { bay }) => sum + bay.guard.troubles, 0);
+    return this.targets.reduce((sum, { slot }) => sum + slot.guard.troubles, 0);
   }
 
   private requireTargets(): void {
-    const gone = this.targets.find(({ bay, drive }) => bay.drive !== drive || !isOnline(bay.guard));
-    if (gone !== undefined) throw new Error(`${gone.bay.endpoint} went offline during its rebuild`);
+    const gone = this.targets.find(({ slot, drive }) => slot.drive !== drive || !isOnline(slot.guard));
+    if (gone !== undefined) throw new Error(`${gone.slot.endpoint} went offline during its rebuild`);
   }
 
   /** The drives to rebuild that are online. One that cannot take its id is left for later. */
   private async findTargets(): Promise<readonly Target[]> {
     const targets: Target[] = [];
-    for (const [position, bay] of this.managed.bays.entries()) {
-      const { drive, guard } = bay;
-      if (!bay.isReplaced || drive === null || !isOnline(guard)) continue;
+    for (const [position, slot] of this.managed.slots.entries()) {
+      const { drive, guard } = slot;
+      if (!slot.isReplaced || drive === null || !isOnline(guard)) continue;
       const note = await guard.maintenance.readNote(REBUILD_ID_NOTE);
       const known = note.ok && note.value !== null ? Buffer.from(note.value).toString() : null;
       const id = known ?? this.set.resources.rng.uuid();
       if (known !== null || (await guard.maintenance.writeNote(REBUILD_ID_NOTE, Buffer.from(id), false)).ok)
-        targets.push({ bay, position, drive, id });
+        targets.push({ slot, position, drive, id });
     }
     return targets;
   }

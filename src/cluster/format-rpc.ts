@@ -5,9 +5,9 @@
 import { FormatError } from "../core/format-error.ts";
 import { LentBytes, MsgpackReader, MsgpackWriter } from "../core/formats/msgpack.ts";
 import { PEER_TOPIC, type Peers } from "../core/peers.ts";
-import type { RemoteBay } from "../storage/bay/drive-root.ts";
-import { type DriveFormat, type FormatReading, parseFormat, serializeFormat } from "../storage/bay/format.ts";
 import type { Drive } from "../storage/drive/drive.ts";
+import type { RemoteSlot } from "../storage/slot/drive-root.ts";
+import { type DriveFormat, type FormatReading, parseFormat, serializeFormat } from "../storage/slot/format.ts";
 import type { PeerNode } from "./peer-node.ts";
 import { bytes, count, oneOf, record, type Shape, text } from "./wire/shape.ts";
 
@@ -47,7 +47,7 @@ function readFrom<T>(shape: Shape<T>, from: Uint8Array): T {
 }
 
 /** The position of a remote drive. */
-export class RemotePosition implements RemoteBay {
+export class RemotePosition implements RemoteSlot {
   constructor(
     private readonly node: PeerNode,
     private readonly at: DrivePlace & { readonly endpoint: string },

@@ -27,12 +27,12 @@ import { DigestLanes } from "../erasure/set/digest-lanes.ts";
 import type { ErasureSet, SetResources } from "../erasure/set/erasure-set.ts";
 import { Stamps } from "../erasure/set/stamps.ts";
 import type { Log } from "../observe/log.ts";
-import { closeBays, stopBays } from "../storage/bay/drive-bay.ts";
-import { flushDrives } from "../storage/bay/flush-drives.ts";
-import type { DriveDeps, OtherNodes } from "../storage/bay/use-drive.ts";
 import { GroupSyncs } from "../storage/files/group-syncs.ts";
 import type { LocalDrive } from "../storage/local/local-drive.ts";
 import { MetaCopier } from "../storage/local/meta-copier.ts";
+import { closeSlots, stopSlots } from "../storage/slot/drive-slot.ts";
+import { flushDrives } from "../storage/slot/flush-drives.ts";
+import type { DriveDeps, OtherNodes } from "../storage/slot/use-drive.ts";
 import type { Clock } from "../sys/clock.ts";
 import { openPools, whenPossible } from "./open-pools.ts";
 import type { StoreDeps, StoreSettings } from "./store-deps.ts";
@@ -81,8 +81,8 @@ export async function assembleStore(
   const opening = { deps, settings, resources, driveDeps, background, returns };
   const { pools, sets, reports, isFirstStart } = await openPools(layouts, opening);
   healQueue.start(healerOf(pools, log));
-  const bays = sets.flatMap((one) => one.bays);
-  const drives = (): LocalDrive[] => bays.flatMap(({ drive }) => (drive === null ? [] : [drive]));
+  const slots = sets.flatMap((one) => one.slots);
+  const drives = (): LocalDrive[] => slots.flatMap(({ drive }) => (drive === null ? [] : [drive]));
   for (const drive of drives()) background.track(drive.sweep().then(() => undefined));
   const peers = deps.peers ?? NO_PEERS;
   const nodeLocks = new QuorumLocks(peers, clock, deps.rng);
@@ -119,12 +119,12 @@ export async function assembleStore(
       await layoutStore.stop();
       await register.stop();
       nodeLocks.stop();
-      const silent = await stopBays(bays);
+      const silent = await stopSlots(slots);
       await healQueue.stop();
       await background.idle();
       for (const { hintStore } of sets) await hintStore.close();
       const open = drives();
-      for (const endpoint of await closeBays(bays, silent, syncs, clock))
+      for (const endpoint of await closeSlots(slots, silent, syncs, clock))
         log.warn("drive", {
           message: `${endpoint} is unresponsive and was not closed: its commit log will be replayed at the next startup`,
         });
@@ -169,7 +169,9 @@ async function awaitOwnPools(
   }: Pick<AssembledStore, "pools" | "membership" | "sets"> & { isFirstStart: boolean },
   others: OtherNodes | undefined,
 ): Promise<void> {
-  const own = sets.filter(({ bays }) => bays.some(({ remote }) => remote === null)).map(({ set }) => pools.poolOf(set));
+  const own = sets
+    .filter(({ slots }) => slots.some(({ remote }) => remote === null))
+    .map(({ set }) => pools.poolOf(set));
   const mustWait = (): boolean => isFirstStart || own.every((pool) => membership.newPools.includes(pool));
   while (others !== undefined && membership.newPools.length > 0 && mustWait())
     await others.wait("a new pool opens when every node has been restarted with it");

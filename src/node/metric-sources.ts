@@ -25,8 +25,8 @@ export function metricSources(
   const { pools } = store;
   return {
     drives: async () => {
-      const ofSets = store.sets.map(async ({ set, bays }) =>
-        (await driveFactsOf(set)).map((facts, i) => ({ ...facts, isRemote: bays[i]?.remote != null })),
+      const ofSets = store.sets.map(async ({ set, slots }) =>
+        (await driveFactsOf(set)).map((facts, i) => ({ ...facts, isRemote: slots[i]?.remote != null })),
       );
       return (await Promise.all(ofSets)).flat();
     },
@@ -56,7 +56,7 @@ export function metricSources(
     },
     driveCalls: () =>
       store.sets
-        .flatMap(({ bays }) => bays)
+        .flatMap(({ slots }) => slots)
         .filter(({ remote }) => remote === null)
         .map(({ guard }) => ({ endpoint: guard.endpoint, ...guard.stats() })),
     maintenance: async () => await jobs.facts(await healStatus(pools, reports)),

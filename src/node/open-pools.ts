@@ -17,14 +17,14 @@ import { Pools } from "../erasure/pools/pools.ts";
 import { resolveAll } from "../erasure/protocol/resolve-doubt.ts";
 import type { BackgroundWork } from "../erasure/set/background-work.ts";
 import type { SetResources } from "../erasure/set/erasure-set.ts";
-import type { DriveFormat } from "../storage/bay/format.ts";
+import type { DriveFormat } from "../storage/slot/format.ts";
 import {
   classifiedBy,
   derivedFormat,
   formatOwnDrives,
   isDerived,
   ownEmptyDrives,
-} from "../storage/bay/joining-pool.ts";
+} from "../storage/slot/joining-pool.ts";
 import {
   inspectOnce,
   type OpenedPool,
@@ -32,8 +32,8 @@ import {
   type SeenPool,
   StartError,
   type UnseenPool,
-} from "../storage/bay/open-pool.ts";
-import type { DriveDeps, OtherNodes } from "../storage/bay/use-drive.ts";
+} from "../storage/slot/open-pool.ts";
+import type { DriveDeps, OtherNodes } from "../storage/slot/use-drive.ts";
 import {
   inspectPools,
   missingPools,
@@ -292,7 +292,7 @@ class PoolOpener {
       sets: managed.map(({ set }) => set),
       placement: format.distribution,
     };
-    const own = managed.flatMap(({ bays }) => bays).filter(({ remote }) => remote === null);
+    const own = managed.flatMap(({ slots }) => slots).filter(({ remote }) => remote === null);
     this.opening.deps.hosts?.serve(
       format.deploymentId,
       own.map(({ guard }) => guard),
@@ -386,8 +386,8 @@ function setsOf(pool: OpenedPool, poolIndex: number, layout: PoolLayout, opening
   const { standardParity, reducedParity, hintBytesMax } = settings;
   const { log, seenAs } = deps;
   return Array.from({ length: setCount }, (_, setIndex) => {
-    const bays = places.slice(setIndex * setSize, (setIndex + 1) * setSize);
-    const shape = { poolIndex, setIndex, bays, standardParity, reducedParity };
+    const slots = places.slice(setIndex * setSize, (setIndex + 1) * setSize);
+    const shape = { poolIndex, setIndex, slots, standardParity, reducedParity };
     return new ManagedSet({ ...shape, resources, background, log, hintBytesMax, seenAs });
   });
 }

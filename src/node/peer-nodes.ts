@@ -9,11 +9,11 @@ import type { PoolLayout } from "../config/endpoints.ts";
 import type { NodeEndpoints } from "../config/node-endpoints.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline, setHealth } from "../erasure/set/health.ts";
-import { OwnerError } from "../storage/bay/drive-owners.ts";
-import { inspectRoot, type RemoteBay, type Root } from "../storage/bay/drive-root.ts";
-import { objectionToFormat, prepare } from "../storage/bay/fresh-pool.ts";
-import { type DriveDeps, type OtherNodes, tmpFormat } from "../storage/bay/use-drive.ts";
 import type { Drive } from "../storage/drive/drive.ts";
+import { OwnerError } from "../storage/slot/drive-owners.ts";
+import { inspectRoot, type RemoteSlot, type Root } from "../storage/slot/drive-root.ts";
+import { objectionToFormat, prepare } from "../storage/slot/fresh-pool.ts";
+import { type DriveDeps, type OtherNodes, tmpFormat } from "../storage/slot/use-drive.ts";
 import type { SharedDisk } from "../sys/disk.ts";
 
 /** Poll intervals for the formats of remote drives, and for the number of drives online. */
@@ -115,7 +115,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
 
   // ---- OtherNodes
 
-  remote(endpoint: string): RemoteBay | null {
+  remote(endpoint: string): RemoteSlot | null {
     if (this.isOwn(endpoint)) return null;
     const node = this.cluster.node(this.options.endpoints.hostOf(endpoint).name);
     const place = this.places.get(endpoint) as DrivePlace;

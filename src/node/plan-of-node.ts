@@ -7,7 +7,7 @@ import type { PoolLayout } from "../config/endpoints.ts";
 import type { NodeEndpoints } from "../config/node-endpoints.ts";
 import type { PlanClasses } from "../config/plan-text.ts";
 import { FormatError } from "../core/format-error.ts";
-import { classifyFormats, type FormatReading, parseFormat } from "../storage/bay/format.ts";
+import { classifyFormats, type FormatReading, parseFormat } from "../storage/slot/format.ts";
 import { driveFiles, inspectDrive } from "../sys/drive-facts.ts";
 
 const FORMAT = ".minio.sys/format.json";

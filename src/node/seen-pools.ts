@@ -6,9 +6,9 @@ import type { PoolLayout } from "../config/endpoints.ts";
 import { isRequired, type PoolName } from "../erasure/pools/layout.ts";
 import { awayPools } from "../erasure/pools/pool-meta.ts";
 import type { Reports } from "../erasure/pools/pool-report.ts";
-import { nestedPaths } from "../storage/bay/nested-drives.ts";
-import { inspectPool, type OpenPoolOptions, type SeenPool, StartError } from "../storage/bay/open-pool.ts";
-import type { DriveDeps } from "../storage/bay/use-drive.ts";
+import { nestedPaths } from "../storage/slot/nested-drives.ts";
+import { inspectPool, type OpenPoolOptions, type SeenPool, StartError } from "../storage/slot/open-pool.ts";
+import type { DriveDeps } from "../storage/slot/use-drive.ts";
 import type { SharedDisk } from "../sys/disk.ts";
 
 export interface SeenLayout {

@@ -6,8 +6,8 @@ import type { DamageSink } from "../erasure/set/damage.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { NodePlace } from "../erasure/set/stamps.ts";
 import type { Log } from "../observe/log.ts";
-import type { DriveDeps } from "../storage/bay/use-drive.ts";
 import type { Drive } from "../storage/drive/drive.ts";
+import type { DriveDeps } from "../storage/slot/use-drive.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { SharedDisk } from "../sys/disk.ts";
 

@@ -8,7 +8,7 @@ import { loadCodec } from "../../src/codec/native.ts";
 import { NativePool } from "../../src/codec/pool.ts";
 import { parseCommandLine } from "../../src/config/command-line.ts";
 import { planAdvice } from "../../src/node/takeover/plan-advice.ts";
-import { closeSystemFolder, hasOpenBuckets } from "../../src/storage/bay/drive-modes.ts";
+import { closeSystemFolder, hasOpenBuckets } from "../../src/storage/slot/drive-modes.ts";
 import { type DriveDisk, Op } from "../../src/sys/disk.ts";
 import { driveFiles, inspectDrive } from "../../src/sys/drive-facts.ts";
 import { TrustStore } from "../../src/sys/net/trust-store.ts";

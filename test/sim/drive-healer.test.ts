@@ -47,7 +47,7 @@ async function open(paths: readonly string[], without: readonly number[] = []) {
   const shape = { pools: [paths], without, commitLog: LOG_DEFAULTS };
   const opened = await simulatedStore(codec, disk, { clock: realClock(), rng: realRng() }, shape);
   running = opened;
-  const replaced = opened.kept.bays.flatMap(({ isReplaced }, position) => (isReplaced ? [position] : []));
+  const replaced = opened.kept.slots.flatMap(({ isReplaced }, position) => (isReplaced ? [position] : []));
   return { store: opened.pools, replaced };
 }
 

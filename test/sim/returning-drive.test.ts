@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import { DriveWatch } from "../../src/background/drive-watch.ts";
 import { QuorumError } from "../../src/core/quorum-error.ts";
-import type { DriveBay } from "../../src/storage/bay/drive-bay.ts";
+import type { DriveSlot } from "../../src/storage/slot/drive-slot.ts";
 import { Errno } from "../../src/sys/disk.ts";
 import { codec, type ManagedStore, managedStore, quietLog, signal, unlike } from "./managed-store.ts";
 import { SimulatedClock, seededRng } from "./seeded.ts";
@@ -72,16 +72,16 @@ for (let seed = 1; seed <= 4; seed++) {
     await store.pools.makeBucket("bucket");
     await write(store, model, seed, "before");
     const position = seed % 4;
-    const bay = store.kept.bays[position] as DriveBay;
+    const slot = store.kept.slots[position] as DriveSlot;
     const others = DRIVES.filter((_, i) => i !== position);
 
     const lift = disk.fail({ prefix: DRIVES[position] as string, effect: Errno.ENOENT });
-    await bay.poll();
-    expect({ drive: bay.drive, state: bay.guard.state }).toEqual({ drive: null, state: "faulty" });
+    await slot.poll();
+    expect({ drive: slot.drive, state: slot.guard.state }).toEqual({ drive: null, state: "faulty" });
     await write(store, model, seed + 100, "meanwhile");
     lift();
-    await bay.poll();
-    expect({ endpoint: bay.drive?.endpoint, state: bay.guard.state }).toEqual({
+    await slot.poll();
+    expect({ endpoint: slot.drive?.endpoint, state: slot.guard.state }).toEqual({
       endpoint: DRIVES[position],
       state: "ok",
     });
@@ -101,11 +101,11 @@ test("a replaced drive that comes back does not undo the writes of its replaceme
   const model: Model = new Map();
   await store.pools.makeBucket("bucket");
   await write(store, model, 9, "before");
-  const bay = store.kept.bays[3] as DriveBay;
+  const slot = store.kept.slots[3] as DriveSlot;
   const leave = async (change: () => void): Promise<void> => {
     const lift = disk.fail({ prefix: "/d4", effect: Errno.ENOENT });
-    await bay.poll();
-    expect(bay.drive).toBeNull();
+    await slot.poll();
+    expect(slot.drive).toBeNull();
     change();
     lift();
   };
@@ -114,14 +114,14 @@ test("a replaced drive that comes back does not undo the writes of its replaceme
     old = disk.image("/d4");
     disk.wipe("/d4");
   });
-  for (let i = 0; i < 2; i++) await bay.poll(); // one that is empty is looked at twice
-  expect([bay.isReplaced, store.set.rebuilding.has(3)]).toEqual([true, true]);
+  for (let i = 0; i < 2; i++) await slot.poll(); // one that is empty is looked at twice
+  expect([slot.isReplaced, store.set.rebuilding.has(3)]).toEqual([true, true]);
   store.set.rebuilding.clear(); // rebuilt
   await write(store, model, 10, "with the new one");
   await leave(() => disk.putBack("/d4", old));
-  await bay.poll();
+  await slot.poll();
   expect({
-    state: bay.guard.state,
+    state: slot.guard.state,
     rebuildingSize: store.set.rebuilding.size,
     isIncomplete: store.hintStore.facts()[3]?.isIncomplete,
   }).toEqual({ state: "ok", rebuildingSize: 0, isIncomplete: true });

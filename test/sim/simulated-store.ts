@@ -116,7 +116,7 @@ export async function simulatedStore(
     keptSets: store.sets,
     set: first.set,
     sets: store.sets.map(({ set }) => set),
-    drives: store.sets.flatMap(({ bays }) => bays.map(({ drive }) => drive)),
+    drives: store.sets.flatMap(({ slots }) => slots.map(({ drive }) => drive)),
     damage,
     states,
   };

@@ -168,13 +168,13 @@ export class HealReports {
     };
   }
 
-  private drivesOf({ set, hintStore, bays }: ManagedSet): DriveReport[] {
+  private drivesOf({ set, hintStore, slots }: ManagedSet): DriveReport[] {
     const { jobs, clock } = this.options;
     const rebuild = jobs.rebuild.on(set);
     const isRebuilding = rebuild?.isRunning === true && rebuild.job.repeats === 0;
     return hintStore.facts().map(({ position, keys, oldestMs, isIncomplete }) => {
       const drive = set.drives[position] ?? null;
-      const needsRebuild = bays[position]?.remote === null && bays[position].isIncomplete;
+      const needsRebuild = slots[position]?.remote === null && slots[position].isIncomplete;
       return {
         set: set.id,
         position,

@@ -1,6 +1,6 @@
 /** Judges the format.json files of a pool as a start of the server would, without starting it or writing anything. */
 import { FormatError } from "../../core/format-error.ts";
-import { classifyFormats, type FormatReading, parseFormat } from "../../storage/bay/format.ts";
+import { classifyFormats, type FormatReading, parseFormat } from "../../storage/slot/format.ts";
 import type { DriveFiles } from "./peek-document.ts";
 
 export interface PoolAssessment {

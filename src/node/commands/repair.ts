@@ -6,11 +6,11 @@
 import { loadCodec } from "../../codec/native.ts";
 import { NativePool } from "../../codec/pool.ts";
 import { expandArgument, hasEllipses } from "../../config/endpoints.ts";
-import { DriveOwners, OwnerError } from "../../storage/bay/drive-owners.ts";
 import { LOG_DEFAULTS } from "../../storage/commit/drive-log.ts";
 import { RebuildMarkError } from "../../storage/repair/rebuild-mark.ts";
 import { RepairError, repairLog } from "../../storage/repair/repair-log.ts";
 import { repairText } from "../../storage/repair/repair-text.ts";
+import { DriveOwners, OwnerError } from "../../storage/slot/drive-owners.ts";
 import { type RunCommand, refuseNodes, STAT_THREADS_MAX } from "./command.ts";
 
 export const repair: RunCommand = async ({ options, endpoints }, runtime, say) => {

@@ -94,7 +94,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   private readonly deadlineMs: number;
   private readonly watch: DeadlineWatch;
 
-  /** `drive`: null = no drive is attached (drive-bay.ts). */
+  /** `drive`: null = no drive is attached (drive-slot.ts). */
   constructor(
     private drive: Drive | null,
     private readonly options: GuardOptions,

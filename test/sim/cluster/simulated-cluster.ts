@@ -14,10 +14,10 @@ import { type AssembledStore, assembleStore } from "../../../src/node/assemble-s
 import { Maintenance } from "../../../src/node/maintenance.ts";
 import type { StoreDeps } from "../../../src/node/store-deps.ts";
 import { createLog } from "../../../src/observe/log.ts";
-import { inspectRoot, type RemoteBay } from "../../../src/storage/bay/drive-root.ts";
-import { type DriveFormat, freshFormats } from "../../../src/storage/bay/format.ts";
-import { prepareFormat, takeFormat, tmpFormat } from "../../../src/storage/bay/use-drive.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { inspectRoot, type RemoteSlot } from "../../../src/storage/slot/drive-root.ts";
+import { type DriveFormat, freshFormats } from "../../../src/storage/slot/format.ts";
+import { prepareFormat, takeFormat, tmpFormat } from "../../../src/storage/slot/use-drive.ts";
 import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
 import type { Rng } from "../../../src/sys/rng.ts";
 import { MemoryTables } from "../memory-tables.ts";
@@ -320,7 +320,7 @@ export class SimulatedCluster {
   }
 
   /** What `from` sees of another node's drive; null = it is its own. */
-  distantDrive(from: SimulatedNode, endpoint: string): RemoteBay | null {
+  distantDrive(from: SimulatedNode, endpoint: string): RemoteSlot | null {
     if (from.endpoints.includes(endpoint)) return null;
     const { network } = this;
     const to = this.nodes.find((node) => node.endpoints.includes(endpoint)) as SimulatedNode;

@@ -4,7 +4,7 @@ import { type DrivePlace, RemotePosition, serveFormatRpcs } from "../../../src/c
 import { PeerHandlers } from "../../../src/cluster/peer-handlers.ts";
 import type { PeerNode } from "../../../src/cluster/peer-node.ts";
 import { NO_PEERS } from "../../../src/core/peers.ts";
-import { type DriveFormat, type FormatReading, freshFormats } from "../../../src/storage/bay/format.ts";
+import { type DriveFormat, type FormatReading, freshFormats } from "../../../src/storage/slot/format.ts";
 import { seededRng } from "../../sim/seeded.ts";
 
 const rng = seededRng(1);

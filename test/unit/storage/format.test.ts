@@ -8,7 +8,7 @@ import {
   freshFormats,
   parseFormat,
   serializeFormat,
-} from "../../../src/storage/bay/format.ts";
+} from "../../../src/storage/slot/format.ts";
 
 const DEPLOYMENT = "f5c58c61-7175-4018-ab5e-a94fe9c2de4e";
 

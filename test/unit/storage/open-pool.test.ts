@@ -1,18 +1,18 @@
 /** Refusals and warnings at a start, whose messages tell the operator what to do. */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
-import { closeDrives } from "../../../src/storage/bay/close-drives.ts";
-import { inspectRoot, type RemoteBay } from "../../../src/storage/bay/drive-root.ts";
-import { type DriveFormat, type FormatReading, formatAt, freshFormats } from "../../../src/storage/bay/format.ts";
-import { prepare } from "../../../src/storage/bay/fresh-pool.ts";
-import { nestedPaths } from "../../../src/storage/bay/nested-drives.ts";
-import { type OpenedPool, openPool, StartError } from "../../../src/storage/bay/open-pool.ts";
-import { type OtherNodes, tmpFormat } from "../../../src/storage/bay/use-drive.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { GuardedDrive } from "../../../src/storage/drive/guarded-drive.ts";
 import { GroupSyncs } from "../../../src/storage/files/group-syncs.ts";
 import { SILENT_MS } from "../../../src/storage/files/while-responsive.ts";
 import type { LocalDrive } from "../../../src/storage/local/local-drive.ts";
+import { closeDrives } from "../../../src/storage/slot/close-drives.ts";
+import { inspectRoot, type RemoteSlot } from "../../../src/storage/slot/drive-root.ts";
+import { type DriveFormat, type FormatReading, formatAt, freshFormats } from "../../../src/storage/slot/format.ts";
+import { prepare } from "../../../src/storage/slot/fresh-pool.ts";
+import { nestedPaths } from "../../../src/storage/slot/nested-drives.ts";
+import { type OpenedPool, openPool, StartError } from "../../../src/storage/slot/open-pool.ts";
+import { type OtherNodes, tmpFormat } from "../../../src/storage/slot/use-drive.ts";
 import { Errno, Op, step } from "../../../src/sys/disk.ts";
 import { keyOf, must, put, terms } from "../../sim/one-drive.ts";
 import { SimulatedClock, seededRng, timed } from "../../sim/seeded.ts";
@@ -79,7 +79,7 @@ function distantDrives(
   prepareFormat: (format: DriveFormat) => string | null = () => null,
 ): OtherNodes {
   const drive = (): Drive => new GuardedDrive(null, { clock: new SimulatedClock(), onState: () => undefined });
-  const remote: RemoteBay = {
+  const remote: RemoteSlot = {
     drive,
     readFormat: () => Promise.resolve(readFormat()),
     prepareFormat: (format) => Promise.resolve(prepareFormat(format)),

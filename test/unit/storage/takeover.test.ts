@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { FormatError } from "../../../src/core/format-error.ts";
-import { parseFormat, serializeFormat } from "../../../src/storage/bay/format.ts";
+import { parseFormat, serializeFormat } from "../../../src/storage/slot/format.ts";
 import { decodePartMeta, encodePartMeta } from "../../../src/storage/xl-meta/part-meta.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { compareHeaders, headerOf, type XlHeader } from "../../../src/storage/xl-meta/xl-meta-header.ts";

@@ -1,5 +1,5 @@
 /**
- * DriveBay: a drive's slot in a running server, occupied or empty. `poll` checks that the open drive is still the one
+ * DriveSlot: a drive's slot in a running server, occupied or empty. `poll` checks that the open drive is still the one
  * at its path. If the slot is empty, `poll` tries to open the drive, with the same checks as at startup.
  *
  * A detached drive is abandoned as if the process had been killed, and an attached one goes through crash recovery. The
@@ -28,7 +28,7 @@ const BACKOFF_MS_MAX = 8_000;
 const REOPEN_MS_MIN = 2_000;
 const REOPEN_MS_MAX = 600_000;
 
-export interface BayOptions {
+export interface DriveSlotOptions {
   readonly place: OpenedPlace;
   /** The position in its pool, whose drives have these endpoints and this format. */
   readonly position: number;
@@ -37,17 +37,17 @@ export interface BayOptions {
   readonly isReplaced: boolean;
   readonly deps: DriveDeps;
   readonly onState: (endpoint: string, state: DriveState) => void;
-  readonly set: SetOfBay;
+  readonly set: SetOfSlot;
 }
 
 /** The bay's view of its erasure set. */
-export interface SetOfBay {
+export interface SetOfSlot {
   /** True if the set has enough intact drives to rebuild an empty drive in this bay. */
-  canRebuild(bay: DriveBay): boolean;
+  canRebuild(slot: DriveSlot): boolean;
   /** Called when a drive is attached. The drive serves requests once this resolves. */
-  arrives(bay: DriveBay, arrival: Arrival): Promise<void>;
+  arrives(slot: DriveSlot, arrival: Arrival): Promise<void>;
   /** Called once the drive serves requests. */
-  arrived(bay: DriveBay, arrival: Arrival): Promise<void>;
+  arrived(slot: DriveSlot, arrival: Arrival): Promise<void>;
 }
 
 export interface Arrival {
@@ -56,7 +56,7 @@ export interface Arrival {
   readonly isReplaced: boolean;
 }
 
-export class DriveBay implements OpenedDrive {
+export class DriveSlot implements OpenedDrive {
   /** The drive as its set sees it, even while the bay is empty. */
   readonly guard: GuardedDrive;
   /** Set for a remote drive, which its own node manages; null = a local drive. */
@@ -77,7 +77,7 @@ export class DriveBay implements OpenedDrive {
   /** True if the last poll found an empty drive. */
   private wasEmpty = false;
 
-  constructor(private readonly options: BayOptions) {
+  constructor(private readonly options: DriveSlotOptions) {
     const { place, deps, format, position, onState } = options;
     const { clock, deadlineMs } = deps;
     this.drive = place.drive;
@@ -243,18 +243,18 @@ export class DriveBay implements OpenedDrive {
 }
 
 /** Stops attaching and detaching drives in all bays. Returns the bays whose drives are unresponsive. */
-export async function stopBays(bays: readonly DriveBay[]): Promise<readonly DriveBay[]> {
-  const ended = await Promise.all(bays.map((bay) => bay.stop()));
-  return bays.filter((_, i) => ended[i] === false);
+export async function stopSlots(slots: readonly DriveSlot[]): Promise<readonly DriveSlot[]> {
+  const ended = await Promise.all(slots.map((slot) => slot.stop()));
+  return slots.filter((_, i) => ended[i] === false);
 }
 
 /** Closes all drives. Returns the endpoints of the unresponsive ones. */
-export async function closeBays(
-  bays: readonly DriveBay[],
-  unresponsive: readonly DriveBay[],
+export async function closeSlots(
+  slots: readonly DriveSlot[],
+  unresponsive: readonly DriveSlot[],
   syncs: GroupSyncs,
   clock: Clock,
 ): Promise<readonly string[]> {
-  const others = bays.filter((bay) => !unresponsive.includes(bay));
+  const others = slots.filter((slot) => !unresponsive.includes(slot));
   return [...unresponsive, ...(await closeDrives(others, syncs, clock))].map(({ endpoint }) => endpoint);
 }

@@ -28,11 +28,11 @@ export interface Place {
   readonly path: string;
   readonly disk: DriveDisk;
   /** Set for a remote drive; absent for a local one. */
-  readonly remote?: RemoteBay | null;
+  readonly remote?: RemoteSlot | null;
 }
 
 /** A remote drive. Its own node opens, formats and monitors it. */
-export interface RemoteBay {
+export interface RemoteSlot {
   /** Returns the drive, given the id that the pool's format assigns to this position. */
   drive(id: string): Drive;
   /** Reads the drive's current format from its node. */

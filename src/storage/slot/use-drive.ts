@@ -1,6 +1,6 @@
 /**
  * Opens the drive found at a path. A formatted drive is opened as is, an empty one is formatted and marked for rebuild,
- * and anything else is left untouched with a reason. Used at startup and by a running server (drive-bay.ts).
+ * and anything else is left untouched with a reason. Used at startup and by a running server (drive-slot.ts).
  */
 import { assert } from "../../core/assert.ts";
 import type { Clock } from "../../sys/clock.ts";
@@ -16,7 +16,7 @@ import { detachLog } from "../repair/detach-log.ts";
 import { isMarkedForRebuild, markRebuild, RebuildMarkError } from "../repair/rebuild-mark.ts";
 import { closeSystemFolder, hasOpenBuckets } from "./drive-modes.ts";
 import { type DriveOwners, inUse } from "./drive-owners.ts";
-import { inspectRoot, type RemoteBay, type Root, whyNot } from "./drive-root.ts";
+import { inspectRoot, type RemoteSlot, type Root, whyNot } from "./drive-root.ts";
 import { type DriveFormat, type DriveVerdict, serializeFormat } from "./format.ts";
 
 export interface DriveDeps {
@@ -41,7 +41,7 @@ export interface DriveDeps {
 /** The peers that hold the cluster's other drives. */
 export interface OtherNodes {
   /** Finds the remote drive for an endpoint; null = the drive is local. */
-  remote(endpoint: string): RemoteBay | null;
+  remote(endpoint: string): RemoteSlot | null;
   /** Resolves when it is time to check the peers again. `why`: what is missing. */
   wait(why: string): Promise<void>;
 }
