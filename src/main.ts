@@ -241,13 +241,13 @@ function showCodec(options: ServerOptions): void {
 }
 
 function fail(error: unknown): void {
-  const words =
+  const explanation =
     error instanceof OperatingError
       ? error.message
       : error instanceof Error
         ? (error.stack ?? error.message)
         : String(error);
-  process.stderr.write(`sherd: ${words}\n`);
+  process.stderr.write(`sherd: ${explanation}\n`);
   process.exit(exitCodeOf(error));
 }
 

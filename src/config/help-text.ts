@@ -110,7 +110,7 @@ function flagRows(rows: readonly OptionRow[]): [string, string][] {
 }
 
 function exitCodes(other: Readonly<Record<number, string>> = {}): string {
-  return table(Object.entries(EXIT_CODES).map(([code, words]) => [code, other[Number(code)] ?? words]));
+  return table(Object.entries(EXIT_CODES).map(([code, explanation]) => [code, other[Number(code)] ?? explanation]));
 }
 
 function table(rows: readonly (readonly [string, string])[]): string {

@@ -126,6 +126,6 @@ const LISTEN_ERRORS: Readonly<Record<string, string>> = {
 function cannotListen(host: string, port: number, error: unknown): HttpError {
   const isName = host !== "" && isIP(host) === 0;
   const other = isName ? "the name cannot be resolved" : messageOf(error);
-  const words = LISTEN_ERRORS[codeOf(error)] ?? other;
-  return new HttpError("CannotListen", `cannot listen on --address ${host}:${port}: ${words}`, { host, port });
+  const explanation = LISTEN_ERRORS[codeOf(error)] ?? other;
+  return new HttpError("CannotListen", `cannot listen on --address ${host}:${port}: ${explanation}`, { host, port });
 }

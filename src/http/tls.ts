@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { createSecureContext } from "node:tls";
 import { OperatingError } from "../core/errors.ts";
 import { messageOf } from "../core/message-of.ts";
-import { ownerInWords } from "../sys/file-errors.ts";
+import { describeOwnerOf } from "../sys/file-errors.ts";
 import { openedPrivateKey } from "../sys/net/private-key.ts";
 
 export class CertificateError extends OperatingError<"NoCertificate" | "BadCertificate" | "NotReadable"> {}
@@ -170,7 +170,7 @@ async function whyIncomplete(directory: string, hasOthers: boolean): Promise<str
     if (code === "ENOTDIR") return "is a file; pass the directory that contains the certificates";
     throw new CertificateError(
       "NotReadable",
-      `--certs-dir ${directory} cannot be read (${code}); ${ownerInWords(directory)}`,
+      `--certs-dir ${directory} cannot be read (${code}); ${describeOwnerOf(directory)}`,
     );
   }
   const one = [CERT_FILE, KEY_FILE].filter((name) => names.includes(name));
@@ -261,7 +261,7 @@ async function textOf(path: string): Promise<string | { readonly why: string; re
   } catch (error) {
     const { code = "" } = error as { readonly code?: string };
     const isFile = code !== "EISDIR" && code !== "ENOENT";
-    return { why: `${path} cannot be read (${code}); ${ownerInWords(path)}`, isFile };
+    return { why: `${path} cannot be read (${code}); ${describeOwnerOf(path)}`, isFile };
   }
 }
 

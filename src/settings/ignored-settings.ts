@@ -72,8 +72,8 @@ export function ignoredBucketSettings(metadata: BucketMetadataFile | null, names
   const ignored = mayHaveOldFiles(metadata) ? OLD_FILES.filter((name) => names.includes(name)) : [];
   if (metadata === null) return ignored;
   const { documents } = metadata;
-  for (const [name, words] of Object.entries(UNUSED_DOCUMENTS))
-    if (!isEmpty(documents[name as keyof typeof UNUSED_DOCUMENTS])) ignored.push(words);
+  for (const [name, explanation] of Object.entries(UNUSED_DOCUMENTS))
+    if (!isEmpty(documents[name as keyof typeof UNUSED_DOCUMENTS])) ignored.push(explanation);
   if (!isUsablePolicy(documents.policy)) ignored.push("an unreadable policy (it denies all but root)");
   if (quotaOf(documents.quota)?.quotatype === "fifo") ignored.push("a FIFO quota");
   if (!isEmpty(documents.versioning) && parseStoredVersioning(documents.versioning).status === "")

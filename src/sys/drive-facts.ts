@@ -4,7 +4,7 @@
  */
 import { accessSync, constants, readdirSync, readFileSync, statfsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { ownerInWords } from "./file-errors.ts";
+import { describeOwnerOf } from "./file-errors.ts";
 import { BUCKETS_CHECKED, isChangedByOthers, isOpenToAny, isOpenToOthers } from "./open-folders.ts";
 
 export interface FoundDrive {
@@ -98,7 +98,7 @@ export const FILE_SYSTEM_MODE =
 function troubleOf(code: string, path: string, subject: string): string {
   if (code === "EACCES" || code === "EPERM")
     return (
-      `${subject} is not readable and writable: ${ownerInWords(path)}; ` +
+      `${subject} is not readable and writable: ${describeOwnerOf(path)}; ` +
       "run sherd as the owner, or give the drive to this user with chown -R"
     );
   return TROUBLES[code] ?? `${subject} cannot be used: ${code}`;

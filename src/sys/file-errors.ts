@@ -6,7 +6,7 @@ import { userInfo } from "node:os";
  * Returns, for example, "it belongs to 1001:1001 with mode 700, and this process runs as 1000:1000". If the path cannot
  * be seen, the text says so instead.
  */
-export function ownerInWords(path: string): string {
+export function describeOwnerOf(path: string): string {
   const us = `this process runs as ${processOwner()}`;
   try {
     const facts = statSync(path);

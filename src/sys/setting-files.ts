@@ -1,6 +1,6 @@
 /** Reads configuration files that the operator names. Failures are returned as text. */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
-import { ownerInWords } from "./file-errors.ts";
+import { describeOwnerOf } from "./file-errors.ts";
 
 export type FoundSettingFile =
   | { readonly kind: "text"; readonly text: string }
@@ -28,7 +28,8 @@ export function readSettingFile(path: string): FoundSettingFile {
   } catch (error) {
     const { code } = error as { readonly code?: string };
     if (code === "ENOENT") return { kind: "absent" };
-    if (code === "EACCES" || code === "EPERM") return unreadable(`is not readable by this user; ${ownerInWords(path)}`);
+    if (code === "EACCES" || code === "EPERM")
+      return unreadable(`is not readable by this user; ${describeOwnerOf(path)}`);
     if (code === "ERR_ENCODING_INVALID_ENCODED_DATA") return unreadable("is not in UTF-8");
     return unreadable(`cannot be read: ${code ?? String(error)}`);
   } finally {

@@ -276,6 +276,6 @@ class SqliteTable implements OrderedTable {
 }
 
 function tableError(path: string, error: unknown): TableError {
-  const words = messageOf(error);
-  return new TableError(isCorruption(error) ? "Damaged" : "Io", `${path}: ${words}`, {}, { cause: error });
+  const explanation = messageOf(error);
+  return new TableError(isCorruption(error) ? "Damaged" : "Io", `${path}: ${explanation}`, {}, { cause: error });
 }

@@ -250,8 +250,8 @@ export class Pools implements Store {
         return "in-use";
       }
       const reasons = reasonsOf(outcomes.flatMap((o) => (o.ok ? [] : [o.error])));
-      const words = `remove bucket: too few of ${needed} needed drives${reasons.words}`;
-      throw new QuorumError("WriteQuorum", words, { needed, ...reasons.detail });
+      const explanation = `remove bucket: too few of ${needed} needed drives${reasons.explanation}`;
+      throw new QuorumError("WriteQuorum", explanation, { needed, ...reasons.detail });
     }
     return "gone";
   }

@@ -263,8 +263,8 @@ async function demandLevel(set: ErasureSet, { key, states, merged }: KeyReading,
   );
   set.trace("fence", key, fence, { found: "drives differ" });
   const failures = fenced.flatMap((response, i) => (response.ok || states[i] === undefined ? [] : [response.error]));
-  const { words, detail } = reasonsOf(failures);
-  const error = new QuorumError("WriteQuorum", `the drives differ in ${nameOf(key)}${words}`, detail);
+  const { explanation, detail } = reasonsOf(failures);
+  const error = new QuorumError("WriteQuorum", `the drives differ in ${nameOf(key)}${explanation}`, detail);
   const hasPromised = (i: number): boolean => fenced[i]?.ok === true;
   const mayLevel = merged.versions.every((one) => isLevel(one) || one.copies.filter(hasPromised).length >= half);
   throw mayLevel ? new Overtaken(key, error) : error;
@@ -303,7 +303,7 @@ function failureOf(
   const needed = plan.fastQuorum ?? plan.quorum;
   const refusals = outcomes.flatMap((o) => (o?.ok === true && o.value?.accepted === false ? [o.value.reason] : []));
   const blocked = refusals.includes("doubt") ? "; an earlier write of the key is in doubt" : "";
-  const words = `${accepted} of ${needed} needed drives accepted the write${reasons.words}${blocked}`;
+  const explanation = `${accepted} of ${needed} needed drives accepted the write${reasons.explanation}${blocked}`;
   const detail = {
     accepted,
     needed,
@@ -312,8 +312,9 @@ function failureOf(
     isDamaged: outcomes.some(isDamaged),
     lacksBucket: outcomes.some((outcome) => hasFailedWith("NotFound", outcome)),
   };
-  if (writeOutcome === "unknown") return new QuorumError("OutcomeUnknown", `${words}; the outcome is unknown`, detail);
-  return new QuorumError(full ? "StorageFull" : "WriteQuorum", words, detail);
+  if (writeOutcome === "unknown")
+    return new QuorumError("OutcomeUnknown", `${explanation}; the outcome is unknown`, detail);
+  return new QuorumError(full ? "StorageFull" : "WriteQuorum", explanation, detail);
 }
 
 /** Sends COMMIT to every drive, conditional on the drive still having the state that was read. */

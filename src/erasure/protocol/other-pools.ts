@@ -42,9 +42,9 @@ export async function keepUnchanged(pool: PoolReading, stamp: Stamp, background:
   const { unchanged, errors, hasChanged } = await fence(pool, stamp);
   if (isGuarded(pool, unchanged)) return true;
   if (!hasChanged && (errors.size > 0 || !hasUnread(pool))) {
-    const { words, detail } = reasonsOf([...errors]);
+    const { explanation, detail } = reasonsOf([...errors]);
     const where = `too few drives of pool ${set.poolIndex + 1} can confirm the state of ${nameOf(key)}`;
-    throw new QuorumError("WriteQuorum", `${where}${words}`, detail);
+    throw new QuorumError("WriteQuorum", `${where}${explanation}`, detail);
   }
   await new Contention(set, key).clear(background); // if that fails, the next read reports why
   if (set.isShared) await set.clock.sleep(set.resources.rng.next() * PAUSE_MS);

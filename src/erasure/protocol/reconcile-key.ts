@@ -53,8 +53,8 @@ export class InDoubt extends QuorumError {
     readonly key: ObjectPath,
     stamp: bigint,
   ) {
-    const words = `an earlier write of ${key.bucket}/${key.path} is in doubt and too few drives responded to resolve it`;
-    super("ReadQuorum", words, { key, stamp: stamp.toString() });
+    const explanation = `an earlier write of ${key.bucket}/${key.path} is in doubt and too few drives responded to resolve it`;
+    super("ReadQuorum", explanation, { key, stamp: stamp.toString() });
   }
 }
 /** The key changed during every attempt to read it. */
@@ -173,8 +173,8 @@ export function reconcileKey(
   if (merged.versions.length === 0 && unresponsive >= smallest) {
     const corrupt = states.filter((state) => state !== undefined).length - responses;
     const counts = `${responses} valid, ${corrupt} corrupt, ${unresponsive - corrupt} offline or being rebuilt`;
-    const words = `no read quorum for ${key.bucket}/${key.path}: ${counts}; ${set.size - smallest + 1} valid are needed`;
-    throw new QuorumError("ReadQuorum", words, { key, responses, isDamaged });
+    const explanation = `no read quorum for ${key.bucket}/${key.path}: ${counts}; ${set.size - smallest + 1} valid are needed`;
+    throw new QuorumError("ReadQuorum", explanation, { key, responses, isDamaged });
   }
   const reading = { key, states, metas, merged, highest, rolledBack: verdict.rollBack, replaced, partial: false };
   return { reading, isDamaged };

@@ -4,7 +4,7 @@
  */
 import type { DriveError, DriveErrorCode } from "../../storage/drive/drive.ts";
 
-const WORDS: Readonly<Record<DriveErrorCode, string>> = {
+const DESCRIPTIONS: Readonly<Record<DriveErrorCode, string>> = {
   Io: "failing",
   NoSpace: "full",
   ReadOnly: "read-only",
@@ -19,14 +19,14 @@ const WORDS: Readonly<Record<DriveErrorCode, string>> = {
 
 export interface DriveReasons {
   /** For example ": 2 offline, 1 full"; "" if no drive failed. */
-  readonly words: string;
+  readonly explanation: string;
   readonly detail: { readonly drives?: string };
 }
 
 export function reasonsOf(errors: readonly DriveError[]): DriveReasons {
-  if (errors.length === 0) return { words: "", detail: {} };
+  if (errors.length === 0) return { explanation: "", detail: {} };
   const counts = new Map<string, number>();
-  for (const { code } of errors) counts.set(WORDS[code], (counts.get(WORDS[code]) ?? 0) + 1);
-  const words = [...counts].map(([what, count]) => `${count} ${what}`).join(", ");
-  return { words: `: ${words}`, detail: { drives: errors.map(({ message }) => message).join("; ") } };
+  for (const { code } of errors) counts.set(DESCRIPTIONS[code], (counts.get(DESCRIPTIONS[code]) ?? 0) + 1);
+  const explanation = [...counts].map(([what, count]) => `${count} ${what}`).join(", ");
+  return { explanation: `: ${explanation}`, detail: { drives: errors.map(({ message }) => message).join("; ") } };
 }

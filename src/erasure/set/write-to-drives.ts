@@ -106,8 +106,8 @@ export async function writeToQuorum<T>(set: ErasureSet, what: string, step: Writ
   const done = succeeded.length;
   if (done >= needed) return succeeded;
   const reasons = reasonsOf(outcomes.flatMap((outcome) => (outcome.ok ? [] : [outcome.error])));
-  const words = `${what}: ${done} of ${needed} needed drives${reasons.words}`;
-  throw new QuorumError("WriteQuorum", words, { done, needed, ...reasons.detail });
+  const explanation = `${what}: ${done} of ${needed} needed drives${reasons.explanation}`;
+  throw new QuorumError("WriteQuorum", explanation, { done, needed, ...reasons.detail });
 }
 
 function leftOut({ endpoint }: Drive, response: Promise<DriveOutcome<unknown>>): DriveOutcome<never> {

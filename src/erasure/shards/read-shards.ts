@@ -56,10 +56,10 @@ export function tooFewShards(
   found: { readonly part: number; readonly read: number; readonly gone: Iterable<number> },
 ): QuorumError {
   const isLost = set.size - new Set([...lacking, ...found.gone]).size < k;
-  const words = `${found.read} of ${k} needed shards of ${key.bucket}/${key.path} part ${found.part} can be read`;
+  const explanation = `${found.read} of ${k} needed shards of ${key.bucket}/${key.path} part ${found.part} can be read`;
   const detail = { have: found.read, needed: k };
-  if (!isLost) return new QuorumError("ReadQuorum", words, detail);
-  return new QuorumError("ShardsLost", `${words}, and the others are missing or corrupt`, detail);
+  if (!isLost) return new QuorumError("ReadQuorum", explanation, detail);
+  return new QuorumError("ShardsLost", `${explanation}, and the others are missing or corrupt`, detail);
 }
 
 /**

@@ -356,7 +356,7 @@ class ShardFiles {
     const reasons = reasonsOf(this.failures);
     throw new QuorumError(
       full > 0 ? "StorageFull" : "WriteQuorum",
-      `${this.alive} of ${this.quorum} needed drives are accepting the write${reasons.words}`,
+      `${this.alive} of ${this.quorum} needed drives are accepting the write${reasons.explanation}`,
       { alive: this.alive, needed: this.quorum, ...reasons.detail },
     );
   }

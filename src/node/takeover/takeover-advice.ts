@@ -57,8 +57,9 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
   const { files, sets, seal, rootUser, poolArguments } = takeover;
   const config = await configurationOf(takeover, obstacles);
   obstacles.push(...(await tierObstacles(takeover)));
-  for (const [path, words] of IGNORED_DOCUMENTS)
-    if (sets.flat().some((drive) => files.names(`${drive}/.minio.sys/${path}`).includes("xl.meta"))) config.push(words);
+  for (const [path, explanation] of IGNORED_DOCUMENTS)
+    if (sets.flat().some((drive) => files.names(`${drive}/.minio.sys/${path}`).includes("xl.meta")))
+      config.push(explanation);
   if (config.length > 0) notes.push(`stored but not applied by sherd: ${config.join(", ")}`);
   const reports = sets.flatMap((drives) => documentOf({ ...takeover, sets: [drives] }, POOL_META_PATH) ?? []);
   notes.push(...advisePools(reports), ...adviseRebalance(documentOf(takeover, REBALANCE_PATH)));

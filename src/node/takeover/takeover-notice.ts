@@ -83,7 +83,7 @@ async function logIgnoredSettings({ objects, config, log }: NoticeDeps, stop: Ab
   await check({}, () => config.ignored());
   await check({}, async () => {
     const found: string[] = [];
-    for (const [path, words] of IGNORED_DOCUMENTS) if (await exists(store, path)) found.push(words);
+    for (const [path, explanation] of IGNORED_DOCUMENTS) if (await exists(store, path)) found.push(explanation);
     return found;
   });
   await check({}, async () => {

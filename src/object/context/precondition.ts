@@ -63,8 +63,8 @@ export function evaluateWriteConditions(conditions: Conditions, found: Validator
 }
 
 export function preconditionFailed(condition: string, detail: Readonly<Record<string, unknown>> = {}): ObjectError {
-  const words = "At least one of the pre-conditions you specified did not hold";
-  return new ObjectError("PreconditionFailed", words, { ...detail, condition });
+  const explanation = "At least one of the pre-conditions you specified did not hold";
+  return new ObjectError("PreconditionFailed", explanation, { ...detail, condition });
 }
 
 /** Whether a write must read the current version to evaluate its conditions. */

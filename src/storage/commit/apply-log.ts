@@ -520,8 +520,8 @@ function isAbsence({ detail }: DriveError): boolean {
 }
 
 function withConsequence(failure: DriveError, what: string): DriveError {
-  const words = `${failure.message}: ${what}. Acknowledged writes stay in the commit log and remain readable`;
-  return new DriveError(failure.code, words, failure.detail);
+  const explanation = `${failure.message}: ${what}. Acknowledged writes stay in the commit log and remain readable`;
+  return new DriveError(failure.code, explanation, failure.detail);
 }
 
 /**

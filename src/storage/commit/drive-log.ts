@@ -163,8 +163,11 @@ export class DriveLog {
     if (end.value.damage === null) {
       const begun = await drive.begin();
       if (begun?.code !== "NoSpace") return begun === null ? good(drive) : bad(begun);
-      const words = `${begun.message}: the drive rejects writes until there is space for its commit log; reads continue`;
-      drive.health.suspend(new DriveError("NoSpace", words, begun.detail), async () => (await drive.begin()) === null);
+      const explanation = `${begun.message}: the drive rejects writes until there is space for its commit log; reads continue`;
+      drive.health.suspend(
+        new DriveError("NoSpace", explanation, begun.detail),
+        async () => (await drive.begin()) === null,
+      );
       return good(drive);
     }
     const { endpoint } = options.files;

@@ -18,7 +18,7 @@ import {
   type ShardFile,
   type Stamp,
 } from "../drive/drive.ts";
-import { errnoWords } from "../drive/errno-words.ts";
+import { errnoText } from "../drive/errno-text.ts";
 import { type KeyMemory, later } from "../drive/key-memory.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { LogImages } from "../log/log-images.ts";
@@ -218,7 +218,7 @@ const UNREAD = new Uint8Array(0);
  */
 export function unfinished(files: DriveFiles, key: ObjectPath, errno: number): DriveError {
   const { endpoint } = files;
-  const what = `${endpoint}: the data of ${key.bucket}/${key.path} cannot be moved into place: ${errnoWords(errno)}`;
+  const what = `${endpoint}: the data of ${key.bucket}/${key.path} cannot be moved into place: ${errnoText(errno)}`;
   return new DriveError("Io", what, { endpoint, errno });
 }
 

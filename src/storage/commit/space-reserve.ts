@@ -267,9 +267,9 @@ export class SpaceReserve {
     segments.isCapped = true;
     this.tighten(true);
     if (this.refusal !== null) return;
-    const words = `${endpoint}: the drive is full, and rejects new data until there is space. Deletes and reads continue`;
-    this.refusal = new DriveError("NoSpace", words, { endpoint });
-    warn(words);
+    const explanation = `${endpoint}: the drive is full, and rejects new data until there is space. Deletes and reads continue`;
+    this.refusal = new DriveError("NoSpace", explanation, { endpoint });
+    warn(explanation);
   }
 
   private tighten(isTight: boolean): void {

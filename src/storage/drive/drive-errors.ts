@@ -1,7 +1,7 @@
 /** Turns an errno into a DriveError with a message for the operator. */
 import { Errno } from "../../sys/disk.ts";
 import { DriveError, type DriveErrorCode } from "./drive.ts";
-import { errnoWords } from "./errno-words.ts";
+import { errnoText } from "./errno-text.ts";
 
 const CODES: Readonly<Record<number, DriveErrorCode>> = {
   [Errno.ENOENT]: "NotFound",
@@ -19,5 +19,5 @@ const CODES: Readonly<Record<number, DriveErrorCode>> = {
 
 export function driveError(endpoint: string, what: string, errno: number): DriveError {
   const code = CODES[errno] ?? "Io";
-  return new DriveError(code, `${endpoint}: ${what}: ${errnoWords(errno)}`, { endpoint, errno });
+  return new DriveError(code, `${endpoint}: ${what}: ${errnoText(errno)}`, { endpoint, errno });
 }

@@ -295,8 +295,8 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   hung(what: string): { readonly ok: false; readonly error: DriveError } {
     this.timeouts++;
     this.become("faulty");
-    const words = `${this.endpoint}: ${what} timed out after ${this.deadlineMs} ms`;
-    return bad(new DriveError("Timeout", words, {}));
+    const explanation = `${this.endpoint}: ${what} timed out after ${this.deadlineMs} ms`;
+    return bad(new DriveError("Timeout", explanation, {}));
   }
 
   /** Called when a call completes, even after its deadline. */

@@ -15,7 +15,7 @@ import {
   type ObjectPath,
 } from "../drive/drive.ts";
 import { driveError } from "../drive/drive-errors.ts";
-import { errnoWords } from "../drive/errno-words.ts";
+import { errnoText } from "../drive/errno-text.ts";
 import { ESCAPED, ESCAPED_FOLDER, escapedFolder, isEscaped, storedAs } from "../drive/key-path.ts";
 import { SYSTEM_BUCKET, SYSTEM_PATHS, stagedFolder } from "../drive/paths.ts";
 
@@ -63,8 +63,8 @@ export class DriveFiles {
     if (error !== 0) return this.unmounted(error);
     if (this.folder === null || folder === this.folder) return null;
     const isSameDevice = folder.split(":")[0] === this.folder.split(":")[0];
-    const words = `${this.endpoint}: another drive is in its place: was it replaced?`;
-    return new DriveError("Faulty", words, { endpoint: this.endpoint, isSameDevice });
+    const explanation = `${this.endpoint}: another drive is in its place: was it replaced?`;
+    return new DriveError("Faulty", explanation, { endpoint: this.endpoint, isSameDevice });
   }
 
   outcome(what: string, errno: number): DriveOutcome<void> {
@@ -200,8 +200,8 @@ export class DriveFiles {
   }
 
   unmounted(errno: number): DriveError {
-    const words = `${this.endpoint}: ${SYSTEM_BUCKET}: ${errnoWords(errno)}: is the drive mounted?`;
-    return new DriveError("Faulty", words, { endpoint: this.endpoint, errno });
+    const explanation = `${this.endpoint}: ${SYSTEM_BUCKET}: ${errnoText(errno)}: is the drive mounted?`;
+    return new DriveError("Faulty", explanation, { endpoint: this.endpoint, errno });
   }
 
   private async readLarge(path: string, room: number): Promise<DriveOutcome<Uint8Array | null>> {

@@ -10,7 +10,7 @@ import { type Disk, Ignore, step } from "../../sys/disk.ts";
 import { type TableChange, TableError, type Tables } from "../../sys/ordered-table.ts";
 import type { CommitSink } from "../commit/commit-sink.ts";
 import type { ObjectPath, Stamp } from "../drive/drive.ts";
-import { errnoWords } from "../drive/errno-words.ts";
+import { errnoText } from "../drive/errno-text.ts";
 import type { IndexListRequest, IndexPage } from "../drive/index-page.ts";
 import { decodeKey } from "../drive/key-path.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
@@ -289,7 +289,7 @@ export class DriveIndex implements CommitSink {
       step.writeFile(this.markPath, text, { exclusive: true, sync: true }),
     ]);
     if (error !== 0)
-      this.options.warn(`${this.options.endpoint}: cannot write the mark of the key index: ${errnoWords(error)}`);
+      this.options.warn(`${this.options.endpoint}: cannot write the mark of the key index: ${errnoText(error)}`);
   }
 
   /** Discards the index: listings walk the directories while a new one is built. */

@@ -10,7 +10,7 @@
 import type { Clock } from "../../sys/clock.ts";
 import { type Disk, Errno, type Step, step } from "../../sys/disk.ts";
 import { DriveError } from "../drive/drive.ts";
-import { errnoRemedy, errnoWords } from "../drive/errno-words.ts";
+import { errnoRemedy, errnoText } from "../drive/errno-text.ts";
 import type { LogHealth } from "./log-health.ts";
 import { HEADER_BYTES, type ImageOffsets, type LogRecord, RecordWriter, recordBytesMax } from "./log-record.ts";
 import type { LogSegments, Segment } from "./log-segments.ts";
@@ -324,9 +324,9 @@ export class CommitLog {
     const leftMs = this.fullSinceMs + FULL_WAIT_MS - clock.elapsedMs();
     if (leftMs <= 0) {
       this.fullSinceMs = null;
-      const words =
+      const explanation =
         "the commit log is full and applying does not free it: is an operation waiting for a missing drive?";
-      return new DriveError("NoSpace", `${endpoint}: ${words}`);
+      return new DriveError("NoSpace", `${endpoint}: ${explanation}`);
     }
     this.options.hurry();
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -352,9 +352,9 @@ export class CommitLog {
   /** Fails the log after a failed fsync, because the on-disk state is unknown. So is the outcome of this batch. */
   private lose(errno: number): DriveError {
     const { endpoint, health } = this.options;
-    const words = `the commit log cannot be synced: ${errnoWords(errno)}. The drive rejects writes until it is reopened, which is retried automatically; reads continue`;
-    health.end(new DriveError("ReadOnly", `${endpoint}: ${words}`, { endpoint, errno }));
-    return new DriveError("Io", `${endpoint}: sync the commit log: ${errnoWords(errno)}`, { endpoint, errno });
+    const explanation = `the commit log cannot be synced: ${errnoText(errno)}. The drive rejects writes until it is reopened, which is retried automatically; reads continue`;
+    health.end(new DriveError("ReadOnly", `${endpoint}: ${explanation}`, { endpoint, errno }));
+    return new DriveError("Io", `${endpoint}: sync the commit log: ${errnoText(errno)}`, { endpoint, errno });
   }
 
   /**
@@ -370,7 +370,7 @@ export class CommitLog {
     const isAbsent = read.error === 0 && !head.every((byte, i) => byte === bytes[i]);
     const failure = this.stop(errno, wipe);
     if (isAbsent || (await wipe())) return failure;
-    return new DriveError("Io", `${endpoint}: write the commit log: ${errnoWords(errno)}`, { endpoint, errno });
+    return new DriveError("Io", `${endpoint}: write the commit log: ${errnoText(errno)}`, { endpoint, errno });
   }
 
   /** Stops writing until `attempt` succeeds. If the drive is broken, writing stops until the log is opened again. */
@@ -379,8 +379,8 @@ export class CommitLog {
     const isFull = errno === Errno.ENOSPC || errno === Errno.EDQUOT;
     const isTemporary = isFull || errno === Errno.EROFS;
     const until = isTemporary ? "it is writable again" : "it is reopened, which is retried automatically";
-    const words = `the commit log cannot be written: ${errnoWords(errno)}. The drive rejects writes until ${until}; reads continue. To fix this, ${errnoRemedy(errno)}`;
-    const failure = new DriveError(isFull ? "NoSpace" : "ReadOnly", `${endpoint}: ${words}`, { endpoint, errno });
+    const explanation = `the commit log cannot be written: ${errnoText(errno)}. The drive rejects writes until ${until}; reads continue. To fix this, ${errnoRemedy(errno)}`;
+    const failure = new DriveError(isFull ? "NoSpace" : "ReadOnly", `${endpoint}: ${explanation}`, { endpoint, errno });
     if (isTemporary) health.suspend(failure, attempt);
     else health.end(failure);
     return failure;

@@ -5,7 +5,7 @@
  */
 import { OperatingError } from "../../core/errors.ts";
 import { type Disk, Errno, Ignore, step } from "../../sys/disk.ts";
-import { errnoWords } from "../drive/errno-words.ts";
+import { errnoText } from "../drive/errno-text.ts";
 import { SYSTEM_BUCKET, SYSTEM_PATHS } from "../drive/paths.ts";
 
 export class RebuildMarkError extends OperatingError<"CannotMark"> {}
@@ -31,7 +31,7 @@ export async function markRebuild(disk: Disk, root: string): Promise<void> {
     step.syncfs(root),
   ]);
   if (error !== 0)
-    throw new RebuildMarkError("CannotMark", `${root} cannot be marked as being rebuilt: ${errnoWords(error)}`, {
+    throw new RebuildMarkError("CannotMark", `${root} cannot be marked as being rebuilt: ${errnoText(error)}`, {
       root,
       error,
     });
@@ -56,7 +56,7 @@ export async function unmarkRebuild(disk: Disk, root: string): Promise<void> {
   if (error !== 0)
     throw new RebuildMarkError(
       "CannotMark",
-      `the mark of a rebuild on ${root} cannot be removed: ${errnoWords(error)}`,
+      `the mark of a rebuild on ${root} cannot be removed: ${errnoText(error)}`,
       {
         root,
         error,

@@ -13,7 +13,7 @@ import { type Disk, Errno, Ignore, step } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
 import { hadTwoOwners, MixedLog, TWO_OWNERS } from "../commit/mixed-log.ts";
 import type { Stamp } from "../drive/drive.ts";
-import { errnoWords } from "../drive/errno-words.ts";
+import { errnoText } from "../drive/errno-text.ts";
 import { later } from "../drive/key-memory.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import { type CheckpointNote, NoteFile } from "../log/checkpoint-note.ts";
@@ -94,9 +94,9 @@ type FoundNote = Awaited<ReturnType<NoteFile["read"]>>;
 async function damageOf(disk: Disk, segments: LogSegments, note: FoundNote): Promise<string | null> {
   if (note === null) return segments.all.length > 0 ? "its checkpoint file is missing" : null;
   if (note === "damaged") return "its checkpoint file cannot be read";
-  if (typeof note === "number") return `its checkpoint file cannot be read: ${errnoWords(note)}`;
+  if (typeof note === "number") return `its checkpoint file cannot be read: ${errnoText(note)}`;
   const end = await readLog(disk, segments, note, () => undefined);
-  return typeof end === "number" ? `a part of it cannot be read: ${errnoWords(end)}` : end.damage;
+  return typeof end === "number" ? `a part of it cannot be read: ${errnoText(end)}` : end.damage;
 }
 
 interface Before {
@@ -301,6 +301,6 @@ function logDirectory(root: string): string {
 }
 
 function fail(root: string, what: string, errno: number): never {
-  const why = errno === 0 ? "" : `: ${errnoWords(errno)}`;
+  const why = errno === 0 ? "" : `: ${errnoText(errno)}`;
   throw new RepairError("CannotRepair", `${root} is not repaired: ${what}${why}`, { root, errno });
 }

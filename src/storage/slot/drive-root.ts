@@ -9,7 +9,7 @@
 import { FormatError } from "../../core/format-error.ts";
 import { type DriveDisk, Errno, step } from "../../sys/disk.ts";
 import type { Drive } from "../drive/drive.ts";
-import { errnoRemedy, errnoWords } from "../drive/errno-words.ts";
+import { errnoRemedy, errnoText } from "../drive/errno-text.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import { isUuidText } from "../xl-meta/uuid.ts";
 import { type DriveFormat, type FormatReading, OldModeError, parseFormat } from "./format.ts";
@@ -215,15 +215,15 @@ async function mountOf(disk: DriveDisk, path: string): Promise<string> {
 
 /** Explains an errno and its remedy. For permission errors, names the file's owner and this process's user. */
 export async function whyNot({ disk, path }: Pick<Place, "disk" | "path">, errno: number): Promise<string> {
-  if (errno !== Errno.EACCES && errno !== Errno.EPERM) return `${errnoWords(errno)}: ${errnoRemedy(errno)}`;
+  if (errno !== Errno.EACCES && errno !== Errno.EPERM) return `${errnoText(errno)}: ${errnoRemedy(errno)}`;
   const own = (await statOf(disk, "/proc/self")).owner;
   for (const part of [path, `${path}/${SYSTEM_BUCKET}`, `${path}/${SYSTEM_BUCKET}/format.json`]) {
     const { error, owner } = await statOf(disk, part);
     if (error !== 0 || owner === own) continue;
     const who = `${part} belongs to user ${userName(owner)}, sherd runs as user ${userName(own)}`;
-    return `${errnoWords(errno)}: ${who}: chown -R ${own} ${path}`;
+    return `${errnoText(errno)}: ${who}: chown -R ${own} ${path}`;
   }
-  return `${errnoWords(errno)}: sherd runs as user ${userName(own)}: check the permissions of ${path} and of its parent directories`;
+  return `${errnoText(errno)}: sherd runs as user ${userName(own)}: check the permissions of ${path} and of its parent directories`;
 }
 
 function userName(id: number): string {

@@ -37,8 +37,8 @@ export async function whyNotMounted(roots: readonly Root[]): Promise<string | nu
       existing.push(root);
   if (existing.length > 0) {
     const which = existing.map(({ endpoint }) => endpoint).join(", ");
-    const words = `on the root file system and not formatted: ${which}. Are these drives mounted? Nothing was written`;
-    return `${words}. Mount them and start again. To store data there anyway, start with --allow-root-drive (or MINIO_CI_CD=1), or name directories that do not exist yet, which will be created`;
+    const explanation = `on the root file system and not formatted: ${which}. Are these drives mounted? Nothing was written`;
+    return `${explanation}. Mount them and start again. To store data there anyway, start with --allow-root-drive (or MINIO_CI_CD=1), or name directories that do not exist yet, which will be created`;
   }
   // For example `/mnt/disk1/data`, each in its own empty directory. New sibling directories are taken to be a test
   // setup.

@@ -205,8 +205,8 @@ function problemsOf(roots: readonly Root[]): string {
     const isAbsent =
       device < 0 && reading.kind === "unformatted" ? "the directory does not exist: is the drive mounted?" : null;
     const isEmpty = mount === "root" ? "it is empty and on the root file system: is the drive mounted?" : null;
-    const words = isUnresponsive ? "it is not responding" : (trouble ?? isAbsent ?? isEmpty);
-    const why = reading.kind === "corrupt" ? reading.reason : words;
+    const explanation = isUnresponsive ? "it is not responding" : (trouble ?? isAbsent ?? isEmpty);
+    const why = reading.kind === "corrupt" ? reading.reason : explanation;
     return why === null ? [] : [`${endpoint}: ${why}`];
   });
   return reasons.length === 0 ? "" : `; ${reasons.join("; ")}`;
