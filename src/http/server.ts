@@ -351,8 +351,8 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
   }
 
   get isTls(): boolean {
-    const said = this.connection.isOfProxy ? clientSpokeTls(this.peer, this.headers, this.options) : null;
-    return said ?? this.options.tls !== null;
+    const reported = this.connection.isOfProxy ? clientSpokeTls(this.peer, this.headers, this.options) : null;
+    return reported ?? this.options.tls !== null;
   }
 
   private get peer(): string {

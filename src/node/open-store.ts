@@ -96,11 +96,11 @@ export async function openStore(
   const all = layouts.flatMap((layout) => layout.endpoints);
   const drives = peerNodes === null ? all : all.filter((endpoint) => peerNodes.isOwn(endpoint));
   const owners = new DriveOwners({ disk: native, clock, rng, identity: owner });
-  const say = (message: string): void => log.warn("drives in use", { message });
+  const print = (message: string): void => log.warn("drives in use", { message });
   await owners.takeAll(
     drives.map((endpoint) => peerNodes?.pathOf(endpoint) ?? runtime.absolute(endpoint)),
     driveWaitMs,
-    say,
+    print,
     runtime.stop,
   );
   try {

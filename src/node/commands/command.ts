@@ -15,8 +15,8 @@ export interface CommandRuntime extends Runtime {
   readonly progress: Progress;
 }
 
-/** `say` writes to the standard output. Returns the exit code of the process. */
-export type RunCommand = (command: OnDrives, runtime: CommandRuntime, say: (text: string) => void) => Promise<number>;
+/** `print` writes to the standard output. Returns the exit code of the process. */
+export type RunCommand = (command: OnDrives, runtime: CommandRuntime, print: (text: string) => void) => Promise<number>;
 
 /** Advice for cluster users, since these commands can reach only local drives. */
 const ON_A_NODE = {

@@ -25,11 +25,11 @@ const FINDINGS_REMEMBERED = 10_000;
 export async function importOrVerify(
   command: TwoServers,
   runtime: CommandRuntime,
-  say: (text: string) => void,
+  print: (text: string) => void,
   stop: AbortSignal,
 ): Promise<number> {
   const { options } = command;
-  const output = new Output(command, runtime, say);
+  const output = new Output(command, runtime, print);
   const open = async (operand: RemoteOperand): Promise<Place> => {
     const { bucket, prefix } = operand;
     return {
@@ -170,7 +170,7 @@ class Output implements TallyListener {
   constructor(
     readonly command: TwoServers,
     private readonly runtime: CommandRuntime,
-    private readonly say: (text: string) => void,
+    private readonly print: (text: string) => void,
   ) {}
 
   newTally(): Tally {
@@ -192,11 +192,11 @@ class Output implements TallyListener {
     if (this.shown.get(text) !== undefined) return;
     this.shown.set(text, true);
     const line = this.command.options.json ? JSON.stringify({ event: level, subject, versionId, reason }) : text;
-    this.runtime.progress.aside(() => this.say(`${line}\n`));
+    this.runtime.progress.aside(() => this.print(`${line}\n`));
   }
 
   line(event: string, message: string, fields: object = {}): void {
     this.runtime.progress.end();
-    this.say(`${this.command.options.json ? JSON.stringify({ event, message, ...fields }) : message}\n`);
+    this.print(`${this.command.options.json ? JSON.stringify({ event, message, ...fields }) : message}\n`);
   }
 }

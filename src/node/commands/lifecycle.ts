@@ -19,12 +19,12 @@ type LifecycleCommand = Extract<Command, { name: "lifecycle" }>;
 export async function lifecycle(
   command: LifecycleCommand,
   runtime: CommandRuntime,
-  say: (text: string) => void,
+  print: (text: string) => void,
 ): Promise<number> {
   const { server, options, verb } = command;
   const client = clientOf(server, options, runtime);
   const show = (value: unknown, lines: readonly string[]): void =>
-    say(`${options.json ? JSON.stringify(value) : lines.join("\n")}\n`);
+    print(`${options.json ? JSON.stringify(value) : lines.join("\n")}\n`);
   if (verb === "preview") {
     const result = await preview(client, command, runtime);
     show(result, previewLines(server.bucket, result));

@@ -28,7 +28,7 @@ class LostError extends OperatingError<"Refused"> {}
 export async function lost(
   command: LostCommand,
   runtime: CommandRuntime,
-  say: (text: string) => void,
+  print: (text: string) => void,
 ): Promise<number> {
   const { json } = command.options;
   const warnings = new Set<string>();
@@ -38,11 +38,11 @@ export async function lost(
     if (overflowed)
       warnings.add(`pool ${pool}, set ${set} has more lost versions than can be listed: see the log for the rest`);
     count += versions.length;
-    for (const version of versions) say(`${json ? JSON.stringify({ ...version, pool, set }) : lineOf(version)}\n`);
+    for (const version of versions) print(`${json ? JSON.stringify({ ...version, pool, set }) : lineOf(version)}\n`);
   }
-  for (const warning of warnings) say(`${json ? JSON.stringify({ warning }) : warning}\n`);
+  for (const warning of warnings) print(`${json ? JSON.stringify({ warning }) : warning}\n`);
   if (count + warnings.size > 0) return 1;
-  if (!json) say("no version is known to be lost\n");
+  if (!json) print("no version is known to be lost\n");
   return 0;
 }
 

@@ -19,7 +19,7 @@ import { planOfNode } from "../plan-of-node.ts";
 import { planAdvice } from "../takeover/plan-advice.ts";
 import { type RunCommand, STAT_THREADS_MAX } from "./command.ts";
 
-export const plan: RunCommand = async ({ options, endpoints }, runtime, say) => {
+export const plan: RunCommand = async ({ options, endpoints }, runtime, print) => {
   const { absolute, cores, rng, progress } = runtime;
   const layouts = layoutPools(endpoints, options.setDriveCount);
   const nodes = nodeEndpoints(
@@ -32,7 +32,7 @@ export const plan: RunCommand = async ({ options, endpoints }, runtime, say) => 
   );
   if (nodes !== null) {
     const { text, isPossible } = planOfNode(layouts, classes, nodes, options.node);
-    say(text);
+    print(text);
     return isPossible ? 0 : 1;
   }
   const kind = { ...ESCAPED_KEYS, most: ESCAPED_COUNTED_MAX };
@@ -40,7 +40,7 @@ export const plan: RunCommand = async ({ options, endpoints }, runtime, say) => 
     const path = absolute(endpoint);
     return { ...inspectDrive(path), escapedKeys: countFolders(`${path}/.minio.sys/buckets`, kind) };
   };
-  say(`${planText(layouts, classes, factsOf)}\n`);
+  print(`${planText(layouts, classes, factsOf)}\n`);
   const pools = layouts.map(({ argument, endpoints: own, setSize }) => ({
     argument,
     drives: own.map((path) => absolute(path)),
@@ -58,6 +58,6 @@ export const plan: RunCommand = async ({ options, endpoints }, runtime, say) => 
   const deps = { codec, rng, trust, files: driveFiles, look: inspectDrive, whyNotFormatted, options, onProgress };
   const { text, isPossible } = await planAdvice(pools, deps);
   progress.end();
-  say(text);
+  print(text);
   return isPossible ? 0 : 1;
 };

@@ -38,9 +38,9 @@ class PoolError extends OperatingError<"NoSuchPool" | "Refused"> {}
 export async function pool(
   command: PoolCommand,
   runtime: CommandRuntime,
-  say: (text: string) => void,
+  print: (text: string) => void,
 ): Promise<number> {
-  const session = new Session(clientOf(command.server, command.options, runtime), command, runtime, say);
+  const session = new Session(clientOf(command.server, command.options, runtime), command, runtime, print);
   try {
     return await session[command.verb]();
   } catch (error) {
@@ -54,7 +54,7 @@ class Session {
     private readonly client: RemoteClient,
     private readonly command: PoolCommand,
     private readonly runtime: CommandRuntime,
-    private readonly say: (text: string) => void,
+    private readonly print: (text: string) => void,
   ) {}
 
   async status(): Promise<number> {
@@ -71,7 +71,7 @@ class Session {
     if (!(await this.read()).pools.some(({ state }) => state === "giving")) await this.post("rebalance/start");
     const givers = (await this.read()).pools.filter(({ rebalance }) => rebalance !== null).map(({ index }) => index);
     if (givers.length === 0 && !this.command.options.json)
-      this.say("nothing to move: no pool is more than five points fuller than all together\n");
+      this.print("nothing to move: no pool is more than five points fuller than all together\n");
     return await this.follow("rebalance", givers);
   }
 
@@ -95,7 +95,7 @@ class Session {
   private async follow(kind: Kind, indices: readonly number[]): Promise<number> {
     const { clock, progress } = this.runtime;
     if (this.command.options.detaches) return await this.status();
-    const said = new Set<string>();
+    const printed = new Set<string>();
     for (let heardMs = clock.elapsedMs(); ; await clock.sleep(POLL_MS)) {
       const status = await this.read().catch((error: unknown) => {
         if (error instanceof RemoteError && error.isRetryable && clock.elapsedMs() - heardMs < SILENCE_MS_MAX)
@@ -111,8 +111,8 @@ class Session {
         return moves.every(({ outcome }) => outcome === "complete") ? 0 : 1;
       }
       for (const line of this.command.options.json ? [] : moves.flatMap(obstacleLines))
-        if (!said.has(line)) progress.aside(() => this.say(`${line}\n`));
-      for (const line of moves.flatMap(obstacleLines)) said.add(line);
+        if (!printed.has(line)) progress.aside(() => this.print(`${line}\n`));
+      for (const line of moves.flatMap(obstacleLines)) printed.add(line);
       const all = sumOf(moves);
       progress.show({ done: 1000 * shareOf(all), total: 1000, unit: "", text: progressLine(all) });
     }
@@ -120,7 +120,7 @@ class Session {
 
   private show(status: Status): number {
     const lines = this.command.options.json ? [JSON.stringify(status)] : statusLines(status);
-    this.say(`${lines.join("\n")}\n`);
+    this.print(`${lines.join("\n")}\n`);
     return status.pools.some(({ drain, rebalance }) => drain?.isStuck === true || rebalance?.isStuck === true) ? 1 : 0;
   }
 

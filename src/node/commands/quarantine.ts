@@ -11,18 +11,18 @@ import { readQuarantine } from "../../storage/local/quarantine.ts";
 import { openStore, type Runtime } from "../open-store.ts";
 import { type OnDrives, type RunCommand, refuseNodes, STAT_THREADS_MAX } from "./command.ts";
 
-export const quarantine: RunCommand = async (command, runtime, say) => {
+export const quarantine: RunCommand = async (command, runtime, print) => {
   const { options, endpoints } = command;
   refuseNodes("quarantine", endpoints);
   const id = options.restore ?? options.drop;
   if (id === null) {
     const drives = await listed(command, runtime);
-    say(quarantineText(drives));
+    print(quarantineText(drives));
     return drives.every(({ found }) => found.ok) ? 0 : 1;
   }
   const store = await openStore(options, endpoints, runtime);
   const { text, failed } = await quarantineCommand(store.pools, { id, restores: options.restore !== null });
-  say(text);
+  print(text);
   await store.close();
   return failed ? 1 : 0;
 };

@@ -13,7 +13,7 @@ import { repairText } from "../../storage/repair/repair-text.ts";
 import { DriveOwners, OwnerError } from "../../storage/slot/drive-owners.ts";
 import { type RunCommand, refuseNodes, STAT_THREADS_MAX } from "./command.ts";
 
-export const repair: RunCommand = async ({ options, endpoints }, runtime, say) => {
+export const repair: RunCommand = async ({ options, endpoints }, runtime, print) => {
   refuseNodes("drive repair", endpoints);
   const { clock, rng, cores, owner, driveWaitMs, absolute, progress } = runtime;
   const disk = new NativePool(loadCodec(), { threads: cores, threadsMax: STAT_THREADS_MAX });
@@ -29,17 +29,17 @@ export const repair: RunCommand = async ({ options, endpoints }, runtime, say) =
         // Check without the lock first, so that a healthy drive is reported as such even while a server uses it.
         let report = await repairLog({ ...deps, dryRun: true });
         if (report.damage !== null && !options.dryRun) {
-          await owners.takeAll([root], driveWaitMs, (message) => say(`${message}\n`));
+          await owners.takeAll([root], driveWaitMs, (message) => print(`${message}\n`));
           report = await repairLog({ ...deps, dryRun: false });
         }
         progress.end();
-        say(repairText(report));
+        print(repairText(report));
         if (report.damage !== null && report.movedTo === null) code = 1;
       } catch (error) {
         const isExpected = [RepairError, RebuildMarkError, OwnerError].some((kind) => error instanceof kind);
         if (!(error instanceof Error) || !isExpected) throw error;
         progress.end();
-        say(`${error.message}\n`);
+        print(`${error.message}\n`);
         code = error instanceof OwnerError ? 3 : 1;
       }
     }

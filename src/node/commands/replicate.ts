@@ -20,7 +20,7 @@ const FailedVersion = z.looseObject({
 export async function failedOrRetry(
   { name, options, bucket: operand }: Extract<Command, { name: "replicate failed" | "replicate retry" }>,
   runtime: CommandRuntime,
-  say: (text: string) => void,
+  print: (text: string) => void,
 ): Promise<number> {
   const client = clientOf(operand, options, runtime);
   const query = { bucket: operand.bucket, prefix: operand.prefix };
@@ -28,17 +28,17 @@ export async function failedOrRetry(
     const path = "/minio/admin/v3/replication/retry";
     const { body } = await client.call({ method: "POST", path, query, timeoutMs: RETRY_TIMEOUT_MS });
     const { queued } = z.object({ queued: z.number() }).parse(JSON.parse(body.toString()));
-    say(options.json ? `${JSON.stringify({ queued })}\n` : `Failed versions queued again: ${queued}\n`);
+    print(options.json ? `${JSON.stringify({ queued })}\n` : `Failed versions queued again: ${queued}\n`);
     return 0;
   }
   using response = await client.send({ method: "GET", path: "/minio/admin/v3/replication/failed", query });
   let count = 0;
   for await (const line of linesOf(response.body)) {
     const { key, versionId, kind, arn, reason } = FailedVersion.parse(JSON.parse(line));
-    say(options.json ? `${line}\n` : `${JSON.stringify(key)}, ${kind} ${versionId}, to ${arn}\n  ${reason}\n`);
+    print(options.json ? `${line}\n` : `${JSON.stringify(key)}, ${kind} ${versionId}, to ${arn}\n  ${reason}\n`);
     count++;
   }
-  if (!options.json) say(`Failed versions: ${count}\n`);
+  if (!options.json) print(`Failed versions: ${count}\n`);
   return count === 0 ? 0 : 1;
 }
 

@@ -13,7 +13,7 @@ const TIMEOUT_MS = 24 * 3_600_000;
 export async function tier(
   { verb, server, tierName, options }: Extract<Command, { name: "tier" }>,
   runtime: CommandRuntime,
-  say: (text: string) => void,
+  print: (text: string) => void,
 ): Promise<number> {
   const { progress } = runtime;
   const request = { path: `/minio/admin/v3/tier/${tierName}/${verb}`, query: { bucket: server.bucket || undefined } };
@@ -21,11 +21,13 @@ export async function tier(
   let failed = 0;
   for await (const { versions, problems, notes, isDone } of jsonLines(response.body, SURVEY_LINE)) {
     failed += problems.length;
-    for (const text of [...problems, ...notes]) progress.aside(() => say(`${JSON.stringify(text).slice(1, -1)}\n`));
+    for (const text of [...problems, ...notes]) progress.aside(() => print(`${JSON.stringify(text).slice(1, -1)}\n`));
     progress.show({ done: versions, total: null, unit: "versions" });
     if (!isDone) continue;
     progress.end();
-    say(`${tierName}: ${versions - failed} of ${versions} versions ${verb === "verify" ? "are intact" : "recalled"}\n`);
+    print(
+      `${tierName}: ${versions - failed} of ${versions} versions ${verb === "verify" ? "are intact" : "recalled"}\n`,
+    );
     return failed === 0 ? 0 : 1;
   }
   throw new RemoteError("BadResponse", `${server.name} stopped early: see its log, and run the command again`);
