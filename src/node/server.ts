@@ -33,7 +33,6 @@ import { fetchTransport } from "../sys/net/transport.ts";
 import { withSharedTurns } from "../sys/shared-turns.ts";
 import { Tiers } from "../tiers/tiers.ts";
 import { connectionsMaxOf } from "./descriptors.ts";
-import { entranceOf } from "./entrance.ts";
 import { frontOf } from "./front.ts";
 import { makeInitialBuckets } from "./initial-buckets.ts";
 import { Maintenance } from "./maintenance.ts";
@@ -42,6 +41,7 @@ import { metricSources } from "./metric-sources.ts";
 import { openIdentities } from "./open-identities.ts";
 import { openReplication } from "./open-replication.ts";
 import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-store.ts";
+import { serverListenerOf } from "./server-listener.ts";
 import { startStandby } from "./start-standby.ts";
 import { hasTiers, startTakeoverNotice } from "./takeover/takeover-notice.ts";
 
@@ -133,7 +133,7 @@ export async function startServer(
   const slowClients = new SlowClients([]);
   const sendBulk = threadSender(codec, native);
   const returns = new Emitter();
-  const { peerNodes, open } = await entranceOf(options, endpoints, {
+  const { peerNodes, open } = await serverListenerOf(options, endpoints, {
     ...runtime,
     ...{ certificates, trust, codec, returns },
     listen: (by) => listen(options, { ...runtime, ...by, tls: certificates, calls: codec, sendBulk, slowClients }),

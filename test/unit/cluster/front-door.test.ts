@@ -1,9 +1,9 @@
 /** What clients hear from a node of a cluster before its store is there, and while it must not write. */
 import { expect, test } from "bun:test";
 import type { HttpExchange } from "../../../src/http/server.ts";
-import { FrontDoor } from "../../../src/node/front-door.ts";
+import { StartupGate } from "../../../src/node/startup-gate.ts";
 
-async function ask(door: FrontDoor, method: string, rawPath: string): Promise<string> {
+async function ask(door: StartupGate, method: string, rawPath: string): Promise<string> {
   let answer = "";
   const send = (status: number, _: unknown, body: string): Promise<void> => {
     answer = `${status} ${/<Message>(.*)<\/Message>/.exec(body)?.[1] ?? body}`;
@@ -15,7 +15,7 @@ async function ask(door: FrontDoor, method: string, rawPath: string): Promise<st
 
 test("a node says that it starts, and takes no writes while its clock is wrong", async () => {
   let why: string | null = null;
-  const door = new FrontDoor(() => why);
+  const door = new StartupGate(() => why);
   const starting = "503 the node is starting: see its log for details";
   expect([
     await ask(door, "GET", "/bucket/key"),

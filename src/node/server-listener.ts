@@ -9,13 +9,13 @@ import type { HttpHandler, HttpServerOptions, RunningServer } from "../http/serv
 import type { CertificateFolder } from "../http/tls.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import { peerNodesOf } from "./find-peers.ts";
-import { FrontDoor } from "./front-door.ts";
 import type { Runtime } from "./open-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
+import { StartupGate } from "./startup-gate.ts";
 
 type Listening = Pick<HttpServerOptions, "handlerAt" | "requestsCertificates" | "upgrade">;
 
-export interface EntranceDeps extends Runtime {
+export interface ServerListenerDeps extends Runtime {
   readonly certificates: CertificateFolder | null;
   readonly trust: TrustStore;
   readonly codec: Codec;
@@ -24,19 +24,19 @@ export interface EntranceDeps extends Runtime {
   readonly returns: Emitter;
 }
 
-export interface Entrance {
+export interface ServerListener {
   /** Null if all drives are local. */
   readonly peerNodes: PeerNodes | null;
   /** Starts serving clients. `knowsCertificates`: whether to request TLS client certificates. */
   open(handlerAt: (port: number) => HttpHandler, knowsCertificates: boolean): RunningServer;
 }
 
-export async function entranceOf(
+export async function serverListenerOf(
   options: ServerOptions,
   endpoints: readonly string[],
-  deps: EntranceDeps,
-): Promise<Entrance> {
-  const door = new FrontDoor(() => peerNodes?.cluster.refusesWrites() ?? null);
+  deps: ServerListenerDeps,
+): Promise<ServerListener> {
+  const gate = new StartupGate(() => peerNodes?.cluster.refusesWrites() ?? null);
   const peerNodes = await peerNodesOf(options, endpoints, { ...deps, connected: () => deps.returns.emit() });
   if (peerNodes === null)
     return {
@@ -44,12 +44,12 @@ export async function entranceOf(
       open: (handlerAt, knowsCertificates) => deps.listen({ handlerAt, requestsCertificates: knowsCertificates }),
     };
   const { listener: upgrade } = peerNodes.cluster;
-  const http = deps.listen({ upgrade, requestsCertificates: true, handlerAt: () => door.handle });
+  const http = deps.listen({ upgrade, requestsCertificates: true, handlerAt: () => gate.handle });
   await peerNodes.find();
   return {
     peerNodes,
     open: (handlerAt) => {
-      door.open(handlerAt(http.port));
+      gate.open(handlerAt(http.port));
       return http;
     },
   };

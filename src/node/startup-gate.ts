@@ -8,7 +8,7 @@ const READS: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS"]);
 /** This response needs no authentication, so it names no hosts or drives. */
 const STARTING = "the node is starting: see its log for details";
 
-export class FrontDoor {
+export class StartupGate {
   private handler: HttpHandler | null = null;
 
   /** `refusesWrites` returns the reason why the node currently rejects writes, or null if it accepts them. */
