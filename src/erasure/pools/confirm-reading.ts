@@ -2,13 +2,13 @@
 import { OperatingError } from "../../core/errors.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
-import { Overtaken } from "../protocol/commit-version.ts";
+import { Superseded } from "../protocol/commit-version.ts";
 import { whenDecided } from "../protocol/when-decided.ts";
 import { isSameReading, type LocatedKey, readPools } from "../read/locate.ts";
 
 /**
  * Returns the result of `decide` for a writer's reading. A request that ends without a change (null, or an error) sends
- * no fence that would confirm the reading, so it rereads the pools. Throws Overtaken if they have changed.
+ * no fence that would confirm the reading, so it rereads the pools. Throws Superseded if they have changed.
  */
 export async function decideOn<T>(
   host: Parameters<typeof whenDecided>[0],
@@ -34,6 +34,6 @@ export async function decideOn<T>(
 }
 
 /** Makes `writeOnRead` retry. */
-export function changed(path: ObjectPath): Overtaken {
-  return new Overtaken(path, new QuorumError("WriteQuorum", `${nameOf(path)} keeps changing in several pools`));
+export function changed(path: ObjectPath): Superseded {
+  return new Superseded(path, new QuorumError("WriteQuorum", `${nameOf(path)} keeps changing in several pools`));
 }

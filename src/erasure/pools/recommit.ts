@@ -27,8 +27,8 @@ export async function recommit(
     // Replaced or removed: nothing is left to protect.
     if (own?.born !== later(committed.stamp, committed.modTimeNs)) return null;
     // A put without a given time takes a new one, and must not overtake a later version with it.
-    const wouldOvertake = put.modTimeNs === undefined && latest?.versionId !== own.versionId;
-    if (wouldOvertake || patchStamp(own) !== patchStamp(put)) throw first;
+    const wouldSupersede = put.modTimeNs === undefined && latest?.versionId !== own.versionId;
+    if (wouldSupersede || patchStamp(own) !== patchStamp(put)) throw first;
     return put;
   };
   try {

@@ -60,7 +60,7 @@ const NO_STAMPS: readonly Stamp[] = [];
  * An optimistic-concurrency conflict: the key changed since it was read, or was read on too few drives. The write had
  * no effect.
  */
-export class Overtaken extends QuorumError {
+export class Superseded extends QuorumError {
   constructor(
     readonly key: ObjectPath,
     { code, message, detail }: QuorumError,
@@ -69,7 +69,7 @@ export class Overtaken extends QuorumError {
   }
 }
 /** Retries without backoff after a conflict. Later retries back off, and only in a cluster. */
-const OVERTAKEN_MAX = 50;
+const SUPERSEDED_MAX = 50;
 
 /**
  * Runs a read-modify-write of a key, retrying if another node changed the key in between. If the key `name` is
@@ -84,10 +84,10 @@ export async function writeOnRead<T>(sets: readonly ErasureSet[], name: string, 
       try {
         return await work();
       } catch (error) {
-        if (!(error instanceof Overtaken)) throw error;
+        if (!(error instanceof Superseded)) throw error;
         // Writers to different pools invalidate each other's fences, and queue only if they request the same lock.
         if (sets.length > 1 && tries > 1) sets[0]?.contended?.note(name);
-        if (tries < OVERTAKEN_MAX) continue;
+        if (tries < SUPERSEDED_MAX) continue;
         if (sets[0] === undefined) throw error;
         contention ??= new Contention(sets[0], error.key);
         if (!(await contention.mayTryAgain())) throw error;
@@ -100,7 +100,7 @@ export async function writeOnRead<T>(sets: readonly ErasureSet[], name: string, 
 
 /**
  * Returns the stamp of the committed change. Throws QuorumError: "OutcomeUnknown" if the change may yet become visible;
- * "WriteQuorum" or "StorageFull" if it was rolled back, as Overtaken if it must be planned again.
+ * "WriteQuorum" or "StorageFull" if it was rolled back, as Superseded if it must be planned again.
  */
 export async function commitChange(set: ErasureSet, plan: CommitPlan, background: BackgroundWork): Promise<Stamp> {
   const { key, reading } = plan;
@@ -238,7 +238,7 @@ function errorFor(
 ): QuorumError {
   const { key } = proposal.plan;
   const error = failureOf(proposal.plan, outcomes, votes, writeOutcome);
-  if (step === "reread") return new Overtaken(key, error);
+  if (step === "reread") return new Superseded(key, error);
   if (step === "unknown") set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
   return error;
 }
@@ -267,10 +267,10 @@ async function demandLevel(set: ErasureSet, { key, states, merged }: KeyReading,
   const error = new QuorumError("WriteQuorum", `the drives differ in ${nameOf(key)}${explanation}`, detail);
   const hasPromised = (i: number): boolean => fenced[i]?.ok === true;
   const mayLevel = merged.versions.every((one) => isLevel(one) || one.copies.filter(hasPromised).length >= half);
-  throw mayLevel ? new Overtaken(key, error) : error;
+  throw mayLevel ? new Superseded(key, error) : error;
 }
 
-/** While a pool has the key's mark, readers and writers ignore all others. Throws Overtaken after removing it. */
+/** While a pool has the key's mark, readers and writers ignore all others. Throws Superseded after removing it. */
 async function demandUnmarked(pool: PoolReading, background: BackgroundWork): Promise<void> {
   const plan = unmarkPlan(pool);
   if (plan === null) return;
@@ -280,7 +280,7 @@ async function demandUnmarked(pool: PoolReading, background: BackgroundWork): Pr
     // The caller's own change has not been sent, so its outcome is not in doubt.
     if (!(error instanceof QuorumError) || error.code !== "OutcomeUnknown") throw error;
   }
-  throw new Overtaken(plan.key, new QuorumError("WriteQuorum", "the key keeps being marked in another pool"));
+  throw new Superseded(plan.key, new QuorumError("WriteQuorum", "the key keeps being marked in another pool"));
 }
 
 async function demandUnchanged(pools: readonly PoolReading[], stamp: Stamp, background: BackgroundWork): Promise<void> {
@@ -288,7 +288,7 @@ async function demandUnchanged(pools: readonly PoolReading[], stamp: Stamp, back
   const unchanged = await Promise.all(pools.map((pool) => keepUnchanged(pool, stamp, background)));
   const changed = pools[unchanged.indexOf(false)];
   if (changed === undefined) return;
-  throw new Overtaken(changed.reading.key, new QuorumError("WriteQuorum", "the key was changed in another pool"));
+  throw new Superseded(changed.reading.key, new QuorumError("WriteQuorum", "the key was changed in another pool"));
 }
 
 function failureOf(

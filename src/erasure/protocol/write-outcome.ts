@@ -79,11 +79,11 @@ export async function outcomeOf(
     if (found === "open" && (await finish(set, proposal, round))) return "committed";
     const responded = count(voters, ({ fenced }) => fenced !== null);
     const mayFinish = responded >= proposal.plan.quorum && isHalf(voters, ({ isInDoubt }) => isInDoubt);
-    const isOvertaken = voters.some(({ fenced }) => fenced?.promised === false);
-    const mayDecide = mayFinish || (isOvertaken && responded >= deleteQuorum(set.size));
+    const isSuperseded = voters.some(({ fenced }) => fenced?.promised === false);
+    const mayDecide = mayFinish || (isSuperseded && responded >= deleteQuorum(set.size));
     isContended =
       (responded === set.size || (mayDecide && roundIndex < FINISHING_ROUNDS)) &&
-      (isOvertaken || voters.some(({ isInDoubt }) => isInDoubt));
+      (isSuperseded || voters.some(({ isInDoubt }) => isInDoubt));
   }
   return "unknown";
 }

@@ -11,7 +11,7 @@ import { PutTemplate } from "../../storage/drive/put-template.ts";
 import { stampEntry } from "../../storage/xl-meta/version-stamp.ts";
 import { BORN_KEY, headerOf, INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { encodeDeleteMarker, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import { commitChange, Overtaken } from "../protocol/commit-version.ts";
+import { commitChange, Superseded } from "../protocol/commit-version.ts";
 import { otherPools } from "../protocol/other-pools.ts";
 import { patchChanges } from "../protocol/patch-changes.ts";
 import type { PoolReading } from "../protocol/read-version.ts";
@@ -53,7 +53,7 @@ export class Underreplicated extends QuorumError {
 }
 
 /**
- * Commits a new version in the set on which its data are staged, with spare shards (ADR 0057). Throws Overtaken if it
+ * Commits a new version in the set on which its data are staged, with spare shards (ADR 0057). Throws Superseded if it
  * is to be tried again on other drives, and Underreplicated.
  */
 export async function putVersion({ key, located, above, background }: LockedKey, change: Put): Promise<Committed> {
@@ -112,7 +112,7 @@ async function waitForUnread(staged: StagedShards, { key, states }: KeyReading):
       wanted: set.size,
       call: (drive) => drive.read(key),
     });
-    if (responses.some(({ ok }) => ok)) throw new Overtaken(key, new QuorumError("WriteQuorum", "drives were slow"));
+    if (responses.some(({ ok }) => ok)) throw new Superseded(key, new QuorumError("WriteQuorum", "drives were slow"));
   }
   staged.exclude(unread);
 }
