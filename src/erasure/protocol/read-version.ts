@@ -22,7 +22,7 @@ const plainRead: ReadCall = (drive, key) => drive.local?.readNow(key) ?? drive.r
 
 /** Reads a key. `all`: queries every drive. Writers need that, because they pass each drive's stamp as `prior`. */
 export function readKey(set: ErasureSet, key: ObjectPath, all = false, how: ReadCall = plainRead): Promise<KeyReading> {
-  return all ? readAll(set, key, how, responsesToWrite(set)) : readFew(set, key, how);
+  return all ? readAll(set, key, how, responsesToWrite(set)) : readMinimalQuorum(set, key, how);
 }
 
 /** Reads a key from every drive that responds in time. */
@@ -58,14 +58,17 @@ async function readEach(set: ErasureSet, key: ObjectPath, by: typeof reconcile):
 }
 
 /** The number of drives that are queried first: enough for a quorum. */
-export function fewOf(set: ErasureSet): number {
+export function minimalQuorum(set: ErasureSet): number {
   return Math.max(set.dataShards, readQuorum(set.size));
 }
 
-/** The positions in query order. Null if one of the first `few` is being rebuilt or is behind, and so cannot vote. */
-export function votersOf(set: ErasureSet, key: ObjectPath, few: number): readonly number[] | null {
+/**
+ * The positions in query order. Null if one of the first `quorumSize` is being rebuilt or is behind, and so cannot
+ * vote.
+ */
+export function votersOf(set: ErasureSet, key: ObjectPath, quorumSize: number): readonly number[] | null {
   const order = readOrder(set, key);
-  return allCanVote(set, key, order, few) ? order : null;
+  return allCanVote(set, key, order, quorumSize) ? order : null;
 }
 
 /** True if no drive of the set is offline, hung, being rebuilt or has missed a write of the key. */
@@ -74,15 +77,16 @@ export function isWhole(set: ErasureSet, key: ObjectPath): boolean {
 }
 
 /** Queries the first few drives, and the others only if those responses do not suffice. */
-async function readFew(set: ErasureSet, key: ObjectPath, how: ReadCall): Promise<KeyReading> {
+async function readMinimalQuorum(set: ErasureSet, key: ObjectPath, how: ReadCall): Promise<KeyReading> {
   const order = readOrder(set, key);
-  const few = fewOf(set);
+  const quorumSize = minimalQuorum(set);
   const states = noStates(set);
-  const slow = await query(set, key, order.slice(0, few), { into: states, how });
-  const quick = slow.length === 0 && allCanVote(set, key, order, few) ? agreeing(set, key, states, few) : null;
+  const slow = await query(set, key, order.slice(0, quorumSize), { into: states, how });
+  const quick =
+    slow.length === 0 && allCanVote(set, key, order, quorumSize) ? agreeing(set, key, states, quorumSize) : null;
   // Absence needs confirmation from every drive: a drive may have lost a key without knowing.
   if (quick !== null && (quick.merged.versions.length > 0 || how !== plainRead)) return quick;
-  const slower = await query(set, key, order.slice(few), { into: states, how });
+  const slower = await query(set, key, order.slice(quorumSize), { into: states, how });
   return await verdict(set, { key, states, how, slow: slow.length === 0 ? slower : [...slow, ...slower], needed: 0 });
 }
 
@@ -202,10 +206,12 @@ function noStates(set: ErasureSet): (KeyState | undefined)[] {
   return new Array<KeyState | undefined>(set.size).fill(undefined);
 }
 
-/** True if none of the first `few` drives is being rebuilt or behind, so that what they lack is really absent. */
-function allCanVote(set: ErasureSet, key: ObjectPath, order: readonly number[], few: number): boolean {
+/**
+ * True if none of the first `quorumSize` drives is being rebuilt or behind, so that what they lack is really absent.
+ */
+function allCanVote(set: ErasureSet, key: ObjectPath, order: readonly number[], quorumSize: number): boolean {
   const behind = behindOf(set, key);
-  for (let n = 0; n < few; n++) {
+  for (let n = 0; n < quorumSize; n++) {
     const position = order[n] as number;
     if (set.rebuilding.has(position) || behind?.has(position) === true) return false;
   }

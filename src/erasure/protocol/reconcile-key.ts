@@ -80,14 +80,14 @@ const NO_HEADERS: readonly XlHeader[] = [];
 const NO_POSITIONS: readonly number[] = [];
 
 /**
- * The verdict when at least `few` drives respond, nothing is in doubt, and all responses are equal; otherwise null.
- * `few`: a quorum of drives, or the whole set.
+ * The verdict when at least `quorumSize` drives respond, nothing is in doubt, and all responses are equal; otherwise
+ * null. `quorumSize`: a quorum of drives, or the whole set.
  */
 export function agreeing(
   set: SetShape,
   key: ObjectPath,
   states: readonly (KeyState | undefined)[],
-  few: number,
+  quorumSize: number,
 ): KeyReading | null {
   const metas: (XlMeta | null | undefined)[] = new Array<XlMeta | null | undefined>(set.size).fill(undefined);
   const holders: number[] = [];
@@ -107,10 +107,10 @@ export function agreeing(
     if (state.stamp > highest) highest = state.stamp;
     if (state.promised > highest) highest = state.promised;
   }
-  if (holders.length < few || first === undefined) return null;
+  if (holders.length < quorumSize || first === undefined) return null;
   const versions: MergedVersion[] = [];
   for (const { header } of first?.versions ?? []) {
-    if (header.ecM > few) return null; // a version with more data shards needs more copies
+    if (header.ecM > quorumSize) return null; // a version with more data shards needs more copies
     versions.push({ header, holders, copies: holders });
   }
   return {
@@ -120,7 +120,7 @@ export function agreeing(
     merged: { versions, undecided: NO_HEADERS, differing: NO_POSITIONS, hasTraces: false },
     highest,
     rolledBack: NONE,
-    partial: few < set.size,
+    partial: quorumSize < set.size,
   };
 }
 

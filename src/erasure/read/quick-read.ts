@@ -21,7 +21,7 @@ import type { Copied } from "../../storage/local/meta-copier.ts";
 import { isPurged } from "../../storage/xl-meta/version-state.ts";
 import { readHeader, VERSION_FLAG, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { type AnyVersion, isReadable, type ObjectVersion, readVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import { fewOf, isWhole, votersOf } from "../protocol/read-version.ts";
+import { isWhole, minimalQuorum, votersOf } from "../protocol/read-version.ts";
 import { type ErasureSet, groupByNode } from "../set/erasure-set.ts";
 import type { StoredVersion } from "../store.ts";
 import { asStored } from "./locate.ts";
@@ -50,10 +50,12 @@ export function quickRead(
   const [set] = sets;
   if (set === undefined || sets.length > 1) return null;
   const { metaComparer } = set.resources.codec;
-  const few = fewOf(set);
-  if (few > metaComparer.slots.length) return null;
+  const quorumSize = minimalQuorum(set);
+  if (quorumSize > metaComparer.slots.length) return null;
   if (set.isShared) return readWithPeers(set, key, versionId, withContent);
-  return takeFiles(set, key, few, metaComparer) ? compared(metaComparer, few, versionId, withContent) : null;
+  return takeFiles(set, key, quorumSize, metaComparer)
+    ? compared(metaComparer, quorumSize, versionId, withContent)
+    : null;
 }
 
 /**
@@ -70,8 +72,8 @@ function ownFileBytes(set: ErasureSet, key: ObjectPath, withContent: boolean): n
 }
 
 /**
- * Any `few` drives prove the metadata, so as few nodes as possible are queried. The content needs those with data
- * shards.
+ * Any `quorumSize` drives prove the metadata, so as few nodes as possible are queried. The content needs those with
+ * data shards.
  */
 async function readWithPeers(
   set: ErasureSet,
@@ -80,8 +82,8 @@ async function readWithPeers(
   withContent: boolean,
 ): Promise<QuickVersion | null> {
   const fileBytes = isWhole(set, key) ? ownFileBytes(set, key, withContent) : null;
-  const few = fewOf(set);
-  const order = (withContent ? votersOf(set, key, few) : set.byNode)?.slice(0, few);
+  const quorumSize = minimalQuorum(set);
+  const order = (withContent ? votersOf(set, key, quorumSize) : set.byNode)?.slice(0, quorumSize);
   if (fileBytes === null || order === undefined) return null;
   const groups = groupByNode(set.drives, order);
   const remote: number[] = [];
@@ -107,7 +109,7 @@ async function readWithPeers(
     using copies = response?.ok === true ? response.value : null;
     isComplete &&= fillSlots(codec.metaComparer, order, positions, copies?.files ?? null);
   }
-  return isComplete && isWhole(set, key) ? compared(codec.metaComparer, few, versionId, withContent) : null;
+  return isComplete && isWhole(set, key) ? compared(codec.metaComparer, quorumSize, versionId, withContent) : null;
 }
 
 /** Puts the files of the drives at `positions` into the slots that `order` gives them. False: there are no files. */
@@ -127,16 +129,16 @@ function fillSlots(
   return true;
 }
 
-/** The version that the files in the first `few` slots prove. */
+/** The version that the files in the first `quorumSize` slots prove. */
 function compared(
   metaComparer: MetaComparer,
-  few: number,
+  quorumSize: number,
   versionId: string | undefined,
   withContent: boolean,
 ): QuickVersion | null {
-  if (!metaComparer.compare(few)) return null;
+  if (!metaComparer.compare(quorumSize)) return null;
   const found = decoded(metaComparer);
-  if (found === null || !isUsual(found, few, metaComparer)) return null;
+  if (found === null || !isUsual(found, quorumSize, metaComparer)) return null;
   const { header, body } = found;
   if (versionId !== undefined && header.versionId !== versionId) return null;
   if (!withContent || body.type !== 1) return { version: asStored(header, body, SOLE), data: NO_DATA };
@@ -144,11 +146,14 @@ function compared(
   return content === null ? null : { version: asStored(header, body, SOLE), data: new DataInMemory(content) };
 }
 
-/** Copies the xl.meta of the first `few` drives into the slots. False: one of them does not have it in memory. */
-function takeFiles(set: ErasureSet, key: ObjectPath, few: number, metaComparer: MetaComparer): boolean {
-  const order = votersOf(set, key, few);
+/**
+ * Copies the xl.meta of the first `quorumSize` drives into the slots. False: one of them does not have it in memory.
+ */
+function takeFiles(set: ErasureSet, key: ObjectPath, quorumSize: number, metaComparer: MetaComparer): boolean {
+  const order = votersOf(set, key, quorumSize);
   if (order === null) return false;
-  for (let n = 0; n < few; n++) if (takeFile(set.drives[order[n] as number], key, metaComparer, n) <= 0) return false;
+  for (let n = 0; n < quorumSize; n++)
+    if (takeFile(set.drives[order[n] as number], key, metaComparer, n) <= 0) return false;
   return true;
 }
 
@@ -177,12 +182,13 @@ function decoded({ header, body, lent }: MetaComparer): Decoded | null {
   }
 }
 
-/** True if `few` copies prove the version, and clients may see it. */
-function isUsual({ header, body }: Decoded, few: number, metaComparer: MetaComparer): boolean {
+/** True if `quorumSize` copies prove the version, and clients may see it. */
+function isUsual({ header, body }: Decoded, quorumSize: number, metaComparer: MetaComparer): boolean {
   if (header.isFreeVersion || header.type !== body.type || isPurged(body)) return false;
   if (body.type === 2) return true;
-  if (body.type !== 1 || !isReadable(body) || body.dataShards !== header.ecM || body.dataShards > few) return false;
-  return few === 1 || metaComparer.shardNumber(0) === body.erasureIndex;
+  if (body.type !== 1 || !isReadable(body) || body.dataShards !== header.ecM || body.dataShards > quorumSize)
+    return false;
+  return quorumSize === 1 || metaComparer.shardNumber(0) === body.erasureIndex;
 }
 
 /** Joins the inline data shards. Null if they are not all inline, good and in the order of the drives. */
