@@ -16,7 +16,7 @@ import { Pace } from "../core/pace.ts";
 import { processLocks } from "../core/process-locks.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
-import { isOfDamage } from "../erasure/repair/clear-damage.ts";
+import { isCorruptMetaError } from "../erasure/repair/clear-damage.ts";
 import type { Store } from "../erasure/store.ts";
 import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
@@ -104,7 +104,7 @@ export class UnreadableBucket extends QuorumError {
     const isQuorum = cause instanceof QuorumError;
     const message = `the settings of the bucket ${bucket} cannot be read: ${cause.message}`;
     super("ReadQuorum", message, { drives: isQuorum ? cause.detail["drives"] : undefined });
-    this.isDamaged = !isQuorum || isOfDamage(cause) || cause.code === "ShardsLost";
+    this.isDamaged = !isQuorum || isCorruptMetaError(cause) || cause.code === "ShardsLost";
   }
 }
 

@@ -220,7 +220,7 @@ export interface ListRequest {
 }
 
 /** How a delete treats the remains of a key that is too damaged to be read. */
-export type Remains = "keep" | "set aside" | "remove";
+export type DamagedKeyPolicy = "keep" | "quarantine" | "remove";
 
 /** Names a multipart upload in progress. `handle` is opaque to callers and contains its pool and set. */
 export interface UploadRef {
@@ -315,7 +315,7 @@ export interface Store {
    * Called after a delete that drives refused: repairs or removes the damage that blocks it. Returns true if the delete
    * may be retried.
    */
-  clearDamage(bucket: string, key: string, remains: Remains): Promise<boolean>;
+  clearDamage(bucket: string, key: string, onDamage: DamagedKeyPolicy): Promise<boolean>;
   /**
    * Called after a delete that found nothing: corrects the key index, and removes data folders of the key if no drive
    * has an xl.meta of it.

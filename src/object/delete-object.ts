@@ -6,8 +6,8 @@ import type { Bucket } from "../bucket/catalog.ts";
 import { isProtected } from "../bucket/object-lock.ts";
 import { modeOf } from "../bucket/versioning.ts";
 import { OperatingError } from "../core/errors.ts";
-import { isOfDamage } from "../erasure/repair/clear-damage.ts";
-import type { CommitRequest, Remains, StoredVersion } from "../erasure/store.ts";
+import { isCorruptMetaError } from "../erasure/repair/clear-damage.ts";
+import type { CommitRequest, DamagedKeyPolicy, StoredVersion } from "../erasure/store.ts";
 import { bucketOf, knownBucket, type ObjectContext } from "./context/context.ts";
 import { type EtagOf, etagForConditions } from "./context/known-etag.ts";
 import { checkKey } from "./context/names.ts";
@@ -30,7 +30,8 @@ export async function deleteObject(
   try {
     return await remove(ctx, request, bucket, write);
   } catch (error) {
-    if (isAgain || !isOfDamage(error) || !(await write.clearDamage(remainsOf(request, bucket)))) throw error;
+    if (isAgain || !isCorruptMetaError(error) || !(await write.clearDamage(damagedKeyPolicyOf(request, bucket))))
+      throw error;
     return await deleteObject(ctx, request, true);
   }
 }
@@ -74,9 +75,9 @@ async function remove(
  * Returns what to do with versions that are too damaged to be read. They are kept if they may be locked, or if the
  * request has conditions that cannot be checked.
  */
-function remainsOf({ conditions }: DeleteObjectRequest, bucket: Bucket): Remains {
+function damagedKeyPolicyOf({ conditions }: DeleteObjectRequest, bucket: Bucket): DamagedKeyPolicy {
   if (hasObjectLock(bucket) || hasWriteConditions(conditions)) return "keep";
-  return bucket.versioning.status === "" ? "remove" : "set aside";
+  return bucket.versioning.status === "" ? "remove" : "quarantine";
 }
 
 /** Throws if the version is under retention or legal hold. */
@@ -131,7 +132,10 @@ export async function deleteVersions(
   } catch (error) {
     // Fall back to single deletes, which can handle a damaged key.
     for (const request of [...batch.pending.keys()])
-      batch.end(request, isOfDamage(error) ? await deleteObject(ctx, request).catch(asOutcome) : asOutcome(error));
+      batch.end(
+        request,
+        isCorruptMetaError(error) ? await deleteObject(ctx, request).catch(asOutcome) : asOutcome(error),
+      );
   }
   return batch.outcomes;
 }

@@ -9,7 +9,7 @@ import type {
   CommitRequest,
   Committed,
   CompleteRequest,
-  Remains,
+  DamagedKeyPolicy,
   Staged,
   StoredVersion,
   VersionChange,
@@ -241,11 +241,11 @@ export class VersionWrite implements Disposable {
   }
 
   /**
-   * Repairs a key whose deletion failed because of damage, or treats its versions as `remains` says. Returns whether
+   * Repairs a key whose deletion failed because of damage, or treats its versions as `onDamage` says. Returns whether
    * the deletion can be tried again.
    */
-  clearDamage(remains: Remains): Promise<boolean> {
-    return this.ctx.store.clearDamage(this.target.bucket, this.target.key, remains);
+  clearDamage(onDamage: DamagedKeyPolicy): Promise<boolean> {
+    return this.ctx.store.clearDamage(this.target.bucket, this.target.key, onDamage);
   }
 
   [Symbol.dispose](): void {

@@ -1,7 +1,7 @@
 /** A drive reads an xl.meta wrong, once or always: no write and no heal loses anything that it may hold (ADR 0018). */
 import { expect, test } from "bun:test";
 import { healDrives } from "../../src/background/heal/drive-healer.ts";
-import { isOfDamage } from "../../src/erasure/repair/clear-damage.ts";
+import { isCorruptMetaError } from "../../src/erasure/repair/clear-damage.ts";
 import type { Drive } from "../../src/storage/drive/drive.ts";
 import { Errno } from "../../src/sys/disk.ts";
 import { listQuarantine } from "./listed-quarantine.ts";
@@ -144,7 +144,7 @@ for (let count = 1; count <= DRIVES.length; count++)
     const shown = await walked(pools, listRequest());
     expect(shown.entries.map(({ key }) => key)).toEqual(count > 2 ? ["other"] : ["k", "other"]);
     if (count > 2) expect(await getBytes(pools, "k").catch((error: { code: string }) => error.code)).toBe("ReadQuorum");
-    const remove = () => deleteKey(pools, "k").then(() => "done", isOfDamage);
+    const remove = () => deleteKey(pools, "k").then(() => "done", isCorruptMetaError);
     if (count > 1) {
       expect(await remove()).toBe(true);
       expect(await pools.clearDamage("bucket", "k", "remove")).toBe(true);
@@ -187,7 +187,7 @@ test("the rest of a damaged key with versions is quarantined, unless it has to b
   for (const drive of DRIVES) damage(disk, drive);
   expect(await store.pools.clearDamage("bucket", "k", "keep")).toBe(false);
   expect(await sizeOf(store, V1)).toBe("ReadQuorum");
-  expect(await store.pools.clearDamage("bucket", "k", "set aside")).toBe(true);
+  expect(await store.pools.clearDamage("bucket", "k", "quarantine")).toBe(true);
   expect(await sizeOf(store, V1)).toBeUndefined();
   const [kept] = await listQuarantine(store.set);
   expect({ path: kept?.version.path, versionId: kept?.version.versionId, positions: kept?.positions }).toEqual({

@@ -14,7 +14,7 @@ import { groupOf, type IndexEntry, type IndexListRequest, type IndexPage } from 
 import { type IndexedKey, olderVersions, parseIndexed } from "../../storage/index/index-row.ts";
 import type { VersionSummary } from "../../storage/xl-meta/version-summary.ts";
 import { listedVersions, locateKey, placeOf } from "../read/locate.ts";
-import { isBeyondReading, isOfDamage, REMAINS } from "../repair/clear-damage.ts";
+import { isCorruptMetaError, isUnrecoverable, REMAINS } from "../repair/clear-damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { listersOf, queryDrives } from "../set/query-drives.ts";
 import { readQuorum } from "../set/quorum.ts";
@@ -196,7 +196,7 @@ class IndexedPage {
     try {
       return listedVersions(await locateKey(sets, path), this.request.allVersions);
     } catch (error) {
-      if (isOfDamage(error) && (await isBeyondReading(sets, path))) return REMAINS;
+      if (isCorruptMetaError(error) && (await isUnrecoverable(sets, path))) return REMAINS;
       throw error;
     }
   }

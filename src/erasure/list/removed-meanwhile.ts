@@ -10,7 +10,7 @@ import type { Drive } from "../../storage/drive/drive.ts";
 import { groupOf } from "../../storage/drive/index-page.ts";
 import { decodeKey } from "../../storage/drive/key-path.ts";
 import { listedVersions, locateKey, placeOf } from "../read/locate.ts";
-import { isOfDamage } from "../repair/clear-damage.ts";
+import { isCorruptMetaError } from "../repair/clear-damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { queryDrives } from "../set/query-drives.ts";
 import { readQuorum } from "../set/quorum.ts";
@@ -118,7 +118,7 @@ async function versionsOf(
     const path = await placeOf(options, request.bucket, key);
     return listedVersions(await locateKey(options.setsOf(path), path), request.allVersions);
   } catch (error) {
-    if (isOfDamage(error)) return null;
+    if (isCorruptMetaError(error)) return null;
     throw error;
   }
 }

@@ -9,7 +9,7 @@ import type { Drive, ObjectPath } from "../../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { readKey } from "../protocol/read-version.ts";
 import { placeOf } from "../read/locate.ts";
-import { isBeyondReading, isOfDamage } from "../repair/clear-damage.ts";
+import { isCorruptMetaError, isUnrecoverable } from "../repair/clear-damage.ts";
 import { namesInTime } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { isOnline } from "../set/health.ts";
@@ -43,7 +43,7 @@ export async function recheckUnlessLost(set: ErasureSet, bucket: string, key: st
     if (merged.versions.length + merged.undecided.length > 0) return false;
   } catch (error) {
     if (!(error instanceof QuorumError)) throw error;
-    if (!isOfDamage(error) || !(await isBeyondReading([set], path))) return false;
+    if (!isCorruptMetaError(error) || !(await isUnrecoverable([set], path))) return false;
   }
   return await recheckRow(set, bucket, key);
 }

@@ -24,7 +24,7 @@ import type { VersionSummary } from "../../storage/xl-meta/version-summary.ts";
 import { readKey } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
 import { combine, isSameReading, listedVersions, locateKey, readPools } from "../read/locate.ts";
-import { isBeyondReading, isOfDamage, REMAINS } from "../repair/clear-damage.ts";
+import { isCorruptMetaError, isUnrecoverable, REMAINS } from "../repair/clear-damage.ts";
 import { namesOnEnough } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { ListedKey, ListPage, ListRequest } from "../store.ts";
@@ -269,7 +269,7 @@ async function readDirectory(options: WalkOptions, path: string): Promise<Direct
   );
   const readings = await (own.length === 1 ? reading : confirmed(own, key, reading)).catch(
     async (error: unknown): Promise<readonly KeyReading[]> => {
-      if (isOfDamage(error) && (await isBeyondReading(own, key))) return [];
+      if (isCorruptMetaError(error) && (await isUnrecoverable(own, key))) return [];
       throw error;
     },
   );

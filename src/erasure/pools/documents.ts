@@ -14,7 +14,7 @@ import { pageOverPools } from "../list/removed-meanwhile.ts";
 import { candidateKeys } from "../list/walk-directories.ts";
 import { walkPage } from "../list/walk-page.ts";
 import { readKeyInTime } from "../protocol/read-version.ts";
-import { isOfDamage } from "../repair/clear-damage.ts";
+import { isCorruptMetaError } from "../repair/clear-damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type {
   CommitRequest,
@@ -45,7 +45,7 @@ export interface DocumentFallback {
 
 /** Returns what `fallback` knows if the error is a lost read quorum. Otherwise throws the error. */
 export async function fallBack<T>(error: unknown, fallback: () => Promise<T | undefined> | undefined): Promise<T> {
-  const isOffline = error instanceof QuorumError && error.code === "ReadQuorum" && !isOfDamage(error);
+  const isOffline = error instanceof QuorumError && error.code === "ReadQuorum" && !isCorruptMetaError(error);
   const found = isOffline ? await fallback() : undefined;
   if (found === undefined) throw error;
   return found;
@@ -111,11 +111,11 @@ export class Documents {
   /** See Store.prepareDiscard. */
   async prepareDiscard(path: string): Promise<() => Promise<void>> {
     const seen = await this.host.readVersion(SYSTEM_BUCKET, path).catch((error: unknown) => {
-      if (isOfDamage(error)) return null;
+      if (isCorruptMetaError(error)) return null;
       throw error;
     });
     return async () => {
-      await this.host.clearDamage(SYSTEM_BUCKET, path, "set aside");
+      await this.host.clearDamage(SYSTEM_BUCKET, path, "quarantine");
       await this.commit(path, "latest", (now) => (now?.modTimeNs === seen?.modTimeNs ? removalOf(now) : null));
     };
   }

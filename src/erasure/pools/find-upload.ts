@@ -4,7 +4,7 @@ import type { ObjectPath } from "../../storage/drive/drive.ts";
 import { agreeing } from "../protocol/reconcile-key.ts";
 import { whenDecided } from "../protocol/when-decided.ts";
 import { combine, findVersion, locateKey, type PlacedVersion } from "../read/locate.ts";
-import { isBeyondReading, isOfDamage } from "../repair/clear-damage.ts";
+import { isCorruptMetaError, isUnrecoverable } from "../repair/clear-damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { pollDrives } from "../set/query-drives.ts";
 import type { UploadHost } from "./pool-layout.ts";
@@ -30,7 +30,7 @@ export async function findListedUpload(set: ErasureSet, key: ObjectPath): Promis
     return findVersion(await locateKey([set], key), undefined);
   } catch (error) {
     if (!(error instanceof QuorumError)) throw error;
-    if (isOfDamage(error) && (await isBeyondReading([set], key))) return undefined;
+    if (isCorruptMetaError(error) && (await isUnrecoverable([set], key))) return undefined;
     const copy = await anyCopy(set, key);
     if (copy === undefined) throw error;
     return copy;

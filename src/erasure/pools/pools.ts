@@ -58,10 +58,10 @@ import type {
   CommitRequest,
   Committed,
   CompleteRequest,
+  DamagedKeyPolicy,
   DocumentChange,
   ListPage,
   ListRequest,
-  Remains,
   Staged,
   StageRequest,
   Store,
@@ -412,9 +412,9 @@ export class Pools implements Store {
     for (const set of this.setsOf(place)) await clearAfterDelete(set, place, key);
   }
 
-  async clearDamage(bucket: string, key: string, remains: Remains): Promise<boolean> {
+  async clearDamage(bucket: string, key: string, onDamage: DamagedKeyPolicy): Promise<boolean> {
     const place = await placeOf(this, bucket, key);
-    return await clearDamage(this.setsOf(place), place, { locks: this.locks, remains });
+    return await clearDamage(this.setsOf(place), place, { locks: this.locks, onDamage });
   }
 
   private async setForWrite(path: ObjectPath, sizeBytes: number): Promise<ErasureSet> {

@@ -18,7 +18,7 @@ import { readKey } from "../protocol/read-version.ts";
 import { copiesMin } from "../protocol/reconcile-key.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { pollDrives } from "../set/query-drives.ts";
-import type { Remains } from "../store.ts";
+import type { DamagedKeyPolicy } from "../store.ts";
 import { healKey } from "./heal-version.ts";
 import { quarantineId, replaceOn } from "./quarantine-version.ts";
 
@@ -40,7 +40,7 @@ interface Damage {
 }
 
 /** True if drives refused because they cannot decode their xl.meta. */
-export function isOfDamage(error: unknown): boolean {
+export function isCorruptMetaError(error: unknown): boolean {
   return error instanceof QuorumError && error.detail["isDamaged"] === true;
 }
 
@@ -48,7 +48,7 @@ export function isOfDamage(error: unknown): boolean {
 export async function clearDamage(
   sets: readonly ErasureSet[],
   key: ObjectPath,
-  how: { readonly locks: Locks; readonly remains: Remains },
+  how: { readonly locks: Locks; readonly onDamage: DamagedKeyPolicy },
 ): Promise<boolean> {
   let isChanged = false;
   for (const set of sets) {
@@ -57,7 +57,7 @@ export async function clearDamage(
       await healKey(set, key, how.locks, { deep: false });
       isChanged ||= (await damageOf(set, key)).drives < drives; // also true if it was healed concurrently
     } else if (drives === 0) isChanged = true;
-    else if (how.remains !== "keep") isChanged = (await removeRemnants(set, key, how)) || isChanged;
+    else if (how.onDamage !== "keep") isChanged = (await removeRemnants(set, key, how)) || isChanged;
   }
   return isChanged;
 }
@@ -65,11 +65,11 @@ export async function clearDamage(
 async function removeRemnants(
   set: ErasureSet,
   key: ObjectPath,
-  { locks, remains }: { readonly locks: Locks; readonly remains: Remains },
+  { locks, onDamage }: { readonly locks: Locks; readonly onDamage: DamagedKeyPolicy },
 ): Promise<boolean> {
   using _ = await locks.acquire(nameOf(key));
   const { remnants } = await damageOf(set, key);
-  for (const remnant of remnants) await removeFrom(set, key, remnant, remains === "set aside");
+  for (const remnant of remnants) await removeFrom(set, key, remnant, onDamage === "quarantine");
   return remnants.length > 0;
 }
 
@@ -77,7 +77,7 @@ async function removeRemnants(
  * True if the key has remains, but no pool can read any of them. Always false for sherd's own documents: a corrupt one
  * may hold a restriction and must not pass for deleted.
  */
-export async function isBeyondReading(sets: readonly ErasureSet[], key: ObjectPath): Promise<boolean> {
+export async function isUnrecoverable(sets: readonly ErasureSet[], key: ObjectPath): Promise<boolean> {
   if (key.bucket === SYSTEM_BUCKET && !isUploadKey(key)) return false;
   let isDamaged = false;
   for (const set of sets) {
