@@ -55,7 +55,7 @@ export function headerValue(text: string): string {
 }
 
 /** Thrown by the sink of `HttpResponder.stream`. The writer must then release all memory that it holds. */
-export class GaveWay extends Error {}
+export class Preempted extends Error {}
 
 export interface ResponseRules {
   readonly bodyIdleMs: number;
@@ -204,7 +204,7 @@ export class Responder implements HttpResponder, ByteSink {
         await send(this, this.bytesSent);
         isSent = true;
       } catch (error) {
-        if (!(error instanceof GaveWay)) throw error;
+        if (!(error instanceof Preempted)) throw error;
         this.rules.slowClients.reclaimNext();
         await this.taking;
       }
@@ -266,7 +266,7 @@ export class Responder implements HttpResponder, ByteSink {
       throw new Error("the body exceeds its Content-Length");
     if (this.isOnProbation && this.bytesSent >= PROBATION.untilBytes) this.limitUnsent(0);
     for (let rest = bytes; rest.length > 0; ) {
-      if (this.turnStart !== null && this.rules.slowClients.isScarce)
+      if (this.turnStart !== null && this.rules.slowClients.isUnderPressure)
         return await this.writeCopies(rest, this.turnStart);
       const isPlain = this.unsentHead === "" && !this.isChunked && !this.isOver;
       const bulk = isPlain ? this.rules.sendBulk(this.carrier.socket, rest) : null;
@@ -284,10 +284,10 @@ export class Responder implements HttpResponder, ByteSink {
     }
   }
 
-  /** Writes while memory is scarce. Throws GaveWay if the client is slow, or has had its turn. */
+  /** Writes while memory is scarce. Throws Preempted if the client is slow, or has had its turn. */
   private async writeCopies(bytes: Uint8Array, turnStart: number): Promise<void> {
     const { slowClients } = this.rules;
-    if (slowClients.isWantedFrom(this.client) && this.bytesSent - turnStart >= SLOW.turnBytes) throw new GaveWay();
+    if (slowClients.isWantedFrom(this.client) && this.bytesSent - turnStart >= SLOW.turnBytes) throw new Preempted();
     for (let at = 0; at < bytes.length; at += SLOW.pieceBytes) {
       const turn = this.rules.sending.spend(SLOW.pieceBytes, this);
       if (turn !== null) await turn;
@@ -327,10 +327,10 @@ export class Responder implements HttpResponder, ByteSink {
   }
 
   /**
-   * Resolves when the client has read what was written. If others need memory in the meantime, throws GaveWay, or
+   * Resolves when the client has read what was written. If others need memory in the meantime, throws Preempted, or
    * disconnects the client if it cannot give way.
    */
-  private taken(canGiveWay: boolean): Promise<void> {
+  private taken(isPreemptible: boolean): Promise<void> {
     const { slowClients, bodyIdleMs } = this.rules;
     const { carrier } = this;
     const stallMs = bodyIdleMs * STALLED;
@@ -338,17 +338,17 @@ export class Responder implements HttpResponder, ByteSink {
       let waiting = { resolve, reject };
       const settle = (error: Error | null): void => {
         clearTimeout(timer);
-        slowClients.end(giveWay);
+        slowClients.end(preempt);
         carrier.onDrain = null;
         if (error === null) waiting.resolve();
         else waiting.reject(error);
       };
-      const giveWay = (): void => {
+      const preempt = (): void => {
         const later = Promise.withResolvers<void>();
         later.promise.then(ignored, ignored); // `stream` awaits it after the memory is released
         this.taking = later.promise;
         waiting = later;
-        reject(new GaveWay());
+        reject(new Preempted());
       };
       const cut = (why: string): void => {
         settle(new HttpError("ClientGone", why));
@@ -367,10 +367,10 @@ export class Responder implements HttpResponder, ByteSink {
         }
       };
       let timer: ReturnType<typeof setTimeout>;
-      if (canGiveWay)
+      if (isPreemptible)
         timer = setTimeout(() => {
           timer = setTimeout(stalled, stallMs);
-          slowClients.begin(giveWay, this.client);
+          slowClients.begin(preempt, this.client);
         }, SLOW.timeoutMs);
       else look(0, 0);
       carrier.onDrain = () => settle(carrier.isClosed ? new HttpError("ClientGone", "the client disconnected") : null);
@@ -405,7 +405,8 @@ export interface HttpResponder {
   start(status: number, headers: HeaderList, length: number | null): ByteSink;
   /**
    * Writes the body after `start`. `send` writes it from byte `from`. If others need the memory that `send` holds while
-   * the client is slow, the sink throws GaveWay, and `send` is called again when the client has read what was written.
+   * the client is slow, the sink throws Preempted, and `send` is called again when the client has read what was
+   * written.
    */
   stream(send: (sink: ByteSink, from: number) => Promise<void>): Promise<void>;
   end(): Promise<void>;

@@ -204,7 +204,7 @@ function resourcesOf(
     senders: new SlowSenders([blocks], {
       after: (ms, run) => clock.after(ms, run),
       gatheringBytes: settings.gatheringBytes,
-      gaveUp: (client, message) => log.warn("slow client disconnected", { ...client, message }),
+      onAbort: (client, message) => log.warn("slow client disconnected", { ...client, message }),
     }),
     spare,
     copier: new MetaCopier(spare, clock),

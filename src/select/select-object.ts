@@ -6,7 +6,7 @@
 import type { Cancellation } from "../core/cancellation.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
 import type { Packing } from "../object/archive/unpack-stream.ts";
-import { type SparingContent, sparing } from "../object/coding/sparing-content.ts";
+import { type PressureAwareContent, pressureAware } from "../object/coding/pressure-aware-content.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { openObject } from "../object/get-object.ts";
 import { gunzip, unpack } from "./formats/decompress.ts";
@@ -61,7 +61,7 @@ export async function selectObject(
     customerKey: request.customerKey,
     conditions: {},
   });
-  const opened = sparing(object, ctx.transforms, signal);
+  const opened = pressureAware(object, ctx.transforms, signal);
   const yieldNow = async (): Promise<void> => {
     await ctx.clock.yieldNow();
     signal.throwIfAborted();
@@ -121,7 +121,7 @@ function onceFailed(write: ByteSink["write"]): ByteSink["write"] {
 }
 
 async function readAll(
-  opened: SparingContent,
+  opened: PressureAwareContent,
   range: ScanRange | null,
   sizeBytes: number,
   sink: ByteSink,
@@ -166,7 +166,7 @@ function scanRangeOf(request: SelectObjectRequest, sizeBytes: number): ScanRange
  * FileHeaderInfo is IGNORE, and null if the file has no header.
  */
 async function headerBefore(
-  opened: SparingContent,
+  opened: PressureAwareContent,
   input: InputFormat,
   sizeBytes: number,
 ): Promise<readonly string[] | null> {

@@ -107,7 +107,7 @@ export class BlockPool implements Lender {
   }
 
   /** Whether more than half of the pool is lent. While it is, new holders of a block must not wait for a client. */
-  get isScarce(): boolean {
+  get isUnderPressure(): boolean {
     return this.lentBytes > this.capacityBytes * SCARCE;
   }
 

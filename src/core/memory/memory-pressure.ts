@@ -13,8 +13,8 @@ export class MemoryPressure {
    * Whether a pool is scarce. A request that takes memory now must not wait for its client, or must be able to give the
    * memory back.
    */
-  get isScarce(): boolean {
-    return this.pools.some((pool) => pool.isScarce);
+  get isUnderPressure(): boolean {
+    return this.pools.some((pool) => pool.isUnderPressure);
   }
 
   /** Number of blocks that the pools have lent since startup. */

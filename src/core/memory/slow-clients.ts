@@ -25,16 +25,16 @@ export class SlowClients extends MemoryPressure {
   }
 
   /**
-   * Registers a response that is waiting for its client. `giveWay` is called at most once, possibly synchronously, and
+   * Registers a response that is waiting for its client. `preempt` is called at most once, possibly synchronously, and
    * never after `end`.
    */
-  begin(giveWay: () => void, client: Client): void {
-    this.waiting.set(giveWay, client);
+  begin(preempt: () => void, client: Client): void {
+    this.waiting.set(preempt, client);
     this.reclaimNext();
   }
 
-  end(giveWay: () => void): void {
-    this.waiting.delete(giveWay);
+  end(preempt: () => void): void {
+    this.waiting.delete(preempt);
   }
 
   /**
@@ -42,15 +42,15 @@ export class SlowClients extends MemoryPressure {
    * memory.
    */
   reclaimNext(): void {
-    const spared = new Set<string>();
-    for (const [giveWay, client] of this.waiting) {
-      if (spared.has(client.user)) continue;
+    const exempt = new Set<string>();
+    for (const [preempt, client] of this.waiting) {
+      if (exempt.has(client.user)) continue;
       if (this.isWantedFrom(client)) {
-        this.waiting.delete(giveWay);
-        giveWay();
+        this.waiting.delete(preempt);
+        preempt();
         return;
       }
-      spared.add(client.user);
+      exempt.add(client.user);
     }
   }
 }

@@ -21,7 +21,7 @@ export interface SlowSendersDeps {
   /** Memory for collecting bodies. Default: GATHERING_BYTES. */
   readonly gatheringBytes?: number | undefined;
   /** Called for each aborted body. */
-  readonly gaveUp: (client: Client | undefined, why: string) => void;
+  readonly onAbort: (client: Client | undefined, why: string) => void;
 }
 
 export interface Gathered {
@@ -48,7 +48,7 @@ export class SlowSenders {
   }
 
   /** Returns a SlowSenders for other pools, with the same callbacks. */
-  beside(pools: readonly BlockPool[]): SlowSenders {
+  forPools(pools: readonly BlockPool[]): SlowSenders {
     return new SlowSenders(pools, this.deps);
   }
 
@@ -68,7 +68,7 @@ export class SlowSenders {
         return;
       }
       const why = `the request body stalled for ${SILENT_MS} ms while other requests waited for its memory`;
-      deps.gaveUp(client, why);
+      deps.onAbort(client, why);
       reject(new SilentClientError("SilentClient", why));
     });
     body.next().then(

@@ -197,7 +197,7 @@ class BlockReader {
   ahead(): Promise<Readable> | null {
     const { piece } = this;
     const { readBlocks } = this.set.resources;
-    if (piece === undefined || readBlocks.isScarce) return null;
+    if (piece === undefined || readBlocks.isUnderPressure) return null;
     if (this.isUsual && readBlocks.lentBytes > readBlocks.capacityBytes * LENT_MAX.runAhead) return null;
     const run = this.run();
     if (run !== null) return run;

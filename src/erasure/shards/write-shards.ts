@@ -26,7 +26,7 @@ import { BlockInSlots } from "./block-slots.ts";
 
 export const BLOCK_BYTES = 1024 * 1024;
 const BLOCKS_IN_FLIGHT = 2;
-const FIRST_BYTES = { usual: 64 * 1024, scarce: 128 * 1024 };
+const FIRST_BYTES = { usual: 64 * 1024, underPressure: 128 * 1024 };
 const EMPTY = new Uint8Array(0);
 const DIGEST_INLINE_BYTES = 64 * 1024;
 const NOTHING_STAGED = good(undefined);
@@ -390,7 +390,7 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
         bytes = chunk.length;
         assert(bytes <= BLOCK_BYTES, "a body of unknown size gives blocks");
       } else {
-        const firstMax = set.resources.blocks.isScarce ? FIRST_BYTES.scarce : FIRST_BYTES.usual;
+        const firstMax = set.resources.blocks.isUnderPressure ? FIRST_BYTES.underPressure : FIRST_BYTES.usual;
         chunk = await firstBytes(options.body, chunk, Math.min(bytes, firstMax));
       }
       const { block, rest } = await filledBlock(
@@ -477,7 +477,7 @@ async function filledBlock(
       throw error;
     }
   };
-  if (!blocks.isScarce || (first !== null && first.length >= piece.bytes))
+  if (!blocks.isUnderPressure || (first !== null && first.length >= piece.bytes))
     return await fill(first, { next: () => senders.next(body, client) });
   return await senders.gather(body, { first, wanted: piece.bytes, client }, async ({ bytes, rest }) => {
     const { block } = await fill(bytes, sourceOf(EMPTY));

@@ -81,7 +81,7 @@ export function newTransforms(
     readBlocks,
     reads: new MemoryPressure([readBlocks, ...shardBlocks]),
     writeBlocks,
-    senders: deps.senders.beside([writeBlocks]),
+    senders: deps.senders.forPools([writeBlocks]),
     unpackBlocks: new BlockPool(sizes.unpackBytes),
     encryptAll: options.kmsAutoEncryption,
     compression: options.compressionEnable ? compression : null,

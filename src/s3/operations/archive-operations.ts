@@ -4,7 +4,7 @@
 import { escapeXml } from "../../core/formats/xml.ts";
 import type { Header } from "../../http/response.ts";
 import { findMember, type ListedMember, listMembers, openMember } from "../../object/archive/zip-archive.ts";
-import { sparing } from "../../object/coding/sparing-content.ts";
+import { pressureAware } from "../../object/coding/pressure-aware-content.ts";
 import { bucketOf } from "../../object/context/context.ts";
 import { ObjectError } from "../../object/context/errors.ts";
 import type { OpenedObject } from "../../object/context/types.ts";
@@ -37,7 +37,7 @@ export async function serveMember(
     customerKey: readingKeyFrom(call),
     conditions: conditionsFrom(call),
   });
-  const stored = sparing(opened, call.objects.transforms, call.signal);
+  const stored = pressureAware(opened, call.objects.transforms, call.signal);
   const member = await findMember(stored, inner, pausesOf(call), call.objects.transforms.members);
   if (member === null) throw new ObjectError("NoSuchKey", "The specified key does not exist.");
   const headers: Header[] = [
@@ -88,7 +88,7 @@ export async function memberPage(
     after: how.after.startsWith(below) ? how.after.slice(below.length) : how.after < below ? "" : AFTER_ALL,
     limit: how.maxKeys,
   };
-  const stored = sparing(opened, call.objects.transforms, call.signal);
+  const stored = pressureAware(opened, call.objects.transforms, call.signal);
   const { members, isTruncated } = await listMembers(stored, request, pausesOf(call));
   const modified = isoDate(opened.info.modTimeNs);
   const nameXml = ({ name }: ListedMember): string => escapeXml(how.encode(below + name));

@@ -284,13 +284,13 @@ export class KeyClients {
     this.histories.set(key, history);
     history.push(op);
     const told = { ...op };
-    const { promise: gaveUp, resolve: giveUp } = Promise.withResolvers<void>();
+    const { promise: onAbort, resolve: giveUp } = Promise.withResolvers<void>();
     const stop = time.after(TIMEOUT_MS, giveUp);
     const doing = work(process.store.pools, told).then(
       () => this.evaluate(op, told, null, key),
       (error: unknown) => this.evaluate(op, told, error, key),
     );
-    await Promise.race([doing, process.ended, gaveUp]);
+    await Promise.race([doing, process.ended, onAbort]);
     stop();
     if (op.outcome === "unknown") op.words ||= ": no answer";
     Object.freeze(op); // what is answered later nobody hears

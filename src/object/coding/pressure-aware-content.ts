@@ -12,23 +12,27 @@ import type { Content } from "./content.ts";
 /** Copies end where blocks end, so that a block is read once. */
 const COPY_BYTES = 1024 * 1024;
 
-class Scarce extends Error {}
+class UnderPressure extends Error {}
 
-export type SparingContent = Pick<Content, "info" | "inline" | "stream">;
+export type PressureAwareContent = Pick<Content, "info" | "inline" | "stream">;
 
-export function sparing(content: SparingContent, { reads }: Transforms, by: Cancellation): SparingContent {
+export function pressureAware(
+  content: PressureAwareContent,
+  { reads }: Transforms,
+  by: Cancellation,
+): PressureAwareContent {
   const { client } = by;
 
   /** Passes the pool's blocks through without copying until the pool becomes scarce. Returns the bytes passed. */
   const lend = async (sink: ByteSink, offset: number, length: number): Promise<number> => {
     let lent = 0;
     const write = async (bytes: Uint8Array): Promise<void> => {
-      if (reads.isScarce) throw new Scarce();
+      if (reads.isUnderPressure) throw new UnderPressure();
       await sink.write(bytes);
       lent += bytes.length;
     };
     await content.stream({ client, write }, offset, length).catch((error: unknown) => {
-      if (!(error instanceof Scarce)) throw error;
+      if (!(error instanceof UnderPressure)) throw error;
     });
     return lent;
   };
@@ -48,7 +52,7 @@ export function sparing(content: SparingContent, { reads }: Transforms, by: Canc
 
   const stream = async (sink: ByteSink, offset: number, length: number): Promise<void> => {
     for (let at = offset, end = offset + length; at < end; ) {
-      if (!reads.isScarce) at += await lend(sink, at, end - at);
+      if (!reads.isUnderPressure) at += await lend(sink, at, end - at);
       if (at === end) return;
       const copied = await copy(at, Math.min(end - at, COPY_BYTES - (at % COPY_BYTES)));
       await sink.write(copied);
