@@ -21,7 +21,7 @@ import { repairKey } from "./repair-key.ts";
 
 const KEYS_AT_ONCE = 8;
 
-export interface HealOrder {
+export interface HealPathRequest {
   /** "" = all buckets, and the configuration. */
   readonly bucket: string;
   readonly prefix: string;
@@ -53,7 +53,7 @@ export interface HealItem {
 const NO_VERSION = { versionId: "", detail: "", dataShards: 0, sizeBytes: 0 };
 
 /** Throws if the bucket does not exist, and on abort. A key or a set that fails is an item with a `detail`. */
-export async function healPath(store: HealStore, order: HealOrder, deps: PathHealDeps): Promise<void> {
+export async function healPath(store: HealStore, order: HealPathRequest, deps: PathHealDeps): Promise<void> {
   const known = await bucketNames(store, order.sets);
   const run = new PathHeal(store, order, deps);
   if (order.bucket === "" || order.bucket === SYSTEM_BUCKET) {
@@ -91,7 +91,7 @@ interface PathHealDeps {
 class PathHeal {
   constructor(
     private readonly store: HealStore,
-    private readonly order: HealOrder,
+    private readonly order: HealPathRequest,
     private readonly deps: PathHealDeps,
   ) {}
 

@@ -11,7 +11,7 @@ import type { Log } from "../../observe/log.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { Rng } from "../../sys/rng.ts";
 import type { HealStore } from "./drive-healer.ts";
-import { type HealItem, type HealOrder, healPath } from "./heal-path.ts";
+import { type HealItem, type HealPathRequest, healPath } from "./heal-path.ts";
 
 /** Sequences of one node. One that has ended makes room for a new one. */
 const SEQUENCES_MAX = 32;
@@ -91,7 +91,7 @@ export class HealSequences {
   }
 
   /** Starts a sequence on this node. Null: too many are running. */
-  begin(order: HealOrder, request: Pick<SequenceFacts, "path" | "client" | "settings">): SequenceFacts | null {
+  begin(order: HealPathRequest, request: Pick<SequenceFacts, "path" | "client" | "settings">): SequenceFacts | null {
     const { peers, clock, rng } = this.options;
     for (const one of this.sequences.values()) if (this.sequences.size >= SEQUENCES_MAX && one.isOver) one.drop();
     if (this.sequences.size >= SEQUENCES_MAX) return null;
@@ -161,7 +161,7 @@ class Sequence {
 
   constructor(
     readonly facts: SequenceFacts,
-    order: HealOrder,
+    order: HealPathRequest,
     private readonly options: HealSequencesOptions,
     private readonly forget: () => void,
   ) {
@@ -195,7 +195,7 @@ class Sequence {
     this.forget();
   }
 
-  private async run(order: HealOrder): Promise<void> {
+  private async run(order: HealPathRequest): Promise<void> {
     const { store, log } = this.options;
     const { signal } = this.stopping;
     const counts = { items: 0, healed: 0, failed: 0 };

@@ -53,8 +53,8 @@ export async function recordLost(
     if (known.has(name) || known.size < FOLDER_RECORDS_MAX) {
       known.add(name);
       const bytes = Buffer.from(JSON.stringify(record ?? fresh));
-      const needy = set.drives.filter((_, i) => record === null || byDrive[i]?.includes(name) !== true);
-      await Promise.all(needy.map(async (drive) => await drive?.maintenance.writeNote(pathOf(name), bytes, true)));
+      const toHeal = set.drives.filter((_, i) => record === null || byDrive[i]?.includes(name) !== true);
+      await Promise.all(toHeal.map(async (drive) => await drive?.maintenance.writeNote(pathOf(name), bytes, true)));
     }
     const place = { bucket, key: fresh.key, version: versionId, pool: set.poolIndex, set: set.setIndex };
     if (record === null) log.error("object version lost", { ...place, message: reason });

@@ -2,7 +2,7 @@
 import type { Locks } from "../../core/locks.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { lostWithoutVerdict } from "../../erasure/repair/find-lost.ts";
-import { type HealHow, healKey } from "../../erasure/repair/heal-version.ts";
+import { type HealOptions, healKey } from "../../erasure/repair/heal-version.ts";
 import { inspectKey, type KeyCondition } from "../../erasure/repair/inspect-key.ts";
 import type { HealOutcome, LostVersion } from "../../erasure/set/damage.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
@@ -23,7 +23,12 @@ export interface Repaired extends HealOutcome {
 }
 
 /** Records the versions that are lost. Throws DriveError or QuorumError if a later attempt may succeed. */
-export async function repairKey(set: ErasureSet, key: ObjectPath, deps: RepairDeps, how: HealHow): Promise<Repaired> {
+export async function repairKey(
+  set: ErasureSet,
+  key: ObjectPath,
+  deps: RepairDeps,
+  how: HealOptions,
+): Promise<Repaired> {
   const repaired = await heal(set, key, deps, how);
   if (isUploadKey(key)) return repaired;
   const { lost, lacking, silent, isUndecided } = repaired;
@@ -37,7 +42,7 @@ export async function inspectOrRepair(
   set: ErasureSet,
   key: ObjectPath,
   deps: RepairDeps,
-  how: HealHow,
+  how: HealOptions,
 ): Promise<KeyCondition | null> {
   try {
     return await inspectKey(set, key, how);
@@ -48,7 +53,7 @@ export async function inspectOrRepair(
   }
 }
 
-async function heal(set: ErasureSet, key: ObjectPath, deps: RepairDeps, how: HealHow): Promise<Repaired> {
+async function heal(set: ErasureSet, key: ObjectPath, deps: RepairDeps, how: HealOptions): Promise<Repaired> {
   try {
     return { lost: [], ...(await healKey(set, key, deps.locks, how)) };
   } catch (error) {

@@ -69,10 +69,10 @@ async function healParts(place: UploadPlace, meta: HealOutcome): Promise<HealOut
   let { bytes } = meta;
   let failure: QuorumError | null = null;
   for (const part of parts) {
-    const needy = [...set.positions].filter(
+    const toHeal = [...set.positions].filter(
       (i) => !silent.includes(i) && !lacking.has(i) && !held[i]?.has(part.number),
     );
-    const groups = needy.length === 0 ? [] : [needy];
+    const groups = toHeal.length === 0 ? [] : [toHeal];
     for (const targets of groups)
       try {
         bytes += targets.length * (await restorePart(place, part, { held, targets }));

@@ -35,7 +35,7 @@ import { rebuildFiles, rebuildInline, withoutShards } from "../shards/rebuild-sh
 import { goneVersions } from "./gone-versions.ts";
 import { healUpload } from "./heal-upload.ts";
 
-export interface HealHow {
+export interface HealOptions {
   /** True: every shard is read and verified. False: only its presence and size are checked. */
   readonly deep: boolean;
   /** Called before bytes are read for verification, for throttling. */
@@ -43,12 +43,12 @@ export interface HealHow {
 }
 
 /** Heals an object, a system document, or an open upload with its parts. */
-export function healKey(set: ErasureSet, key: ObjectPath, locks: Locks, how: HealHow): Promise<HealOutcome> {
+export function healKey(set: ErasureSet, key: ObjectPath, locks: Locks, how: HealOptions): Promise<HealOutcome> {
   const healMeta = (): Promise<HealOutcome> => healVersions(set, key, locks, how);
   return isUploadKey(key) ? healUpload(set, key, healMeta) : healMeta();
 }
 
-async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how: HealHow): Promise<HealOutcome> {
+async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how: HealOptions): Promise<HealOutcome> {
   if (await isInDoubt(set, key)) {
     using _ = await locks.acquire(nameOf(key));
     if ((await resolveDoubt(set, key)) === "waiting")
@@ -76,12 +76,12 @@ function reportUnhealed({ set, reading, healed }: Heal): void {
     set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" });
 }
 
-async function healRead(heal: Heal, how: HealHow): Promise<HealOutcome> {
+async function healRead(heal: Heal, how: HealOptions): Promise<HealOutcome> {
   const { set, reading, healed } = heal;
   const isUndecided = reading.merged.undecided.length > 0 && set.drives.some((_, i) => isUnresponsive(set, reading, i));
-  const needy = await targetsOf(set, reading, how);
+  const toHeal = await targetsOf(set, reading, how);
   // If healed without an undecided version, a drive whose xl.meta is unreadable would vote against that version.
-  const targets = needy.filter(({ position }) => !isUndecided || isReadable(reading.states[position]?.meta ?? null));
+  const targets = toHeal.filter(({ position }) => !isUndecided || isReadable(reading.states[position]?.meta ?? null));
   const failures: DriveError[] = [];
   const groups = groupsOf(targets);
   for (const group of groups)
@@ -94,8 +94,8 @@ async function healRead(heal: Heal, how: HealHow): Promise<HealOutcome> {
       else for (const target of group) if (!healed.includes(target.position)) groups.push([target]);
     }
   if (failures[0] !== undefined) throw failures[0];
-  const unhealed = needy
-    .filter((target) => !healed.includes(target.position) && canGain(heal, target))
+  const unhealed = toHeal
+    .filter((target) => !healed.includes(target.position) && canImprove(heal, target))
     .map(({ position }) => position);
   const lacking = [...set.drives.keys()].filter((i) => unhealed.includes(i) || isRemovalDeferred(set, reading, i));
   const silent = [...set.drives.keys()].filter((i) => reading.states[i] === undefined && !healed.includes(i));
@@ -135,12 +135,12 @@ interface Target {
 }
 
 /** False if the drive lacks nothing but shards that are lost. */
-function canGain({ lost }: Heal, { position, lacking, gone }: Target): boolean {
+function canImprove({ lost }: Heal, { position, lacking, gone }: Target): boolean {
   return gone.length > 0 || lacking.some((version) => !lost.has(version) || !version.holders.includes(position));
 }
 
 /** A deep check reads every shard, so it goes one drive at a time to respect its throttle. */
-async function targetsOf(set: ErasureSet, reading: KeyReading, how: HealHow): Promise<readonly Target[]> {
+async function targetsOf(set: ErasureSet, reading: KeyReading, how: HealOptions): Promise<readonly Target[]> {
   const found: (Target | null)[] = [];
   if (how.deep) for (const i of set.drives.keys()) found.push(await targetAt(set, reading, i, how));
   else found.push(...(await Promise.all(set.drives.map((_, i) => targetAt(set, reading, i, how)))));
@@ -148,7 +148,12 @@ async function targetsOf(set: ErasureSet, reading: KeyReading, how: HealHow): Pr
 }
 
 /** The repair that the drive at this position needs. Null: none, or the drive does not respond. */
-async function targetAt(set: ErasureSet, reading: KeyReading, position: number, how: HealHow): Promise<Target | null> {
+async function targetAt(
+  set: ErasureSet,
+  reading: KeyReading,
+  position: number,
+  how: HealOptions,
+): Promise<Target | null> {
   const drive = set.drives[position] ?? null;
   const stamp = reading.states[position]?.stamp ?? (await stampOfReplaced(set, reading.key, position));
   if (drive === null || stamp === null) return null;
@@ -193,7 +198,7 @@ export async function lackingVersions(
   set: ErasureSet,
   reading: KeyReading,
   position: number,
-  how: HealHow,
+  how: HealOptions,
 ): Promise<MergedVersion[]> {
   const lacking: MergedVersion[] = [];
   for (const version of reading.merged.versions) {
@@ -209,7 +214,7 @@ export async function dataState(
   set: ErasureSet,
   reading: KeyReading,
   version: MergedVersion,
-  at: { position: number; how: HealHow },
+  at: { position: number; how: HealOptions },
 ): Promise<"ok" | "missing" | "corrupt"> {
   const body = bodyOn(reading, version, at.position);
   if (body.type !== 1 || body.sizeBytes === 0 || !hasLocalData(version.header, body)) return "ok";
@@ -246,7 +251,7 @@ async function verifyPart(
   set: ErasureSet,
   drive: Drive,
   file: Parameters<Drive["readFrames"]>[0],
-  part: { partBytes: number; blockBytes: number; k: number; pace: HealHow["pace"] },
+  part: { partBytes: number; blockBytes: number; k: number; pace: HealOptions["pace"] },
 ): Promise<boolean> {
   const full = shardBytesOf(part.blockBytes, part.k);
   using block = await set.resources.blocks.acquire(32 + full);
@@ -289,16 +294,16 @@ async function healDrives(heal: Heal, targets: readonly Target[]): Promise<void>
   try {
     for (const [version, those] of byVersion(stagings)) await stageOrMarkLost(heal, version, those);
     for (const { meta, gone } of stagings) for (const id of gone) meta.removeVersion(id);
-    const gaining = stagings.filter((staging) => canGain(heal, staging));
-    if (gaining.length === 0) return;
+    const improvable = stagings.filter((staging) => canImprove(heal, staging));
+    if (improvable.length === 0) return;
     using lease = withTimeLimit(set, await heal.locks.acquire(nameOf(key)));
-    const states = await unchanged(set, reading, gaining);
+    const states = await unchanged(set, reading, improvable);
     // In a cluster the commit's conditions protect it, with or without the lock.
     if (states === null || (lease.isOver && !set.isShared)) {
       set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" }); // to be healed again later
       return;
     }
-    const commits = gaining.map(async (staging, i) => {
+    const commits = improvable.map(async (staging, i) => {
       if (!(await commitHealed(set, key, staging, states[i] as KeyState))) return;
       heal.healed.push(staging.position);
       heal.bytes += staging.bytes;

@@ -10,7 +10,7 @@ import { readKeyWaitingForAll } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { ReadPin } from "../set/read-pin.ts";
-import { type HealHow, lackingVersions } from "./heal-version.ts";
+import { type HealOptions, lackingVersions } from "./heal-version.ts";
 
 export interface Dangling {
   readonly position: number;
@@ -26,7 +26,7 @@ export interface KeyCondition {
 }
 
 /** Reads the key from every drive and checks its shards as `how` specifies. Throws QuorumError. */
-export async function inspectKey(set: ErasureSet, key: ObjectPath, how: HealHow): Promise<KeyCondition> {
+export async function inspectKey(set: ErasureSet, key: ObjectPath, how: HealOptions): Promise<KeyCondition> {
   using _pin = new ReadPin([set], key); // an overwrite must not remove what is being inspected
   const reading = await readKeyWaitingForAll(set, key);
   const lacking: number[] = [];

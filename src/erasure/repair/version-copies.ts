@@ -9,7 +9,7 @@ import type { ErasureSet } from "../set/erasure-set.ts";
 import { isOnline } from "../set/health.ts";
 import { versionQuorum } from "../set/quorum.ts";
 import { ReadPin } from "../set/read-pin.ts";
-import { dataState, type HealHow } from "./heal-version.ts";
+import { dataState, type HealOptions } from "./heal-version.ts";
 
 /** "missing": the drive lacks the version, its last metadata, or a file of it. "corrupt": what it has is damaged. */
 export type CopyState = "ok" | "missing" | "corrupt" | "offline" | "unknown";
@@ -24,7 +24,7 @@ export interface VersionCopies {
 }
 
 /** The committed versions, and then those that too few drives show. Throws QuorumError if the key cannot be read. */
-export async function versionCopies(set: ErasureSet, key: ObjectPath, how: HealHow): Promise<VersionCopies[]> {
+export async function versionCopies(set: ErasureSet, key: ObjectPath, how: HealOptions): Promise<VersionCopies[]> {
   using _pin = new ReadPin([set], key);
   const reading = await readKeyUnreported(set, key);
   const found: VersionCopies[] = [];

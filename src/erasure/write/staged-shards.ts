@@ -102,8 +102,8 @@ export class StagedShards implements Staged {
     if (this.elsewhere !== null && this.elsewhere.source === undefined) return null;
     const available = countAvailable(set, this.usable);
     const isShort = available < k + spareOf(set, classParity) && available >= this.fewest;
-    const mayGain = isShort && parityFor(set, classParity, available) > this.current.parity;
-    return mayGain ? null : ackWanted(set, k, classParity, available);
+    const mayAddParity = isShort && parityFor(set, classParity, available) > this.current.parity;
+    return mayAddParity ? null : ackWanted(set, k, classParity, available);
   }
 
   private get fewest(): number {
