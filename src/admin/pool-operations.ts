@@ -1,6 +1,6 @@
 /** Admin API: decommission and rebalance, as `mc` and `sherd pool` use them. Source: docs/admin.md §3.9. */
 import { formatRfc3339, GO_ZERO_TIME } from "../core/formats/go-time.ts";
-import { OrderError } from "../erasure/move/orders.ts";
+import { LayoutChangeError } from "../erasure/move/layout-changes.ts";
 import { entryOf } from "../erasure/pools/layout.ts";
 import type { Pool } from "../erasure/pools/pool-layout.ts";
 import type { PoolMoveFacts } from "../observe/pool-families.ts";
@@ -92,7 +92,7 @@ async function order(call: AdminCall, give: (confirm: () => void) => Promise<unk
     const result = await give(() => call.confirm());
     return result === undefined ? emptyReply() : jsonReply(result);
   } catch (error) {
-    throw error instanceof OrderError ? new AdminError(ORDER_ERRORS[error.code], error.message) : error;
+    throw error instanceof LayoutChangeError ? new AdminError(ORDER_ERRORS[error.code], error.message) : error;
   }
 }
 

@@ -5,7 +5,7 @@
  */
 import { messageOf } from "../../core/message-of.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
-import { finishDrain, finishGiving, sealPool } from "../../erasure/move/orders.ts";
+import { finishDrain, finishRebalanceSource, sealPool } from "../../erasure/move/layout-changes.ts";
 import { sealAndProve } from "../../erasure/move/prove-empty.ts";
 import type { LayoutStore } from "../../erasure/pools/layout-store.ts";
 import type { Pool } from "../../erasure/pools/pool-layout.ts";
@@ -34,11 +34,11 @@ export async function concludeMove(pool: Pool, first: JobStatus, deps: ConcludeD
 async function conclude(pool: Pool, first: JobStatus, { pools, layoutStore, log }: ConcludeDeps): Promise<string> {
   const { id } = first;
   const { clock, poolIndex } = pool.sets[0] as ErasureSet;
-  const isGiving = pools.layout.stateOf(pool) === "giving";
+  const isRebalanceSource = pools.layout.stateOf(pool) === "giving";
   const isDone = (status: JobStatus): boolean =>
     status.id === id &&
     status.endedMs !== null &&
-    (isGiving || status.found + status.failed.length + status.dropped === 0);
+    (isRebalanceSource || status.found + status.failed.length + status.dropped === 0);
   if (!isDone(first)) return "";
   const statuses = [first, ...(await Promise.all(pool.sets.slice(1).map(loadMoverStatus)))];
   if (!statuses.every(isDone)) return "";
@@ -47,8 +47,8 @@ async function conclude(pool: Pool, first: JobStatus, { pools, layoutStore, log 
     moved.versions += versions;
     moved.bytes += bytes;
   }
-  if (isGiving) {
-    await layoutStore.change((layout) => finishGiving(layout, pool.id, id, clock.nowMs()));
+  if (isRebalanceSource) {
+    await layoutStore.change((layout) => finishRebalanceSource(layout, pool.id, id, clock.nowMs()));
     log.info("a pool has given its share", { pool: poolIndex, ...moved });
     return "";
   }

@@ -76,14 +76,14 @@ export class MoveJob implements Job {
   private get moveId(): string | null {
     return moveIdOf(this.deps.pools.layout.current, this.pool);
   }
-  private get isGiving(): boolean {
+  private get isRebalanceSource(): boolean {
     return this.deps.pools.stateOf(this.set) === "giving";
   }
 
   due(status: JobStatus): string | null {
     const id = this.moveId;
     if (id === null || status.id !== id || status.endedMs === null) return id;
-    if (this.isGiving) return null;
+    if (this.isRebalanceSource) return null;
     // While a drain waits for an upload or a drive, the set is not walked all the time.
     const { idlePasses, idleSinceMs } = recordIn(status, id);
     const tookMs = status.endedMs - status.startedMs;
@@ -113,7 +113,7 @@ export class MoveJob implements Job {
     let measured = { bytes: Number.NEGATIVE_INFINITY, atMs: 0 };
     for await (const entry of walkKeys(this.set, pass, { buckets: true, readAhead: this.concurrency })) {
       if (this.moveId !== pass.status.id) return;
-      if (this.isGiving) {
+      if (this.isRebalanceSource) {
         if (entry.key.bucket === SYSTEM_BUCKET) continue;
         if (record.bytes - measured.bytes >= MEASURE_BYTES || clock.elapsedMs() - measured.atMs >= RATE_MS) {
           measured = { bytes: record.bytes, atMs: clock.elapsedMs() };

@@ -5,7 +5,13 @@
  */
 import { QuorumError } from "../../core/quorum-error.ts";
 import { storedOn } from "../../erasure/list/bucket-usage.ts";
-import { cancelDrain, type Order, startDrain, startRebalance, stopRebalance } from "../../erasure/move/orders.ts";
+import {
+  cancelDrain,
+  type LayoutChange,
+  startDrain,
+  startRebalance,
+  stopRebalance,
+} from "../../erasure/move/layout-changes.ts";
 import { entryOf, type Layout, mayHoldKeys, type PoolState } from "../../erasure/pools/layout.ts";
 import type { LayoutStore } from "../../erasure/pools/layout-store.ts";
 import type { Pool } from "../../erasure/pools/pool-layout.ts";
@@ -50,7 +56,7 @@ export class PoolMoves {
     return this.deps.layoutStore.current.bandwidth ?? this.deps.settings.moveBytesPerSecond;
   }
 
-  // ---- operator commands. They throw OrderError and QuorumError.
+  // ---- operator commands. They throw LayoutChangeError and QuorumError.
 
   async drain(some: readonly Pool[], confirm: Confirm): Promise<void> {
     const order = await this.order(true);
@@ -87,7 +93,7 @@ export class PoolMoves {
     });
   }
 
-  private async order(countsObjects: boolean): Promise<Order> {
+  private async order(countsObjects: boolean): Promise<LayoutChange> {
     const { pools, clock, rng } = this.deps;
     const requested = pools.options.pools.filter((pool) => mayHoldKeys(pools.layout.stateOf(pool)));
     const sizes = requested.map(async (pool) => {
@@ -163,16 +169,16 @@ export class PoolMoves {
   private async rebalanceOf(pool: Pool): Promise<MoveFacts | null> {
     const { pools, layoutStore } = this.deps;
     const { rebalance } = layoutStore.current;
-    const giver = rebalance?.givers.find(({ id }) => id === pool.id);
-    if (rebalance === null || giver === undefined || pools.layout.stateOf(pool) === "drained") return null;
+    const source = rebalance?.givers.find(({ id }) => id === pool.id);
+    if (rebalance === null || source === undefined || pools.layout.stateOf(pool) === "drained") return null;
     const progress = await this.progressOf(pool, rebalance.id);
     const { startedMs, stoppedMs } = rebalance;
-    const endedMs = giver.endedMs ?? stoppedMs;
+    const endedMs = source.endedMs ?? stoppedMs;
     if (endedMs !== null) {
-      const outcome = giver.endedMs === null ? "canceled" : "complete";
+      const outcome = source.endedMs === null ? "canceled" : "complete";
       return { ...NO_PROGRESS, versions: progress.versions, bytes: progress.bytes, startedMs, endedMs, outcome };
     }
-    const facts = { ...progress, bytesLeft: Math.max(0, giver.bytesToGive - progress.bytes) };
+    const facts = { ...progress, bytesLeft: Math.max(0, source.bytesToGive - progress.bytes) };
     return { ...facts, secondsLeft: secondsLeft(facts), startedMs, endedMs, outcome: "running" };
   }
 

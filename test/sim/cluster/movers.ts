@@ -1,7 +1,7 @@
 /** What moves keys between pools during a run of the cluster, and what watches that no client notices. */
 import { QuorumError } from "../../../src/core/quorum-error.ts";
+import { LayoutChangeError, startDrain } from "../../../src/erasure/move/layout-changes.ts";
 import { moveKey } from "../../../src/erasure/move/move-key.ts";
-import { OrderError, startDrain } from "../../../src/erasure/move/orders.ts";
 import { markKey } from "../../../src/erasure/pools/mark-key.ts";
 import type { Pool } from "../../../src/erasure/pools/pool-layout.ts";
 import { readKey } from "../../../src/erasure/protocol/read-version.ts";
@@ -39,7 +39,7 @@ export class Movers {
       const { process } = this.pick(cluster.nodes);
       if (process === null) continue;
       const working = work(process).catch((error: unknown) => {
-        if (!(error instanceof QuorumError || error instanceof OrderError))
+        if (!(error instanceof QuorumError || error instanceof LayoutChangeError))
           this.problems.push(`mover: ${String(error)}`);
       });
       await Promise.race([working, process.ended]);

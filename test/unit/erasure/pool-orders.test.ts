@@ -1,6 +1,6 @@
 /** Changes of the layout: operators' orders, and what is taken over from MinIO. */
 import { expect, test } from "bun:test";
-import { cancelDrain, finishDrain, sealPool, startDrain } from "../../../src/erasure/move/orders.ts";
+import { cancelDrain, finishDrain, sealPool, startDrain } from "../../../src/erasure/move/layout-changes.ts";
 import { type Layout, NO_LAYOUT, withPools } from "../../../src/erasure/pools/layout.ts";
 import { withRebalanceStopped } from "../../../src/erasure/pools/minio-rebalance.ts";
 import {

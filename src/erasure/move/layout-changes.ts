@@ -9,7 +9,7 @@ const IMBALANCE = 0.05;
 /** A drain needs this much more room than it moves, because sets fill unevenly and clients keep writing. */
 const HEADROOM = 1.1;
 
-export class OrderError extends OperatingError<"DrainRefused" | "RebalanceRefused" | "RebalanceRunning"> {}
+export class LayoutChangeError extends OperatingError<"DrainRefused" | "RebalanceRefused" | "RebalanceRunning"> {}
 
 /** Usable bytes of a pool, without parity. */
 export interface PoolSize {
@@ -19,7 +19,7 @@ export interface PoolSize {
   readonly storedBytes: number;
 }
 
-export interface Order {
+export interface LayoutChange {
   /** A new id for the drain or the rebalance. */
   readonly id: string;
   readonly nowMs: number;
@@ -35,30 +35,33 @@ function isDraining({ state }: PoolEntry): boolean {
 
 function refuseDuringRebalance({ pools }: Layout): void {
   if (pools.some(({ state }) => state === "giving"))
-    throw new OrderError("RebalanceRunning", "A rebalance is running: wait for its end, or stop it.");
+    throw new LayoutChangeError("RebalanceRunning", "A rebalance is running: wait for its end, or stop it.");
 }
 
-/** Starts to drain the pools with these ids. Repeating the command changes nothing. Throws OrderError. */
-export function startDrain(layout: Layout, poolIds: readonly string[], { id, nowMs, sizes }: Order): Layout {
+/** Starts to drain the pools with these ids. Repeating the command changes nothing. Throws LayoutChangeError. */
+export function startDrain(layout: Layout, poolIds: readonly string[], { id, nowMs, sizes }: LayoutChange): Layout {
   refuseDuringRebalance(layout);
   const pools = layout.pools.map((entry): PoolEntry => {
     if (!poolIds.includes(entry.id) || isDraining(entry) || entry.state === "drained") return entry;
     if (entry.state !== "open" && entry.state !== "closed")
-      throw new OrderError("DrainRefused", `The pool ${entry.argument} is ${entry.state}, so it cannot be drained.`);
+      throw new LayoutChangeError(
+        "DrainRefused",
+        `The pool ${entry.argument} is ${entry.state}, so it cannot be drained.`,
+      );
     const { freeBytes: startFreeBytes, totalBytes } = sizes.get(entry.id) ?? NO_SIZE;
     const moved = { versions: 0, bytes: 0 };
     const drain = { id, startedMs: nowMs, endedMs: null, startFreeBytes, totalBytes, moved, isCompleteInMinio: false };
     return { ...entry, state: "draining", changedMs: nowMs, drain };
   });
   if (poolIds.some((poolId) => entryOf(layout, { id: poolId }) === undefined))
-    throw new OrderError("DrainRefused", "A pool that has not joined yet cannot be drained.");
+    throw new LayoutChangeError("DrainRefused", "A pool that has not joined yet cannot be drained.");
   if (pools.every((entry, i) => entry === layout.pools[i])) return layout;
   const open = pools.filter(({ state }) => state === "open");
-  if (open.length === 0) throw new OrderError("DrainRefused", "No open pool would be left to take the objects.");
+  if (open.length === 0) throw new LayoutChangeError("DrainRefused", "No open pool would be left to take the objects.");
   const needed = HEADROOM * sum(pools.filter(isDraining), sizes, "storedBytes");
   const free = sum(open, sizes, "freeBytes");
   if (needed > free)
-    throw new OrderError(
+    throw new LayoutChangeError(
       "DrainRefused",
       `The drain needs ${bytesText(needed)} including a margin of 10 %, and the other pools have ${bytesText(free)} ` +
         "free. Add a pool or delete objects first.",
@@ -66,11 +69,13 @@ export function startDrain(layout: Layout, poolIds: readonly string[], { id, now
   return { ...layout, pools };
 }
 
-/** Opens a pool that is draining or closed. What has moved stays where it is. Throws OrderError after the seal. */
+/**
+ * Opens a pool that is draining or closed. What has moved stays where it is. Throws LayoutChangeError after the seal.
+ */
 export function cancelDrain(layout: Layout, poolId: string, moved: Drain["moved"], nowMs: number): Layout {
   const entry = entryOf(layout, { id: poolId });
   if (entry?.state === "sealed" || entry?.state === "drained")
-    throw new OrderError(
+    throw new LayoutChangeError(
       "DrainRefused",
       `The pool ${entry.argument} is ${entry.state}, and its drives take no objects any more. To use them again, ` +
         "remove the pool, empty its drives, and add it as a new pool.",
@@ -95,15 +100,16 @@ export function finishDrain(layout: Layout, poolId: string, moved: Drain["moved"
   return withEntry(layout, poolId, { state: "drained", changedMs: nowMs, drain });
 }
 
-/** Marks the pools that are fuller than the rest as rebalance sources. There may be none. Throws OrderError. */
-export function startRebalance(layout: Layout, { id, nowMs, sizes }: Order): Layout {
+/** Marks the pools that are fuller than the rest as rebalance sources. There may be none. Throws LayoutChangeError. */
+export function startRebalance(layout: Layout, { id, nowMs, sizes }: LayoutChange): Layout {
   refuseDuringRebalance(layout);
   if (layout.pools.some(isDraining))
-    throw new OrderError("RebalanceRefused", "A pool is being drained: wait for the end of that, or cancel it.");
+    throw new LayoutChangeError("RebalanceRefused", "A pool is being drained: wait for the end of that, or cancel it.");
   const open = layout.pools.filter(({ state }) => state === "open");
-  if (open.length < 2) throw new OrderError("RebalanceRefused", "A rebalance needs two open pools.");
+  if (open.length < 2) throw new LayoutChangeError("RebalanceRefused", "A rebalance needs two open pools.");
   const unknown = open.find((entry) => (sizes.get(entry.id)?.totalBytes ?? 0) === 0);
-  if (unknown !== undefined) throw new OrderError("RebalanceRefused", `The pool ${unknown.argument} is offline.`);
+  if (unknown !== undefined)
+    throw new LayoutChangeError("RebalanceRefused", `The pool ${unknown.argument} is offline.`);
   const level = 1 - sum(open, sizes, "freeBytes") / sum(open, sizes, "totalBytes");
   const givers = open.flatMap((entry): Rebalance["givers"] => {
     const { totalBytes, freeBytes } = sizes.get(entry.id) ?? NO_SIZE;
@@ -111,7 +117,7 @@ export function startRebalance(layout: Layout, { id, nowMs, sizes }: Order): Lay
     return excess > IMBALANCE ? [{ id: entry.id, bytesToGive: Math.round(excess * totalBytes), endedMs: null }] : [];
   });
   const giving = givers.reduce(
-    (next, giver) => withEntry(next, giver.id, { state: "giving", changedMs: nowMs }),
+    (next, source) => withEntry(next, source.id, { state: "giving", changedMs: nowMs }),
     layout,
   );
   return { ...giving, rebalance: { id, startedMs: nowMs, stoppedMs: null, level, givers } };
@@ -127,13 +133,13 @@ export function stopRebalance(layout: Layout, nowMs: number): Layout {
 /**
  * Reopens a source pool that has reached the target utilization. Does nothing if that rebalance was stopped meanwhile.
  */
-export function finishGiving(layout: Layout, poolId: string, rebalanceId: string, nowMs: number): Layout {
+export function finishRebalanceSource(layout: Layout, poolId: string, rebalanceId: string, nowMs: number): Layout {
   const { rebalance } = layout;
   if (rebalance?.id !== rebalanceId || entryOf(layout, { id: poolId })?.state !== "giving") return layout;
-  const givers = rebalance.givers.map((giver) => (giver.id === poolId ? { ...giver, endedMs: nowMs } : giver));
+  const givers = rebalance.givers.map((source) => (source.id === poolId ? { ...source, endedMs: nowMs } : source));
   return { ...withEntry(layout, poolId, { state: "open", changedMs: nowMs }), rebalance: { ...rebalance, givers } };
 }
 
-function sum(pools: readonly PoolEntry[], sizes: Order["sizes"], field: keyof PoolSize): number {
+function sum(pools: readonly PoolEntry[], sizes: LayoutChange["sizes"], field: keyof PoolSize): number {
   return pools.reduce((bytes, { id }) => bytes + (sizes.get(id) ?? NO_SIZE)[field], 0);
 }
