@@ -30,7 +30,7 @@ export interface StoredVersion {
   readonly versionId: string;
   readonly modTimeNs: bigint;
   /** The stamp of the commit that wrote it. Unlike the time, it differs between any two writes of one id. */
-  readonly born: Stamp;
+  readonly writeStamp: Stamp;
   readonly isDeleteMarker: boolean;
   /** A tombstone: the version was deleted, and its entry stays for replication. Clients never see it. */
   readonly isPurged: boolean;

@@ -89,6 +89,6 @@ function needsMark({ book, bucket }: ScanContext, scan: Scan, key: string, versi
   }
   if (statusesOf(version).has(arn)) return false;
   if (!version.metaSys.has(REPLICA_KEY)) return rule.existingObjects || modTimeMs(version) >= rulesSinceMs(scan);
-  const arrivedNs = timeOf(version.metaSys, REPLICA_TIME_KEY) ?? version.born;
+  const arrivedNs = timeOf(version.metaSys, REPLICA_TIME_KEY) ?? version.writeStamp;
   return rule.existingObjects && Number(arrivedNs / 1_000_000n) < scan.replicasBeforeMs;
 }

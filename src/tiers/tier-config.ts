@@ -34,7 +34,7 @@ const CONFIG = z.object({ Tiers: z.record(z.string(), TIER).nullish() });
 export interface StoredTiers {
   readonly tiers: ReadonlyMap<string, TierConfig>;
   /** Identifies the write; null if there is no document. */
-  readonly born: bigint | null;
+  readonly writeStamp: bigint | null;
 }
 
 /** The endpoint of a tier; null if its type is not supported. */
@@ -45,15 +45,15 @@ export function backendOf({ Type, S3, MinIO }: TierConfig): Backend | null {
 /** Throws QuorumError, FormatError, or ObjectError if the KMS fails. */
 export async function readTiers(ctx: ObjectContext): Promise<StoredTiers> {
   await using reader = await ctx.store.openVersion(CONFIG_PLACE.bucket, CONFIG_PLACE.key);
-  if (reader === null) return { tiers: new Map(), born: null };
-  const { metaSys, sizeBytes, born } = reader.version;
+  if (reader === null) return { tiers: new Map(), writeStamp: null };
+  const { metaSys, sizeBytes, writeStamp } = reader.version;
   const pieces: Uint8Array[] = [];
   const write = (bytes: Uint8Array): Promise<void> => {
     pieces.push(Uint8Array.from(bytes));
     return Promise.resolve();
   };
   await reader.stream({ write }, 0, sizeBytes);
-  return { tiers: await decodeTiers(ctx.transforms, Buffer.concat(pieces), metaSys), born };
+  return { tiers: await decodeTiers(ctx.transforms, Buffer.concat(pieces), metaSys), writeStamp };
 }
 
 /** Decodes the stored bytes of the document. Throws FormatError, or ObjectError if the KMS fails. */
@@ -75,8 +75,12 @@ export async function decodeTiers(
   }
 }
 
-/** Replaces the write that `born` names. `confirm` runs under its lock. Throws QuorumError if it has changed. */
-export async function writeTiers(ctx: ObjectContext, { tiers, born }: StoredTiers, confirm: () => void): Promise<void> {
+/** Replaces the write that `writeStamp` names. `confirm` runs under its lock. Throws QuorumError if it has changed. */
+export async function writeTiers(
+  ctx: ObjectContext,
+  { tiers, writeStamp }: StoredTiers,
+  confirm: () => void,
+): Promise<void> {
   const { transforms, store } = ctx;
   const plain = Buffer.concat([HEADER, encodeMessage({ Tiers: Object.fromEntries(tiers) })]);
   const md5 = new Bun.CryptoHasher("md5").update(plain).digest();
@@ -93,7 +97,8 @@ export async function writeTiers(ctx: ObjectContext, { tiers, born }: StoredTier
     reads: "latest",
     decide(current) {
       confirm();
-      if ((current?.born ?? null) !== born) throw new QuorumError("WriteQuorum", "the tiers were changed meanwhile");
+      if ((current?.writeStamp ?? null) !== writeStamp)
+        throw new QuorumError("WriteQuorum", "the tiers were changed meanwhile");
       return { kind: "put", versionId: "null", staged, metaUsr, metaSys: key?.metaSys ?? new Map() };
     },
   });

@@ -42,11 +42,11 @@ export class TierRegistry {
 
   /** Applies `edit` to the stored tiers, and waits until every node uses the result. */
   async change(edit: (tiers: Map<string, TierConfig>) => Promise<void>, confirm: () => void): Promise<void> {
-    const { tiers, born } = await readTiers(this.objects);
+    const { tiers, writeStamp } = await readTiers(this.objects);
     const changed = new Map(tiers);
     await edit(changed);
     this.objects.hasTiers = true;
-    await writeTiers(this.objects, { tiers: changed, born }, confirm).finally(() => {
+    await writeTiers(this.objects, { tiers: changed, writeStamp }, confirm).finally(() => {
       this.cached = null;
     });
     // A node that does not know of tiers would overwrite a tiered version unread, and orphan its data.

@@ -63,7 +63,7 @@ export class TierWork {
    * Claim, record, upload, commit. The claim precedes the record, and the sweep withdraws it before it deletes. So an
    * object that a sweep has deleted can never be committed, however slow this node is.
    */
-  private async transition(place: KeyName, { versionId, born }: StoredVersion, tier: string): Promise<void> {
+  private async transition(place: KeyName, { versionId, writeStamp }: StoredVersion, tier: string): Promise<void> {
     const { store, rng, time } = this.objects;
     const client = await this.registry.clientOf(tier);
     const id = rng.uuid();
@@ -71,7 +71,7 @@ export class TierWork {
     const name = `${folder}/${id.slice(0, 2)}/${id.slice(2, 4)}/${id}`;
     await client.head({ name, versionId: "" }); // a tier that is down must not cost commits and records
     const claim = { kind: "patch", versionId, metaSys: new Map([[CLAIM_KEY, Buffer.from(name)]]) } as const;
-    const decide = (current: StoredVersion | null) => (current?.born === born ? claim : null);
+    const decide = (current: StoredVersion | null) => (current?.writeStamp === writeStamp ? claim : null);
     await this.patch(place, { versionId }, decide);
     await using reader = await store.openVersion(place.bucket, place.key, versionId);
     if (reader === null || textOf(reader.version.metaSys, CLAIM_KEY) !== name) return;

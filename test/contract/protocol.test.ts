@@ -399,7 +399,7 @@ for (const maker of DRIVE_MAKERS) {
         const patch = {
           kind: "patch",
           versionId: V1,
-          born: 10n,
+          writeStamp: 10n,
           metaUsr,
           metaSys: new Map<string, Uint8Array | null>(),
         } as const;
@@ -410,7 +410,7 @@ for (const maker of DRIVE_MAKERS) {
         expect(
           await commit(
             drive,
-            { kind: "patch", versionId: V2, born: 10n, metaUsr: NO_CHANGES, metaSys: new Map() },
+            { kind: "patch", versionId: V2, writeStamp: 10n, metaUsr: NO_CHANGES, metaSys: new Map() },
             30n,
           ),
         ).toBe("missing");

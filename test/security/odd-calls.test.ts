@@ -106,7 +106,7 @@ async function sendOddChanges(attacker: Attacker): Promise<void> {
     {
       kind: "patch",
       versionId: "null",
-      born: 20n,
+      writeStamp: 20n,
       metaUsr: new Map([["a", "b"]]),
       metaSys: new Map([["a", META]]),
     },

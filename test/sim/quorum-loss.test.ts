@@ -206,7 +206,7 @@ test("drives with different operations in doubt are all decided at start", async
     const stamp = set.resources.stamps.above(0n);
     const metaUsr = new Map([["X-Amz-Tagging", `t${i}`]]);
     const modTimeNs = before[i]?.ok === true ? stampOf(before[i].value.meta) : 0n;
-    const change = { kind: "patch", versionId: "null", born: modTimeNs, metaUsr, metaSys: new Map() } as const;
+    const change = { kind: "patch", versionId: "null", writeStamp: modTimeNs, metaUsr, metaSys: new Map() } as const;
     expect(await drive?.commit(KEY, change, { stamp, prior: null, settles: [] })).toMatchObject({
       value: { accepted: true },
     });

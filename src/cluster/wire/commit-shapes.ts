@@ -86,7 +86,7 @@ export const change: Shape<Change> = shape(
       writeData(to, value.data);
       to.bin(value.body);
     } else if (value.kind === "patch") {
-      to.int64(value.born);
+      to.int64(value.writeStamp);
       userChanges.write(to, value.metaUsr);
       systemChanges.write(to, value.metaSys);
     }
@@ -102,11 +102,11 @@ export function readChange(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8A
   if (kind === CHANGE["delete-versions"]) return { kind: "delete-versions", versionIds: versionIds.read(from) };
   if (kind === CHANGE.patch) {
     const versionId = names.versionId.read(from);
-    const born = from.int64();
+    const writeStamp = from.int64();
     return {
       kind: "patch",
       versionId,
-      born,
+      writeStamp,
       metaUsr: userChanges.read(from),
       metaSys: systemChanges.read(from),
     };

@@ -107,7 +107,7 @@ class KeyMove implements AsyncDisposable {
     const held = versions.map((merged): PlacedVersion => ({ set: source, reading: own.reading, merged }));
     const shown = shownCopies(located, source);
     // A time that another server's clock has put in the future must not outrank the copy.
-    const above = held.reduce((most, { merged }) => later(most, merged.header.born), highestOf(located));
+    const above = held.reduce((most, { merged }) => later(most, merged.header.writeStamp), highestOf(located));
     const at: LockedKey = { key, located, above, background: pools.background };
     const shadowed = held.filter(({ merged }) => shown.get(merged.header.versionId)?.set !== source);
     if (shadowed.length > 0) return await this.drop(at, own, shadowed, shown);
@@ -213,7 +213,7 @@ class KeyMove implements AsyncDisposable {
 }
 
 function isSameWrite(one: XlHeader, other: XlHeader | undefined): boolean {
-  return one.versionId === other?.versionId && one.born === other.born;
+  return one.versionId === other?.versionId && one.writeStamp === other.writeStamp;
 }
 
 /**
@@ -224,9 +224,10 @@ function shownCopies(located: LocatedKey, source: ErasureSet): ReadonlyMap<strin
   const shown = new Map<string, PlacedVersion>();
   for (const { set, reading } of located.pools)
     for (const merged of reading.merged.versions) {
-      const { versionId, born } = merged.header;
-      const other = shown.get(versionId)?.merged.header.born ?? -1n;
-      if (born > other || (born === other && set !== source)) shown.set(versionId, { set, reading, merged });
+      const { versionId, writeStamp } = merged.header;
+      const other = shown.get(versionId)?.merged.header.writeStamp ?? -1n;
+      if (writeStamp > other || (writeStamp === other && set !== source))
+        shown.set(versionId, { set, reading, merged });
     }
   for (const entry of placedEntries(located)) shown.set(entry.merged.header.versionId, entry);
   return shown;

@@ -43,12 +43,12 @@ export async function rewriteVersion(pools: Pools, { bucket, key, versionId, dat
         );
   return await underLock(pools, path, async (at, located) => {
     const found = findVersion(located, versionId);
-    if (found === undefined || (seen !== undefined && seen.merged.header.born !== found.merged.header.born))
+    if (found === undefined || (seen !== undefined && seen.merged.header.writeStamp !== found.merged.header.writeStamp))
       return false;
     const current = storedIn(located, found);
     const metadata = { metaUsr: new Map(current.metaUsr), metaSys: new Map(current.metaSys) };
     if (!edit(current, metadata.metaUsr, metadata.metaSys)) return false;
-    const above = { ...at, above: later(at.above, current.born) };
+    const above = { ...at, above: later(at.above, current.writeStamp) };
     if (staged !== null) {
       if (!located.pools.some(({ set }) => set === staged.set)) return false; // its pool was drained meanwhile
       await commitCopy(above, found, staged, metadata);

@@ -26,7 +26,7 @@ export async function addParity(host: UploadHost, set: ErasureSet, key: ObjectPa
   try {
     using _ = new ReadPin([set], key);
     const located = await host.locate(key);
-    const found = located.versions.find((placed) => placed.set === set && placed.merged.header.born === stamp);
+    const found = located.versions.find((placed) => placed.set === set && placed.merged.header.writeStamp === stamp);
     if (found === undefined) return;
     const version = storedVersion(found.reading, found.merged, { isLatest: false, versionCount: 1 });
     const { versionId, dataShards, parityShards, sizeBytes, metaUsr } = version;
@@ -36,7 +36,7 @@ export async function addParity(host: UploadHost, set: ErasureSet, key: ObjectPa
     await using staged = await madeRedundant(stagedFrom(found, version, classParity));
     const decide: CommitRequest["decide"] = (_latest, versionOf) => {
       const now = versionOf(versionId);
-      if (now?.born !== stamp) return null;
+      if (now?.writeStamp !== stamp) return null;
       return { kind: "put", versionId, staged, metaUsr: now.metaUsr, metaSys: now.metaSys, modTimeNs: now.modTimeNs };
     };
     await host.commit({ bucket: key.bucket, key: decodeKey(key.path), reads: "latest", decide, signal: NO_SIGNAL });

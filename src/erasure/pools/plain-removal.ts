@@ -33,7 +33,11 @@ export async function removePlainly(
     if (removed !== null) return removed;
   } catch (error) {
     if (!(error instanceof OperatingError)) throw error;
-    const version = { versionId: only.header.versionId, modTimeNs: only.header.modTime, born: only.header.born };
+    const version = {
+      versionId: only.header.versionId,
+      modTimeNs: only.header.modTime,
+      writeStamp: only.header.writeStamp,
+    };
     if (error instanceof QuorumError && error.code === "OutcomeUnknown")
       return await finish(request, version, error, ways);
   }
@@ -54,16 +58,16 @@ function guessKey(set: ErasureSet, key: ObjectPath): KeyReading | null {
  */
 async function finish(
   request: CommitRequest,
-  { born, ...version }: Pick<StoredVersion, "versionId" | "modTimeNs" | "born">,
+  { writeStamp, ...version }: Pick<StoredVersion, "versionId" | "modTimeNs" | "writeStamp">,
   unknown: QuorumError,
   ways: RemovalWays,
 ): Promise<Committed> {
   const decide: CommitRequest["decide"] = (current, versionOf) => {
-    if (current !== null && current.born !== born) throw unknown;
+    if (current !== null && current.writeStamp !== writeStamp) throw unknown;
     return request.decide(current, versionOf);
   };
   try {
-    return (await ways.onReading({ ...request, decide })) ?? { ...version, stamp: born + 1n };
+    return (await ways.onReading({ ...request, decide })) ?? { ...version, stamp: writeStamp + 1n };
   } catch (error) {
     throw error instanceof OperatingError ? unknown : error;
   }

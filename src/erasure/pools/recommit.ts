@@ -25,7 +25,7 @@ export async function recommit(
   const decide: CommitRequest["decide"] = (latest, versionOf) => {
     const own = versionOf(committed.versionId);
     // Replaced or removed: nothing is left to protect.
-    if (own?.born !== later(committed.stamp, committed.modTimeNs)) return null;
+    if (own?.writeStamp !== later(committed.stamp, committed.modTimeNs)) return null;
     // A put without a given time takes a new one, and must not overtake a later version with it.
     const wouldSupersede = put.modTimeNs === undefined && latest?.versionId !== own.versionId;
     if (wouldSupersede || patchStamp(own) !== patchStamp(put)) throw first;

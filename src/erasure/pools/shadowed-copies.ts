@@ -41,9 +41,9 @@ function firstHidden(located: LocatedKey, ids: ReadonlySet<string>): Hidden | nu
   const shown = new Map(placedEntries(located).map((version) => [version.merged.header.versionId, version]));
   for (const pool of located.pools) {
     // An undecided copy that is newer than the shown one may be an acknowledged write.
-    const isHidden = ({ versionId, born }: XlHeader): boolean => {
+    const isHidden = ({ versionId, writeStamp }: XlHeader): boolean => {
       const other = ids.has(versionId) ? shown.get(versionId) : undefined;
-      return other !== undefined && other.set !== pool.set && born <= other.merged.header.born;
+      return other !== undefined && other.set !== pool.set && writeStamp <= other.merged.header.writeStamp;
     };
     const { versions: held, undecided } = pool.reading.merged;
     const shadowed = held.filter((version) => isHidden(version.header));

@@ -143,7 +143,7 @@ export function lastChange({ stamp, meta }: Pick<KeyState, "stamp" | "meta">): S
 /** True if the drive has a version with one of these ids that is older than the stamp, settled or in doubt. */
 export function keepsVersion(state: KeyState, versionIds: ReadonlySet<string>, stamp: Stamp): boolean {
   const held = [...versionsOf(settledOf(state)), ...versionsOf(state.meta)];
-  return held.some(({ header }) => versionIds.has(header.versionId) && header.born < stamp);
+  return held.some(({ header }) => versionIds.has(header.versionId) && header.writeStamp < stamp);
 }
 
 /** The part of a drive's state that is not in doubt. */
@@ -172,7 +172,7 @@ export function changeOf(doubt: KeyState): Changed {
 function isOrFollows(held: XlVersion, version: XlVersion, stamp: Stamp): boolean {
   const [own, sought] = [held.header, version.header];
   if (own.versionId !== sought.versionId) return false;
-  if (own.born !== sought.born) return own.born > stamp;
+  if (own.writeStamp !== sought.writeStamp) return own.writeStamp > stamp;
   return own.signature === sought.signature || changedAt(held) > changedAt(version);
 }
 

@@ -23,7 +23,7 @@ interface Vote {
 
 /** Identifies one write of a version across drives, regardless of later metadata changes. */
 export function versionName(header: XlHeader): string {
-  return `${header.versionId} ${header.type} ${header.born}`;
+  return `${header.versionId} ${header.type} ${header.writeStamp}`;
 }
 
 /** What the drives are known to have lost. */
@@ -104,13 +104,13 @@ export function mergeVersions(
       continue;
     }
     const other = accepted.get(header.versionId);
-    if (other === undefined || other.header.born < header.born)
+    if (other === undefined || other.header.writeStamp < header.writeStamp)
       accepted.set(header.versionId, { header, holders, copies: votes.map((vote) => vote.drive) });
   }
   const versions = [...accepted.values()].sort((a, b) => compareHeaders(a.header, b.header));
   const differing = views.filter((view) => !holdsExactly(view, versions)).map((view) => view.drive);
   const hasTraces =
-    dropped.some((header) => (accepted.get(header.versionId)?.header.born ?? -1n) < header.born) ||
+    dropped.some((header) => (accepted.get(header.versionId)?.header.writeStamp ?? -1n) < header.writeStamp) ||
     // Drives that responded before a write reached them must not make its version appear lost.
     versions.some(({ header, copies }) => copies.length < versionQuorum(header, drives, defaultData));
   return { versions, undecided, differing, hasTraces };
@@ -128,7 +128,7 @@ function isLeftByLoss(
 ): boolean {
   const [{ version }] = votes as readonly [Vote];
   if (views.length + replaced < drives || had + replaced <= needed || !hasShards(version)) return false;
-  return views.every(({ drive, stamp }) => holds(votes, drive) || stamp < version.header.born);
+  return views.every(({ drive, stamp }) => holds(votes, drive) || stamp < version.header.writeStamp);
 }
 
 /** A version without shards would be readable from one copy, so a leftover of it must never be taken for lost. */

@@ -28,7 +28,7 @@ export function patchChanges(
     const patch: Patch = {
       kind: "patch",
       versionId,
-      born: header.born,
+      writeStamp: header.writeStamp,
       metaUsr: metaUsr ?? new Map(),
       metaSys: new Map<string, Uint8Array | null>(metaSys ?? []).set(STAMP_KEY, stampEntry(stamp)),
     };
@@ -51,8 +51,8 @@ export function patchBetween(own: XlVersion, other: XlVersion): Patch | null {
   const usr = (one: AnyVersion): ReadonlyMap<string, string> => (one.type === 1 ? one.metaUsr : new Map());
   const metaSys = differences(from.metaSys, to.metaSys);
   metaSys.delete(INLINE_DATA_KEY); // it says where this drive has its shard
-  const { versionId, born } = other.header;
-  return { kind: "patch", versionId, born, metaUsr: differences(usr(from), usr(to)), metaSys };
+  const { versionId, writeStamp } = other.header;
+  return { kind: "patch", versionId, writeStamp, metaUsr: differences(usr(from), usr(to)), metaSys };
 }
 
 /** Name → value for what is new or different in `to`, null for what it lacks. */

@@ -242,7 +242,7 @@ export function pickVersion<V extends { readonly merged: { readonly header: XlHe
 
 /** Whether `one` would be returned instead of `other` if it were committed. */
 function supersedes(one: XlHeader, other: XlHeader): boolean {
-  return one.versionId === other.versionId ? one.born > other.born : one.modTime > other.modTime;
+  return one.versionId === other.versionId ? one.writeStamp > other.writeStamp : one.modTime > other.modTime;
 }
 
 function withId<V extends { readonly merged: { readonly header: XlHeader } }>(

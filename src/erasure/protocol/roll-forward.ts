@@ -75,13 +75,13 @@ async function changeFor(
   if (removed.length > 1) return { kind: "delete-versions", versionIds: removed };
   if (put.length + removed.length !== 1) return null;
   if (version === undefined) return { kind: "delete-version", versionId: removed[0] as string };
-  const { versionId, born } = version.header;
+  const { versionId, writeStamp } = version.header;
   const body = decodeVersion(version.body);
   const before = versionIn(doubt.prev?.meta ?? null, versionId);
-  if (before?.header.born === born) {
+  if (before?.header.writeStamp === writeStamp) {
     const response = responses[position];
     const held = versionIn(response?.ok === true ? response.value.state.meta : null, versionId);
-    return patchBetween(held?.header.born === born ? held : before, version);
+    return patchBetween(held?.header.writeStamp === writeStamp ? held : before, version);
   }
   const data = { kind: "none" } as const;
   if (body.type !== 1) return { kind: "put", body: version.body, versionId, dataDir: "", data };
@@ -116,8 +116,8 @@ function holdersOf(
     const found = readMeta(state?.meta ?? null);
     return typeof found === "string" ? null : found;
   });
-  const { versionId, born } = version.header;
-  const holders = [...set.positions].filter((i) => metas[i]?.find(versionId)?.header.born === born);
+  const { versionId, writeStamp } = version.header;
+  const holders = [...set.positions].filter((i) => metas[i]?.find(versionId)?.header.writeStamp === writeStamp);
   const merged = { versions: [], undecided: [], differing: [], hasTraces: false };
   const reading = { key, states, metas, merged, highest: 0n, rolledBack: new Set<Stamp>(), partial: false };
   return [reading, { header: version.header, holders, copies: holders }];

@@ -121,8 +121,8 @@ function combineAll(sets: readonly ErasureSet[], readings: readonly KeyReading[]
   // A tombstone also wins a tie: an unfinished decommission leaves a version in two pools, and MinIO marks its purge in
   // only one of them.
   for (const [versionId, hidden] of hiddenById) {
-    const { born, isFreeVersion } = hidden.merged.header;
-    if ((byId.get(versionId)?.merged.header.born ?? born) > born) continue;
+    const { writeStamp, isFreeVersion } = hidden.merged.header;
+    if ((byId.get(versionId)?.merged.header.writeStamp ?? writeStamp) > writeStamp) continue;
     byId.delete(versionId);
     if (!isFreeVersion) purged.push(hidden);
   }
@@ -149,7 +149,7 @@ function hiddenIds({ merged, metas }: KeyReading): ReadonlySet<string> {
 
 /** Of two copies of one version id, the later write is shown, then the later change of metadata. */
 function outranks(one: PlacedVersion, other: PlacedVersion): boolean {
-  const [time, otherTime] = [one.merged.header.born, other.merged.header.born];
+  const [time, otherTime] = [one.merged.header.writeStamp, other.merged.header.writeStamp];
   const changed = ({ reading, merged }: PlacedVersion): Stamp =>
     changedAt(versionOn(reading, merged, merged.holders[0] as number));
   return time === otherTime ? changed(one) > changed(other) : time > otherTime;
@@ -257,7 +257,7 @@ export function asStored(header: XlHeader, body: AnyVersion, place: VersionPlace
   return {
     versionId: header.versionId,
     modTimeNs: header.modTime,
-    born: header.of(body).born,
+    writeStamp: header.of(body).writeStamp,
     isPurged: isPurged(body),
     isLatest: place.isLatest,
     versionCount: place.versionCount,
@@ -275,7 +275,7 @@ export function asStored(header: XlHeader, body: AnyVersion, place: VersionPlace
 
 /** False if all drives responded and too few of them have the version. */
 function mayBeReadable({ set, reading }: PoolReading, header: XlHeader): boolean {
-  const copies = reading.metas.filter((meta) => meta?.find(header.versionId)?.header.born === header.born);
+  const copies = reading.metas.filter((meta) => meta?.find(header.versionId)?.header.writeStamp === header.writeStamp);
   return reading.states.includes(undefined) || copies.length >= versionQuorum(header, set.size, set.dataShards);
 }
 

@@ -104,7 +104,7 @@ export class PinnedVersion implements VersionReader {
 async function openMixed(set: ErasureSet, reading: KeyReading, merged: MergedVersion): Promise<OpenedData | null> {
   const all = reading.partial ? await readKeyWaitingForAll(set, reading.key) : reading;
   const again = findVersion(combine([set], [all]), merged.header.versionId)?.merged;
-  if (again?.header.born !== merged.header.born) return null;
+  if (again?.header.writeStamp !== merged.header.writeStamp) return null;
   const fuller = shardSources(all, again);
   const whole = inlineContent(set, fuller) ?? (await mixedContent(set, fuller));
   return new DataInMemory(whole);
@@ -224,7 +224,7 @@ async function streamFiles(
         throw failure;
       });
       const again = more?.merged.versions.find(({ header }) => header.versionId === merged.header.versionId);
-      if (more !== null && again?.header.born === merged.header.born) {
+      if (more !== null && again?.header.writeStamp === merged.header.writeStamp) {
         known = more;
         found = again;
       } else isReplaced = true;

@@ -36,7 +36,7 @@ export function goneVersions(
   const held = reading.metas[position]?.versions ?? [];
   if (held.length === 0 || own === undefined || own.prev !== null) return [];
   const kept = new Set([...versions.map((v) => v.header), ...undecided].map((header) => header.versionId));
-  const hasHint: Proof = ({ versionId, born }) => born <= (removed?.get(versionId) ?? -1n);
+  const hasHint: Proof = ({ versionId, writeStamp }) => writeStamp <= (removed?.get(versionId) ?? -1n);
   const isDeletedSince = keyIsGone(reading, position, own.stamp);
   const isBehindGap = rebuilding.has(position) ? othersShowNone(reading, rebuilding) : NO_PROOF;
   return held.flatMap(({ header }) => {
@@ -50,7 +50,7 @@ export function goneVersions(
  * Stamps are remembered for a limited time; after that this proves nothing.
  */
 function keyIsGone(reading: KeyReading, position: number, ownStamp: Stamp): Proof {
-  const latest = (header: XlHeader): Stamp => (header.born > ownStamp ? header.born : ownStamp);
+  const latest = (header: XlHeader): Stamp => (header.writeStamp > ownStamp ? header.writeStamp : ownStamp);
   return (header) => {
     const voters = reading.states.filter(
       (state, i) => i !== position && state?.meta === null && state.prev === null && state.stamp > latest(header),

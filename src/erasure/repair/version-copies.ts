@@ -61,7 +61,9 @@ function strayVersions({ merged, metas }: KeyReading): MergedVersion[] {
   for (const { header } of metas.flatMap((meta) => meta?.versions ?? [])) {
     if (seen.has(header.versionId)) continue;
     seen.add(header.versionId);
-    const holders = [...metas.keys()].filter((i) => metas[i]?.find(header.versionId)?.header.born === header.born);
+    const holders = [...metas.keys()].filter(
+      (i) => metas[i]?.find(header.versionId)?.header.writeStamp === header.writeStamp,
+    );
     stray.push({ header, holders, copies: holders });
   }
   return stray;

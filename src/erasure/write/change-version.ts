@@ -9,7 +9,7 @@ import { QuorumError } from "../../core/quorum-error.ts";
 import type { Change, DataSource, ObjectPath, Stamp } from "../../storage/drive/drive.ts";
 import { PutTemplate } from "../../storage/drive/put-template.ts";
 import { stampEntry } from "../../storage/xl-meta/version-stamp.ts";
-import { BORN_KEY, headerOf, INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
+import { headerOf, INLINE_DATA_KEY, WRITE_STAMP_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { encodeDeleteMarker, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import { commitChange, Superseded } from "../protocol/commit-version.ts";
 import { otherPools } from "../protocol/other-pools.ts";
@@ -147,7 +147,7 @@ function timed(
   stamp: Stamp,
 ): Pick<ObjectVersion, "modTime" | "metaSys"> {
   if (modTimeNs === undefined) return { modTime: stamp, metaSys };
-  return { modTime: modTimeNs, metaSys: new Map(metaSys).set(BORN_KEY, stampEntry(stamp)) };
+  return { modTime: modTimeNs, metaSys: new Map(metaSys).set(WRITE_STAMP_KEY, stampEntry(stamp)) };
 }
 
 /**

@@ -174,7 +174,7 @@ export function applyChange(current: Uint8Array | null, change: Change): Applied
       return { ...(meta.versions.length === 0 ? GONE : encoded(meta)), freedDirs, isAnew: false };
     }
     case "patch": {
-      if (meta.find(change.versionId)?.header.born !== change.born) return null;
+      if (meta.find(change.versionId)?.header.writeStamp !== change.writeStamp) return null;
       meta.patchMeta(change.versionId, change.metaUsr, change.metaSys);
       return { ...encoded(meta), freedDirs: [], isAnew: false };
     }

@@ -122,8 +122,8 @@ export type Change =
   | {
       readonly kind: "patch";
       readonly versionId: string;
-      /** `XlHeader.born` of the version. A drive that has another write of this id refuses the change. */
-      readonly born: Stamp;
+      /** `XlHeader.writeStamp` of the version. A drive that has another write of this id refuses the change. */
+      readonly writeStamp: Stamp;
       readonly metaUsr: ReadonlyMap<string, string | null>;
       readonly metaSys: ReadonlyMap<string, Uint8Array | null>;
     }

@@ -17,5 +17,5 @@ export function changedAt({ header, body }: XlVersion): bigint {
   const entry = version.type === 3 ? undefined : version.metaSys.get(STAMP_KEY);
   const text = entry === undefined ? "" : new TextDecoder().decode(entry);
   const stamp = /^\d{1,19}$/.test(text) ? BigInt(text) : 0n;
-  return stamp > header.born ? stamp : header.born;
+  return stamp > header.writeStamp ? stamp : header.writeStamp;
 }

@@ -21,8 +21,8 @@ export const VERSION_FLAG = { freeVersion: 1, usesDataDir: 2, inlineData: 4 } as
 export const INLINE_DATA_KEY = "x-minio-internal-inline-data";
 export const FREE_VERSION_KEY = "x-minio-internal-free-version";
 /** In a version that was given its modTime: the stamp of the commit that wrote it, in decimal digits. */
-export const BORN_KEY = "x-minio-internal-sherd-born";
-const BORN_MARK = Buffer.from(BORN_KEY);
+export const WRITE_STAMP_KEY = "x-minio-internal-sherd-born";
+const WRITE_STAMP_MARK = Buffer.from(WRITE_STAMP_KEY);
 export const TRANSITION_STATUS_KEY = "x-minio-internal-transition-status";
 const RESTORED = /^ongoing-request="false", expiry-date="([^"]*)"$/;
 
@@ -32,7 +32,7 @@ const HEADER_LENGTHS = [0, 4, 5, 7];
 export class XlHeader {
   #versionId: string | null = null;
   /** The stamp once it is known, or the encoded version to take it from. */
-  #born: bigint | Uint8Array | null = null;
+  #writeStamp: bigint | Uint8Array | null = null;
 
   constructor(
     /** 16 raw bytes; all zero = the null version. */
@@ -56,9 +56,9 @@ export class XlHeader {
     return this.#versionId;
   }
 
-  /** Links the header to its version, from which `born` is read. Returns the header. */
+  /** Links the header to its version, from which `writeStamp` is read. Returns the header. */
   of(version: Uint8Array | AnyVersion): this {
-    this.#born = version instanceof Uint8Array ? version : bornOf(version, this.modTime);
+    this.#writeStamp = version instanceof Uint8Array ? version : writeStampOf(version, this.modTime);
     return this;
   }
 
@@ -66,11 +66,11 @@ export class XlHeader {
    * The stamp of the commit that wrote this version. It tells two writes of one id apart and orders them, which modTime
    * cannot do: a replica or a moved version keeps the modTime of its source (ADR 0077).
    */
-  get born(): bigint {
-    const from = this.#born ?? this.modTime;
+  get writeStamp(): bigint {
+    const from = this.#writeStamp ?? this.modTime;
     if (typeof from === "bigint") return from;
-    this.#born = bornIn(from, this.modTime);
-    return this.#born;
+    this.#writeStamp = writeStampIn(from, this.modTime);
+    return this.#writeStamp;
   }
 
   get isFreeVersion(): boolean {
@@ -104,17 +104,17 @@ export function headerOf(v: AnyVersion, nowNs?: bigint): XlHeader {
 }
 
 /** An entry below modTime is left over from an earlier version: MinIO copies MetaSys along with an object. */
-function bornOf(version: AnyVersion, modTime: bigint): bigint {
-  const entry = version.type === 3 ? undefined : version.metaSys.get(BORN_KEY);
+function writeStampOf(version: AnyVersion, modTime: bigint): bigint {
+  const entry = version.type === 3 ? undefined : version.metaSys.get(WRITE_STAMP_KEY);
   const text = entry === undefined ? "" : Buffer.from(entry).toString("latin1");
   return /^\d{1,19}$/.test(text) && BigInt(text) > modTime ? BigInt(text) : modTime;
 }
 
 /** Decodes only bodies that mention the entry. */
-function bornIn(body: Uint8Array, modTime: bigint): bigint {
-  if (!Buffer.prototype.includes.call(body, BORN_MARK)) return modTime;
+function writeStampIn(body: Uint8Array, modTime: bigint): bigint {
+  if (!Buffer.prototype.includes.call(body, WRITE_STAMP_MARK)) return modTime;
   try {
-    return bornOf(decodeVersion(body), modTime);
+    return writeStampOf(decodeVersion(body), modTime);
   } catch (error) {
     if (error instanceof FormatError) return modTime; // reported when the version itself is read
     throw error;

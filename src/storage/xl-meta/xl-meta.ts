@@ -266,13 +266,13 @@ export function isReadable(bytes: Uint8Array | null): boolean {
 }
 
 /**
- * The newest `born` in the file. It is the stamp of a state without a known one, left by MinIO or an earlier run. 0 =
- * absent, 1 = empty or unreadable.
+ * The newest `writeStamp` in the file. It is the stamp of a state without a known one, left by MinIO or an earlier run.
+ * 0 = absent, 1 = empty or unreadable.
  */
 export function stampOf(bytes: Uint8Array | null): bigint {
   if (bytes === null) return 0n;
   let newest: bigint | null = null;
   for (const { header } of versionsIn(bytes)?.versions ?? [])
-    if (newest === null || header.born > newest) newest = header.born;
+    if (newest === null || header.writeStamp > newest) newest = header.writeStamp;
   return newest ?? 1n;
 }

@@ -57,24 +57,24 @@ export class ShardLedger {
       const version = decodeVersion(body);
       if (version.type !== 1) continue;
       const { dataShards, parityShards, metaUsr } = version;
-      const { born } = headerOf(version);
+      const { writeStamp } = headerOf(version);
       const ofKey = this.codings.get(path) ?? new Map<bigint, Coding>();
-      const coding = ofKey.get(born) ?? {
+      const coding = ofKey.get(writeStamp) ?? {
         content: Number(metaUsr.get("content")),
         dataShards,
         drives: dataShards + parityShards,
         holders: new Set(),
       };
       coding.holders.add(endpoint);
-      this.codings.set(path, ofKey.set(born, coding));
+      this.codings.set(path, ofKey.set(writeStamp, coding));
     }
   }
 
   /** Called when a put is acknowledged. Returns what is wrong with its redundancy; null = nothing. */
   shortage(key: string, content: Content): string | null {
     const own = [...(this.codings.get(key) ?? [])].filter(([, coding]) => coding.content === content);
-    const [born, last] = own.reduce((a, b) => (a[0] > b[0] ? a : b));
-    const isReplaced = (this.newest.get(key) ?? 0n) > born;
+    const [writeStamp, last] = own.reduce((a, b) => (a[0] > b[0] ? a : b));
+    const isReplaced = (this.newest.get(key) ?? 0n) > writeStamp;
     if (isReplaced || last.drives < 4 || last.holders.size > last.dataShards) return null;
     return `content ${content} of ${key} was acknowledged with ${last.holders.size} shards, and needs ${last.dataShards}`;
   }

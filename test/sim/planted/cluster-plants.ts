@@ -34,7 +34,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: one removal takes two versions",
     file: "src/erasure/pools/plain-removal.ts",
-    find: "if (current !== null && current.born !== born) throw unknown;",
+    find: "if (current !== null && current.writeStamp !== writeStamp) throw unknown;",
     replace: "",
     by: RACES,
     test: "does not go on to remove a newer version",
@@ -139,7 +139,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: help brings only the last change of metadata",
     file: "src/erasure/protocol/roll-forward.ts",
-    find: "held?.header.born === born ? held : before",
+    find: "held?.header.writeStamp === writeStamp ? held : before",
     replace: "before",
     by: METADATA,
     test: "get the earlier one",
@@ -532,7 +532,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: moves: a copy of replaced data",
     file: MOVE_KEY,
-    find: " && one.born === other.born",
+    find: " && one.writeStamp === other.writeStamp",
     replace: "",
     by: MOVES,
     test: "overwritten while",
@@ -540,7 +540,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: moves: a copy without a stamp of its own",
     file: "src/erasure/write/change-version.ts",
-    find: "new Map(metaSys).set(BORN_KEY, stampEntry(stamp))",
+    find: "new Map(metaSys).set(WRITE_STAMP_KEY, stampEntry(stamp))",
     replace: "metaSys",
     by: MOVES,
     test: "shadows its source",

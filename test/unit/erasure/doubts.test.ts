@@ -64,7 +64,7 @@ describe("evidenceOf", () => {
   const patch = (stamp: bigint, of = 10n): Change => ({
     kind: "patch",
     versionId: "null",
-    born: of,
+    writeStamp: of,
     metaUsr: new Map([["tag", `${stamp}`]]),
     metaSys: new Map([[STAMP_KEY, stampEntry(stamp)]]),
   });
@@ -124,7 +124,7 @@ describe("doubtQuorum", () => {
   const patch = {
     kind: "patch",
     versionId: "null",
-    born: 10n,
+    writeStamp: 10n,
     metaUsr: new Map([["a", "b"]]),
     metaSys: new Map(),
   } as const;

@@ -109,7 +109,11 @@ function headersOf(text: string): XlHeader[] {
     .filter(Boolean)
     .map(
       (name) =>
-        ({ versionId: name.slice(0, 1), modTime: BigInt(name.slice(1)), born: BigInt(name.slice(1)) }) as XlHeader,
+        ({
+          versionId: name.slice(0, 1),
+          modTime: BigInt(name.slice(1)),
+          writeStamp: BigInt(name.slice(1)),
+        }) as XlHeader,
     );
 }
 const poolOf = (undecided: string) => ({ reading: { merged: { undecided: headersOf(undecided) } } });

@@ -106,7 +106,7 @@ describe("mergeVersions", () => {
   const patched = metaOf(put(10n, "one"), {
     kind: "patch",
     versionId: "null",
-    born: 10n,
+    writeStamp: 10n,
     metaUsr: new Map([["a", "b"]]),
     metaSys: new Map(),
   });

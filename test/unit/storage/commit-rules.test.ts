@@ -19,7 +19,7 @@ const OTHER_ID = "11111111-1111-4111-8111-111111111111";
 const PATCH: Change = {
   kind: "patch",
   versionId: "null",
-  born: 10n,
+  writeStamp: 10n,
   metaUsr: new Map([["a", "b"]]),
   metaSys: new Map(),
 };
