@@ -68,7 +68,7 @@ export function planKey(
   }
   if (!latest.isDeleteMarker) planner.add("expire", latest, (rule) => planner.endsCurrent(rule, latest));
   else if (planner.steps.length === versions.length - 1)
-    planner.add("remove-marker", latest, (rule) => planner.endsLoneMarker(rule, latest));
+    planner.add("remove-marker", latest, (rule) => planner.expiresSoleMarker(rule, latest));
   const { steps, held } = planner;
   return { steps, held: held.length < 2 ? held : [...new Map(held.map((step) => [step.version, step])).values()] };
 }
@@ -157,7 +157,7 @@ class Planner {
     return expiration.dateMs === null ? this.isOver(modTimeMs, expiration.days) : expiration.dateMs <= this.nowMs;
   }
 
-  endsLoneMarker({ expiration }: LifecycleRule, { modTimeMs }: PlannedVersion): boolean {
+  expiresSoleMarker({ expiration }: LifecycleRule, { modTimeMs }: PlannedVersion): boolean {
     return expiration !== null && (expiration.loneMarker || this.isOver(modTimeMs, expiration.days));
   }
 

@@ -9,7 +9,7 @@ import type { PoolLayout } from "../config/endpoints.ts";
 import type { Emitter } from "../core/emitter.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import { entryOf, KnownLayout, mayHoldKeys, NO_LAYOUT, withPools } from "../erasure/pools/layout.ts";
-import { poolAlone } from "../erasure/pools/layout-store.ts";
+import { singlePoolStore } from "../erasure/pools/layout-store.ts";
 import { numberHosts, numberLimit } from "../erasure/pools/node-numbers.ts";
 import type { Pool } from "../erasure/pools/pool-layout.ts";
 import { type Reports, readReports } from "../erasure/pools/pool-report.ts";
@@ -325,7 +325,7 @@ class PoolOpener {
   private async readReports(): Promise<Reports> {
     const { background, deps } = this.opening;
     const read = (some: readonly Opened[]): Promise<Reports> =>
-      readReports(some.map(({ pool }) => poolAlone({ deploymentId: this.deploymentId ?? "", background }, pool)));
+      readReports(some.map(({ pool }) => singlePoolStore({ deploymentId: this.deploymentId ?? "", background }, pool)));
     const reports = await read(this.opened);
     if (reports.failure === null || reports.pools.length > 0) return reports;
     if (this.layouts.length === 1) {

@@ -79,10 +79,10 @@ class Opened implements OpenedObject {
 
 /** Wraps a version whose content will not be read. */
 function withoutData(version: StoredVersion | null): VersionReader | null {
-  return version === null ? null : new VersionAlone(version);
+  return version === null ? null : new SingleVersionReader(version);
 }
 
-class VersionAlone implements VersionReader {
+class SingleVersionReader implements VersionReader {
   readonly inline = null;
 
   constructor(readonly version: StoredVersion) {}

@@ -21,7 +21,7 @@ import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { type Clock, untilBeat } from "../../sys/clock.ts";
 import type { Store } from "../store.ts";
 import { mayHoldKeys } from "./layout.ts";
-import { poolAlone } from "./layout-store.ts";
+import { singlePoolStore } from "./layout-store.ts";
 import type { Pools } from "./pools.ts";
 
 const PATH = "config/.sherd-changes";
@@ -73,7 +73,7 @@ export interface RegisterOptions {
 /** The places of the register in every pool of the command line. */
 export function registerPools({ options, layout }: Pick<Pools, "options" | "layout">): readonly RegisterPool[] {
   return options.pools.map((pool) => {
-    const documents = poolAlone(options, pool);
+    const documents = singlePoolStore(options, pool);
     const setOf = (path: string) => documents.setsOf({ bucket: SYSTEM_BUCKET, path })[0];
     const paths = [PATH];
     for (let n = 1; paths.length < Math.min(COPIES_MAX, pool.sets.length); n++)
@@ -115,10 +115,10 @@ export class ChangeRegister {
   private cancelTimer: (() => void) | null = null;
   private isStopped = false;
   private isLogged = false;
-  private readonly isAlone: boolean;
+  private readonly isSingleNode: boolean;
 
   constructor(private readonly options: RegisterOptions) {
-    this.isAlone = options.peers.others.length === 0;
+    this.isSingleNode = options.peers.others.length === 0;
     this.copies = options.pools.flatMap((pool) =>
       pool.paths.map((path) => ({ pool, path, taken: null, unnoted: new Set() })),
     );
@@ -126,7 +126,7 @@ export class ChangeRegister {
 
   /** False: the cache lease has expired, so peers may have changed documents unnoticed. */
   get isGood(): boolean {
-    return this.isAlone || this.options.clock.elapsedMs() < this.goodUntilMs;
+    return this.isSingleNode || this.options.clock.elapsedMs() < this.goodUntilMs;
   }
 
   /** `reader` is called with the changes of peers, from the next poll on. */
@@ -136,7 +136,7 @@ export class ChangeRegister {
 
   /** Starts polling. Resolves after the first poll, whether or not it succeeded. */
   async start(): Promise<void> {
-    if (this.isAlone) return;
+    if (this.isSingleNode) return;
     // The request names copies, one on each line. The response has a byte for each: 1 = all that it records is applied.
     this.options.peers.handle(PEER_TOPIC.changes, async (request) => {
       const { takenIn } = await this.polls.join();
@@ -172,7 +172,7 @@ export class ChangeRegister {
 
   /** Refreshes this node's caches of buckets and identities. Throws QuorumError if too few drives respond. */
   async poll(): Promise<void> {
-    if (!this.isAlone) await this.polls.join();
+    if (!this.isSingleNode) await this.polls.join();
   }
 
   /**
@@ -182,7 +182,7 @@ export class ChangeRegister {
    */
   async announce(paths: Iterable<string>, revokes = false): Promise<void> {
     // A single node records its changes only for the standby snapshot, which needs several sets.
-    if (this.isAlone && this.usedCopies.length < 2) return;
+    if (this.isSingleNode && this.usedCopies.length < 2) return;
     const changed = [...paths];
     if (changed.length === 0) return;
     // More than PATHS_MAX changes make every node read all documents again, so the rest need not be remembered.

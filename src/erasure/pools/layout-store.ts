@@ -45,11 +45,11 @@ export class LayoutStore {
   private polling: Promise<void> = Promise.resolve();
   private cancelTimer: (() => void) | null = null;
   private isStopped = false;
-  private readonly alone: ReadonlyMap<Pool, Pools>;
+  private readonly singlePoolStores: ReadonlyMap<Pool, Pools>;
 
   constructor(private readonly deps: LayoutStoreDeps) {
     const { options } = deps.pools;
-    this.alone = new Map(options.pools.map((pool) => [pool, poolAlone(options, pool)]));
+    this.singlePoolStores = new Map(options.pools.map((pool) => [pool, singlePoolStore(options, pool)]));
     deps.register.listen(async (paths) => {
       if (paths === null || paths.includes(LAYOUT_PATH)) await this.refresh();
     });
@@ -183,9 +183,9 @@ export class LayoutStore {
     if (layout.revision <= this.reported) return;
     // MinIO reads the report of the first pool, also of a drained one. Its nodes may be gone, so that write is not
     // awaited.
-    for (const [pool, alone] of this.alone)
+    for (const [pool, singlePoolStores] of this.singlePoolStores)
       if (this.deps.pools.layout.stateOf(pool) === "drained")
-        this.deps.pools.background.track(writeReport(alone, layout).catch(ignoreUnavailable));
+        this.deps.pools.background.track(writeReport(singlePoolStores, layout).catch(ignoreUnavailable));
     for (const outcome of await Promise.allSettled(this.readablePools().map((pool) => writeReport(pool, layout))))
       if (outcome.status === "rejected") throw outcome.reason;
     this.reported = Math.max(this.reported, layout.revision);
@@ -193,7 +193,9 @@ export class LayoutStore {
 
   private readablePools(): Pools[] {
     const { layout } = this.deps.pools;
-    return [...this.alone].flatMap(([pool, alone]) => (mayHoldKeys(layout.stateOf(pool)) ? [alone] : []));
+    return [...this.singlePoolStores].flatMap(([pool, singlePoolStores]) =>
+      mayHoldKeys(layout.stateOf(pool)) ? [singlePoolStores] : [],
+    );
   }
 
   private logUnreported(error: unknown): void {
@@ -203,7 +205,7 @@ export class LayoutStore {
 }
 
 /** A store of one pool alone, for the documents of which every pool has its own copy. */
-export function poolAlone({ deploymentId, background }: Omit<Pools["options"], "pools">, pool: Pool): Pools {
+export function singlePoolStore({ deploymentId, background }: Omit<Pools["options"], "pools">, pool: Pool): Pools {
   return new Pools({ deploymentId, background, pools: [pool] });
 }
 

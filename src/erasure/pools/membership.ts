@@ -17,7 +17,7 @@ import type { Clock } from "../../sys/clock.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { setHealth } from "../set/health.ts";
 import { entryOf, type Layout, type PoolState, withEntry, withNewPool } from "./layout.ts";
-import { type LayoutStore, poolAlone } from "./layout-store.ts";
+import { type LayoutStore, singlePoolStore } from "./layout-store.ts";
 import type { Pool } from "./pool-layout.ts";
 import { POOL_META_PATH } from "./pool-meta.ts";
 import type { Pools } from "./pools.ts";
@@ -156,7 +156,7 @@ export class PoolMembership {
   private async advance(pool: Pool, from: PoolState): Promise<void> {
     const { pools, layoutStore, clock, log } = this.deps;
     // A pool with a pool.bin has been in use before, for example one that was given up as lost.
-    const startsEmpty = (await poolAlone(pools.options, pool).readDocument(POOL_META_PATH)) === null;
+    const startsEmpty = (await singlePoolStore(pools.options, pool).readDocument(POOL_META_PATH)) === null;
     const next = (layout: Layout): Layout => {
       if ((entryOf(layout, pool)?.state ?? "unlisted") !== from) return layout;
       if (from === "unlisted") return withNewPool(layout, { ...pool, startsEmpty }, "joining", clock.nowMs());

@@ -15,7 +15,7 @@ import type { Clock } from "../../sys/clock.ts";
 import type { ChangeRegister, History } from "./change-register.ts";
 import type { DocumentFallback } from "./documents.ts";
 import { mayHoldKeys } from "./layout.ts";
-import { poolAlone } from "./layout-store.ts";
+import { singlePoolStore } from "./layout-store.ts";
 import type { Pool } from "./pool-layout.ts";
 import type { Pools } from "./pools.ts";
 
@@ -252,7 +252,7 @@ export class Standby implements DocumentFallback {
   private places(): readonly Place[] {
     const { options } = this.deps.pools;
     return this.poolsInUse().flatMap((one) => {
-      const pool = poolAlone(options, one);
+      const pool = singlePoolStore(options, one);
       const paths = new Map<unknown, string>();
       for (let n = 0; paths.size < Math.min(PLACES_MAX, one.sets.length); n++) {
         const [set] = pool.setsOf({ bucket: SYSTEM_BUCKET, path: `${PATH}-${n}` });

@@ -52,8 +52,8 @@ async function moveFrom(
   const state = present(reading.states[position], "its state");
   const meta = XlMeta.decode(present(state.meta, "its xl.meta")); // a copy, because others use the bytes that were read
   for (const version of versions) {
-    const alone = XlMeta.empty();
-    alone.setEncoded(present(meta.find(version.versionId), "its version"), meta.inlineData(version.versionId));
+    const single = XlMeta.empty();
+    single.setEncoded(present(meta.find(version.versionId), "its version"), meta.inlineData(version.versionId));
     const quarantined = await drive.maintenance.quarantine({
       ...key,
       id: quarantineId(key, version),
@@ -61,7 +61,7 @@ async function moveFrom(
       modTimeNs: version.modTimeNs,
       movedNs: set.resources.clock.nowNs(),
       dataDir: dataDirOfVersion(reading, position, version.versionId),
-      meta: alone.encode(),
+      meta: single.encode(),
     });
     if (!quarantined.ok) throw quarantined.error;
   }
@@ -139,9 +139,9 @@ async function restoreOn(set: ErasureSet, drive: Drive, version: QuarantinedVers
   const meta = state.value.meta === null ? XlMeta.empty() : XlMeta.decode(state.value.meta);
   if (meta.find(version.versionId) !== undefined) return false;
   if (!isReadable(version.meta)) return false; // it was corrupt when it was quarantined
-  const alone = XlMeta.decode(version.meta);
-  const own = present(alone.find(version.versionId), "the version in quarantine");
-  meta.setEncoded(own, alone.inlineData(version.versionId));
+  const single = XlMeta.decode(version.meta);
+  const own = present(single.find(version.versionId), "the version in quarantine");
+  meta.setEncoded(own, single.inlineData(version.versionId));
   const op = set.resources.rng.uuid();
   const staged = await drive.maintenance.stageQuarantined(version, op);
   if (!staged.ok) throw staged.error;

@@ -20,7 +20,7 @@ export interface NodePlace {
   readonly number: number;
   readonly count: number;
 }
-const ALONE: NodePlace = { number: 0, count: 1 };
+const SINGLE_NODE: NodePlace = { number: 0, count: 1 };
 
 export class Stamps {
   /**
@@ -42,7 +42,7 @@ export class Stamps {
   constructor(
     private readonly clock: Pick<Clock, "nowNs" | "nowMs">,
     rng: Rng,
-    { number, count }: NodePlace = ALONE,
+    { number, count }: NodePlace = SINGLE_NODE,
   ) {
     this.isShared = count > 1;
     this.random = new BigUint64Array(rng.fill(new Uint8Array(16)).slice().buffer);

@@ -14,8 +14,14 @@ export const heal: RunCommand = async ({ options, endpoints }, runtime) => {
   const store = await openStore(options, endpoints, runtime);
   const { pools, sets } = store;
   const { signal } = new AbortController();
-  const alone = { lease: () => signal, load: { inFlight: 0, begun: 0 }, lateness: () => 0, clockOf: () => clock };
-  const { replay, comparison } = new MaintenanceJobs({ ...alone, sets, locks: pools.locks, log, settings: options });
+  const standalone = { lease: () => signal, load: { inFlight: 0, begun: 0 }, lateness: () => 0, clockOf: () => clock };
+  const { replay, comparison } = new MaintenanceJobs({
+    ...standalone,
+    sets,
+    locks: pools.locks,
+    log,
+    settings: options,
+  });
   // A set that fails here fails in the walk below too, which reports it.
   for (const runner of [replay, comparison]) await Promise.allSettled([runner.round(signal)]);
   // Complete key indexes give the object count for the progress bar.

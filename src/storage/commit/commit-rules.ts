@@ -8,9 +8,9 @@ import {
   type CommitResponse,
   type CommitTerms,
   type KeyState,
-  type LoneVersion,
   type ObjectPath,
   PRECOMMITTED,
+  type SingleVersion,
   type Stamp,
 } from "../drive/drive.ts";
 import { hasAccepted, later, type Memory } from "../drive/key-memory.ts";
@@ -124,8 +124,8 @@ export function decidePrecommit(
 export interface Applied {
   /** The new xl.meta; null = the key is removed. */
   readonly meta: Uint8Array | null;
-  /** The new xl.meta as a LoneVersion, which is copied without being encoded first; null = not available. */
-  readonly lone: LoneVersion | null;
+  /** The new xl.meta as a SingleVersion, which is copied without being encoded first; null = not available. */
+  readonly single: SingleVersion | null;
   /** The new xl.meta, decoded. */
   readonly parsed: XlMeta | "absent";
   /** Data directories that no version refers to any more. */
@@ -135,7 +135,7 @@ export interface Applied {
 }
 
 const NO_DIRECTORIES: readonly string[] = [];
-const GONE = { meta: null, lone: null, parsed: "absent" } as const;
+const GONE = { meta: null, single: null, parsed: "absent" } as const;
 const REMOVED_INLINE: Applied = { ...GONE, freedDirs: NO_DIRECTORIES, isAnew: false };
 
 /**
@@ -144,8 +144,8 @@ const REMOVED_INLINE: Applied = { ...GONE, freedDirs: NO_DIRECTORIES, isAnew: fa
  * replace it.
  */
 export function applyChange(current: Uint8Array | null, change: Change): Applied | null {
-  if (current === null && change.kind === "put" && change.alone !== undefined)
-    return new AppliedAlone(change.alone, NO_DIRECTORIES);
+  if (current === null && change.kind === "put" && change.singleVersion !== undefined)
+    return new AppliedSingleVersion(change.singleVersion, NO_DIRECTORIES);
   if (current !== null && change.kind === "delete-version" && isOnly(current, change.versionId))
     return gone(XlMeta.shared(current), change.versionId);
   const found = readMeta(current, XlMeta.decode);
@@ -156,7 +156,7 @@ export function applyChange(current: Uint8Array | null, change: Change): Applied
       const freed = meta.dataDirFreedBy(change.versionId);
       const freedDirs = freed === "" || freed === change.dataDir ? [] : [freed];
       const isAll = !isAnew && meta.versions.every(({ header }) => header.versionId === change.versionId);
-      if (isAll && change.alone !== undefined) return new AppliedAlone(change.alone, freedDirs);
+      if (isAll && change.singleVersion !== undefined) return new AppliedSingleVersion(change.singleVersion, freedDirs);
       meta.putBody(change.body, change.data.kind === "inline" ? change.data.bytes : undefined, change.header);
       return { ...encoded(meta), freedDirs, isAnew };
     }
@@ -185,7 +185,7 @@ export function applyChange(current: Uint8Array | null, change: Change): Applied
       const now = new Set(parsed.dataDirs());
       return {
         meta: change.meta,
-        lone: null,
+        single: null,
         parsed,
         freedDirs: [...old].filter((dir) => !now.has(dir)),
         isAnew: false,
@@ -207,24 +207,24 @@ function gone(meta: XlMeta, versionId: string): Applied {
 }
 
 /** The result of a put that leaves the key with one version. */
-class AppliedAlone implements Applied {
+class AppliedSingleVersion implements Applied {
   readonly isAnew = false;
 
   constructor(
-    readonly lone: LoneVersion,
+    readonly single: SingleVersion,
     readonly freedDirs: readonly string[],
   ) {}
 
   get meta(): Uint8Array {
-    const bytes = new Uint8Array(this.lone.length);
-    this.lone.writeTo(bytes, 0);
+    const bytes = new Uint8Array(this.single.length);
+    this.single.writeTo(bytes, 0);
     return bytes;
   }
   get parsed(): XlMeta {
-    return this.lone.parsed;
+    return this.single.parsed;
   }
 }
 
-function encoded(meta: XlMeta): { readonly meta: Uint8Array; readonly lone: null; readonly parsed: XlMeta } {
-  return { meta: meta.encode(), lone: null, parsed: meta };
+function encoded(meta: XlMeta): { readonly meta: Uint8Array; readonly single: null; readonly parsed: XlMeta } {
+  return { meta: meta.encode(), single: null, parsed: meta };
 }

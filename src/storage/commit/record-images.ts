@@ -29,7 +29,7 @@ export class RecordImages {
   /** The images for a record; null = one of them is too large for it. */
   now(key: ObjectPath, applied: Applied, state: KeyState): Images | null {
     const { images, overlay } = this.deps;
-    const image = images.storeNow(applied.lone ?? applied.meta);
+    const image = images.storeNow(applied.single ?? applied.meta);
     const before = overlay.get(nameOf(key));
     const isLogged = before?.stamp === state.stamp && before.image?.kind === "segment";
     const prev = isLogged ? { kind: "before" as const } : images.storeNow(state.meta);

@@ -103,10 +103,10 @@ export interface PutChange {
    * The whole xl.meta for a key that has no other version, which saves the drive the encoding. Never sent to another
    * node.
    */
-  readonly alone?: LoneVersion;
+  readonly singleVersion?: SingleVersion;
 }
 /** An xl.meta with a single version. `writeTo` makes its bytes directly in their destination. */
-export interface LoneVersion {
+export interface SingleVersion {
   readonly length: number;
   writeTo(target: Uint8Array, at: number): void;
   /** The decoded xl.meta without inline data, for the CommitSink. */

@@ -20,7 +20,7 @@ import {
   type ObjectVersion,
   type ObjectVersionTemplate,
 } from "../xl-meta/xl-meta-version.ts";
-import type { DataSource, LoneVersion, PutChange } from "./drive.ts";
+import type { DataSource, PutChange, SingleVersion } from "./drive.ts";
 
 const NOTHING = new Uint8Array(0);
 const KEPT_BODY_BYTES_MAX = 64 * 1024;
@@ -30,7 +30,7 @@ export class PutTemplate {
   /** The decoded xl.meta with this version only and without inline data, for the CommitSink. */
   readonly parsed: XlMeta;
   private readonly encoded: ObjectVersionTemplate;
-  private file: LoneFile | null = null;
+  private file: SingleVersionFile | null = null;
 
   constructor(readonly version: ObjectVersion) {
     this.header = headerOf(version);
@@ -54,8 +54,9 @@ export class PutTemplate {
   }
 
   /** The xl.meta of a key with only this version, for the given size of inline data; -1 = none. */
-  fileOf(inlineBytes: number): LoneFile {
-    if (this.file?.inlineBytes !== inlineBytes) this.file = new LoneFile(this.header, this.encoded, inlineBytes);
+  fileOf(inlineBytes: number): SingleVersionFile {
+    if (this.file?.inlineBytes !== inlineBytes)
+      this.file = new SingleVersionFile(this.header, this.encoded, inlineBytes);
     return this.file;
   }
 }
@@ -82,7 +83,7 @@ export class ReceivedPuts {
   }
 }
 
-class TemplatePut implements PutChange, LoneVersion {
+class TemplatePut implements PutChange, SingleVersion {
   readonly kind = "put";
 
   constructor(
@@ -103,7 +104,7 @@ class TemplatePut implements PutChange, LoneVersion {
   get body(): Uint8Array {
     return this.template.bodyOf(this.shard);
   }
-  get alone(): LoneVersion {
+  get singleVersion(): SingleVersion {
     return this;
   }
   get parsed(): XlMeta {
@@ -119,7 +120,7 @@ class TemplatePut implements PutChange, LoneVersion {
     this.file.writeTo(target, at, { shard: this.shard, inline: this.inline });
   }
 
-  private get file(): LoneFile {
+  private get file(): SingleVersionFile {
     return this.template.fileOf(this.data.kind === "inline" ? this.data.bytes.length : -1);
   }
   private get inline(): Uint8Array {
@@ -128,7 +129,7 @@ class TemplatePut implements PutChange, LoneVersion {
 }
 
 /** An xl.meta with one version, for inline data of one length; -1 = none. */
-class LoneFile {
+class SingleVersionFile {
   /** The file without the inline data, as shard 1 has it. */
   readonly head: Uint8Array;
   private readonly payloadEnd: number;

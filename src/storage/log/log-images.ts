@@ -6,7 +6,7 @@
 import { bad, good } from "../../core/fan-out.ts";
 import { type Disk, Ignore, step } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
-import { DriveError, type DriveOutcome, type LoneVersion } from "../drive/drive.ts";
+import { DriveError, type DriveOutcome, type SingleVersion } from "../drive/drive.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { Placed } from "./commit-log.ts";
 import type { CommitRecord, StoredImage } from "./log-record.ts";
@@ -35,7 +35,7 @@ export class LogImages {
   ) {}
 
   /** The form in which a record holds `meta`; undefined = it is too large for a record. */
-  storeNow(meta: Uint8Array | LoneVersion | null): StoredImage | null | undefined {
+  storeNow(meta: Uint8Array | SingleVersion | null): StoredImage | null | undefined {
     if (meta === null) return null;
     if (meta.length > this.parts.inRecordBytesMax) return undefined;
     return meta instanceof Uint8Array ? { kind: "bytes", bytes: meta } : { kind: "made", bytes: meta };

@@ -8,7 +8,7 @@
  *
  * The mark is a secret per-log salt. Without it a client could store bytes that recovery would take for a record.
  */
-import type { LoneVersion, NewDirectory, ObjectPath, Stamp } from "../drive/drive.ts";
+import type { NewDirectory, ObjectPath, SingleVersion, Stamp } from "../drive/drive.ts";
 import { fromStored, storedAs } from "../drive/key-path.ts";
 
 export const HEADER_BYTES = 24;
@@ -30,7 +30,7 @@ const ESCAPED_BYTES_MAX = 32;
 export type StoredImage =
   | { readonly kind: "bytes"; readonly bytes: Uint8Array }
   /** Encoded directly into the record when that is written. */
-  | { readonly kind: "made"; readonly bytes: Omit<LoneVersion, "parsed"> }
+  | { readonly kind: "made"; readonly bytes: Omit<SingleVersion, "parsed"> }
   | { readonly kind: "file"; readonly name: string };
 /**
  * The state that a commit replaced. "before": the state that the log had of the key before this record, or the tree's

@@ -48,9 +48,9 @@ test("64 concurrent commits share their syncs, and a single one takes one", asyn
   );
   expect(disk.fileSyncs - before.file).toBeLessThanOrEqual(8);
   expect(disk.syncs).toBe(before.fs);
-  const alone = disk.fileSyncs;
+  const singleVersion = disk.fileSyncs;
   expect(must(await drive.commit(keyOf("alone"), put(100n, "x"), terms(100n))).accepted).toBe(true);
-  expect(disk.fileSyncs).toBe(alone + 1);
+  expect(disk.fileSyncs).toBe(singleVersion + 1);
 });
 
 /** Requests that are here come by in the turn after. */

@@ -56,5 +56,5 @@ test("it stays while it is in doubt, and for another id, another prior, or an ol
 
 test("a version with data in files does not count as inline, so that its removal frees them", () => {
   const version = decodeVersion((put(10n, "tag") as PutChange).body) as ObjectVersion;
-  expect(new PutTemplate(version).changeFor(1, { kind: "staged", op: "op" }).alone?.inlineVersion).toBeNull();
+  expect(new PutTemplate(version).changeFor(1, { kind: "staged", op: "op" }).singleVersion?.inlineVersion).toBeNull();
 });

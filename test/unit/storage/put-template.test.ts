@@ -78,8 +78,8 @@ test("a template writes a new key, and replaces a key's only version", () => {
         meta: encodedOver?.meta,
         freedDirs: encodedOver?.freedDirs,
       });
-      const record = new Uint8Array(over?.lone?.length ?? 0).fill(0xaa);
-      over?.lone?.writeTo(record, 0);
+      const record = new Uint8Array(over?.single?.length ?? 0).fill(0xaa);
+      over?.single?.writeTo(record, 0);
       expect(record).toEqual(over?.meta as Uint8Array<ArrayBuffer>);
       expect(XlMeta.decode(over?.meta as Uint8Array).versions[0]?.header.signature).toBe(template.header.signature);
     }
@@ -93,7 +93,7 @@ test("a template keeps the other versions of a key", () => {
   const change = second.changeFor(1, { kind: "inline", bytes: new Uint8Array(5) });
   const both = applyChange(before, change);
   expect(both?.meta).toEqual(applyChange(before, plain(change))?.meta as Uint8Array);
-  expect([versionsIn(both?.meta ?? null)?.versions.length, both?.lone]).toEqual([2, null]);
+  expect([versionsIn(both?.meta ?? null)?.versions.length, both?.single]).toEqual([2, null]);
 });
 
 test("the template gives the index the same row as the bytes", () => {
