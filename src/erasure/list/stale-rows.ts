@@ -55,7 +55,7 @@ export async function recheckUnlessLost(set: ErasureSet, bucket: string, key: st
 export async function recheckAfterMiss(sets: readonly ErasureSet[], bucket: string, key: string): Promise<void> {
   if (bucket === SYSTEM_BUCKET) return;
   for (const set of sets) {
-    const position = set.byNode.find((one) => set.hindrance(one) === 0);
+    const position = set.byNode.find((one) => set.readPenalty(one) === 0);
     const drive = position === undefined ? null : set.drives[position];
     if (position === undefined || drive == null) continue;
     const [outcome] = await set.readTimeout.wait([position], [drive.maintenance.recheckRow(bucket, key)]);

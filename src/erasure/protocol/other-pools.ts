@@ -53,7 +53,7 @@ export async function keepUnchanged(pool: PoolReading, stamp: Stamp, background:
 
 /** True if an online drive did not respond to the read in time. The next read may include it. */
 function hasUnread({ set, reading }: PoolReading): boolean {
-  return set.present().some((at) => reading.states[at] === undefined && set.hindrance(at) === 0);
+  return set.present().some((at) => reading.states[at] === undefined && set.readPenalty(at) === 0);
 }
 
 interface Fenced {

@@ -73,7 +73,7 @@ export function votersOf(set: ErasureSet, key: ObjectPath, quorumSize: number): 
 
 /** True if no drive of the set is offline, hung, being rebuilt or has missed a write of the key. */
 export function isWhole(set: ErasureSet, key: ObjectPath): boolean {
-  return set.hints?.behind(key) == null && set.byNode.every((position) => set.hindrance(position) === 0);
+  return set.hints?.behind(key) == null && set.byNode.every((position) => set.readPenalty(position) === 0);
 }
 
 /** Queries the first few drives, and the others only if those responses do not suffice. */
@@ -256,14 +256,14 @@ function readOrder(set: ErasureSet, key: ObjectPath): number[] {
   let isUsual = true;
   for (let i = 0; i < dist.length; i++) {
     order[(dist[i] as number) - 1] = i;
-    if (set.hindrance(i, behind) > 0) isUsual = false;
+    if (set.readPenalty(i, behind) > 0) isUsual = false;
   }
-  return isUsual ? order : leastHindered(set, behind, order);
+  return isUsual ? order : byReadPenalty(set, behind, order);
 }
 
 /** Sorts by hindrance, and keeps the order of the shards otherwise. */
-function leastHindered(set: ErasureSet, behind: ReadonlySet<number> | null, order: number[]): number[] {
-  return order.sort((a, b) => set.hindrance(a, behind) - set.hindrance(b, behind));
+function byReadPenalty(set: ErasureSet, behind: ReadonlySet<number> | null, order: number[]): number[] {
+  return order.sort((a, b) => set.readPenalty(a, behind) - set.readPenalty(b, behind));
 }
 
 /**

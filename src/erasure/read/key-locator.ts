@@ -125,7 +125,7 @@ export class KeyLocator {
       return isMarked ? set : "unknown";
     };
     const behind = set.hints?.behind(key) ?? null;
-    const position = set.byNode.find((at) => set.hindrance(at, behind) === 0);
+    const position = set.byNode.find((at) => set.readPenalty(at, behind) === 0);
     if (position === undefined) return next(null);
     const drive = set.drives[position] as Drive;
     const state = drive.local?.readNow(key) ?? null;

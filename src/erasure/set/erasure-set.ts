@@ -208,7 +208,7 @@ export class ErasureSet {
   }
 
   /** A drive's rank in the read order: 0 = first, 3 = no drive. `behind`: positions of drives that missed a write. */
-  hindrance(position: number, behind: ReadonlySet<number> | null = null): number {
+  readPenalty(position: number, behind: ReadonlySet<number> | null = null): number {
     const drive = this.drives[position];
     if (drive == null) return 3;
     if (drive.state !== "ok" || behind?.has(position) === true || this.readTimeout.isHanging(position)) return 2;

@@ -38,7 +38,7 @@ function startCalls<T>(
  * a majority is queried where available, so that a lost version on exactly half of the drives is listed too.
  */
 export function listersOf(set: ErasureSet): number {
-  const healthy = set.byNode.filter((position) => set.hindrance(position) === 0).length;
+  const healthy = set.byNode.filter((position) => set.readPenalty(position) === 0).length;
   return Math.max(readQuorum(set.size), Math.min(healthy, set.dataShards, deleteQuorum(set.size)));
 }
 
@@ -62,7 +62,7 @@ export async function queryDrives<T, R>(set: ErasureSet, query: DriveQuery<T, R>
   const order = set
     .present()
     .filter((position) => !set.rebuilding.has(position))
-    .sort((a, b) => set.hindrance(a) - set.hindrance(b));
+    .sort((a, b) => set.readPenalty(a) - set.readPenalty(b));
   const found: R[] = [];
   const slow: PendingCall<DriveOutcome<T>>[] = [];
   const take: Take<T> = (position, outcome) => {

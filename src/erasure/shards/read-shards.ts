@@ -412,8 +412,8 @@ class ReadBlock {
     const candidates = [...places.keys()].filter(
       (shard) => places[shard] !== null && shard < slots && (isLastResort || !hangs(shard)),
     );
-    const hindrance = (shard: number): number => (broken.has(shard) ? 2 : Number(hangs(shard)));
-    candidates.sort((a, b) => hindrance(a) - hindrance(b) || a - b);
+    const readPenalty = (shard: number): number => (broken.has(shard) ? 2 : Number(hangs(shard)));
+    candidates.sort((a, b) => readPenalty(a) - readPenalty(b) || a - b);
     const gone = new Set<number>();
     let have = 0;
     let count = 0;
