@@ -12,7 +12,7 @@ export class StreamSocket implements Socket {
   readonly descriptor = null;
   private wasFull = false;
   private isPaused = false;
-  private isBraked = false;
+  private isThrottled = false;
 
   constructor(private readonly stream: Stream) {
     this.remoteAddress = stream.remoteAddress ?? "";
@@ -61,13 +61,13 @@ export class StreamSocket implements Socket {
     this.regulate();
   }
   /** While the brake is on, the socket does not read, even if its owner resumes it. */
-  brake(isOn: boolean): void {
-    this.isBraked = isOn;
+  setThrottled(isOn: boolean): void {
+    this.isThrottled = isOn;
     this.regulate();
   }
   private regulate(): void {
     const { _handle: socket } = this.stream as unknown as { readonly _handle: Bun.Socket | null };
-    if (this.isPaused || this.isBraked) socket?.pause();
+    if (this.isPaused || this.isThrottled) socket?.pause();
     else socket?.resume();
   }
 

@@ -28,7 +28,7 @@ export class TlsAcceptor implements Acceptor {
   /** Local and remote address → the handshake in progress on that connection. */
   private readonly handshakes = new Map<string, SharedConnection & { readonly wire: Stream }>();
   private contexts = new WeakMap<CertificatePair, SecureContext>();
-  private readonly brake = new TlsLimiter();
+  private readonly limiter = new TlsLimiter();
   private readonly shares: ConnectionShares;
 
   constructor(
@@ -123,13 +123,13 @@ export class TlsAcceptor implements Acceptor {
     const { wire, network } = handshake;
     const socket = new StreamSocket(stream);
     let chargedBytes = 0;
-    this.brake.add(socket, network);
-    stream.on("close", () => this.brake.remove(socket, network));
+    this.limiter.add(socket, network);
+    stream.on("close", () => this.limiter.remove(socket, network));
     stream.on("data", () => {
       const overheadBytes = wire.bytesRead - stream.bytesRead - chargedBytes;
       if (overheadBytes <= 0) return;
       chargedBytes += overheadBytes;
-      this.brake.charge(network, overheadBytes);
+      this.limiter.charge(network, overheadBytes);
     });
     this.events.ready(socket);
   }

@@ -9,15 +9,15 @@
 const TURN_OVERHEAD_BYTES_MAX = 256 * 1024;
 const RELEASED_MAX = 16;
 
-export interface Braked {
-  brake(isOn: boolean): void;
+export interface Throttleable {
+  setThrottled(isOn: boolean): void;
 }
 
 export class TlsLimiter {
   /** Address → its connections that read. */
-  private readonly reading = new Map<string, Set<Braked>>();
+  private readonly reading = new Map<string, Set<Throttleable>>();
   /** Stopped connection → its address, in the order in which they resume. */
-  private readonly stopped = new Map<Braked, string>();
+  private readonly stopped = new Map<Throttleable, string>();
   private overheadBytes = 0;
   private isArmed = false;
 
@@ -28,19 +28,19 @@ export class TlsLimiter {
     if (this.overheadBytes > TURN_OVERHEAD_BYTES_MAX) this.stop(network);
   }
 
-  remove(socket: Braked, network: string): void {
+  remove(socket: Throttleable, network: string): void {
     this.stopped.delete(socket);
     const siblings = this.reading.get(network);
     if (siblings?.delete(socket) === true && siblings.size === 0) this.reading.delete(network);
   }
 
-  add(socket: Braked, network: string): void {
-    this.reading.set(network, (this.reading.get(network) ?? new Set<Braked>()).add(socket));
+  add(socket: Throttleable, network: string): void {
+    this.reading.set(network, (this.reading.get(network) ?? new Set<Throttleable>()).add(socket));
   }
 
   private stop(network: string): void {
     for (const socket of this.reading.get(network) ?? []) {
-      socket.brake(true);
+      socket.setThrottled(true);
       this.stopped.set(socket, network);
     }
     this.reading.delete(network);
@@ -57,7 +57,7 @@ export class TlsLimiter {
     for (const [socket, network] of this.stopped.entries().take(RELEASED_MAX)) {
       this.stopped.delete(socket);
       this.add(socket, network);
-      socket.brake(false);
+      socket.setThrottled(false);
     }
     if (this.stopped.size > 0) this.arm();
   };

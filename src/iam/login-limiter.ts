@@ -53,7 +53,7 @@ class Tries {
 
 export interface Try {
   /** Refunds the attempt. Called if the password was correct, or could not be checked. */
-  forgive(): void;
+  refund(): void;
 }
 
 export class LoginLimiter {
@@ -78,6 +78,6 @@ export class LoginLimiter {
       this.ofName.add(name.toLowerCase(), tries, atMs);
     };
     spend(1);
-    return { forgive: () => spend(-1) };
+    return { refund: () => spend(-1) };
   }
 }

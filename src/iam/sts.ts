@@ -46,7 +46,7 @@ export interface SessionRequest {
 export interface StsDeps {
   readonly iam: IamStore;
   /** Limits wrong passwords. */
-  readonly brake: LoginLimiter;
+  readonly loginLimiter: LoginLimiter;
   readonly providers: StsProviders;
 }
 
@@ -162,7 +162,7 @@ const LDAP_NAME_MAX = 1024;
 
 /** Issues temporary credentials for an LDAP name and password. Failed attempts are rate-limited. Throws StsError. */
 export async function assumeRoleWithLdapIdentity(
-  { iam, providers, brake }: StsDeps,
+  { iam, providers, loginLimiter }: StsDeps,
   from: { readonly action: string; readonly name: string; readonly password: string; readonly address: string },
   request: SessionRequest,
 ): Promise<StoredIdentity> {
@@ -172,7 +172,7 @@ export async function assumeRoleWithLdapIdentity(
     throw new StsError("MissingParameter", "LDAPUsername and LDAPPassword cannot be empty");
   if (from.name.length > LDAP_NAME_MAX) throw new StsError("InvalidParameterValue", "LDAPUsername is too long");
   const expiresMs = sessionEnd(request.duration, iam.options.clock.nowMs());
-  const attempt = brake.begin(from.name, from.address);
+  const attempt = loginLimiter.begin(from.name, from.address);
   if (attempt === null) throw new StsError("Throttling", "Too many wrong passwords: try again in a minute.");
   const user = await loggedIn(ldap, from, attempt);
   if (user === null) throw new StsError("AccessDenied", "The LDAP server knows no such user with this password.");
@@ -192,10 +192,10 @@ async function loggedIn(
 ): ReturnType<LdapDirectory["login"]> {
   try {
     const user = await ldap.login(name, password);
-    if (user !== null) attempt.forgive();
+    if (user !== null) attempt.refund();
     return user;
   } catch (cause) {
-    attempt.forgive();
+    attempt.refund();
     if (!(cause instanceof LdapError)) throw cause;
     throw new StsError("STSNotInitialized", cause.message, {}, { cause });
   }

@@ -84,8 +84,8 @@ function routesOf(shared: Shared, port: number): Route[] {
   const { options, store, objects, auth, serving, metrics, identities, maintenance } = shared;
   const { clock } = shared.runtime;
   const admin = adminOptions(shared, port);
-  const brake = new LoginLimiter(() => clock.elapsedMs());
-  const sts = { ...identities, ...serving, counts: metrics.adminRequests, brake, auth };
+  const loginLimiter = new LoginLimiter(() => clock.elapsedMs());
+  const sts = { ...identities, ...serving, counts: metrics.adminRequests, loginLimiter, auth };
   return [
     healthRoute({ pools: store.pools, readiness: maintenance.readiness, kms: objects.transforms.kms }),
     metricsRoute({

@@ -80,12 +80,12 @@ test("a name that is tried from everywhere has one try from each address: its ow
   for (let i = 0; i < 100; i++) {
     const right = brake.begin("alice", "192.0.2.7");
     expect(right).not.toBeNull();
-    right?.forgive();
+    right?.refund();
   }
 });
 
 test("a password that was right costs no try", () => {
   const brake = new LoginLimiter(() => 0);
-  for (let i = 0; i < 1000; i++) brake.begin("alice", "192.0.2.1")?.forgive();
+  for (let i = 0; i < 1000; i++) brake.begin("alice", "192.0.2.1")?.refund();
   expect(wrongTries(brake, 10, () => ["alice", "192.0.2.1"])).toBe(6);
 });
