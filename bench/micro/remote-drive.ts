@@ -92,7 +92,7 @@ async function loopback(): Promise<readonly [SocketConnection, SocketConnection]
 }
 
 async function connect(): Promise<Drive> {
-  const options = { clock: realClock(), room: new SpareBuffers() };
+  const options = { clock: realClock(), spareBuffers: new SpareBuffers() };
   const [calls, data] = [await loopback(), await loopback()];
   for (const [, accepting] of [calls, data]) new DriveService(accepting, { ...options, self: { drives: [local] } });
   const node = new RemoteNode(options);

@@ -188,7 +188,7 @@ export class CallClient implements LinkUser {
       call.end(outcome);
       if (call.keepsRegion) return;
     }
-    if (frame.region !== null) this.options.room.give(frame.region);
+    if (frame.region !== null) this.options.spareBuffers.give(frame.region);
   }
 
   drained(): void {

@@ -123,9 +123,9 @@ export class DriveService implements LinkUser, Responder {
     private readonly options: ServiceOptions,
   ) {
     this.link = new FrameLink(connection, this, options);
-    this.files = new ServedFiles(options.room, this.failed);
-    const { clock, room } = options;
-    this.nodeDeps = { clock, room, copier: new MetaCopier(room, clock) };
+    this.files = new ServedFiles(options.spareBuffers, this.failed);
+    const { clock, spareBuffers } = options;
+    this.nodeDeps = { clock, spareBuffers, copier: new MetaCopier(spareBuffers, clock) };
     this.link.start();
     this.greet();
     this.checkHeartbeats();
@@ -250,7 +250,7 @@ export class DriveService implements LinkUser, Responder {
     checkVersions(changed);
     if (!isInRange(at.stamp, this.options.clock)) refuseStamp(call);
     else if (drive.local?.commitNow(key, changed, at, call) !== true) call.follow(drive.commit(key, changed, at));
-    else if (region !== null) this.options.room.give(region);
+    else if (region !== null) this.options.spareBuffers.give(region);
   }
 
   private get heldMax(): number {
@@ -308,12 +308,12 @@ export class DriveService implements LinkUser, Responder {
 
   respondWithBulk(call: ServedCall, bulk: Uint8Array): void {
     if (this.isFarBehind()) {
-      this.options.room.give(bulk);
+      this.options.spareBuffers.give(bulk);
       this.refuse(call, new DriveError("Timeout", NOT_READ));
       return;
     }
     const head = { kind: FRAME.response, id: call.id, number: 0, drive: 0, place: 0 };
-    this.link.writer.send(head, null, bulk, () => this.options.room.give(bulk));
+    this.link.writer.send(head, null, bulk, () => this.options.spareBuffers.give(bulk));
     if (this.isPaused) this.mayResume();
   }
 

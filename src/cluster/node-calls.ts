@@ -38,7 +38,7 @@ export interface Lanes {
 export class NodeCalls implements DriveNode {
   constructor(
     private readonly lanes: Lanes,
-    private readonly room: LinkOptions["room"],
+    private readonly spareBuffers: LinkOptions["spareBuffers"],
   ) {}
 
   settle(drives: readonly Drive[], key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
@@ -72,7 +72,7 @@ export class NodeCalls implements DriveNode {
         const bytes = fileBytes > 0 ? fileBytes : Math.min(Math.floor(region.length / drives.length), COPY_BYTES_MAX);
         if (region.length !== drives.length * bytes)
           throw new FormatError("the response does not match the requested files");
-        return { files: region, [Symbol.dispose]: () => this.room.give(region) };
+        return { files: region, [Symbol.dispose]: () => this.spareBuffers.give(region) };
       },
     });
   }
@@ -96,7 +96,7 @@ export function isNodeCall(number: number): boolean {
 }
 
 /** The handler for the calls of one connection. */
-export interface NodeDeps extends Pick<LinkOptions, "clock" | "room"> {
+export interface NodeDeps extends Pick<LinkOptions, "clock" | "spareBuffers"> {
   readonly copier: MetaCopier;
 }
 
@@ -108,7 +108,7 @@ export function serveNodeCall(
   own: readonly Drive[],
   { number, fields, region }: Frame,
   call: ServedCall,
-  { clock, room, copier }: NodeDeps,
+  { clock, spareBuffers, copier }: NodeDeps,
   begin: () => void,
 ): void {
   const count = fields.arrayHeader();
@@ -133,7 +133,7 @@ export function serveNodeCall(
   begin();
   const respond = (files: Copied): void => {
     if (files === null) call.onResponded(DONE);
-    else if (!call.completeWithBulk(files)) room.give(files);
+    else if (!call.completeWithBulk(files)) spareBuffers.give(files);
   };
   const copied = copier.copy(drives, key, fileBytes);
   if (copied instanceof Promise) copied.then(respond, call.failed);

@@ -173,7 +173,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   }
 
   /** The drive's flow-control window, in bytes. `sendInWindow` releases what was acquired. */
-  get room(): Semaphore {
+  get sendWindow(): Semaphore {
     return this.window;
   }
 
@@ -209,10 +209,10 @@ class RemoteWriter implements ShardWriter {
 
   async append(region: Uint8Array, lead: number): Promise<DriveOutcome<void>> {
     const bytes = region.length - lead;
-    const hasToWait = this.waiting > 0 || !this.drive.room.tryAcquire(bytes);
+    const hasToWait = this.waiting > 0 || !this.drive.sendWindow.tryAcquire(bytes);
     if (hasToWait) {
       this.waiting++;
-      this.queue = this.queue.then(() => this.drive.room.acquire(bytes));
+      this.queue = this.queue.then(() => this.drive.sendWindow.acquire(bytes));
       await this.queue;
     }
     const appended = this.drive.sendInWindow(this.lane, bytes, {

@@ -19,7 +19,7 @@ export class RemoteNode implements Lanes {
   private readonly together: NodeCalls;
 
   constructor(private readonly options: ClientOptions) {
-    this.together = new NodeCalls(this, options.room);
+    this.together = new NodeCalls(this, options.spareBuffers);
   }
 
   /** The drive with this id, at whatever position the node has it, even while it has none. */

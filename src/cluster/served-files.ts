@@ -44,7 +44,7 @@ export class ServedFiles {
 
   /** `failed` gets the errors that no call waits for. */
   constructor(
-    private readonly room: SpareBuffers,
+    private readonly spareBuffers: SpareBuffers,
     private readonly failed: (error: unknown) => void,
   ) {}
 
@@ -113,7 +113,7 @@ export class ServedFiles {
     if (frame.place !== writer.size % PAGE_BYTES) throw new FormatError("append at the wrong offset");
     begin();
     if (writer.failure !== null) {
-      this.room.give(region);
+      this.spareBuffers.give(region);
       call.onResponded(bad(writer.failure));
       return;
     }
@@ -146,7 +146,7 @@ export class ServedFiles {
     if (!isSound || total === 0 || total > BULK_BYTES_MAX) throw new FormatError("invalid frame lengths or offsets");
     call.heldBytes += total;
     begin();
-    const region = this.room.take(total);
+    const region = this.spareBuffers.take(total);
     let end = 0;
     const frames = lengths.map((length, i) => {
       end += length;
@@ -162,7 +162,7 @@ export class ServedFiles {
   /** A hung drive may still read or write the region. */
   private giveWhenFree(region: Uint8Array, outcome: DriveOutcome<unknown>): void {
     const free = whenBuffersFreed(outcome);
-    if (free === undefined) this.room.give(region);
-    else free.then(() => this.room.give(region), this.failed);
+    if (free === undefined) this.spareBuffers.give(region);
+    else free.then(() => this.spareBuffers.give(region), this.failed);
   }
 }

@@ -101,7 +101,7 @@ export interface CodecSymbols {
   sherd_record_seal(state: number, data: number, bytes: number, out: number): void;
   sherd_record_open(state: number, sealed: number, bytes: number): number;
   sherd_has_aes(): number;
-  sherd_s2_decode(block: number, bytes: number, out: number, room: number, crc: number): Int;
+  sherd_s2_decode(block: number, bytes: number, out: number, capacity: number, crc: number): Int;
   sherd_s2_check(data: number, bytes: number, crc: number): number;
   sherd_s2_room(bytes: number): Int;
   sherd_s2_chunk(data: number, bytes: number, out: number): Int;
@@ -111,7 +111,7 @@ export interface CodecSymbols {
   sherd_pool_stats(out: number): void;
   sherd_pool_stop(waitMs: number): number;
   sherd_large_pages(memory: number, bytes: number): void;
-  sherd_read_cached(path: number, into: number, room: number, rootBytes: number): Int;
+  sherd_read_cached(path: number, into: number, capacity: number, rootBytes: number): Int;
   sherd_pread_cached(descriptor: number, into: number, bytes: number, offset: number): Int;
   sherd_glance(slots: number, stride: number, bytes: number, count: number, out: number): number;
   sherd_cached_vfs(name: number): void;

@@ -53,7 +53,7 @@ export async function peerNodesOf(
     processKey: new ProcessKey(deps.rng),
     ciphers: new NativeRecordCiphers(deps.codec),
     hostOfDrive: (endpoint) => nodes.hostOf(endpoint).name,
-    room: new SpareBuffers(),
+    spareBuffers: new SpareBuffers(),
     facts: factsOf(options, layouts, nodes),
     trust: nodes.isTls ? deps.trust : null,
   });

@@ -22,7 +22,7 @@ import { partChecksums, withChecksum } from "./context/default-checksum.ts";
 import { ObjectError } from "./context/errors.ts";
 import { checkKey } from "./context/names.ts";
 import { preconditionFailed } from "./context/precondition.ts";
-import { takeRoom } from "./context/quota.ts";
+import { reserveQuota } from "./context/quota.ts";
 import { REPLICA_KEY } from "./context/replication-meta.ts";
 import type {
   CreateUploadRequest,
@@ -221,7 +221,7 @@ async function storePart(
     throw new ObjectError("EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.");
   // The quota is reserved by Complete. A part that would not fit even alone is rejected now, so that a full bucket
   // accepts no data.
-  (await takeRoom(ctx, await bucketOf(ctx, request.bucket), body.sizeBytes))[Symbol.dispose]();
+  (await reserveQuota(ctx, await bucketOf(ctx, request.bucket), body.sizeBytes))[Symbol.dispose]();
 
   const actualBytes = isCiphertextUpload(state) ? sealedPlainSize(body.sizeBytes) : body.sizeBytes;
   using coding = await uploadCoding(ctx, state, request.customerKey);

@@ -18,7 +18,7 @@ import type {
 import type { CommittedChange } from "./context/commit-hooks.ts";
 import { noSuchBucket, type ObjectContext } from "./context/context.ts";
 import { expiryOfVersion, isExpired } from "./context/expiry.ts";
-import { NO_ROOM, type Room, takeRoom } from "./context/quota.ts";
+import { NO_RESERVATION, type QuotaReservation, reserveQuota } from "./context/quota.ts";
 import { type RemoteData, remoteDataOf } from "./context/remote-data.ts";
 import { changeBy } from "./context/replica-sender.ts";
 import { isTombstone } from "./context/replication-meta.ts";
@@ -48,10 +48,10 @@ export function beginWrite(
   target: ObjectTarget,
   sizeBytes: number,
 ): VersionWrite | Promise<VersionWrite> {
-  const room = takeRoom(ctx, bucket, sizeBytes);
-  return room instanceof Promise
-    ? room.then((taken) => new VersionWrite(ctx, bucket, target, taken))
-    : new VersionWrite(ctx, bucket, target, room);
+  const reservation = reserveQuota(ctx, bucket, sizeBytes);
+  return reservation instanceof Promise
+    ? reservation.then((taken) => new VersionWrite(ctx, bucket, target, taken))
+    : new VersionWrite(ctx, bucket, target, reservation);
 }
 
 /** Something that the caller's permissions depend on has changed while its write waited for the key's lock. */
@@ -94,7 +94,7 @@ export class VersionWrite implements Disposable {
     private readonly ctx: ObjectContext,
     private bucket: Bucket,
     private readonly target: ObjectTarget,
-    private readonly room: Room = NO_ROOM,
+    private readonly reservation: QuotaReservation = NO_RESERVATION,
   ) {}
 
   /**
@@ -143,7 +143,7 @@ export class VersionWrite implements Disposable {
     // An upload can take hours, and hooks must see the settings that the bucket has now.
     if (!hooks.isEmpty)
       this.bucket = buckets.known(this.bucket.name) ?? (await buckets.get(this.bucket.name)) ?? this.bucket;
-    this.room.committing();
+    this.reservation.committing();
     const commit = (guard?: () => void): Promise<Committed | null> =>
       send(reads === "none" && hasTiers ? "latest" : reads, (current, versionOf, ...extra) => {
         guard?.();
@@ -249,7 +249,7 @@ export class VersionWrite implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.room[Symbol.dispose]();
+    this.reservation[Symbol.dispose]();
   }
 }
 

@@ -118,7 +118,7 @@ function behind(
 }
 /** Reaches a drive as another node does, over connections in memory that cut the bytes into odd pieces. */
 async function remote(drive: Drive): Promise<Drive> {
-  const options = { clock: realClock(), room: new SpareBuffers() };
+  const options = { clock: realClock(), spareBuffers: new SpareBuffers() };
   const [calls, data] = [memoryPair(), memoryPair()];
   for (const [, accepted] of [calls, data]) new DriveService(accepted, { ...options, self: { drives: [drive] } });
   const node = new RemoteNode(options);

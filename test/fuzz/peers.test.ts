@@ -22,7 +22,7 @@ import { must, openSimulated, simulatedDriveDisk, stillClock } from "../contract
 import { EVERY_CALL } from "../unit/cluster/every-call.ts";
 import { fuzz } from "./fuzz.ts";
 
-const room = new SpareBuffers();
+const spareBuffers = new SpareBuffers();
 /** The event loop has no turns while the fuzzer runs. */
 const CLOCK = { ...stillClock(), yieldNow: () => Promise.resolve() };
 
@@ -130,7 +130,7 @@ fuzz("frames", {
   samples: CALLS,
   errors: [FormatError],
   run(input) {
-    const reader = new FrameReader({ boundOf: () => 100_000, onFrame: ({ fields }) => fields.skip() }, room);
+    const reader = new FrameReader({ boundOf: () => 100_000, onFrame: ({ fields }) => fields.skip() }, spareBuffers);
     const half = input.length >> 1;
     for (const piece of [input.subarray(0, half), input.subarray(half)]) reader.push(piece);
   },
@@ -173,7 +173,7 @@ fuzz("calls of another node", {
     if (++inputs % INPUTS_A_DRIVE === 0) current = await freshDrive();
     const wire = new Wire();
     const { drive, answers } = followed(current);
-    const service = new DriveService(wire, { clock: CLOCK, room, self: { drives: [drive] } });
+    const service = new DriveService(wire, { clock: CLOCK, spareBuffers, self: { drives: [drive] } });
     wire.end?.received(CALLS.at(-8) as Uint8Array); // a writer is open
     await Promise.all(answers);
     wire.end?.received(checked(input));
@@ -215,7 +215,7 @@ fuzz("answers of another node", {
   errors: [],
   async run(input, chance) {
     const wire = new Wire();
-    const client = new CallClient(wire, { clock: CLOCK, room });
+    const client = new CallClient(wire, { clock: CLOCK, spareBuffers });
     const { number, response } = PLAIN_CALLS[chance.pick(names)];
     const asked = client.call({
       number,

@@ -16,7 +16,7 @@ export interface LinkUser extends FrameReceiver {
 
 export interface LinkOptions {
   readonly clock: Clock;
-  readonly room: SpareBuffers;
+  readonly spareBuffers: SpareBuffers;
   /** Called for a frame that closes the connection, and for a failure that no response can report. */
   readonly badFrame?: (why: string) => void;
 }
@@ -33,11 +33,11 @@ export class FrameLink implements ConnectionEnd {
     private readonly user: LinkUser,
     private readonly options: LinkOptions,
   ) {
-    const { clock, room } = options;
+    const { clock, spareBuffers } = options;
     this.writer = new FrameWriter(connection, (run) => {
       clock.yieldNow().then(run, broken);
     });
-    this.reader = new FrameReader(user, room);
+    this.reader = new FrameReader(user, spareBuffers);
   }
 
   start(): void {

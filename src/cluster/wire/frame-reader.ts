@@ -40,13 +40,13 @@ export class FrameReader {
 
   constructor(
     private readonly receiver: FrameReceiver,
-    private readonly room: SpareBuffers,
+    private readonly spareBuffers: SpareBuffers,
   ) {}
 
   /** Stops delivering frames to the receiver. */
   end(): void {
     this.isOver = true;
-    if (this.bulk !== null) this.room.give(this.bulk.region);
+    if (this.bulk !== null) this.spareBuffers.give(this.bulk.region);
     this.bulk = null;
   }
 
@@ -122,7 +122,7 @@ export class FrameReader {
       this.deliver(head, fields, null, check === checkOf(checked, null));
       return end;
     }
-    const region = this.room.take(head.place + bulkBytes);
+    const region = this.spareBuffers.take(head.place + bulkBytes);
     if (end + bulkBytes <= lent.bytes.length)
       return this.fill({ head, checked, check, fields, region, filled: head.place }, lent.bytes, end);
     // The chunk will be gone by the time the bulk arrives.
@@ -140,7 +140,7 @@ export class FrameReader {
     if (open.filled === region.length) {
       this.bulk = null;
       const isGood = open.check === checkOf(open.checked, region.subarray(head.place));
-      if (!isGood) this.room.give(region);
+      if (!isGood) this.spareBuffers.give(region);
       this.deliver(head, open.fields, region, isGood);
     }
     return at + count;

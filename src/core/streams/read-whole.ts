@@ -6,20 +6,20 @@ import type { ByteSource } from "./byte-stream.ts";
 /** Returns all bytes of the source, or null as soon as they are more than `bytesMax`. */
 export async function readWhole(source: ByteSource, bytesMax: number): Promise<Buffer | null> {
   // One buffer grows by doubling. A list of pieces would take a hundred bytes for each piece of one byte.
-  let room = Buffer.alloc(0);
+  let scratch = Buffer.alloc(0);
   let length = 0;
   for (let piece = await source.next(); piece !== null; piece = await source.next()) {
     const needed = length + piece.length;
     if (needed > bytesMax) return null;
-    if (needed > room.length) {
-      const larger = Buffer.alloc(Math.min(bytesMax, Math.max(needed, 2 * room.length)));
-      larger.set(room);
-      room = larger;
+    if (needed > scratch.length) {
+      const larger = Buffer.alloc(Math.min(bytesMax, Math.max(needed, 2 * scratch.length)));
+      larger.set(scratch);
+      scratch = larger;
     }
-    room.set(piece, length);
+    scratch.set(piece, length);
     length = needed;
   }
-  return room.subarray(0, length);
+  return scratch.subarray(0, length);
 }
 
 /**

@@ -85,8 +85,8 @@ class IndexedPage {
     const keys = await this.open(start);
     for (;;) {
       signal.throwIfAborted();
-      const room = limit - this.entries.length - this.commonPrefixes.length;
-      const candidates = await this.gather(keys, room + 1);
+      const capacity = limit - this.entries.length - this.commonPrefixes.length;
+      const candidates = await this.gather(keys, capacity + 1);
       if (candidates.length === 0) return this.page(false);
       const resolved = await this.resolve(candidates);
       for (const candidate of resolved) {

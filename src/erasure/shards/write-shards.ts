@@ -433,21 +433,21 @@ async function firstBytes(body: ByteSource, from: Uint8Array | null, wanted: num
   const first = from ?? (await body.next());
   if (first === null || first.length >= wanted) return first;
   // A chunk is valid only until the next one is requested.
-  let room = new Uint8Array(Math.min(wanted, 2 * first.length));
-  room.set(first);
+  let scratch = new Uint8Array(Math.min(wanted, 2 * first.length));
+  scratch.set(first);
   let filled = first.length;
   while (filled < wanted) {
     const more = await body.next();
     if (more === null) break;
-    if (filled + more.length > room.length) {
-      const larger = new Uint8Array(Math.max(2 * room.length, filled + more.length));
-      larger.set(room.subarray(0, filled));
-      room = larger;
+    if (filled + more.length > scratch.length) {
+      const larger = new Uint8Array(Math.max(2 * scratch.length, filled + more.length));
+      larger.set(scratch.subarray(0, filled));
+      scratch = larger;
     }
-    room.set(more, filled);
+    scratch.set(more, filled);
     filled += more.length;
   }
-  return room.subarray(0, filled);
+  return scratch.subarray(0, filled);
 }
 
 interface FilledBlock {

@@ -35,7 +35,7 @@ class Pace {
   constructor(private readonly yieldNow: Bzip2Deps["yieldNow"]) {}
 
   /** How many units fit into the current step, at least one. */
-  get room(): number {
+  get capacity(): number {
     return Math.max(1, BZIP2_STEP_UNITS - this.units);
   }
 
@@ -84,7 +84,7 @@ async function writeOut(
   { sink, pace }: { readonly sink: ByteSink; readonly pace: Pace },
 ): Promise<void> {
   for (let filled = 0, isOver = false; !isOver; ) {
-    const bytes = output.fill(piece.subarray(filled, filled + pace.room));
+    const bytes = output.fill(piece.subarray(filled, filled + pace.capacity));
     filled += bytes;
     isOver = bytes === 0;
     if (filled === piece.length || (isOver && filled > 0)) {
@@ -182,7 +182,7 @@ class BlockDecoder {
     const length = await this.symbols(symbols, bytesMax);
     if (this.origin >= length) throw new FormatError("a bzip2 block is damaged");
     const linked = new BlockLinks(this.links, length, this.counts);
-    for (let done = linked.link(this.pace.room); done > 0; done = linked.link(this.pace.room))
+    for (let done = linked.link(this.pace.capacity); done > 0; done = linked.link(this.pace.capacity))
       await this.pace.did(done);
     return length;
   }
@@ -240,7 +240,7 @@ class BlockDecoder {
       await bits.ready((GROUP_SYMBOLS * CODE_BITS_MAX) / 8 + 4);
       const isOver = block.group(deps.codes[selector] as PrefixCode);
       await pace.did(GROUP_SYMBOLS);
-      for (let done = block.fill(pace.room); done > 0; done = block.fill(pace.room)) await pace.did(done);
+      for (let done = block.fill(pace.capacity); done > 0; done = block.fill(pace.capacity)) await pace.did(done);
       if (isOver) return block.length;
     }
     throw new FormatError("a bzip2 block does not end");

@@ -50,8 +50,8 @@ export class DecryptSink implements ByteSink, Disposable {
 
   async write(bytes: Uint8Array): Promise<void> {
     for (let at = 0; at < bytes.length; ) {
-      const room = Math.min(DECRYPT_BYTES_MAX, this.memory.length);
-      const take = Math.min(bytes.length - at, room - this.held);
+      const capacity = Math.min(DECRYPT_BYTES_MAX, this.memory.length);
+      const take = Math.min(bytes.length - at, capacity - this.held);
       assert(take > 0, "the memory holds the range");
       this.memory.set(bytes.subarray(at, at + take), this.held);
       this.held += take;

@@ -10,7 +10,7 @@ import type { Store } from "../../erasure/store.ts";
 import { ObjectError } from "./errors.ts";
 
 /** The reservation of one write. Dispose it when the write has committed or failed. */
-export interface Room extends Disposable {
+export interface QuotaReservation extends Disposable {
   /** Call before the commit. From then on the sum may contain the bytes. */
   committing(): void;
 }
@@ -35,25 +35,25 @@ export class QuotaLedger {
     bytes: number,
     limit: number,
     used: () => Promise<number | null>,
-  ): Promise<Room | null> {
+  ): Promise<QuotaReservation | null> {
     const all = this.buckets.get(bucket) ?? new Set();
     this.buckets.set(bucket, all);
     const before = [...all];
     const own: Reservation = { bytes, isCommitting: false, isOver: false, ended: Promise.withResolvers<void>() };
     all.add(own);
-    const room: Room = {
+    const reservation: QuotaReservation = {
       committing() {
         own.isCommitting = true;
       },
       [Symbol.dispose]: () => this.release(bucket, all, own),
     };
     try {
-      if (await fits({ before, bytes, limit, used })) return room;
+      if (await fits({ before, bytes, limit, used })) return reservation;
     } catch (error) {
-      room[Symbol.dispose]();
+      reservation[Symbol.dispose]();
       throw error;
     }
-    room[Symbol.dispose]();
+    reservation[Symbol.dispose]();
     return null;
   }
 
@@ -93,20 +93,29 @@ interface QuotaDeps {
 }
 
 /** Reserves bytes in the bucket's quota. It only waits if the bucket has a quota. Throws QuotaExceeded. */
-export function takeRoom(ctx: QuotaDeps, bucket: Bucket, sizeBytes: number): Room | Promise<Room> {
+export function reserveQuota(
+  ctx: QuotaDeps,
+  bucket: Bucket,
+  sizeBytes: number,
+): QuotaReservation | Promise<QuotaReservation> {
   const limit = quotaBytes(bucket.metadata.documents.quota);
-  return limit === null ? NO_ROOM : takeRoomBelow(limit, ctx, bucket, sizeBytes);
+  return limit === null ? NO_RESERVATION : reserveBelow(limit, ctx, bucket, sizeBytes);
 }
 
-async function takeRoomBelow(limit: number, ctx: QuotaDeps, bucket: Bucket, sizeBytes: number): Promise<Room> {
+async function reserveBelow(
+  limit: number,
+  ctx: QuotaDeps,
+  bucket: Bucket,
+  sizeBytes: number,
+): Promise<QuotaReservation> {
   const used = async (): Promise<number | null> => (await ctx.store.usage(bucket.name))?.bytes ?? null;
-  const room = await ctx.quotas.reserve(bucket.name, sizeBytes, limit, used);
-  if (room === null) throw new ObjectError("QuotaExceeded", "Bucket quota exceeded", { bucket: bucket.name });
-  return room;
+  const reservation = await ctx.quotas.reserve(bucket.name, sizeBytes, limit, used);
+  if (reservation === null) throw new ObjectError("QuotaExceeded", "Bucket quota exceeded", { bucket: bucket.name });
+  return reservation;
 }
 
 /** The reservation of writes that need none: the bucket has no quota, or they add no content. */
-export const NO_ROOM: Room = { committing: nothing, [Symbol.dispose]: nothing };
+export const NO_RESERVATION: QuotaReservation = { committing: nothing, [Symbol.dispose]: nothing };
 function nothing(): void {
   /* intentionally empty: there is nothing to count */
 }

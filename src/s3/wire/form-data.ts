@@ -64,8 +64,8 @@ export async function openForm(body: ByteSource, boundary: string): Promise<Form
 }
 
 class FormReader {
-  private room: Buffer = EMPTY;
-  /** The bytes that are received but not consumed, as a part of `room`. */
+  private scratch: Buffer = EMPTY;
+  /** The bytes that are received but not consumed, as a part of `scratch`. */
   private held: Buffer = EMPTY;
   private readonly delimiter: Buffer;
   private taken = 0;
@@ -215,15 +215,15 @@ class FormReader {
     if (chunk === null) throw ended();
     // The buffer grows by doubling. Otherwise a body in many small pieces would be copied for each of them.
     const bytes = this.held.length + chunk.length;
-    const start = this.held.byteOffset - this.room.byteOffset;
-    if (this.held.length === 0 || start + bytes > this.room.length) {
-      this.room = Buffer.allocUnsafeSlow(Math.max(2 * bytes, ROOM_BYTES_MIN));
-      this.held.copy(this.room);
-      this.held = this.room.subarray(0, this.held.length);
+    const start = this.held.byteOffset - this.scratch.byteOffset;
+    if (this.held.length === 0 || start + bytes > this.scratch.length) {
+      this.scratch = Buffer.allocUnsafeSlow(Math.max(2 * bytes, ROOM_BYTES_MIN));
+      this.held.copy(this.scratch);
+      this.held = this.scratch.subarray(0, this.held.length);
     }
-    const from = this.held.byteOffset - this.room.byteOffset;
-    this.room.set(chunk, from + this.held.length);
-    this.held = this.room.subarray(from, from + bytes);
+    const from = this.held.byteOffset - this.scratch.byteOffset;
+    this.scratch.set(chunk, from + this.held.length);
+    this.held = this.scratch.subarray(from, from + bytes);
   }
 
   private take(bytes: number): Buffer {

@@ -17,7 +17,7 @@ export interface CommitSink {
   /** The bucket is removed, with all its keys. */
   dropped(sequence: number, bucket: string): void;
   /** Resolves when the sink has caught up; null = it is not behind. */
-  room(): Promise<void> | null;
+  backpressure(): Promise<void> | null;
   /**
    * Everything up to `sequence` has been delivered and will not be replayed. Resolves when the sink has written it; the
    * next syncfs makes that durable. A sink that cannot write discards its data.

@@ -110,7 +110,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
   commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean {
     const { log, changes, gate, files } = this.parts;
     if (this.isSealed || this.parts.reserve?.needsAdmission === true) return false;
-    if (!log.isOpen || !gate.isKnown(key.bucket) || (changes?.room() ?? null) !== null) return false;
+    if (!log.isOpen || !gate.isKnown(key.bucket) || (changes?.backpressure() ?? null) !== null) return false;
     if (change.kind === "replace" || files.sourceDirectories(change).length > 0 || !gate.enter(key.bucket))
       return false;
     const lock = this.locks.take(nameOf(key));
@@ -158,8 +158,8 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     try {
       const refusal = log.failure === null ? null : await health.refusal();
       if (refusal !== null) return bad(refusal);
-      const room = changes?.room() ?? null;
-      if (room !== null) await room;
+      const backpressure = changes?.backpressure() ?? null;
+      if (backpressure !== null) await backpressure;
       const name = nameOf(key);
       using _ = this.locks.take(name) ?? (await this.locks.acquire(name));
       return await this.commitLocked(key, change, terms);

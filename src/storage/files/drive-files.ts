@@ -204,8 +204,8 @@ export class DriveFiles {
     return new DriveError("Faulty", explanation, { endpoint: this.endpoint, errno });
   }
 
-  private async readLarge(path: string, room: number): Promise<DriveOutcome<Uint8Array | null>> {
-    const large = new Uint8Array(new ArrayBuffer(room));
+  private async readLarge(path: string, capacity: number): Promise<DriveOutcome<Uint8Array | null>> {
+    const large = new Uint8Array(new ArrayBuffer(capacity));
     const { error, results } = await this.disk.run([step.readFile(path, large)]);
     if (error === 0) return good(large.subarray(0, results[0]));
     if (error === Errno.ENOENT) return await this.absent();
@@ -215,9 +215,9 @@ export class DriveFiles {
   }
 
   async readDirectory(path: string): Promise<DriveOutcome<readonly DirectoryEntry[]>> {
-    for (let room = DIRECTORY_BUFFER_BYTES; ; ) {
-      const isFirst = room === DIRECTORY_BUFFER_BYTES;
-      const buffer = (isFirst ? this.directoryBuffers.pop() : undefined) ?? new Uint8Array(new ArrayBuffer(room));
+    for (let capacity = DIRECTORY_BUFFER_BYTES; ; ) {
+      const isFirst = capacity === DIRECTORY_BUFFER_BYTES;
+      const buffer = (isFirst ? this.directoryBuffers.pop() : undefined) ?? new Uint8Array(new ArrayBuffer(capacity));
       const { error, results } = await this.disk.run([step.readdir(path, buffer)], true);
       const used = results[0] ?? 0;
       // The names are copies, so the buffer can be used again.
@@ -228,7 +228,7 @@ export class DriveFiles {
         const absent = error === Errno.ENOENT ? await this.absent() : good(null);
         return absent.ok ? bad(this.error(`list ${path}`, error)) : absent;
       }
-      room = used * 2;
+      capacity = used * 2;
     }
   }
 

@@ -169,8 +169,8 @@ export class DriveIndex implements CommitSink {
     this.index?.note([], BigInt(sequence));
   }
 
-  room(): Promise<void> | null {
-    return this.index?.room() ?? null;
+  backpressure(): Promise<void> | null {
+    return this.index?.backpressure() ?? null;
   }
 
   // ---- queries; null = no complete index
@@ -357,7 +357,7 @@ export class DriveIndex implements CommitSink {
         if (this.index !== index) throw new TableError("Io", "the key index was lost while it was being built");
         index.found(rows.filter((row: TableChange) => !touched.has(`${row.group}/${row.key}`)));
         index.setNote(BUILT_TO, position);
-        await index.room();
+        await index.backpressure();
         await this.pause(Math.max(PAUSE_MS_MIN, (this.options.clock.elapsedMs() - startedMs) * PAUSE_SHARE));
       },
     });

@@ -128,7 +128,7 @@ export class KeyIndex {
   }
 
   /** Backpressure: if too many rows are in memory, resolves when the current batch is written; null = there is room. */
-  room(): Promise<void> | null {
+  backpressure(): Promise<void> | null {
     if (this.tail.size < TAIL_ROWS_MAX || this.failure !== null) return null;
     this.hurry();
     return this.roundEnd();

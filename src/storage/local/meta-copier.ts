@@ -19,7 +19,7 @@ export class MetaCopier {
   private reads = 0;
 
   constructor(
-    private readonly room: SpareBuffers,
+    private readonly spareBuffers: SpareBuffers,
     private readonly clock: Clock,
   ) {}
 
@@ -27,11 +27,11 @@ export class MetaCopier {
   copy(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Copied | Promise<Copied> {
     if (fileBytes === 0) return this.read(drives, key, fileBytes);
     // One byte more than the files have, so that a longer file shows.
-    const into = this.room.take(drives.length * fileBytes + 1);
+    const into = this.spareBuffers.take(drives.length * fileBytes + 1);
     for (let i = 0; i < drives.length; i++) {
       const bytes = drives[i]?.local?.copyNow(key, into.subarray(i * fileBytes, (i + 1) * fileBytes + 1));
       if (bytes === fileBytes) continue;
-      this.room.give(into);
+      this.spareBuffers.give(into);
       return bytes === NOT_IN_MEMORY ? this.read(drives, key, fileBytes) : null;
     }
     return into.subarray(0, -1);
@@ -51,24 +51,24 @@ export class MetaCopier {
       stopTimer();
       this.reads -= drives.length;
       if (!isLate) resolve(this.joined(files, fileBytes));
-      for (const file of files) if (file !== null) this.room.give(file);
+      for (const file of files) if (file !== null) this.spareBuffers.give(file);
     }, reject);
     return promise;
   }
 
   private async readOne(drive: Drive, key: ObjectPath, fileBytes: number): Promise<Copied> {
-    const into = this.room.take(fileBytes === 0 ? COPY_BYTES_MAX : fileBytes + 1);
+    const into = this.spareBuffers.take(fileBytes === 0 ? COPY_BYTES_MAX : fileBytes + 1);
     const copied = await drive.local?.copy(key, into);
     if (copied?.ok === true && copied.value > 0) return into.subarray(0, copied.value);
     if (copied?.ok === false) await copied.error.buffersFreed; // a drive that hangs may still write into the memory
-    this.room.give(into);
+    this.spareBuffers.give(into);
     return null;
   }
 
   private joined(files: readonly Copied[], fileBytes: number): Copied {
     const bytes = fileBytes > 0 ? fileBytes : (files[0]?.length ?? 0);
     if (files.some((file) => file?.length !== bytes)) return null;
-    const into = this.room.take(files.length * bytes);
+    const into = this.spareBuffers.take(files.length * bytes);
     for (const [i, file] of files.entries()) into.set(file as Uint8Array, i * bytes);
     return into;
   }

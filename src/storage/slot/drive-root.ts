@@ -119,11 +119,11 @@ export async function inspectRoot(place: Place): Promise<Root> {
 async function readFormat(
   disk: DriveDisk,
   path: string,
-  room = FORMAT_BYTES,
+  capacity = FORMAT_BYTES,
 ): Promise<{ readonly error: number; readonly bytes: Uint8Array }> {
-  const buffer = new Uint8Array(new ArrayBuffer(room));
+  const buffer = new Uint8Array(new ArrayBuffer(capacity));
   const { error, results } = await disk.run([step.readFile(path, buffer)]);
-  if (error === Errno.E2BIG && room < FORMAT_BYTES_MAX) return await readFormat(disk, path, FORMAT_BYTES_MAX);
+  if (error === Errno.E2BIG && capacity < FORMAT_BYTES_MAX) return await readFormat(disk, path, FORMAT_BYTES_MAX);
   return { error, bytes: buffer.subarray(0, Math.max(0, results[0] ?? 0)) };
 }
 
@@ -168,13 +168,13 @@ export function parentOf(path: string): string {
   return at <= 0 ? "/" : path.slice(0, at);
 }
 
-/** The names in a folder; null = it cannot be read, or `room` bytes are too few. */
+/** The names in a folder; null = it cannot be read, or `capacity` bytes are too few. */
 export async function namesIn(
   disk: DriveDisk,
   path: string,
-  room = NAMES_BYTES_MAX,
+  capacity = NAMES_BYTES_MAX,
 ): Promise<readonly string[] | null> {
-  const buffer = new Uint8Array(new ArrayBuffer(room));
+  const buffer = new Uint8Array(new ArrayBuffer(capacity));
   const { error, results } = await disk.run([step.readdir(path, buffer)]);
   if (error !== 0) return null;
   const view = Buffer.from(buffer.buffer, 0, results[0]);

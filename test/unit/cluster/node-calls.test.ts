@@ -32,9 +32,9 @@ async function scene() {
   const second = { isIncomplete: false };
   const own = [await ownDrive("one", () => false), await ownDrive("two", () => second.isIncomplete)];
   const [calls, data] = [MemoryConnection.pair(), MemoryConnection.pair()];
-  const room = new SpareBuffers();
-  for (const [, accepted] of [calls, data]) new DriveService(accepted, { clock, room, self: { drives: own } });
-  const remote = new RemoteNode({ clock, room: new SpareBuffers() });
+  const spareBuffers = new SpareBuffers();
+  for (const [, accepted] of [calls, data]) new DriveService(accepted, { clock, spareBuffers, self: { drives: own } });
+  const remote = new RemoteNode({ clock, spareBuffers: new SpareBuffers() });
   must(await remote.attach(calls[0], data[0]));
   const { drives } = remote;
   const node = drives[0]?.node as DriveNode;
@@ -113,8 +113,8 @@ test("reads that come in one piece, beyond the windows of their drives, are refu
   const drive = await ownDrive("one", () => false);
   const reads = spyOn(drive, "readFrames");
   const [dialled, accepted] = MemoryConnection.pair();
-  new DriveService(accepted, { clock, room: new SpareBuffers(), self: { drives: [drive] } });
-  const client = new CallClient(dialled, { clock, room: new SpareBuffers() });
+  new DriveService(accepted, { clock, spareBuffers: new SpareBuffers(), self: { drives: [drive] } });
+  const client = new CallClient(dialled, { clock, spareBuffers: new SpareBuffers() });
   must(await client.hello);
   const asked = { file: { ...KEY, dataDir: "data", part: 1 }, lengths: [BULK_BYTES_MAX], offsets: [0] };
   const read = () =>

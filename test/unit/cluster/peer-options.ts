@@ -16,7 +16,7 @@ export function peerOptions(keys: ClusterKeys, clock: Clock = realClock()): List
     keys,
     clock,
     rng,
-    room: new SpareBuffers(),
+    spareBuffers: new SpareBuffers(),
     processKey: new ProcessKey(rng),
     ciphers: CIPHERS,
     refused: () => undefined,

@@ -52,7 +52,7 @@ interface Setting {
 /** `answers`: of the drive that is served. */
 async function connected(answers: Partial<Drive>, options: Partial<PairOptions> = {}): Promise<Setting> {
   const clock = new TestClock();
-  const node = new RemoteNode({ clock, room: new SpareBuffers() });
+  const node = new RemoteNode({ clock, spareBuffers: new SpareBuffers() });
   const { calls, data } = await attached(node, clock, answers, options);
   return { node, drive: node.drives[0] as Drive, clock, calls, data };
 }
@@ -65,7 +65,7 @@ async function attached(
 ): Promise<{ readonly calls: MemoryConnection; readonly data: MemoryConnection }> {
   const [calls, data] = [MemoryConnection.pair(options), MemoryConnection.pair(options)];
   for (const [, accepted] of [calls, data])
-    new DriveService(accepted, { clock, room: new SpareBuffers(), self: { drives: [served(answers)] } });
+    new DriveService(accepted, { clock, spareBuffers: new SpareBuffers(), self: { drives: [served(answers)] } });
   must(await node.attach(calls[0], data[0]));
   return { calls: calls[0], data: data[0] };
 }
@@ -146,7 +146,7 @@ test("a drive that its node does not have any more is away, and comes back with 
   const returns = async (drives: Drive[]): Promise<void> => {
     const [calls, data] = [MemoryConnection.pair(), MemoryConnection.pair()];
     for (const [, accepted] of [calls, data])
-      new DriveService(accepted, { clock, room: new SpareBuffers(), self: { drives } });
+      new DriveService(accepted, { clock, spareBuffers: new SpareBuffers(), self: { drives } });
     must(await node.attach(calls[0], data[0]));
   };
   await returns([served({ id: "another" })]);
@@ -158,11 +158,11 @@ test("a drive that its node does not have any more is away, and comes back with 
 test("a node that is refused for what it says of itself is not used, also when it says so later", async () => {
   const clock = new TestClock();
   const evaluate = ({ facts }: Hello): string | null => (facts.deployment === "other" ? "another deployment" : null);
-  const node = new RemoteNode({ clock, room: new SpareBuffers(), evaluate });
+  const node = new RemoteNode({ clock, spareBuffers: new SpareBuffers(), evaluate });
   const [calls, data] = [MemoryConnection.pair(), MemoryConnection.pair()];
   const self = { drives: [served({})], facts: NO_FACTS };
   const services = [calls, data].map(
-    ([, accepted]) => new DriveService(accepted, { clock, room: new SpareBuffers(), self }),
+    ([, accepted]) => new DriveService(accepted, { clock, spareBuffers: new SpareBuffers(), self }),
   );
   must(await node.attach(calls[0], data[0]));
   const [drive] = node.drives;
@@ -176,10 +176,10 @@ test("a node that is refused for what it says of itself is not used, also when i
 test("a node is asked a question, and every question ends", async () => {
   const answers = new PeerHandlers();
   const clock = new TestClock();
-  const node = new RemoteNode({ clock, room: new SpareBuffers() });
+  const node = new RemoteNode({ clock, spareBuffers: new SpareBuffers() });
   const [calls, data] = [MemoryConnection.pair(), MemoryConnection.pair()];
   for (const [, accepted] of [calls, data])
-    new DriveService(accepted, { clock, room: new SpareBuffers(), self: { drives: [], handlers: answers } });
+    new DriveService(accepted, { clock, spareBuffers: new SpareBuffers(), self: { drives: [], handlers: answers } });
   must(await node.attach(calls[0], data[0]));
   const ask = async (text: string): Promise<string> => {
     const request = new TextEncoder().encode(text);
@@ -306,7 +306,11 @@ interface Stranger {
 
 function stranger(answers: Partial<Drive>): Stranger {
   const [connection, accepted] = MemoryConnection.pair();
-  new DriveService(accepted, { clock: new TestClock(), room: new SpareBuffers(), self: { drives: [served(answers)] } });
+  new DriveService(accepted, {
+    clock: new TestClock(),
+    spareBuffers: new SpareBuffers(),
+    self: { drives: [served(answers)] },
+  });
   const writer = new FrameWriter(connection, (run) => setImmediate(run));
   let lastId = 0;
   const made: Stranger = {

@@ -1,6 +1,6 @@
 /** Reservations against a quota: together never over it, and nobody refused for bytes that are counted twice. */
 import { expect, test } from "bun:test";
-import { QuotaLedger, type Room } from "../../../src/object/context/quota.ts";
+import { QuotaLedger, type QuotaReservation } from "../../../src/object/context/quota.ts";
 
 const LIMIT = 10;
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
@@ -17,7 +17,7 @@ test("concurrent writes get no more than the quota, in their order", async () =>
 test("a write that commits while usage is measured does not count twice", async () => {
   const ledger = new QuotaLedger();
   let used = 0;
-  const first = (await ledger.reserve("b", 6, LIMIT, () => Promise.resolve(used))) as Room;
+  const first = (await ledger.reserve("b", 6, LIMIT, () => Promise.resolve(used))) as QuotaReservation;
   first.committing();
   used = 6; // in the sum, not yet released
   const second = ledger.reserve("b", 4, LIMIT, () => Promise.resolve(used));
@@ -28,7 +28,7 @@ test("a write that commits while usage is measured does not count twice", async 
 
 test("bytes released after the measurement began still count", async () => {
   const ledger = new QuotaLedger();
-  const first = (await ledger.reserve("b", 6, LIMIT, () => Promise.resolve(0))) as Room;
+  const first = (await ledger.reserve("b", 6, LIMIT, () => Promise.resolve(0))) as QuotaReservation;
   let used = 0;
   const answers = [0, 6];
   const second = ledger.reserve("b", 6, LIMIT, async () => {

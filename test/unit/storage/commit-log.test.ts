@@ -687,7 +687,7 @@ test("a follower gets each change in order, and after a restart those behind its
     after: 0,
     replayFrom: (): Promise<void> => Promise.resolve(),
     dropped: (): void => undefined,
-    room: (): null => null,
+    backpressure: (): null => null,
     keep: (): Promise<void> => Promise.resolve(),
     giveUp: (why: string): void => void heard.push(why),
     changed: (sequence: number, key: { path: string }, meta: unknown, stamp: bigint): void => {

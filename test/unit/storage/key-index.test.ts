@@ -227,11 +227,11 @@ test("writers wait while too many rows are in memory", async () => {
     Array.from({ length: 20_000 }, (_, i) => ({ ...rest, value, key: `k${i}` })),
     1n,
   );
-  const room = index.room();
-  expect(room).not.toBeNull();
-  await room;
+  const backpressure = index.backpressure();
+  expect(backpressure).not.toBeNull();
+  await backpressure;
   await index.flushed();
-  expect(index.room()).toBeNull();
+  expect(index.backpressure()).toBeNull();
   expect((await index.usage("b")).objects).toBe(20_000);
   await index.close();
 });
