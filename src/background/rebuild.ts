@@ -94,10 +94,10 @@ export class RebuildJob extends DriveHeal implements Job {
     const { key } = entry;
     if (key.path === "") return await super.visit(entry);
     if (key.bucket === SYSTEM_BUCKET) this.documents++;
-    const troubles = this.troubles;
+    const errorCount = this.errorCount;
     const { lacking, isUndecided } = await this.heal(key);
     // A heal skips an unresponsive drive without reporting an error.
-    if (this.troubles !== troubles) throw new Error("a call to the drive under rebuild failed");
+    if (this.errorCount !== errorCount) throw new Error("a call to the drive under rebuild failed");
     if (isUndecided)
       throw new QuorumError("ReadQuorum", "an offline drive is needed to decide whether a version is committed");
     // The key changed during its heal, and may do so every time. A hint stops the drive from voting on this key only.
@@ -133,8 +133,8 @@ export class RebuildJob extends DriveHeal implements Job {
   private get id(): string {
     return this.targets.map(({ id }) => id).join();
   }
-  private get troubles(): number {
-    return this.targets.reduce((sum, { slot }) => sum + slot.guard.troubles, 0);
+  private get errorCount(): number {
+    return this.targets.reduce((sum, { slot }) => sum + slot.guard.errorCount, 0);
   }
 
   private requireTargets(): void {

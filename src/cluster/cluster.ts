@@ -52,7 +52,7 @@ export class Cluster implements Peers {
   readonly refusals: RefusalLog;
   /** By host: a further name of this node that was logged. */
   private readonly furtherNames = new Set<string>();
-  private readonly mistake = Promise.withResolvers<string>();
+  private readonly identityMismatch = Promise.withResolvers<string>();
   private readonly nodes: readonly PeerNode[];
   private readonly handlers = new PeerHandlers();
   private readonly drives: Drive[] = [];
@@ -145,8 +145,8 @@ export class Cluster implements Peers {
   }
 
   /** Resolves, with the reason, when this node turns out not to be the host that it took itself for. */
-  get mistaken(): Promise<string> {
-    return this.mistake.promise;
+  get identityMismatched(): Promise<string> {
+    return this.identityMismatch.promise;
   }
 
   /** The operator's name for this node; "" = it has not found itself yet. */
@@ -248,7 +248,7 @@ export class Cluster implements Peers {
   private wrongHost(facts: NodeFacts, name: string): string | null {
     if (this.isSelf(name)) {
       if (!this.isConfirmed(name))
-        this.mistake.resolve(`this node identified itself as ${name}, but another node now responds there`);
+        this.identityMismatch.resolve(`this node identified itself as ${name}, but another node now responds there`);
       return "another node responds under this node's name";
     }
     const there = hostIndexAt(this.self.facts, facts, this.nodes.indexOf(this.node(name)));
@@ -269,7 +269,7 @@ export class Cluster implements Peers {
     if (this.found.length === 0 || reached.length === 0) return;
     const lost = this.found.find(({ name, isSelf }) => !isSelf && !this.isConfirmed(name));
     if (lost !== undefined)
-      this.mistake.resolve(`this node identified itself as ${lost.name}, but is now reached as ${reached[0]}`);
+      this.identityMismatch.resolve(`this node identified itself as ${lost.name}, but is now reached as ${reached[0]}`);
     for (const name of reached.filter((one) => !this.isSelf(one) && !this.furtherNames.has(one))) {
       this.furtherNames.add(name);
       const message = `${name} also resolves to this node: if that is intended, restart to use its drives`;

@@ -114,9 +114,9 @@ export class CertificateFolder {
     // Keep the old CAs if none is left. Otherwise, removing the last one would admit any client with a certificate from
     // a public CA.
     const emptied = before === null ? "" : `${this.directory}/CAs is empty`;
-    const trouble = typeof found === "string" ? found : found === null ? emptied : "";
-    if (trouble !== "" && trouble !== this.authoritiesError) refused.push(trouble);
-    this.authoritiesError = trouble;
+    const problem = typeof found === "string" ? found : found === null ? emptied : "";
+    if (problem !== "" && problem !== this.authoritiesError) refused.push(problem);
+    this.authoritiesError = problem;
     if (typeof found !== "string" && found !== null) this.authorities = found;
     return { renewed, refused, hasNewAuthorities: this.authorities?.join() !== before?.join() };
   }

@@ -12,7 +12,7 @@ import { isOnline, setHealth } from "../erasure/set/health.ts";
 import type { Drive } from "../storage/drive/drive.ts";
 import { OwnerError } from "../storage/slot/drive-owners.ts";
 import { inspectRoot, type RemoteSlot, type Root } from "../storage/slot/drive-root.ts";
-import { objectionToFormat, prepare } from "../storage/slot/fresh-pool.ts";
+import { formatRefusal, prepare } from "../storage/slot/fresh-pool.ts";
 import { type DriveDeps, type OtherNodes, tmpFormat } from "../storage/slot/use-drive.ts";
 import type { SharedDisk } from "../sys/disk.ts";
 
@@ -38,18 +38,18 @@ export class PeerNodes implements OtherNodes, NodesSeen {
    * Resolves if this node turns out to be a different host than it assumed. A startup in progress then throws
    * ClusterError.
    */
-  readonly mistaken: Promise<"restart">;
+  readonly identityMismatched: Promise<"restart">;
   private readonly places: ReadonlyMap<string, DrivePlace>;
   private logged = "";
   private waitsFor = "";
   private sinceMs = 0;
-  private mistake: string | null = null;
+  private identityMismatch: string | null = null;
 
   constructor(private readonly options: PeerNodesOptions) {
     this.cluster = new Cluster(options);
-    this.mistaken = this.cluster.mistaken.then((message) => {
+    this.identityMismatched = this.cluster.identityMismatched.then((message) => {
       options.log.warn("restarting after node address mismatch", { message });
-      this.mistake = message;
+      this.identityMismatch = message;
       return "restart";
     });
     this.places = new Map(
@@ -142,8 +142,8 @@ export class PeerNodes implements OtherNodes, NodesSeen {
       prepareFormat: async (place, format) => {
         const endpoint = at(place);
         const roots = await Promise.all((own[place.pool] ?? []).map(look));
-        const objection = await objectionToFormat(deps, roots);
-        if (objection !== null) return objection[1];
+        const refusal = await formatRefusal(deps, roots);
+        if (refusal !== null) return refusal[1];
         const root = roots.find((one) => one.endpoint === endpoint) as Root;
         if (root.reading.kind !== "unformatted") return "it is not empty";
         return await prepare(deps, { root, format, tmp: tmpFormat(deps.rng, root.path) });
@@ -204,7 +204,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   }
 
   private async unlessStopped(work: Promise<void>): Promise<void> {
-    if (this.mistake !== null) throw new ClusterError("WrongHost", this.mistake);
+    if (this.identityMismatch !== null) throw new ClusterError("WrongHost", this.identityMismatch);
     const { stop } = this.options;
     const stopped = Promise.withResolvers<never>();
     const end = (): void => stopped.reject(new OwnerError("Stopped", "stopped while waiting for other nodes"));

@@ -39,8 +39,8 @@ function obstaclesIn(
 ): readonly string[] {
   const readings = endpoints.map((endpoint): FormatReading => {
     if (!isOwn(endpoint)) return { kind: "offline" };
-    const { trouble } = inspectDrive(pathOf(endpoint));
-    return trouble === null ? readFormat(pathOf(endpoint)) : { kind: "corrupt", reason: trouble };
+    const { problem } = inspectDrive(pathOf(endpoint));
+    return problem === null ? readFormat(pathOf(endpoint)) : { kind: "corrupt", reason: problem };
   });
   const reference = readings.find((reading) => reading.kind === "format");
   // Assume that all remote drives have matching formats.

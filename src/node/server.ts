@@ -175,7 +175,7 @@ export async function startServer(
       serviceRequested.promise,
       identities.wantsRestart,
       driveTaken(store, log),
-      peerNodes?.mistaken ?? serviceRequested.promise,
+      peerNodes?.identityMismatched ?? serviceRequested.promise,
     ]),
     inspectCertificates: () => watch?.pollNow(),
     async stop() {

@@ -233,6 +233,6 @@ export class TargetLink {
 }
 
 /** A quarter of the outage's duration so far: exponential growth, and the end of a short outage is detected quickly. */
-function backoffMs(troubleMs: number): number {
-  return Math.min(BACKOFF_MS_MAX, Math.max(BACKOFF_MS_MIN, troubleMs / 4));
+function backoffMs(outageMs: number): number {
+  return Math.min(BACKOFF_MS_MAX, Math.max(BACKOFF_MS_MIN, outageMs / 4));
 }

@@ -10,7 +10,7 @@ import { BUCKETS_CHECKED, isChangedByOthers, isOpenToAny, isOpenToOthers } from 
 export interface FoundDrive {
   readonly state: "formatted" | "empty" | "not there" | "in file system mode" | "not accessible";
   /** Why the directory cannot be used as a drive and how to fix it, or null if it is usable. */
-  readonly trouble: string | null;
+  readonly problem: string | null;
   /** "UID:GID" of the directory, or null if it does not exist. */
   readonly owner: string | null;
   /** Whether other local users can read `.minio.sys`. Startup revokes their access. */
@@ -34,11 +34,11 @@ export function inspectDrive(path: string): FoundDrive {
   const space = { device: dev, totalBytes: (blocks - (bfree - bavail)) * bsize, freeBytes: bavail * bsize };
   const modes = { hasOpenKeys: isOpenToAny(modeOf(join(path, ".minio.sys"))), hasOpenBuckets: hasOpenBuckets(path) };
   const owner = existing === path ? `${uid}:${gid}` : null;
-  const trouble = driveProblem(path);
-  if (trouble !== null)
+  const problem = driveProblem(path);
+  if (problem !== null)
     return {
       state: isFileSystemMode(path) ? "in file system mode" : "not accessible",
-      trouble,
+      problem,
       owner,
       ...modes,
       ...space,
@@ -46,7 +46,7 @@ export function inspectDrive(path: string): FoundDrive {
   const isFormatted = codeOf(() => statSync(join(path, FORMAT))) === null;
   return {
     state: isFormatted ? "formatted" : owner === null ? "not there" : "empty",
-    trouble,
+    problem,
     owner,
     ...modes,
     ...space,
@@ -79,13 +79,13 @@ export function driveProblem(path: string): string | null {
   if (isFolder === "ENOENT") return null;
   const readAndWrite = constants.R_OK | constants.W_OK | constants.X_OK;
   const folder = isFolder ?? codeOf(() => accessSync(path, readAndWrite));
-  if (folder !== null) return troubleOf(folder, path, "it");
+  if (folder !== null) return problemOf(folder, path, "it");
   for (const [name, look] of [
     [".minio.sys", (place: string) => accessSync(place, readAndWrite)],
     [FORMAT, (place: string) => readFileSync(place)],
   ] as const) {
     const code = codeOf(() => look(join(path, name)));
-    if (code !== null && code !== "ENOENT") return troubleOf(code, join(path, name), `its ${name}`);
+    if (code !== null && code !== "ENOENT") return problemOf(code, join(path, name), `its ${name}`);
   }
   return isFileSystemMode(path) ? FILE_SYSTEM_MODE : null;
 }
@@ -95,16 +95,16 @@ export const FILE_SYSTEM_MODE =
   "it is in MinIO's old file system mode (one copy of each object as a plain file), which MinIO itself has not read " +
   "since October 2022: start a MinIO from before that, and copy its buckets to a new directory with `mc mirror`";
 
-function troubleOf(code: string, path: string, subject: string): string {
+function problemOf(code: string, path: string, subject: string): string {
   if (code === "EACCES" || code === "EPERM")
     return (
       `${subject} is not readable and writable: ${describeOwnerOf(path)}; ` +
       "run sherd as the owner, or give the drive to this user with chown -R"
     );
-  return TROUBLES[code] ?? `${subject} cannot be used: ${code}`;
+  return PROBLEMS[code] ?? `${subject} cannot be used: ${code}`;
 }
 
-const TROUBLES: Readonly<Record<string, string>> = {
+const PROBLEMS: Readonly<Record<string, string>> = {
   ENOTDIR: "not a directory",
   EROFS: "its file system is mounted read-only: check the kernel log for the cause, and remount it writable",
   EIO: "the device reports errors: check the kernel log, and replace the drive",

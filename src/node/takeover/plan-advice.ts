@@ -72,10 +72,10 @@ export async function planAdvice(pools: readonly PlannedPool[], deps: PlanDeps):
 
 /** Returns one line per problem, listing the drives that have it. */
 function problemsOf(drives: readonly (FoundDrive & { readonly path: string })[]): string[] {
-  const troubles = new Set(drives.flatMap(({ trouble }) => (trouble === null ? [] : [trouble])));
-  return [...troubles].map((trouble) => {
-    const paths = drives.filter((drive) => drive.trouble === trouble).map(({ path }) => path);
-    return `${shortPaths(paths)}: ${trouble}`;
+  const problems = new Set(drives.flatMap(({ problem }) => (problem === null ? [] : [problem])));
+  return [...problems].map((problem) => {
+    const paths = drives.filter((drive) => drive.problem === problem).map(({ path }) => path);
+    return `${shortPaths(paths)}: ${problem}`;
   });
 }
 

@@ -77,7 +77,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   readonly maintenance: DriveMaintenance = new GuardedMaintenance(this);
   private health: DriveState = "ok";
   /** Counts refusals, I/O errors and timeouts. As long as it is unchanged, every call was executed. */
-  troubles = 0;
+  errorCount = 0;
   /** Calls that failed because the drive was full. */
   noSpaceErrors = 0;
   /** Calls refused because the drive was offline. */
@@ -408,14 +408,14 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     }
     const max = this.options.inFlightMax ?? IN_FLIGHT_MAX;
     if (this.inFlight < max) return null;
-    this.troubles++;
+    this.errorCount++;
     return new DriveError("Faulty", `${this.endpoint}: ${max} calls are already in flight`);
   }
 
   private recordOutcome(error: DriveError | null): void {
     if (error?.code === "Io") this.ioErrors++;
     if (error?.code === "NoSpace") this.noSpaceErrors++;
-    if (error?.code === "Faulty" || error?.code === "Io" || error?.code === "Timeout") this.troubles++;
+    if (error?.code === "Faulty" || error?.code === "Io" || error?.code === "Timeout") this.errorCount++;
     if (error?.code === "Faulty") {
       this.become("faulty"); // there is no drive behind it
       return;
@@ -432,7 +432,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
   private become(state: DriveState): void {
     if (this.health === state) return;
-    if (state === "faulty") this.troubles++;
+    if (state === "faulty") this.errorCount++;
     this.health = state;
     this.options.onState(this.endpoint, state);
     if (state === "faulty") this.probeLater();

@@ -65,7 +65,7 @@ export interface Root extends Place {
   /** The drive is unresponsive. */
   readonly isUnresponsive: boolean;
   /** Why the drive cannot be read, and what to do. */
-  readonly trouble: string | null;
+  readonly problem: string | null;
   readonly reading: FormatReading;
 }
 
@@ -82,24 +82,24 @@ async function statOf(disk: DriveDisk, path: string): Promise<Stat> {
   return { error, device: Number(out[2]), inode: Number(out[3]), owner: Number((out[0] as bigint) >> 32n) };
 }
 
-export function unreadable(place: Place, { isUnresponsive = false, trouble = null as string | null }): Root {
+export function unreadable(place: Place, { isUnresponsive = false, problem = null as string | null }): Root {
   const nowhere = { device: -1, inode: -1, mount: null, above: "" };
-  return { ...place, ...nowhere, isUnresponsive, trouble, reading: { kind: "offline" } };
+  return { ...place, ...nowhere, isUnresponsive, problem, reading: { kind: "offline" } };
 }
 
-/** Reads what is at a drive's path. Failures are reported in `trouble` and `reading`, not thrown. */
+/** Reads what is at a drive's path. Failures are reported in `problem` and `reading`, not thrown. */
 export async function inspectRoot(place: Place): Promise<Root> {
   const { path, disk, remote = null } = place;
   if (remote !== null) {
     const reading = await remote.readFormat();
-    const trouble = reading.kind === "offline" ? "its node is not responding" : null;
-    return { ...unreadable(place, { trouble }), reading };
+    const problem = reading.kind === "offline" ? "its node is not responding" : null;
+    return { ...unreadable(place, { problem }), reading };
   }
   const folder = await statOf(disk, path);
   if (folder.error === Errno.ENOENT) return await absent(place);
   // Stat through the directory, not just the directory itself, to trigger an automounter.
   const inside = folder.error === 0 ? await statOf(disk, `${path}/.`) : folder;
-  if (inside.error !== 0) return unreadable(place, { trouble: await whyNot(place, inside.error) });
+  if (inside.error !== 0) return unreadable(place, { problem: await whyNot(place, inside.error) });
   const { error, bytes } = await readFormat(disk, `${path}/${SYSTEM_BUCKET}/format.json`);
   const found = {
     ...place,
@@ -107,11 +107,11 @@ export async function inspectRoot(place: Place): Promise<Root> {
     inode: inside.inode,
     above: "",
     isUnresponsive: false,
-    trouble: null,
+    problem: null,
   };
   if (error === Errno.ENOENT)
     return { ...found, mount: await mountKindOf(disk, path), reading: { kind: "unformatted" } };
-  if (error !== 0) return unreadable(place, { trouble: await whyNot(place, error) });
+  if (error !== 0) return unreadable(place, { problem: await whyNot(place, error) });
   return { ...found, mount: null, reading: readingOf(bytes) };
 }
 
@@ -159,7 +159,7 @@ async function absent(place: Place): Promise<Root> {
   const isMounted = (await mountKindOf(disk, above)) === "mounted";
   const isNewMount = isEmpty && isMounted && (await isTopOfMount(disk, above));
   const mount = isNewMount ? "below new mount" : isEmpty && !isMounted ? "below empty folder" : "to be made";
-  const found = { ...place, device: -1, inode: -1, above, isUnresponsive: false, trouble: null };
+  const found = { ...place, device: -1, inode: -1, above, isUnresponsive: false, problem: null };
   return { ...found, mount, reading: { kind: "unformatted" } };
 }
 

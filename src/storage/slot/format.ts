@@ -191,7 +191,7 @@ export function classifyFormats(readings: readonly FormatReading[], setSize: num
   const unformatted = readings.filter(({ kind }) => kind === "unformatted").length;
   if (unformatted === total) return { kind: "fresh" };
   for (const reading of readings) {
-    const reason = reading.kind === "format" ? misfit(reading.format, total, setSize) : null;
+    const reason = reading.kind === "format" ? layoutMismatch(reading.format, total, setSize) : null;
     if (reason !== null) return { kind: "fatal", reason };
   }
   const formatQuorum = Math.floor(total / 2) + 1;
@@ -208,7 +208,7 @@ export function classifyFormats(readings: readonly FormatReading[], setSize: num
   return { kind: "ready", reference: reference.format, drives };
 }
 
-function misfit(format: DriveFormat, total: number, setSize: number): string | null {
+function layoutMismatch(format: DriveFormat, total: number, setSize: number): string | null {
   const drives = format.sets.length * (format.sets[0]?.length ?? 0);
   if (drives !== total) return `format.json describes ${drives} drives, the command line ${total}`;
   const found = format.sets[0]?.length ?? 0;

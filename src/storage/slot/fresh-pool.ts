@@ -13,7 +13,7 @@ import { nestingOf } from "./nested-drives.ts";
 import { type DriveDeps, prepareFormat, takeFormat, tmpFormat } from "./use-drive.ts";
 
 /** Why the local drives must not be formatted, with the StartError code; null = they may be. */
-export async function objectionToFormat(
+export async function formatRefusal(
   { allowRootDrive }: Pick<DriveDeps, "allowRootDrive">,
   roots: readonly Root[],
 ): Promise<["NotMounted" | "WrongDrive", string] | null> {

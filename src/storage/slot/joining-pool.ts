@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import type { Root } from "./drive-root.ts";
 import { classifyDrive, type DriveFormat, formatAt, freshFormats } from "./format.ts";
-import { objectionToFormat, prepare } from "./fresh-pool.ts";
+import { formatRefusal, prepare } from "./fresh-pool.ts";
 import { type OpenPoolOptions, type SeenPool, StartError } from "./open-pool.ts";
 import { takeFormat, tmpFormat } from "./use-drive.ts";
 
@@ -54,8 +54,8 @@ export async function formatOwnDrives(
   reference: DriveFormat,
 ): Promise<void> {
   const empty = ownEmptyDrives(roots);
-  const objection = await objectionToFormat(options, empty);
-  if (objection !== null) throw new StartError(...objection);
+  const refusal = await formatRefusal(options, empty);
+  if (refusal !== null) throw new StartError(...refusal);
   for (const root of empty) {
     const tmp = tmpFormat(options.rng, root.path);
     const why = await prepare(options, { root, format: formatAt(reference, roots.indexOf(root)), tmp });

@@ -13,7 +13,7 @@ import type { LocalDrive } from "../local/local-drive.ts";
 import { isMarkedForRebuild } from "../repair/rebuild-mark.ts";
 import { inspectRoot, mountKindOf, type Place, type Root, unreadable, whyNot } from "./drive-root.ts";
 import { classifyFormats, type DriveFormat, type DriveVerdict, type PoolVerdict } from "./format.ts";
-import { type Fresh, finishFormats, objectionToFormat, prepareFormats } from "./fresh-pool.ts";
+import { type Fresh, finishFormats, formatRefusal, prepareFormats } from "./fresh-pool.ts";
 import { canRebuild, type DriveDeps, open, refusalText, takeFormat, type Used, unused, useDrive } from "./use-drive.ts";
 
 export class StartError extends OperatingError<
@@ -201,11 +201,11 @@ const UNRESPONSIVE = "it is not responding. It will be used as soon as it does";
 
 /** Lists why drives could not be read, for the end of a message. */
 function problemsOf(roots: readonly Root[]): string {
-  const reasons = roots.flatMap(({ endpoint, isUnresponsive, trouble, reading, mount, device }) => {
+  const reasons = roots.flatMap(({ endpoint, isUnresponsive, problem, reading, mount, device }) => {
     const isAbsent =
       device < 0 && reading.kind === "unformatted" ? "the directory does not exist: is the drive mounted?" : null;
     const isEmpty = mount === "root" ? "it is empty and on the root file system: is the drive mounted?" : null;
-    const explanation = isUnresponsive ? "it is not responding" : (trouble ?? isAbsent ?? isEmpty);
+    const explanation = isUnresponsive ? "it is not responding" : (problem ?? isAbsent ?? isEmpty);
     const why = reading.kind === "corrupt" ? reading.reason : explanation;
     return why === null ? [] : [`${endpoint}: ${why}`];
   });
@@ -230,8 +230,8 @@ function refuseTwice(roots: readonly Root[]): void {
 // ---- a fresh pool
 
 async function refuseFresh(deps: DriveDeps, roots: readonly Root[]): Promise<void> {
-  const objection = await objectionToFormat(deps, roots);
-  if (objection !== null) throw new StartError(...objection);
+  const refusal = await formatRefusal(deps, roots);
+  if (refusal !== null) throw new StartError(...refusal);
 }
 
 /**
@@ -256,7 +256,7 @@ async function openFresh(options: OpenPoolOptions, { root, format, tmp }: Fresh)
     const { error } = await root.disk.run(takeFormat(root.path, tmp));
     if (error !== 0) return unused(await whyNot(root, error));
     const there = root.device < 0 ? await inspectRoot(root) : root;
-    return there.device < 0 ? unused(there.trouble ?? "it is gone") : await open(options, there, format, false);
+    return there.device < 0 ? unused(there.problem ?? "it is gone") : await open(options, there, format, false);
   })();
   const opened = await whileResponsive(root.disk, options.clock, opening.then(boxed));
   const why = opened === null ? "it is not responding" : opened.value.why;

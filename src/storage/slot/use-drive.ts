@@ -83,7 +83,7 @@ export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdic
     case "heal":
       return await takeReplacement(deps, root, verdict.format, pool);
     case "offline":
-      return unused(root.trouble ?? "it is not responding");
+      return unused(root.problem ?? "it is not responding");
     case "refused":
       return unused(refusalText(root, verdict, pool));
   }
@@ -104,7 +104,7 @@ export function refusalText(
  * Why an empty drive among formatted ones is not used. It may be a replacement, the wrong disk, or a mount point
  * without its drive. Null = it is used.
  */
-function objectionTo(deps: DriveDeps, root: Root, pool: Pool): string | null {
+function refusalFor(deps: DriveDeps, root: Root, pool: Pool): string | null {
   const unmounted = unmountedIn(deps, root, pool);
   if (unmounted !== null || pool.canRebuild || deps.acceptLoss === true) return unmounted;
   return "it is empty, and too few drives of its set are intact to rebuild it: mount the drive that belongs there, or bring the others back. If they are permanently lost, start with --accept-loss";
@@ -122,12 +122,12 @@ function unmountedIn({ allowRootDrive }: DriveDeps, { mount, path }: Root, { isS
  * Adopts an empty drive. The rebuild mark is written first, because a formatted drive without it would count as intact.
  */
 async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat, pool: Pool): Promise<Used> {
-  const objection = objectionTo(deps, found, pool);
-  if (objection !== null) return unused(objection);
+  const refusal = refusalFor(deps, found, pool);
+  if (refusal !== null) return unused(refusal);
   const isAbsent = found.device < 0;
   if (isAbsent) await found.disk.run([step.mkdirPath(found.path, found.above)]);
   const root = isAbsent ? await inspectRoot(found) : found;
-  if (root.device < 0) return unused(root.trouble ?? "its directory cannot be created");
+  if (root.device < 0) return unused(root.problem ?? "its directory cannot be created");
   try {
     await markRebuild(root.disk, root.path);
   } catch (error) {
