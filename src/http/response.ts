@@ -355,7 +355,7 @@ export class Responder implements HttpResponder, ByteSink {
         carrier.close();
       };
       const stalled = (): void => cut(`the client read nothing for ${stallMs} ms`);
-      const look = (waitedMs: number, lendings: number): void => {
+      const poll = (waitedMs: number, lendings: number): void => {
         if (waitedMs >= stallMs) stalled();
         else if (waitedMs > 0 && slowClients.isStuck(this.client, lendings)) {
           const why = `it read nothing for ${waitedMs} ms while other requests waited for its response's memory`;
@@ -363,7 +363,7 @@ export class Responder implements HttpResponder, ByteSink {
           cut(why);
         } else {
           const afterMs = Math.min(SLOW.cutMs, stallMs - waitedMs);
-          timer = setTimeout(look, afterMs, waitedMs + afterMs, slowClients.lendings);
+          timer = setTimeout(poll, afterMs, waitedMs + afterMs, slowClients.lendings);
         }
       };
       let timer: ReturnType<typeof setTimeout>;
@@ -372,7 +372,7 @@ export class Responder implements HttpResponder, ByteSink {
           timer = setTimeout(stalled, stallMs);
           slowClients.begin(preempt, this.client);
         }, SLOW.timeoutMs);
-      else look(0, 0);
+      else poll(0, 0);
       carrier.onDrain = () => settle(carrier.isClosed ? new HttpError("ClientGone", "the client disconnected") : null);
     });
   }

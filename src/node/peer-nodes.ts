@@ -130,7 +130,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   /** Registers handlers for peers' requests to read or prepare the format of a local drive. */
   registerHandlers(disk: SharedDisk, deps: Pick<DriveDeps, "allowRootDrive" | "clock" | "rng">): void {
     const own = this.options.layouts.map(({ endpoints }) => endpoints.filter((endpoint) => this.isOwn(endpoint)));
-    const look = async (endpoint: string): Promise<Root> =>
+    const inspect = async (endpoint: string): Promise<Root> =>
       await inspectRoot({ endpoint, path: this.pathOf(endpoint), disk: disk.lane() });
     const at = ({ pool, position }: DrivePlace): string => {
       const endpoint = this.options.layouts[pool]?.endpoints[position];
@@ -138,10 +138,10 @@ export class PeerNodes implements OtherNodes, NodesSeen {
       return endpoint;
     };
     serveFormatRpcs(this.cluster, {
-      readFormat: async (place) => (await look(at(place))).reading,
+      readFormat: async (place) => (await inspect(at(place))).reading,
       prepareFormat: async (place, format) => {
         const endpoint = at(place);
-        const roots = await Promise.all((own[place.pool] ?? []).map(look));
+        const roots = await Promise.all((own[place.pool] ?? []).map(inspect));
         const refusal = await formatRefusal(deps, roots);
         if (refusal !== null) return refusal[1];
         const root = roots.find((one) => one.endpoint === endpoint) as Root;

@@ -4,7 +4,7 @@
  */
 import type { PoolLayout } from "../config/endpoints.ts";
 import { isRequired, type PoolName } from "../erasure/pools/layout.ts";
-import { awayPools } from "../erasure/pools/pool-meta.ts";
+import { omittedPools } from "../erasure/pools/pool-meta.ts";
 import type { Reports } from "../erasure/pools/pool-report.ts";
 import { nestedPaths } from "../storage/slot/nested-drives.ts";
 import { inspectPool, type OpenPoolOptions, type SeenPool, StartError } from "../storage/slot/open-pool.ts";
@@ -77,7 +77,7 @@ export function newBeforeFormatted(empty: PoolLayout, later: PoolLayout): StartE
 /** The arguments of the pools that may hold objects and are not among `found`. */
 export function missingPools({ layout, pools }: Reports, found: readonly PoolName[]): readonly string[] {
   if (layout === null)
-    return awayPools(
+    return omittedPools(
       pools,
       found.filter(({ isNew }) => isNew !== true).map(({ argument }) => argument),
     );

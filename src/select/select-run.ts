@@ -130,11 +130,11 @@ export class SelectRun {
     const reader = this.csv ?? (this.json as JsonReader);
     if (text !== "") reader.push(text);
     this.stepsLeft += STEPS_PER_CHARACTER * text.length;
-    for (let looks = 1; !this.finished && reader.next(this.row); looks++) {
+    for (let rowsRead = 1; !this.finished && reader.next(this.row); rowsRead++) {
       if (this.headerDue) this.begin((this.options.input as CsvSource).header === "USE" ? [...this.row.fields] : null);
       else this.take();
       if (this.block.length >= BLOCK_CHARACTERS) await this.flush();
-      const isDue = looks % this.recordsPerClockRead === 0 || this.row.spent > STEPS_PER_CLOCK_READ;
+      const isDue = rowsRead % this.recordsPerClockRead === 0 || this.row.spent > STEPS_PER_CLOCK_READ;
       if (isDue && this.isSliceOver()) await this.pause();
     }
   }

@@ -80,11 +80,11 @@ export function driveProblem(path: string): string | null {
   const readAndWrite = constants.R_OK | constants.W_OK | constants.X_OK;
   const folder = isFolder ?? codeOf(() => accessSync(path, readAndWrite));
   if (folder !== null) return problemOf(folder, path, "it");
-  for (const [name, look] of [
+  for (const [name, probe] of [
     [".minio.sys", (place: string) => accessSync(place, readAndWrite)],
     [FORMAT, (place: string) => readFileSync(place)],
   ] as const) {
-    const code = codeOf(() => look(join(path, name)));
+    const code = codeOf(() => probe(join(path, name)));
     if (code !== null && code !== "ENOENT") return problemOf(code, join(path, name), `its ${name}`);
   }
   return isFileSystemMode(path) ? FILE_SYSTEM_MODE : null;

@@ -88,7 +88,7 @@ test("`sherd plan` says both and changes nothing", async () => {
   const path = drive("planned", 0o755, 0o755, 0o755);
   const command = parseCommandLine(["plan", path], {});
   if (command.name !== "plan") throw new Error(JSON.stringify(command));
-  const looks = { files: driveFiles, look: inspectDrive, whyNotFormatted: () => Promise.resolve(null) };
+  const looks = { files: driveFiles, inspect: inspectDrive, whyNotFormatted: () => Promise.resolve(null) };
   const deps = {
     codec,
     rng: realRng(),

@@ -213,7 +213,7 @@ function writeDecommission(writer: MsgpackWriter, status: Decommission): void {
  * Arguments of pools that may hold objects and are missing from `there`. A pool with a new argument may be a renamed
  * one. So if no more pools are missing than have new arguments, the result is empty.
  */
-export function awayPools(known: readonly PoolStatus[], there: readonly string[]): string[] {
+export function omittedPools(known: readonly PoolStatus[], there: readonly string[]): string[] {
   const renamed = there.filter((argument) => !known.some((pool) => pool.argument === argument)).length;
   const missed = known.filter(
     ({ argument, decommission }) => decommission?.isComplete !== true && !there.includes(argument),

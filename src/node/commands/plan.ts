@@ -50,12 +50,12 @@ export const plan: RunCommand = async ({ options, endpoints }, runtime, print) =
   const whyNotFormatted = async (drives: readonly string[]): Promise<string | null> => {
     if (options.allowRootDrive) return null;
     const shared = new NativePool(codec, { threads: cores, threadsMax: STAT_THREADS_MAX });
-    const looks = drives.map((path) => inspectRoot({ endpoint: path, path, disk: shared.lane() }));
-    return await whyNotMounted(await Promise.all(looks));
+    const inspections = drives.map((path) => inspectRoot({ endpoint: path, path, disk: shared.lane() }));
+    return await whyNotMounted(await Promise.all(inspections));
   };
   const onProgress = (done: number, total: number): void => progress.show({ done, total, unit: "buckets" });
   const trust = trustStoreOf(options, runtime);
-  const deps = { codec, rng, trust, files: driveFiles, look: inspectDrive, whyNotFormatted, options, onProgress };
+  const deps = { codec, rng, trust, files: driveFiles, inspect: inspectDrive, whyNotFormatted, options, onProgress };
   const { text, isPossible } = await planAdvice(pools, deps);
   progress.end();
   print(text);

@@ -28,7 +28,7 @@ export interface PlanDeps {
   readonly rng: Rng;
   readonly trust: TrustStore;
   readonly files: DriveFiles;
-  readonly look: (path: string) => FoundDrive;
+  readonly inspect: (path: string) => FoundDrive;
   /** Returns why startup would not format these unformatted drives, or null if it would. */
   readonly whyNotFormatted: (drives: readonly string[]) => Promise<string | null>;
   readonly onProgress?: (done: number, total: number) => void;
@@ -41,7 +41,7 @@ export interface PlanAdvice {
 }
 
 export async function planAdvice(pools: readonly PlannedPool[], deps: PlanDeps): Promise<PlanAdvice> {
-  const found = pools.flatMap(({ drives }) => drives).map((path) => ({ path, ...deps.look(path) }));
+  const found = pools.flatMap(({ drives }) => drives).map((path) => ({ path, ...deps.inspect(path) }));
   const notes = [...ownersOf(found), ...openOf(found)];
   const obstacles = problemsOf(found);
   if (obstacles.length > 0) return advice(notes, obstacles, false);

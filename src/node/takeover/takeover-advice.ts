@@ -7,7 +7,7 @@ import { decodeBucketMetadata } from "../../bucket/metadata-format.ts";
 import type { Codec } from "../../codec/native.ts";
 import { messageOf } from "../../core/message-of.ts";
 import { REBALANCE_PATH } from "../../erasure/pools/minio-rebalance.ts";
-import { awayPools, decodePoolMeta, POOL_META_PATH, type PoolStatus } from "../../erasure/pools/pool-meta.ts";
+import { decodePoolMeta, omittedPools, POOL_META_PATH, type PoolStatus } from "../../erasure/pools/pool-meta.ts";
 import { type DriveFiles, peekDocument } from "../../erasure/read/peek-document.ts";
 import type { ConfigSeal } from "../../iam/config-seal.ts";
 import { SealError } from "../../iam/password-envelope.ts";
@@ -63,10 +63,10 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
   if (config.length > 0) notes.push(`stored but not applied by sherd: ${config.join(", ")}`);
   const reports = sets.flatMap((drives) => documentOf({ ...takeover, sets: [drives] }, POOL_META_PATH) ?? []);
   notes.push(...advisePools(reports), ...adviseRebalance(documentOf(takeover, REBALANCE_PATH)));
-  const away = awayPools(poolsOf(takeover), poolArguments);
-  if (away.length > 0)
+  const missing = omittedPools(poolsOf(takeover), poolArguments);
+  if (missing.length > 0)
     obstacles.push(
-      `this deployment also has objects in ${away.join(" and ")}: name every pool, as MinIO's arguments do`,
+      `this deployment also has objects in ${missing.join(" and ")}: name every pool, as MinIO's arguments do`,
     );
   if (obstacles.length === 0) {
     const names = (folder: string): string[] => [

@@ -26,7 +26,7 @@ async function plan(
 ) {
   const command = parseCommandLine(["plan", "./d"], env);
   if (command.name !== "plan") throw new Error(JSON.stringify(command));
-  const looks = { files: driveFiles, look: inspectDrive, whyNotFormatted: () => Promise.resolve(unmounted) };
+  const looks = { files: driveFiles, inspect: inspectDrive, whyNotFormatted: () => Promise.resolve(unmounted) };
   const deps = {
     codec,
     rng: realRng(),

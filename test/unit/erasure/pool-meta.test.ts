@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { FormatError } from "../../../src/core/format-error.ts";
-import { awayPools, decodePoolMeta, encodePoolMeta, type PoolStatus } from "../../../src/erasure/pools/pool-meta.ts";
+import { decodePoolMeta, encodePoolMeta, omittedPools, type PoolStatus } from "../../../src/erasure/pools/pool-meta.ts";
 import { takeoverDocuments } from "../storage/takeover-drives.ts";
 import { hex } from "../storage/xl-meta-fixtures.ts";
 
@@ -35,15 +35,15 @@ test("every truncation is refused", () => {
 
 test("an absent pool that was not drained is missed, unless it came back under a new name", () => {
   const known = ["a", "b"].map((argument, id): PoolStatus => ({ id, argument, lastUpdate: 1n, decommission: null }));
-  expect(awayPools(known, ["b", "a"])).toEqual([]);
-  expect(awayPools(known, ["a", "b2"])).toEqual([]);
-  expect(awayPools(known, ["a"])).toEqual(["b"]);
-  expect(awayPools(known, ["b2"])).toEqual(["a", "b"]);
-  expect(awayPools([], ["a"])).toEqual([]);
+  expect(omittedPools(known, ["b", "a"])).toEqual([]);
+  expect(omittedPools(known, ["a", "b2"])).toEqual([]);
+  expect(omittedPools(known, ["a"])).toEqual(["b"]);
+  expect(omittedPools(known, ["b2"])).toEqual(["a", "b"]);
+  expect(omittedPools([], ["a"])).toEqual([]);
 });
 
 test("a drained pool is not missed", () => {
   const known = decodePoolMeta(poolBin("pools-decom"));
-  expect(awayPools(known, ["d{5...12}"])).toEqual([]);
-  expect(awayPools(known, ["d{1...4}"])).toEqual(["d{5...12}"]);
+  expect(omittedPools(known, ["d{5...12}"])).toEqual([]);
+  expect(omittedPools(known, ["d{1...4}"])).toEqual(["d{5...12}"]);
 });
