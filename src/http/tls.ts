@@ -27,7 +27,7 @@ export interface CertificatePair {
   readonly leaf: X509Certificate;
 }
 
-export interface CertificateNews {
+export interface CertificateUpdate {
   readonly renewed: readonly CertificatePair[];
   /** Why changed pairs are not used. Each reason is reported once. */
   readonly refused: readonly string[];
@@ -51,7 +51,7 @@ const OTHER_KEY = /^(?!client).*(?:\.key|key\.pem|\.pfx|\.p12)$/i;
 export class CertificateFolder {
   private readonly known = new Map<string, Known>();
   private authoritiesError = "";
-  private refreshing: Promise<CertificateNews> | null = null;
+  private refreshing: Promise<CertificateUpdate> | null = null;
 
   private constructor(
     private readonly directory: string,
@@ -100,14 +100,14 @@ export class CertificateFolder {
   }
 
   /** Reads the files that have changed. Concurrent calls share one run. */
-  refresh(): Promise<CertificateNews> {
+  refresh(): Promise<CertificateUpdate> {
     this.refreshing ??= this.rescan().finally(() => {
       this.refreshing = null;
     });
     return this.refreshing;
   }
 
-  private async rescan(): Promise<CertificateNews> {
+  private async rescan(): Promise<CertificateUpdate> {
     const { renewed, refused } = await this.scanPairs();
     const before = this.authorities;
     const found = await authoritiesOf(join(this.directory, "CAs")).catch(messageOf);

@@ -120,9 +120,9 @@ export class RecordSync {
             nowMs: this.clock.nowMs(),
             declined: declined?.get(subject),
           });
-          const isNews = ([field, entry]: [string, Entry]): boolean =>
+          const isUnseen = ([field, entry]: [string, Entry]): boolean =>
             entry.site === site && entry !== before.fields[field];
-          result.hasNews ||= Object.entries(state.fields).some(isNews);
+          result.hasNews ||= Object.entries(state.fields).some(isUnseen);
           states.set(subject, more(state, subject, content));
         } catch (error) {
           result.errors.set(subject, error);

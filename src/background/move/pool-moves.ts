@@ -132,14 +132,14 @@ export class PoolMoves {
       pools.options.pools.map(async (pool, index) => {
         const entry = entryOf(layoutStore.current, pool);
         const known = pools.layout.stateOf(pool);
-        const isNews = known === "drained" && !isReported && entry?.changedMs === lastChangeMs(layoutStore.current);
-        const state: PoolState = isNews ? "sealed" : known;
+        const isUnseen = known === "drained" && !isReported && entry?.changedMs === lastChangeMs(layoutStore.current);
+        const state: PoolState = isUnseen ? "sealed" : known;
         const [space, drain, rebalance] = await Promise.all([
           known === "drained" ? emptySpace(entry?.drain?.totalBytes ?? 0) : usableSpaceOf(pool.sets),
           this.drainOf(pool, true),
           this.rebalanceOf(pool),
         ]);
-        const shown = isNews && drain !== null ? { ...drain, outcome: "running" as const, endedMs: null } : drain;
+        const shown = isUnseen && drain !== null ? { ...drain, outcome: "running" as const, endedMs: null } : drain;
         return {
           index,
           argument: pool.argument,

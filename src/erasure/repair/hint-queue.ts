@@ -92,7 +92,7 @@ export class HintQueue {
    */
   add(missed: Missed): boolean {
     if (this.isIncomplete && !this.isCompared) return false;
-    if (!this.isNews(missed)) return true;
+    if (!this.isUnseen(missed)) return true;
     const text = textOf(missed);
     const bytes = Buffer.byteLength(text) + 1;
     if (this.bytes + bytes > this.bytesMax) {
@@ -144,7 +144,7 @@ export class HintQueue {
       const missed = segment.texts.has(line) ? null : missedOf(line);
       if (missed === null) continue;
       const bytes = Buffer.byteLength(line) + 1;
-      if (this.isNews(missed)) this.take({ ...missed, text: line, segment }, bytes);
+      if (this.isUnseen(missed)) this.take({ ...missed, text: line, segment }, bytes);
     }
     if (segment.live === 0) segment.isDirty = true;
     return true;
@@ -181,7 +181,7 @@ export class HintQueue {
     this.entries.clear();
   }
 
-  private isNews({ key, stamp, removed }: Missed): boolean {
+  private isUnseen({ key, stamp, removed }: Missed): boolean {
     const entry = this.entries.get(nameOf(key));
     if (entry === undefined) return true;
     const same = entry.lines.get(removed);
