@@ -10,7 +10,7 @@ import type { BackgroundWork } from "../erasure/set/background-work.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Log } from "../observe/log.ts";
 import type { Arrival } from "../storage/slot/drive-slot.ts";
-import { type Clock, untilBeat } from "../sys/clock.ts";
+import { type Clock, untilNextTick } from "../sys/clock.ts";
 import type { ManagedSet } from "./managed-set.ts";
 
 const POLL_MS = 1_000;
@@ -33,7 +33,7 @@ export class DriveWatch {
   }
 
   start(): void {
-    this.stopTimer = this.options.clock.after(untilBeat(this.options.clock, POLL_MS), () => {
+    this.stopTimer = this.options.clock.after(untilNextTick(this.options.clock, POLL_MS), () => {
       this.poll();
       this.start();
     });

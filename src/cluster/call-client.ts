@@ -9,7 +9,7 @@ import { FormatError } from "../core/format-error.ts";
 import { MsgpackWriter } from "../core/formats/msgpack.ts";
 import { DriveError, type DriveOutcome, type DriveState } from "../storage/drive/drive.ts";
 import { WAIT_MS } from "../storage/drive/wait-limits.ts";
-import { untilBeat } from "../sys/clock.ts";
+import { untilNextTick } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";
 import { type Heartbeat, type Hello, heartbeat, hello, PROTOCOL_VERSION } from "./hello.ts";
 import { readError } from "./wire/drive-error-shape.ts";
@@ -235,7 +235,7 @@ export class CallClient implements LinkUser {
     this.isIdle = this.recentCalls === 0;
     this.recentCalls = this.calls.size;
     const { clock } = this.options;
-    this.stopHeartbeat = clock.after(this.isIdle ? untilBeat(clock, HEARTBEAT_MS.idle) : HEARTBEAT_MS.busy, () => {
+    this.stopHeartbeat = clock.after(this.isIdle ? untilNextTick(clock, HEARTBEAT_MS.idle) : HEARTBEAT_MS.busy, () => {
       const isAlive = this.link.hadTraffic() || this.isDrained;
       this.missedHeartbeats = isAlive ? 0 : this.missedHeartbeats + 1;
       if (this.missedHeartbeats >= MISSED.offline) {

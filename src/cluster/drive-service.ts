@@ -16,7 +16,7 @@ import { type AnyCalls, type CallName, DRIVE_CALLS } from "../storage/drive/driv
 import { ReceivedPuts } from "../storage/drive/put-template.ts";
 import { isInRange } from "../storage/drive/stamp-range.ts";
 import { MetaCopier } from "../storage/local/meta-copier.ts";
-import { untilBeat } from "../sys/clock.ts";
+import { untilNextTick } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";
 import { heartbeat, hello, NO_FACTS, type NodeFacts, PROTOCOL_VERSION } from "./hello.ts";
 import { isNodeCall, NODE_CALL_BYTES, type NodeDeps, serveNodeCall } from "./node-calls.ts";
@@ -331,7 +331,7 @@ export class DriveService implements LinkUser, Responder {
 
   /** Closes the link if the peer, which pings every second, misses too many heartbeats. */
   private checkHeartbeats(): void {
-    this.stopHeartbeatCheck = this.options.clock.after(untilBeat(this.options.clock, HEARTBEAT_CHECK_MS), () => {
+    this.stopHeartbeatCheck = this.options.clock.after(untilNextTick(this.options.clock, HEARTBEAT_CHECK_MS), () => {
       this.missedChecks = this.link.hadTraffic() ? 0 : this.missedChecks + 1;
       if (this.missedChecks >= MISSED_CHECKS_MAX) this.link.close("heartbeat timeout");
       else this.checkHeartbeats();

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { type GrantedLock, LEASE_MS, type LockClaim, type LockSpec, type NodeLocks } from "../core/locks.ts";
 import { PEER_TOPIC, type Peers, peerAt } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
-import { type Clock, untilBeat } from "../sys/clock.ts";
+import { type Clock, untilNextTick } from "../sys/clock.ts";
 import type { Rng } from "../sys/rng.ts";
 import { type LockRequest, LockTable } from "./lock-table.ts";
 
@@ -160,7 +160,7 @@ class Claim implements LockClaim {
     this.sentMs = this.clock.elapsedMs();
     this.grants.clear();
     this.stopRenewal?.();
-    this.stopRenewal = this.clock.after(this.stopLease === null ? RENEW_MS : untilBeat(this.clock, RENEW_MS), () =>
+    this.stopRenewal = this.clock.after(this.stopLease === null ? RENEW_MS : untilNextTick(this.clock, RENEW_MS), () =>
       this.send(),
     );
     for (const voter of new Set(this.voting.voters))

@@ -8,9 +8,9 @@
 
 export const LONG_MS = 50;
 /** Tick interval. A turn may be overestimated by this much. */
-const BEAT_MS = 10;
+const TICK_MS = 10;
 /** The timer stops after this many beats without work, so that an idle server sleeps. */
-const QUIET_BEATS = 2;
+const IDLE_TICKS = 2;
 /** The cause that is reported when the thread did not get the processor. */
 export const MACHINE = "machine";
 
@@ -29,7 +29,7 @@ export class TurnWatch {
   private lastMs = Number.NaN;
   /** CPU time at the last beat. */
   private lastCpuMs = 0;
-  private quietBeats = 0;
+  private idleTicks = 0;
   private stopTimer: (() => void) | null = null;
 
   /** `report` is called for each long turn. */
@@ -42,8 +42,8 @@ export class TurnWatch {
   enter(operation: string): void {
     this.recordEvent();
     this.working = operation;
-    this.quietBeats = 0;
-    if (this.stopTimer === null) this.beatLater();
+    this.idleTicks = 0;
+    if (this.stopTimer === null) this.scheduleTick();
   }
 
   stop(): void {
@@ -61,16 +61,16 @@ export class TurnWatch {
     this.report(ranMs < Math.min(ms / 2, LONG_MS) ? MACHINE : this.working, ms);
   }
 
-  private beatLater(): void {
+  private scheduleTick(): void {
     this.lastCpuMs = this.deps.cpuMs();
-    this.stopTimer = this.deps.after(BEAT_MS, this.beat);
+    this.stopTimer = this.deps.after(TICK_MS, this.tick);
   }
 
-  private readonly beat = (): void => {
+  private readonly tick = (): void => {
     this.recordEvent();
     this.working = "";
-    this.quietBeats++;
-    if (this.quietBeats < QUIET_BEATS) this.beatLater();
+    this.idleTicks++;
+    if (this.idleTicks < IDLE_TICKS) this.scheduleTick();
     else this.stop();
   };
 }

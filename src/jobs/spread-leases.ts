@@ -6,7 +6,7 @@
 import { Emitter } from "../core/emitter.ts";
 import type { LockClaim, LockSpec, NodeLocks } from "../core/locks.ts";
 import { type Peers, peerAt } from "../core/peers.ts";
-import { type Clock, untilBeat } from "../sys/clock.ts";
+import { type Clock, untilNextTick } from "../sys/clock.ts";
 
 const CHECK_MS = 500;
 /** How many checks must find a lock free before a node other than the preferred one claims it. */
@@ -54,7 +54,7 @@ export class SpreadLeases<Key> {
   start(): void {
     if (this.deps.peers.others.length === 0) return;
     for (const shard of this.shards.values()) this.check(shard);
-    this.cancelTimer = this.deps.clock.after(untilBeat(this.deps.clock, CHECK_MS), () => this.start());
+    this.cancelTimer = this.deps.clock.after(untilNextTick(this.deps.clock, CHECK_MS), () => this.start());
   }
 
   /** Releases all leases. `start` may be called again. */

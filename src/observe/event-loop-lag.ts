@@ -3,7 +3,7 @@
  * twice a second and keeps the maximum of the last minute, because a scrape sees a single moment. Values are in
  * seconds.
  */
-import { type Clock, untilBeat } from "../sys/clock.ts";
+import { type Clock, untilNextTick } from "../sys/clock.ts";
 
 const PROBE_MS = 500;
 const PROBES_KEPT = 120;
@@ -32,7 +32,7 @@ export class EventLoopLag {
   }
 
   private probe(): void {
-    const waitMs = untilBeat(this.clock, PROBE_MS);
+    const waitMs = untilNextTick(this.clock, PROBE_MS);
     const due = this.clock.elapsedMs() + waitMs;
     this.stopTimer = this.clock.after(waitMs, () => {
       this.kept[this.next] = Math.max(0, this.clock.elapsedMs() - due) / 1000;

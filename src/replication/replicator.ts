@@ -18,7 +18,7 @@ import type { ObjectContext } from "../object/context/context.ts";
 import type { Log } from "../observe/log.ts";
 import { parseQueueName, parseQueuePosition, queueName } from "../storage/xl-meta/outbox-queue.ts";
 import { PURGE_STATUS_KEY, parseTargetList, STATUS_KEY } from "../storage/xl-meta/replication-status.ts";
-import { untilBeat } from "../sys/clock.ts";
+import { untilNextTick } from "../sys/clock.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import { Backfill } from "./backfill.ts";
 import { removeTombstonesOf } from "./bucket-removal.ts";
@@ -190,7 +190,7 @@ export class Replicator {
         if (isDue || isOrphan) this.startWorker(name);
       }
       const minMs = queues.length * POLL_MS_PER_QUEUE;
-      await this.polling.wait(minMs, untilBeat(objects.clock, isComplete ? POLL_MS : POLL_INCOMPLETE_MS));
+      await this.polling.wait(minMs, untilNextTick(objects.clock, isComplete ? POLL_MS : POLL_INCOMPLETE_MS));
     }
   }
 

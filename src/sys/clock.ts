@@ -19,7 +19,7 @@ export interface Clock {
  * Returns the ms until the next multiple of `periodMs` on the wall clock that is at least a tenth of a period away.
  * Aligning periodic work in this way coalesces wakeups within the process and across nodes.
  */
-export function untilBeat(clock: Pick<Clock, "nowMs">, periodMs: number): number {
+export function untilNextTick(clock: Pick<Clock, "nowMs">, periodMs: number): number {
   const leftMs = periodMs - (clock.nowMs() % periodMs);
   return leftMs < periodMs / 10 ? leftMs + periodMs : leftMs;
 }

@@ -18,7 +18,7 @@ import { messageOf } from "../../core/message-of.ts";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import type { Log } from "../../observe/log.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
-import { type Clock, untilBeat } from "../../sys/clock.ts";
+import { type Clock, untilNextTick } from "../../sys/clock.ts";
 import type { Store } from "../store.ts";
 import { mayHoldKeys } from "./layout.ts";
 import { singlePoolStore } from "./layout-store.ts";
@@ -159,7 +159,7 @@ export class ChangeRegister {
       this.logFailure(error);
     }
     if (this.isStopped) return;
-    this.cancelTimer = this.options.clock.after(untilBeat(this.options.clock, POLL_MS), () => {
+    this.cancelTimer = this.options.clock.after(untilNextTick(this.options.clock, POLL_MS), () => {
       this.periodicPoll = this.pollPeriodically();
     });
   }
