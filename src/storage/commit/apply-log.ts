@@ -101,7 +101,7 @@ export class ApplyLog {
   /** The timer is set to IDLE_MS or less. */
   private isDueSoon = false;
   /** The next pass does not wait for its records to age. */
-  private isHastened = false;
+  private isExpedited = false;
 
   constructor(private readonly parts: ApplyParts) {
     this.checkpointSequence = parts.checkpoint;
@@ -115,14 +115,14 @@ export class ApplyLog {
     if (this.running !== null) return; // the running pass reschedules when it ends
     if (this.isTight) this.applySoon();
     else this.schedule();
-    if (this.parts.log.usedFraction > URGENT_FROM) this.hurry();
+    if (this.parts.log.usedFraction > URGENT_FROM) this.expedite();
   }
 
   /**
    * Frees space by applying only the records in the oldest segment, since some later ones will be overwritten or
    * deleted first. The active segment is skipped: applying it frees nothing, and a burst of work would delay clients.
    */
-  hurry(): void {
+  expedite(): void {
     if (this.isClosed || this.running !== null) return;
     const { log } = this.parts;
     const isNeeded = (): boolean => log.usedFraction > URGENT_FROM;
@@ -144,7 +144,7 @@ export class ApplyLog {
   /** Applies the current records as soon as the drive is idle, whatever their age. */
   applyWhenIdle(): void {
     if (this.parts.overlay.size === 0 || this.isTight || this.full !== null) return;
-    this.isHastened = true;
+    this.isExpedited = true;
     if (this.running !== null) return; // the running pass reschedules when it ends
     this.stopTimer?.();
     this.stopTimer = null;
@@ -155,8 +155,8 @@ export class ApplyLog {
   private schedule(): void {
     if (this.stopTimer !== null || this.isClosed) return;
     this.dueSequence = this.parts.log.durableSequence;
-    this.wait(this.isHastened ? IDLE_MS : Math.max(IDLE_MS, this.parts.afterMs));
-    this.isHastened = false;
+    this.wait(this.isExpedited ? IDLE_MS : Math.max(IDLE_MS, this.parts.afterMs));
+    this.isExpedited = false;
   }
 
   private wait(ms: number): void {
@@ -182,7 +182,7 @@ export class ApplyLog {
     else {
       this.running = null; // the pass was interrupted; resume when the drive is idle again
       if (this.isTight) this.applySoon();
-      else if (this.isHastened) this.schedule();
+      else if (this.isExpedited) this.schedule();
       else if (this.stopTimer === null && !this.isClosed) this.wait(IDLE_MS);
     }
   }

@@ -102,7 +102,7 @@ export class DriveLog {
       guard: options.guard,
       nextSequence: end.sequence + 1,
       mark,
-      hurry: () => this.apply.hurry(),
+      expedite: () => this.apply.expedite(),
       keysFraction: () => overlay.settledSize / (options.size.keysMax ?? Number.POSITIVE_INFINITY),
       onFull: reserve === null ? undefined : () => reserve.spend(),
     });

@@ -15,14 +15,14 @@ export type CallPolicy =
   /** Returns a ShardWriter, whose calls are "held" too. */
   | "opens"
   /** Never times out, but the drive is taken offline after three times the deadline. */
-  | "unhurried"
+  | "untimed"
   /** Runs in its own thread without a timeout. Its duration says nothing about the drive's health. */
   | "aside";
 
 export const DRIVE_CALLS = {
   space: "timed",
   makeBucket: "timed",
-  removeBucket: "unhurried", // walks the bucket
+  removeBucket: "untimed", // walks the bucket
   listBuckets: "timed",
   statBucket: "timed",
 
@@ -61,8 +61,8 @@ export const MAINTENANCE_CALLS = {
   noteNames: "timed",
 
   indexRange: "timed",
-  verifyIndex: "unhurried",
-  indexMissing: "unhurried",
+  verifyIndex: "untimed",
+  indexMissing: "untimed",
   recheckRow: "timed",
   vanishedFile: "timed",
   checkIndex: "aside",
@@ -70,16 +70,16 @@ export const MAINTENANCE_CALLS = {
   queueEntries: "timed",
 
   dataDirectory: "timed",
-  discardData: "unhurried",
-  leftovers: "unhurried",
-  sweepStaging: "unhurried",
+  discardData: "untimed",
+  leftovers: "untimed",
+  sweepStaging: "untimed",
   seal: "timed",
 
-  quarantine: "unhurried",
-  quarantined: "unhurried",
+  quarantine: "untimed",
+  quarantined: "untimed",
   quarantinedIds: "timed",
-  stageQuarantined: "unhurried",
-  dropQuarantined: "unhurried",
+  stageQuarantined: "untimed",
+  dropQuarantined: "untimed",
 } as const satisfies Readonly<Record<keyof DriveMaintenance, CallPolicy>>;
 
 export type CallName = keyof DriveCalls | keyof DriveMaintenance;

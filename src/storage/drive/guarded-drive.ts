@@ -195,8 +195,8 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
         return this.held(this.run(calls[name](a, b, c, d)));
       case "opens":
         return this.opened(calls[name](a, b, c, d) as Promise<DriveOutcome<ShardWriter>>);
-      case "unhurried":
-        return this.unhurried(calls[name](a, b, c, d));
+      case "untimed":
+        return this.untimed(calls[name](a, b, c, d));
       case "aside":
         return calls[name](a, b, c, d);
     }
@@ -369,7 +369,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     else closing.then(undefined, this.broken);
   }
 
-  private async unhurried<T>(running: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
+  private async untimed<T>(running: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
     const stop = this.options.clock.after(3 * this.deadlineMs, () => this.become("faulty"));
     try {
       return await this.run(running);

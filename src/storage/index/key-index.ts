@@ -130,7 +130,7 @@ export class KeyIndex {
   /** Backpressure: if too many rows are in memory, resolves when the current batch is written; null = there is room. */
   backpressure(): Promise<void> | null {
     if (this.tail.size < TAIL_ROWS_MAX || this.failure !== null) return null;
-    this.hurry();
+    this.expedite();
     return this.roundEnd();
   }
 
@@ -204,7 +204,7 @@ export class KeyIndex {
     this.startWriting();
     const enough = this.roundsBegun + 1; // the present round may lack some rows
     while (this.writing !== null && this.roundsDone < enough) {
-      this.hurry();
+      this.expedite();
       await this.roundEnd();
     }
     if (this.failure !== null) throw this.failure;
@@ -226,7 +226,7 @@ export class KeyIndex {
   /** Writes the noted rows, unless writing has failed, and closes the table. */
   async close(): Promise<void> {
     while (this.writing !== null) {
-      this.hurry();
+      this.expedite();
       await this.writing;
     }
     await this.table.close();
@@ -257,7 +257,7 @@ export class KeyIndex {
     for (const resume of this.atRoundEnd.splice(0)) resume();
   }
 
-  private hurry(): void {
+  private expedite(): void {
     this.isUrgent = true;
     this.stopGathering?.();
   }

@@ -69,7 +69,7 @@ export interface CommitLogOptions {
   readonly nextSequence: number;
   readonly mark: number;
   /** Called when the log needs space to continue. */
-  readonly hurry: () => void;
+  readonly expedite: () => void;
   /** How much of the memory for the keys of the log is used, from 0 to 1. */
   readonly keysFraction?: () => number;
   /** Called when the drive has no space for another segment. Resolves when `segments` may have been capped. */
@@ -147,7 +147,7 @@ export class CommitLog {
     const refusal = this.failure === null ? null : await this.options.health.refusal();
     if (refusal !== null) return refusal;
     if (over > 0) {
-      this.options.hurry();
+      this.options.expedite();
       await this.options.clock.sleep(DELAY_MAX_MS * over * over);
     }
     return await this.recorded(this.batches, record, absorb);
@@ -328,7 +328,7 @@ export class CommitLog {
         "the commit log is full and applying does not free it: is an operation waiting for a missing drive?";
       return new DriveError("NoSpace", `${endpoint}: ${explanation}`);
     }
-    this.options.hurry();
+    this.options.expedite();
     const { promise, resolve } = Promise.withResolvers<void>();
     this.wake = resolve;
     const stop = clock.after(leftMs, resolve);
