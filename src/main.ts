@@ -34,7 +34,7 @@ import { OwnerError } from "./storage/slot/drive-owners.ts";
 import { realClock } from "./sys/clock.ts";
 import { coreCount, homeFolder, processName } from "./sys/machine.ts";
 import { cgroupMemoryLimit } from "./sys/memory-limit.ts";
-import { exitFlushed, holdProcess, keepFilesPrivate, startAgain, withEngineOptions } from "./sys/process-life.ts";
+import { exitFlushed, holdProcess, keepFilesPrivate, reexec, withEngineOptions } from "./sys/process-life.ts";
 import { realRng } from "./sys/rng.ts";
 import { readSettingFile } from "./sys/setting-files.ts";
 import { Supervisor } from "./sys/supervisor.ts";
@@ -188,13 +188,13 @@ async function serve(command: OnDrives): Promise<void> {
   if (why !== "restart") supervisor?.stopping();
   const finished = await server.stop();
   if (!finished) runtime.log.warn("shutdown timeout: requests aborted");
-  if (why === "restart") startAgain(process);
+  if (why === "restart") reexec(process);
   exitFlushed(why === "drive lock lost" ? 1 : 0);
 }
 
 /** Restarts a node that mistook itself for another host. It has opened nothing worth keeping. */
 function restartIfMistaken(error: unknown): never {
-  if (error instanceof ClusterError && error.code === "WrongHost") startAgain(process);
+  if (error instanceof ClusterError && error.code === "WrongHost") reexec(process);
   throw error;
 }
 

@@ -177,7 +177,7 @@ async function measure(folder: string, count: number): Promise<void> {
   await once("export", admin("GET", "export-iam"));
 
   await nodes.send(
-    importOf({ users: { leaver: { secretKey: SECRET } }, policies: entries(200, "unused", () => POLICY) }),
+    importOf({ users: { graceWaiter: { secretKey: SECRET } }, policies: entries(200, "unused", () => POLICY) }),
   );
   await often("remove a policy", (n) => admin("DELETE", "remove-canned-policy", `name=unused-${n}`));
   await nodes.measure("AssumeRole, each", REMOVED, () => nodes.repeat(REMOVED, () => ASSUME_ROLE, "leaver"));

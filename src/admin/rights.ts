@@ -113,16 +113,16 @@ export async function bucketStatements(call: AdminCall): Promise<BucketStatement
   return found;
 }
 
-/** Requires the permissions in those statements of all bucket policies for which `isMeant` is true. */
+/** Requires the permissions in those statements of all bucket policies for which `isSelected` is true. */
 function demandGivenByBuckets(
   call: AdminCall,
   granted: BucketStatements,
-  isMeant: (statement: Statement) => boolean,
+  isSelected: (statement: Statement) => boolean,
 ): void {
   if (granted === null) demandEverything(call);
   for (const statements of granted ?? []) {
-    const meant = statements.filter(isMeant);
-    if (meant.length > 0) demandRight(call, meant);
+    const selected = statements.filter(isSelected);
+    if (selected.length > 0) demandRight(call, selected);
   }
 }
 

@@ -89,7 +89,7 @@ export class MaintenanceJobs {
   }
 
   /** Called when this node has gained the lease of a set. */
-  leaseGained(): void {
+  leaseAcquired(): void {
     for (const runner of this.runners) if (runner.kind.scope === "leased") runner.wake();
   }
   /** Called when a drive is back online: suspended jobs resume, and repairs end their backoff. */

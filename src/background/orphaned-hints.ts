@@ -53,11 +53,11 @@ export class OrphanedHints {
   private findOfflinePeers(): void {
     const numbers = nodeNumbers(this.peers);
     const own = numbers.indexOf(this.peers.place.number);
-    let isHeir = true;
+    let isSuccessor = true;
     for (let back = 1; back < numbers.length; back++) {
       const node = numbers.at(own - back) as number;
-      isHeir &&= peerAt(this.peers, node)?.isConnected !== true;
-      if (!isHeir) this.absences.delete(node);
+      isSuccessor &&= peerAt(this.peers, node)?.isConnected !== true;
+      if (!isSuccessor) this.absences.delete(node);
       else if (!this.absences.has(node)) this.absences.set(node, { sinceMs: this.clock.elapsedMs(), taken: new Map() });
     }
   }

@@ -74,16 +74,16 @@ export class Readiness {
     const { others } = await reports.survey();
     const received = others.flatMap(({ report }) => report ?? []);
     if (2 * (received.length + 1) < others.length + 1) return true;
-    const abilities = (onlineIn: (set: SetHealth, number: number) => number): number =>
+    const capabilities = (onlineIn: (set: SetHealth, number: number) => number): number =>
       own.sets.reduce((sum, set, number) => {
         const online = onlineIn(set, number);
         return sum + Number(online >= set.readQuorum) + Number(online >= set.writeQuorum);
       }, 0);
-    const here = abilities(({ online }) => online);
+    const here = capabilities(({ online }) => online);
     return received.some(({ drives }) => {
       const offlineIn = (number: number): number =>
         drives.filter(({ set, isOffline }) => set === allSets[number]?.id && isOffline).length;
-      return abilities((set, number) => set.drives - offlineIn(number)) > here;
+      return capabilities((set, number) => set.drives - offlineIn(number)) > here;
     });
   }
 

@@ -162,15 +162,15 @@ export function retainUntil(text: string): string | null {
 /** Returns the lock metadata of a new version: those of the request, otherwise those of the bucket's default. */
 export function lockMetadata(
   configuration: Uint8Array,
-  wish: RequestedLock,
+  requested: RequestedLock,
   nowMs: number,
 ): ReadonlyMap<string, string> {
-  const metadata = new Map(wish.retention === null ? defaultRetention(configuration, nowMs) : []);
-  if (wish.retention !== null) {
-    metadata.set(LOCK_MODE_KEY, wish.retention.mode);
-    metadata.set(LOCK_UNTIL_KEY, wish.retention.until);
+  const metadata = new Map(requested.retention === null ? defaultRetention(configuration, nowMs) : []);
+  if (requested.retention !== null) {
+    metadata.set(LOCK_MODE_KEY, requested.retention.mode);
+    metadata.set(LOCK_UNTIL_KEY, requested.retention.until);
   }
-  if (wish.legalHold !== null) metadata.set(LOCK_HOLD_KEY, wish.legalHold);
+  if (requested.legalHold !== null) metadata.set(LOCK_HOLD_KEY, requested.legalHold);
   return metadata;
 }
 

@@ -30,8 +30,8 @@ export function matchPools(own: readonly PoolFacts[], other: readonly PoolFacts[
   const byArgument = own.map((pool) => other.findIndex(({ argument }) => argument === pool.argument));
   if (own.length !== other.length || byArgument.some((index, i) => index !== -1 && index !== i)) return byArgument;
   return own.map((pool, i) => {
-    const isAlike = isSameShape(pool, other[i]) && pool.need !== "optional" && other[i]?.need !== "optional";
-    return isAlike ? i : (byArgument[i] as number);
+    const isEquivalent = isSameShape(pool, other[i]) && pool.need !== "optional" && other[i]?.need !== "optional";
+    return isEquivalent ? i : (byArgument[i] as number);
   });
 }
 

@@ -142,8 +142,8 @@ export class ServedFiles {
   private readFrames(drive: Drive, { fields }: Frame, call: ServedCall, begin: () => void): void {
     const { file, lengths, offsets } = framesRequest.read(fields);
     const total = lengths.reduce((sum, length) => sum + length, 0);
-    const isSound = lengths.length === offsets.length && lengths.every((length) => length > HASH_BYTES);
-    if (!isSound || total === 0 || total > BULK_BYTES_MAX) throw new FormatError("invalid frame lengths or offsets");
+    const isValid = lengths.length === offsets.length && lengths.every((length) => length > HASH_BYTES);
+    if (!isValid || total === 0 || total > BULK_BYTES_MAX) throw new FormatError("invalid frame lengths or offsets");
     call.heldBytes += total;
     begin();
     const region = this.spareBuffers.take(total);

@@ -37,8 +37,8 @@ export class CautiousTime {
     const passedMs = elapsedMs - this.lastElapsedMs;
     this.lastElapsedMs = elapsedMs;
     if (this.reachedMs === null) return wallMs;
-    const isBelieved = this.reachedMs < EARLIEST_MS || wallMs <= this.reachedMs + passedMs + JUMP_MS_MAX;
-    this.reachedMs = isBelieved ? Math.max(this.reachedMs, wallMs) : this.reachedMs + 2 * passedMs;
+    const isPlausible = this.reachedMs < EARLIEST_MS || wallMs <= this.reachedMs + passedMs + JUMP_MS_MAX;
+    this.reachedMs = isPlausible ? Math.max(this.reachedMs, wallMs) : this.reachedMs + 2 * passedMs;
     return Math.floor(Math.min(wallMs, this.reachedMs));
   }
 

@@ -358,8 +358,8 @@ export interface Store {
   completeUpload(request: CompleteRequest): Promise<Committed>;
   abortUpload(ref: UploadRef): Promise<void>;
   /**
-   * Aborts the uploads of a bucket that `isDoomed` picks. That reads every upload of the store, so it continues in the
-   * background after two seconds. Never throws: what it misses is removed as a stale upload.
+   * Aborts the uploads of a bucket that `shouldAbort` picks. That reads every upload of the store, so it continues in
+   * the background after two seconds. Never throws: what it misses is removed as a stale upload.
    */
-  abortUploads(bucket: string, isDoomed: (upload: UploadState) => boolean): Promise<void>;
+  abortUploads(bucket: string, shouldAbort: (upload: UploadState) => boolean): Promise<void>;
 }

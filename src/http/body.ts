@@ -27,7 +27,7 @@ export interface BodyRules {
 }
 
 /** The connection interface that a body uses. */
-export interface BodyCarrier {
+export interface BodyConnection {
   readonly inbox: Inbox;
   sendContinue(): void;
 }
@@ -52,7 +52,7 @@ export class RequestBody implements ByteSource {
 
   constructor(
     private readonly head: RequestHead,
-    private readonly carrier: BodyCarrier,
+    private readonly connection: BodyConnection,
     private readonly rules: BodyRules,
   ) {
     const { bodyBytes } = head;
@@ -80,11 +80,11 @@ export class RequestBody implements ByteSource {
 
   /** Throws HttpError: ClientGone, BodyTimeout or MalformedBody. */
   async next(): Promise<Uint8Array | null> {
-    if (this.awaitsContinue) this.carrier.sendContinue();
+    if (this.awaitsContinue) this.connection.sendContinue();
     this.awaitsContinue = false;
     if (this.lent !== null) freeReceived(this.lent);
     this.lent = null;
-    if (!this.isSmall) this.carrier.inbox.lend(0);
+    if (!this.isSmall) this.connection.inbox.lend(0);
     for (;;) {
       this.rules.work?.enter(this.operation); // the work that follows belongs to the operation
       if (this.isUnwanted) throw new HttpError("ClientGone", "the body was refused");
@@ -94,7 +94,7 @@ export class RequestBody implements ByteSource {
       if (waiting !== null) await waiting;
       else this.lent = this.take();
       if (this.lent === null) continue;
-      if (!this.isSmall) this.carrier.inbox.lend(this.lent.length);
+      if (!this.isSmall) this.connection.inbox.lend(this.lent.length);
       return this.lent;
     }
   }
@@ -155,7 +155,7 @@ export class RequestBody implements ByteSource {
   /** Charges the last piece to the budget. Returns null if the next one may be read in this turn. */
   private pay(kind: "body" | "unwanted body"): Promise<void> | null {
     if (this.unpaidCost === 0) return null;
-    const { inbox } = this.carrier;
+    const { inbox } = this.connection;
     const turn = inbox.spend(kind === "body" ? this.unpaidCost : this.unpaidCost * COST.unwanted, kind);
     this.unpaidCost = 0;
     if (turn !== null) inbox.pause();
@@ -164,7 +164,7 @@ export class RequestBody implements ByteSource {
 
   /** Returns null if the inbox has bytes, or a promise for bytes or an error. */
   private more(): Promise<void> | null {
-    const { inbox } = this.carrier;
+    const { inbox } = this.connection;
     if (inbox.first !== undefined) return null;
     const { promise, resolve } = Promise.withResolvers<void>();
     const { bodyIdle } = this.rules;
@@ -180,7 +180,7 @@ export class RequestBody implements ByteSource {
   /** Takes bytes from the inbox. Returns null if they hold no data. */
   private take(): Uint8Array | null {
     const { framing } = this;
-    const { inbox } = this.carrier;
+    const { inbox } = this.connection;
     const data = framing.decode(inbox.first as Uint8Array);
     if (data === null) {
       this.fail(new HttpError("MalformedBody", "the chunks of the request body are malformed"));

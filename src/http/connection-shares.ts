@@ -58,7 +58,7 @@ export class ConnectionShares {
   }
 
   /** The request has ended, and the connection counts for its proxy again. */
-  takeBack(connection: SharedConnection): void {
+  reclaim(connection: SharedConnection): void {
     if (!this.remove(connection)) return;
     this.lentTo.delete(connection);
     this.file(connection);

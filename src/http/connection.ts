@@ -4,10 +4,10 @@
  */
 import type { Client } from "../core/client-queue.ts";
 import type { DeadlineWatch, Watched } from "../core/deadline-watch.ts";
-import { type BodyCarrier, type BodyRules, RequestBody } from "./body.ts";
+import { type BodyConnection, type BodyRules, RequestBody } from "./body.ts";
 import { HeadParser, type RequestHead } from "./head.ts";
 import { COST, Inbox, type InputKind, type Intake } from "./intake.ts";
-import { type ResponseCarrier, statusLine } from "./response.ts";
+import { type ResponseConnection, statusLine } from "./response.ts";
 import { freeReceived, type Socket, type SocketEvents } from "./socket.ts";
 import { SocketConnection } from "./socket-connection.ts";
 import type { Upgrade } from "./upgrade.ts";
@@ -46,7 +46,7 @@ export interface ConnectionOwner {
   closed(connection: HttpConnection): void;
 }
 
-export class HttpConnection implements SocketEvents, BodyCarrier, ResponseCarrier {
+export class HttpConnection implements SocketEvents, BodyConnection, ResponseConnection {
   readonly inbox: Inbox;
   /** Whether it comes from a trusted proxy. */
   isOfProxy = false;
@@ -143,11 +143,11 @@ export class HttpConnection implements SocketEvents, BodyCarrier, ResponseCarrie
       return;
     }
     this.owner.onResponded(this);
-    const goesOn = !this.isLast && this.body?.isComplete !== false;
+    const keepsAlive = !this.isLast && this.body?.isComplete !== false;
     this.inbox.keep(0);
     this.inbox.signedBy("");
     this.body = null;
-    if (!goesOn) {
+    if (!keepsAlive) {
       this.linger();
       return;
     }

@@ -71,7 +71,7 @@ export interface ResponseRules {
 }
 
 /** The connection interface that a response uses. */
-export interface ResponseCarrier {
+export interface ResponseConnection {
   readonly socket: Socket;
   /** Whether the connection is closed after this response. */
   isLast: boolean;
@@ -137,7 +137,7 @@ export class Responder implements HttpResponder, ByteSink {
   private copy: Uint8Array | null = null;
 
   constructor(
-    private readonly carrier: ResponseCarrier,
+    private readonly connection: ResponseConnection,
     private readonly request: RequestTraits,
     private readonly rules: ResponseRules,
   ) {}
@@ -150,7 +150,7 @@ export class Responder implements HttpResponder, ByteSink {
   send(status: number, headers: HeaderList, body: Uint8Array | string): Promise<void> {
     const bytes = typeof body === "string" ? Buffer.from(body) : body;
     this.start(status, headers, bytes.length);
-    if (this.bodyBytes === 0 || this.carrier.isClosed) this.endWith(null);
+    if (this.bodyBytes === 0 || this.connection.isClosed) this.endWith(null);
     else if (bytes.length <= JOINED_BYTES_MAX) this.endWith(bytes);
     else return this.sendLarge(bytes);
     return SENT;
@@ -162,7 +162,7 @@ export class Responder implements HttpResponder, ByteSink {
       const { client, rules } = this;
       const drop = (): void => {
         rules.cutOff(client, "it is not reading its responses, and other requests need the memory");
-        this.carrier.close();
+        this.connection.close();
       };
       const unread = { drop };
       rules.unread.set(client.user, unread, bytes.buffer.byteLength);
@@ -173,7 +173,7 @@ export class Responder implements HttpResponder, ByteSink {
   }
 
   start(status: number, headers: HeaderList, length: number | null): ByteSink {
-    const { carrier, request } = this;
+    const { connection, request } = this;
     if (this.headSent) throw new Error("a response was started twice");
     this.headers = headers;
     let text = statusLine(status);
@@ -185,14 +185,14 @@ export class Responder implements HttpResponder, ByteSink {
     this.isChunked = this.bodyBytes === null && !request.head.isHttp10;
     if (hasContent && length !== null) text += `Content-Length: ${length}\r\n`;
     if (this.isChunked) text += "Transfer-Encoding: chunked\r\n";
-    if (request.endsConnection) carrier.isLast = true;
-    this.unsentHead = text + this.rules.standardHeaders.text(carrier.isLast);
+    if (request.endsConnection) connection.isLast = true;
+    this.unsentHead = text + this.rules.standardHeaders.text(connection.isLast);
     if ((this.bodyBytes ?? 0) >= PROBATION.fromBodyBytes) this.limitUnsent(PROBATION.unsentBytes);
     return this;
   }
 
   private limitUnsent(bytes: number): void {
-    const { rawDescriptor } = this.carrier.socket;
+    const { rawDescriptor } = this.connection.socket;
     this.isOnProbation = bytes > 0;
     if (rawDescriptor !== null) this.rules.calls.limitUnsent(rawDescriptor, bytes);
   }
@@ -221,19 +221,19 @@ export class Responder implements HttpResponder, ByteSink {
   /** Completes the response. A single-piece response is flushed together with the others of its turn (ADR 0025). */
   private endWith(body: Uint8Array | null): void {
     if (this.isOver) return;
-    const { carrier } = this;
+    const { connection } = this;
     this.headSent = true;
-    this.leftBefore = carrier.isClosed;
-    if (carrier.isClosed) return;
+    this.leftBefore = connection.isClosed;
+    if (connection.isClosed) return;
     if (this.isOnProbation) this.limitUnsent(0);
     const isWhole = this.bytesSent === 0;
     if (isWhole) this.firstByteMs = this.rules.elapsedMs();
     this.bytesSent += body?.length ?? 0;
     const rest = joined(this.unsentHead, body, this.isChunked ? "0\r\n\r\n" : "");
     const send = (): void => {
-      carrier.needsStatusLine = false;
-      if (rest.length > 0) carrier.socket.write(rest);
-      carrier.finish();
+      connection.needsStatusLine = false;
+      if (rest.length > 0) connection.socket.write(rest);
+      connection.finish();
     };
     if (isWhole) this.rules.responses.add(send);
     else send();
@@ -244,15 +244,15 @@ export class Responder implements HttpResponder, ByteSink {
   }
 
   get clientLeft(): boolean {
-    return this.leftBefore ?? this.carrier.isClosed;
+    return this.leftBefore ?? this.connection.isClosed;
   }
 
   /** Has no effect on a complete response. `clientLeft` keeps the value that it had before. */
   destroy(): void {
     if (this.isOver) return;
     if (this.headSent) {
-      this.leftBefore = this.carrier.isClosed;
-      this.carrier.close();
+      this.leftBefore = this.connection.isClosed;
+      this.connection.close();
       return;
     }
     // Load balancers treat a connection that closes without a status line as a dead node.
@@ -269,7 +269,7 @@ export class Responder implements HttpResponder, ByteSink {
       if (this.turnStart !== null && this.rules.slowClients.isUnderPressure)
         return await this.writeCopies(rest, this.turnStart);
       const isPlain = this.unsentHead === "" && !this.isChunked && !this.isOver;
-      const bulk = isPlain ? this.rules.sendBulk(this.carrier.socket, rest) : null;
+      const bulk = isPlain ? this.rules.sendBulk(this.connection.socket, rest) : null;
       if (bulk !== null) {
         const sent = await bulk;
         this.bytesSent += sent;
@@ -308,14 +308,14 @@ export class Responder implements HttpResponder, ByteSink {
 
   /** Writes to the connection. Returns false if its buffer is full. */
   private give(bytes: Uint8Array): boolean {
-    const { carrier, unsentHead } = this;
-    const { socket } = carrier;
-    if (carrier.isClosed || this.isOver) throw new HttpError("ClientGone", "the client disconnected");
+    const { connection, unsentHead } = this;
+    const { socket } = connection;
+    if (connection.isClosed || this.isOver) throw new HttpError("ClientGone", "the client disconnected");
     if (this.bytesSent === 0) this.firstByteMs = this.rules.elapsedMs();
     this.bytesSent += bytes.length;
     this.unsentHead = "";
     this.headSent = true;
-    carrier.needsStatusLine = false;
+    connection.needsStatusLine = false;
     if (this.isChunked) socket.write(joined(`${unsentHead}${bytes.length.toString(16)}\r\n`, bytes, "\r\n"));
     else if (unsentHead === "") socket.write(bytes);
     else if (bytes.length <= JOINED_BYTES_MAX) socket.write(joined(unsentHead, bytes, ""));
@@ -332,14 +332,14 @@ export class Responder implements HttpResponder, ByteSink {
    */
   private taken(isPreemptible: boolean): Promise<void> {
     const { slowClients, bodyIdleMs } = this.rules;
-    const { carrier } = this;
+    const { connection } = this;
     const stallMs = bodyIdleMs * STALLED;
     return new Promise<void>((resolve, reject) => {
       let waiting = { resolve, reject };
       const settle = (error: Error | null): void => {
         clearTimeout(timer);
         slowClients.end(preempt);
-        carrier.onDrain = null;
+        connection.onDrain = null;
         if (error === null) waiting.resolve();
         else waiting.reject(error);
       };
@@ -352,7 +352,7 @@ export class Responder implements HttpResponder, ByteSink {
       };
       const cut = (why: string): void => {
         settle(new HttpError("ClientGone", why));
-        carrier.close();
+        connection.close();
       };
       const stalled = (): void => cut(`the client read nothing for ${stallMs} ms`);
       const poll = (waitedMs: number, lendings: number): void => {
@@ -373,7 +373,8 @@ export class Responder implements HttpResponder, ByteSink {
           slowClients.begin(preempt, this.client);
         }, SLOW.timeoutMs);
       else poll(0, 0);
-      carrier.onDrain = () => settle(carrier.isClosed ? new HttpError("ClientGone", "the client disconnected") : null);
+      connection.onDrain = () =>
+        settle(connection.isClosed ? new HttpError("ClientGone", "the client disconnected") : null);
     });
   }
 }

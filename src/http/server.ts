@@ -246,7 +246,7 @@ class HttpServer implements ConnectionOwner {
 
   onResponded(connection: HttpConnection): void {
     if (connection.isOfProxy) {
-      this.shares.takeBack(connection);
+      this.shares.reclaim(connection);
       connection.inbox.forwardedFor("");
     }
     this.unanswered--;

@@ -52,7 +52,7 @@ export class TlsAcceptor implements Acceptor {
 
   acceptFrom(descriptor: number): () => void {
     const plain = createPlainServer({ pauseOnConnect: true }, (stream) => {
-      this.shakeHands(stream);
+      this.startHandshake(stream);
       this.events.accepted();
     });
     plain.listen({ fd: descriptor });
@@ -82,7 +82,7 @@ export class TlsAcceptor implements Acceptor {
     return { cert, key, minVersion: "TLSv1.2", ...(authorities === null ? {} : { ca: [...authorities] }) };
   }
 
-  private shakeHands(stream: Stream): void {
+  private startHandshake(stream: Stream): void {
     if (!stream.remoteAddress) {
       stream.destroy(); // the client has already disconnected
       return;

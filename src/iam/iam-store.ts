@@ -85,7 +85,7 @@ export class IamStore implements Identities, IamWriter {
 
   constructor(readonly options: IamOptions) {
     this.principals = this.principalsOf(this.current);
-    options.register.listen((paths) => this.takeIn(paths));
+    options.register.listen((paths) => this.applyChanges(paths));
   }
 
   // ---- Identities
@@ -205,7 +205,7 @@ export class IamStore implements Identities, IamWriter {
   }
 
   /** Rereads documents that peers have changed. Null means that any document may have changed. */
-  private async takeIn(paths: readonly string[] | null): Promise<void> {
+  private async applyChanges(paths: readonly string[] | null): Promise<void> {
     if (paths === null) {
       // Do not block the change register on the reload, or it would miss too many changes again.
       this.gaps++;

@@ -101,9 +101,9 @@ async function evictIfFull(iam: IamStore, change: IamChange, parent: string): Pr
 
 /** Returns the temporary keys of a user: all, or those with this `tokenRevokeType`. */
 export function sessionsOf(state: IamState, user: string, type: string | null): readonly string[] {
-  const isMeant = ({ sessionToken, claims }: StoredIdentity): boolean =>
+  const isSelected = ({ sessionToken, claims }: StoredIdentity): boolean =>
     type === null || { ...tokenClaims(sessionToken), ...claims }["tokenRevokeType"] === type;
-  return [...state.keysOf("sts", user)].filter(isMeant).map(({ accessKey }) => accessKey);
+  return [...state.keysOf("sts", user)].filter(isSelected).map(({ accessKey }) => accessKey);
 }
 
 /** Removes temporary keys, in as many changes as that takes. */

@@ -103,10 +103,10 @@ export async function assumeRoleWithWebIdentity(
 ): Promise<{ readonly identity: StoredIdentity; readonly subject: string }> {
   if (providers.openId.isEmpty) throw unsupported(from.action);
   if (from.token === "") throw new StsError("MissingParameter", "The token is missing.");
-  const vouched = await verified(providers.openId, from);
-  const { role, claimName } = vouched.config;
+  const verifiedToken = await verified(providers.openId, from);
+  const { role, claimName } = verifiedToken.config;
   const { state } = iam;
-  const named = role === null ? claimedPolicies(vouched.claims, claimName) : role.policies;
+  const named = role === null ? claimedPolicies(verifiedToken.claims, claimName) : role.policies;
   if (named.length === 0)
     throw new StsError(
       "InvalidParameterValue",
@@ -118,17 +118,17 @@ export async function assumeRoleWithWebIdentity(
       "InvalidParameterValue",
       `None of the given policies (\`${named.join(",")}\`) are defined, credentials will not be generated`,
     );
-  const claims: JsonObject = foreignClaims(vouched.claims);
+  const claims: JsonObject = foreignClaims(verifiedToken.claims);
   demandNotDenied(iam, policies, request);
   const identity = await addSession(iam, {
     ...request,
-    parent: vouched.parent,
+    parent: verifiedToken.parent,
     groups: [],
     claims: role === null ? { ...claims, [claimName]: policies.join(",") } : { ...claims, roleArn: role.arn },
-    expiresMs: sessionEnd(request.duration, iam.options.clock.nowMs(), vouched.expiresMs),
+    expiresMs: sessionEnd(request.duration, iam.options.clock.nowMs(), verifiedToken.expiresMs),
     attach: role === null ? policies : null,
   });
-  return { identity, subject: vouched.subject };
+  return { identity, subject: verifiedToken.subject };
 }
 
 async function verified(

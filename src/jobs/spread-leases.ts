@@ -21,7 +21,7 @@ export interface SpreadLeasesDeps {
 
 interface Shard {
   /** Its voters are in order of preference. */
-  readonly wish: LockSpec;
+  readonly spec: LockSpec;
   claim: LockClaim | null;
   isHeld: boolean;
   freeChecks: number;
@@ -29,19 +29,19 @@ interface Shard {
 
 export class SpreadLeases<Key> {
   /** Emits when this node acquires a lease. */
-  readonly gains = new Emitter();
+  readonly acquisitions = new Emitter();
   private readonly shards = new Map<Key, Shard>();
   private cancelTimer: (() => void) | null = null;
 
   /** This node competes only for the locks on which it votes. */
   constructor(
-    wishes: ReadonlyMap<Key, LockSpec>,
+    specs: ReadonlyMap<Key, LockSpec>,
     private readonly deps: SpreadLeasesDeps,
   ) {
     // One more check at first: a claim that came before this node listened is repeated only after a while.
-    for (const [key, wish] of wishes)
-      if (wish.voters.includes(deps.peers.place.number))
-        this.shards.set(key, { wish, claim: null, isHeld: false, freeChecks: -1 });
+    for (const [key, spec] of specs)
+      if (spec.voters.includes(deps.peers.place.number))
+        this.shards.set(key, { spec, claim: null, isHeld: false, freeChecks: -1 });
   }
 
   /** A signal that aborts when this node loses the lease. Null if it does not hold it now. */
@@ -69,22 +69,23 @@ export class SpreadLeases<Key> {
   private check(shard: Shard): void {
     const { peers, locks } = this.deps;
     const own = peers.place.number;
-    const first = shard.wish.voters.find((node) => peerAt(peers, node)?.isConnected !== false);
-    const rivals = locks.claimants(shard.wish.name).filter((node) => node !== own);
-    shard.freeChecks = rivals.length === 0 ? shard.freeChecks + 1 : 0;
+    const first = shard.spec.voters.find((node) => peerAt(peers, node)?.isConnected !== false);
+    const competitors = locks.claimants(shard.spec.name).filter((node) => node !== own);
+    shard.freeChecks = competitors.length === 0 ? shard.freeChecks + 1 : 0;
     if (shard.claim?.lost.aborted !== false) {
       if (first === own || shard.freeChecks >= FREE_CHECKS) this.claim(shard);
-    } else if (first !== own && rivals.some((node) => node === first || !shard.isHeld)) shard.claim[Symbol.dispose]();
+    } else if (first !== own && competitors.some((node) => node === first || !shard.isHeld))
+      shard.claim[Symbol.dispose]();
   }
 
   private claim(shard: Shard): void {
-    const claim = this.deps.locks.claim(shard.wish);
+    const claim = this.deps.locks.claim(shard.spec);
     shard.claim = claim;
     shard.isHeld = false;
     claim.granted.then(
       (isGranted) => {
         shard.isHeld = isGranted;
-        if (isGranted) this.gains.emit();
+        if (isGranted) this.acquisitions.emit();
       },
       (error: unknown) => {
         throw error; // a claim reports failure as a value

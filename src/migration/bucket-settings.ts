@@ -57,13 +57,13 @@ export async function copyBucketSettings(from: Place, to: Place, stage: Stage, t
       if (wanted !== null && !isSame(wanted, present)) await write(to, setting, wanted);
       if (wanted === null && present !== null) tally.note(subject, `only ${to.name} has this setting`);
     } catch (error) {
-      if (!isLasting(error)) throw error;
+      if (!isPermanent(error)) throw error;
       tally.problem(subject, error.message);
     }
   }
   const rules =
     stage === "late"
-      ? await read(from, REPLICATION).catch((error) => (isLasting(error) ? null : Promise.reject(error)))
+      ? await read(from, REPLICATION).catch((error) => (isPermanent(error) ? null : Promise.reject(error)))
       : null;
   if (rules !== null) tally.note(`replication of bucket ${from.bucket}`, "its rules are not copied: set them up again");
 }
@@ -71,19 +71,19 @@ export async function copyBucketSettings(from: Place, to: Place, stage: Stage, t
 /** The only setting copied from another vendor's bucket. Copying object locks requires it. */
 export async function copyObjectLock(from: Place, to: Place): Promise<void> {
   const [versioning, lock] = SETTINGS as [BucketSetting, BucketSetting];
-  const wanted = await read(from, lock).catch((error) => (isLasting(error) ? null : Promise.reject(error)));
+  const wanted = await read(from, lock).catch((error) => (isPermanent(error) ? null : Promise.reject(error)));
   if (wanted === null || isSame(wanted, await read(to, lock))) return;
   await write(to, versioning, "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>");
   await write(to, lock, wanted);
 }
 
-function isLasting(error: unknown): error is RemoteError {
+function isPermanent(error: unknown): error is RemoteError {
   return error instanceof RemoteError && !error.isRetryable;
 }
 
 function isSame(wanted: string, present: string | null): boolean {
-  const essence = (text: string): string => text.replace(/<\?xml[^>]*>\s*| xmlns="[^"]*"/g, "").trim();
-  return present !== null && essence(wanted) === essence(present);
+  const normalized = (text: string): string => text.replace(/<\?xml[^>]*>\s*| xmlns="[^"]*"/g, "").trim();
+  return present !== null && normalized(wanted) === normalized(present);
 }
 
 function requestOf({ bucket }: Place, { name }: BucketSetting, method: "GET" | "PUT"): RemoteRequest {

@@ -44,10 +44,10 @@ export async function copyIdentities(from: Server, to: Server, onlyNew: boolean,
     const wanted = new Map(source(file));
     const present = target(file);
     if (file === "svcaccts.json") wanted.delete(SITE_ACCOUNT);
-    const essence = (entry: Entry): string => canonical(fields.map((field) => ({ [field]: entry[field] })));
+    const normalized = (entry: Entry): string => canonical(fields.map((field) => ({ [field]: entry[field] })));
     const changed = [...wanted].filter(([name, entry]) => {
       const there = present.get(name);
-      return there === undefined || (!onlyNew && essence(there) !== essence(entry));
+      return there === undefined || (!onlyNew && normalized(there) !== normalized(entry));
     });
     let failed = 0;
     for (let at = 0; at < changed.length; at += ENTRIES_PER_REQUEST)

@@ -75,7 +75,7 @@ export class Maintenance {
     this.reports = new HealReports({ pools, sets, nodesOf: store.nodesOf, queue, jobs, isReady, peers, clock });
     this.readiness = new Readiness({ sets, pools, reports: this.reports, isShared: pools.isShared, clock, log });
     this.heals = new HealSequences({ store: pools, peers, clock, rng: store.resources.rng, log });
-    this.leases.gains.listen(() => jobs.leaseGained());
+    this.leases.acquisitions.listen(() => jobs.leaseAcquired());
     let { allSets } = pools;
     pools.layout.changes.listen(() => {
       if (pools.allSets.length > allSets.length) jobs.driveReturned();

@@ -126,7 +126,7 @@ class PoolOpener {
     const open = async (some: readonly SeenLayout[]): Promise<void> => {
       const opened: Opened[] = [];
       for (const one of some) opened.push(await this.open(one, one.pool));
-      await this.meet(opened);
+      await this.awaitQuorum(opened);
       // pool.bin itself may be in doubt, so writes are resolved before the layout is known.
       const soFar = new Pools({ deploymentId: this.deploymentId ?? "", background, pools: this.pools });
       for (const set of soFar.everySet) set.otherPoolsOf = (key) => soFar.otherPoolsOf(set, key);
@@ -149,7 +149,7 @@ class PoolOpener {
       ? withPools(NO_LAYOUT, pools, this.opening.deps.clock.nowMs())
       : NO_LAYOUT;
     const layout = new KnownLayout(reports.layout ?? seed);
-    await this.meet(this.opened.filter(({ pool }) => mayHoldKeys(layout.stateOf(pool))));
+    await this.awaitQuorum(this.opened.filter(({ pool }) => mayHoldKeys(layout.stateOf(pool))));
     const result = this.result(pools, layout, reports);
     for (const opened of this.opened) await this.recover(opened);
     return result;
@@ -169,7 +169,7 @@ class PoolOpener {
       const first = pending.shift() as Pending;
       await this.open(first, first.seen as SeenPool);
     }
-    if (this.layouts.length === 1) await this.meet(this.opened);
+    if (this.layouts.length === 1) await this.awaitQuorum(this.opened);
     try {
       const reports = await this.readReports();
       // A pool that has not joined yet has no pool.bin, so a missing file implies nothing about the others.
@@ -304,10 +304,10 @@ class PoolOpener {
     return opened;
   }
 
-  private async meet(some: readonly Opened[]): Promise<void> {
+  private async awaitQuorum(some: readonly Opened[]): Promise<void> {
     const sets = some.filter((opened) => !this.met.has(opened)).flatMap(({ pool }) => pool.sets);
     for (const opened of some) this.met.add(opened);
-    if (sets.length > 0) await this.opening.deps.meet?.(sets);
+    if (sets.length > 0) await this.opening.deps.awaitQuorum?.(sets);
   }
 
   /** Loads the hinted-handoff records, and resolves the writes that a crash left in doubt. */

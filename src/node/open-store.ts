@@ -148,8 +148,8 @@ async function openOwned(
     owners,
     ...(peerNodes === null ? {} : clusterDeps(peerNodes)),
     time: keeper.time,
-    async meet(sets) {
-      await peerNodes?.meet(sets);
+    async awaitQuorum(sets) {
+      await peerNodes?.awaitQuorum(sets);
       await keeper.load(sets);
     },
     allowRootDrive: options.allowRootDrive,

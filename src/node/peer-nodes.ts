@@ -168,7 +168,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
    * Waits for a read quorum. Then waits briefly for peers that are still starting and for a write quorum
    * (ADR 0065).
    */
-  async meet(sets: readonly ErasureSet[]): Promise<void> {
+  async awaitQuorum(sets: readonly ErasureSet[]): Promise<void> {
     const { clock } = this.options;
     let readableMs: number | null = null;
     let partlyReadableMs: number | null = null;

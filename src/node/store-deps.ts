@@ -32,7 +32,7 @@ export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
   /** The connections to the peers. Without it, node numbers are fixed and drives are exposed by other means. */
   readonly hosts?: ClusterHosts;
   /** Called with the sets that requests will use, before anything is written to them. Waits for enough drives. */
-  readonly meet?: (sets: readonly ErasureSet[]) => Promise<void>;
+  readonly awaitQuorum?: (sets: readonly ErasureSet[]) => Promise<void>;
   /** Whether to refuse drives without a deployment, instead of formatting them. Default: no. */
   readonly refusesNew?: boolean;
   /** Makes the path of an endpoint absolute. */

@@ -98,14 +98,14 @@ export class TimeKeeper {
   /** Each node writes to its local drives. Failures are ignored, because any other drive's copy is enough. */
   private async save(): Promise<void> {
     const { clock, log } = this.deps;
-    const believedMs = this.time.nowMs();
-    if (clock.nowMs() - believedMs > LAG_MS_MIN)
+    const trustedMs = this.time.nowMs();
+    if (clock.nowMs() - trustedMs > LAG_MS_MIN)
       log.error("clock jumped forward", {
-        believed: new Date(believedMs).toISOString(),
+        believed: new Date(trustedMs).toISOString(),
         message:
           "expiry, retention and cleanup ignore the jump. Correct the clock, or restart with --accept-clock if it is right",
       });
-    const bytes = Buffer.from(`${Math.floor(this.time.reachedMs ?? believedMs)}\n`);
+    const bytes = Buffer.from(`${Math.floor(this.time.reachedMs ?? trustedMs)}\n`);
     const write = (drive: Drive): Promise<DriveOutcome<void>> =>
       drive.node === undefined ? drive.maintenance.writeNote(NOTE, bytes, false) : Promise.resolve(good(undefined));
     await Promise.all(this.sets.map((set) => pollDrives(set, write, () => undefined)));

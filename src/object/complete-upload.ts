@@ -24,7 +24,7 @@ import { expiryOfNew, expiryOfVersion } from "./context/expiry.ts";
 import { etagForConditions } from "./context/known-etag.ts";
 import { checkKey } from "./context/names.ts";
 import { encryptionKind } from "./context/object-key.ts";
-import { alreadyHere, isNew } from "./context/replica-rules.ts";
+import { isNew, replicaExistsError } from "./context/replica-rules.ts";
 import type { Checksum, ChecksumType, CompleteUploadRequest, PutObjectResult, VersionInfo } from "./context/types.ts";
 import { BUCKET_CREATED_KEY } from "./context/upload-owner.ts";
 import { ACTUAL_SIZE_KEY, actualSize } from "./context/version-info.ts";
@@ -165,7 +165,7 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
     reads: replica === undefined ? readsForWrite(bucket, state.versionId, request.conditions) : "latest",
     decide(current, versionOf, staged) {
       if (replica !== undefined && !isNew({ ...state, ...replica }, versionOf(state.versionId, true)))
-        throw alreadyHere();
+        throw replicaExistsError();
       demandConditions(request.conditions, current, etagOf);
       demandReplaceable(ctx, state.versionId, versionOf);
       return { kind: "put", versionId: state.versionId, staged, metaUsr, metaSys, modTimeNs: replica?.modTimeNs };

@@ -91,7 +91,8 @@ function demandUnlocked(ctx: ObjectContext, request: DeleteObjectRequest, curren
  * existing for `*`, but has no ETag, size or time that could match.
  */
 function demandDeletable(conditions: Conditions, current: StoredVersion | null, etagOf: EtagOf): void {
-  if (current === null ? conditions.ifMatch === undefined : current.isDeleteMarker && isAnything(conditions)) return;
+  if (current === null ? conditions.ifMatch === undefined : current.isDeleteMarker && isUnconditional(conditions))
+    return;
   const hasMoreConditions = conditions.ifMatchSizeBytes !== undefined || conditions.ifMatchModTimeMs !== undefined;
   const found =
     current === null || current.isDeleteMarker
@@ -102,7 +103,7 @@ function demandDeletable(conditions: Conditions, current: StoredVersion | null, 
   if (hasMoreConditions && current?.isDeleteMarker === true) throw preconditionFailed("x-amz-if-match-size");
 }
 
-function isAnything({ ifMatch, ifNoneMatch, ifMatchSizeBytes, ifMatchModTimeMs }: Conditions): boolean {
+function isUnconditional({ ifMatch, ifNoneMatch, ifMatchSizeBytes, ifMatchModTimeMs }: Conditions): boolean {
   const hasMoreConditions =
     ifNoneMatch !== undefined || ifMatchSizeBytes !== undefined || ifMatchModTimeMs !== undefined;
   return !hasMoreConditions && ifMatch?.includes("*") === true;

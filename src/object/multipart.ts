@@ -153,7 +153,7 @@ export function noSuchUpload({ uploadId }: { readonly uploadId: string }): Objec
 }
 
 /** Runs `work`. If it fails because the upload was completed or aborted in the meantime, the error is NoSuchUpload. */
-async function whileItLasts<T>(
+async function whileUploadExists<T>(
   ctx: ObjectContext,
   target: ObjectTarget & { readonly uploadId: string },
   work: () => Promise<T>,
@@ -200,7 +200,7 @@ export function uploadChecksum(
  * Stores one part, replacing any part with the same number. Throws ObjectError (such as NoSuchUpload) or QuorumError.
  */
 export async function uploadPart(ctx: ObjectContext, request: UploadPartRequest): Promise<StoredPartInfo> {
-  return await whileItLasts(ctx, request, () => takePart(ctx, request));
+  return await whileUploadExists(ctx, request, () => takePart(ctx, request));
 }
 
 async function takePart(ctx: ObjectContext, request: UploadPartRequest): Promise<StoredPartInfo> {
@@ -284,7 +284,7 @@ export async function uploadPartCopy(
   ctx: ObjectContext,
   request: UploadPartCopyRequest,
 ): Promise<UploadPartCopyResult> {
-  return await whileItLasts(ctx, request, () => copyPart(ctx, request));
+  return await whileUploadExists(ctx, request, () => copyPart(ctx, request));
 }
 
 /**

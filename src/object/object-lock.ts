@@ -32,14 +32,18 @@ export function hasObjectLock(bucket: Bucket): boolean {
 }
 
 /** Returns the lock metadata of a new version: what the client wants, or the bucket's default retention. */
-export function lockOfNewVersion(ctx: ObjectContext, bucket: Bucket, wish: RequestedLock): ReadonlyMap<string, string> {
-  demandLockable(bucket, wish);
-  return lockMetadata(bucket.metadata.documents.objectLock, wish, ctx.clock.nowMs());
+export function lockOfNewVersion(
+  ctx: ObjectContext,
+  bucket: Bucket,
+  requested: RequestedLock,
+): ReadonlyMap<string, string> {
+  demandLockable(bucket, requested);
+  return lockMetadata(bucket.metadata.documents.objectLock, requested, ctx.clock.nowMs());
 }
 
 /** Throws if the client wants a lock and the bucket has no object lock. Called before the body is read. */
-export function demandLockable(bucket: Bucket, wish: RequestedLock): void {
-  if ((wish.retention !== null || wish.legalHold !== null) && !hasObjectLock(bucket))
+export function demandLockable(bucket: Bucket, requested: RequestedLock): void {
+  if ((requested.retention !== null || requested.legalHold !== null) && !hasObjectLock(bucket))
     throw new ObjectError("InvalidRequest", "Bucket is missing Object Lock Configuration", { bucket: bucket.name });
 }
 

@@ -183,8 +183,8 @@ export class ReplicaTarget {
         replica.checksum?.type !== "FULL_OBJECT"
       )
         throw error;
-      const anew = { ...options, uploadId: undefined };
-      return await new ReplicaUpload(this, { ...replica, checksum: null }, anew).run(headers, content);
+      const restarted = { ...options, uploadId: undefined };
+      return await new ReplicaUpload(this, { ...replica, checksum: null }, restarted).run(headers, content);
     }
   }
 

@@ -20,7 +20,7 @@ export interface LanesDeps {
   readonly clock: Clock;
   readonly stopping: AbortSignal;
   /** Called when this node has acquired a lane. */
-  readonly onGain: () => void;
+  readonly onAcquire: () => void;
 }
 
 export class Lanes {
@@ -42,13 +42,13 @@ export class Lanes {
 
   private newLeases(): SpreadLeases<number> {
     const { nodes, count, deps } = this;
-    const wishes = Array.from({ length: count }, (_, lane) => {
+    const specs = Array.from({ length: count }, (_, lane) => {
       const first = Math.floor((lane * nodes.length) / count);
       const voters = [...nodes.slice(first), ...nodes.slice(0, first)];
       return [lane, { name: `${SYSTEM_BUCKET}/replication/lane-${lane}`, purpose: "replication", voters }] as const;
     });
-    const leases = new SpreadLeases(new Map(wishes), deps);
-    leases.gains.listen(deps.onGain);
+    const leases = new SpreadLeases(new Map(specs), deps);
+    leases.acquisitions.listen(deps.onAcquire);
     return leases;
   }
 

@@ -88,7 +88,7 @@ export class Replicator {
       locks: deps.nodeLocks,
       clock,
       stopping,
-      onGain: () => this.wakeAll(null),
+      onAcquire: () => this.wakeAll(null),
     }));
     deps.pools.layout.changes.listen(() => lanes.followNodes());
     const links = (this.links = new Links(book, { transport, clock, log, stopping, share: () => lanes.share }));

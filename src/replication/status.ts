@@ -99,11 +99,11 @@ export class ReplicationStatus {
 
   /** True only if the target has confirmed everything that the bucket's rules select. Null stands for all targets. */
   async isInSync(bucket: Bucket, arn: string | null): Promise<boolean> {
-    const isMeant = (one: { readonly arn: string }): boolean => arn === null || one.arn === arn;
+    const isSelected = (one: { readonly arn: string }): boolean => arn === null || one.arn === arn;
     // Scans first: one that ends between the two reads has filled the queue by then.
-    if ((await this.deps.backfill.scans(bucket)).filter(isMeant).some(isScanning)) return false;
+    if ((await this.deps.backfill.scans(bucket)).filter(isSelected).some(isScanning)) return false;
     const { targets, isComplete } = await this.lag(bucket.name);
-    return isComplete && !targets.some(isMeant);
+    return isComplete && !targets.some(isSelected);
   }
 
   /** The health of each target of a bucket as this node sees it. Stale ones are probed, with a short timeout. */

@@ -69,14 +69,14 @@ interface Place {
 /** The options with values that are computed from them once. */
 interface Serving extends S3Options {
   /** Accepts signatures for any region, for operations that tell clients the region. */
-  readonly authAnywhere: AuthOptions;
+  readonly authAnyRegion: AuthOptions;
   readonly fixedHeaders: { readonly plain: HeaderList; readonly tls: HeaderList };
 }
 
 /** Returns the handler for all requests to the S3 port. It answers each request, also if it fails. */
 export function createS3Handler(options: S3Options): (exchange: HttpExchange) => Promise<void> {
   const fixedHeaders = { plain: fixedHeadersOf(options, false), tls: fixedHeadersOf(options, true) };
-  const serving: Serving = { ...options, fixedHeaders, authAnywhere: forAnyRegion(options.auth) };
+  const serving: Serving = { ...options, fixedHeaders, authAnyRegion: forAnyRegion(options.auth) };
   return (exchange) => serveS3(serving, exchange);
 }
 
@@ -229,7 +229,7 @@ function countRejection({ counts }: Serving, error: unknown): void {
 
 /** Returns options that accept any region if the operation tells the region: its caller may not know it yet. */
 function authOf(options: Serving, operation: Operation | null): AuthOptions {
-  return operation?.reportsRegion === true ? options.authAnywhere : options.auth;
+  return operation?.reportsRegion === true ? options.authAnyRegion : options.auth;
 }
 
 /** Returns the error for a request that no row of the operation table fits. */

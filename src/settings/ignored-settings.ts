@@ -22,7 +22,7 @@ export const IGNORED_DOCUMENTS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Keys that change durability, access or what clients see. They are named unless they have their default. */
-const WEIGHTY_KEYS: Readonly<Record<string, readonly string[]>> = {
+const SIGNIFICANT_KEYS: Readonly<Record<string, readonly string[]>> = {
   storage_class: ["standard", "rrs", "optimize"],
   site: ["region"],
   region: ["name"],
@@ -45,8 +45,8 @@ export function ignoredConfiguration(config: unknown): string[] {
         ![undefined, "", SUB_SYSTEMS.get(name)?.keys[key]].includes(values.get(key) as string);
       const enable = values.get("enable");
       if (enable === "on" || (enable !== "off" && ADDRESS_KEYS.some(isSet))) ignored.add(name);
-      if (Object.hasOwn(WEIGHTY_KEYS, name))
-        for (const key of WEIGHTY_KEYS[name] ?? []) if (isSet(key)) ignored.add(`${name} ${key}`);
+      if (Object.hasOwn(SIGNIFICANT_KEYS, name))
+        for (const key of SIGNIFICANT_KEYS[name] ?? []) if (isSet(key)) ignored.add(`${name} ${key}`);
     }
   }
   return [...ignored];

@@ -115,8 +115,8 @@ async function identify(client: RemoteClient): Promise<{ readonly server: string
 
 function checkGroup(ownId: string, before: Membership | null, candidates: readonly Candidate[]): void {
   for (const [i, { site, name, membership }] of candidates.entries()) {
-    const twin = candidates.slice(0, i).find((other) => other.site === site);
-    if (twin !== undefined) throw invalid(`${twin.name} and ${name} are the same deployment.`);
+    const duplicate = candidates.slice(0, i).find((other) => other.site === site);
+    if (duplicate !== undefined) throw invalid(`${duplicate.name} and ${name} are the same deployment.`);
     if (membership === null) continue;
     if (before === null)
       throw invalid(`${name} replicates with other sites already. Name it first, and list them all.`);
@@ -136,16 +136,16 @@ function checkCompatible(before: Membership | null, candidates: readonly Candida
     if (hasKms !== first.hasKms) throw invalid(`Only one of ${first.name} and ${name} has a KMS.`);
   }
   const isMember = ({ membership }: Candidate): boolean => before !== null && membership !== null;
-  const areStrangers = (a: Candidate, b: Candidate): boolean => a !== b && !(isMember(a) && isMember(b));
+  const areUnrelated = (a: Candidate, b: Candidate): boolean => a !== b && !(isMember(a) && isMember(b));
   const holders = new Map<string, { readonly hash: string; readonly site: Candidate }>();
   for (const site of candidates) {
-    const rival = candidates.find((other) => site.hasBuckets && other.hasBuckets && areStrangers(site, other));
-    if (rival !== undefined)
-      throw invalid(`Both ${site.name} and ${rival.name} have buckets. A new site must be empty.`);
+    const conflicting = candidates.find((other) => site.hasBuckets && other.hasBuckets && areUnrelated(site, other));
+    if (conflicting !== undefined)
+      throw invalid(`Both ${site.name} and ${conflicting.name} have buckets. A new site must be empty.`);
     for (const [subject, hash] of site.identities) {
       const held = holders.get(subject) ?? { hash, site };
       holders.set(subject, held);
-      if (held.hash !== hash && areStrangers(site, held.site))
+      if (held.hash !== hash && areUnrelated(site, held.site))
         throw invalid(`${held.site.name} and ${site.name} have different ${subject}. Remove it on one of them.`);
     }
   }

@@ -91,8 +91,8 @@ export async function groupStatus(sites: SiteReplication): Promise<GroupStatus> 
       subjects.push({ subject, hashes, isBehind, isInSync });
     }
   }
-  const isSound = ({ report: seen }: SiteView): boolean => seen?.unreadable.length === 0 && seen.behind.length === 0;
-  return { views, subjects, isInSync: views.every(isSound) && subjects.every(({ isInSync }) => isInSync) };
+  const isValid = ({ report: seen }: SiteView): boolean => seen?.unreadable.length === 0 && seen.behind.length === 0;
+  return { views, subjects, isInSync: views.every(isValid) && subjects.every(({ isInSync }) => isInSync) };
 }
 
 async function viewOf(sites: SiteReplication, group: SiteGroup, link: PeerLink, own: SiteView): Promise<SiteView> {

@@ -31,7 +31,7 @@ export function exitFlushed(code: number): void {
 }
 
 /** Replaces the process by a new run with the same arguments. The process id stays, so a supervisor does not notice. */
-export function startAgain(program: Program): never {
+export function reexec(program: Program): never {
   replaceProcess(program, program.env);
   process.exit(1); // not supported on this platform: the supervisor has to start it again
 }

@@ -17,7 +17,7 @@ test("changes that are only in the log stay there while the drive is away, and a
   for (const folder of [root, other]) mkdirSync(folder);
   const warnings: string[] = [];
   const groupSync = new GroupSync(native, root);
-  groupSync.alsoAt(other); // the file system can be synced all the same
+  groupSync.addPath(other); // the file system can be synced all the same
   const options = { id: "id", root, endpoint: root, disk: native, rng: realRng(), groupSync, log: SMALL_LOG };
   const drive = must(
     await LocalDrive.open({ ...options, clock: stillClock(), warn: (message) => warnings.push(message) }),

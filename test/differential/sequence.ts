@@ -94,9 +94,9 @@ export class Sequence {
     if (request.query === "delete") this.objects.clear();
     const [ours, theirs] = await Promise.all([answerOf(sherd, request), answerOf(minio, this.forMinio(request))]);
     const lines = differences(request.method, ours, theirs, this.ids);
-    const goesOn = lines.map((line) => report(`${name}: ${line}`, request)).every(Boolean);
+    const keepsAlive = lines.map((line) => report(`${name}: ${line}`, request)).every(Boolean);
     const isRead = request.method === "GET" || request.method === "HEAD";
-    if (!goesOn || (!isRead && ours.status < 300 !== theirs.status < 300)) throw new Diverged();
+    if (!keepsAlive || (!isRead && ours.status < 300 !== theirs.status < 300)) throw new Diverged();
     return ours;
   }
 

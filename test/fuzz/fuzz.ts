@@ -67,12 +67,12 @@ export async function attempt(
   target: Target,
   chance: Chance,
   rounds: number,
-  goesOn = () => true,
+  keepsAlive = () => true,
 ): Promise<Error | null> {
   const before = process.memoryUsage().rss;
   try {
     for (const sample of target.samples) await once(target, sample, chance, "sample");
-    for (let round = 0; round < rounds && goesOn(); round++) {
+    for (let round = 0; round < rounds && keepsAlive(); round++) {
       await once(target, mutated(target, chance), chance, `round ${round}`);
       if (round % ROUNDS_BETWEEN_LOOKS !== 0) continue;
       let grown = process.memoryUsage().rss - before;

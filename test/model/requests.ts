@@ -1,6 +1,6 @@
 /**
  * The requests of clients: what is read for each, and which change follows. The code is src/erasure/pools/pools.ts and
- * src/erasure/pools/plain-removal.ts.
+ * src/erasure/pools/optimistic-removal.ts.
  */
 import { type Action, type KeyOperation, NOTHING } from "../sim/cluster/key-history.ts";
 import type { Stamp, Version } from "./drive.ts";

@@ -93,7 +93,7 @@ test.each(["two sets", "two pools"] as const)(
     expect(keys).not.toEqual([]);
     await at.restart(["/d5"]);
     const [first, second] = at.store.keptSets;
-    for (const slot of first?.slots.slice(0, 3) ?? []) slot.guard.takeOut();
+    for (const slot of first?.slots.slice(0, 3) ?? []) slot.guard.takeOffline();
     second?.hintStore.addHint({ key: { bucket: "bucket", path: keys[0] as string }, stamp: 1n, removed: [] }, [1]);
     const maintenance = upkeepOf(at.store, { scanIntervalMs: DAY_MS });
     maintenance.start();
@@ -116,7 +116,7 @@ test("an operator's heal reports a pool without quorum, and heals the other one"
   for (const key of KEYS) await at.run(putBytes(at.store.pools, key, Buffer.alloc(900)));
   const keys = await at.keysIn(at.store.sets[1] as ErasureSet, KEYS);
   await at.restart(["/d5"]);
-  for (const slot of at.store.kept.slots) slot.guard.takeOut();
+  for (const slot of at.store.kept.slots) slot.guard.takeOffline();
   const items: HealItem[] = [];
   const emit = (item: HealItem): Promise<void> => Promise.resolve(void items.push(item));
   const order = { bucket: "bucket", prefix: "", isRecursive: true, isDryRun: false, isDeep: false };
@@ -171,7 +171,7 @@ test("a lost version holds up neither a rebuild, nor a replay, nor the other ver
   expect(rebuildOf(maintenance).progress).toMatchObject({ lost: 1, failed: 0 });
   const state = await at.run(at.store.set.drives[2]?.read(key));
   expect(state?.ok === true && XlMeta.decode(state.value.meta as Uint8Array).find(kept)).toBeDefined();
-  at.store.kept.slots[0]?.guard.takeOut();
+  at.store.kept.slots[0]?.guard.takeOffline();
   expect(await at.run(getBytes(at.store.pools, "absent"))).toBeNull();
 });
 
@@ -180,7 +180,7 @@ test("an object that an offline drive can save keeps the rebuild open, and is re
   for (const key of KEYS) await at.run(putBytes(at.store.pools, key, key === "k05" ? BIG : Buffer.alloc(900)));
   await at.removeShards("k05", ["/d1"]);
   await at.restart(["/d3"]);
-  at.store.kept.slots[1]?.guard.takeOut();
+  at.store.kept.slots[1]?.guard.takeOffline();
   const first = upkeepOf(at.store);
   await at.run(first.rebuild.round(signal));
   expect(first.rebuild.loops[0]?.status?.failed).toMatchObject([{ path: "k05", attempts: 1 }]);
@@ -225,7 +225,7 @@ test("a rebuild does not end while the other drives are offline and the buckets 
   const entries = rebuildOf(maintenance).entries.bind(rebuildOf(maintenance));
   rebuildOf(maintenance).entries = async function* (pass) {
     for await (const entry of entries(pass)) {
-      if (entry.key.path === "") for (const slot of at.store.kept.slots.slice(0, 3)) slot.guard.takeOut();
+      if (entry.key.path === "") for (const slot of at.store.kept.slots.slice(0, 3)) slot.guard.takeOffline();
       yield entry;
     }
   };

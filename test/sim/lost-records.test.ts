@@ -81,7 +81,7 @@ test("a rebuild records a lost version, which is healed and forgotten when a sha
   await at.disk.run([step.rename("/d1/aside", file)]);
   await runJobsForTwoMinutes(at);
   expect([await listed(at), await metric(at)]).toEqual([[], 0]);
-  for (const position of [0, 3]) at.store.kept.slots[position]?.guard.takeOut();
+  for (const position of [0, 3]) at.store.kept.slots[position]?.guard.takeOffline();
   expect((await at.run(getBytes(at.store.pools, "k")))?.equals(BIG)).toBe(true);
 });
 
@@ -105,7 +105,7 @@ test("the scrub finds a version that flipped bits have destroyed, and the scanne
 test("more records than fit on a page are all listed, also while their set has no quorum", async () => {
   const at = await TimedStore.open(SHAPES["one set"]);
   const lost = Array.from({ length: 260 }, (_, i) => ({ versionId: String(i), modTimeNs: 1n, reason: "" }));
-  for (const slot of at.store.kept.slots.slice(1)) slot.guard.takeOut();
+  for (const slot of at.store.kept.slots.slice(1)) slot.guard.takeOffline();
   await at.run(recordLost(at.store.set, { bucket: "bucket", path: "k" }, lost, quietLog));
   expect(await listed(at)).toHaveLength(260);
 });

@@ -7,11 +7,11 @@ test("9: a node that is frozen for 10, 60 and 200 s while it writes undoes nothi
   const others = trial.traffic([2, 3, 4], 2);
   for (const seconds of IS_SHORT ? [3] : [10, 60, 200]) {
     const own = trial.traffic([1], 6, 0);
-    await trial.goesOn(own, 20);
+    await trial.keepsAlive(own, 20);
     trial.nodes.node(1).signal("SIGSTOP");
-    await Promise.all([Bun.sleep(seconds * 1000), trial.goesOn(others)]);
+    await Promise.all([Bun.sleep(seconds * 1000), trial.keepsAlive(others)]);
     trial.nodes.node(1).signal("SIGCONT");
-    await trial.goesOn(own, 20);
+    await trial.keepsAlive(own, 20);
     await own.stop();
   }
   await trial.audit();
@@ -21,20 +21,20 @@ test("a node whose clock is ten minutes ahead refuses writes, and hides no write
   await using trial = await Trial.start();
   const traffic = trial.traffic(ALL, 3, 30);
   const refusal = async (): Promise<string> => (await trial.client(2).put("/trial/shared", "ahead")).text;
-  await trial.goesOn(traffic);
+  await trial.keepsAlive(traffic);
   await trial.afflict(2, { clockAheadMs: 600_000 });
   while (!(await refusal()).includes("this node's clock")) await Bun.sleep(50);
   await trial.put(1, "/trial/shared", "9 later");
   await trial.shows(ALL, "/trial/shared", "9 later");
-  await trial.goesOn(traffic, 30);
+  await trial.keepsAlive(traffic, 30);
   await trial.nodes.node(2).kill();
   await trial.nodes.start(2);
   expect(await refusal()).toContain("this node's clock");
-  await trial.goesOn(traffic, 30);
+  await trial.keepsAlive(traffic, 30);
   await trial.afflict(2, {});
   await trial.put(2, "/trial/shared", "9 set");
   await trial.shows(ALL, "/trial/shared", "9 set");
-  await trial.goesOn(traffic, 30);
+  await trial.keepsAlive(traffic, 30);
   await trial.audit();
   for (const number of ALL) {
     await trial.put(number, `/trial/new-${number}`, "9 new");

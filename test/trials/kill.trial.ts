@@ -15,7 +15,7 @@ test(
     let kills = 0;
     for (const until = performance.now() + SECONDS * 1000; performance.now() < until; kills++) {
       const second = Bun.sleep(1_000); // or as long as a start takes
-      await trial.goesOn(traffic, 2);
+      await trial.keepsAlive(traffic, 2);
       const victims = kills % 30 === 1 ? ALL : [1 + Math.floor(random() * 4)];
       await Promise.all(victims.map((number) => trial.nodes.node(number).kill()));
       await Promise.all([trial.nodes.start(...victims), second]);
@@ -30,7 +30,7 @@ test("nodes that are stopped and started one after the other under load give no 
   await using trial = await Trial.start({ drivesEach: 1 });
   const traffic = trial.traffic(ALL, 8, 5);
   for (const number of ALL.slice(0, size(4, 2))) {
-    await trial.goesOn(traffic, 30);
+    await trial.keepsAlive(traffic, 30);
     expect(await trial.nodes.node(number).stop()).toBe(0);
     await trial.nodes.start(number);
   }

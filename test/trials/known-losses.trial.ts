@@ -54,7 +54,7 @@ test("2: a node that is killed while it overwrites loses nothing, and others rea
   let unread = 0;
   for (let kills = 0; kills < size(24, 2); kills++) {
     const traffic = trial.traffic([1], 12, 0);
-    await trial.goesOn(traffic, 40);
+    await trial.keepsAlive(traffic, 40);
     await Promise.all([traffic.stop(), trial.nodes.node(1).kill()]);
     for (const path of traffic.known.keys()) if ((await trial.client(2).get(path)).status === 503) unread++;
     await trial.nodes.start(1);

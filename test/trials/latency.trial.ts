@@ -10,7 +10,7 @@ for (const [signal, limitMs] of [
   test(`9: when a node gets ${signal}, no request to another one fails or takes ${limitMs} ms`, async () => {
     await using trial = await Trial.start();
     const warming = trial.traffic([1, 2, 3, 4], 3, 0);
-    await trial.goesOn(warming, 50);
+    await trial.keepsAlive(warming, 50);
     await trial.audit();
     const traffic = trial.traffic([2, 3, 4], 4, 100);
     await Bun.sleep(2_000);

@@ -43,7 +43,7 @@ test("a drive is replaced while its node runs, then a whole node: both are fille
   tell(`the drive is whole after ${await trial.becomesWhole(paths)} s`);
   await trial.nodes.node(1).kill(); // the node that formats a new store
   for (const folder of trial.nodes.foldersOf(1)) replace(folder);
-  await trial.goesOn(traffic);
+  await trial.keepsAlive(traffic);
   await trial.nodes.start(1);
   tell(`the node is whole after ${await trial.becomesWhole(paths)} s`);
   await trial.audit();

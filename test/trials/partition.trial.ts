@@ -37,7 +37,7 @@ test.skipIf(!Namespaces.arePossible)(
       const path = `/trial/cut-${i}`;
       await trial.put(1, path, "900 before");
       await trial.becomesWhole([path]);
-      await trial.goesOn(traffic);
+      await trial.keepsAlive(traffic);
       for (const number of ALL) spaces.deafen(number, deaf[number - 1] ?? []);
       const lasting = Bun.sleep(size(15_000, 0));
       for (const number of writers) await trial.put(number, path, "900 meanwhile");

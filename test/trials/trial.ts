@@ -111,7 +111,7 @@ export class Trial implements AsyncDisposable {
     return traffic;
   }
   /** Waits until so many more writes are acknowledged. */
-  async goesOn(traffic: Traffic, writes = 10): Promise<void> {
+  async keepsAlive(traffic: Traffic, writes = 10): Promise<void> {
     const wanted = traffic.acknowledged + writes;
     const until = performance.now() + WHOLE_MS;
     while (traffic.acknowledged < wanted && performance.now() < until) await Bun.sleep(20);

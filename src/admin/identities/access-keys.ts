@@ -257,8 +257,8 @@ export async function listAccessKeys(call: AdminCall): Promise<AdminReply> {
   const shown = (user: string): JsonObject | undefined => {
     const serviceAccounts = type === "svcacc-only" || type === "all" ? keys("service", user) : null;
     const stsKeys = type === "sts-only" || type === "all" ? keys("sts", user) : null;
-    const isLeftOut = type.endsWith("-only") && type !== "users-only" && serviceAccounts === null && stsKeys === null;
-    return isLeftOut ? undefined : { serviceAccounts, stsKeys };
+    const isSkipped = type.endsWith("-only") && type !== "users-only" && serviceAccounts === null && stsKeys === null;
+    return isSkipped ? undefined : { serviceAccounts, stsKeys };
   };
   return await call.sealedText(
     await jsonObjectOf(

@@ -12,7 +12,7 @@ import type { JobStatus } from "../../jobs/status.ts";
 import { startLifecycle } from "../../object/buckets.ts";
 import { BucketPass, type BucketPassDeps } from "./bucket-pass.ts";
 import { type BucketState, loadState, nextPassMs, revisionOf, STATE_FOLDER } from "./bucket-state.ts";
-import type { RuledBuckets } from "./ruled-buckets.ts";
+import type { BucketsWithRules } from "./buckets-with-rules.ts";
 
 /** Under load the throttle leaves a tenth: 2,000 removals or 64,000 searched keys a second. */
 export const LIFECYCLE: JobKind = {
@@ -26,7 +26,7 @@ export const LIFECYCLE: JobKind = {
 const SLICES_A_ROUND = 16;
 
 export interface LifecycleJobDeps extends BucketPassDeps {
-  readonly ruled: RuledBuckets;
+  readonly bucketsWithRules: BucketsWithRules;
   /** The set whose lease holder runs the passes of a bucket. */
   readonly setOf: (bucket: string) => ErasureSet | undefined;
   readonly wake: (set: ErasureSet) => void;
@@ -44,8 +44,8 @@ export class LifecycleJob implements Job {
   ) {}
 
   async due(status: JobStatus): Promise<string | null> {
-    const { ruled, setOf, objects } = this.deps;
-    const own = new Map([...(await ruled.current())].filter(([name]) => setOf(name) === this.set));
+    const { bucketsWithRules, setOf, objects } = this.deps;
+    const own = new Map([...(await bucketsWithRules.current())].filter(([name]) => setOf(name) === this.set));
     for (const name of [...this.states.keys()]) if (!own.has(name)) await this.forget(name);
     const nowMs = objects.time.nowMs();
     const backingOff = new Set(status.failed.map(({ bucket }) => bucket));
@@ -68,9 +68,9 @@ export class LifecycleJob implements Job {
   }
 
   async visit({ key: { bucket: name } }: Entry, pass: Pass): Promise<void> {
-    const { objects, ruled } = this.deps;
+    const { objects, bucketsWithRules } = this.deps;
     const bucket = await objects.buckets.get(name);
-    ruled.invalidate(name);
+    bucketsWithRules.invalidate(name);
     if (bucket === null || !bucket.lifecycle.some(({ isEnabled }) => isEnabled)) return;
     // Another node may have held the lease since the last visit.
     const state = await loadState(objects.store, name);

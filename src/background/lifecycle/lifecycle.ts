@@ -9,10 +9,10 @@ import type { ObjectContext } from "../../object/context/context.ts";
 import type { LifecycleFacts } from "../../observe/lifecycle-families.ts";
 import type { Log } from "../../observe/log.ts";
 import type { MaintenanceJobs } from "../maintenance-jobs.ts";
+import { BucketsWithRules } from "./buckets-with-rules.ts";
 import { KeyActions } from "./key-actions.ts";
 import { LIFECYCLE, LifecycleJob } from "./lifecycle-job.ts";
 import { RecentKeys } from "./recent-keys.ts";
-import { RuledBuckets } from "./ruled-buckets.ts";
 
 const APPLY_LOGS = new RpcTopic(PEER_TOPIC.applyLogs, { request: z.object({}), response: z.object({}) });
 
@@ -46,20 +46,20 @@ export class Lifecycle {
       return APPLY_LOGS.broadcast(peers.others, {}, objects.clock);
     };
     const actions = new KeyActions(objects);
-    const ruled = new RuledBuckets(objects.buckets, objects.clock);
+    const bucketsWithRules = new BucketsWithRules(objects.buckets, objects.clock);
     const setOf = (bucket: string): ErasureSet | undefined =>
       pools.allSets[Bun.hash.crc32(bucket) % pools.allSets.length];
     const wake = (set: ErasureSet): void => this.runner.on(set)?.wake();
     this.actions = actions;
     this.runner = jobs.add(
       LIFECYCLE,
-      ({ set }) => new LifecycleJob(set, { objects, actions, log, ruled, setOf, wake, freeSpace }),
+      ({ set }) => new LifecycleJob(set, { objects, actions, log, bucketsWithRules, setOf, wake, freeSpace }),
     );
     this.recent = new RecentKeys(objects, actions, log);
     objects.hooks.add(this.recent);
     jobs.addWorker(this.recent.worker);
     objects.buckets.changes.listen((name) => {
-      ruled.invalidate(name);
+      bucketsWithRules.invalidate(name);
       for (const loop of this.runner.loops) if (name === null || setOf(name) === loop.job.set) loop.wake();
     });
   }

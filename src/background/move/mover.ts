@@ -117,7 +117,7 @@ export class MoveJob implements Job {
         if (entry.key.bucket === SYSTEM_BUCKET) continue;
         if (record.bytes - measured.bytes >= MEASURE_BYTES || clock.elapsedMs() - measured.atMs >= RATE_MS) {
           measured = { bytes: record.bytes, atMs: clock.elapsedMs() };
-          if (await this.isLevel()) return;
+          if (await this.isBalanced()) return;
         }
       }
       if (!isPoolLocal(entry.key) && !this.isLeftover(entry)) yield entry;
@@ -125,7 +125,7 @@ export class MoveJob implements Job {
   }
 
   /** Measures the sets. True: this set has reached the target utilization, or no other set is below it. */
-  private async isLevel(): Promise<boolean> {
+  private async isBalanced(): Promise<boolean> {
     const { pools } = this.deps;
     const level = pools.layout.current.rebalance?.level ?? 1;
     const usedOf = async (set: ErasureSet): Promise<number | null> => {

@@ -49,7 +49,7 @@ export class Glob {
 /** A part of a pattern without a star. A hole is a position where any character matches. */
 class Run {
   readonly length: number;
-  private search: HoleySearch | null = null;
+  private search: WildcardSearch | null = null;
 
   constructor(
     private readonly text: string,
@@ -78,7 +78,7 @@ class Run {
     const { holes } = this;
     if (holes === null) return text.indexOf(this.text, at);
     if (holes.length === this.length) return at + this.length <= text.length ? at : -1;
-    this.search ??= new HoleySearch(this.text, holes);
+    this.search ??= new WildcardSearch(this.text, holes);
     return this.search.findIn(text, at);
   }
 }
@@ -87,7 +87,7 @@ class Run {
  * The Shift-And algorithm: bit i is set while the first i + 1 characters of the run match the text before the current
  * position.
  */
-class HoleySearch {
+class WildcardSearch {
   private readonly words: number;
   private readonly others: Uint32Array;
   private readonly masks = new Map<number, Uint32Array>();

@@ -57,14 +57,14 @@ export class Block implements Disposable {
 
   [Symbol.dispose](): void {
     assert(this.holders > 0, "a block was released twice");
-    if (--this.holders === 0) this.lender.takeBack(this);
+    if (--this.holders === 0) this.lender.reclaim(this);
     else if (this.holders === this.strays) this.lender.writeOff(this);
   }
 }
 
 /** The pool interface that a block uses. */
 interface Lender {
-  takeBack(block: Block): void;
+  reclaim(block: Block): void;
   /** Called when only hung drives still hold the block. */
   writeOff(block: Block): void;
 }
@@ -145,7 +145,7 @@ export class BlockPool implements Lender {
   }
 
   /** Called by Block when its last holder disposes it. */
-  takeBack(block: Block): void {
+  reclaim(block: Block): void {
     const { bytes } = block;
     const size = bytes.length;
     if (this.strays.delete(block)) {

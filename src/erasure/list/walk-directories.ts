@@ -3,7 +3,7 @@
  * reads every key anyway, and concurrent writes do not disturb it. Throws QuorumError.
  */
 import { decodeKey } from "../../storage/drive/key-path.ts";
-import { namesOnEnough } from "../set/directory-names.ts";
+import { namesOnQuorum } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { escapedKeys, type WalkOptions } from "./walk-page.ts";
 
@@ -19,7 +19,7 @@ export async function candidateKeys(options: WalkOptions, isLeaf: (key: string) 
   const open = options.allSets.map((set): [ErasureSet, string] => [set, options.prefix.slice(0, -1)]);
   while (open.length > 0) {
     const listings = open.splice(-LISTINGS_AT_ONCE).map(async ([set, directory]) => {
-      for (const name of await namesOnEnough(set, options.bucket, directory)) {
+      for (const name of await namesOnQuorum(set, options.bucket, directory)) {
         const path = `${directory}/${name}`;
         const key = decodeKey(path);
         found.add(key);

@@ -25,7 +25,7 @@ import { readKey } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
 import { combine, isSameReading, listedVersions, locateKey, readPools } from "../read/locate.ts";
 import { isCorruptMetaError, isUnrecoverable, REMAINS } from "../repair/clear-damage.ts";
-import { namesOnEnough } from "../set/directory-names.ts";
+import { namesOnQuorum } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { ListedKey, ListPage, ListRequest } from "../store.ts";
 
@@ -276,7 +276,7 @@ async function readDirectory(options: WalkOptions, path: string): Promise<Direct
   // Keys below this one may be in other sets, and only those show their directories.
   for (const set of options.allSets) {
     if (own.includes(set)) continue;
-    for (const name of await namesOnEnough(set, options.bucket, path)) directories.add(name);
+    for (const name of await namesOnQuorum(set, options.bucket, path)) directories.add(name);
   }
   for (const reading of readings)
     for (const meta of reading.metas) for (const dir of meta?.dataDirs() ?? []) directories.delete(dir);
@@ -299,7 +299,7 @@ async function namesIn(options: WalkOptions, directory: string): Promise<Set<str
   const names = new Set<string>();
   await Promise.all(
     options.allSets.map(async (set) => {
-      for (const name of await namesOnEnough(set, options.bucket, directory)) names.add(name);
+      for (const name of await namesOnQuorum(set, options.bucket, directory)) names.add(name);
     }),
   );
   return names;

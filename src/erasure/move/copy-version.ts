@@ -33,7 +33,7 @@ import {
   readingOf,
 } from "../write/change-version.ts";
 import { hasLargeMeta, inlineFits } from "../write/inline-data.ts";
-import { madeRedundant, nextDataDir, StagedShards } from "../write/staged-shards.ts";
+import { ensureRedundancy, nextDataDir, StagedShards } from "../write/staged-shards.ts";
 
 const NO_SIGNAL = new AbortController().signal;
 const INTERNAL = /^x-minio-internal-/i;
@@ -85,7 +85,7 @@ export async function stageCopy(
     : await stageParts(target, coding, partSources(parts, data, pace), target.positions);
   const digests = new Digest(target.resources.codec, 0).final();
   const staged = new StagedShards(target, { ...coding, parts, digests, kept: keptOf(body) }, shards);
-  return isInline ? staged : await madeRedundant(staged);
+  return isInline ? staged : await ensureRedundancy(staged);
 }
 
 /** A repeated CompleteMultipartUpload finds its version by the beginning of this name. */

@@ -125,8 +125,10 @@ class KeyMove implements AsyncDisposable {
   ): Promise<Next> {
     // One commit removes versions only if the same drives hold them (ADR 0063).
     const holders = shadowed[0]?.merged.copies.join();
-    const alike = shadowed.filter(({ merged }) => merged.copies.join() === holders).map(({ merged }) => merged.header);
-    for (const { versionId, modTime } of alike) {
+    const sameCopies = shadowed
+      .filter(({ merged }) => merged.copies.join() === holders)
+      .map(({ merged }) => merged.header);
+    for (const { versionId, modTime } of sameCopies) {
       const copy = shown.get(versionId) as PlacedVersion;
       const isChecked = this.acknowledged?.set === copy.set && this.acknowledged.versionId === versionId;
       if (copy.merged.header.modTime === modTime && !isChecked) requireSpareShards(copy);
@@ -134,11 +136,11 @@ class KeyMove implements AsyncDisposable {
     await removeIn(
       at,
       own,
-      alike.map(({ versionId }) => versionId),
+      sameCopies.map(({ versionId }) => versionId),
       true,
     );
     this.commits++;
-    return alike.length === own.reading.merged.versions.length ? "done" : "step";
+    return sameCopies.length === own.reading.merged.versions.length ? "done" : "step";
   }
 
   /** Copies a version whose data are in xl.meta, or that has none. Files are staged without the lock. */

@@ -13,7 +13,7 @@ import { spareMin } from "../set/quorum.ts";
 import { ReadPin } from "../set/read-pin.ts";
 import { countAvailable, parityFor } from "../set/redundancy.ts";
 import type { CommitRequest, StoredVersion } from "../store.ts";
-import { madeRedundant, StagedShards } from "../write/staged-shards.ts";
+import { ensureRedundancy, StagedShards } from "../write/staged-shards.ts";
 import type { UploadHost } from "./pool-layout.ts";
 
 const NO_SIGNAL = new AbortController().signal;
@@ -33,7 +33,7 @@ export async function addParity(host: UploadHost, set: ErasureSet, key: ObjectPa
     const classParity = set.classParity(key.bucket, metaUsr.get("x-amz-storage-class") ?? "STANDARD");
     const isShort = countAvailable(set) < dataShards + spareMin(set.size, classParity);
     if (sizeBytes === 0 || !isShort || parityFor(set, classParity) <= parityShards) return;
-    await using staged = await madeRedundant(stagedFrom(found, version, classParity));
+    await using staged = await ensureRedundancy(stagedFrom(found, version, classParity));
     const decide: CommitRequest["decide"] = (_latest, versionOf) => {
       const now = versionOf(versionId);
       if (now?.writeStamp !== stamp) return null;

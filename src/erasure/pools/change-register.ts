@@ -228,7 +228,7 @@ export class ChangeRegister {
     if (!hasQuorum(visits, ({ found }) => found !== null, isHalf))
       throw visits.find(({ found }) => found === null)?.error;
     const changed = missed.includes(null) ? null : [...new Set(missed.flatMap((paths) => paths ?? []))];
-    if (changed?.length !== 0 && !(await this.takeIn(changed))) return { visits, takenIn: [] };
+    if (changed?.length !== 0 && !(await this.applyChanges(changed))) return { visits, takenIn: [] };
     for (const { copy, found, added } of visits) if (found !== null) copy.taken = found.count + (added ?? 0);
     this.goodUntilMs = beganMs + LEASE_MS;
     this.isLogged = false;
@@ -277,7 +277,7 @@ export class ChangeRegister {
   }
 
   /** False: a cache is stale, for example because a document is corrupt. The next poll retries. */
-  private async takeIn(changed: readonly string[] | null): Promise<boolean> {
+  private async applyChanges(changed: readonly string[] | null): Promise<boolean> {
     try {
       for (const reader of this.readers) await reader(changed);
       return true;

@@ -10,7 +10,7 @@ import { sourceOf } from "../../core/streams/byte-stream.ts";
 import type { ObjectPath } from "../../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { NULL_VERSION_ID } from "../../storage/xl-meta/uuid.ts";
-import { pageOverPools } from "../list/removed-meanwhile.ts";
+import { pageOverPools } from "../list/concurrent-removals.ts";
 import { candidateKeys } from "../list/walk-directories.ts";
 import { walkPage } from "../list/walk-page.ts";
 import { readKeyInTime } from "../protocol/read-version.ts";

@@ -21,8 +21,8 @@ import { dataDirectoryName, storedAs } from "../../storage/drive/key-path.ts";
 import { isUploadKey, SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { TRANSITION_STATUS_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { bucketUsage } from "../list/bucket-usage.ts";
+import { pageOverPools } from "../list/concurrent-removals.ts";
 import { listPage } from "../list/list-page.ts";
-import { pageOverPools } from "../list/removed-meanwhile.ts";
 import { clearAfterDelete, recheckAfterMiss, recheckUnlessLost, removeLeftoversBelow } from "../list/stale-rows.ts";
 import { writeOnRead } from "../protocol/commit-version.ts";
 import { MARK_KEY } from "../protocol/pool-mark.ts";
@@ -82,14 +82,14 @@ import {
   Underreplicated,
 } from "../write/change-version.ts";
 import { hasLargeMeta, inlineFits } from "../write/inline-data.ts";
-import { madeRedundant, StagedShards } from "../write/staged-shards.ts";
+import { ensureRedundancy, StagedShards } from "../write/staged-shards.ts";
 import { addParity } from "./add-parity.ts";
 import { bucketDirectoryTime, listBucketDirectories } from "./bucket-directories.ts";
 import { changed, decideOn } from "./confirm-reading.ts";
 import { type DocumentFallback, Documents, fallBack } from "./documents.ts";
 import { KnownLayout, mayHoldKeys, type PoolState } from "./layout.ts";
 import { markKey, withMark } from "./mark-key.ts";
-import { removePlainly } from "./plain-removal.ts";
+import { removeWithoutRead } from "./optimistic-removal.ts";
 import { PoolChooser } from "./pool-choice.ts";
 import type { Pool, PoolsOptions } from "./pool-layout.ts";
 import { recommit } from "./recommit.ts";
@@ -404,7 +404,7 @@ export class Pools implements Store {
     const parts = [{ number: 1, sizeBytes: body.sizeBytes, actualBytes: request.clientBytes?.() ?? body.sizeBytes }];
     const content = { classParity, dist, parts, digests: body.digest.final(), keepsDataDir: pinned !== null };
     const staged = new StagedShards(set, content, body);
-    return body.inline === null ? await madeRedundant(staged) : staged;
+    return body.inline === null ? await ensureRedundancy(staged) : staged;
   }
 
   async clearAbsent(bucket: string, key: string): Promise<void> {
@@ -433,7 +433,7 @@ export class Pools implements Store {
     const onReading = (readable: CommitRequest): Promise<Committed | null> =>
       writeOnRead(sets, name, () => this.commitLocked(readable, path, null));
     if (request.isPlainRemoval === true && sets.length === 1)
-      return await removePlainly(sets[0] as ErasureSet, path, request, {
+      return await removeWithoutRead(sets[0] as ErasureSet, path, request, {
         onReading,
         onGuess: (readable, guess) => this.commitLocked(readable, path, combine(sets, [guess])),
       });
@@ -552,8 +552,8 @@ export class Pools implements Store {
   abortUpload(ref: UploadRef): Promise<void> {
     return this.uploads.abort(ref);
   }
-  abortUploads(bucket: string, isDoomed: (upload: UploadState) => boolean): Promise<void> {
-    return this.uploads.abortAll(bucket, isDoomed);
+  abortUploads(bucket: string, shouldAbort: (upload: UploadState) => boolean): Promise<void> {
+    return this.uploads.abortAll(bucket, shouldAbort);
   }
 
   /** Chooses the set for a new key. Called by uploads.ts. */

@@ -48,8 +48,8 @@ function firstHidden(located: LocatedKey, ids: ReadonlySet<string>): Hidden | nu
     const { versions: held, undecided } = pool.reading.merged;
     const shadowed = held.filter((version) => isHidden(version.header));
     const holders = shadowed[0]?.copies.join();
-    const alike = shadowed.filter(({ copies }) => copies.join() === holders);
-    if (alike.length > 0) return { pool, versionIds: alike.map(({ header }) => header.versionId) };
+    const sameCopies = shadowed.filter(({ copies }) => copies.join() === holders);
+    if (sameCopies.length > 0) return { pool, versionIds: sameCopies.map(({ header }) => header.versionId) };
     const unknown = undecided.find(isHidden);
     if (unknown !== undefined) return { pool, versionIds: [unknown.versionId] };
   }

@@ -22,7 +22,7 @@ import { writeQuorum } from "../set/quorum.ts";
 import { isAvailable, spareOf } from "../set/redundancy.ts";
 import { writeToDrives } from "../set/write-to-drives.ts";
 import type { UploadPart } from "../store.ts";
-import { type Elsewhere, madeRedundant, StagedShards } from "../write/staged-shards.ts";
+import { type Elsewhere, ensureRedundancy, StagedShards } from "../write/staged-shards.ts";
 
 const EMPTY = new Uint8Array(0);
 
@@ -55,7 +55,7 @@ export async function stageUpload(place: UploadPlace, parts: readonly UploadPart
     verify: () => verifyUnchanged(place, parts, ({ number }) => readFrom.get(number) ?? []),
     ...(others.length > 0 ? {} : { source: { kind: "upload", path, keepParts: [...byNumber.keys()], ...attempts } }),
   };
-  return await madeRedundant(
+  return await ensureRedundancy(
     new StagedShards(set, content, { op: "", dataDir, parity, holders, inline: null }, elsewhere),
   );
 }

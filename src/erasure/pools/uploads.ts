@@ -80,7 +80,7 @@ export class Uploads {
   /** Paths of recently ended uploads. A slow or offline drive may still show them. */
   private readonly ended = new Set<string>();
   /** Bucket -> tests for the uploads that the next sweep aborts. */
-  private doomed = new Map<string, readonly ((upload: UploadState) => boolean)[]>();
+  private pendingAborts = new Map<string, readonly ((upload: UploadState) => boolean)[]>();
   private isSweeping = false;
   /** Folder -> bucket and key. A folder is named by their hash, so an entry is never stale. */
   private readonly names = new Generations<Named>(NAMES_MAX);
@@ -257,9 +257,9 @@ export class Uploads {
   }
 
   /** See Store.abortUploads. Requests that come during a scan share the next one. */
-  async abortAll(bucket: string, isDoomed: (upload: UploadState) => boolean): Promise<void> {
+  async abortAll(bucket: string, shouldAbort: (upload: UploadState) => boolean): Promise<void> {
     const { background, allSets } = this.pools;
-    this.doomed.set(bucket, [...(this.doomed.get(bucket) ?? []), isDoomed]);
+    this.pendingAborts.set(bucket, [...(this.pendingAborts.get(bucket) ?? []), shouldAbort]);
     if (!this.isSweeping) background.track(this.sweep(), SWEEP);
     await background.finished(SWEEP, SWEEP_WAIT_MS, (allSets[0] as ErasureSet).clock);
   }
@@ -268,14 +268,14 @@ export class Uploads {
     const { clock } = this.pools.allSets[0] as ErasureSet;
     this.isSweeping = true;
     try {
-      while (this.doomed.size > 0) {
-        const batch = this.doomed;
-        this.doomed = new Map();
+      while (this.pendingAborts.size > 0) {
+        const batch = this.pendingAborts;
+        this.pendingAborts = new Map();
         const isWanted = ({ bucket }: Named): boolean => batch.has(bucket);
         const pause = (): Promise<void> => clock.yieldNow();
         const abortIn = async (folder: Folder): Promise<void> => {
           for await (const upload of this.uploadsIn(folder, pause))
-            if (batch.get(folder.bucket)?.some((isDoomed) => isDoomed(upload))) await this.abort(upload.ref);
+            if (batch.get(folder.bucket)?.some((shouldAbort) => shouldAbort(upload))) await this.abort(upload.ref);
         };
         for (const folder of await this.folders(isWanted, null, pause)) await abortIn(folder).catch(skipUnavailable);
       }

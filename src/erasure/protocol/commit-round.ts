@@ -22,7 +22,7 @@ import {
 import { WAIT_MS } from "../../storage/drive/wait-limits.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { BackgroundWork, Unfinished } from "../set/background-work.ts";
-import { type Lateness, type Leaver, STRAGGLER_POLL_MS } from "../set/lateness.ts";
+import { type GraceWaiter, type Lateness, STRAGGLER_POLL_MS } from "../set/lateness.ts";
 
 /** How often a `waitsForAll` round checks whether the remaining nodes are missing heartbeats. */
 const HEARTBEAT_POLL_MS = 50;
@@ -59,7 +59,7 @@ export interface LateListener {
 
 export const NOT_SENT = good(null);
 
-export class CommitRound implements Leaver, Watched {
+export class CommitRound implements GraceWaiter, Watched {
   ticks = 0;
   /**
    * Resolves at the end of the round with the responses by position; null = none yet. Late responses are still written
@@ -191,7 +191,7 @@ export class CommitRound implements Leaver, Watched {
     const { lateness } = this.place;
     if (this.responses.every((response, i) => response !== null || lateness.isHanging(i))) this.end();
     else if (this.rules.waitsForAll === true) this.waitWhileResponsive(WAIT_MS.commit);
-    else lateness.leaveSoon(this);
+    else lateness.startGracePeriod(this);
   }
 
   /** Ends the round after `ms`, or as soon as only drives on nodes with missed heartbeats remain. */
@@ -202,7 +202,7 @@ export class CommitRound implements Leaver, Watched {
     else this.stopWaiting = clock.after(HEARTBEAT_POLL_MS, () => this.waitWhileResponsive(ms - HEARTBEAT_POLL_MS));
   }
 
-  leaveNow(): void {
+  endGracePeriod(): void {
     if (this.isOver) return;
     const { lateness, clock } = this.place;
     if (this.responses.some((response, i) => response === null && lateness.isBehind(i)))

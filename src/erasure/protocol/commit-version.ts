@@ -133,7 +133,7 @@ interface FailedRound {
   readonly votes: readonly CommitVote[];
   readonly verdict: CommitVerdict;
   /** Positions of the drives that replaced a damaged xl.meta. */
-  readonly anew: ReadonlySet<number>;
+  readonly replacedDamaged: ReadonlySet<number>;
 }
 
 /** Sends COMMIT to all drives. Null: the change has its fast quorum, and is being settled. */
@@ -151,8 +151,8 @@ async function attempt(
   const proposal = { plan, changes: plan.changesAt(stamp), terms, sentMs: set.isShared ? set.clock.elapsedMs() : 0 };
   const round = broadcast(set, proposal, known);
   const first = await round.over;
-  const anew = damagedNeeded(plan, first);
-  const outcomes = anew.size === 0 ? first : await sendOverDamage(set, proposal, anew, first);
+  const replacedDamaged = damagedNeeded(plan, first);
+  const outcomes = replacedDamaged.size === 0 ? first : await sendOverDamage(set, proposal, replacedDamaged, first);
   const votes = votesOf(plan, outcomes);
   const verdict = evaluateCommit(votes, fastQuorum);
   if (verdict !== "committed")
@@ -161,10 +161,17 @@ async function attempt(
       outcomes: [...outcomes],
       votes: votes.map((v) => (v === "late" ? "unknown" : v)),
       verdict,
-      anew,
+      replacedDamaged,
     };
-  const done = { plan, name, stamp, votes, changes: proposal.changes, isFirstTry: isFirst && anew.size === 0 };
-  addHintsForMissed(set, done, anew);
+  const done = {
+    plan,
+    name,
+    stamp,
+    votes,
+    changes: proposal.changes,
+    isFirstTry: isFirst && replacedDamaged.size === 0,
+  };
+  addHintsForMissed(set, done, replacedDamaged);
   if (votes.includes("late")) settleWithLate(set, done, { round, responses: outcomes }, background);
   else settle(set, done, background);
   return null;
@@ -173,7 +180,7 @@ async function attempt(
 /** Decides a write that missed its fast quorum, as far as the drives allow. A committed one is being settled. */
 async function finishOrRollBack(
   set: ErasureSet,
-  { proposal, outcomes, votes, verdict, anew }: FailedRound,
+  { proposal, outcomes, votes, verdict, replacedDamaged }: FailedRound,
   contention: Contention,
   background: BackgroundWork,
 ): Promise<WriteOutcome> {
@@ -186,7 +193,7 @@ async function finishOrRollBack(
   if (!set.isShared && fastQuorum === quorum && !outcomes.includes(null)) return "unknown";
   const writeOutcome = await outcomeOf(set, proposal, votes, contention);
   if (writeOutcome !== "committed") return writeOutcome;
-  addHintsForMissed(set, { plan, name: nameOf(key), stamp, votes, changes, isFirstTry: false }, anew);
+  addHintsForMissed(set, { plan, name: nameOf(key), stamp, votes, changes, isFirstTry: false }, replacedDamaged);
   settleInBackground(set, { key, stamp, removed: removedIn(changes) }, background);
   plan.missedBy?.(missedIn(votes));
   return writeOutcome;
@@ -252,12 +259,12 @@ async function demandLevel(set: ErasureSet, { key, states, merged }: KeyReading,
   const fence = set.resources.stamps.above(floor);
   const half = readQuorum(set.size);
   const promises = states.map((state) => (state === undefined ? 0n : later(state.promised, state.stamp)));
-  const isLevel = ({ copies }: MergedVersion): boolean => {
+  const isBalanced = ({ copies }: MergedVersion): boolean => {
     // A drive whose promise no stamp can exceed accepts no write.
     const most = promises.filter((promised, i) => !copies.includes(i) && promised < fence).reduce(later, 0n);
     return copies.filter((i) => (promises[i] as Stamp) >= most).length >= Math.min(half, copies.length);
   };
-  if (merged.versions.every(isLevel)) return;
+  if (merged.versions.every(isBalanced)) return;
   const fenced = await callDrives<unknown>(set, (drive, i) =>
     states[i] === undefined ? good(null) : drive.fence(key, fence),
   );
@@ -266,7 +273,7 @@ async function demandLevel(set: ErasureSet, { key, states, merged }: KeyReading,
   const { explanation, detail } = reasonsOf(failures);
   const error = new QuorumError("WriteQuorum", `the drives differ in ${nameOf(key)}${explanation}`, detail);
   const hasPromised = (i: number): boolean => fenced[i]?.ok === true;
-  const mayLevel = merged.versions.every((one) => isLevel(one) || one.copies.filter(hasPromised).length >= half);
+  const mayLevel = merged.versions.every((one) => isBalanced(one) || one.copies.filter(hasPromised).length >= half);
   throw mayLevel ? new Superseded(key, error) : error;
 }
 
@@ -369,20 +376,20 @@ function tooLate({ endpoint }: Drive): DriveError {
 }
 
 /**
- * Resends COMMIT to the drives in `anew`, now allowing them to replace an unreadable xl.meta. The others keep their
- * `first` responses.
+ * Resends COMMIT to the drives in `replacedDamaged`, now allowing them to replace an unreadable xl.meta. The others
+ * keep their `first` responses.
  */
 function sendOverDamage(
   set: ErasureSet,
   proposal: Attempt,
-  anew: ReadonlySet<number>,
+  replacedDamaged: ReadonlySet<number>,
   first: readonly (RoundResponse | null)[],
 ): Promise<readonly (RoundResponse | null)[]> {
   const { plan } = proposal;
   const again = { ...proposal, terms: { ...proposal.terms, overDamage: true } };
   const round = new CommitRound(set, plan.key, { enough: set.size, removes: plan.removes });
   for (const [i, response] of first.entries())
-    if (anew.has(i)) send(round, set, again, i, priorOf(plan.reading, i, undefined));
+    if (replacedDamaged.has(i)) send(round, set, again, i, priorOf(plan.reading, i, undefined));
     else round.onResponded(i, response ?? NOT_SENT);
   return round.over;
 }

@@ -7,7 +7,7 @@ import { type DriveOutcome, type KeyState, nameOf, type ObjectPath, type Stamp }
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum } from "../set/quorum.ts";
-import { callDrives, isLeftOut } from "../set/write-to-drives.ts";
+import { callDrives, isSkipped } from "../set/write-to-drives.ts";
 import { decideDoubt } from "./settle-write.ts";
 
 /** Attempts on a single node, where a conflict is with this node's own leftovers and more would not help. */
@@ -96,10 +96,10 @@ export class Contention {
       if (await decideDoubt(this.set, this.key, background)) return true;
       // If no drive has failed, only another node's fence or a slow drive can block resolution. With a majority online
       // that is still the likely cause, so a few retries are made.
-      const online = states.filter((state) => state.ok || isLeftOut(state)).length;
-      const isHopeless =
+      const online = states.filter((state) => state.ok || isSkipped(state)).length;
+      const shouldGiveUp =
         online < this.set.size && (online < deleteQuorum(this.set.size) || ++failures > DEGRADED_TRIES);
-      if (isHopeless || !(await this.mayTryAgain())) return false;
+      if (shouldGiveUp || !(await this.mayTryAgain())) return false;
     }
   }
 }

@@ -34,7 +34,7 @@ export interface KeyReading {
   readonly replaced?: readonly number[];
   /** True if only the first few drives were queried. */
   readonly partial: boolean;
-  /** True if one drive was read, and its state stands for all (pools/plain-removal.ts). */
+  /** True if one drive was read, and its state stands for all (pools/optimistic-removal.ts). */
   readonly isGuess?: boolean;
 }
 

@@ -104,8 +104,8 @@ const TRACED = { settled: "roll forward", restored: "roll back", waiting: "still
 async function rollBack(set: ErasureSet, { key, fence, doubt, responses }: RollForward): Promise<boolean> {
   const back = await callDrives(set, (drive, i) => {
     const response = responses[i];
-    const lacksIt = response?.ok === true && response.value.promised && response.value.state.stamp !== doubt.stamp;
-    return lacksIt ? good(true) : drive.rollBack(key, fence, doubt.stamp);
+    const isMissing = response?.ok === true && response.value.promised && response.value.state.stamp !== doubt.stamp;
+    return isMissing ? good(true) : drive.rollBack(key, fence, doubt.stamp);
   });
   return back.every((outcome, i) => (outcome.ok ? outcome.value : responses[i]?.ok !== true));
 }
@@ -116,18 +116,18 @@ interface Votes {
   readonly holders: number;
   readonly quorum: number;
   /** The states of the drives that promised, and have the operation in doubt. */
-  readonly takers: readonly KeyState[];
+  readonly acceptors: readonly KeyState[];
   /** Positions of the drives that promised, and do not have it. */
   readonly without: readonly number[];
 }
 
 function evaluate(set: ErasureSet, responses: readonly DriveOutcome<FenceResponse>[], doubt: KeyState): Votes {
   const quorum = doubtQuorum(doubt, set.size, set.dataShards);
-  const takers: KeyState[] = [];
+  const acceptors: KeyState[] = [];
   const without: number[] = [];
   let holders = 0;
   let lost = 0;
-  const as = (kind: Votes["kind"]): Votes => ({ kind, holders, quorum, takers, without });
+  const as = (kind: Votes["kind"]): Votes => ({ kind, holders, quorum, acceptors, without });
   for (const [position, response] of responses.entries()) {
     if (!response.ok) continue;
     const { promised, state } = response.value;
@@ -138,9 +138,13 @@ function evaluate(set: ErasureSet, responses: readonly DriveOutcome<FenceRespons
     if (evidence === "inconclusive") lost++;
     else if (evidence === "taken" || evidence === "absent") holders += promised ? 1 : 0;
     else if (promised) without.push(position);
-    if (evidence === "taken" && promised) takers.push(state);
+    if (evidence === "taken" && promised) acceptors.push(state);
   }
-  const { isCommitted, fastQuorum, precommitted, needsPrecommit } = roundsOf(takers, quorum, holders - takers.length);
+  const { isCommitted, fastQuorum, precommitted, needsPrecommit } = roundsOf(
+    acceptors,
+    quorum,
+    holders - acceptors.length,
+  );
   if (isCommitted) return as("settled");
   const missedPrecommit = !needsPrecommit || without.length + holders - precommitted > set.size - quorum;
   if (without.length > set.size - fastQuorum && missedPrecommit) return as("restored");
@@ -157,17 +161,17 @@ function evaluate(set: ErasureSet, responses: readonly DriveOutcome<FenceRespons
  */
 async function rollForward(set: ErasureSet, completion: RollForward, votes: Votes): Promise<boolean> {
   const { key, fence, responses, doubt } = completion;
-  const { holders, quorum, takers, without } = votes;
+  const { holders, quorum, acceptors, without } = votes;
   if (holders < doubtCopies(doubt, set.size, set.dataShards)) return false;
   // Only takers are sources: drives that lack a version count for its removal even after its writer rolled that back.
   const isAble = (response: DriveOutcome<FenceResponse> | undefined): boolean =>
-    response?.ok === true && takers.some((holder) => mayRollForward(response.value.state, holder));
+    response?.ok === true && acceptors.some((holder) => mayRollForward(response.value.state, holder));
   const able = without.filter((position) => isAble(responses[position]));
   const wanted = quorum - holders;
   if (able.length < wanted) return false;
   if (holders < readQuorum(set.size) && !(await isNewestOfAllPools(set, completion))) return false;
   if (wanted > 0 && (await rollForwardDrives(set, completion, able, wanted)) < wanted) return false;
-  if (!roundsOf(takers, quorum).needsPrecommit) return true;
+  if (!roundsOf(acceptors, quorum).needsPrecommit) return true;
   return await precommit(set, key, { fence, stamp: doubt.stamp, quorum });
 }
 

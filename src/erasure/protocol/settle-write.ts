@@ -90,11 +90,12 @@ export interface Acknowledged {
  * Records hints for the drives that missed the write. This happens before the response to the client, so that a clean
  * shutdown cannot lose them. A drive that overwrote an unreadable xl.meta gets one too: it lacks the other versions.
  */
-export function addHintsForMissed(set: ErasureSet, done: Acknowledged, anew: ReadonlySet<number>): void {
+export function addHintsForMissed(set: ErasureSet, done: Acknowledged, replacedDamaged: ReadonlySet<number>): void {
   const { plan, votes } = done;
-  if (anew.size === 0 && votes.every(isDone)) return;
-  const missed = [...votes.keys()].filter((i) => (votes[i] !== "late" && !isDone(votes[i])) || anew.has(i));
-  if (anew.size > 0) set.resources.damage.report({ bucket: plan.key.bucket, path: plan.key.path, why: "missed-write" });
+  if (replacedDamaged.size === 0 && votes.every(isDone)) return;
+  const missed = [...votes.keys()].filter((i) => (votes[i] !== "late" && !isDone(votes[i])) || replacedDamaged.has(i));
+  if (replacedDamaged.size > 0)
+    set.resources.damage.report({ bucket: plan.key.bucket, path: plan.key.path, why: "missed-write" });
   if (missed.length > 0) addHint(set, done, missed);
 }
 

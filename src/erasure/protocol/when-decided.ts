@@ -32,15 +32,15 @@ export function whenDecided<T>(by: Deciding, locked: string | null, read: () => 
 async function readAgain<T>(by: Deciding, locked: string | null, read: () => Promise<T>): Promise<T> {
   const { clock } = by.allSets[0] as ErasureSet;
   const untilMs = clock.elapsedMs() + DECIDING_MS;
-  let restless: ObjectPath | null = null;
+  let unstable: ObjectPath | null = null;
   for (;;)
     try {
-      return await (restless === null ? read() : readLocked(by, restless, locked, read));
+      return await (unstable === null ? read() : readLocked(by, unstable, locked, read));
     } catch (error) {
       if (!(error instanceof InDoubt || error instanceof UnstableKey) || clock.elapsedMs() > untilMs) throw error;
       const { key } = error;
-      restless = error instanceof UnstableKey ? key : null;
-      if (restless !== null) continue;
+      unstable = error instanceof UnstableKey ? key : null;
+      if (unstable !== null) continue;
       const name = nameOf(key);
       // A write of this node holds the lock until it is decided.
       using _ = name === locked ? null : await by.locks.acquire(name);

@@ -136,12 +136,12 @@ function evaluateRemoval(proposal: Attempt, versionIds: ReadonlySet<string>, vot
 function isVersionGone(quorum: number, versionIds: ReadonlySet<string>, voters: readonly DriveVote[]): boolean {
   const left = count(voters, ({ fenced, keeps }) => fenced !== null && !keeps);
   if (voters.some(hasSettled) && left >= quorum) return true;
-  const isRid = ({ has, fenced }: DriveVote): boolean => {
+  const hasRemoved = ({ has, fenced }: DriveVote): boolean => {
     if (has === true || fenced?.promised !== true) return has === true;
     const { meta, prev, isIncomplete } = fenced.state;
     return prev === null && isIncomplete !== true && isReadable(meta) && !hasVersion(meta, versionIds);
   };
-  return voters.some(isHolder) && count(voters, isRid) >= quorum;
+  return voters.some(isHolder) && count(voters, hasRemoved) >= quorum;
 }
 
 /**
@@ -213,13 +213,13 @@ async function isGone(set: ErasureSet, proposal: Attempt, { fence, voters }: Vot
   );
   set.trace("roll back", plan.key, terms.stamp);
   const isRolledBack = (position: number): boolean => responses[position]?.ok === true && responses[position].value;
-  const keepers = voters.filter((voter, i) => mayKeep(voter) && !isRolledBack(i));
-  if (keepers.length === 0) return true;
+  const retainers = voters.filter((voter, i) => mayKeep(voter) && !isRolledBack(i));
+  if (retainers.length === 0) return true;
   const isClean = (voter: DriveVote, i: number): boolean =>
     (voter.has === false || isRolledBack(i)) && keepsAll(voter, removedIn(proposal.changes));
-  const areUnresponsive = keepers.every(({ fenced }) => fenced === null);
+  const areUnresponsive = retainers.every(({ fenced }) => fenced === null);
   if (areUnresponsive && set.size - count(voters, isClean) < copiesToFinish(set, proposal)) return true;
-  if (keepers.some(({ fenced, isInDoubt }) => fenced === null || isInDoubt)) return false;
+  if (retainers.some(({ fenced, isInDoubt }) => fenced === null || isInDoubt)) return false;
   const isRecent = set.clock.elapsedMs() - sentMs < REFUSAL_MS;
   const isRefuser = ({ vote, has, fenced }: DriveVote, position: number): boolean =>
     vote === "refused" &&

@@ -427,8 +427,8 @@ async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly 
     if (idsOf(after) !== idsOf(before) || now.some(({ stamp }, i) => stamp !== targets[i]?.stamp)) return null;
     // Another node's removal leaves only a promise where it finds nothing. Other drives may be about to accept it.
     const promised = now.reduce((most, state) => later(most, state.promised), 0n);
-    const isLevel = after.states.every((state) => state === undefined || state.promised >= promised);
-    if (isLevel || !set.isShared) return now;
+    const isBalanced = after.states.every((state) => state === undefined || state.promised >= promised);
+    if (isBalanced || !set.isShared) return now;
     const fence = set.resources.stamps.above(later(after.highest, promised));
     await callDrives(set, (one) => one.fence(key, fence));
   }

@@ -83,11 +83,11 @@ export class DigestLanes {
 
   private startIfReady(): void {
     if (this.running || this.waiting.length === 0) return;
-    if (this.waiting.length >= LANES_MAX || this.everybodyIsReady()) this.start();
+    if (this.waiting.length >= LANES_MAX || this.allNodesAreReady()) this.start();
     else this.cancelTimer ??= this.clock.after(WAIT_MS, () => this.start());
   }
 
-  private everybodyIsReady(): boolean {
+  private allNodesAreReady(): boolean {
     for (const lane of this.members) if (lane.isAwaited && !lane.isReady) return false;
     return true;
   }

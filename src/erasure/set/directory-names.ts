@@ -24,7 +24,7 @@ export async function namesOnAll(set: ErasureSet, bucket: string, path: string):
 }
 
 /** For listings: queries enough drives to see every committed key. Throws QuorumError if fewer respond. */
-export async function namesOnEnough(set: ErasureSet, bucket: string, path: string): Promise<ReadonlySet<string>> {
+export async function namesOnQuorum(set: ErasureSet, bucket: string, path: string): Promise<ReadonlySet<string>> {
   const needed = readQuorum(set.size);
   const listed = await queryDrives(set, {
     needed: listersOf(set),

@@ -15,12 +15,12 @@ const FULL_BYTES = 16 * 1024 * 1024;
 export const STRAGGLER_POLL_MS = 100;
 
 /** A round that stops waiting for its late drives when its grace period ends. */
-export interface Leaver {
-  leaveNow(): void;
+export interface GraceWaiter {
+  endGracePeriod(): void;
 }
 
 export class Lateness {
-  private leaving: Leaver[] = [];
+  private leaving: GraceWaiter[] = [];
   private readonly bytes: number[] = [];
   /** By position: when the drive last responded, or began to be late. Milliseconds of `Clock.elapsedMs`. */
   private readonly movedMs: number[] = [];
@@ -47,13 +47,13 @@ export class Lateness {
     }
   }
 
-  /** Calls `leaveNow` after `WAIT_MS.commitGrace`. One timer serves all waiters. */
-  leaveSoon(leaver: Leaver): void {
-    if (this.leaving.push(leaver) > 1) return;
+  /** Calls `endGracePeriod` after `WAIT_MS.commitGrace`. One timer serves all waiters. */
+  startGracePeriod(graceWaiter: GraceWaiter): void {
+    if (this.leaving.push(graceWaiter) > 1) return;
     this.clock.after(WAIT_MS.commitGrace, () => {
       const now = this.leaving;
       this.leaving = [];
-      for (const each of now) each.leaveNow();
+      for (const each of now) each.endGracePeriod();
     });
   }
 

@@ -159,8 +159,8 @@ export function poolWeights(pools: readonly PoolSpace[], sizeBytes: number, isSy
   const weights = pools.map((pool) =>
     pool.isExcluded || !(isSystem || hasRoomFor(pool, sizeBytes)) ? 0 : available(pool),
   );
-  const roomy = weights.map((weight, index) => (isNearlyFull(pools[index]) ? 0 : weight));
-  return roomy.some((weight) => weight > 0) ? roomy : weights;
+  const withFreeSpace = weights.map((weight, index) => (isNearlyFull(pools[index]) ? 0 : weight));
+  return withFreeSpace.some((weight) => weight > 0) ? withFreeSpace : weights;
 }
 
 /** Index of a pool drawn by weight; -1 if none can take it. `chance` in [0, 1). */

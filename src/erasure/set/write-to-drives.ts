@@ -87,8 +87,8 @@ export async function callDrives<T>(
 }
 
 /** True if the drive has not failed, but was merely not waited for. */
-export function isLeftOut(outcome: DriveOutcome<unknown>): boolean {
-  return !outcome.ok && outcome.error.detail["isLeftOut"] === true;
+export function isSkipped(outcome: DriveOutcome<unknown>): boolean {
+  return !outcome.ok && outcome.error.detail["isSkipped"] === true;
 }
 
 export function hasSucceeded(outcome: DriveOutcome<unknown>, fine: readonly DriveErrorCode[]): boolean {
@@ -113,7 +113,7 @@ export async function writeToQuorum<T>(set: ErasureSet, what: string, step: Writ
 function leftOut({ endpoint }: Drive, response: Promise<DriveOutcome<unknown>>): DriveOutcome<never> {
   const error = new DriveError("Timeout", `${endpoint} timed out after the other drives had succeeded`, {
     endpoint,
-    isLeftOut: true,
+    isSkipped: true,
   });
   error.buffersFreed = response.then(whenBuffersFreed);
   return bad(error);

@@ -253,7 +253,7 @@ class ShardFiles {
     this.wanted = set.size - options.parity + spareOf(set, options.classParity);
     this.failed = set.drives.map((drive, position) => drive === null || !on.has(position));
     this.alive = this.positions().length;
-    this.leaveOutHanging();
+    this.excludeHung();
     this.check();
   }
   private readonly stragglers: Promise<void>[] = [];
@@ -262,7 +262,7 @@ class ShardFiles {
    * Drops hung drives while more than the write quorum remain. Such a drive would pin every block that it is given,
    * until none is left for other writes.
    */
-  private leaveOutHanging(): void {
+  private excludeHung(): void {
     const { set } = this;
     const hanging = this.positions().filter((position) => set.writeTimeout.isHanging(position));
     for (const position of hanging) {
@@ -293,13 +293,13 @@ class ShardFiles {
 
   /** Writes the only block of a part in one step for each drive. It becomes durable with the commit. */
   async writeOnly(slotOf: (shard: number) => Uint8Array): Promise<void> {
-    this.leaveOutHanging();
+    this.excludeHung();
     await this.each(async (drive, i) => await drive.stageWhole(this.op, this.options.dataDir, this.part, slotOf(i)));
   }
 
   /** Appends a frame to every shard file. `regionOf`: the memory with the frame and `lead` bytes of room before it. */
   async append(regionOf: (position: number) => Uint8Array, lead: number): Promise<void> {
-    this.leaveOutHanging();
+    this.excludeHung();
     if (!this.opened) {
       this.opened = true;
       await this.each(async (drive, i) => {

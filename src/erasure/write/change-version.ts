@@ -197,8 +197,9 @@ export async function removeVersions(at: LockedKey, versionIds: readonly string[
   const shown = all.filter(({ merged }) => named.has(merged.header.versionId));
   const first = present(shown[0], "a version to remove");
   const holders = first.merged.copies.join();
-  const isAlike = ({ set, merged }: PlacedVersion): boolean => set === first.set && merged.copies.join() === holders;
-  const removed = shown.filter(isAlike).map(({ merged }) => merged.header.versionId);
+  const isEquivalent = ({ set, merged }: PlacedVersion): boolean =>
+    set === first.set && merged.copies.join() === holders;
+  const removed = shown.filter(isEquivalent).map(({ merged }) => merged.header.versionId);
   const stamp = await removeIn(at, first, removed, false);
   return { versionId: first.merged.header.versionId, modTimeNs: first.merged.header.modTime, stamp, removed };
 }

@@ -193,7 +193,7 @@ export class StagedShards implements Staged {
 }
 
 /** Codes the data again if that is needed, before the key is locked. If it fails, what was staged is removed. */
-export async function madeRedundant(staged: StagedShards): Promise<StagedShards> {
+export async function ensureRedundancy(staged: StagedShards): Promise<StagedShards> {
   try {
     await staged.makeRedundant();
     return staged;

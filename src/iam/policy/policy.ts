@@ -100,8 +100,8 @@ function applies(statement: Statement, action: string, question: AccessRequest):
   const isAdmin = action.startsWith("admin:");
   if (isAdmin && statement.effect === "Allow" && !administers(statement, action)) return false;
   if (principals !== null) {
-    const isMeant = principals.list.some((name) => name === "*" || question.principalNames.includes(name));
-    if (isMeant === principals.negated) return false;
+    const isSelected = principals.list.some((name) => name === "*" || question.principalNames.includes(name));
+    if (isSelected === principals.negated) return false;
   }
   if (resources !== null && !isAdmin && !action.startsWith("sts:")) {
     const names = (resource: string): boolean => resources.list.some((text) => text.matches(resource, question.values));

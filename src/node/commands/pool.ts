@@ -96,14 +96,14 @@ class Session {
     const { clock, progress } = this.runtime;
     if (this.command.options.detaches) return await this.status();
     const printed = new Set<string>();
-    for (let heardMs = clock.elapsedMs(); ; await clock.sleep(POLL_MS)) {
+    for (let lastResponseMs = clock.elapsedMs(); ; await clock.sleep(POLL_MS)) {
       const status = await this.read().catch((error: unknown) => {
-        if (error instanceof RemoteError && error.isRetryable && clock.elapsedMs() - heardMs < SILENCE_MS_MAX)
+        if (error instanceof RemoteError && error.isRetryable && clock.elapsedMs() - lastResponseMs < SILENCE_MS_MAX)
           return null;
         throw error;
       });
       if (status === null) continue;
-      heardMs = clock.elapsedMs();
+      lastResponseMs = clock.elapsedMs();
       const moves = indices.flatMap((index) => status.pools[index]?.[kind] ?? []);
       if (moves.every(({ outcome, isStuck }) => outcome !== "running" || isStuck)) {
         progress.end();

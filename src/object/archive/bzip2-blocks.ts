@@ -40,7 +40,7 @@ class Pace {
   }
 
   /** Adds work. Returns null if the step is not complete yet. */
-  did(units: number): Promise<void> | null {
+  addWork(units: number): Promise<void> | null {
     this.units += units;
     if (this.units < BZIP2_STEP_UNITS) return null;
     const { units: done } = this;
@@ -91,7 +91,7 @@ async function writeOut(
       await sink.write(piece.subarray(0, filled));
       filled = 0;
     }
-    await pace.did(bytes);
+    await pace.addWork(bytes);
   }
 }
 
@@ -183,7 +183,7 @@ class BlockDecoder {
     if (this.origin >= length) throw new FormatError("a bzip2 block is damaged");
     const linked = new BlockLinks(this.links, length, this.counts);
     for (let done = linked.link(this.pace.capacity); done > 0; done = linked.link(this.pace.capacity))
-      await this.pace.did(done);
+      await this.pace.addWork(done);
     return length;
   }
 
@@ -206,7 +206,7 @@ class BlockDecoder {
       let place = 0;
       await this.bits.ready(1);
       while (this.bits.now(1) === 1) if (++place >= groups) throw new FormatError("a bzip2 block is damaged");
-      await this.pace.did(1 + place);
+      await this.pace.addWork(1 + place);
       const [group] = order.splice(place, 1) as [number];
       order.unshift(group);
       if (i < SELECTORS_MAX) selectors[i] = group; // surplus selectors are ignored
@@ -222,11 +222,11 @@ class BlockDecoder {
         if (length < 1 || length > CODE_BITS_MAX) throw new FormatError("a bzip2 code is too long");
         if ((await this.bits.take(1)) === 0) break;
         length += (await this.bits.take(1)) === 0 ? 1 : -1;
-        await this.pace.did(1);
+        await this.pace.addWork(1);
       }
       lengths[symbol] = length;
     }
-    await this.pace.did(symbols);
+    await this.pace.addWork(symbols);
     return new PrefixCode(lengths);
   }
 
@@ -239,8 +239,8 @@ class BlockDecoder {
     for (const selector of deps.selectors) {
       await bits.ready((GROUP_SYMBOLS * CODE_BITS_MAX) / 8 + 4);
       const isOver = block.group(deps.codes[selector] as PrefixCode);
-      await pace.did(GROUP_SYMBOLS);
-      for (let done = block.fill(pace.capacity); done > 0; done = block.fill(pace.capacity)) await pace.did(done);
+      await pace.addWork(GROUP_SYMBOLS);
+      for (let done = block.fill(pace.capacity); done > 0; done = block.fill(pace.capacity)) await pace.addWork(done);
       if (isOver) return block.length;
     }
     throw new FormatError("a bzip2 block does not end");

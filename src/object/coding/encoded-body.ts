@@ -20,7 +20,7 @@ const ALIGN = 64;
 /**
  * Room besides a compressed block: bytes that wait until their package is full, the header of the stream, and padding.
  */
-const BESIDE_BYTES = PACKAGE_BYTES + 1024;
+const EXTRAS_BYTES = PACKAGE_BYTES + 1024;
 
 export interface BodyCoding {
   /** Key and nonce of the DARE stream. null if the content is not encrypted. */
@@ -170,7 +170,7 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
   private async reserve(): Promise<void> {
     const plainBytes = Math.min(this.sizeBytes, BLOCK_BYTES);
     const { isCompressed } = this.coding;
-    const codedBytes = isCompressed ? BESIDE_BYTES + s2Room(plainBytes) : 0;
+    const codedBytes = isCompressed ? EXTRAS_BYTES + s2Room(plainBytes) : 0;
     const sealedBytes = this.stream === null ? 0 : sealedSize(Math.max(plainBytes, codedBytes));
     const sizes = [plainBytes, plainBytes, codedBytes, sealedBytes, this.regroups ? BLOCK_BYTES : 0].map(
       (bytes) => Math.ceil(bytes / ALIGN) * ALIGN,

@@ -30,7 +30,7 @@ export function isNew({ versionId, modTimeNs }: ReplicaId, held: StoredVersion |
 }
 
 /** The error for a replica that is not new. Senders take it for success. */
-export function alreadyHere(): ObjectError {
+export function replicaExistsError(): ObjectError {
   return new ObjectError("PreconditionFailed", "The bucket has this version already, or has deleted it.");
 }
 

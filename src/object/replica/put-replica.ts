@@ -12,12 +12,12 @@ import { ObjectError } from "../context/errors.ts";
 import { checkKey } from "../context/names.ts";
 import { opaqueEtag } from "../context/object-key.ts";
 import {
-  alreadyHere,
   demandVersioned,
   isNew,
   isSameObject,
   mergedSettings,
   type ReplicaId,
+  replicaExistsError,
 } from "../context/replica-rules.ts";
 import { replicaEntries, SETTING_NAMES, SETTINGS, timeEntry } from "../context/replication-meta.ts";
 import type { CreateUploadResult, Encryption, EncryptionInfo, ObjectBody } from "../context/types.ts";
@@ -92,7 +92,7 @@ export async function putReplica(
     demandReplaceable(ctx, versionId, versionOf);
     return { kind: "put", versionId, modTimeNs, staged: content.staged, metaUsr, metaSys };
   });
-  if (change?.kind !== "put") throw alreadyHere();
+  if (change?.kind !== "put") throw replicaExistsError();
   return { etag: etag.shown, encryption: coding.encryption };
 }
 
@@ -135,7 +135,7 @@ async function refuseKnown(ctx: ObjectContext, bucket: Bucket, request: Arriving
     isKnown = !isNew({ versionId, modTimeNs }, held);
     return held !== null && isKnown ? mergeInto(ctx, held, request) : null;
   });
-  if (isKnown) throw alreadyHere();
+  if (isKnown) throw replicaExistsError();
 }
 
 function mergeInto(ctx: ObjectContext, held: StoredVersion, request: Arriving): VersionChange | null {

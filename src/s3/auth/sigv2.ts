@@ -43,7 +43,7 @@ const SIGNED_QUERY: ReadonlySet<string> = new Set([
 ]);
 
 /** Sub-resources that the signature does not cover, because they are newer than it. */
-const YOUNGER: ReadonlySet<string> = new Set([
+const UNSIGNED_SUBRESOURCES: ReadonlySet<string> = new Set([
   "abac",
   "accelerate",
   "analytics",
@@ -123,7 +123,7 @@ export function uncoveredParameter(query: Query, isPresigned: boolean): string |
     if (SIGNED_QUERY.has(name)) return namesMore(value);
     if (UNSIGNED_QUERY.has(name)) return false;
     if (isPresigned && isHeaderInUrl(name)) return value.includes("\n") || value.includes("\r");
-    return value === "" || YOUNGER.has(name) || /^(?:x-amz-|x-minio-|content-)/i.test(name);
+    return value === "" || UNSIGNED_SUBRESOURCES.has(name) || /^(?:x-amz-|x-minio-|content-)/i.test(name);
   };
   return query.find(matters)?.[0];
 }

@@ -51,13 +51,13 @@ function encodeKey(text: string): string {
 
 const nobody: OwnerXml = () => "";
 
-interface Beside {
+interface EntryExtras {
   readonly owner: OwnerXml;
   /** XML for each entry of the page, in its order. */
   readonly metadata: readonly string[];
 }
 
-function contents(page: readonly ListedObject[], common: Common, xml: Beside): string {
+function contents(page: readonly ListedObject[], common: Common, xml: EntryExtras): string {
   const isoOf = isoDates();
   let out = "";
   for (const [i, { key, version }] of page.entries()) {
@@ -212,7 +212,7 @@ export async function listObjectVersions(call: Call): Promise<Reply> {
     maxKeys: common.maxKeys,
     signal: call.request.signal,
   });
-  const xml: Beside = { owner: await ownerXmlOf(call), metadata: await listedMetadata(call, page.versions) };
+  const xml: EntryExtras = { owner: await ownerXmlOf(call), metadata: await listedMetadata(call, page.versions) };
   return xmlReply(
     200,
     xmlListing(
@@ -234,7 +234,7 @@ export async function listObjectVersions(call: Call): Promise<Reply> {
   );
 }
 
-function versions(page: readonly ListedObject[], common: Common, xml: Beside): string {
+function versions(page: readonly ListedObject[], common: Common, xml: EntryExtras): string {
   const isoOf = isoDates();
   let out = "";
   for (const [i, { key, isLatest, version }] of page.entries()) {

@@ -170,13 +170,13 @@ export async function visibleBuckets(
   limit: number,
 ): Promise<readonly ListedBucket[]> {
   const { access, objects } = call;
-  const seesAll = await access.may({ anyOf: ["s3:ListAllMyBuckets"], bucket: "", key: "" });
+  const canListAll = await access.may({ anyOf: ["s3:ListAllMyBuckets"], bucket: "", key: "" });
   const seen: ListedBucket[] = [];
   for await (const bucket of objects.buckets.list(isWanted)) {
-    if (!access.ownsBucket(bucket.settings) || !(seesAll || (await maySee(call, bucket)))) continue;
+    if (!access.ownsBucket(bucket.settings) || !(canListAll || (await maySee(call, bucket)))) continue;
     if (seen.push(bucket) === limit) break;
   }
-  if (seesAll || seen.length > 0) return seen;
+  if (canListAll || seen.length > 0) return seen;
   for await (const bucket of objects.buckets.list((name) => !isWanted(name)))
     if (access.ownsBucket(bucket.settings) && (await maySee(call, bucket))) return seen;
   throw denied();

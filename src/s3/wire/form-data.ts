@@ -141,7 +141,7 @@ class FormReader {
     return {
       next: async () => {
         while (!isOver) {
-          if (!isFirst) bytes = await this.heldAndMore();
+          if (!isFirst) bytes = await this.bufferedAndNext();
           isFirst = false;
           const end = bytes.indexOf(this.delimiter);
           if (end >= 0) {
@@ -152,9 +152,9 @@ class FormReader {
             if (last.length > 0) return last;
             break;
           }
-          const sure = bytes.length - this.openTail(bytes);
-          this.held = Buffer.from(bytes.subarray(sure));
-          if (sure > 0) return bytes.subarray(0, sure);
+          const safeLength = bytes.length - this.openTail(bytes);
+          this.held = Buffer.from(bytes.subarray(safeLength));
+          if (safeLength > 0) return bytes.subarray(0, safeLength);
         }
         return null;
       },
@@ -179,7 +179,7 @@ class FormReader {
     if (end !== "--" && end !== "\r\n") throw malformedForm("The boundary after the file does not end its line.");
   }
 
-  private async heldAndMore(): Promise<Buffer> {
+  private async bufferedAndNext(): Promise<Buffer> {
     const chunk = await this.source.next();
     if (chunk === null) throw ended();
     const more = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength);

@@ -50,7 +50,7 @@ function decideChange(
   if (change.kind === "delete-versions" && hasOnlySome(meta, change.versionIds)) return "prior";
   const applied = applyChange(meta, change);
   if (applied === null) return isReadable(meta) ? "missing" : "damaged";
-  return applied.isAnew && !overDamage ? "damaged" : applied;
+  return applied.replacesDamaged && !overDamage ? "damaged" : applied;
 }
 
 /**
@@ -64,7 +64,7 @@ function hasOnlySome(meta: Uint8Array | null, versionIds: readonly string[]): bo
 }
 
 /** True if a sealed drive refuses the change. Uploads that are open can still be completed. */
-export function isBarredBySeal(key: ObjectPath, change: Change): boolean {
+export function isRefusedBySeal(key: ObjectPath, change: Change): boolean {
   return change.kind === "put" && change.data.kind !== "upload" && !isPoolLocal(key);
 }
 
@@ -131,12 +131,12 @@ export interface Applied {
   /** Data directories that no version refers to any more. */
   readonly freedDirs: readonly string[];
   /** The put replaced an xl.meta that could not be decoded, and the other versions in it are lost. */
-  readonly isAnew: boolean;
+  readonly replacesDamaged: boolean;
 }
 
 const NO_DIRECTORIES: readonly string[] = [];
 const GONE = { meta: null, single: null, parsed: "absent" } as const;
-const REMOVED_INLINE: Applied = { ...GONE, freedDirs: NO_DIRECTORIES, isAnew: false };
+const REMOVED_INLINE: Applied = { ...GONE, freedDirs: NO_DIRECTORIES, replacesDamaged: false };
 
 /**
  * Applies a change to the drive's own xl.meta. Null: the version that a delete or a patch names does not exist. A file
@@ -150,45 +150,45 @@ export function applyChange(current: Uint8Array | null, change: Change): Applied
     return gone(XlMeta.shared(current), change.versionId);
   const found = readMeta(current, XlMeta.decode);
   const meta = typeof found === "string" ? XlMeta.empty() : found;
-  const isAnew = found === "unreadable";
+  const replacesDamaged = found === "unreadable";
   switch (change.kind) {
     case "put": {
       const freed = meta.dataDirFreedBy(change.versionId);
       const freedDirs = freed === "" || freed === change.dataDir ? [] : [freed];
-      const isAll = !isAnew && meta.versions.every(({ header }) => header.versionId === change.versionId);
+      const isAll = !replacesDamaged && meta.versions.every(({ header }) => header.versionId === change.versionId);
       if (isAll && change.singleVersion !== undefined) return new AppliedSingleVersion(change.singleVersion, freedDirs);
       meta.putBody(change.body, change.data.kind === "inline" ? change.data.bytes : undefined, change.header);
-      return { ...encoded(meta), freedDirs, isAnew };
+      return { ...encoded(meta), freedDirs, replacesDamaged };
     }
     case "delete-version": {
       if (meta.find(change.versionId) === undefined) return null;
       const freed = meta.dataDirFreedBy(change.versionId);
       meta.removeVersion(change.versionId); // another version is left
-      return { ...encoded(meta), freedDirs: freed === "" ? [] : [freed], isAnew: false };
+      return { ...encoded(meta), freedDirs: freed === "" ? [] : [freed], replacesDamaged: false };
     }
     case "delete-versions": {
       const before = meta.dataDirs();
       if (meta.removeVersions(new Set(change.versionIds)) === 0) return null;
       const kept = meta.dataDirs();
       const freedDirs = [...before].filter((dir) => !kept.has(dir));
-      return { ...(meta.versions.length === 0 ? GONE : encoded(meta)), freedDirs, isAnew: false };
+      return { ...(meta.versions.length === 0 ? GONE : encoded(meta)), freedDirs, replacesDamaged: false };
     }
     case "patch": {
       if (meta.find(change.versionId)?.header.writeStamp !== change.writeStamp) return null;
       meta.patchMeta(change.versionId, change.metaUsr, change.metaSys);
-      return { ...encoded(meta), freedDirs: [], isAnew: false };
+      return { ...encoded(meta), freedDirs: [], replacesDamaged: false };
     }
     case "replace": {
       const old = meta.dataDirs();
       const parsed = XlMeta.decode(change.meta);
-      if (parsed.versions.length === 0) return { ...GONE, freedDirs: [...old], isAnew: false };
+      if (parsed.versions.length === 0) return { ...GONE, freedDirs: [...old], replacesDamaged: false };
       const now = new Set(parsed.dataDirs());
       return {
         meta: change.meta,
         single: null,
         parsed,
         freedDirs: [...old].filter((dir) => !now.has(dir)),
-        isAnew: false,
+        replacesDamaged: false,
       };
     }
   }
@@ -203,12 +203,12 @@ function isOnly(bytes: Uint8Array, versionId: string): boolean {
 /** The result of removing the only version of a key. */
 function gone(meta: XlMeta, versionId: string): Applied {
   const freed = meta.dataDirFreedBy(versionId);
-  return { ...GONE, freedDirs: freed === "" ? NO_DIRECTORIES : [freed], isAnew: false };
+  return { ...GONE, freedDirs: freed === "" ? NO_DIRECTORIES : [freed], replacesDamaged: false };
 }
 
 /** The result of a put that leaves the key with one version. */
 class AppliedSingleVersion implements Applied {
-  readonly isAnew = false;
+  readonly replacesDamaged = false;
 
   constructor(
     readonly single: SingleVersion,

@@ -27,7 +27,7 @@ import { ApplyLog } from "./apply-log.ts";
 import type { CommitSink } from "./commit-sink.ts";
 import { KeyWrites } from "./key-writes.ts";
 import { LogRecovery } from "./log-recovery.ts";
-import { hadTwoOwners, TWO_OWNERS } from "./mixed-log.ts";
+import { hadConcurrentOwners, TWO_OWNERS } from "./mixed-log.ts";
 import { logSizeFor, SpaceReserve } from "./space-reserve.ts";
 
 export interface LogOptions extends LogSize {
@@ -326,7 +326,7 @@ async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>
   };
   const isLost = found === "damaged" || (found === null && segments.all.length > 0);
   const note = found === null || found === "damaged" ? fresh : found;
-  const isMixed = await hadTwoOwners(disk, files.root, noteFile.slots);
+  const isMixed = await hadConcurrentOwners(disk, files.root, noteFile.slots);
   const damage = isLost ? "its checkpoint file cannot be read" : isMixed ? TWO_OWNERS : null;
   return good({
     note,

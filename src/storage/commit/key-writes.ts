@@ -32,17 +32,17 @@ import type { LogHealth } from "../log/log-health.ts";
 import type { StoredImage } from "../log/log-record.ts";
 import type { Doubt, Entry } from "../log/overlay.ts";
 import { readMeta } from "../xl-meta/xl-meta.ts";
+import { cleanUpAfterRollBack, cleanUpAfterSettle } from "./commit-cleanup.ts";
 import {
   decideCommit,
   decideInlineRemoval,
   decidePrecommit,
   decideRollBack,
   decideRollForward,
-  isBarredBySeal,
+  isRefusedBySeal,
   mayFence,
   type Refusal,
 } from "./commit-rules.ts";
-import { tidyAfterRollBack, tidyAfterSettle } from "./commit-tidy.ts";
 import { HeldKeys } from "./held-keys.ts";
 import { KeyReads, unfinished } from "./key-reads.ts";
 import {
@@ -175,7 +175,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
   ): Promise<DriveOutcome<CommitResponse>> {
     this.removals.note(key, change);
     if (this.isRepeated(nameOf(key), terms)) return ACCEPTED;
-    if (this.isSealed && isBarredBySeal(key, change))
+    if (this.isSealed && isRefusedBySeal(key, change))
       return bad(new DriveError("Denied", `${this.parts.files.endpoint} is sealed: its pool is being drained`));
     const current = await this.wait(key, "commit");
     if (!current.ok) return current;
@@ -284,8 +284,8 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const earlier = this.takeCleanups(name, stamp);
     for (const { newDirs, oldDirs } of own === null ? earlier : [...earlier, own]) {
       const isLater = oldDirs.length > 0 && this.held.postpone(name, () => this.discard(key, oldDirs));
-      const tidied = await tidyAfterSettle(files, key, { newDirs, oldDirs: isLater ? [] : oldDirs });
-      if (!tidied.ok) return tidied;
+      const cleaned = await cleanUpAfterSettle(files, key, { newDirs, oldDirs: isLater ? [] : oldDirs });
+      if (!cleaned.ok) return cleaned;
     }
     return good(undefined);
   }
@@ -305,7 +305,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const current = await this.wait(key, "read");
     if (!current.ok) return current;
     const named = dataDirsIn(current.value);
-    return await tidyAfterSettle(this.parts.files, key, {
+    return await cleanUpAfterSettle(this.parts.files, key, {
       newDirs: [],
       oldDirs: dirs.filter((dir) => !named.has(dir)),
     });
@@ -388,7 +388,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
       changes?.changed(sequence, key, readMeta(meta), before);
     });
     if (failed !== null) return bad(failed);
-    const undone = await tidyAfterRollBack(files, key, doubt);
+    const undone = await cleanUpAfterRollBack(files, key, doubt);
     return undone.ok ? good(true) : undone;
   }
 

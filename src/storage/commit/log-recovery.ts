@@ -14,8 +14,8 @@ import type { CommitRecord, StoredImage, StoredPrev } from "../log/log-record.ts
 import type { FoundRecord } from "../log/log-replay.ts";
 import type { Doubt, Entry, Image, Overlay } from "../log/overlay.ts";
 import { isReadable, readMeta, stampOf } from "../xl-meta/xl-meta.ts";
+import { cleanUpAfterRollBack, cleanUpAfterSettle } from "./commit-cleanup.ts";
 import type { CommitSink } from "./commit-sink.ts";
-import { tidyAfterRollBack, tidyAfterSettle } from "./commit-tidy.ts";
 
 const READS_AT_ONCE = 64;
 /** Errors that mean a later move has superseded this one. */
@@ -209,7 +209,7 @@ export class LogRecovery {
     const { files } = this.parts;
     const staged = await files.readDirectory(`${files.root}/${SYSTEM_BUCKET}/tmp`);
     const there = new Set(staged.ok ? staged.value.map((entry) => entry.name) : []);
-    const lastBring = this.lastBrings();
+    const lastMoveIn = this.lastMovesIn();
     for (const [at, move] of this.moves.entries()) {
       if (move.kind === "bring") {
         for (const dir of move.dirs) {
@@ -227,17 +227,17 @@ export class LogRecovery {
       const { doubt } = move;
       // Data of a rolled-back commit may have been committed again under another stamp. It stays where the later commit
       // put it.
-      const newDirs = doubt.newDirs.filter((dir) => (lastBring.get(dir.from) ?? -1) < at);
+      const newDirs = doubt.newDirs.filter((dir) => (lastMoveIn.get(dir.from) ?? -1) < at);
       const done = await (move.kind === "settle"
-        ? tidyAfterSettle(files, move.key, doubt)
-        : tidyAfterRollBack(files, move.key, { newDirs }));
+        ? cleanUpAfterSettle(files, move.key, doubt)
+        : cleanUpAfterRollBack(files, move.key, { newDirs }));
       if (!done.ok && done.error.code !== "NotFound") return done.error;
     }
     return null;
   }
 
   /** Staged directory -> index of the last move that renames it into place. */
-  private lastBrings(): ReadonlyMap<string, number> {
+  private lastMovesIn(): ReadonlyMap<string, number> {
     const last = new Map<string, number>();
     for (const [at, move] of this.moves.entries())
       if (move.kind === "bring") for (const dir of move.dirs) last.set(dir.from, at);

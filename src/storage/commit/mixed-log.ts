@@ -35,7 +35,11 @@ const NAMES_BYTES = 64 * 1024;
  * Checks for cheap evidence that a cleanly closed log had a second writer: the slots are from two sessions, or a
  * session that never stopped left its marker.
  */
-export async function hadTwoOwners(disk: Disk, root: string, slots: readonly CheckpointNote[]): Promise<boolean> {
+export async function hadConcurrentOwners(
+  disk: Disk,
+  root: string,
+  slots: readonly CheckpointNote[],
+): Promise<boolean> {
   const [note, before] = slots;
   if (note?.isClean !== true) return false;
   if (before !== undefined && before.session !== note.session) return true;
@@ -190,5 +194,5 @@ function intactMark(bytes: Uint8Array, at: number, marks: ReadonlySet<number>): 
 
 /** A corrupt range before the record `next`. The number of records in it is unknown, so it counts as one. */
 function holeAt(bytes: Uint8Array, { index }: Segment, offset: number, next: number): LostRecords {
-  return { first: next - 1, last: next - 1, segment: index, offset, perhapsOf: guessKey(bytes, offset) };
+  return { first: next - 1, last: next - 1, segment: index, offset, probableKey: guessKey(bytes, offset) };
 }

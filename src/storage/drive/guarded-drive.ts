@@ -85,7 +85,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   private timeouts = 0;
   private ioErrors = 0;
   private readonly times = new CallTimes();
-  /** True from `takeOut` until `attach`. */
+  /** True from `takeOffline` until `attach`. */
   private isOut = false;
   private failures = 0;
   private inFlight = 0;
@@ -134,9 +134,9 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     return this.inFlight === 0;
   }
   /** Refuses all further calls. Calls in flight run to completion. */
-  takeOut(): void {
+  takeOffline(): void {
     this.isOut = true;
-    this.become("faulty");
+    this.setState("faulty");
   }
   /** Drops the drive, which the caller has closed. */
   leaveEmpty(): void {
@@ -148,7 +148,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     this.drive = drive;
     this.isOut = false;
     this.failures = 0;
-    this.become("ok");
+    this.setState("ok");
   }
 
   private get isIncomplete(): boolean {
@@ -294,7 +294,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   /** Called when a call misses its deadline. Takes the drive offline and returns the caller's error. */
   hung(what: string): { readonly ok: false; readonly error: DriveError } {
     this.timeouts++;
-    this.become("faulty");
+    this.setState("faulty");
     const explanation = `${this.endpoint}: ${what} timed out after ${this.deadlineMs} ms`;
     return bad(new DriveError("Timeout", explanation, {}));
   }
@@ -318,7 +318,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     const { deadlineMs } = this;
     const call = this.watch.begin(() => {
       this.timeouts++;
-      this.become("faulty");
+      this.setState("faulty");
       const error = new DriveError("Timeout", `${this.endpoint}: data transfer timed out after ${deadlineMs} ms`);
       this.overdue++;
       const free = (): void => {
@@ -370,7 +370,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   }
 
   private async untimed<T>(running: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
-    const stop = this.options.clock.after(3 * this.deadlineMs, () => this.become("faulty"));
+    const stop = this.options.clock.after(3 * this.deadlineMs, () => this.setState("faulty"));
     try {
       return await this.run(running);
     } finally {
@@ -417,20 +417,20 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     if (error?.code === "NoSpace") this.noSpaceErrors++;
     if (error?.code === "Faulty" || error?.code === "Io" || error?.code === "Timeout") this.errorCount++;
     if (error?.code === "Faulty") {
-      this.become("faulty"); // there is no drive behind it
+      this.setState("faulty"); // there is no drive behind it
       return;
     }
     if (error === null || (error.code !== "Io" && error.code !== "Timeout")) {
       this.failures = 0;
-      if (this.health === "suspect") this.become("ok");
+      if (this.health === "suspect") this.setState("ok");
       return;
     }
     this.failures++;
-    if (this.failures >= FAULTY_AFTER) this.become("faulty");
-    else if (this.failures >= SUSPECT_AFTER && this.health === "ok") this.become("suspect");
+    if (this.failures >= FAULTY_AFTER) this.setState("faulty");
+    else if (this.failures >= SUSPECT_AFTER && this.health === "ok") this.setState("suspect");
   }
 
-  private become(state: DriveState): void {
+  private setState(state: DriveState): void {
     if (this.health === state) return;
     if (state === "faulty") this.errorCount++;
     this.health = state;
@@ -446,7 +446,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
         if (this.drive !== drive || this.isOut) return;
         this.failures = 0;
         // A frozen file system still reports its free space. Back online, it would pin more buffers after each probe.
-        if (outcome.ok && this.overdue === 0) this.become("ok");
+        if (outcome.ok && this.overdue === 0) this.setState("ok");
         else this.probeLater();
       }, this.broken);
     });

@@ -25,12 +25,12 @@ export class GroupSync {
     this.paths = [path];
   }
 
-  alsoAt(path: string): void {
+  addPath(path: string): void {
     if (!this.paths.includes(path)) this.paths.push(path);
   }
 
   /** Forgets a path that leads to another file system now. */
-  noMoreAt(path: string): void {
+  removePath(path: string): void {
     const at = this.paths.indexOf(path);
     if (at >= 0) this.paths.splice(at, 1);
   }

@@ -9,9 +9,9 @@ export class GroupSyncs {
   private readonly byDevice = new Map<number, { readonly groupSync: GroupSync; readonly disk: DriveDisk }>();
   constructor(private readonly disk: SharedDisk) {}
   of(device: number, path: string): GroupSync {
-    for (const [other, { groupSync }] of this.byDevice) if (other !== device) groupSync.noMoreAt(path);
+    for (const [other, { groupSync }] of this.byDevice) if (other !== device) groupSync.removePath(path);
     const known = this.byDevice.get(device);
-    known?.groupSync.alsoAt(path);
+    known?.groupSync.addPath(path);
     if (known !== undefined) return known.groupSync;
     const disk = this.disk.lane();
     const groupSync = new GroupSync(disk, path);

@@ -268,10 +268,10 @@ export function sealRecords(bytes: Uint8Array, first: number): void {
 }
 
 /**
- * The header of the record at `at`; null = no intact record of this log is there. `soundTo`: the checksums of records
- * that begin before this offset are already verified.
+ * The header of the record at `at`; null = no intact record of this log is there. `verifiedTo`: the checksums of
+ * records that begin before this offset are already verified.
  */
-export function readHeader(bytes: Uint8Array, at: number, mark: number, soundTo = 0): RecordHeader | null {
+export function readHeader(bytes: Uint8Array, at: number, mark: number, verifiedTo = 0): RecordHeader | null {
   if (at + HEADER_BYTES > bytes.length) return null;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const length = view.getUint32(at, true);
@@ -282,7 +282,7 @@ export function readHeader(bytes: Uint8Array, at: number, mark: number, soundTo 
   const sequence = high * 2 ** 32 + view.getUint32(at + 8, true);
   const position = view.getUint32(at + 16, true) & 0x00ff_ffff;
   if (position > sequence) return null;
-  if (at >= soundTo && crc32c(bytes.subarray(at + 8, at + length)) !== view.getUint32(at + 4, true)) return null;
+  if (at >= verifiedTo && crc32c(bytes.subarray(at + 8, at + length)) !== view.getUint32(at + 4, true)) return null;
   return { length, sequence, batchStart: sequence - position };
 }
 

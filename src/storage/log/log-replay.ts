@@ -44,7 +44,7 @@ interface Piece {
   readonly from: number;
   readonly bytes: Uint8Array;
   /** The checksums of records that begin before this offset were verified. */
-  readonly soundTo: number;
+  readonly verifiedTo: number;
 }
 
 class LogReader {
@@ -88,9 +88,9 @@ class LogReader {
   }
 
   /** Reads records while their sequences are consecutive. Returns where they end in the segment. */
-  private async run({ segment, from, bytes, soundTo }: Piece): Promise<number> {
+  private async run({ segment, from, bytes, verifiedTo }: Piece): Promise<number> {
     for (let at = 0; ; ) {
-      const header = readHeader(bytes, at, this.mark, soundTo);
+      const header = readHeader(bytes, at, this.mark, verifiedTo);
       if (header === null || header.sequence !== this.expected) return from + at;
       const decoded = decodeBody(bytes, at, header);
       if (decoded === null) {
@@ -115,7 +115,7 @@ class LogReader {
       if (view.getUint32(8, true) + view.getUint32(12, true) * 2 ** 32 !== sequence) continue;
       const piece = await this.load(segment, 0);
       if (typeof piece === "number") return piece;
-      if (readHeader(piece.bytes, 0, this.mark, piece.soundTo) !== null) return piece;
+      if (readHeader(piece.bytes, 0, this.mark, piece.verifiedTo) !== null) return piece;
     }
     return null;
   }
@@ -153,9 +153,9 @@ class LogReader {
 
   private async load(segment: Segment, from: number): Promise<Piece | number> {
     const bytes = new Uint8Array(new ArrayBuffer(segment.sizeBytes - from));
-    if (bytes.length === 0) return { segment, from, bytes, soundTo: 0 };
+    if (bytes.length === 0) return { segment, from, bytes, verifiedTo: 0 };
     const steps = [step.use(segment.descriptor), step.pread(bytes, from), step.sound(bytes)];
     const { error, results } = await this.disk.run(steps);
-    return error === 0 ? { segment, from, bytes, soundTo: results[2] as number } : error;
+    return error === 0 ? { segment, from, bytes, verifiedTo: results[2] as number } : error;
   }
 }

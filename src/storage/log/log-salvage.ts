@@ -28,7 +28,7 @@ export interface LostRecords {
   /** The offset of the first byte in the segment that is not part of an intact record. */
   readonly offset: number;
   /** The key that the corrupt bytes appear to name; null = none. */
-  readonly perhapsOf: string | null;
+  readonly probableKey: string | null;
 }
 /** An intact record of the corrupt log. */
 export interface SalvagedRecord {
@@ -47,7 +47,7 @@ interface SalvagedPart {
   /** The offset of each record's end, padding included. */
   readonly ends: number[];
   /** Offset of a corrupt range -> the key that its record may have had. */
-  readonly perhaps: Map<number, string | null>;
+  readonly probableKeys: Map<number, string | null>;
 }
 export interface Salvage {
   /** The records in the order in which a repair writes them again. */
@@ -136,13 +136,13 @@ export async function readSegment(
  * use of the segment.
  */
 function intactRecords(segment: Segment, bytes: Uint8Array, after: number, mark: number): SalvagedPart {
-  const part: SalvagedPart = { segment, sequences: [], offsets: [], ends: [], perhaps: new Map() };
+  const part: SalvagedPart = { segment, sequences: [], offsets: [], ends: [], probableKeys: new Map() };
   let last = after;
   let isHole = false;
   for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
     const header = readHeader(bytes, at, mark);
     if (header === null || decodeRecord(bytes, at, mark) === null) {
-      if (!isHole) part.perhaps.set(at, guessKey(bytes, at));
+      if (!isHole) part.probableKeys.set(at, guessKey(bytes, at));
       isHole = true;
       at = afterHole(bytes, at, last, mark);
       continue;
@@ -202,8 +202,8 @@ function missing(parts: readonly SalvagedPart[], note: CheckpointNote | null): L
         const isAtHead = i === 0 && part.offsets[0] === 0 && before !== null;
         const where = isAtHead ? (before as SalvagedPart) : part;
         const offset = isAtHead ? (where.ends.at(-1) as number) : (part.ends[i - 1] ?? 0);
-        const perhapsOf = where.perhaps.get(offset) ?? null;
-        lost.push({ first: last + 1, last: sequence - 1, segment: where.segment.index, offset, perhapsOf });
+        const probableKey = where.probableKeys.get(offset) ?? null;
+        lost.push({ first: last + 1, last: sequence - 1, segment: where.segment.index, offset, probableKey });
       }
       last = sequence;
     }

@@ -11,7 +11,7 @@ import { OperatingError } from "../../core/errors.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type Disk, Errno, Ignore, step } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
-import { hadTwoOwners, MixedLog, TWO_OWNERS } from "../commit/mixed-log.ts";
+import { hadConcurrentOwners, MixedLog, TWO_OWNERS } from "../commit/mixed-log.ts";
 import type { Stamp } from "../drive/drive.ts";
 import { errnoText } from "../drive/errno-text.ts";
 import { later } from "../drive/key-memory.ts";
@@ -79,7 +79,7 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
     const found = await noteFile.read();
     const note = found === null || found === "damaged" || typeof found === "number" ? null : found;
     const mixed = await MixedLog.read(disk, root, segments, noteFile.slots);
-    const isMixed = mixed.isMixed || (await hadTwoOwners(disk, root, noteFile.slots));
+    const isMixed = mixed.isMixed || (await hadConcurrentOwners(disk, root, noteFile.slots));
     const damage = isMixed ? TWO_OWNERS : await damageOf(disk, segments, found);
     if (damage === null) return intact;
     const salvaged = isMixed ? await mixed.salvage() : await salvage(disk, segments, note);
@@ -209,7 +209,7 @@ class Repair {
   private async refuseStarts({ isMixed }: Salvage): Promise<void> {
     const { disk, root, rng } = this.options;
     const { note, noteFile } = this.before;
-    if (!isMixed || note?.isClean !== true || (await hadTwoOwners(disk, root, noteFile.slots))) return;
+    if (!isMixed || note?.isClean !== true || (await hadConcurrentOwners(disk, root, noteFile.slots))) return;
     const noted = await noteFile.write({ ...note, session: rng.uuid() });
     if (noted !== 0) fail(root, "the checkpoint file cannot be written", noted);
   }

@@ -16,9 +16,9 @@ export function repairText(report: RepairReport): string {
     isMixed
       ? `  ${kept} records are intact and not applied yet: they ${keeps}; in ${lost.length} places one server overwrote the other's records`
       : `  ${kept} records are intact and ${keeps}, ${missing} are missing`,
-    ...lost.slice(0, LOST_SHOWN_MAX).map(({ first, last, segment, offset, perhapsOf }) => {
+    ...lost.slice(0, LOST_SHOWN_MAX).map(({ first, last, segment, offset, probableKey }) => {
       const which = isMixed ? "" : first === last ? `record ${first}, ` : `records ${first} to ${last}, `;
-      return `  missing: ${which}segment-${segment} from byte ${offset}${perhapsOf === null ? "" : `, perhaps of ${JSON.stringify(perhapsOf)}`}`;
+      return `  missing: ${which}segment-${segment} from byte ${offset}${probableKey === null ? "" : `, perhaps of ${JSON.stringify(probableKey)}`}`;
     }),
   ];
   if (isMixed) lines.push("  objects deleted while both ran may reappear, if the record of the delete is lost");

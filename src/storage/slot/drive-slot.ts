@@ -158,7 +158,7 @@ export class DriveSlot implements OpenedDrive {
 
   /** Detaches the drive if no call is in flight. Otherwise the next poll retries. */
   private async detach(drive: LocalDrive): Promise<void> {
-    if (!this.isDetaching) this.guard.takeOut();
+    if (!this.isDetaching) this.guard.takeOffline();
     this.isDetaching = true;
     if (!this.guard.isIdle) return;
     await drive.abandon();

@@ -138,8 +138,8 @@ async function race(seed: number): Promise<string> {
   await all.time.pass(30_000);
   await all.time.finish(run.operation("list", ""));
   const told = run.history.filter(({ outcome }) => outcome !== "failed");
-  const isSound = told.at(-1)?.outcome !== "unknown" && hasOrder<Operation, State>(told, NO_BUCKET, after);
-  return isSound ? "" : `seed ${seed}:\n${run.history.map(wordsOf).join("\n")}`;
+  const isValid = told.at(-1)?.outcome !== "unknown" && hasOrder<Operation, State>(told, NO_BUCKET, after);
+  return isValid ? "" : `seed ${seed}:\n${run.history.map(wordsOf).join("\n")}`;
 }
 
 function wordsOf({ start, end, node, kind, key, outcome, seen }: Operation): string {

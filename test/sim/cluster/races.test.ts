@@ -4,7 +4,7 @@
  */
 import { expect, test } from "bun:test";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
-import { removePlainly } from "../../../src/erasure/pools/plain-removal.ts";
+import { removeWithoutRead } from "../../../src/erasure/pools/optimistic-removal.ts";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
 import type { CommitRequest } from "../../../src/erasure/store.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
@@ -48,7 +48,7 @@ test("a removal whose outcome is unknown does not go on to remove a newer versio
     decide: () => ({ kind: "delete-version", versionId: "null" }),
   };
   const unknown = new QuorumError("OutcomeUnknown", "no drive answered");
-  const removal = removePlainly(at.set(1), PATH, request, {
+  const removal = removeWithoutRead(at.set(1), PATH, request, {
     onGuess: () => at.clients.put({ node: 2, key }, 900).then(() => Promise.reject(unknown)),
     onReading: (asked) => pools.commit(asked),
   });

@@ -71,7 +71,7 @@ export class SimulatedNetwork {
     const name = `${from}>${to}`;
     const known = this.open.get(name);
     if (known?.isOpen === true) return known;
-    if (this.absent.has(to) || !this.isSound(from, to)) return null;
+    if (this.absent.has(to) || !this.isValid(from, to)) return null;
     const fresh = new Connection();
     this.open.set(name, fresh);
     return fresh;
@@ -182,10 +182,10 @@ export class SimulatedNetwork {
   }
 
   canReach(from: number, to: number): boolean {
-    return !this.absent.has(to) && (this.open.get(`${from}>${to}`)?.isOpen === true || this.isSound(from, to));
+    return !this.absent.has(to) && (this.open.get(`${from}>${to}`)?.isOpen === true || this.isValid(from, to));
   }
 
-  private isSound(one: number, other: number): boolean {
+  private isValid(one: number, other: number): boolean {
     const isCut = this.cuts.has(`${one}>${other}`) || this.cuts.has(`${other}>${one}`);
     return !isCut && !this.frozen.has(one) && !this.frozen.has(other);
   }
@@ -195,7 +195,7 @@ export class SimulatedNetwork {
     this.time.after(SILENT_MS, () => {
       for (const [name, line] of this.open) {
         const [from, to] = endsOf(name);
-        if (nodes.every((node) => node === from || node === to) && !this.isSound(from, to)) this.lose(name, line);
+        if (nodes.every((node) => node === from || node === to) && !this.isValid(from, to)) this.lose(name, line);
       }
     });
   }

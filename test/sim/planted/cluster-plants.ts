@@ -33,7 +33,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: one removal takes two versions",
-    file: "src/erasure/pools/plain-removal.ts",
+    file: "src/erasure/pools/optimistic-removal.ts",
     find: "if (current !== null && current.writeStamp !== writeStamp) throw unknown;",
     replace: "",
     by: RACES,
@@ -66,7 +66,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: a write overtakes a removal",
     file: COMMIT,
-    find: "if (merged.versions.every(isLevel)) return;",
+    find: "if (merged.versions.every(isBalanced)) return;",
     replace: "return;",
     by: REMOVALS,
     test: "do not both count",
@@ -98,7 +98,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: committed without a precommit",
     file: "src/erasure/protocol/resolve-doubt.ts",
-    find: "if (!roundsOf(takers, quorum).needsPrecommit) return true;",
+    find: "if (!roundsOf(acceptors, quorum).needsPrecommit) return true;",
     replace: "return true;",
     by: "test/sim/cluster/spare-shards.test.ts",
     test: "is not rolled back",
@@ -106,7 +106,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: help without a holder",
     file: RESOLVE,
-    find: "  const isAble = (response: DriveOutcome<FenceResponse> | undefined): boolean =>\n    response?.ok === true && takers.some(",
+    find: "  const isAble = (response: DriveOutcome<FenceResponse> | undefined): boolean =>\n    response?.ok === true && acceptors.some(",
     replace:
       "  const isAble = (response: DriveOutcome<FenceResponse> | undefined): boolean =>\n    response?.ok === true && [doubt].some(",
     by: REMOVALS,
@@ -323,7 +323,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: help-any",
     file: RESOLVE,
-    find: " && takers.some((holder) => mayRollForward(response.value.state, holder))",
+    find: " && acceptors.some((holder) => mayRollForward(response.value.state, holder))",
     replace: "",
     by: RACES,
     test: "something newer",
@@ -347,7 +347,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: heal-stale (overtakes a removal)",
     file: HEAL,
-    find: "if (isLevel || ",
+    find: "if (isBalanced || ",
     replace: "if (true || ",
     by: WRITERS,
     test: "refused by the others",
@@ -498,7 +498,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: pools: a page that is not corrected",
-    file: "src/erasure/list/removed-meanwhile.ts",
+    file: "src/erasure/list/concurrent-removals.ts",
     find: "if (keys.length === 0) return page;",
     replace: "if (keys.length >= 0) return page;",
     by: POOLS,

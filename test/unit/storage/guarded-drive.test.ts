@@ -113,7 +113,7 @@ test("a writer whose close is refused does not keep its file open", async () => 
   const { drive } = setup({ stage: () => Promise.resolve(good(writer)) });
   const staged = await drive.stage("op", "d", 1);
   if (!staged.ok) throw staged.error;
-  drive.takeOut();
+  drive.takeOffline();
   expect([codeOf(await staged.value.close()), aborted]).toEqual(["Faulty", 1]);
 });
 

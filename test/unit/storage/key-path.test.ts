@@ -129,9 +129,9 @@ test("each key has a path of its own, inside the bucket, that file systems accep
     expect(decodeKey(path)).toBe(key);
     const stored = storedAs({ bucket: "b".repeat(63), path });
     const names = stored.path.split("/");
-    const isSound = names.every((name) => name !== "" && name !== "." && name !== ".." && !name.includes("\0"));
+    const isValid = names.every((name) => name !== "" && name !== "." && name !== ".." && !name.includes("\0"));
     const longest = Math.max(...names.map((name) => Buffer.byteLength(name)));
-    expect([key, isSound, longest <= 255, Buffer.byteLength(stored.path) < 3500]).toEqual([key, true, true, true]);
+    expect([key, isValid, longest <= 255, Buffer.byteLength(stored.path) < 3500]).toEqual([key, true, true, true]);
     // A folder of the layout's own below a key is never a key's.
     if (isEscaped(path)) expect(names.slice(3).filter(isWholeKey)).toEqual(names.slice(-1));
     else expect(names.slice(1)).not.toContain("xl.meta");

@@ -67,7 +67,7 @@ test("a flipped bit costs its own record only: the others are there, and the old
   disk.damage(SEGMENT, (await startOf(disk, "k3")) + 130);
   const report = await repair(disk);
   expect(report).toMatchObject({ kept: 8, unreadableBytes: 0, withoutImage: [] });
-  expect(report.lost).toMatchObject([{ segment: 0, perhapsOf: "bucket/k3" }]);
+  expect(report.lost).toMatchObject([{ segment: 0, probableKey: "bucket/k3" }]);
   expect(await tagsOf(disk)).toEqual(["t-k1", "t-k2", null, "t-k4", "t-k5"]);
   expect(repairText(report)).toContain('perhaps of "bucket/k3"');
   const kept = await bytesOf(disk, `${report.movedTo}/segment-0`);

@@ -10,14 +10,14 @@ import type { Doubt } from "../log/overlay.ts";
  * Removes what a settled commit has replaced: parts of the upload that the object does not list, and old data
  * directories.
  */
-export async function tidyAfterSettle(
+export async function cleanUpAfterSettle(
   files: DriveFiles,
   key: ObjectPath,
   doubt: Pick<Doubt, "newDirs" | "oldDirs">,
 ): Promise<DriveOutcome<void>> {
   for (const { name, keepParts } of doubt.newDirs) {
-    const tidy = keepParts === null ? good(undefined) : await files.keepOnlyParts(key, name, keepParts);
-    if (!tidy.ok) return tidy;
+    const pruned = keepParts === null ? good(undefined) : await files.keepOnlyParts(key, name, keepParts);
+    if (!pruned.ok) return pruned;
   }
   for (const dir of doubt.oldDirs) {
     const gone = await files.discardDirectory(key, dir);
@@ -30,7 +30,7 @@ export async function tidyAfterSettle(
  * Moves the data of a rolled-back commit back to its source, so that the operation can be retried. Data that cannot be
  * moved goes to the trash.
  */
-export async function tidyAfterRollBack(
+export async function cleanUpAfterRollBack(
   files: DriveFiles,
   key: ObjectPath,
   doubt: Pick<Doubt, "newDirs">,

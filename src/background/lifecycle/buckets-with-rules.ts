@@ -6,7 +6,7 @@ import type { Clock } from "../../sys/clock.ts";
 /** Finds a change whose node died before it was announced. */
 const RELIST_MS = 10 * 60_000;
 
-export class RuledBuckets {
+export class BucketsWithRules {
   private readonly known = new Map<string, Bucket>();
   private changed = new Set<string>();
   /** By `elapsedMs`. Null: all buckets must be listed. */

@@ -12,17 +12,17 @@ import type { ErasureSet } from "../set/erasure-set.ts";
 import type { CommitRequest, Committed, StoredVersion } from "../store.ts";
 
 /** The two ways to commit a request. The caller holds the key's lock. */
-export interface RemovalWays {
+export interface RemovalPaths {
   onGuess(request: CommitRequest, guess: KeyReading): Promise<Committed | null>;
   onReading(request: CommitRequest): Promise<Committed | null>;
 }
 
 /** `set`: the key's set in the only pool. Returns and throws as Store.commit. */
-export async function removePlainly(
+export async function removeWithoutRead(
   set: ErasureSet,
   key: ObjectPath,
   request: CommitRequest,
-  ways: RemovalWays,
+  ways: RemovalPaths,
 ): Promise<Committed | null> {
   const guess = guessKey(set, key);
   const [only, other] = guess?.merged.versions ?? [];
@@ -60,7 +60,7 @@ async function finish(
   request: CommitRequest,
   { writeStamp, ...version }: Pick<StoredVersion, "versionId" | "modTimeNs" | "writeStamp">,
   unknown: QuorumError,
-  ways: RemovalWays,
+  ways: RemovalPaths,
 ): Promise<Committed> {
   const decide: CommitRequest["decide"] = (current, versionOf) => {
     if (current !== null && current.writeStamp !== writeStamp) throw unknown;
