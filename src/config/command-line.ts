@@ -5,12 +5,17 @@ import { endpointsOf, otherDrives, refuseQuotedVariables } from "./endpoint-argu
 import { type Environment, type ReadSettingFile, withSettingFiles } from "./environment-files.ts";
 import { commandHelp, shortHelp } from "./help-text.ts";
 import { twoOperandsOf } from "./import-options.ts";
-import { type LifecycleOperands, lifecycleOperandsOf, type TierOperands, tierOperandsOf } from "./lifecycle-command.ts";
 import { flagWithoutEffect, isSizeOfLogFile } from "./minio-flags.ts";
 import { nearestOrHelp } from "./nearest-name.ts";
+import {
+  type LifecycleOperands,
+  lifecycleOperandsOf,
+  type TierOperands,
+  tierOperandsOf,
+} from "./operands/lifecycle-command.ts";
+import { type PoolCommand, poolCommandOf } from "./operands/pool-command.ts";
+import { type RemoteOperand, remoteOperandOf } from "./operands/remote-operand.ts";
 import { type GivenFlags, OPTION_ROWS, type OptionName, readOptions, type ServerOptions } from "./options.ts";
-import { type PoolCommand, poolCommandOf } from "./pool-command.ts";
-import { type RemoteOperand, remoteOperandOf } from "./remote-operand.ts";
 import { UsageError } from "./usage-error.ts";
 
 interface OnDrives {

@@ -2,9 +2,9 @@
 import { z } from "zod";
 import { parseRfc3339 } from "../core/formats/go-time.ts";
 import type { Environment, ReadSettingFile } from "./environment-files.ts";
+import { type RemoteOperand, remoteOperandOf, type UrlKeys } from "./operands/remote-operand.ts";
 import { row } from "./option-row.ts";
 import { anyText, integerBetween, onOff } from "./option-values.ts";
-import { type RemoteOperand, remoteOperandOf, type UrlKeys } from "./remote-operand.ts";
 import { UsageError } from "./usage-error.ts";
 
 const optionalTimeMs = z

@@ -9,8 +9,8 @@ import { IDENTITY_VARIABLE, ignoredEnvironment, refuseUnknownVariables } from ".
 import type { Environment } from "./environment-files.ts";
 import { FRONT_OPTIONS } from "./front-options.ts";
 import { IMPORT_OPTIONS } from "./import-options.ts";
-import { LIFECYCLE_OPTIONS } from "./lifecycle-command.ts";
 import { MAINTENANCE_OPTIONS } from "./maintenance-options.ts";
+import { LIFECYCLE_OPTIONS } from "./operands/lifecycle-command.ts";
 import { type OptionRow, row } from "./option-row.ts";
 import {
   addressList,

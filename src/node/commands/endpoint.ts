@@ -1,7 +1,7 @@
 /** Makes the client for a server that an operand of a command names. */
 import { trustStoreOf } from "../../background/certificate-watch.ts";
+import type { RemoteOperand } from "../../config/operands/remote-operand.ts";
 import type { ServerOptions } from "../../config/options.ts";
-import type { RemoteOperand } from "../../config/remote-operand.ts";
 import { RemoteClient } from "../../remote/client.ts";
 import { fetchTransport } from "../../sys/net/transport.ts";
 import type { CommandRuntime } from "./command.ts";

@@ -1,6 +1,6 @@
 /** `sherd import` and `sherd replicate verify`: connects to both servers, runs `migration/`, and reports. */
 import type { Command } from "../../config/command-line.ts";
-import type { RemoteOperand } from "../../config/remote-operand.ts";
+import type { RemoteOperand } from "../../config/operands/remote-operand.ts";
 import { bytesText } from "../../core/formats/bytes-text.ts";
 import { Generations } from "../../core/generations.ts";
 import { Import } from "../../migration/import-run.ts";

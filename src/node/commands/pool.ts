@@ -1,6 +1,6 @@
 /** `sherd pool`: shows the pools of a running server, and starts, follows and cancels drains and rebalances. */
 import { z } from "zod";
-import type { PoolCommand } from "../../config/pool-command.ts";
+import type { PoolCommand } from "../../config/operands/pool-command.ts";
 import { OperatingError } from "../../core/errors.ts";
 import { bytesText } from "../../core/formats/bytes-text.ts";
 import type { MoveFacts, PoolMoveFacts } from "../../observe/pool-families.ts";

@@ -3,8 +3,8 @@
  * path. Secrets come from the alias or the environment, never from the argument, which every user of the machine sees.
  */
 import { z } from "zod";
-import type { Environment, ReadSettingFile } from "./environment-files.ts";
-import { UsageError } from "./usage-error.ts";
+import type { Environment, ReadSettingFile } from "../environment-files.ts";
+import { UsageError } from "../usage-error.ts";
 
 export interface OperandKeys {
   readonly accessKey: string;

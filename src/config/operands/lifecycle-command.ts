@@ -1,10 +1,10 @@
 /** The options and operands of `sherd lifecycle` and `sherd tier`. */
 import { z } from "zod";
-import type { Environment, ReadSettingFile } from "./environment-files.ts";
-import { row } from "./option-row.ts";
-import { anyText } from "./option-values.ts";
+import type { Environment, ReadSettingFile } from "../environment-files.ts";
+import { row } from "../option-row.ts";
+import { anyText } from "../option-values.ts";
+import { UsageError } from "../usage-error.ts";
 import { type RemoteOperand, remoteOperandOf } from "./remote-operand.ts";
-import { UsageError } from "./usage-error.ts";
 
 const VERBS = ["preview", "status", "start"] as const;
 

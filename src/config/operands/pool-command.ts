@@ -1,9 +1,9 @@
 /** The operands of `sherd pool`. */
-import type { Environment, ReadSettingFile } from "./environment-files.ts";
-import { optionalSizeBytes } from "./option-values.ts";
-import type { ServerOptions } from "./options.ts";
+import type { Environment, ReadSettingFile } from "../environment-files.ts";
+import { optionalSizeBytes } from "../option-values.ts";
+import type { ServerOptions } from "../options.ts";
+import { UsageError } from "../usage-error.ts";
 import { type RemoteOperand, remoteOperandOf } from "./remote-operand.ts";
-import { UsageError } from "./usage-error.ts";
 
 const VERBS = ["status", "drain", "cancel", "rebalance", "limit"] as const;
 
