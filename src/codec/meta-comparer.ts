@@ -28,7 +28,7 @@ export interface Piece {
 interface ComparerCodec {
   ptr(view: Uint8Array | Uint32Array): number;
   readonly symbols: {
-    sherd_glance(slots: number, stride: number, bytes: number, count: number, out: number): number;
+    sherd_compare_metas(slots: number, stride: number, bytes: number, count: number, out: number): number;
     sherd_verify(hash: number, data: number, bytes: number): number;
   };
 }
@@ -62,7 +62,7 @@ export class MetaComparer {
   compare(count: number): boolean {
     assert(count <= SLOTS, "no more files than slots");
     const { slots, sizes, found } = this.pointers;
-    return this.codec.symbols.sherd_glance(slots, SLOT_BYTES, sizes, count, found) === 1;
+    return this.codec.symbols.sherd_compare_metas(slots, SLOT_BYTES, sizes, count, found) === 1;
   }
 
   // ---- after `compare` returned true

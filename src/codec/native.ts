@@ -54,7 +54,7 @@ const SYMBOLS = {
   sherd_large_pages: { args: [P, U], returns: VOID },
   sherd_read_cached: { args: [P, P, U, U], returns: FFIType.i64_fast },
   sherd_pread_cached: { args: [i32, P, U, U], returns: FFIType.i64_fast },
-  sherd_glance: { args: [P, U, P, u32, P], returns: i32 },
+  sherd_compare_metas: { args: [P, U, P, u32, P], returns: i32 },
   sherd_cached_vfs: { args: [P], returns: VOID },
   sherd_only_cached: { args: [u32], returns: VOID },
   sherd_cached_missed: { args: [P], returns: i32 },
@@ -113,7 +113,7 @@ export interface CodecSymbols {
   sherd_large_pages(memory: number, bytes: number): void;
   sherd_read_cached(path: number, into: number, capacity: number, rootBytes: number): Int;
   sherd_pread_cached(descriptor: number, into: number, bytes: number, offset: number): Int;
-  sherd_glance(slots: number, stride: number, bytes: number, count: number, out: number): number;
+  sherd_compare_metas(slots: number, stride: number, bytes: number, count: number, out: number): number;
   sherd_cached_vfs(name: number): void;
   sherd_only_cached(isOn: number): void;
   sherd_cached_missed(out: number): number;

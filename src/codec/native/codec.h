@@ -148,5 +148,5 @@ SHERD_API int32_t sherd_limit_unsent(int32_t descriptor, int32_t bytes);
  * to read them. `out` gets pairs of offset (from `slots`) and length: [0] header, [2] body and [4] key of the inline
  * data in the first file, and for file i [6 + 3 i] its inline data. [8 + 3 i] is its shard number, 0 if the files do
  * not differ. */
-SHERD_API int32_t sherd_glance(const uint8_t *slots, uint64_t stride, const uint32_t *bytes, uint32_t count,
-                               uint32_t *out);
+SHERD_API int32_t sherd_compare_metas(const uint8_t *slots, uint64_t stride, const uint32_t *bytes, uint32_t count,
+                                      uint32_t *out);

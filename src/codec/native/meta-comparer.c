@@ -97,8 +97,8 @@ static void put_piece(uint32_t *out, const uint8_t *base, struct piece piece) {
     out[1] = (uint32_t)piece.bytes;
 }
 
-SHERD_API int32_t sherd_glance(const uint8_t *slots, uint64_t stride, const uint32_t *bytes, uint32_t count,
-                               uint32_t *out) {
+SHERD_API int32_t sherd_compare_metas(const uint8_t *slots, uint64_t stride, const uint32_t *bytes, uint32_t count,
+                                      uint32_t *out) {
     struct sole first;
     if (count == 0 || bytes[0] > stride || !find_sole((struct piece){slots, bytes[0]}, &first)) return 0;
     put_piece(out, slots, first.header);

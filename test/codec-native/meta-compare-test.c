@@ -1,5 +1,5 @@
-/* glance-test.c — sherd_glance on xl.meta files that lie between guard pages: whole, cut, and damaged at every byte.
-   A damaged file gets a fitting checksum, so that the code behind the checksum runs too. */
+/* meta-compare-test.c — sherd_compare_metas on xl.meta files that lie between guard pages: whole, cut, and damaged at
+   every byte. A damaged file gets a fitting checksum, so that the code behind the checksum runs too. */
 #include "../../src/codec/native/codec.h"
 #include "../../src/codec/native/digests.h"
 #include "check.h"
@@ -48,12 +48,12 @@ static struct made file_of(uint8_t index) {
     return made;
 }
 
-/* Calls sherd_glance for one file, with an unreadable page behind it or before it. */
+/* Calls sherd_compare_metas for one file, with an unreadable page behind it or before it. */
 static int32_t look(const uint8_t *file, size_t bytes, uint8_t *(*memory)(size_t), uint32_t out[OUT_WORDS]) {
     uint8_t *guarded = memory(bytes);
     const uint32_t size = (uint32_t)bytes;
     memcpy(guarded, file, bytes);
-    const int32_t found = sherd_glance(guarded, FILE_BYTES_MAX, &size, 1, out);
+    const int32_t found = sherd_compare_metas(guarded, FILE_BYTES_MAX, &size, 1, out);
     release_guarded(guarded);
     return found;
 }
@@ -66,14 +66,14 @@ static void whole_files(void) {
         memcpy(slots + i * FILE_BYTES_MAX, made.file, made.bytes);
         sizes[i] = (uint32_t)made.bytes;
     }
-    CHECK(sherd_glance(slots, FILE_BYTES_MAX, sizes, 2, out) == 1);
+    CHECK(sherd_compare_metas(slots, FILE_BYTES_MAX, sizes, 2, out) == 1);
     CHECK(memcmp(slots + out[0], "\x97head", 5) == 0 && out[1] == 5);
     CHECK(out[3] == 10 && memcmp(slots + out[4], "null", 4) == 0 && out[5] == 4);
     CHECK(out[8] == 2 && out[11] == 3);
     CHECK(out[9] > FILE_BYTES_MAX && memcmp(slots + out[9], "shards", 6) == 0 && out[10] == 6);
     sizes[1] = FILE_BYTES_MAX + 1;
-    CHECK(sherd_glance(slots, FILE_BYTES_MAX, sizes, 2, out) == 0);
-    CHECK(sherd_glance(slots, FILE_BYTES_MAX, sizes, 0, out) == 0);
+    CHECK(sherd_compare_metas(slots, FILE_BYTES_MAX, sizes, 2, out) == 0);
+    CHECK(sherd_compare_metas(slots, FILE_BYTES_MAX, sizes, 0, out) == 0);
 }
 
 static void cut_files(void) {

@@ -1,5 +1,5 @@
-/* glance-fuzz.c — sherd_glance on the xl.meta files of several drives: one file from the input, changed a little for
-   each drive, with valid checksums if the input says so. Everything found lies within the files. */
+/* meta-compare-fuzz.c — sherd_compare_metas on the xl.meta files of several drives: one file from the input, changed a
+   little for each drive, with valid checksums if the input says so. Everything found lies within the files. */
 #include "../../../src/codec/native/codec.h"
 #include "../../../src/codec/native/digests.h"
 #include "fuzz.h"
@@ -57,7 +57,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes) {
         }
         if (sizes[file] <= stride && !(how & 0x80)) seal(slot, sizes[file]);
     }
-    if (sherd_glance(slots, stride, sizes, count, out) == 1) {
+    if (sherd_compare_metas(slots, stride, sizes, count, out) == 1) {
         for (uint32_t word = 0; word < 6; word += 2) demand_inside(out + word, 0, stride, sizes);
         for (uint32_t file = 0; file < count; file++) {
             demand_inside(out + 6 + 3 * file, file, stride, sizes);
