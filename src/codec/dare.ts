@@ -16,7 +16,7 @@ export const PACKAGE_OVERHEAD = 32;
 export const SEALED_PACKAGE_BYTES = PACKAGE_BYTES + PACKAGE_OVERHEAD;
 const KEY_BYTES = 32;
 const NONCE_BYTES = 12;
-/** The size of `struct stream` in native/dare.c. */
+/** The size of `struct stream` in native/cipher/dare.c. */
 const MEMORY_BYTES = 56;
 const CIPHERS = { "AES-256-GCM": 0, "ChaCha20-Poly1305": 1 } as const;
 /** The most that the calling thread encrypts in one call. */

@@ -1,6 +1,6 @@
 /**
- * Encrypts and authenticates the records of a connection between nodes, on the calling thread (native/records.c, ADR
- * 0068). A record is a length of 4 bytes, the ciphertext, and a tag of 16 bytes.
+ * Encrypts and authenticates the records of a connection between nodes, on the calling thread (native/cipher/records.c,
+ * ADR 0068). A record is a length of 4 bytes, the ciphertext, and a tag of 16 bytes.
  */
 import { assert } from "../core/assert.ts";
 import type { Codec } from "./native.ts";

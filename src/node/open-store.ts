@@ -27,7 +27,9 @@ import type { StoreDeps } from "./store-deps.ts";
 import { TimeKeeper } from "./time-keeper.ts";
 
 const INLINE_BYTES_DEFAULT = 128 * 1024;
-/** Threads beyond one per core serve calls that wait for drives. One drive may occupy 48 of them (`native/pool.c`). */
+/**
+ * Threads beyond one per core serve calls that wait for drives. One drive may occupy 48 of them (`native/pool/pool.c`).
+ */
 const THREADS_MAX = 256;
 const ISAS = { auto: -1, portable: 0, neon: 1, avx2: 3, avx512: 4 } as const;
 

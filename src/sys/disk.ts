@@ -7,7 +7,7 @@
 import { assert } from "../core/assert.ts";
 import type { Semaphore } from "../core/semaphore.ts";
 
-/** Opcodes, as in `src/codec/native/pool.h`. */
+/** Opcodes, as in `src/codec/native/pool/pool.h`. */
 export const Op = {
   open: 1,
   close: 2,
@@ -386,7 +386,9 @@ export const step = {
   }),
 } as const;
 
-/** Returns the worst-case output size for compressing this many bytes. Equals `sherd_s2_room` in `native/s2.c`. */
+/**
+ * Returns the worst-case output size for compressing this many bytes. Equals `sherd_s2_room` in `native/coding/s2.c`.
+ */
 export function s2Room(plainBytes: number): number {
   return plainBytes + Math.floor(plainBytes / 6) + 76;
 }

@@ -3,7 +3,7 @@
    at a guard page. */
 #include "../../src/codec/native/codec.h"
 #include "../../src/codec/native/cpu.h"
-#include "../../src/codec/native/galois.h"
+#include "../../src/codec/native/coding/galois.h"
 #include "check.h"
 
 #include <stdlib.h>

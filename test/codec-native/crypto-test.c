@@ -1,6 +1,6 @@
 /* crypto-test.c — AES-256-GCM, ChaCha20-Poly1305, DARE and S2 on every ISA, compared with the portable ISA, which
    the TypeScript tests compare with published values: all short lengths, at guard pages, in place, and damaged. */
-#include "../../src/codec/native/aead.h"
+#include "../../src/codec/native/cipher/aead.h"
 #include "../../src/codec/native/codec.h"
 #include "../../src/codec/native/cpu.h"
 #include "check.h"

@@ -3,7 +3,7 @@
    once. */
 #include "../../src/codec/native/codec.h"
 #include "../../src/codec/native/cpu.h"
-#include "../../src/codec/native/digests.h"
+#include "../../src/codec/native/hash/digests.h"
 #include "check.h"
 
 #include <string.h>

@@ -24,4 +24,4 @@ fi
 mkdir -p "$(dirname "$out")"
 # Written aside and renamed: a running process keeps the library that it has mapped. Flags are words, hence unquoted.
 # shellcheck disable=SC2086
-$cc $flags ${CFLAGS:-} "$here"/*.c -o "$out.$$" && mv "$out.$$" "$out"
+$cc $flags ${CFLAGS:-} "$here"/*.c "$here"/*/*.c -o "$out.$$" && mv "$out.$$" "$out"

@@ -3,7 +3,7 @@
  * Anything else is left to the full parser. Nothing outside the files is read. Source: docs/format.md §5.1, §5.2,
  * §5.9. */
 #include "codec.h"
-#include "digests.h"
+#include "hash/digests.h"
 
 #include <stdbool.h>
 #include <string.h>

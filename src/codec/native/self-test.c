@@ -1,6 +1,6 @@
 /* self-test.c — checks the ISA in use against built-in vectors at every start, so that a CPU or compiler that
    computes other bytes never writes any. */
-#include "aead.h"
+#include "cipher/aead.h"
 #include "codec.h"
 #include <string.h>
 

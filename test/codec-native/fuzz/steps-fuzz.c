@@ -3,7 +3,7 @@
    own below TMPDIR. */
 #define _GNU_SOURCE
 #include "../../../src/codec/native/codec.h"
-#include "../../../src/codec/native/pool-steps.h"
+#include "../../../src/codec/native/pool/pool-steps.h"
 #include "fuzz.h"
 
 #include <fcntl.h>

@@ -4,7 +4,7 @@
    isa defines its operations on one 256-bit vector, and highwayhash-lanes.inc makes the loops from them. */
 #include "highwayhash-kernels.h"
 
-#include "cpu.h"
+#include "../cpu.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
    padding. SHA-512 and xxHash have blocks of other sizes and keep a partial block of their own. digests.c counts the
    bytes of the stream for all of them. */
 #pragma once
-#include "cpu.h"
+#include "../cpu.h"
 
 #include <stddef.h>
 #include <stdint.h>

@@ -2,7 +2,7 @@
    place. */
 #define _GNU_SOURCE
 #include "log-steps.h"
-#include "digests.h"
+#include "../hash/digests.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>

@@ -1,7 +1,7 @@
 /* digests.c — the streaming state of a set of digests: lengths, the partial block, padding, and which job runs in
    which lane. md5.c, sha1.c and sha256.c see whole blocks only. */
 #include "digests.h"
-#include "codec.h"
+#include "../codec.h"
 
 #include <stdatomic.h>
 

@@ -2,7 +2,7 @@
    sherd_isa, and the choice of a kernel. The isa does not imply AES and carry-less multiplication: some CPUs have
    only one of them. */
 #include "aead.h"
-#include "cpu.h"
+#include "../cpu.h"
 
 #include <stdatomic.h>
 #include <string.h>

@@ -4,7 +4,7 @@
    byte p of it belongs to byte p of the blocks, with one bit for each block. The S-box inverts in GF(((2^2)^2)^2).
    Its change of basis was computed with w^2 = w + 1, y^2 = y + w, z^2 = z + 8 and x -> 122. */
 #include "aead.h"
-#include "cpu.h"
+#include "../cpu.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
    multiplied by x once, and products are a b x^-128. It has the powers of the key, and the form for CPUs without
    carry-less multiplication: ordinary multiplications of every fourth bit, whose carries are masked off. */
 #include "aead.h"
-#include "cpu.h"
+#include "../cpu.h"
 
 #include <string.h>
 

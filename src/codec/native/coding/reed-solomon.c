@@ -1,9 +1,9 @@
 /* reed-solomon.c — MinIO's Reed-Solomon code (docs/format.md §3): the matrix, the plan, encoding and rebuilding.
    Slot i of a block is [32 B hash][S bytes] at base + i * stride. Coding and hashing go through the shards in
    strips, so that the hash reads from the L1 cache what the code has just written. */
-#include "codec.h"
+#include "../codec.h"
 #include "galois.h"
-#include "highwayhash.h"
+#include "../hash/highwayhash.h"
 #include "reed-solomon-kernels.h"
 
 #include <string.h>

@@ -9,7 +9,7 @@
    test/codec-native/coding-test.c compares every isa with the portable one. */
 #include "reed-solomon-kernels.h"
 
-#include "cpu.h"
+#include "../cpu.h"
 
 /* ---- Portable: one byte at a time from the product table ---- */
 

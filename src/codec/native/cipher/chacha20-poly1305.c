@@ -2,7 +2,7 @@
    ChaCha20 uses the compiler's vectors, as many blocks at once as the isa's registers hold. Poly1305 uses limbs of
    44 bits. */
 #include "aead.h"
-#include "cpu.h"
+#include "../cpu.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
    the grouping of messages into lanes. The rounds are in highwayhash-kernels.c. */
 #include "highwayhash.h"
 
-#include "codec.h"
+#include "../codec.h"
 #include "highwayhash-kernels.h"
 
 #include <string.h>

@@ -1,7 +1,7 @@
 /* pool-steps.c — runs the steps of a pool task: system calls and codec calls, with registers for descriptors. */
 #define _GNU_SOURCE
 #include "pool-steps.h"
-#include "codec.h"
+#include "../codec.h"
 #include "log-steps.h"
 #include <dirent.h>
 #include <errno.h>

@@ -10,7 +10,7 @@
    Finished tasks collect in a list. The first one in an empty list wakes JavaScript, which drains all of them. */
 #define _GNU_SOURCE
 #include "pool.h"
-#include "codec.h"
+#include "../codec.h"
 #include "pool-batches.h"
 #include "pool-list.h"
 #include "pool-steps.h"

@@ -3,7 +3,7 @@
    A stream is a sequence of packages of up to 64 KiB, each with a header of 16 bytes before and a tag of 16 behind
    it. A package is authentic only at its place: its number is in its nonce, and the last one is marked as the last. */
 #include "aead.h"
-#include "codec.h"
+#include "../codec.h"
 
 #include <string.h>
 

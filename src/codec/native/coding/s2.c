@@ -1,8 +1,8 @@
 /* s2.c — compresses and decompresses blocks of S2, the extension of Snappy that MinIO uses, and the chunks that
    carry them with a CRC-32C. It decodes the output of any encoder. Its encoder is greedy and uses Snappy's elements
    only. src/codec/s2.ts puts the chunks together. */
-#include "codec.h"
-#include "digests.h"
+#include "../codec.h"
+#include "../hash/digests.h"
 
 #include <string.h>
 

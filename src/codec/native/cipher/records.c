@@ -2,7 +2,7 @@
    [u32 bytes of ciphertext, big-endian][ciphertext][tag]. Its number in its direction is its nonce, so a record is
    authentic only at its place in the stream. */
 #include "aead.h"
-#include "codec.h"
+#include "../codec.h"
 
 #include <string.h>
 
