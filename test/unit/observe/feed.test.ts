@@ -50,13 +50,13 @@ class Node {
   }
 
   private peerOf(node: Node): Peer {
-    const request: Peer["ask"] = async (_, request) => {
+    const send: Peer["request"] = async (_, request) => {
       if (node.state === "frozen") await this.clock.sleep(60_000);
       return node.state === "up" && this.state === "up"
         ? good(await node.handler(request, ""))
         : bad(new Error("down"));
     };
-    return { name: `node${node.number}`, number: node.number, isConnected: true, ask };
+    return { name: `node${node.number}`, number: node.number, isConnected: true, request: send };
   }
 }
 
