@@ -1,13 +1,13 @@
 /** A drive reads an xl.meta wrong, once or always: no write and no heal loses anything that it may hold (ADR 0018). */
 import { expect, test } from "bun:test";
-import { healDrives } from "../../src/background/heal/drive-healer.ts";
-import { isCorruptMetaError } from "../../src/erasure/repair/clear-damage.ts";
-import type { Drive } from "../../src/storage/drive/drive.ts";
-import { Errno } from "../../src/sys/disk.ts";
-import { listQuarantine } from "./listed-quarantine.ts";
-import { codec, keysOwed, type ManagedStore, managedStore, signal, unlike } from "./managed-store.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
-import { DRIVES, deleteKey, getBytes, listRequest, putBytes, walked } from "./simulated-store.ts";
+import { healDrives } from "../../../src/background/heal/drive-healer.ts";
+import { isCorruptMetaError } from "../../../src/erasure/repair/clear-damage.ts";
+import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { Errno } from "../../../src/sys/disk.ts";
+import { listQuarantine } from "../listed-quarantine.ts";
+import { codec, keysOwed, type ManagedStore, managedStore, signal, unlike } from "../managed-store.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
+import { DRIVES, deleteKey, getBytes, listRequest, putBytes, walked } from "../simulated-store.ts";
 
 const V1 = "11111111-1111-4111-8111-111111111111";
 const V2 = "22222222-2222-4222-8222-222222222222";

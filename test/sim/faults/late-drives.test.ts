@@ -4,14 +4,14 @@
  * so is the time that they cost.
  */
 import { describe, expect, spyOn, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { healKey } from "../../src/erasure/repair/heal-version.ts";
-import type { Committed, HintSink } from "../../src/erasure/set/damage.ts";
-import type { Drive } from "../../src/storage/drive/drive.ts";
-import { WAIT_MS } from "../../src/storage/drive/wait-limits.ts";
-import { Op } from "../../src/sys/disk.ts";
-import { SimulatedClock, seededRng, timed } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { healKey } from "../../../src/erasure/repair/heal-version.ts";
+import type { Committed, HintSink } from "../../../src/erasure/set/damage.ts";
+import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
+import { Op } from "../../../src/sys/disk.ts";
+import { SimulatedClock, seededRng, timed } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,
   deleteKey,
@@ -22,8 +22,8 @@ import {
   simulatedStore,
   tagKey,
   tagOf,
-} from "./simulated-store.ts";
-import { beginUpload, completeUpload, sendPart } from "./upload-steps.ts";
+} from "../simulated-store.ts";
+import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 
 const codec = loadCodec();
 const DEADLINE_MS = 1_000;

@@ -1,11 +1,11 @@
 /** Drives that MinIO has used are compared and healed; drives that only sherd has used are not. */
 import { expect, test } from "bun:test";
-import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
-import { step } from "../../src/sys/disk.ts";
-import { clock, codec, type ManagedStore, managedStore, signal, unlike } from "./managed-store.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
-import { DRIVES, putBytes } from "./simulated-store.ts";
+import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
+import { step } from "../../../src/sys/disk.ts";
+import { clock, codec, type ManagedStore, managedStore, signal, unlike } from "../managed-store.ts";
+import { MemoryTables } from "../memory-tables.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
+import { DRIVES, putBytes } from "../simulated-store.ts";
 
 test.each([
   ["for the first time", ["tmp", "sherd"]],

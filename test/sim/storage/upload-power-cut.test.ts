@@ -1,13 +1,13 @@
 /** Power is lost while the rest of a completed upload is removed: every drive has the object's data in its place. */
 import { expect, test } from "bun:test";
-import { inspectKey } from "../../src/erasure/repair/inspect-key.ts";
-import type { Drive } from "../../src/storage/drive/drive.ts";
-import { forgetfulClock } from "./forgetful-clock.ts";
-import { codec } from "./managed-store.ts";
-import { seededRng } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
-import { DRIVES, getBytes, type SimulatedStore, simulatedStore } from "./simulated-store.ts";
-import { beginUpload, completeUpload, sendPart } from "./upload-steps.ts";
+import { inspectKey } from "../../../src/erasure/repair/inspect-key.ts";
+import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { forgetfulClock } from "../forgetful-clock.ts";
+import { codec } from "../managed-store.ts";
+import { seededRng } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
+import { DRIVES, getBytes, type SimulatedStore, simulatedStore } from "../simulated-store.ts";
+import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 
 const clock = forgetfulClock();
 const PARTS = [Buffer.alloc(3000, "one"), Buffer.alloc(2000, "two")] as const;

@@ -1,21 +1,21 @@
 /** Background jobs on several sets and pools, in virtual time: deadlines, independence of sets, cursors and retries. */
 import { expect, spyOn, test } from "bun:test";
-import { type HealItem, healPath } from "../../src/background/heal/heal-path.ts";
-import type { MaintenanceJobs } from "../../src/background/maintenance-jobs.ts";
-import type { RebuildJob } from "../../src/background/rebuild.ts";
-import { good } from "../../src/core/fan-out.ts";
-import { sourceOf } from "../../src/core/streams/byte-stream.ts";
-import { inspectKey } from "../../src/erasure/repair/inspect-key.ts";
-import type { ErasureSet } from "../../src/erasure/set/erasure-set.ts";
-import { FAILED_KEYS_MAX } from "../../src/jobs/failed-keys.ts";
-import type { Entry, Job } from "../../src/jobs/job.ts";
-import { JobRunner } from "../../src/jobs/runner.ts";
-import type { Drive } from "../../src/storage/drive/drive.ts";
-import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
-import { step } from "../../src/sys/disk.ts";
-import { quietLog, signal, upkeepOf } from "./managed-store.ts";
-import { getBytes, putBytes } from "./simulated-store.ts";
-import { BIG, SHAPES, TimedStore } from "./timed-store.ts";
+import { type HealItem, healPath } from "../../../src/background/heal/heal-path.ts";
+import type { MaintenanceJobs } from "../../../src/background/maintenance-jobs.ts";
+import type { RebuildJob } from "../../../src/background/rebuild.ts";
+import { good } from "../../../src/core/fan-out.ts";
+import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
+import { inspectKey } from "../../../src/erasure/repair/inspect-key.ts";
+import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import { FAILED_KEYS_MAX } from "../../../src/jobs/failed-keys.ts";
+import type { Entry, Job } from "../../../src/jobs/job.ts";
+import { JobRunner } from "../../../src/jobs/runner.ts";
+import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
+import { step } from "../../../src/sys/disk.ts";
+import { quietLog, signal, upkeepOf } from "../managed-store.ts";
+import { getBytes, putBytes } from "../simulated-store.ts";
+import { BIG, SHAPES, TimedStore } from "../timed-store.ts";
 
 const DAY_MS = 86_400_000;
 const BUSY = { load: { inFlight: 1, begun: 0 } };

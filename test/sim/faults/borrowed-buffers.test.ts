@@ -1,11 +1,11 @@
 /** Pieces of a body are lent: their memory is gone when the next one is asked for, whatever kind of array they are. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import type { ByteSource } from "../../src/core/streams/byte-stream.ts";
-import { realClock } from "../../src/sys/clock.ts";
-import { seededRng } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
-import { DRIVES, getBytes, NO_SIGNAL, simulatedStore } from "./simulated-store.ts";
+import { loadCodec } from "../../../src/codec/native.ts";
+import type { ByteSource } from "../../../src/core/streams/byte-stream.ts";
+import { realClock } from "../../../src/sys/clock.ts";
+import { seededRng } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
+import { DRIVES, getBytes, NO_SIGNAL, simulatedStore } from "../simulated-store.ts";
 
 const codec = loadCodec();
 

@@ -5,17 +5,17 @@
  */
 import { expect, test } from "bun:test";
 import { randomUUID } from "node:crypto";
-import { loadCodec } from "../../src/codec/native.ts";
-import { QuorumError } from "../../src/core/quorum-error.ts";
-import { healKey } from "../../src/erasure/repair/heal-version.ts";
-import type { GuardedDrive } from "../../src/storage/drive/guarded-drive.ts";
-import { WAIT_MS } from "../../src/storage/drive/wait-limits.ts";
-import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
-import { realClock } from "../../src/sys/clock.ts";
-import { Op } from "../../src/sys/disk.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { SimulatedClock, seededRng, timed } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { QuorumError } from "../../../src/core/quorum-error.ts";
+import { healKey } from "../../../src/erasure/repair/heal-version.ts";
+import type { GuardedDrive } from "../../../src/storage/drive/guarded-drive.ts";
+import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
+import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
+import { realClock } from "../../../src/sys/clock.ts";
+import { Op } from "../../../src/sys/disk.ts";
+import { MemoryTables } from "../memory-tables.ts";
+import { SimulatedClock, seededRng, timed } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,
   deleteKey,
@@ -28,7 +28,7 @@ import {
   tagKey,
   tagOf,
   walked,
-} from "./simulated-store.ts";
+} from "../simulated-store.ts";
 
 const codec = loadCodec();
 const DEADLINE_MS = 30_000;

@@ -1,13 +1,13 @@
 /** A committed version with fewer than k shards is lost, not absent: it is listed, and reading it says so. */
 import { expect, test } from "bun:test";
-import { recheckPrefix } from "../../src/erasure/list/stale-rows.ts";
-import { healKey } from "../../src/erasure/repair/heal-version.ts";
-import type { IndexOptions } from "../../src/storage/index/drive-index.ts";
-import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
-import { clock, codec } from "./managed-store.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { seededRng } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
+import { recheckPrefix } from "../../../src/erasure/list/stale-rows.ts";
+import { healKey } from "../../../src/erasure/repair/heal-version.ts";
+import type { IndexOptions } from "../../../src/storage/index/drive-index.ts";
+import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
+import { clock, codec } from "../managed-store.ts";
+import { MemoryTables } from "../memory-tables.ts";
+import { seededRng } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   deleteKey,
   getBytes,
@@ -17,7 +17,7 @@ import {
   putBytes,
   type SimulatedStore,
   simulatedStore,
-} from "./simulated-store.ts";
+} from "../simulated-store.ts";
 
 const DRIVES = mounts(6);
 const KEY = { bucket: "bucket", path: "k" };

@@ -4,12 +4,12 @@
  * faults every key is whole on every drive, and no request holds a buffer.
  */
 import { describe, expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { QuorumError } from "../../src/core/quorum-error.ts";
-import { healKey } from "../../src/erasure/repair/heal-version.ts";
-import { Errno, Op } from "../../src/sys/disk.ts";
-import { SimulatedClock, seededRng, timed } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { QuorumError } from "../../../src/core/quorum-error.ts";
+import { healKey } from "../../../src/erasure/repair/heal-version.ts";
+import { Errno, Op } from "../../../src/sys/disk.ts";
+import { SimulatedClock, seededRng, timed } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,
   deleteKey,
@@ -18,7 +18,7 @@ import {
   putBytes,
   type SimulatedStore,
   simulatedStore,
-} from "./simulated-store.ts";
+} from "../simulated-store.ts";
 
 const codec = loadCodec();
 const DEADLINE_MS = 1_000;

@@ -3,16 +3,16 @@
  * MinIO has stored keys of such names.
  */
 import { expect, test } from "bun:test";
-import { healDrives } from "../../src/background/heal/drive-healer.ts";
-import { encodeKey } from "../../src/storage/drive/key-path.ts";
-import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
-import type { Clock } from "../../src/sys/clock.ts";
-import { Errno, step } from "../../src/sys/disk.ts";
-import { clock, codec, type ManagedStore, managedStore, signal, unlike } from "./managed-store.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { SimulatedClock } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
-import { DRIVES, deleteKey, getBytes, listRequest, putBytes, walked } from "./simulated-store.ts";
+import { healDrives } from "../../../src/background/heal/drive-healer.ts";
+import { encodeKey } from "../../../src/storage/drive/key-path.ts";
+import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
+import type { Clock } from "../../../src/sys/clock.ts";
+import { Errno, step } from "../../../src/sys/disk.ts";
+import { clock, codec, type ManagedStore, managedStore, signal, unlike } from "../managed-store.ts";
+import { MemoryTables } from "../memory-tables.ts";
+import { SimulatedClock } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
+import { DRIVES, deleteKey, getBytes, listRequest, putBytes, walked } from "../simulated-store.ts";
 
 /** A drive that failed is tried again by then. */
 const PROBED_MS = 6_000;

@@ -3,15 +3,15 @@
  * a witness.
  */
 import { expect, test } from "bun:test";
-import { healDrives } from "../../src/background/heal/drive-healer.ts";
-import { HealQueue } from "../../src/background/heal/heal-queue.ts";
-import { healKey } from "../../src/erasure/repair/heal-version.ts";
-import type { LocalDrive } from "../../src/storage/local/local-drive.ts";
-import { unmarkRebuild } from "../../src/storage/repair/rebuild-mark.ts";
-import { Errno } from "../../src/sys/disk.ts";
-import { clock, codec, keysOwed, type ManagedStore, managedStore, quietLog, signal, unlike } from "./managed-store.ts";
-import { seededRng } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
+import { healDrives } from "../../../src/background/heal/drive-healer.ts";
+import { HealQueue } from "../../../src/background/heal/heal-queue.ts";
+import { healKey } from "../../../src/erasure/repair/heal-version.ts";
+import type { LocalDrive } from "../../../src/storage/local/local-drive.ts";
+import { unmarkRebuild } from "../../../src/storage/repair/rebuild-mark.ts";
+import { Errno } from "../../../src/sys/disk.ts";
+import { clock, codec, keysOwed, type ManagedStore, managedStore, quietLog, signal, unlike } from "../managed-store.ts";
+import { seededRng } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,
   deleteKey,
@@ -22,7 +22,7 @@ import {
   simulatedStore,
   tagKey,
   tagOf,
-} from "./simulated-store.ts";
+} from "../simulated-store.ts";
 
 const KEY = { bucket: "bucket", path: "k" };
 const V1 = "11111111-1111-4111-8111-111111111111";

@@ -4,15 +4,15 @@
  * the names are those of docs/protocol.md §7.3.
  */
 import { describe, expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { QuorumError } from "../../src/core/quorum-error.ts";
-import { type ByteSource, sourceOf } from "../../src/core/streams/byte-stream.ts";
-import { healKey } from "../../src/erasure/repair/heal-version.ts";
-import type { Clock } from "../../src/sys/clock.ts";
-import { Errno, Op, step } from "../../src/sys/disk.ts";
-import { forgetfulClock } from "./forgetful-clock.ts";
-import { seededRng } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { QuorumError } from "../../../src/core/quorum-error.ts";
+import { type ByteSource, sourceOf } from "../../../src/core/streams/byte-stream.ts";
+import { healKey } from "../../../src/erasure/repair/heal-version.ts";
+import type { Clock } from "../../../src/sys/clock.ts";
+import { Errno, Op, step } from "../../../src/sys/disk.ts";
+import { forgetfulClock } from "../forgetful-clock.ts";
+import { seededRng } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,
   deleteKey,
@@ -23,8 +23,8 @@ import {
   type SimulatedStore,
   type StoreShape,
   simulatedStore,
-} from "./simulated-store.ts";
-import { beginUpload, completeUpload, sendPart } from "./upload-steps.ts";
+} from "../simulated-store.ts";
+import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 
 const codec = loadCodec();
 const clock = forgetfulClock();

@@ -3,10 +3,10 @@
  * one written before.
  */
 import { expect, test } from "bun:test";
-import { clock, codec } from "./managed-store.ts";
-import { seededRng } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
-import { getBytes, mounts, putBytes, type StoreShape, simulatedStore } from "./simulated-store.ts";
+import { clock, codec } from "../managed-store.ts";
+import { seededRng } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
+import { getBytes, mounts, putBytes, type StoreShape, simulatedStore } from "../simulated-store.ts";
 
 const BODY = Buffer.alloc(400_000, "body");
 const DRIVES = mounts(8);

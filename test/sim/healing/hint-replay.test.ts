@@ -1,11 +1,11 @@
 /** Drives that go away and return under writes: they are given what they missed, and nothing else is needed. */
 import { expect, test } from "bun:test";
-import type { ComparisonJob } from "../../src/background/comparison.ts";
-import { Errno } from "../../src/sys/disk.ts";
-import { codec, type ManagedStore as Kept, keysOwed, managedStore as open, signal, unlike } from "./managed-store.ts";
-import { seededRng } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
-import { DRIVES, deleteKey, getBytes, putBytes, tagKey } from "./simulated-store.ts";
+import type { ComparisonJob } from "../../../src/background/comparison.ts";
+import { Errno } from "../../../src/sys/disk.ts";
+import { codec, type ManagedStore as Kept, keysOwed, managedStore as open, signal, unlike } from "../managed-store.ts";
+import { seededRng } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
+import { DRIVES, deleteKey, getBytes, putBytes, tagKey } from "../simulated-store.ts";
 
 /** Writes while one drive refuses them; what every key then is. */
 async function workWithout(disk: SimulatedDisk, { pools }: Kept, seed: number): Promise<Map<string, Buffer | null>> {

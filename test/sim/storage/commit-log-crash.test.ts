@@ -4,16 +4,16 @@
  * to catch bugs planted in the order of writes and syncs.
  */
 import { expect, test } from "bun:test";
-import { FormatError } from "../../src/core/format-error.ts";
-import { DriveError } from "../../src/storage/drive/drive.ts";
-import { later } from "../../src/storage/drive/key-memory.ts";
-import type { LocalDrive } from "../../src/storage/local/local-drive.ts";
-import { LogSegments } from "../../src/storage/log/log-segments.ts";
-import { type Disk, Op, type Step } from "../../src/sys/disk.ts";
-import { DELETE, keyOf, must, openDrive, put, simulatedDisk, tagOf, terms } from "./one-drive.ts";
-import { SimulatedClock, seededRng } from "./seeded.ts";
-import type { SimulatedDisk } from "./simulated-disk.ts";
-import type { CrashOrder } from "./simulated-files.ts";
+import { FormatError } from "../../../src/core/format-error.ts";
+import { DriveError } from "../../../src/storage/drive/drive.ts";
+import { later } from "../../../src/storage/drive/key-memory.ts";
+import type { LocalDrive } from "../../../src/storage/local/local-drive.ts";
+import { LogSegments } from "../../../src/storage/log/log-segments.ts";
+import { type Disk, Op, type Step } from "../../../src/sys/disk.ts";
+import { DELETE, keyOf, must, openDrive, put, simulatedDisk, tagOf, terms } from "../one-drive.ts";
+import { SimulatedClock, seededRng } from "../seeded.ts";
+import type { SimulatedDisk } from "../simulated-disk.ts";
+import type { CrashOrder } from "../simulated-files.ts";
 
 const KEYS = ["a", "dir/b", "dir/c", "d", "e/f/g"];
 const ROUNDS = 3;

@@ -4,16 +4,16 @@
  * after the rebuild every drive has all its shards.
  */
 import { expect, test } from "bun:test";
-import { healDrives } from "../../src/background/heal/drive-healer.ts";
-import { loadCodec } from "../../src/codec/native.ts";
-import { healKey } from "../../src/erasure/repair/heal-version.ts";
-import type { Drive } from "../../src/storage/drive/drive.ts";
-import { isMarkedForRebuild, markRebuild, unmarkRebuild } from "../../src/storage/repair/rebuild-mark.ts";
-import { repairLog } from "../../src/storage/repair/repair-log.ts";
-import { Errno } from "../../src/sys/disk.ts";
-import type { Rng } from "../../src/sys/rng.ts";
-import { SimulatedClock, seededRng } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
+import { healDrives } from "../../../src/background/heal/drive-healer.ts";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { healKey } from "../../../src/erasure/repair/heal-version.ts";
+import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { isMarkedForRebuild, markRebuild, unmarkRebuild } from "../../../src/storage/repair/rebuild-mark.ts";
+import { repairLog } from "../../../src/storage/repair/repair-log.ts";
+import { Errno } from "../../../src/sys/disk.ts";
+import type { Rng } from "../../../src/sys/rng.ts";
+import { SimulatedClock, seededRng } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,
   deleteKey,
@@ -24,7 +24,7 @@ import {
   putBytes,
   type SimulatedStore,
   simulatedStore,
-} from "./simulated-store.ts";
+} from "../simulated-store.ts";
 
 const codec = loadCodec();
 const SIZE = { segmentBytes: 65_536, totalBytes: 262_144 };

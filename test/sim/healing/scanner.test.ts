@@ -1,21 +1,21 @@
 /** Scanner, scrub and quarantine on simulated drives: they repair what is damaged and leave the rest alone. */
 import { expect, spyOn, test } from "bun:test";
-import { HealQueue } from "../../src/background/heal/heal-queue.ts";
-import type { MaintenanceJobs } from "../../src/background/maintenance-jobs.ts";
-import { quarantineText } from "../../src/background/quarantine-report.ts";
-import type { ScannerTotals } from "../../src/background/scanner.ts";
-import { good } from "../../src/core/fan-out.ts";
-import { recheckRow } from "../../src/erasure/list/stale-rows.ts";
-import { healKey } from "../../src/erasure/repair/heal-version.ts";
-import { restoreQuarantined } from "../../src/erasure/repair/quarantine-version.ts";
-import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
-import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
-import { Errno, Ignore, step } from "../../src/sys/disk.ts";
-import { listQuarantine } from "./listed-quarantine.ts";
-import { clock, codec, type ManagedStore, managedStore, quietLog, signal, unlike, upkeepOf } from "./managed-store.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
-import { DRIVES, deleteKey, getBytes, putBytes, tagKey } from "./simulated-store.ts";
+import { HealQueue } from "../../../src/background/heal/heal-queue.ts";
+import type { MaintenanceJobs } from "../../../src/background/maintenance-jobs.ts";
+import { quarantineText } from "../../../src/background/quarantine-report.ts";
+import type { ScannerTotals } from "../../../src/background/scanner.ts";
+import { good } from "../../../src/core/fan-out.ts";
+import { recheckRow } from "../../../src/erasure/list/stale-rows.ts";
+import { healKey } from "../../../src/erasure/repair/heal-version.ts";
+import { restoreQuarantined } from "../../../src/erasure/repair/quarantine-version.ts";
+import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
+import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
+import { Errno, Ignore, step } from "../../../src/sys/disk.ts";
+import { listQuarantine } from "../listed-quarantine.ts";
+import { clock, codec, type ManagedStore, managedStore, quietLog, signal, unlike, upkeepOf } from "../managed-store.ts";
+import { MemoryTables } from "../memory-tables.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
+import { DRIVES, deleteKey, getBytes, putBytes, tagKey } from "../simulated-store.ts";
 
 const FOR_EVER = 2 ** 52;
 const UUID = "77777777-7777-4777-8777-777777777777";

@@ -4,15 +4,15 @@
  * missed which step.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { healKey } from "../../src/erasure/repair/heal-version.ts";
-import type { Committed, HintSink } from "../../src/erasure/set/damage.ts";
-import { WAIT_MS } from "../../src/storage/drive/wait-limits.ts";
-import { Op } from "../../src/sys/disk.ts";
-import { type SimulatedClock, timed } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
-import { DRIVES, getBytes, guardedStore, putBytes, type SimulatedStore } from "./simulated-store.ts";
-import { beginUpload, completeUpload, sendPart } from "./upload-steps.ts";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { healKey } from "../../../src/erasure/repair/heal-version.ts";
+import type { Committed, HintSink } from "../../../src/erasure/set/damage.ts";
+import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
+import { Op } from "../../../src/sys/disk.ts";
+import { type SimulatedClock, timed } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
+import { DRIVES, getBytes, guardedStore, putBytes, type SimulatedStore } from "../simulated-store.ts";
+import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 
 const codec = loadCodec();
 const DEADLINE_MS = 30_000;

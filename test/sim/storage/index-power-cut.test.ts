@@ -4,16 +4,16 @@
  * lost are reported to it again.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { QuorumError } from "../../src/core/quorum-error.ts";
-import type { Pools } from "../../src/erasure/pools/pools.ts";
-import { KeyIndex } from "../../src/storage/index/key-index.ts";
-import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
-import type { Clock } from "../../src/sys/clock.ts";
-import { Op } from "../../src/sys/disk.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { SimulatedClock, seededRng, turns } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { QuorumError } from "../../../src/core/quorum-error.ts";
+import type { Pools } from "../../../src/erasure/pools/pools.ts";
+import { KeyIndex } from "../../../src/storage/index/key-index.ts";
+import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
+import type { Clock } from "../../../src/sys/clock.ts";
+import { Op } from "../../../src/sys/disk.ts";
+import { MemoryTables } from "../memory-tables.ts";
+import { SimulatedClock, seededRng, turns } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,
   deleteKey,
@@ -22,7 +22,7 @@ import {
   type SimulatedStore,
   simulatedStore,
   walked,
-} from "./simulated-store.ts";
+} from "../simulated-store.ts";
 
 const codec = loadCodec();
 const SEEDS = 40;

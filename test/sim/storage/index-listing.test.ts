@@ -3,17 +3,17 @@
  * and after foreign servers.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import type { Pools } from "../../src/erasure/pools/pools.ts";
-import type { ListRequest } from "../../src/erasure/store.ts";
-import type { IndexOptions } from "../../src/storage/index/drive-index.ts";
-import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
-import { type Clock, realClock } from "../../src/sys/clock.ts";
-import { Errno, step } from "../../src/sys/disk.ts";
-import { randomKey } from "../unit/storage/index-model.ts";
-import { MemoryTables } from "./memory-tables.ts";
-import { seededRng } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
+import { loadCodec } from "../../../src/codec/native.ts";
+import type { Pools } from "../../../src/erasure/pools/pools.ts";
+import type { ListRequest } from "../../../src/erasure/store.ts";
+import type { IndexOptions } from "../../../src/storage/index/drive-index.ts";
+import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
+import { type Clock, realClock } from "../../../src/sys/clock.ts";
+import { Errno, step } from "../../../src/sys/disk.ts";
+import { randomKey } from "../../unit/storage/index-model.ts";
+import { MemoryTables } from "../memory-tables.ts";
+import { seededRng } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
 import {
   DRIVES,
   deleteKey,
@@ -23,7 +23,7 @@ import {
   type SimulatedStore,
   simulatedStore,
   walked,
-} from "./simulated-store.ts";
+} from "../simulated-store.ts";
 
 const codec = loadCodec();
 /** Builds need not be gentle here. */

@@ -3,11 +3,11 @@
  * drive still holds.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { Op } from "../../src/sys/disk.ts";
-import type { SimulatedClock } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
-import { DRIVES, getBytes, guardedStore, putBytes, type SimulatedStore } from "./simulated-store.ts";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { Op } from "../../../src/sys/disk.ts";
+import type { SimulatedClock } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
+import { DRIVES, getBytes, guardedStore, putBytes, type SimulatedStore } from "../simulated-store.ts";
 
 const codec = loadCodec();
 const DEADLINE_MS = 1_000;

@@ -3,14 +3,14 @@
  * state.
  */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { QuorumError } from "../../src/core/quorum-error.ts";
-import { Errno } from "../../src/sys/disk.ts";
-import { forgetfulClock } from "./forgetful-clock.ts";
-import { seededRng } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
-import type { CrashOrder } from "./simulated-files.ts";
-import { DRIVES, deleteKey, getBytes, putBytes, simulatedStore } from "./simulated-store.ts";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { QuorumError } from "../../../src/core/quorum-error.ts";
+import { Errno } from "../../../src/sys/disk.ts";
+import { forgetfulClock } from "../forgetful-clock.ts";
+import { seededRng } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
+import type { CrashOrder } from "../simulated-files.ts";
+import { DRIVES, deleteKey, getBytes, putBytes, simulatedStore } from "../simulated-store.ts";
 
 const codec = loadCodec();
 const clock = forgetfulClock();

@@ -3,14 +3,14 @@
  * drive missed, whichever other drive fails, and even if the process crashes in between.
  */
 import { expect, test } from "bun:test";
-import { DriveWatch } from "../../src/background/drive-watch.ts";
-import { QuorumError } from "../../src/core/quorum-error.ts";
-import type { DriveSlot } from "../../src/storage/slot/drive-slot.ts";
-import { Errno } from "../../src/sys/disk.ts";
-import { codec, type ManagedStore, managedStore, quietLog, signal, unlike } from "./managed-store.ts";
-import { SimulatedClock, seededRng } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
-import { DRIVES, deleteKey, getBytes, putBytes } from "./simulated-store.ts";
+import { DriveWatch } from "../../../src/background/drive-watch.ts";
+import { QuorumError } from "../../../src/core/quorum-error.ts";
+import type { DriveSlot } from "../../../src/storage/slot/drive-slot.ts";
+import { Errno } from "../../../src/sys/disk.ts";
+import { codec, type ManagedStore, managedStore, quietLog, signal, unlike } from "../managed-store.ts";
+import { SimulatedClock, seededRng } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
+import { DRIVES, deleteKey, getBytes, putBytes } from "../simulated-store.ts";
 
 type Model = Map<string, Buffer | null>;
 

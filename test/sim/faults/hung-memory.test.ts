@@ -1,11 +1,11 @@
 /** Drives that hang keep the blocks that they were given. Requests that can do without them still get memory. */
 import { expect, test } from "bun:test";
-import { loadCodec } from "../../src/codec/native.ts";
-import { WAIT_MS } from "../../src/storage/drive/wait-limits.ts";
-import { Op } from "../../src/sys/disk.ts";
-import { SimulatedClock, seededRng, timed } from "./seeded.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
-import { getBytes, mounts, putBytes, simulatedStore } from "./simulated-store.ts";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
+import { Op } from "../../../src/sys/disk.ts";
+import { SimulatedClock, seededRng, timed } from "../seeded.ts";
+import { SimulatedDisk } from "../simulated-disk.ts";
+import { getBytes, mounts, putBytes, simulatedStore } from "../simulated-store.ts";
 
 const codec = loadCodec();
 const DRIVES = mounts(9);

@@ -1,15 +1,15 @@
 /** Lost versions are recorded by whatever finds them, listed over all sets, and leave the list when they should. */
 import { expect, test } from "bun:test";
-import { AdminCall, type AdminRequest } from "../../src/admin/call.ts";
-import type { AdminContext } from "../../src/admin/context.ts";
-import { listLostVersions } from "../../src/admin/lost-operations.ts";
-import { recordLost } from "../../src/background/heal/lost-records.ts";
-import { repairKey } from "../../src/background/heal/repair-key.ts";
-import { step } from "../../src/sys/disk.ts";
-import { listQuarantine } from "./listed-quarantine.ts";
-import { quietLog, signal, upkeepOf } from "./managed-store.ts";
-import { deleteKey, getBytes, mounts, putBytes } from "./simulated-store.ts";
-import { BIG, SHAPES, TimedStore } from "./timed-store.ts";
+import { AdminCall, type AdminRequest } from "../../../src/admin/call.ts";
+import type { AdminContext } from "../../../src/admin/context.ts";
+import { listLostVersions } from "../../../src/admin/lost-operations.ts";
+import { recordLost } from "../../../src/background/heal/lost-records.ts";
+import { repairKey } from "../../../src/background/heal/repair-key.ts";
+import { step } from "../../../src/sys/disk.ts";
+import { listQuarantine } from "../listed-quarantine.ts";
+import { quietLog, signal, upkeepOf } from "../managed-store.ts";
+import { deleteKey, getBytes, mounts, putBytes } from "../simulated-store.ts";
+import { BIG, SHAPES, TimedStore } from "../timed-store.ts";
 
 const DAY_MS = 86_400_000;
 
