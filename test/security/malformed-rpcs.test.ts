@@ -30,7 +30,7 @@ import {
   odditiesOf,
   otherCalls,
   plainCall,
-} from "./odd-calls.ts";
+} from "./malformed-rpcs.ts";
 
 const SECRET = "the secret of the cluster";
 const top = mkdtempSync(join(tmpdir(), "sherd-odd-calls-"));
