@@ -16,7 +16,7 @@ const field = (name: string, value: string, more = ""): string =>
 let s3: S3Server;
 const sockets: Socket[] = [];
 beforeAll(async () => {
-  s3 = await startServer({ BUN_OPTIONS: `--preload ${join(import.meta.dir, "little-room.ts")}` });
+  s3 = await startServer({ BUN_OPTIONS: `--preload ${join(import.meta.dir, "small-memory-budget.ts")}` });
   await s3.call("PUT", "/bucket");
 });
 afterEach(() => {
