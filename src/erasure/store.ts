@@ -312,6 +312,11 @@ export interface Store {
   openVersion(bucket: string, key: string, versionId?: string): Promise<VersionReader | null>;
   stage(request: StageRequest): Promise<Staged>;
   /**
+   * Stages the stored bytes and the parts of an open version again, for a put under the same key. Returns null if the
+   * version has been replaced or removed.
+   */
+  stageCopy(bucket: string, key: string, source: VersionReader): Promise<Staged | null>;
+  /**
    * Called after a delete that drives refused: repairs or removes the damage that blocks it. Returns true if the delete
    * may be retried.
    */

@@ -115,6 +115,8 @@ export class BucketSync {
         if (outcome !== "present" && outcome !== "changed") tally.add(outcome);
         else if (isLast) tally.problem(this.nameOf(key), this.reasonOf(outcome), versionId);
         else done.delete(versionId);
+        // A versioned target has kept the older null version under another id, which the next round removes.
+        if (outcome === "copied" && copy !== undefined && this.rules.removes && !isLast) isStable = false;
       });
       if (done.has(versionId)) tally.add("versions");
       else isStable = false;

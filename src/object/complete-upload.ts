@@ -23,6 +23,7 @@ import { ObjectError } from "./context/errors.ts";
 import { expiryOfNew, expiryOfVersion } from "./context/expiry.ts";
 import { etagForConditions } from "./context/known-etag.ts";
 import { checkKey } from "./context/names.ts";
+import { localId } from "./context/null-versions.ts";
 import { encryptionKind } from "./context/object-key.ts";
 import { isNew, replicaExistsError } from "./context/replica-rules.ts";
 import type { Checksum, ChecksumType, CompleteUploadRequest, PutObjectResult, VersionInfo } from "./context/types.ts";
@@ -39,6 +40,7 @@ import {
 } from "./multipart.ts";
 import { demandReplaceable, readsForWrite } from "./object-lock.ts";
 import { demandConditions, NULL_VERSION, OBJECT_BYTES_MAX } from "./put-object.ts";
+import { demandVacant, displacingNull } from "./replica/displace-null.ts";
 import { beginWrite } from "./write-version.ts";
 
 const PART_BYTES_MIN = 5 * 1024 * 1024;
@@ -158,19 +160,22 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
   if (replica !== undefined && isCiphertextUpload(state))
     for (const [name, value] of replica.sealedChecksum) metaSys.set(name, value);
   const etagOf = await etagForConditions(ctx, request, request.conditions);
-  const { after } = await write.complete({
-    ref: state.ref,
-    versionId: state.versionId,
-    parts,
-    reads: replica === undefined ? readsForWrite(bucket, state.versionId, request.conditions) : "latest",
-    decide(current, versionOf, staged) {
-      if (replica !== undefined && !isNew({ ...state, ...replica }, versionOf(state.versionId, true)))
-        throw replicaExistsError();
-      demandConditions(request.conditions, current, etagOf);
-      demandReplaceable(ctx, state.versionId, versionOf);
-      return { kind: "put", versionId: state.versionId, staged, metaUsr, metaSys, modTimeNs: replica?.modTimeNs };
-    },
-  });
+  const { after } = await displacingNull(ctx, bucket, request, () =>
+    write.complete({
+      ref: state.ref,
+      versionId: state.versionId,
+      parts,
+      reads: replica === undefined ? readsForWrite(bucket, state.versionId, request.conditions) : "latest",
+      decide(current, versionOf, staged) {
+        const id = replica && localId(bucket, { ...request, ...replica, versionId: state.versionId }, versionOf);
+        if (id !== undefined && !isNew(id, versionOf(id.versionId, true))) throw replicaExistsError();
+        demandConditions(request.conditions, current, etagOf);
+        if (id === undefined) demandReplaceable(ctx, state.versionId, versionOf);
+        else demandVacant(ctx, bucket, request, id.versionId, versionOf);
+        return { kind: "put", versionId: state.versionId, ...id, staged, metaUsr, metaSys };
+      },
+    }),
+  );
   const checksum: Checksum | null =
     record === null
       ? null

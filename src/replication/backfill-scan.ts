@@ -68,11 +68,15 @@ async function markKey(context: ScanContext, scan: Scan, key: string, queued: Sc
   // Oldest first, because plain S3 orders versions by arrival.
   for (const listed of (await objects.store.readAllVersions(bucket.name, key)).toReversed()) {
     if (!needsMark(context, scan, key, listed)) continue;
+    let isDisplaced = false;
     const isMarked = await editMarks({ ...context, key }, listed.versionId, (marks, version) => {
+      isDisplaced = version.modTimeNs !== listed.modTimeNs;
       if (!needsMark(context, scan, key, version)) return;
       marks.pending(scan.arn, objects.clock.nowNs());
       if (scan.kind === "resync") marks.note(RESYNC_KEY, scan.arn, scan.id);
     });
+    // A replica has moved the null version to another id since the key was read.
+    if (isDisplaced) return await markKey(context, scan, key, queued);
     if (!isMarked) continue;
     queued.count++;
     queued.bytes += actualSize(listed);

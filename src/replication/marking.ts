@@ -5,6 +5,7 @@
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
 import type { StoredVersion, VersionChange } from "../erasure/store.ts";
 import type { ProposedChange } from "../object/context/commit-hooks.ts";
+import { keepsNullVersions } from "../object/context/null-versions.ts";
 import {
   isTombstone,
   REPLICA_KEY,
@@ -13,10 +14,11 @@ import {
   type Tombstone,
   timeOf,
   tombstoneOf,
+  UPLOAD_KEY,
 } from "../object/context/replication-meta.ts";
 import type { Sender } from "../object/context/types.ts";
 import { TAGGING_KEY } from "../object/context/version-info.ts";
-import { MarkEdit, REMOTE_ID_KEY, statusesOf, UPLOAD_KEY } from "./marks.ts";
+import { MarkEdit, REMOTE_ID_KEY, statusesOf } from "./marks.ts";
 import type { RuleBook } from "./rule-book.ts";
 
 type Change<Kind> = Extract<VersionChange, { kind: Kind }>;
@@ -30,7 +32,10 @@ export function markChange(book: RuleBook, proposed: ProposedChange, nowNs: bigi
   if (origin === "server" || change.kind === "delete-versions") return change;
   if (origin === "replica" && isTombstone(change)) {
     // This site may have sent the version to a target after that target's own tombstone was gone.
-    const purged = versionOf(change.versionId, true) ?? UNMARKED;
+    const held = versionOf(change.versionId, true);
+    // An older null version is not purged. It lives on under another id, with its marks.
+    const isDisplaced = held?.modTimeNs !== change.modTimeNs && keepsNullVersions(bucket, key);
+    const purged = held === null || isDisplaced ? UNMARKED : held;
     const rules = book
       .match(bucket, key, null)
       .filter((rule) => rule.purges && (statusesOf(purged).has(rule.arn) || forwards(rule, by.sender)));

@@ -4,7 +4,7 @@ import type { Bucket } from "../bucket/catalog.ts";
 import type { Cancellation } from "../core/cancellation.ts";
 import type { StoredVersion, VersionChange } from "../erasure/store.ts";
 import type { ObjectContext } from "../object/context/context.ts";
-import { purgeStatusEntry } from "../object/context/replication-meta.ts";
+import { purgeStatusEntry, UPLOAD_KEY } from "../object/context/replication-meta.ts";
 import { VersionWrite } from "../object/write-version.ts";
 import {
   DUE_KEY,
@@ -20,8 +20,6 @@ import {
 
 /** The id that a plain S3 target has given to the version. */
 export const REMOTE_ID_KEY = "x-minio-internal-sherd-outbox-remote-id";
-/** The multipart upload at the target that a later attempt resumes. */
-export const UPLOAD_KEY = "x-minio-internal-sherd-outbox-upload";
 /** The last resync that has queued the version, so that a repeated scan does not queue it again. */
 export const RESYNC_KEY = "x-minio-internal-sherd-outbox-resync";
 

@@ -4,12 +4,14 @@
  */
 import { type ChecksumName, checksumAlgorithmOf, checksumToBase64, Digest } from "../codec/checksum.ts";
 import type { StoredVersion, VersionReader } from "../erasure/store.ts";
-import { SETTING_NAMES, SETTINGS, settingOf, timeOf } from "../object/context/replication-meta.ts";
+import { displacedId } from "../object/context/null-versions.ts";
+import { encryptionKind } from "../object/context/object-key.ts";
+import { SETTING_NAMES, SETTINGS, settingOf, timeOf, UPLOAD_KEY } from "../object/context/replication-meta.ts";
 import { RemoteError } from "../remote/errors.ts";
-import type { Replica } from "../remote/replica.ts";
+import { bareEtag, type Replica } from "../remote/replica.ts";
 import type { PutResult, ReplicaTarget } from "../remote/replica-target.ts";
 import type { PutOptions, ReplicaContent } from "../remote/replica-upload.ts";
-import { editMarks, type KeyContext, noteOf, REMOTE_ID_KEY, UPLOAD_KEY } from "./marks.ts";
+import { editMarks, type KeyContext, noteOf, REMOTE_ID_KEY } from "./marks.ts";
 import { openReplica } from "./replica-source.ts";
 import type { TargetLink } from "./target-link.ts";
 
@@ -40,7 +42,8 @@ export interface Sent {
 /** Throws RemoteError, UnsendableVersion, and errors from reading the version. */
 export async function sendVersion(transfer: Transfer): Promise<Sent> {
   const { version, remote, link, key, signal } = transfer;
-  const remoteId = remote.kind === "s3" ? noteOf(version, REMOTE_ID_KEY, link.target.arn) : version.versionId;
+  const versionId = remote.kind === "minio" ? await idAtMinio(transfer) : version.versionId;
+  const remoteId = remote.kind === "s3" ? noteOf(version, REMOTE_ID_KEY, link.target.arn) : versionId;
   if (version.isPurged) return await sendPurge(transfer, remoteId);
   const isAtPlainTarget =
     remote.kind === "s3" && remoteId !== undefined && (await remote.head(key, remoteId, signal)) !== null;
@@ -48,8 +51,28 @@ export async function sendVersion(transfer: Transfer): Promise<Sent> {
   if (version.isDeleteMarker)
     return isAtPlainTarget
       ? { outcome: "present" }
-      : sentOf(remote, await remote.putMarker({ ...version, key }, signal));
-  return await sendObject(transfer, isAtPlainTarget ? remoteId : undefined);
+      : sentOf(remote, await remote.putMarker({ ...version, key, versionId }, signal));
+  return await sendObject(transfer, versionId, isAtPlainTarget ? remoteId : undefined);
+}
+
+/**
+ * MinIO applies a request for the id "null" to whichever null version it has. If that is another one than ours, ours
+ * travels under its derived id, so that MinIO's is neither overwritten nor purged (ADR 0082).
+ */
+async function idAtMinio({ version, remote, key, signal }: Transfer): Promise<string> {
+  const { versionId, modTimeNs } = version;
+  const derived = displacedId(modTimeNs);
+  if (key.endsWith("/") || (versionId !== "null" && versionId !== derived)) return versionId;
+  if ((await remote.head(key, derived, signal)) !== null) return derived;
+  const there = await remote.head(key, "null", signal);
+  if (there === null) return versionId;
+  // MinIO shows whole seconds. The ETag of an encrypted version is stored sealed, and a marker has none.
+  const etag = version.isDeleteMarker || encryptionKind(version.metaSys) !== null ? null : version.metaUsr.get("etag");
+  const isSame =
+    Date.parse(there.headers.get("last-modified") ?? "") === Number(modTimeNs / 1_000_000_000n) * 1000 &&
+    (version.isPurged || there.isMarker === version.isDeleteMarker) &&
+    (etag === null || etag === bareEtag(there.headers.get("etag")));
+  return isSame ? "null" : derived;
 }
 
 async function sendPurge(
@@ -73,8 +96,8 @@ async function wouldHideNewer({ newer, remote, link, key, signal }: Transfer): P
   return false;
 }
 
-/** `plainId`: the id under which a plain S3 target already has the version. */
-async function sendObject(transfer: Transfer, plainId: string | undefined): Promise<Sent> {
+/** `versionId`: the id to send it under. `plainId`: the id under which a plain S3 target already has the version. */
+async function sendObject(transfer: Transfer, versionId: string, plainId: string | undefined): Promise<Sent> {
   const { objects, bucket, key, version, remote, link, signal } = transfer;
   await using opened =
     transfer.reader === undefined ? await objects.store.openVersion(bucket.name, key, version.versionId) : null;
@@ -104,12 +127,12 @@ async function sendObject(transfer: Transfer, plainId: string | undefined): Prom
       ? remote.sendSettings(replica, content, options)
       : remote.put(replica, content, options);
   try {
-    return sentOf(remote, await send(source.replica));
+    return sentOf(remote, await send({ ...source.replica, versionId }));
   } catch (error) {
     // An imported version can have an ETag that only looks like an MD5.
     if (!(error instanceof RemoteError) || error.s3Code !== "BadDigest" || source.replica.md5 === undefined)
       throw error;
-    return sentOf(remote, await send({ ...source.replica, md5: undefined }));
+    return sentOf(remote, await send({ ...source.replica, versionId, md5: undefined }));
   }
 }
 

@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { displacedId } from "../../src/object/context/null-versions.ts";
 import { ServerProcess } from "../cluster/server-process.ts";
 import RECORDED from "../fixtures/replication/from-minio.json";
 import { AdminClient } from "./admin-client.ts";
@@ -204,8 +205,11 @@ describe("versions", () => {
     expect([(await sent.get()).text, await sent.header("x-amz-tagging")]).toEqual(["first", "a=1"]);
   });
 
-  test.each(["dst", "plain"])("the newer null version wins in either order: %s", async (bucket) => {
-    const sent = new Sent(bucket, "null");
+  test.each([
+    ["dst", "folder/"],
+    ["plain", "key"],
+  ])("where writes replace the null version, the newer one wins in either order: %s/%s", async (bucket, key) => {
+    const sent = new Sent(bucket, "null", key);
     expect([await sent.put("b", time(20)), await sent.put("a"), await sent.put("b", time(20))]).toEqual([
       200, 412, 412,
     ]);
@@ -220,6 +224,41 @@ describe("versions", () => {
     expect([await sent.put("c", time(30)), (await sent.get()).text]).toEqual([200, "c"]);
     expect([await sent.delete(time(31)), (await sent.get()).status]).toEqual([204, 404]);
     expect([await sent.put("d", time(32)), (await sent.get()).text]).toEqual([200, "d"]);
+  });
+
+  test("in a versioned bucket no null version replaces another, and each is found by its time", async () => {
+    const sent = new Sent("dst", "null");
+    const older = (seconds: number) =>
+      new Sent("dst", displacedId(BigInt(Date.parse(at(seconds))) * 1_000_000n), sent.key);
+    const contents = () =>
+      Promise.all(
+        [sent, older(20), older(15), older(10)].map(async (one) => (await one.get()).code || (await one.get()).text),
+      );
+    expect([await sent.put("b", time(20)), await older(20).put("b", time(20))]).toEqual([200, 412]);
+    expect([await sent.put("a"), await sent.put("a"), await older(10).put("a")]).toEqual([200, 412, 412]);
+    const upload = await sent.upload({}, time(15));
+    expect([upload.status, upload.headers.get("x-amz-version-id") ?? "null"]).toEqual([200, "null"]);
+    expect((await sent.upload({}, time(30))).status).toBe(200);
+    expect(await contents()).toEqual(["part 2part 5", "b", "part 2part 5", "a"]);
+    expect([await sent.change(tags("old=1", 25)), await older(10).header("x-amz-tagging")]).toEqual([200, "old=1"]);
+
+    const purge = (seconds: number) => sent.delete({ ...time(60), "x-sherd-version-mtime": at(seconds) });
+    expect([await purge(10), await sent.put("a"), await purge(40), await sent.put("late", time(40))]).toEqual([
+      204, 412, 204, 412,
+    ]);
+    expect(await contents()).toEqual(["NoSuchVersion", "b", "part 2part 5", "NoSuchVersion"]);
+    expect((await older(30).get()).text).toBe("part 2part 5");
+  });
+
+  test("MinIO's purge, which names no time, spares a null version that was written here", async () => {
+    await s3.call("PUT", "/later");
+    await s3.call("PUT", "/later/own", { body: "own" });
+    await enableVersioning(s3, "later");
+    const [own, received] = [new Sent("later", "null", "own"), new Sent("later", "null")];
+    await received.put();
+    for (const sent of [own, received])
+      await sent.delete({ "x-minio-source-mtime": new Date(Date.now() + 1_000).toISOString() });
+    expect([(await own.get()).text, (await received.get()).status, await received.put()]).toEqual(["own", 404, 412]);
   });
 
   test("an upload keeps its parts and its full-object checksum, and tags leave its ETag alone", async () => {

@@ -19,8 +19,15 @@ import { readQuorum } from "../set/quorum.ts";
 import { ReadPin } from "../set/read-pin.ts";
 import { ackWanted, countAvailable } from "../set/redundancy.ts";
 import { type LockedKey, removeIn } from "../write/change-version.ts";
+import {
+  bodyOf,
+  bytesToCopy,
+  classParityOf,
+  commitCopy,
+  commitMetadataCopy,
+  stageCopy,
+} from "../write/copy-version.ts";
 import type { StagedShards } from "../write/staged-shards.ts";
-import { bodyOf, bytesToCopy, classParityOf, commitCopy, commitMetadataCopy, stageCopy } from "./copy-version.ts";
 
 /**
  * How often one version is tried before the key is left for later. Clients may keep replacing it, and a mover with a

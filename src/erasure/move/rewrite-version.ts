@@ -12,7 +12,7 @@ import { findVersion, highestOf, type LocatedKey, placeOf, readPools, storedIn }
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { StoredVersion, VersionReader } from "../store.ts";
 import { type LockedKey, removeIn } from "../write/change-version.ts";
-import { commitCopy, commitMetadataCopy, stageCopy } from "./copy-version.ts";
+import { commitCopy, commitMetadataCopy, stageCopy } from "../write/copy-version.ts";
 
 export interface Rewrite {
   readonly bucket: string;

@@ -81,6 +81,7 @@ import {
   removeVersions,
   Underreplicated,
 } from "../write/change-version.ts";
+import { stageCopy } from "../write/copy-version.ts";
 import { hasLargeMeta, inlineFits } from "../write/inline-data.ts";
 import { ensureRedundancy, StagedShards } from "../write/staged-shards.ts";
 import { addParity } from "./add-parity.ts";
@@ -405,6 +406,15 @@ export class Pools implements Store {
     const content = { classParity, dist, parts, digests: body.digest.final(), keepsDataDir: pinned !== null };
     const staged = new StagedShards(set, content, body);
     return body.inline === null ? await ensureRedundancy(staged) : staged;
+  }
+
+  async stageCopy(bucket: string, key: string, source: VersionReader): Promise<Staged | null> {
+    const { version, inline } = source;
+    const path = await placeOf(this, bucket, key);
+    const found = findVersion(await this.locate(path), version.versionId);
+    if (found?.merged.header.born !== version.born) return null;
+    const data = { inline, files: null, stream: source.stream.bind(source) };
+    return await stageCopy(found, data, await this.setForWrite(path, version.sizeBytes), () => Promise.resolve());
   }
 
   async clearAbsent(bucket: string, key: string): Promise<void> {

@@ -294,7 +294,7 @@ function putStaged(staged: StagedShards, version: Put): ChangesAt {
   const object: NewVersion = {
     versionId: version.versionId,
     metaUsr: version.metaUsr,
-    metaSys: inline === null ? version.metaSys : new Map(version.metaSys).set(INLINE_DATA_KEY, TRUE),
+    metaSys: withInlineFlag(version.metaSys, inline !== null),
     modTimeNs: version.modTimeNs,
     dataDir,
     k: staged.k,
@@ -305,6 +305,12 @@ function putStaged(staged: StagedShards, version: Put): ChangesAt {
     kept,
   };
   return putChanges(object, (position) => staged.dataFor(position));
+}
+
+/** Metadata that were copied from another version have that version's flag. */
+function withInlineFlag(metaSys: Put["metaSys"], isInline: boolean): Put["metaSys"] {
+  if (isInline) return new Map(metaSys).set(INLINE_DATA_KEY, TRUE);
+  return metaSys.has(INLINE_DATA_KEY) ? new Map([...metaSys].filter(([name]) => name !== INLINE_DATA_KEY)) : metaSys;
 }
 
 function deleteMarkerChanges(change: Marker, drives: number): ChangesAt {

@@ -23,7 +23,7 @@ export function demandVersioned(bucket: Bucket, versionId: string): void {
 
 /**
  * Whether a replica is to be stored. `held` is the version or tombstone with its id. Only the null version is ever
- * replaced, and only by a newer one.
+ * replaced, and only by a newer one; null-versions.ts says what becomes of the older.
  */
 export function isNew({ versionId, modTimeNs }: ReplicaId, held: StoredVersion | null): boolean {
   return held === null || (versionId === "null" && held.modTimeNs < modTimeNs);
@@ -40,7 +40,11 @@ export function isSameObject({ versionId, modTimeNs }: ReplicaId, held: StoredVe
 }
 
 /** The patch that takes over those of the sent settings that outrank the stored ones; null if none does. */
-export function mergedSettings(held: StoredVersion, sent: Settings, nowMs: number): VersionChange | null {
+export function mergedSettings(
+  held: StoredVersion,
+  sent: Settings,
+  nowMs: number,
+): Extract<VersionChange, { kind: "patch" }> | null {
   const metaUsr = new Map<string, string | null>();
   const metaSys = new Map<string, Uint8Array>();
   for (const name of SETTING_NAMES) {

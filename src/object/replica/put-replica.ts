@@ -10,6 +10,7 @@ import { sealedPlainSize } from "../coding/upload-coding.ts";
 import { bucketOf, type ObjectContext } from "../context/context.ts";
 import { ObjectError } from "../context/errors.ts";
 import { checkKey } from "../context/names.ts";
+import { localId } from "../context/null-versions.ts";
 import { opaqueEtag } from "../context/object-key.ts";
 import {
   demandVersioned,
@@ -23,9 +24,9 @@ import { replicaEntries, SETTING_NAMES, SETTINGS, timeEntry } from "../context/r
 import type { CreateUploadResult, Encryption, EncryptionInfo, ObjectBody } from "../context/types.ts";
 import { userMetadata } from "../context/version-info.ts";
 import { beginUpload } from "../multipart.ts";
-import { demandReplaceable } from "../object-lock.ts";
 import { fullChecksum, NULL_VERSION, OBJECT_BYTES_MAX } from "../put-object.ts";
 import { beginWrite, VersionWrite } from "../write-version.ts";
+import { demandVacant, displacingNull } from "./displace-null.ts";
 import { demandLockableSettings, type ReplicaTarget, type SentSettings, timedSettings } from "./replica-changes.ts";
 
 /** Above this size the key is read before the body, so that a repeated request is refused without its data. */
@@ -56,7 +57,7 @@ export async function putReplica(
   ctx: ObjectContext,
   request: PutReplicaRequest,
 ): Promise<{ readonly etag: string; readonly encryption: EncryptionInfo | null }> {
-  const { body, versionId, modTimeNs, seal } = request;
+  const { body, versionId, seal } = request;
   const bucket = await admit(ctx, request);
   if (body.sizeBytes > OBJECT_BYTES_MAX)
     throw new ObjectError("EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.");
@@ -86,12 +87,15 @@ export async function putReplica(
   const record = checksum === null ? null : fullChecksum(checksum);
   const { metaUsr, internal } = metadataOf(ctx, request, etag.stored);
   const metaSys = coding.versionMeta(ctx, { internal, sizeBytes, record });
-  const change = await write.commit({ versionId }, (_, versionOf) => {
-    const held = versionOf(versionId, true);
-    if (held !== null && !isNew(request, held)) return mergeInto(ctx, held, request);
-    demandReplaceable(ctx, versionId, versionOf);
-    return { kind: "put", versionId, modTimeNs, staged: content.staged, metaUsr, metaSys };
-  });
+  const change = await displacingNull(ctx, bucket, request, () =>
+    write.commit({ versionId }, (_, versionOf) => {
+      const id = localId(bucket, request, versionOf);
+      const held = versionOf(id.versionId, true);
+      if (held !== null && !isNew(id, held)) return mergeInto(ctx, held, id, request.settings);
+      demandVacant(ctx, bucket, request, id.versionId, versionOf);
+      return { kind: "put", ...id, staged: content.staged, metaUsr, metaSys };
+    }),
+  );
   if (change?.kind !== "put") throw replicaExistsError();
   return { etag: etag.shown, encryption: coding.encryption };
 }
@@ -131,17 +135,22 @@ async function refuseKnown(ctx: ObjectContext, bucket: Bucket, request: Arriving
   const { versionId, modTimeNs = 0n } = request;
   let isKnown = false;
   await new VersionWrite(ctx, bucket, { ...request, origin: "replica" }).commit({ versionId }, (_, versionOf) => {
-    const held = versionOf(versionId, true);
-    isKnown = !isNew({ versionId, modTimeNs }, held);
-    return held !== null && isKnown ? mergeInto(ctx, held, request) : null;
+    const id = localId(bucket, { ...request, modTimeNs }, versionOf);
+    const held = versionOf(id.versionId, true);
+    isKnown = !isNew(id, held);
+    return held !== null && isKnown ? mergeInto(ctx, held, id, request.settings) : null;
   });
   if (isKnown) throw replicaExistsError();
 }
 
-function mergeInto(ctx: ObjectContext, held: StoredVersion, request: Arriving): VersionChange | null {
-  const { versionId, modTimeNs = held.modTimeNs } = request;
-  if (!isSameObject({ versionId, modTimeNs }, held)) return null;
-  return mergedSettings(held, timedSettings(request.settings, held.modTimeNs), ctx.time.nowMs());
+function mergeInto(
+  ctx: ObjectContext,
+  held: StoredVersion,
+  id: ReplicaId,
+  settings: SentSettings,
+): VersionChange | null {
+  if (!isSameObject(id, held)) return null;
+  return mergedSettings(held, timedSettings(settings, held.modTimeNs), ctx.time.nowMs());
 }
 
 /** `sizeBytes`: null for an upload. Ciphertext must be neither compressed nor encrypted again. */

@@ -3,15 +3,17 @@
  * version). All of them may be repeated. The rules are in context/replica-rules.ts. Times are ns since 1970.
  */
 import type { Bucket } from "../../bucket/catalog.ts";
-import type { StoredVersion, VersionChange } from "../../erasure/store.ts";
+import type { CommitRequest, StoredVersion, VersionChange } from "../../erasure/store.ts";
 import { bucketOf, type ObjectContext } from "../context/context.ts";
 import { notFound, ObjectError } from "../context/errors.ts";
 import { checkKey } from "../context/names.ts";
+import { keepsNullVersions, localId } from "../context/null-versions.ts";
 import { isNew, isSameObject, mergedSettings, type ReplicaId, resistsPurge } from "../context/replica-rules.ts";
 import {
   PURGE_STATUS_KEY,
   PURGE_TIME_KEY,
   replicaEntries,
+  replicationStatusOf,
   SETTINGS,
   type SettingName,
   type Settings,
@@ -21,9 +23,10 @@ import {
   tombstoneOf,
 } from "../context/replication-meta.ts";
 import type { ObjectTarget } from "../context/types.ts";
-import { demandReplaceable, hasObjectLock, locked } from "../object-lock.ts";
+import { hasObjectLock, locked } from "../object-lock.ts";
 import { NULL_VERSION } from "../put-object.ts";
 import { VersionWrite } from "../write-version.ts";
+import { demandVacant, displacingNull } from "./displace-null.ts";
 
 const NS_PER_MS = 1_000_000n;
 
@@ -66,9 +69,11 @@ export async function mergeSettings(
   const { versionId, settings } = request;
   const [write, bucket] = await writeOf(ctx, request);
   demandLockableSettings(bucket, settings);
-  await write.commit({ versionId }, (held) => {
-    if (held === null || isNew(request, held)) throw notFound(versionId);
-    if (!isSameObject(request, held)) return null;
+  await write.commit({ versionId }, (_, versionOf) => {
+    const id = localId(bucket, request, versionOf);
+    const held = versionOf(id.versionId);
+    if (held === null || isNew(id, held)) throw notFound(versionId);
+    if (!isSameObject(id, held)) return null;
     return mergedSettings(held, timedSettings(settings, held.modTimeNs), ctx.time.nowMs());
   });
 }
@@ -78,48 +83,75 @@ export async function mergeSettings(
  * request with the marker's own time is a repetition, and one with another millisecond is a purge.
  */
 export async function receiveMarker(ctx: ObjectContext, request: ReplicaTarget & ReplicaId): Promise<void> {
-  const { versionId, modTimeNs } = request;
   const [write, bucket] = await writeOf(ctx, request);
   if (bucket.versioning.status === "")
     throw new ObjectError("InvalidBucketState", "A bucket without versioning cannot keep a delete marker.");
-  await write.commit({ versionId }, (_, versionOf) => {
+  const decide: CommitRequest["decide"] = (_, versionOf) => {
+    const id = localId(bucket, request, versionOf);
+    const { versionId, modTimeNs } = id;
     const held = versionOf(versionId, true);
-    if (held === null || isNew(request, held)) {
-      demandReplaceable(ctx, versionId, versionOf);
+    if (held === null || isNew(id, held)) {
+      demandVacant(ctx, bucket, request, versionId, versionOf);
       return { kind: "delete-marker", versionId, modTimeNs, metaSys: replicaEntries(ctx.clock.nowNs()) };
     }
     const isRepeated = held.modTimeNs / NS_PER_MS === modTimeNs / NS_PER_MS;
-    if (isRepeated || versionId === NULL_VERSION || !held.isDeleteMarker || held.isPurged) return null;
+    if (isRepeated || request.versionId === NULL_VERSION || !held.isDeleteMarker || held.isPurged) return null;
     return tombstoneFor(ctx, { ...held, holdEndNs: null }, held);
-  });
+  };
+  await displacingNull(ctx, bucket, request, () => write.commit({ versionId: request.versionId }, decide));
 }
 
 export interface PurgeRequest extends ReplicaTarget, ReplicaId {
+  /** False if `modTimeNs` is only an upper bound of the version's time, as from MinIO or an import. */
+  readonly hasExactTime: boolean;
   /** When the version's legal hold was lifted at the source; null = it had none, or the sender does not say. */
   readonly holdEndNs: bigint | null;
 }
 
 /**
- * Deletes a version or a marker, and returns whether it was a marker. A null version that is newer than `modTimeNs`
+ * Deletes a version or a marker, and returns whether it was a marker. A null version that the sender cannot have meant
  * stays. A tombstone is left even for an unknown id, because the version may still be on its way. Throws ObjectLocked.
  */
 export async function receivePurge(ctx: ObjectContext, request: PurgeRequest): Promise<boolean> {
-  const { versionId, modTimeNs, holdEndNs } = request;
+  const { holdEndNs } = request;
   const [write, bucket] = await writeOf(ctx, request);
-  const change = await write.commit({ versionId }, (_, versionOf) => {
+  const keepsNull = keepsNullVersions(bucket, request.key);
+  let isMarker = false;
+  const decide: CommitRequest["decide"] = (_, versionOf) => {
+    const meant = keepsNull ? meantBy(request, versionOf(request.versionId, true)) : request;
+    if (meant === null) return null;
+    const id = localId(bucket, meant, versionOf);
+    const { versionId, modTimeNs } = id;
     const held = versionOf(versionId, true);
-    if (held?.isPurged === true && !isNew(request, held))
+    if (held?.isPurged === true && !isNew(id, held))
       return { kind: "patch", versionId, metaSys: new Map([[PURGE_TIME_KEY, timeEntry(ctx.clock.nowNs())]]) };
     if (held !== null && versionId === NULL_VERSION && held.modTimeNs > modTimeNs) return null;
+    if (keepsNull && isNew(id, held)) {
+      // The purged version never arrived. An older null version moves aside, as it does on the sites where it did.
+      demandVacant(ctx, bucket, request, versionId, versionOf);
+      return tombstoneFor(ctx, { ...id, holdEndNs }, null);
+    }
     if (held?.isPurged === false && resistsPurge(held, holdEndNs, ctx.time.nowMs())) throw locked(held);
+    isMarker = held?.isDeleteMarker === true && !held.isPurged;
     // Such a bucket has no replication rules. Its only sender is an import, whose requests do not overtake each other.
     if (bucket.versioning.status === "") return held === null ? null : { kind: "delete-version", versionId };
-    return tombstoneFor(ctx, request, held);
-  });
-  return change?.before?.isDeleteMarker === true;
+    return tombstoneFor(ctx, { ...id, holdEndNs }, held);
+  };
+  await displacingNull(ctx, bucket, request, () => write.commit({ versionId: request.versionId }, decide));
+  return isMarker;
 }
 
-/** The tombstone of a null version takes the sender's time, so that it also stops older versions that arrive late. */
+/**
+ * Gives the exact time to a purge that lacks it. Returns null if the null version here is not the sender's: it is newer
+ * than the purge, or it was written here and never replicated.
+ */
+function meantBy(request: PurgeRequest, held: StoredVersion | null): PurgeRequest | null {
+  if (request.hasExactTime || request.versionId !== NULL_VERSION || held === null) return request;
+  const isShared = held.isPurged || ["REPLICA", "COMPLETED"].includes(replicationStatusOf(held.metaSys) ?? "");
+  return isShared && held.modTimeNs <= request.modTimeNs ? { ...request, modTimeNs: held.modTimeNs } : null;
+}
+
+/** The tombstone of a null version takes the sender's time. For a folder it thus also stops older, late versions. */
 function tombstoneFor(
   ctx: ObjectContext,
   { versionId, modTimeNs, holdEndNs }: Pick<PurgeRequest, "versionId" | "modTimeNs" | "holdEndNs">,

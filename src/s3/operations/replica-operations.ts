@@ -119,9 +119,11 @@ export async function replicateDelete(call: Call): Promise<Reply> {
   if (isMarker) await receiveMarker(call.objects, { ...target, modTimeNs: sourceTime(call) });
   else {
     // MinIO only sends the time of the delete. No version that it meant can be newer than that.
-    const modTimeNs = pastTimeFrom(call, "x-sherd-version-mtime") ?? sourceTime(call);
+    const versionNs = pastTimeFrom(call, "x-sherd-version-mtime");
+    const modTimeNs = versionNs ?? sourceTime(call);
+    const hasExactTime = versionNs !== null && call.sender?.kind !== "import";
     const holdEndNs = pastTimeFrom(call, SETTING_TIMES.legalHold);
-    isMarker = await receivePurge(call.objects, { ...target, modTimeNs, holdEndNs });
+    isMarker = await receivePurge(call.objects, { ...target, modTimeNs, hasExactTime, holdEndNs });
   }
   return reply(204, { "x-amz-version-id": target.versionId, "x-amz-delete-marker": isMarker ? "true" : null });
 }

@@ -506,7 +506,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: moves: a copy without its fences",
-    file: "src/erasure/move/copy-version.ts",
+    file: "src/erasure/write/copy-version.ts",
     find: "await putVersion(at, {",
     replace:
       "await putVersion({ ...at, located: at.located && { ...at.located, pools: at.located.pools.filter(({ set }) => set === staged.set) } }, {",

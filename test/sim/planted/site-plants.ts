@@ -1,13 +1,18 @@
-/** Bugs in the rules by which sites converge, for the simulator of several sites. MinIO has the last five. */
+/** Bugs in the rules by which sites converge, for the simulator of several sites. MinIO has several of them. */
 import type { Plant } from "./plants.ts";
 
 const META = "src/object/context/replication-meta.ts";
 const RULES = "src/object/context/replica-rules.ts";
 const CHANGES = "src/object/replica/replica-changes.ts";
+const DISPLACE = "src/object/replica/displace-null.ts";
 const MARKING = "src/replication/marking.ts";
 
 function plant(name: string, file: string, find: string, replace: string, test: string): Plant {
   return { name: `sites: ${name}`, file, find, replace, by: "test/sim/sites/convergence.test.ts", test };
+}
+
+function nullPlant(...parts: Parameters<typeof plant>): Plant {
+  return { ...plant(...parts), by: "test/sim/sites/null-versions.test.ts" };
 }
 
 export const SITE_PLANTS: readonly Plant[] = [
@@ -71,7 +76,7 @@ export const SITE_PLANTS: readonly Plant[] = [
   plant(
     "a repeated purge is sent on again",
     CHANGES,
-    "held?.isPurged === true && !isNew(request, held)",
+    "held?.isPurged === true && !isNew(id, held)",
     "false",
     "do not echo",
   ),
@@ -116,6 +121,21 @@ export const SITE_PLANTS: readonly Plant[] = [
     "held.modTimeNs < modTimeNs",
     "held.modTimeNs !== modTimeNs",
     "two null versions",
+  ),
+  nullPlant(
+    "a newer null version destroys the older one",
+    DISPLACE,
+    "throw new NotDisplaced();",
+    "return;",
+    "three sites",
+  ),
+  nullPlant("a copy misses later changes", DISPLACE, "catchUp(ctx, held, copy)", "null", "a tag between"),
+  nullPlant(
+    "a purge removes an older null version",
+    CHANGES,
+    "keepsNull && isNew(id, held)",
+    "false",
+    "spares the other",
   ),
   plant("a marker that comes again is removed", CHANGES, "if (isRepeated ||", "if (", "arrives twice"),
   plant("a purge ignores locks", RULES, "return isProtected(locks, nowMs, true);", "return false;", "fails against"),

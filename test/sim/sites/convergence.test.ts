@@ -168,7 +168,7 @@ test("a purge spares a newer null version", async () => {
   expect(await sites.converged("folder/")).toHaveLength(1);
 });
 
-test("of two null versions the newer one wins, whichever arrives last", async () => {
+test("of two null versions of a folder the newer one wins, whichever arrives last", async () => {
   const sites = await Sites.start();
   const [a, b] = sites.all;
   const older = await sites.holdBack(a, b, "request", () => a.put("folder/"));

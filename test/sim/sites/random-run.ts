@@ -1,6 +1,6 @@
 /**
  * Clients on two or three sites change one key while links are cut, messages are lost or late, nodes die and clocks
- * differ. The checks use none of the sites' rules, except that of several null versions the newest counts.
+ * differ. The checks use none of the sites' rules, except that of several versions of a folder the newest counts.
  */
 import { expect } from "bun:test";
 import type { StoredVersion } from "../../../src/erasure/store.ts";
@@ -15,13 +15,22 @@ const SKEW_MS = 25_000;
 /** Longer than a sender waits for a response. */
 const LATE_MS = 90_000;
 
-/** Throws if the run shows a violation. Every eighth seed has a site of four nodes, and one of two pools. */
+/**
+ * Throws if the run shows a violation. Every eighth seed has a site of four nodes, and one of two pools. With every
+ * other pair of seeds, each site begins with a null version of its own, and the rules are added under faults.
+ */
 export async function randomRun(seed: number): Promise<void> {
   const rng = seededRng(seed);
   const aheadMs = Array.from({ length: seed % 3 === 0 ? 2 : 3 }, () => Math.floor(rng.next() ** 2 * SKEW_MS));
   const isLarge = seed % 8 === 4;
   const shapes = isLarge ? [FOUR_NODES, { drivesEach: 8, pools: 2, sets: 2, scatters: true }] : [];
-  const run = new Run(await Sites.start({ seed, aheadMs, shapes }), rng, isLarge);
+  const beforeVersioning = async ({ all, time }: Sites): Promise<void> => {
+    for (const site of all) await site.put("key", site.name.repeat(Math.ceil(rng.next() * 2_000)));
+    await time.pass(SKEW_MS);
+  };
+  const hasNulls = (seed >> 1) % 2 === 1 || seed % 16 === 4;
+  const plan = hasNulls ? ({ rules: "none", beforeVersioning } as const) : {};
+  const run = new Run(await Sites.start({ seed, aheadMs, shapes, ...plan }), rng, isLarge, hasNulls);
   try {
     await run.run();
   } catch (cause) {
@@ -44,8 +53,9 @@ class Run {
     private readonly sites: Sites,
     private readonly rng: Rng,
     private readonly isLarge: boolean,
+    private readonly hasNulls: boolean,
   ) {
-    this.key = this.below(3) === 0 ? "folder/" : "key";
+    this.key = this.below(3) === 0 && !hasNulls ? "folder/" : "key";
   }
 
   async run(): Promise<void> {
@@ -61,6 +71,9 @@ class Run {
       if (fate === 4) await network.sleep(this.below(LATE_MS));
       return response;
     };
+    for (const site of sites.all)
+      for (const { modTimeNs } of await site.versions(this.key)) this.written.push(modTimeNs);
+    if (this.hasNulls) await sites.connect();
     const gapMs = this.pick([100, 3_000, 20_000]);
     for (let steps = 6 + this.below(14); steps > 0; steps--) {
       await this.client(this.pick(sites.all)).catch(unlessRefused);
@@ -85,7 +98,12 @@ class Run {
     if (what !== "purge" && version.isDeleteMarker) return;
     this.say(`${site.name}: ${what} of ${versionId}@${modTimeNs}`);
     if (what === "purge") {
-      await site.delete(key, versionId);
+      // A replica could take the id "null" in the meantime, and the checks would not know what was purged.
+      await site.delete(
+        key,
+        versionId,
+        versionId === "null" && this.hasNulls ? version.metaUsr.get("etag") : undefined,
+      );
       this.purged.add(modTimeNs);
     } else if (what === "tags") {
       await site.tag(key, versionId, this.below(3) === 0 ? "" : `${this.story.length}`);

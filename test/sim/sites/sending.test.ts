@@ -7,7 +7,7 @@ import { resyncStatus, startResync } from "../../../src/replication/resync.ts";
 import { PURGE_STATUS_KEY, STATUS_KEY } from "../../../src/storage/xl-meta/replication-status.ts";
 import { errorResponse } from "./exchange.ts";
 import { BUCKET, CREDENTIALS, type RuleOptions, type Site } from "./site.ts";
-import type { Middlebox } from "./site-network.ts";
+import { asMinio } from "./site-network.ts";
 import { FOUR_NODES, Sites, type SitesPlan } from "./sites.ts";
 
 const MIB = 1024 * 1024;
@@ -304,14 +304,6 @@ test("an interrupted upload resumes with the missing parts, within the bandwidth
     checksums.push((await site.call("HEAD", "large", { headers })).headers.get("x-amz-checksum-crc32"));
   expect(checksums).toEqual([expect.any(String), checksums[0]]);
 });
-
-/** Makes the target look like MinIO. */
-const asMinio: Middlebox = async (_, deliver) => {
-  const response = await deliver();
-  const headers = new Map([...response.headers, ["server", "MinIO"]]);
-  headers.delete("x-sherd-replication");
-  return { ...response, headers };
-};
 
 test("MinIO, which removes a marker that comes twice, is asked before each attempt", async () => {
   const { sites, a, b, network } = await oneWay(null);

@@ -22,6 +22,14 @@ export type Middlebox = (
   deliver: (changed?: WireRequest) => Promise<WireResponse>,
 ) => Promise<WireResponse>;
 
+/** Makes the target look like MinIO. */
+export const asMinio: Middlebox = async (_, deliver) => {
+  const response = await deliver();
+  const headers = new Map([...response.headers, ["server", "MinIO"]]);
+  headers.delete("x-sherd-replication");
+  return { ...response, headers };
+};
+
 const DELAY_MS = 5;
 
 export class SiteNetwork {

@@ -140,8 +140,11 @@ export class Site {
   }
 
   /** Returns the id of the new delete marker, or `versionId`. */
-  async delete(key: string, versionId?: string): Promise<string> {
-    const headers = { "x-amz-bypass-governance-retention": "true" };
+  async delete(key: string, versionId?: string, ifMatch?: string): Promise<string> {
+    const headers = {
+      "x-amz-bypass-governance-retention": "true",
+      ...(ifMatch === undefined ? {} : { "if-match": ifMatch }),
+    };
     return (
       (await this.call("DELETE", key, { query: { versionId }, headers })).headers.get("x-amz-version-id") ?? "null"
     );

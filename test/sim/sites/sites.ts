@@ -19,6 +19,8 @@ export interface SitesPlan {
   readonly shapes?: readonly Partial<ClusterShape>[];
   /** Which sites get rules. Default: every site to every other. */
   readonly rules?: "all" | "none";
+  /** Runs before the buckets get versioning and object lock, so that it writes null versions. */
+  readonly beforeVersioning?: (sites: Sites) => Promise<void>;
 }
 
 /** A request that the network holds back. */
@@ -34,7 +36,8 @@ export class Sites {
     readonly all: readonly [Site, Site, ...Site[]],
   ) {}
 
-  static async start({ seed = 1, aheadMs = [0, 0], shapes = [], rules = "all" }: SitesPlan = {}): Promise<Sites> {
+  static async start(plan: SitesPlan = {}): Promise<Sites> {
+    const { seed = 1, aheadMs = [0, 0], shapes = [], rules = "all", beforeVersioning } = plan;
     const time = new SimulatedTime();
     const network = new SiteNetwork(time);
     const all: Site[] = [];
@@ -46,14 +49,34 @@ export class Sites {
         network,
         ahead,
       );
-      await site.call("PUT", "", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
+      await site.call("PUT", "", {
+        headers: { "x-amz-bucket-object-lock-enabled": `${beforeVersioning === undefined}` },
+      });
       network.hosts.set(site.name, site);
       all.push(site);
     }
     const sites = new Sites(time, network, all as [Site, Site]);
-    if (rules === "all") for (const from of all) for (const to of all) if (from !== to) await from.replicateTo(to);
+    await beforeVersioning?.(sites);
+    for (const site of beforeVersioning === undefined ? [] : all) {
+      await site.putXml(
+        "",
+        { versioning: "" },
+        "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
+      );
+      await site.putXml(
+        "",
+        { "object-lock": "" },
+        "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>",
+      );
+    }
+    if (rules === "all") await sites.connect();
     await sites.settle();
     return sites;
+  }
+
+  /** Gives every site a rule to every other. */
+  async connect(): Promise<void> {
+    for (const from of this.all) for (const to of this.all) if (from !== to) await from.replicateTo(to);
   }
 
   get writes(): Message[] {

@@ -31,9 +31,9 @@ import {
   putVersion,
   quorumsWithoutShards,
   readingOf,
-} from "../write/change-version.ts";
-import { hasLargeMeta, inlineFits } from "../write/inline-data.ts";
-import { ensureRedundancy, nextDataDir, StagedShards } from "../write/staged-shards.ts";
+} from "./change-version.ts";
+import { hasLargeMeta, inlineFits } from "./inline-data.ts";
+import { ensureRedundancy, nextDataDir, StagedShards } from "./staged-shards.ts";
 
 const NO_SIGNAL = new AbortController().signal;
 const INTERNAL = /^x-minio-internal-/i;
