@@ -5,6 +5,7 @@ import { taggingOf } from "../bucket/tagging.ts";
 import { openTargets } from "../object/coding/sealed-targets.ts";
 import { bucketNamed } from "./bucket-operations.ts";
 import type { AdminCall, AdminReply } from "./call.ts";
+import { withoutSecrets } from "./remote-targets.ts";
 import { zipped } from "./zip-archive.ts";
 
 const FILES: readonly (readonly [file: string, document: BucketDocument])[] = [
@@ -18,7 +19,7 @@ const FILES: readonly (readonly [file: string, document: BucketDocument])[] = [
   ["replication.xml", "replication"],
 ];
 
-/** Exports the documents. As in MinIO, the archive contains the secret keys of remote targets and must be kept safe. */
+/** Exports the documents. Unlike in MinIO, the archive lacks the secret keys of remote targets. */
 export async function exportBucketMetadata(call: AdminCall): Promise<AdminReply> {
   const buckets = call.optional("bucket") === "" ? call.context.buckets.list() : [await namedBucket(call)];
   const files = new Map<string, Uint8Array>();
@@ -33,7 +34,7 @@ export async function exportBucketMetadata(call: AdminCall): Promise<AdminReply>
       if (content !== undefined && content.length > 0) files.set(`${name}/${file}`, content);
     };
     for (const [file, document] of FILES) add(file, documents[document]);
-    add("bucket-targets.json", await openTargets(call.context.objects.transforms, name, documents));
+    add("bucket-targets.json", withoutSecrets(await openTargets(call.context.objects.transforms, name, documents)));
     add("cors.xml", own.get("cors"));
     if (documents.policy.length === 0) add("policy.json", own.get("ownPolicy"));
     add("tagging.xml", taggingOf(metadata));

@@ -11,7 +11,7 @@ import type { TargetKind } from "../remote/replica.ts";
 import { ReplicationError } from "../replication/errors.ts";
 import { lagOf } from "../replication/status.ts";
 import { checkTarget } from "../replication/target-check.ts";
-import { KIND_FIELD, targetFrom } from "../replication/targets.ts";
+import { KIND_FIELD, REDACTED, targetFrom } from "../replication/targets.ts";
 import { bucketNamed } from "./bucket-operations.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField } from "./call.ts";
 import { AdminError } from "./errors.ts";
@@ -192,6 +192,15 @@ export async function importTargets(call: AdminCall, name: string, content: Uint
     const known = new Set(targets.map((target) => target["arn"]));
     return [...targets, ...fresh.filter((target) => !known.has(target["arn"]))];
   });
+}
+
+/** Returns a targets document for an export: with a placeholder for each secret key, and without session tokens. */
+export function withoutSecrets(document: Uint8Array): Uint8Array {
+  const targets = parsed(document).map((target) => {
+    const accessKey = isObject(target["credentials"]) ? textField(target["credentials"], "accessKey") : "";
+    return { ...target, credentials: { accessKey, secretKey: REDACTED } };
+  });
+  return targets.length === 0 ? new Uint8Array(0) : Buffer.from(JSON.stringify({ targets }));
 }
 
 // ---- one target

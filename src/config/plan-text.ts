@@ -16,6 +16,8 @@ export interface DriveFacts {
   readonly freeBytes: number;
   /** Number of keys whose names MinIO's layout cannot hold. Counting stops at ESCAPED_COUNTED_MAX. */
   readonly escapedKeys?: number;
+  /** Number of tombstones of replication that no target waits for. MinIO would never remove them. */
+  readonly tombstones?: number;
 }
 export const ESCAPED_COUNTED_MAX = 10_000;
 
@@ -39,10 +41,10 @@ export function planText(
   };
   const states = (endpoints: readonly string[]): string =>
     endpoints.map((endpoint) => `${endpoint} (${facts.get(endpoint)?.state})`).join(" ");
-  const escaped = (set: readonly string[]): number => Math.max(...set.map((e) => facts.get(e)?.escapedKeys ?? 0));
+  const count: Deps["count"] = (set, what) => Math.max(...set.map((e) => facts.get(e)?.[what] ?? 0));
   const lines: string[] = [];
   for (const [i, layout] of layouts.entries())
-    lines.push(...poolLines(i, layout, classes, { share, states, escaped }), "");
+    lines.push(...poolLines(i, layout, classes, { share, states, count }), "");
   if ([...onDevice.values()].some((drives) => drives > 1))
     lines.push("note: some drives share a file system: they fail together, and share its space", "");
   return lines.join("\n");
@@ -52,16 +54,11 @@ interface Deps {
   /** Returns the drive's part of its file system, which other drives may share. */
   readonly share: (endpoint: string, what: "totalBytes" | "freeBytes") => number;
   readonly states: (endpoints: readonly string[]) => string;
-  /** Returns the number of escaped keys in a set. */
-  readonly escaped: (set: readonly string[]) => number;
+  /** Returns the number of escaped keys or tombstones in a set. */
+  readonly count: (set: readonly string[], what: "escapedKeys" | "tombstones") => number;
 }
 
-function poolLines(
-  index: number,
-  layout: PoolLayout,
-  classes: PlanClasses,
-  { share, states, escaped }: Deps,
-): string[] {
+function poolLines(index: number, layout: PoolLayout, classes: PlanClasses, { share, states, count }: Deps): string[] {
   const { setSize, setCount } = layout;
   const data = setSize - classes.standardParity;
   const sets = Array.from({ length: setCount }, (_, s) => layout.endpoints.slice(s * setSize, (s + 1) * setSize));
@@ -75,7 +72,8 @@ function poolLines(
     ...protectionLines(layout, classes),
     `  ${bytesText(usable("totalBytes"))} usable of ${bytesText(raw)}, ${bytesText(usable("freeBytes"))} of it free`,
     ...sets.map((set, s) => `  set ${s + 1}: ${states(set)}`),
-    ...escapedLines(sets.reduce((sum, set) => sum + escaped(set), 0)),
+    ...escapedLines(sets.reduce((sum, set) => sum + count(set, "escapedKeys"), 0)),
+    ...tombstoneLines(sets.reduce((sum, set) => sum + count(set, "tombstones"), 0)),
   ];
 }
 
@@ -89,6 +87,12 @@ export function protectionLines({ setSize }: Pick<PoolLayout, "setSize">, classe
       ` (REDUCED_REDUNDANCY EC:${classes.reducedParity})`,
     `  of each set ${parity} drive${parity === 1 ? "" : "s"} may fail for reads, ${spareForWrites(setSize, parity)} for writes`,
   ];
+}
+
+function tombstoneLines(count: number): readonly string[] {
+  if (count === 0) return [];
+  const what = `${count} tombstone${count === 1 ? "" : "s"} of replicated deletes`;
+  return [`  ${what}, which can hide keys from MinIO: sherd removes each an hour after its delete`];
 }
 
 function escapedLines(keys: number): readonly string[] {

@@ -29,6 +29,7 @@ import { isNew, replicaExistsError } from "./context/replica-rules.ts";
 import type { Checksum, ChecksumType, CompleteUploadRequest, PutObjectResult, VersionInfo } from "./context/types.ts";
 import { BUCKET_CREATED_KEY } from "./context/upload-owner.ts";
 import { ACTUAL_SIZE_KEY, actualSize } from "./context/version-info.ts";
+import { demandVacant, displacingNull } from "./displace-null.ts";
 import { openObject } from "./get-object.ts";
 import {
   CHECKSUM_KEY,
@@ -40,7 +41,6 @@ import {
 } from "./multipart.ts";
 import { demandReplaceable, readsForWrite } from "./object-lock.ts";
 import { demandConditions, NULL_VERSION, OBJECT_BYTES_MAX } from "./put-object.ts";
-import { demandVacant, displacingNull } from "./replica/displace-null.ts";
 import { beginWrite } from "./write-version.ts";
 
 const PART_BYTES_MIN = 5 * 1024 * 1024;

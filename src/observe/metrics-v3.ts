@@ -23,6 +23,10 @@ const REQUESTS = "total inflight_total 4xx_errors_total 5xx_errors_total cancele
 const TRAFFIC = "traffic_received_bytes traffic_sent_bytes";
 const REJECTED = "rejected_auth_total rejected_header_total rejected_timestamp_total rejected_invalid_total";
 const CAPACITY = "raw_total_bytes raw_free_bytes usable_total_bytes usable_free_bytes".replace(/\w+/g, "capacity_$&");
+const PROXIED = "get head get_tagging put_tagging delete_tagging".replace(
+  /\w+/g,
+  "proxied_$&_requests_total proxied_$&_requests_failures",
+);
 const BUCKET_API = "/bucket/api";
 
 const GROUPS: readonly Group[] = [
@@ -42,7 +46,7 @@ const GROUPS: readonly Group[] = [
     names: renamed(
       "bucket_replication_",
       "sent_bytes sent_count total_failed_bytes total_failed_count last_hour_failed_bytes last_hour_failed_count " +
-        "last_minute_failed_bytes last_minute_failed_count",
+        `last_minute_failed_bytes last_minute_failed_count latency_ms ${PROXIED}`,
     ),
   },
   {
@@ -100,9 +104,12 @@ const GROUPS: readonly Group[] = [
     from: "node",
     names: {
       node_replication_current_transfer_rate: "current_data_transfer_rate",
+      node_replication_average_transfer_rate: "average_data_transfer_rate",
+      node_replication_max_transfer_rate: "max_data_transfer_rate",
       ...renamed(
         "node_replication_",
-        "current_active_workers last_minute_queued_bytes last_minute_queued_count recent_backlog_count",
+        "current_active_workers last_minute_queued_bytes last_minute_queued_count recent_backlog_count " +
+          "average_active_workers average_queued_bytes average_queued_count max_active_workers max_queued_bytes max_queued_count",
       ),
     },
   },

@@ -28,6 +28,7 @@ import {
   nodeReplicationFamilies,
   type ReplicationFacts,
   replicationLagFamilies,
+  siteReplicationFamilies,
 } from "./replication-families.ts";
 import { type ApiCounter, RequestCounters, TTFB_SECONDS } from "./request-counters.ts";
 import { type SiteFacts, siteFamilies } from "./site-families.ts";
@@ -86,11 +87,11 @@ export interface MetricSources {
   drives(): Promise<readonly DriveFacts[]>;
   health(): HealthFacts;
   process(): Promise<ProcessUsage>;
-  /** Contents of the buckets whose key indexes are complete. */
   /** `ofAllNodes`: counters are summed over the deployment. */
   replication(ofAllNodes: boolean): Promise<ReplicationFacts>;
   /** The other sites of site replication. */
   sites?(): readonly SiteFacts[];
+  /** Contents of the buckets whose key indexes are complete. */
   bucketUsage(): Promise<readonly BucketUsageFacts[]>;
   /** The number of buckets and their contents together. Each is null if it is not known now. */
   contents(): Promise<{ readonly buckets: number; readonly usage: UsageFacts | null } | null>;
@@ -195,6 +196,7 @@ export class Metrics {
         poolFamilies(families, await this.options.sources.pools());
         const { sources } = this.options;
         replicationLagFamilies(families, replication);
+        if ((sources.sites?.() ?? []).length > 0) siteReplicationFamilies(families, await sources.replication(true));
         const { buckets = null, usage: used = null } = (await sources.contents()) ?? {};
         clusterFamilies(families, drives, { health: sources.health(), buckets });
         nodeFamilies(families, sources.otherNodes(), sources.refusedNodeConnections());

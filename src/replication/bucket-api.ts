@@ -2,7 +2,7 @@
 import type { Bucket } from "../bucket/catalog.ts";
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
 import { ReplicationError } from "./errors.ts";
-import { type Amount, addAmounts, addTraffic, type Traffic } from "./link-stats.ts";
+import { type Amount, addAmounts, addProxiedReads, addTraffic, type Traffic } from "./link-stats.ts";
 import { ReadThrough } from "./read-through.ts";
 import type { Replicator } from "./replicator.ts";
 import { type ResyncRequest, resyncStatus, startResync } from "./resync.ts";
@@ -18,7 +18,12 @@ export class BucketReplicationApi {
     private readonly replicator: Replicator,
     private readonly nodeName: string,
   ) {
-    this.readThrough = new ReadThrough(replicator.deps.objects, replicator.book, replicator.deps.transport);
+    this.readThrough = new ReadThrough(
+      replicator.deps.objects,
+      replicator.book,
+      replicator.deps.transport,
+      replicator.proxied,
+    );
   }
 
   /**
@@ -67,7 +72,7 @@ export class BucketReplicationApi {
     };
     // mc adds up the nodes' queues. The backlog belongs to no node, so the first one reports it.
     const reports = nodes.map((node, i) => this.nodeReport(node, i === 0 ? queued : { count: 0, bytes: 0 }));
-    const document = { uptime, currStats, queueStats: { nodes: reports, uptime }, proxyStats: this.proxyStats(bucket) };
+    const document = { uptime, currStats, queueStats: { nodes: reports, uptime }, proxyStats: this.proxyStats(nodes) };
     return document;
   }
 
@@ -113,9 +118,8 @@ export class BucketReplicationApi {
     }
   }
 
-  /** Of this node only. */
-  private proxyStats({ name }: Bucket): object {
-    const { GET, HEAD, tagging } = this.readThrough.countsOf(name);
+  private proxyStats(nodes: readonly NodeTraffic[]): object {
+    const { GET, HEAD, tagging } = addProxiedReads(nodes.flatMap(({ proxied }) => proxied.map(({ reads }) => reads)));
     return {
       getProxyTotal: GET.total,
       getProxyFailed: GET.failed,

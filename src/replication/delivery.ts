@@ -108,6 +108,7 @@ async function deliverVersion(
 ): Promise<DeliveryOutcome> {
   const { link } = job;
   const transfer: Transfer = { ...job, version, newer, reader };
+  const beganMs = job.objects.clock.elapsedMs();
   let sent: Sent;
   try {
     sent = await sendVersion(transfer);
@@ -125,6 +126,8 @@ async function deliverVersion(
   if (sent.outcome === "superseded") return "progress";
   link.succeeded();
   link.stats.confirmed(sent.outcome === "stored" ? bytesOf(version) : 0);
+  if (sent.outcome === "stored" && !version.isDeleteMarker)
+    link.stats.uploaded(bytesOf(version), job.objects.clock.elapsedMs() - beganMs);
   await recordSuccess(job, version, sent);
   return "progress";
 }

@@ -1,5 +1,6 @@
 /** Counters of one node's transfers to one target since the node started. */
 import { z } from "zod";
+import { SIZE_CLASSES } from "../observe/replication-families.ts";
 import type { Clock } from "../sys/clock.ts";
 
 export const Amount = z.object({ count: z.number(), bytes: z.number() });
@@ -13,8 +14,15 @@ export const Traffic = z.object({
   peakBytesPerSecond: z.number(),
   /** Keys that are being sent now. */
   active: z.number(),
+  /** For each of SIZE_CLASSES: the versions stored in the last minute, and the time that sending them took. */
+  uploads: z.array(z.object({ count: z.number(), ms: z.number() })).default([]),
 });
 export type Traffic = z.infer<typeof Traffic>;
+
+const Reads = z.object({ total: z.number(), failed: z.number() });
+/** Reads that were proxied to a target, and those among them that the target failed. */
+export const ProxiedReads = z.object({ GET: Reads, HEAD: Reads, tagging: Reads });
+export type ProxiedReads = z.infer<typeof ProxiedReads>;
 
 const MINUTE_MS = 60_000;
 const RATE_WINDOW_MS = 2_000;
@@ -22,6 +30,14 @@ const RATE_WINDOW_MS = 2_000;
 export function addAmounts(amounts: readonly Amount[]): Amount {
   const sum = (field: keyof Amount): number => amounts.reduce((total, amount) => total + amount[field], 0);
   return { count: sum("count"), bytes: sum("bytes") };
+}
+
+export function addProxiedReads(all: readonly ProxiedReads[]): ProxiedReads {
+  const sum = (kind: keyof ProxiedReads) => ({
+    total: all.reduce((total, reads) => total + reads[kind].total, 0),
+    failed: all.reduce((total, reads) => total + reads[kind].failed, 0),
+  });
+  return { GET: sum("GET"), HEAD: sum("HEAD"), tagging: sum("tagging") };
 }
 
 /** Adds up several nodes or targets. */
@@ -35,6 +51,10 @@ export function addTraffic(all: readonly Traffic[]): Traffic {
     bytesPerSecond: sum("bytesPerSecond"),
     peakBytesPerSecond: sum("peakBytesPerSecond"),
     active: sum("active"),
+    uploads: SIZE_CLASSES.map((_, i) => ({
+      count: all.reduce((total, { uploads }) => total + (uploads[i]?.count ?? 0), 0),
+      ms: all.reduce((total, { uploads }) => total + (uploads[i]?.ms ?? 0), 0),
+    })),
   };
 }
 
@@ -70,6 +90,8 @@ export class LinkStats {
   private readonly errorMinute = new SlidingWindow(MINUTE_MS / 6, 6);
   private readonly errorHour = new SlidingWindow(5 * MINUTE_MS, 12);
   private readonly rate = new SlidingWindow(RATE_WINDOW_MS, 1);
+  /** Their amounts are milliseconds. */
+  private readonly uploads = SIZE_CLASSES.map(() => new SlidingWindow(MINUTE_MS / 6, 6));
   private peakBytesPerSecond = 0;
 
   constructor(private readonly clock: Pick<Clock, "elapsedMs">) {}
@@ -78,6 +100,11 @@ export class LinkStats {
   confirmed(bytes: number): void {
     this.sentTotal.count++;
     this.sentTotal.bytes += bytes;
+  }
+
+  /** Records how long it took to send the content of a version. */
+  uploaded(bytes: number, ms: number): void {
+    this.uploads[SIZE_CLASSES.findIndex(([, belowBytes]) => bytes < belowBytes)]?.add(ms, this.clock.elapsedMs());
   }
 
   failed(bytes: number): void {
@@ -104,6 +131,26 @@ export class LinkStats {
       bytesPerSecond: this.rate.bytesPerSecond(nowMs),
       peakBytesPerSecond: this.peakBytesPerSecond,
       active,
+      uploads: this.uploads.map((window) => window.sum(nowMs)).map(({ count, bytes: ms }) => ({ count, ms })),
     };
+  }
+}
+
+/** The average and the maximum of a gauge's samples. */
+export class GaugeHistory {
+  private samples = 0;
+  private sum = 0;
+  private max = 0;
+
+  add(value: number): void {
+    this.samples++;
+    this.sum += value;
+    this.max = Math.max(this.max, value);
+  }
+
+  /** `current` counts too, so that no maximum is below the value that is shown beside it. */
+  with(current: number): { readonly average: number; readonly max: number } {
+    this.max = Math.max(this.max, current);
+    return { average: (this.sum + current) / (this.samples + 1), max: this.max };
   }
 }

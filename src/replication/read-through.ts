@@ -9,6 +9,7 @@ import { knownBucket, type ObjectContext } from "../object/context/context.ts";
 import { RemoteClient } from "../remote/client.ts";
 import { isRefusal, RemoteError } from "../remote/errors.ts";
 import type { Transport } from "../sys/net/transport.ts";
+import { addProxiedReads, type ProxiedReads } from "./link-stats.ts";
 import type { RuleBook } from "./rule-book.ts";
 import type { RemoteTarget } from "./targets.ts";
 
@@ -37,12 +38,7 @@ export interface ProxiedResponse extends Disposable {
   readonly body: ByteSource;
 }
 
-/** Reads that were passed on since the start, and those among them that a target failed. */
-type Counts = Record<ProxiedRead["kind"], { total: number; failed: number }>;
-
 export class ReadThrough {
-  /** By bucket. */
-  private readonly counts = new Map<string, Counts>();
   /** By origin; only servers whose last request failed. */
   private readonly pausedUntilMs = new Map<string, number>();
   private readonly clients = new WeakMap<RemoteTarget, RemoteClient>();
@@ -52,6 +48,8 @@ export class ReadThrough {
     private readonly objects: ObjectContext,
     private readonly book: RuleBook,
     private readonly transport: Transport,
+    /** By bucket. */
+    private readonly counts: Map<string, ProxiedReads>,
   ) {}
 
   /** Whether a rule matches the key. It is called for every missing key, so it must be cheap. */
@@ -79,11 +77,6 @@ export class ReadThrough {
     return response && { ...response, [Symbol.dispose]: dispose };
   }
 
-  countsOf(bucket: string): Counts {
-    const zero = () => ({ total: 0, failed: 0 });
-    return this.counts.getOrInsertComputed(bucket, () => ({ GET: zero(), HEAD: zero(), tagging: zero() }));
-  }
-
   private async queryTargets(bucket: Bucket, wanted: ProxiedRead): Promise<ProxiedResponse | null> {
     const { clock } = this.objects;
     // Without its targets, as while the KMS is down, the bucket is served from local data.
@@ -96,7 +89,7 @@ export class ReadThrough {
       if ((hasKey && !origin.startsWith("https:")) || (this.pausedUntilMs.get(origin) ?? 0) > clock.elapsedMs())
         continue;
       if (this.pausedUntilMs.has(origin)) this.pausedUntilMs.set(origin, clock.elapsedMs() + PAUSE_MS);
-      const counts = this.countsOf(bucket.name)[wanted.kind];
+      const counts = this.counts.getOrInsertComputed(bucket.name, () => addProxiedReads([]))[wanted.kind];
       counts.total++;
       try {
         const response = await this.fetchFrom(bucket, rule, target, wanted);
@@ -169,14 +162,13 @@ export class ReadThrough {
     // have lost it, and is being filled again. Otherwise the target keeps deleted versions on purpose.
     const sendsAllDeletes = rule.purges && rule.tags.length === 0 && !hasLifecycle;
     const mayBeKept = !sendsAllDeletes || this.hasSeenOtherRules(bucket, headers.get("last-modified") ?? "");
-    return mayBeKept && (status === "REPLICA" || status === "COMPLETED");
+    // FAILED can be the status for a third site.
+    return mayBeKept && status !== undefined && status !== "PENDING";
   }
 
   /** Whether a version is older than the rules. Earlier rules may have been paused, or have left out deletes. */
   private hasSeenOtherRules(bucket: Bucket, lastModified: string): boolean {
     const secondNs = BigInt(Date.parse(lastModified) || 0) * 1_000_000n;
-    // What is older than the bucket is being sent to a site that has lost its drives.
-    if (secondNs + 1_000_000_000n <= bucket.storedCreated) return false;
     return this.book.ruleSets(bucket).some(({ sinceNs }) => secondNs <= sinceNs);
   }
 }

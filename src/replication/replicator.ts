@@ -23,7 +23,7 @@ import type { Transport } from "../sys/net/transport.ts";
 import { Backfill } from "./backfill.ts";
 import { removeTombstonesOf } from "./bucket-removal.ts";
 import { Lanes } from "./lanes.ts";
-import type { Amount } from "./link-stats.ts";
+import type { Amount, ProxiedReads } from "./link-stats.ts";
 import { Links } from "./links.ts";
 import { markChange } from "./marking.ts";
 import { dueBeforeNs, OutboxHandler } from "./queue-handlers.ts";
@@ -65,6 +65,8 @@ export class Replicator {
   readonly status: ReplicationStatus;
   /** Replicas that this node has stored since it started, by bucket. */
   private readonly received = new Map<string, Amount>();
+  /** Reads that this node has proxied since it started, by bucket. */
+  readonly proxied = new Map<string, ProxiedReads>();
   private readonly lanes: Lanes;
   private readonly stopping = new AbortController();
   private readonly workers = new Map<string, QueueWorker>();
@@ -93,7 +95,8 @@ export class Replicator {
     deps.pools.layout.changes.listen(() => lanes.followNodes());
     const links = (this.links = new Links(book, { transport, clock, log, stopping, share: () => lanes.share }));
     this.backfill = new Backfill({ ...deps, book, links, lanes, stopping, onQueued: (queue) => this.queued(queue) });
-    this.status = new ReplicationStatus({ ...deps, clock, links, backfill: this.backfill, received: this.received });
+    const { backfill, received, proxied } = this;
+    this.status = new ReplicationStatus({ ...deps, clock, links, backfill, received, proxied });
     this.polling = new Wakeup(clock, stopping);
     this.announcing = new Wakeup(clock, stopping);
     objects.hooks.add({
@@ -180,6 +183,7 @@ export class Replicator {
     const { objects, pools } = this.deps;
     while (!this.stopping.signal.aborted) {
       const { queues, isComplete } = await listQueues(pools.allSets, "");
+      this.status.sample(queues);
       for (const { name, first } of queues) {
         const id = parseQueueName(name);
         const { dueNs } = parseQueuePosition(first);

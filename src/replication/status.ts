@@ -10,7 +10,7 @@ import type { ReplicationFacts } from "../observe/replication-families.ts";
 import { parseQueueName, parseQueuePosition } from "../storage/xl-meta/outbox-queue.ts";
 import type { Clock } from "../sys/clock.ts";
 import { type Backfill, isScanning } from "./backfill.ts";
-import { Amount, addAmounts, addTraffic, Traffic } from "./link-stats.ts";
+import { Amount, addAmounts, addProxiedReads, addTraffic, GaugeHistory, ProxiedReads, Traffic } from "./link-stats.ts";
 import type { Links } from "./links.ts";
 import type { LinkHealth } from "./target-link.ts";
 
@@ -23,6 +23,7 @@ const NodeTraffic = z.object({
   uptimeMs: z.number(),
   links: z.array(z.object({ bucket: z.string(), arn: z.string(), traffic: Traffic })),
   received: z.array(z.object({ bucket: z.string(), amount: Amount })),
+  proxied: z.array(z.object({ bucket: z.string(), reads: ProxiedReads })).default([]),
 });
 export type NodeTraffic = z.infer<typeof NodeTraffic>;
 
@@ -48,12 +49,14 @@ export interface Lag {
   readonly targets: readonly TargetLag[];
   /** False while drives are missing or build their key index. The backlog may then be larger. */
   readonly isComplete: boolean;
+  /** Tombstones that no target waits for. They are removed an hour after their purge. */
+  readonly tombstones: number;
 }
 
 const NOTHING: Amount = { count: 0, bytes: 0 };
 
 /** The entry of `lag` for a target, or one without a backlog. */
-export function lagOf({ targets }: Lag, bucket: string, arn: string): TargetLag {
+export function lagOf({ targets }: Pick<Lag, "targets">, bucket: string, arn: string): TargetLag {
   return targets.find((one) => one.bucket === bucket && one.arn === arn) ?? noLag(bucket, arn);
 }
 
@@ -69,10 +72,15 @@ export interface StatusDeps {
   readonly backfill: Backfill;
   /** Replicas that this node has stored, by bucket. */
   readonly received: ReadonlyMap<string, Amount>;
+  /** Reads that this node has proxied, by bucket. */
+  readonly proxied: ReadonlyMap<string, ProxiedReads>;
 }
 
 export class ReplicationStatus {
   private readonly startedMs: number;
+  /** As of the last sample. */
+  private hasQueues = false;
+  private readonly history = { active: new GaugeHistory(), count: new GaugeHistory(), bytes: new GaugeHistory() };
 
   constructor(private readonly deps: StatusDeps) {
     this.startedMs = deps.clock.elapsedMs();
@@ -83,13 +91,31 @@ export class ReplicationStatus {
   async lag(bucket: string | null): Promise<Lag> {
     const { queues, isComplete } = await listQueues(this.deps.pools.allSets, bucket === null ? "" : `${bucket}/`);
     const targets = new Map<string, TargetLag>();
+    let tombstones = 0;
     for (const { name, versions: count, bytes, first } of queues) {
       const { bucket, state, arn } = parseQueueName(name);
-      if (state === "confirmed") continue;
+      if (state === "confirmed") {
+        tombstones += count;
+        continue;
+      }
       const lag = { ...(targets.get(`${bucket}/${arn}`) ?? noLag(bucket, arn)), [state]: { count, bytes } };
       targets.set(`${bucket}/${arn}`, state === "failed" ? lag : { ...lag, oldestNs: parseQueuePosition(first).dueNs });
     }
-    return { targets: [...targets.values()], isComplete };
+    return { targets: [...targets.values()], isComplete, tombstones };
+  }
+
+  /** Takes a sample for the averages and maxima in the metrics. */
+  sample(queues: readonly { readonly name: string; readonly versions: number; readonly bytes: number }[]): void {
+    const isPending = ({ name }: { readonly name: string }): boolean => parseQueueName(name).state === "pending";
+    const pending = addAmounts(queues.filter(isPending).map(({ versions: count, bytes }) => ({ count, bytes })));
+    this.hasQueues = queues.length > 0;
+    this.history.active.add(this.activeKeys());
+    this.history.count.add(pending.count);
+    this.history.bytes.add(pending.bytes);
+  }
+
+  private activeKeys(): number {
+    return this.deps.links.known(null).reduce((sum, { busyKeys }) => sum + busyKeys.size, 0);
   }
 
   /** The age of a target's oldest pending change in ms; 0 if it has none. */
@@ -128,7 +154,8 @@ export class ReplicationStatus {
   async facts(ofAllNodes: boolean): Promise<ReplicationFacts> {
     const { links, backfill } = this.deps;
     const known = links.known(null);
-    const lag = known.length === 0 ? { targets: [], isComplete: true } : await this.lag(null);
+    const isUnused = known.length === 0 && this.deps.received.size === 0 && !this.hasQueues;
+    const lag = isUnused ? { targets: [], isComplete: true, tombstones: null } : await this.lag(null);
     const nodes = ofAllNodes ? await this.traffic(null) : [this.ownTraffic(null)];
     const lags = new Map(lag.targets.map((one) => [`${one.bucket}/${one.arn}`, one]));
     const sent = Map.groupBy(
@@ -145,15 +172,33 @@ export class ReplicationStatus {
       const host = endpoint.origin.replace(/^https?:\/\//, "");
       return { ...own, ...traffic, ...health, host, ageMs: this.ageMs(own), isScanning: backfill.isScanning(bucket) };
     });
+    const proxied = Map.groupBy(
+      nodes.flatMap((node) => node.proxied),
+      ({ bucket }) => bucket,
+    );
+    const pending = addAmounts(targets.map((target) => target.pending));
     return {
       targets,
       isComplete: lag.isComplete,
+      tombstones: lag.tombstones,
+      uptimeMs: this.deps.clock.elapsedMs() - this.startedMs,
+      history: {
+        active: this.history.active.with(this.activeKeys()),
+        count: this.history.count.with(pending.count),
+        bytes: this.history.bytes.with(pending.bytes),
+      },
+      proxied: [...new Set(known.map(({ bucket }) => bucket))].map((bucket) => ({
+        bucket,
+        ...addProxiedReads((proxied.get(bucket) ?? []).map(({ reads }) => reads)),
+      })),
       received: [...received].map(([bucket, all]) => ({ bucket, ...addAmounts(all.map(({ amount }) => amount)) })),
     };
   }
 
   private ownTraffic(bucket: string | null): NodeTraffic {
-    const { links, received, clock } = this.deps;
+    const { links, received, proxied, clock } = this.deps;
+    const wanted = <T>(all: ReadonlyMap<string, T>): [string, T][] =>
+      [...all].filter(([name]) => bucket === null || name === bucket).slice(0, REPORTED_MAX);
     return {
       uptimeMs: clock.elapsedMs() - this.startedMs,
       links: links
@@ -165,10 +210,8 @@ export class ReplicationStatus {
         }))
         .filter(({ traffic }) => traffic.sent.count + traffic.errors.totals.count + traffic.active > 0)
         .slice(0, REPORTED_MAX),
-      received: [...received]
-        .filter(([name]) => bucket === null || name === bucket)
-        .slice(0, REPORTED_MAX)
-        .map(([name, amount]) => ({ bucket: name, amount })),
+      received: wanted(received).map(([name, amount]) => ({ bucket: name, amount })),
+      proxied: wanted(proxied).map(([name, reads]) => ({ bucket: name, reads })),
     };
   }
 }

@@ -11,7 +11,7 @@ import { RemoteError } from "../remote/errors.ts";
 import { probeTarget, type TargetFacts } from "../remote/probe.ts";
 import type { ReplicaTarget } from "../remote/replica-target.ts";
 import { LinkStats } from "./link-stats.ts";
-import type { RemoteTarget } from "./targets.ts";
+import { REDACTED, type RemoteTarget } from "./targets.ts";
 
 const BACKOFF_MS_MIN = 1_000;
 const BACKOFF_MS_MAX = 60_000;
@@ -51,7 +51,9 @@ export interface LinkHealth {
   readonly lastError: string;
   /** In ms since 1970; 0 means never. */
   readonly lastOnlineMs: number;
+  /** Of all outages together, and of the current one. */
   readonly downtimeMs: number;
+  readonly outageMs: number;
   readonly outages: number;
   /** Round trip of probe requests. */
   readonly latencyMs: { readonly last: number; readonly average: number; readonly max: number };
@@ -108,6 +110,7 @@ export class TargetLink {
       ...history,
       isOnline: offlineSinceMs !== null ? false : latency.probes > 0 ? true : null,
       downtimeMs: history.downtimeMs + outageMs,
+      outageMs,
       latencyMs: { last: latency.last, average: latency.sum / Math.max(1, latency.probes), max: latency.max },
     };
   }
@@ -188,6 +191,10 @@ export class TargetLink {
 
   private async probeOnce(): Promise<void> {
     const { target, deps } = this;
+    if (target.endpoint.credentials.secretKey === REDACTED)
+      return this.wentOffline(
+        "the target was imported without its secret key: set it with `mc replicate update --remote-bucket`",
+      );
     const outcome = await probeTarget(new RemoteClient(target.endpoint, deps), target.bucket, {
       signal: deps.stopping,
     }).catch((error: unknown) => {

@@ -21,6 +21,9 @@ export interface RemoteTarget {
 /** The field of a stored target that records its kind. MinIO ignores it. */
 export const KIND_FIELD = "sherdKind";
 
+/** Stands for the secrets of a target in an export. */
+export const REDACTED = "*REDACTED*";
+
 const text = z.string().catch("");
 const StoredTarget = z.object({
   arn: text,

@@ -38,7 +38,7 @@ const NEVER_ABORTED = new AbortController().signal;
 
 export interface BucketRecordsDeps {
   readonly objects: ObjectContext;
-  /** Drops the tombstones that only other sites wait for. Their bucket is gone, so they would wait forever. */
+  /** Drops the bucket's tombstones. Throws while a site that may still have the bucket needs one of them. */
   readonly dropTombstones: (bucket: Bucket) => Promise<void>;
   /** Called before a removal is declined. The other sites will get the bucket back, and need its objects. */
   readonly keptBucket: (bucket: Bucket) => Promise<void>;

@@ -108,7 +108,8 @@ export class IamRecords implements RecordSource {
     const updatedNs = this.iam.options.clock.nowNs();
     const bytes = value === null ? null : Buffer.from(value);
     if (name.type === "identity") {
-      if (bytes === null) await change.dropIdentity(name.kind, name.name);
+      if (bytes === null && name.kind === "user") await dropUser(change, name.name);
+      else if (bytes === null) await change.dropIdentity(name.kind, name.name);
       else await change.putIdentity(name.kind, { ...this.localized(name.kind, name.name, bytes), updatedNs });
     } else if (name.type === "mapping") {
       const policies = bytes === null ? [] : decodeMapping(bytes).policies;
@@ -166,6 +167,19 @@ export class IamRecords implements RecordSource {
     const identity = sent.parentUser === ROOT ? withParent(sent, root.accessKey) : sent;
     return kind === "sts" ? { ...identity, sessionToken: resignToken(sent.sessionToken, root.secretKey) } : identity;
   }
+}
+
+/**
+ * Removes a user with the keys that it got here, which the site that removed it may not have known. They go first, so
+ * that an interrupted removal is repeated. Keys of a later user with the same name stay.
+ */
+async function dropUser(change: IamChange, name: string): Promise<void> {
+  const { state } = change;
+  for (const kind of ["service", "sts"] as const) {
+    const keys = [...state.keysOf(kind, name)].filter((key) => state.isOfBuiltinUser(key) && !state.isOrphan(key));
+    await inBatches(keys, ({ accessKey }) => change.dropIdentity(kind, accessKey));
+  }
+  await change.dropIdentity("user", name);
 }
 
 function withParent(identity: StoredIdentity, parent: string): StoredIdentity {

@@ -2,10 +2,13 @@
  * SiteGroup is the work of one node under one list of sites. One loop records local changes, and one loop for each peer
  * pulls its records, so a peer that is down delays no other. Every node runs them; they need no leader.
  */
+
+import type { Bucket } from "../bucket/catalog.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { IamStore } from "../iam/iam-store.ts";
 import type { PasswordEnvelope } from "../iam/password-envelope.ts";
-import { RemoteError } from "../remote/errors.ts";
+import { RemoteClient } from "../remote/client.ts";
+import { isRefusal, RemoteError } from "../remote/errors.ts";
 import { retryFailed } from "../replication/backlog.ts";
 import { removeTombstonesOf } from "../replication/bucket-removal.ts";
 import type { Replicator } from "../replication/replicator.ts";
@@ -28,6 +31,7 @@ const RETRY_MS = 1_000;
 const PAUSE_FACTOR = 2;
 const PAUSE_MS_MAX = 5_000;
 const RESENDS = 2;
+const HEAD_TIMEOUT_MS = 2_000;
 const LOG_EVERY_MS = 60_000;
 
 export interface SiteDeps {
@@ -99,8 +103,7 @@ export class SiteGroup {
     this.identities = new IamRecords(iam);
     const buckets = new BucketRecords({
       objects,
-      dropTombstones: (bucket) =>
-        removeTombstonesOf(bucket, { ...replicator.deps, book: { rules: () => bucket.replication } }),
+      dropTombstones: (bucket) => this.dropTombstones(bucket),
       keptBucket: async (bucket) => {
         replicator.deps.log.warn("bucket kept for all sites", { bucket: bucket.name, message: "it is not empty here" });
         const id = objects.rng.uuid();
@@ -196,6 +199,35 @@ export class SiteGroup {
       if (error instanceof RemoteError) link.isOnline = false;
       throw error;
     }
+  }
+
+  /**
+   * Throws while a purge is pending for a site that still has the bucket, or is offline. That site would otherwise keep
+   * the version, decline the bucket's removal, and send the version to all others again.
+   */
+  private async dropTombstones(bucket: Bucket): Promise<void> {
+    const { replicator } = this.deps;
+    const { objects, transport } = replicator.deps;
+    const gone = new Set<string>();
+    const { targets } = await replicator.status.lag(bucket.name);
+    for (const { site } of this.links) {
+      const arn = arnOf(site, bucket.name);
+      if (!targets.some((target) => target.arn === arn)) continue;
+      const client = new RemoteClient(endpointOf(this.own, site), { transport, clock: objects.clock });
+      try {
+        await client.call({
+          method: "HEAD",
+          bucket: bucket.name,
+          signal: this.stopping.signal,
+          timeoutMs: HEAD_TIMEOUT_MS,
+        });
+      } catch (error) {
+        if (isRefusal(error, 404)) gone.add(arn);
+        else throw new SiteError("Waiting", `deletes are still pending for the site ${site.name}: ${messageOf(error)}`);
+      }
+    }
+    const rules = replicator.book.rules(bucket).filter(({ arn }) => !gone.has(arn));
+    await removeTombstonesOf(bucket, { ...replicator.deps, book: { rules: () => rules } });
   }
 
   /** The shards in which this site has another digest. */

@@ -69,6 +69,13 @@ test("nor does it come back when the rule replicates deletes later", async () =>
   expect(await statusOf("/backup/k")).toBe(404);
 });
 
+test("nor does a version that is older than the bucket", async () => {
+  const versionId = crypto.randomUUID();
+  const headers = { "x-amz-replication-status": "REPLICA", "x-minio-source-mtime": "2020-01-01T00:00:00Z" };
+  await b.call("PUT", "/backup/old", { query: `versionId=${versionId}`, headers, body: "x" });
+  expect([await statusOf("/backup/old"), (await b.call("HEAD", "/backup/old")).status]).toEqual([404, 200]);
+});
+
 test("a caller reads through only what it could read here", async () => {
   const grant = (action: string, more: object = {}) => ({
     Effect: "Allow",

@@ -1,6 +1,7 @@
 /** Replication between two buckets of a real server, and what operators are told about it. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { makeVersionedBucket, replicateBucket } from "../../scripts/replicate-bucket.ts";
+import { unzipped } from "../../src/admin/zip-archive.ts";
 import { PROGRAM } from "../cluster/program.ts";
 import { AdminClient } from "./admin-client.ts";
 import { enableVersioning, KEYS, md5Header, type S3Server, startServer } from "./server.ts";
@@ -107,12 +108,24 @@ test("status, backlog, metrics and commands show a refused purge, and it can be 
   expect(full.json).toMatchObject({ ...entry, dStatus: "FAILED" });
   const metrics = await s3.call("GET", "/minio/v2/metrics/cluster", { anonymous: true });
   expect(metrics.text).toMatch(/^sherd_replication_failed_versions\{bucket="source".*\} 1$/m);
+  const ofBucket = (await s3.call("GET", "/minio/metrics/v3/bucket/replication/source", { anonymous: true })).text;
+  expect(ofBucket).toMatch(/^minio_bucket_replication_latency_ms\{.*range="LESS_THAN_1_KiB".*\} [\d.]+$/m);
+  expect(ofBucket).toMatch(/^minio_bucket_replication_proxied_get_requests_total\{bucket="source".*\} 0$/m);
   expect(await sherdReplicate("failed")).toEqual([1, expect.stringMatching(/"k", purge .*\n.*403/)]);
 
   await hold("OFF");
   expect(await sherdReplicate("retry")).toEqual([0, "Failed versions queued again: 1\n"]);
   expect(await untilNothingIsPending()).toMatchObject({ failedReplicationCount: 0 });
   expect((await s3.call("HEAD", "/replica/k")).status).toBe(404);
+  expect((await s3.call("GET", "/minio/v2/metrics/cluster", { anonymous: true })).text).toMatch(
+    /^sherd_replication_tombstones\{.*\} 2$/m,
+  );
+});
+
+test("an export has the targets without their secret keys", async () => {
+  const { body } = await s3.call("GET", "/minio/admin/v3/export-bucket-metadata", { query: "bucket=source" });
+  const { targets } = JSON.parse(Buffer.from(unzipped(body).get("source/bucket-targets.json") ?? []).toString());
+  expect(targets.at(-1)).toMatchObject({ arn, credentials: { secretKey: "*REDACTED*" } });
 });
 
 test("a version that meets a new target bucket without versioning stays pending", async () => {
@@ -152,4 +165,22 @@ test("a resync with mc's form of older-than skips newer versions", async () => {
   expect((await s3.call("PUT", "/source", { query: "replication-reset&older-than=soon" })).code).toBe(
     "InvalidArgument",
   );
+});
+
+test("`sherd plan` counts the tombstones that MinIO would keep", async () => {
+  const drives = await startServer();
+  await makeVersionedBucket(
+    { url: `http://127.0.0.1:${drives.port}`, accessKey: KEYS.user, secretKey: KEYS.secret },
+    "replica",
+  );
+  const headers = { "x-amz-replication-status": "REPLICA" };
+  await drives.call("DELETE", "/replica/k", { query: `versionId=${crypto.randomUUID()}`, headers });
+  const env = { ...process.env, SHERD_ROOT_USER: KEYS.user, SHERD_ROOT_PASSWORD: KEYS.secret };
+  let text = "";
+  await drives.stop(async () => {
+    text = await new Response(
+      Bun.spawn([...PROGRAM, "plan", `${drives.root}/d{1...4}`], { env, stdout: "pipe" }).stdout,
+    ).text();
+  });
+  expect(text).toContain("1 tombstone of replicated deletes");
 });

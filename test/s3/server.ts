@@ -44,7 +44,7 @@ export interface S3Server {
   readonly port: number;
   readonly root: string;
   /** Ends the server's process without a word, and starts it again on the same port. */
-  restart(): Promise<void>;
+  restart(whileDown?: () => Promise<void>): Promise<void>;
   /** Sends a request that makes the server restart itself. Call it after `restart`, or the server gets another port. */
   whenListeningAgain(ask: () => Promise<unknown>): Promise<void>;
   call(method: string, path: string, options?: Options): Promise<Answer>;
@@ -52,7 +52,7 @@ export interface S3Server {
   logged(wanted: RegExp): Promise<string>;
   /** Bytes as they are. */
   raw(...pieces: (string | Uint8Array)[]): Promise<Answer>;
-  stop(): Promise<void>;
+  stop(beforeRemoval?: () => Promise<void>): Promise<void>;
 }
 
 /** `root`: a folder with drives `d1` to `d4` that the test has prepared. `stop` removes it. */
@@ -87,9 +87,10 @@ export async function startServer(
     call: (method, path, options = {}) => callAt(at, method, path, options),
     raw: async (...pieces) => shown(await exchange(at, pieces)),
     logged: (wanted) => output.line(wanted),
-    async restart() {
+    async restart(whileDown) {
       server.kill("SIGKILL");
       await server.exited;
+      await whileDown?.();
       server = spawn(`127.0.0.1:${port}`);
       output = new Output(server.stdout);
       await output.listening();
@@ -98,9 +99,10 @@ export async function startServer(
       await ask();
       await output.listening();
     },
-    async stop() {
+    async stop(beforeRemoval) {
       server.kill("SIGTERM");
       const code = await server.exited;
+      await beforeRemoval?.();
       rmSync(root, { recursive: true, force: true });
       if (code !== 0) throw new Error(`the server ended with ${code}`);
     },

@@ -37,7 +37,8 @@ class Site {
     if (this.isCut) return new Response(null, { status: 502 });
     const url = request.url.replace(`:${this.link.port}`, `:${this.server.port}`);
     const body = request.body === null ? null : await request.bytes();
-    return await fetch(url, { method: request.method, headers: request.headers, body });
+    const forwarded = fetch(url, { method: request.method, headers: request.headers, body });
+    return await forwarded.catch(() => new Response(null, { status: 502 }));
   }
 
   s3(method: string, path: string, options?: Options): Promise<Answer> {
@@ -67,6 +68,9 @@ async function until(holds: () => Promise<boolean>): Promise<void> {
   while (!(await holds())) await Bun.sleep(20);
 }
 const inSync = (site: Site): Promise<void> => until(async () => (await site.status()).InSync === true);
+
+const metricsOf = async ({ server }: Site): Promise<string> =>
+  (await server.call("GET", "/minio/v2/metrics/cluster", { anonymous: true })).text;
 
 let [a, b, c] = [] as unknown as [Site, Site, Site];
 beforeAll(async () => {
@@ -213,6 +217,37 @@ test("a partition is never called in sync; afterwards all converge, and a bucket
     expect([await site.text("/contested/k"), (await site.s3("HEAD", "/unused")).status]).toEqual(["kept", 404]);
     expect((await new AdminClient(site.server, "bob", "second-secret").s3("GET", "/old/k")).code).toBe("AccessDenied");
   }
+});
+
+test("an access key that one site gives a user while another removes the user is removed everywhere", async () => {
+  await a.addUser("carol");
+  await inSync(a);
+  for (const site of [a, b, c]) site.isCut = true;
+  const sealed = { targetUser: "carol", accessKey: "key-of-carol", secretKey: "secret-of-carol" };
+  expect((await b.root.call("PUT", "add-service-account", { sealed })).status).toBe(200);
+  await a.root.call("DELETE", "remove-user", { query: "accessKey=carol" });
+  for (const site of [a, b, c]) site.isCut = false;
+  for (const site of [b, a]) await inSync(site);
+  for (const { root } of [a, b, c])
+    expect((await root.call("GET", "info-service-account", { query: "accessKey=key-of-carol" })).status).toBe(404);
+});
+
+test("a bucket's removal does not drop a purge that an offline site still needs", async () => {
+  await a.s3("PUT", "/emptied");
+  const versionId = (await a.s3("PUT", "/emptied/k", { body: "x" })).headers.get("x-amz-version-id");
+  await inSync(a);
+  const has = async (site: Site) => (await site.s3("GET", "/emptied", { query: "versions" })).text.includes("<Key>k<");
+  await c.server.restart(async () => {
+    await a.s3("DELETE", "/emptied/k", { query: `versionId=${versionId}` });
+    await until(async () => !(await has(b)));
+    expect((await b.s3("DELETE", "/emptied")).status).toBe(204);
+    // The site either waits with the removal, or has dropped the purge with the bucket.
+    const isWaiting = async () => /^sherd_site_metadata_failures\{.*site="b".*\} 1$/m.test(await metricsOf(a));
+    await until(async () => (await isWaiting()) || (await a.s3("HEAD", "/emptied")).status === 404);
+  });
+  for (const site of [c, a]) await inSync(site);
+  expect([await has(a), await has(b), await has(c)]).toEqual([false, false, false]);
+  expect(await metricsOf(a)).toMatch(/^minio_cluster_replication_sent_count\{.*\} [1-9]/m);
 });
 
 test("a user with the name of another site's root is not applied there, and shows in status and metrics", async () => {

@@ -412,7 +412,7 @@ export class Pools implements Store {
     const { version, inline } = source;
     const path = await placeOf(this, bucket, key);
     const found = findVersion(await this.locate(path), version.versionId);
-    if (found?.merged.header.born !== version.born) return null;
+    if (found?.merged.header.writeStamp !== version.writeStamp) return null;
     const data = { inline, files: null, stream: source.stream.bind(source) };
     return await stageCopy(found, data, await this.setForWrite(path, version.sizeBytes), () => Promise.resolve());
   }

@@ -2,7 +2,6 @@
  * `sherd plan`: shows what startup with these arguments would do, and writes nothing. Exits with 1 if the drives cannot
  * be served as they are.
  */
-
 import { trustStoreOf } from "../../background/certificate-watch.ts";
 import { loadCodec } from "../../codec/native.ts";
 import { NativePool } from "../../codec/pool.ts";
@@ -11,10 +10,13 @@ import { nodeEndpoints } from "../../config/node-endpoints.ts";
 import { type DriveFacts, ESCAPED_COUNTED_MAX, planText } from "../../config/plan-text.ts";
 import { storageClassesOf } from "../../config/storage-class.ts";
 import { ESCAPED_KEYS } from "../../storage/drive/key-path.ts";
+import { indexPath } from "../../storage/drive/paths.ts";
 import { inspectRoot } from "../../storage/slot/drive-root.ts";
 import { whyNotMounted } from "../../storage/slot/fresh-pool.ts";
+import { queueName } from "../../storage/xl-meta/outbox-queue.ts";
 import { driveFiles, inspectDrive } from "../../sys/drive-facts.ts";
 import { countFolders } from "../../sys/folder-count.ts";
+import { countSecondaryRows } from "../../sys/sqlite-peek.ts";
 import { planOfNode } from "../plan-of-node.ts";
 import { planAdvice } from "../takeover/plan-advice.ts";
 import { type RunCommand, STAT_THREADS_MAX } from "./command.ts";
@@ -38,7 +40,8 @@ export const plan: RunCommand = async ({ options, endpoints }, runtime, print) =
   const kind = { ...ESCAPED_KEYS, most: ESCAPED_COUNTED_MAX };
   const factsOf = (endpoint: string): DriveFacts => {
     const path = absolute(endpoint);
-    return { ...inspectDrive(path), escapedKeys: countFolders(`${path}/.minio.sys/buckets`, kind) };
+    const tombstones = countSecondaryRows(indexPath(path), queueName({ bucket: "", state: "confirmed", arn: "" }));
+    return { ...inspectDrive(path), escapedKeys: countFolders(`${path}/.minio.sys/buckets`, kind), tombstones };
   };
   print(`${planText(layouts, classes, factsOf)}\n`);
   const pools = layouts.map(({ argument, endpoints: own, setSize }) => ({

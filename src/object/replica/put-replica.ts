@@ -23,10 +23,10 @@ import {
 import { replicaEntries, SETTING_NAMES, SETTINGS, timeEntry } from "../context/replication-meta.ts";
 import type { CreateUploadResult, Encryption, EncryptionInfo, ObjectBody } from "../context/types.ts";
 import { userMetadata } from "../context/version-info.ts";
+import { demandVacant, displacingNull } from "../displace-null.ts";
 import { beginUpload } from "../multipart.ts";
 import { fullChecksum, NULL_VERSION, OBJECT_BYTES_MAX } from "../put-object.ts";
 import { beginWrite, VersionWrite } from "../write-version.ts";
-import { demandVacant, displacingNull } from "./displace-null.ts";
 import { demandLockableSettings, type ReplicaTarget, type SentSettings, timedSettings } from "./replica-changes.ts";
 
 /** Above this size the key is read before the body, so that a repeated request is refused without its data. */

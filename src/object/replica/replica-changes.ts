@@ -23,10 +23,10 @@ import {
   tombstoneOf,
 } from "../context/replication-meta.ts";
 import type { ObjectTarget } from "../context/types.ts";
+import { demandVacant, displacingNull } from "../displace-null.ts";
 import { hasObjectLock, locked } from "../object-lock.ts";
 import { NULL_VERSION } from "../put-object.ts";
 import { VersionWrite } from "../write-version.ts";
-import { demandVacant, displacingNull } from "./displace-null.ts";
 
 const NS_PER_MS = 1_000_000n;
 

@@ -103,3 +103,8 @@ export function decodeUploadId(uploadId: string): string | null {
 export function stagedFolder(op: string, dataDir: string): { bucket: string; path: string; dataDir: string } {
   return { bucket: SYSTEM_BUCKET, path: "tmp", dataDir: `${op}.${dataDir}` };
 }
+
+/** The file of the key index on the drive at `root`. */
+export function indexPath(root: string): string {
+  return `${root}/${SYSTEM_BUCKET}/sherd/index.db`;
+}

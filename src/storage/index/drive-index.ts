@@ -13,7 +13,7 @@ import type { ObjectPath, Stamp } from "../drive/drive.ts";
 import { errnoText } from "../drive/errno-text.ts";
 import type { IndexListRequest, IndexPage } from "../drive/index-page.ts";
 import { decodeKey } from "../drive/key-path.ts";
-import { SYSTEM_BUCKET } from "../drive/paths.ts";
+import { indexPath, SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { BucketUsage } from "../drive/usage.ts";
 import type { SummaryCache } from "../xl-meta/version-summary.ts";
 import type { FoundMeta } from "../xl-meta/xl-meta.ts";
@@ -256,7 +256,7 @@ export class DriveIndex implements CommitSink {
   // ---- lifecycle
 
   private get path(): string {
-    return `${this.options.root}/${SYSTEM_BUCKET}/sherd/index.db`;
+    return indexPath(this.options.root);
   }
   private get markPath(): string {
     return `${this.options.root}/${SYSTEM_BUCKET}/tmp/sherd-index`;

@@ -4,7 +4,7 @@ import type { Plant } from "./plants.ts";
 const META = "src/object/context/replication-meta.ts";
 const RULES = "src/object/context/replica-rules.ts";
 const CHANGES = "src/object/replica/replica-changes.ts";
-const DISPLACE = "src/object/replica/displace-null.ts";
+const DISPLACE = "src/object/displace-null.ts";
 const MARKING = "src/replication/marking.ts";
 
 function plant(name: string, file: string, find: string, replace: string, test: string): Plant {

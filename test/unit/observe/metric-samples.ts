@@ -71,9 +71,22 @@ export const SOURCES: MetricSources = {
       ...{ bucket: "b", arn: "arn:minio:replication::1:b", host: "second-site:9000" },
       ...{ pending: some, failed: some, sent: some, errors: { lastMinute: some, lastHour: some, totals: some } },
       ...{ ageMs: 1500, isScanning: false, bytesPerSecond: 10, active: 1, isOnline: true, downtimeMs: 0 },
-      latencyMs: { last: 2, average: 3, max: 9 },
+      ...{
+        latencyMs: { last: 2, average: 3, max: 9 },
+        outageMs: 0,
+        peakBytesPerSecond: 20,
+        uploads: [{ count: 2, ms: 9 }],
+      },
     };
-    return Promise.resolve({ targets: [target], isComplete: true, received: [{ bucket: "b", ...some }] });
+    const [range, reads] = [
+      { average: 1, max: 2 },
+      { total: 3, failed: 1 },
+    ];
+    return Promise.resolve({
+      ...{ targets: [target], isComplete: true, tombstones: 1, uptimeMs: 1000, received: [{ bucket: "b", ...some }] },
+      history: { active: range, count: range, bytes: range },
+      proxied: [{ bucket: "b", GET: reads, HEAD: reads, tagging: reads }],
+    });
   },
   bucketUsage: () =>
     Promise.resolve([

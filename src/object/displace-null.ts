@@ -3,18 +3,18 @@
  * copy and the replacement are two commits, and the second checks the first under the key's lock. A crash between them
  * leaves the version under both ids until the sender retries.
  */
-import type { Bucket } from "../../bucket/catalog.ts";
-import { QuorumError } from "../../core/quorum-error.ts";
-import type { Staged, StoredVersion, VersionChange, VersionLookup } from "../../erasure/store.ts";
-import type { ObjectContext } from "../context/context.ts";
-import { displacedId, keepsNullVersions } from "../context/null-versions.ts";
-import { REMOTE_KEYS, RESTORE_DAYS_KEY, RESTORE_KEY, throughTier } from "../context/remote-data.ts";
-import { mergedSettings } from "../context/replica-rules.ts";
-import { STATUS_KEY, settingsOf, statusEntry, statusesOf, UPLOAD_KEY } from "../context/replication-meta.ts";
-import type { ObjectTarget } from "../context/types.ts";
-import { demandReplaceable } from "../object-lock.ts";
-import { NULL_VERSION } from "../put-object.ts";
-import { VersionWrite } from "../write-version.ts";
+import type { Bucket } from "../bucket/catalog.ts";
+import { QuorumError } from "../core/quorum-error.ts";
+import type { Staged, StoredVersion, VersionChange, VersionLookup } from "../erasure/store.ts";
+import type { ObjectContext } from "./context/context.ts";
+import { displacedId, keepsNullVersions } from "./context/null-versions.ts";
+import { REMOTE_KEYS, RESTORE_DAYS_KEY, RESTORE_KEY, throughTier } from "./context/remote-data.ts";
+import { mergedSettings } from "./context/replica-rules.ts";
+import { STATUS_KEY, settingsOf, statusEntry, statusesOf, UPLOAD_KEY } from "./context/replication-meta.ts";
+import type { ObjectTarget } from "./context/types.ts";
+import { demandReplaceable } from "./object-lock.ts";
+import { NULL_VERSION } from "./put-object.ts";
+import { VersionWrite } from "./write-version.ts";
 
 /** The copy is repeated if the null version changes meanwhile. */
 const ATTEMPTS = 4;
@@ -69,7 +69,9 @@ async function copyNull(ctx: ObjectContext, bucket: Bucket, { key, by }: ObjectT
     const held = versionOf(NULL_VERSION, true);
     const change = held && missingChange(ctx, held, versionOf);
     if (change !== "put") return change;
-    return held !== null && staged !== null && held.born === reader?.version.born ? copyOf(held, staged) : null;
+    return held !== null && staged !== null && held.writeStamp === reader?.version.writeStamp
+      ? copyOf(held, staged)
+      : null;
   });
 }
 
