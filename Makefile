@@ -3,7 +3,7 @@ export PATH := $(CURDIR)/.tools/bin:$(CURDIR)/node_modules/.bin:$(PATH)
 # What image and deb are for: amd64 or arm64. Each is built on both.
 ARCH ?= $(if $(filter aarch64 arm64,$(shell uname -m)),arm64,amd64)
 .PHONY: run unit test test-busy check build image deb release packages bench model model-pools sim sim-cluster sim-sites sim-planted fuzz fuzz-native native crash memory memory-limit \
-	cluster compat differential interop s3-tests coverage ci setup reference format clean
+	cluster compat differential interop console-test s3-tests coverage ci setup reference format clean
 
 run: build ## a server on ./data{1...4}; NODES=4: four that are one store, on ports 9000 to 9003; SITES=2: two stores that replicate a bucket
 	@NODES=$(NODES) SITES=$(SITES) scripts/run.sh
@@ -91,6 +91,10 @@ interop: setup ## site replication with mc, and import from a real MinIO (`minio
 	@scripts/codec.sh && MINIO='$(MINIO)' IMPORT_FROM=minio scripts/test-summary.sh test/s3/import.test.ts
 	@MINIO='$(MINIO)' test/compat/sites.sh
 
+console-test: build ## the web console in Chromium (`chromium` on the PATH, or CHROMIUM=FILE): ONLY="objects users" picks files
+	@SHERD_BIN=$(CURDIR)/dist/sherd CHROMIUM='$(CHROMIUM)' TESTS_AT_ONCE=1 scripts/test-summary.sh \
+		$(if $(ONLY),$(ONLY:%=test/console/%.trial.ts),$(wildcard test/console/*.trial.ts))
+
 s3-tests: build ## ceph's s3-tests against dist/sherd: S3TESTS_DIR names a checkout, ARGS="-k acl" picks some
 	@test/compat/s3-tests/run.sh $(ARGS)
 
@@ -101,8 +105,8 @@ coverage: setup ## line coverage of the tests that run in-process: a table, and 
 ci: ## check, test, native, build, compat, differential, cluster and packages, with one sum at the end
 	@scripts/ci.sh
 
-setup: ## Bun into .tools, dependencies into node_modules
-	@scripts/setup.sh
+setup: ## Bun into .tools, dependencies into node_modules, the console's browser application into build
+	@scripts/setup.sh && scripts/console.sh
 
 reference: setup ## docs/reference from the tables in the sources
 	@bun test/unit/pages/reference.ts

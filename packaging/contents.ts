@@ -22,11 +22,13 @@ interface Part {
   readonly sha512: string | null;
 }
 
-/** Returns the names of the npm packages whose code is in the bundle, sorted. */
+/** Returns the names of the npm packages whose code or fonts are in the executable, sorted. */
 async function bundledPackages(): Promise<string[]> {
   const entrypoints = ["src/main.ts", "src/sys/sqlite-writer.ts"].map((path) => resolve(ROOT, path));
   const { metafile } = await Bun.build({ entrypoints, target: "bun", metafile: true, loader: { ".so": "file" } });
-  const inputs = Object.keys(metafile?.inputs ?? {});
+  const web = await Bun.build({ entrypoints: [resolve(ROOT, "src/console/web/main.ts")], metafile: true });
+  const fonts = ["inter", "jetbrains-mono"].map((font) => `node_modules/@fontsource-variable/${font}/`);
+  const inputs = [...Object.keys({ ...metafile?.inputs, ...web.metafile?.inputs }), ...fonts];
   return [...new Set(inputs.flatMap((path) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)\//.exec(path)?.[1] ?? []))].sort();
 }
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# dist/sherd: Bun, the program and the codec library in one file. The library is embedded by an import in src/codec; a worker is
+# dist/sherd: Bun, the program, the console and the codec library in one file. The library is embedded by an import in src/codec; a worker is
 # an entry point of its own (src/sys/sqlite-tables.ts names it).
 #   build.sh         dist/sherd, for this machine
 #   build.sh ARCH    dist/sherd-linux-ARCH for amd64 or arm64, whichever this machine is. It starts on every processor of that
@@ -13,6 +13,7 @@ compile() { # FLAGS…
     src/main.ts src/sys/sqlite-writer.ts
 }
 
+scripts/console.sh
 mkdir -p dist
 if [ $# = 0 ]; then
   compile --outfile dist/sherd
@@ -44,6 +45,7 @@ tree=build/$arch
 rm -rf "$tree"
 mkdir -p "$tree"
 CC=$cc OUT=$PWD/$tree/build/libsherd-codec.so sh src/codec/native/build.sh
+cp build/console.zip "$tree/build"
 cp -R src package.json tsconfig.json "$tree"
 ln -s "$PWD/node_modules" "$tree/node_modules"
 out=$PWD/dist/sherd-linux-$arch runtime=$PWD/$runtime/bun

@@ -16,11 +16,12 @@ gate() {
 gate biome biome check --error-on-warnings --colors=off .
 gate oxlint oxlint --type-aware --deny-warnings src test bench packaging
 gate tsc tsc --noEmit -p .
+gate tsc-console tsc --noEmit -p src/console/web
 gate tidy bun test --timeout 600000 --only-failures test/tidy.test.ts
 wait
 
 status=0
-for name in biome oxlint tsc tidy; do
+for name in biome oxlint tsc tsc-console tidy; do
   if [ -e "$results/$name.failed" ]; then
     status=1
     echo "check: $name failed"

@@ -50,6 +50,11 @@ if command -v minio > /dev/null; then
 else
   echo "skip minio: not installed" && echo "0 0 1" >> "$work/sums"
 fi
+if command -v chromium > /dev/null; then
+  step console-test
+else
+  echo "skip chromium: not installed" && echo "0 0 1" >> "$work/sums"
+fi
 step cluster SHORT=1
 SHORT=1 step packages
 

@@ -23,6 +23,7 @@ trap : INT # the terminal sends it to the servers, too
 start() {
   name=$1$2 port=$((first + $2 - 1))
   shift 2
+  set -- --console-address "127.0.0.1:$((port + 100))" "$@" # port 9001 belongs to the second server
   if [ "$port" = "$first" ]; then
     dist/sherd server --address "127.0.0.1:$port" "$@" &
   else

@@ -10,5 +10,6 @@ compile() { # ENTRY NAME
 }
 
 folder=$1
+scripts/console.sh
 compile src/main.ts sherd
 compile test/cluster/crashing-server.ts sherd-crashing

@@ -26,7 +26,7 @@ import { quarantine } from "./node/commands/quarantine.ts";
 import { repair } from "./node/commands/repair.ts";
 import { failedOrRetry } from "./node/commands/replicate.ts";
 import { tier } from "./node/commands/tier.ts";
-import { startServer } from "./node/server.ts";
+import { type RunningSherd, startServer } from "./node/server.ts";
 import { createLog, type Log } from "./observe/log.ts";
 import { Progress } from "./observe/progress.ts";
 import { IdentitySettingError } from "./settings/identity-environment.ts";
@@ -176,8 +176,9 @@ async function serve(command: OnDrives): Promise<void> {
   const server = await startServer(options, endpoints, { ...runtime, stop: waiting.signal }).catch(restartIfMistaken);
   process.on("SIGHUP", () => server.inspectCertificates());
   supervisor?.serving(server.url);
-  if (options.json) process.stdout.write(`${JSON.stringify({ event: "listening", address: server.url })}\n`);
-  else if (!options.quiet) process.stdout.write(greeting(server.url, options));
+  const listening = { event: "listening", address: server.url, console: server.consoleUrl ?? undefined };
+  if (options.json) process.stdout.write(`${JSON.stringify(listening)}\n`);
+  else if (!options.quiet) process.stdout.write(greeting(server, options));
   if (options.rootIsDefault && (options.json || options.quiet))
     runtime.log.warn("default credentials in use: set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD");
   if (options.ignoredEnvironment.length > 0)
@@ -208,13 +209,14 @@ function supervisorOf(socket: string, log: Log): Supervisor | null {
   });
 }
 
-function greeting(url: string, options: ServerOptions): string {
+function greeting({ url, consoleUrl }: RunningSherd, options: ServerOptions): string {
   const secret = options.rootIsDefault ? options.rootPassword : "(as given)";
   const typed = options.rootIsDefault ? options.rootPassword : "…";
   const environment = `AWS_ACCESS_KEY_ID=${options.rootUser} AWS_SECRET_ACCESS_KEY=${typed}`;
   return [
     `sherd ${VERSION}`,
     `S3:          ${url}`,
+    ...(consoleUrl === null ? [] : [`Console:     ${consoleUrl}`]),
     `Access key:  ${options.rootUser}`,
     `Secret key:  ${secret}`,
     ...(options.rootIsDefault

@@ -25,7 +25,7 @@ function planted(path: string, code: string): string[] {
 }
 
 test("the source tree keeps every house rule", () => {
-  const files = filesOf("src/**/*.{ts,c,h,inc}");
+  const files = filesOf("src/**/*.{ts,tsx,c,h,inc}");
   expect(files.length).toBeGreaterThan(10);
   expect(files.flatMap(evaluate).map(formatViolation)).toEqual([]);
 });
@@ -46,14 +46,14 @@ test("every ADR is in the index", () => {
 });
 
 test("every file of src is used by another one", () => {
-  const files = filesOf("src/**/*.ts").filter(({ path }) => !path.endsWith(".d.ts"));
+  const files = filesOf("src/**/*.{ts,tsx}").filter(({ path }) => !path.endsWith(".d.ts"));
   const named = new Set(
     files.flatMap(({ path, text }) =>
-      [...text.matchAll(/"(\.[^"]*\.ts)"/g)].map(([, to = ""]) => posix.join(dirname(path), to)),
+      [...text.matchAll(/"(\.[^"]*\.tsx?)"/g)].map(([, to = ""]) => posix.join(dirname(path), to)),
     ),
   );
   const unused = files.map(({ path }) => path).filter((path) => !named.has(path));
-  expect(unused).toEqual(["src/main.ts"]);
+  expect(unused).toEqual(["src/console/web/main.ts", "src/main.ts"]);
 });
 
 test("every folder of src has a row in the import table, and rows name folders that have rows", () => {

@@ -25,6 +25,8 @@ export interface AdminRequest {
   readonly signer: FoundIdentity;
   /** Address of the client. */
   readonly address: string;
+  /** Whether the client asks for responses that are encrypted with PBKDF2, since browsers have no Argon2. */
+  readonly wantsPbkdf2?: boolean;
   readonly query: readonly (readonly [string, string])[];
   valuesFor(principal: Principal): ConditionValues;
   readonly signal: Cancellation;
@@ -186,8 +188,9 @@ export class AdminCall {
   }
 
   async sealedText(text: string): Promise<AdminReply> {
-    const { signer, signal } = this.request;
-    const body = await this.context.envelope.seal(signer.secretKey, new TextEncoder().encode(text), signal);
+    const { signer, signal, wantsPbkdf2 } = this.request;
+    const method = wantsPbkdf2 === true ? "sealFast" : "seal";
+    const body = await this.context.envelope[method](signer.secretKey, new TextEncoder().encode(text), signal);
     return { status: 200, headers: [["Content-Type", "application/json"]], body };
   }
 }

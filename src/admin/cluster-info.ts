@@ -15,6 +15,9 @@ import type { StoredUsage } from "../erasure/store.ts";
 import { CANNED_POLICIES, CONSOLE_ADMIN } from "../iam/canned-policies.ts";
 import { type JsonObject, tokenClaims } from "../iam/documents.ts";
 import { mergedDocument } from "../iam/policies.ts";
+import { parsePolicy } from "../iam/policy/policy.ts";
+import { PolicyError } from "../iam/policy/policy-error.ts";
+import { isPublicPolicy } from "../iam/policy/public-policy.ts";
 import { ROOT_ACCOUNT_ID } from "../iam/principal.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import type { AdminContext } from "./context.ts";
@@ -281,7 +284,7 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply> {
       objects: usage?.objects ?? 0,
       objectHistogram: usage === null ? null : sizesOf(usage),
       objectsVersionsHistogram: usage === null ? null : Object.fromEntries(usage.versionCounts),
-      details: bucket.settings === null ? null : detailsOf(bucket.settings),
+      details: bucket.settings === null ? null : detailsOf(bucket.settings, call.optional("extended") === "true"),
       prefixUsage: null,
       created: formatRfc3339(bucket.createdNs),
       access: { read, write },
@@ -295,8 +298,10 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply> {
   });
 }
 
-function detailsOf({ versioning, metadata: { documents } }: Bucket): JsonObject {
+/** `isExtended` adds what the console's list of buckets shows, and MinIO does not report. */
+function detailsOf({ versioning, lifecycle, metadata: { documents } }: Bucket, isExtended: boolean): JsonObject {
   return {
+    ...(isExtended ? { lifecycle: lifecycle.length > 0, public: isPublic(documents.policy) } : {}),
     versioning: versioning.status === "Enabled",
     versioningSuspended: versioning.status === "Suspended",
     locking: documents.objectLock.length > 0,
@@ -304,6 +309,15 @@ function detailsOf({ versioning, metadata: { documents } }: Bucket): JsonObject 
     tags: null,
     quota: quotaOf(documents.quota),
   };
+}
+
+function isPublic(policy: Uint8Array): boolean {
+  try {
+    return policy.length > 0 && isPublicPolicy(parsePolicy(policy, "resource"));
+  } catch (error) {
+    if (error instanceof PolicyError) return false; // such a policy allows nothing
+    throw error;
+  }
 }
 
 function effectivePolicy(call: AdminCall): JsonObject {

@@ -34,10 +34,8 @@ const NOT_OPTIONS: readonly string[] = [
 /** Variables that Kubernetes sets if a service is called "sherd". */
 const OWN_SERVICE = /^SHERD_(?:SERVICE|PORT)(?:_|$)/;
 
-/** Variables for MinIO's console, updates and images, which are safe to ignore. */
+/** Variables for MinIO's updates and images, which are safe to ignore. */
 const HARMLESS: ReadonlySet<string> = new Set([
-  "MINIO_BROWSER",
-  "MINIO_BROWSER_REDIRECT",
   "MINIO_UPDATE",
   "MINIO_UPDATE_MINISIGN_PUBKEY",
   "MINIO_OPTS",

@@ -5,6 +5,7 @@
  */
 import { z } from "zod";
 import { CLUSTER_OPTIONS } from "./cluster-options.ts";
+import { CONSOLE_OPTIONS } from "./console-options.ts";
 import { IDENTITY_VARIABLE, ignoredEnvironment, refuseUnknownVariables } from "./environment.ts";
 import type { Environment } from "./environment-files.ts";
 import { FRONT_OPTIONS } from "./front-options.ts";
@@ -23,7 +24,6 @@ import {
   oneOf,
   onOff,
   optionalDurationMs,
-  optionalListenAddress,
   optionalSizeBytes,
   optionalText,
   originList,
@@ -42,14 +42,7 @@ const OPTIONS = {
     value: "HOST:PORT",
     help: "listen address for S3, health checks and metrics",
   }),
-  consoleAddress: row({
-    flag: "console-address",
-    env: "CONSOLE_ADDRESS",
-    schema: optionalListenAddress,
-    fallback: "",
-    value: "HOST:PORT",
-    help: "accepted for compatibility with MinIO; there is no console yet",
-  }),
+  ...CONSOLE_OPTIONS,
   certsDir: row({
     flag: "certs-dir",
     env: "CERTS_DIR",

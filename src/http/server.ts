@@ -140,6 +140,8 @@ interface ServingOptions extends HttpServerOptions, ConnectionRules, ResponseRul
 }
 export interface RunningServer {
   readonly port: number;
+  /** The handler that serves its requests. */
+  readonly handle: HttpHandler;
   /** Makes new handshakes use the directory's current main certificate. */
   certificatesRenewed(): void;
   /**
@@ -156,6 +158,7 @@ export function startHttpServer(options: HttpServerOptions): RunningServer {
   server.handle = options.handlerAt(listener.port);
   return {
     port: listener.port,
+    handle: server.handle,
     certificatesRenewed: () => listener.certificatesRenewed(),
     stop(timeoutMs) {
       listener.close();

@@ -26,6 +26,14 @@ export interface OpenIdConfig {
   /** The role whose policies apply. Null if the claim lists the policies. */
   readonly role: { readonly arn: string; readonly policies: readonly string[] } | null;
   readonly takesUserInfo: boolean;
+  /** For signing in to the console. */
+  readonly login: {
+    readonly displayName: string;
+    readonly clientSecret: string;
+    readonly scopes: readonly string[];
+    /** "" stands for the address under which the browser reached the console. */
+    readonly redirectUri: string;
+  };
 }
 
 export interface VerifiedToken {
@@ -54,6 +62,12 @@ export function openIdConfig(name: string, values: ReadonlyMap<string, string>):
     claimName: value("claim_prefix") + (value("claim_name") || "policy"),
     role: policies.length === 0 ? null : { arn: `arn:minio:iam:::role/${id}`, policies },
     takesUserInfo: value("claim_userinfo") === "on",
+    login: {
+      displayName: value("display_name"),
+      clientSecret: value("client_secret"),
+      scopes: [...new Set(["openid", ...((value("scopes") || "profile,email").match(/[^\s,]+/g) ?? [])])],
+      redirectUri: value("redirect_uri_dynamic") === "on" ? "" : value("redirect_uri"),
+    },
   };
 }
 
@@ -66,6 +80,26 @@ export class OpenIdProviders {
 
   get isEmpty(): boolean {
     return this.byName.length === 0;
+  }
+
+  get configs(): readonly OpenIdConfig[] {
+    return this.byName.map(({ config }) => config);
+  }
+
+  /** Returns the URL of a provider's sign-in page, or "" if it has none. */
+  async authorizationEndpoint(name: string): Promise<string> {
+    return (await this.named(name).discover()).authorizationUri;
+  }
+
+  /** Sends a grant to a provider's token endpoint with the client's credentials (RFC 6749, sections 4.1.3 and 6). */
+  requestTokens(name: string, grant: Readonly<Record<string, string>>): Promise<JsonObject> {
+    return this.named(name).requestTokens(grant);
+  }
+
+  private named(name: string): Provider {
+    const provider = this.byName.find(({ config }) => config.name === name);
+    if (provider === undefined) throw new ProviderError("NoProvider", "There is no such identity provider.");
+    return provider;
   }
 
   /** Role ARN → policy names. */
@@ -86,6 +120,10 @@ interface Discovered {
   readonly issuer: string;
   readonly jwksUri: string;
   readonly userInfoUri: string;
+  readonly authorizationUri: string;
+  readonly tokenUri: string;
+  /** Whether the client secret goes into the form. The default of the standard is Basic authentication. */
+  readonly takesSecretInForm: boolean;
   readonly untilMs: number;
 }
 
@@ -147,7 +185,20 @@ class Provider {
       throw new ProviderError("Refused", "Neither `aud` nor `azp` of the token is the configured client.");
   }
 
-  private async discover(): Promise<Discovered> {
+  async requestTokens(grant: Readonly<Record<string, string>>): Promise<JsonObject> {
+    const { tokenUri, takesSecretInForm } = await this.discover();
+    const { clientId, login } = this.config;
+    const form = new URLSearchParams({ ...grant, client_id: clientId });
+    if (login.clientSecret === "") return await this.fetched(tokenUri, {}, form);
+    if (takesSecretInForm) {
+      form.set("client_secret", login.clientSecret);
+      return await this.fetched(tokenUri, {}, form);
+    }
+    const credentials = btoa([clientId, login.clientSecret].map(encodeURIComponent).join(":"));
+    return await this.fetched(tokenUri, { authorization: `Basic ${credentials}` }, form);
+  }
+
+  async discover(): Promise<Discovered> {
     if (this.discovered !== null && this.discovered.untilMs > this.clock.elapsedMs()) return this.discovered;
     const document = await this.fetched(this.config.configUrl);
     const text = (name: string): string => (typeof document[name] === "string" ? document[name] : "");
@@ -158,6 +209,9 @@ class Provider {
       issuer: text("issuer"),
       jwksUri: text("jwks_uri"),
       userInfoUri: text("userinfo_endpoint"),
+      authorizationUri: text("authorization_endpoint"),
+      tokenUri: text("token_endpoint"),
+      takesSecretInForm: [document["token_endpoint_auth_methods_supported"]].flat().includes("client_secret_post"),
       untilMs,
     };
     return this.discovered;
@@ -179,9 +233,9 @@ class Provider {
     return found;
   }
 
-  private async fetched(url: string, headers?: Readonly<Record<string, string>>): Promise<JsonObject> {
+  private async fetched(...request: Parameters<FetchJson>): Promise<JsonObject> {
     try {
-      const document = await this.fetchJson(url, headers);
+      const document = await this.fetchJson(...request);
       if (isObject(document)) return document;
       throw new ProviderError("Unreachable", "The provider's response is not a JSON object.");
     } catch (cause) {

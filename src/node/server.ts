@@ -1,5 +1,4 @@
 /** Starts a server: opens its components, serves requests, and stops them in reverse order. */
-
 import { CertificateWatch, certificatesOf, trustStoreOf } from "../background/certificate-watch.ts";
 import { Lifecycle } from "../background/lifecycle/lifecycle.ts";
 import { BucketCatalog } from "../bucket/catalog.ts";
@@ -12,7 +11,6 @@ import { processLocks } from "../core/process-locks.ts";
 import type { TurnWatch } from "../core/turn-watch.ts";
 import { threadSender } from "../http/bulk-sender.ts";
 import { type HttpHandler, type HttpServerOptions, type RunningServer, startHttpServer } from "../http/server.ts";
-import type { CertificateFolder } from "../http/tls.ts";
 import { withCache } from "../kms/cached-kms.ts";
 import { CountedKms } from "../kms/counted-kms.ts";
 import type { Kms } from "../kms/kms.ts";
@@ -32,8 +30,9 @@ import { threadCpuMs } from "../sys/machine.ts";
 import { fetchTransport } from "../sys/net/transport.ts";
 import { withSharedTurns } from "../sys/shared-turns.ts";
 import { Tiers } from "../tiers/tiers.ts";
+import { ConsoleListener } from "./console-listener.ts";
 import { connectionsMaxOf } from "./descriptors.ts";
-import { frontOf } from "./front.ts";
+import { type FrontOptions, frontOf } from "./front.ts";
 import { makeInitialBuckets } from "./initial-buckets.ts";
 import { Maintenance } from "./maintenance.ts";
 import { memoryBudget } from "./memory-budget.ts";
@@ -41,11 +40,13 @@ import { metricSources } from "./metric-sources.ts";
 import { openIdentities } from "./open-identities.ts";
 import { openReplication } from "./open-replication.ts";
 import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-store.ts";
-import { serverListenerOf } from "./server-listener.ts";
+import { type ServerListener, serverListenerOf } from "./server-listener.ts";
 import { startStandby } from "./start-standby.ts";
 import { hasTiers, startTakeoverNotice } from "./takeover/takeover-notice.ts";
 
 const HEADER_BYTES_MAX = 64 * 1024;
+/** A browser opens six connections. These come out of the descriptors that `descriptors.ts` reserves. */
+const CONSOLE_CONNECTIONS_MAX = 256;
 
 async function objectContext(
   options: ServerOptions,
@@ -102,6 +103,8 @@ async function prepare(options: ServerOptions, runtime: Runtime) {
 
 export interface RunningSherd {
   readonly url: string;
+  /** Null if the console is turned off or could not listen. */
+  readonly consoleUrl: string | null;
   /**
    * Resolves when an administrator requests a restart or stop, when the node mistook itself for another host, or when
    * another process has taken a drive despite its lock.
@@ -133,10 +136,11 @@ export async function startServer(
   const slowClients = new SlowClients([]);
   const sendBulk = threadSender(codec, native);
   const returns = new Emitter();
+  const sockets = { ...runtime, tls: certificates, calls: codec, sendBulk, slowClients };
   const { peerNodes, open } = await serverListenerOf(options, endpoints, {
     ...runtime,
     ...{ certificates, trust, codec, returns },
-    listen: (by) => listen(options, { ...runtime, ...by, tls: certificates, calls: codec, sendBulk, slowClients }),
+    listen: (by) => listen(options, { ...sockets, ...by }),
   });
   const store = await openStore(options, endpoints, runtime, { codec, native }, peerNodes);
   returns.listen(() => store.returns.emit());
@@ -162,26 +166,24 @@ export async function startServer(
   const parts = { tiers, store, maintenance, peerNodes, objects, identities, metrics, observers, ...replication };
   const front = { ...parts, options, runtime, trust, scheme, serviceRequested: serviceRequested.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
-  const handlerAt = (port: number): HttpHandler => maintenance.load.counted(frontOf(front, port));
-  const http = open(handlerAt, identities.providers.certificates);
-  const watch = certificates === null ? null : watchCertificates(certificates, http, runtime);
+  const http = openPorts(front, endpoints, open, sockets);
   maintenance.start();
   replication.start();
   const notice = startTakeoverNotice({ objects, config: identities.config, sets: pools.allSets, log });
 
   return {
     url: `${scheme}://${reachableHost(options.address)}:${http.port}`,
+    consoleUrl: http.consoleUrl,
     serviceRequested: Promise.race([
       serviceRequested.promise,
       identities.wantsRestart,
       driveTaken(store, log),
       peerNodes?.identityMismatched ?? serviceRequested.promise,
     ]),
-    inspectCertificates: () => watch?.pollNow(),
+    inspectCertificates: http.inspectCertificates,
     async stop() {
       observers.feeds.stop();
       const finished = await http.stop(options.drainTimeoutMs);
-      watch?.stop();
       await Promise.all([identities.iam.stop(), objects.buckets.stop(), notice.stop(), replication.stop()]);
       await Promise.all([maintenance.stop(), standby.stop()]);
       work.stop();
@@ -197,13 +199,53 @@ async function driveTaken({ owners }: OpenedStore, log: Log): Promise<"drive loc
   return "drive lock lost";
 }
 
+/** What the listeners of the S3 port and of the console share. */
+type Sockets = Pick<HttpServerOptions, "tls" | "calls" | "sendBulk" | "work" | "slowClients"> &
+  Pick<Runtime, "clock" | "log" | "memoryLimitBytes">;
+
+/** Starts serving the S3 port and the console. Returns both as one server. */
+function openPorts(
+  front: FrontOptions,
+  endpoints: readonly string[],
+  open: ServerListener["open"],
+  sockets: Sockets,
+): Pick<RunningServer, "port" | "stop"> & Pick<RunningSherd, "consoleUrl" | "inspectCertificates"> {
+  const { options, identities, maintenance, store } = front;
+  const webConsole = new ConsoleListener({
+    ...sockets,
+    ...{ options, endpoints, identities, scheme: front.scheme, deploymentId: store.pools.options.deploymentId },
+    listen: (address, handler) =>
+      listen(
+        { ...options, address, connectionsMax: CONSOLE_CONNECTIONS_MAX },
+        { ...sockets, handlerAt: () => handler },
+      ),
+  });
+  const handlerAt = (port: number): HttpHandler =>
+    webConsole.redirecting(maintenance.load.counted(frontOf(front, port)));
+  const s3 = open(handlerAt, identities.providers.certificates);
+  webConsole.start(s3);
+  const renewed = (): void => {
+    s3.certificatesRenewed();
+    webConsole.certificatesRenewed();
+  };
+  const { tls: folder, clock, log } = sockets;
+  const watch = folder === null ? null : new CertificateWatch({ folder, clock, log, renewed });
+  watch?.start();
+  return {
+    port: s3.port,
+    consoleUrl: webConsole.url,
+    inspectCertificates: () => watch?.pollNow(),
+    async stop(timeoutMs) {
+      const finished = await Promise.all([s3.stop(timeoutMs), webConsole.stop(timeoutMs)]);
+      watch?.stop();
+      return finished.every(Boolean);
+    },
+  };
+}
+
 function listen(
   options: ServerOptions,
-  by: Pick<
-    HttpServerOptions,
-    "tls" | "calls" | "sendBulk" | "requestsCertificates" | "handlerAt" | "work" | "slowClients" | "upgrade"
-  > &
-    Pick<Runtime, "clock" | "log" | "memoryLimitBytes">,
+  by: Sockets & Pick<HttpServerOptions, "requestsCertificates" | "handlerAt" | "upgrade">,
 ): RunningServer {
   return startHttpServer({
     host: options.address.host,
@@ -232,10 +274,4 @@ function listen(
 
 function stackOf(error: unknown): string {
   return error instanceof Error ? (error.stack ?? error.message) : String(error);
-}
-
-function watchCertificates(folder: CertificateFolder, http: RunningServer, { clock, log }: Runtime): CertificateWatch {
-  const watch = new CertificateWatch({ folder, clock, log, renewed: () => http.certificatesRenewed() });
-  watch.start();
-  return watch;
 }

@@ -14,6 +14,9 @@ const SILENT_MS = 300_000;
 /** Chosen here, so that a server does not start twice to choose it (sys/process-life.ts). */
 const ENGINE = { ...ENGINE_OPTIONS, BUN_JSC_heapGrowthMaxIncrease: "0.5" };
 
+/** A console could take the port that a stopped server of another test is about to use again. */
+const NO_CONSOLE = { MINIO_BROWSER: "off" };
+
 export interface LogLine {
   readonly event: string;
   readonly level?: string;
@@ -61,7 +64,14 @@ export class ServerProcess implements AsyncDisposable {
       [...program, "server", "--json", "--address", "127.0.0.1:0", ...(options.flags ?? []), ...endpoints],
       {
         cwd: options.cwd,
-        env: { ...process.env, ...ENGINE, SHERD_ROOT_USER: USER, SHERD_ROOT_PASSWORD: SECRET, ...options.env },
+        env: {
+          ...process.env,
+          ...ENGINE,
+          ...NO_CONSOLE,
+          SHERD_ROOT_USER: USER,
+          SHERD_ROOT_PASSWORD: SECRET,
+          ...options.env,
+        },
         stdin: "ignore",
         stdout: "pipe",
         stderr: "pipe",

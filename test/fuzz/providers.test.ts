@@ -21,6 +21,7 @@ const CONFIG = {
   claimName: "policy",
   role: null,
   takesUserInfo: true,
+  login: { displayName: "", clientSecret: "", scopes: [], redirectUri: "" },
 };
 
 async function verify(token: string, answers: Record<string, unknown> | null): Promise<void> {

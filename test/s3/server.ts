@@ -69,6 +69,7 @@ export async function startServer(
       env: {
         ...process.env,
         ...ENGINE_OPTIONS,
+        MINIO_BROWSER: "off",
         SHERD_ROOT_USER: KEYS.user,
         SHERD_ROOT_PASSWORD: KEYS.secret,
         ...environment,

@@ -60,13 +60,15 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
     "tiers",
     "sites",
   ],
-  console: ["core", "sys"],
+  console: ["core", "sys", "http", "iam"],
   /** Puts the parts together: it imports anything, and only `main.ts` imports it. */
   node: ["any"],
 };
 
 /** Imports anything; nothing imports it. */
 const ROOT = "src/main.ts";
+/** Runs in a browser tab: there is one instance, and no simulator. */
+const WEB = "src/console/web/";
 
 interface Ban {
   readonly rule: string;
@@ -82,21 +84,21 @@ const BANNED_CALLS: readonly Ban[] = [
     rule: "time",
     pattern:
       /\bDate\.now\b|\bnew Date\s*\(\s*\)|(?<!new )(?<![.\w])Date\s*\(|\bperformance\.now\b|\bBun\.nanoseconds\b|(?<![.\w])(?:setTimeout|setInterval|setImmediate|clearTimeout|clearInterval)\s*\(|\bBun\.sleep(?:Sync)?\b|\bAbortSignal\.timeout\b/g,
-    allowed: ["src/sys/", "src/http/"],
+    allowed: ["src/sys/", "src/http/", WEB],
     instead: "take a clock (src/sys/clock.ts) as an argument",
   },
   {
     rule: "chance",
     pattern:
       /\bMath\.random\b|\brandomUUID(?:v7)?\b|\brandomUUIDv7\b|\bgetRandomValues\b|\brandomBytes\b|\brandomFill(?:Sync)?\b/g,
-    allowed: ["src/sys/", "src/http/"],
+    allowed: ["src/sys/", "src/http/", WEB],
     instead: "take a random source (src/sys/rng.ts) as an argument",
   },
   {
     rule: "outside world",
     pattern:
       /(?<![.\w])fetch\s*\(|\bBun\.(?:file|write|serve|listen|connect|udpSocket|spawn|spawnSync|stdin|stdout|stderr|mmap|dns|\$|redis|sql|s3|S3Client|openInEditor)(?!\w)|\bnew (?:WebSocket|Worker|XMLHttpRequest)\b/g,
-    allowed: ["src/sys/", "src/http/"],
+    allowed: ["src/sys/", "src/http/", WEB],
     instead: "take it as an argument from who builds the server (src/node/server.ts)",
   },
   {
@@ -121,7 +123,7 @@ const BANNED_CALLS: readonly Ban[] = [
   {
     rule: "mutable module state",
     pattern: /^(?:export\s+)?(?:let|var)\s/gm,
-    allowed: [],
+    allowed: [WEB],
     instead: "keep state in an object that src/node builds: several nodes run in one process in tests",
   },
   {
@@ -228,8 +230,9 @@ function judgeImport(file: SourceFile, site: ImportSite): Violation | null {
   }
   const target = posix.normalize(posix.join(posix.dirname(file.path), site.specifier));
   if (!target.startsWith("src/")) {
-    // The codec library is a build product; everything else outside src is not part of the program.
+    // The codec library and the console are build products; everything else outside src is not part of the program.
     if (file.path === "src/codec/native.ts" && target.startsWith("build/")) return null;
+    if (file.path === "src/sys/console-archive.ts" && target === "build/console.zip") return null;
 
     return fail("import table", `${target} is outside src; a file of src imports src only`);
   }
@@ -318,7 +321,7 @@ function judgeShape(file: SourceFile): Violation[] {
   if (lines > FILE_LINES_MAX) {
     fail("file size", FILE_LINES_MAX + 1, `${lines} lines; ${FILE_LINES_MAX} at most: give a part its own file`);
   }
-  const opening = file.path.endsWith(".ts") ? "/**" : "/*";
+  const opening = /\.tsx?$/.test(file.path) ? "/**" : "/*";
   if (!file.text.startsWith(opening)) {
     fail("header", 1, `starts with a comment (${opening}) that says what the file owns`);
   }

@@ -24,6 +24,8 @@ export interface SignedCall {
   readonly signer: FoundIdentity;
   /** Address of the client. */
   readonly address: string;
+  /** Whether the client asks for responses that are encrypted with PBKDF2, since browsers have no Argon2. */
+  readonly wantsPbkdf2: boolean;
   /** Decoded, in the order of the URL. */
   readonly query: readonly (readonly [string, string])[];
   /** Returns the values for the conditions of policies, for the caller as it is now. */
@@ -49,6 +51,7 @@ export function signedCall(request: HttpRequest, options: AuthOptions): SignedCa
   return {
     signer: found,
     address: request.remoteAddress,
+    wantsPbkdf2: request.headers.get("x-sherd-envelope") === "2",
     signal: request.signal,
     query,
     valuesFor: (principal) =>

@@ -1,5 +1,4 @@
 /** Fetches a JSON document over HTTP, with limits for time and size. Throws FetchError. */
-
 import { OperatingError } from "../../core/errors.ts";
 import { messageOf } from "../../core/message-of.ts";
 import { boundedText } from "./http-client.ts";
@@ -7,16 +6,25 @@ import type { TrustStore } from "./trust-store.ts";
 
 export class FetchError extends OperatingError<"Unreachable" | "BadAnswer"> {}
 
-export type FetchJson = (url: string, headers?: Readonly<Record<string, string>>) => Promise<unknown>;
+export type FetchJson = (
+  url: string,
+  headers?: Readonly<Record<string, string>>,
+  form?: URLSearchParams,
+) => Promise<unknown>;
 
-/** Returns a function that GETs a URL and parses its JSON within these limits. That function throws FetchError. */
+/** Returns a function that GETs a URL, or POSTs a form to it, and parses the JSON. That function throws FetchError. */
 export function fetchJson(
   limits: { readonly timeoutMs: number; readonly bytesMax: number },
   trust: TrustStore,
 ): FetchJson {
-  return async (url, headers = {}) => {
+  return async (url, headers = {}, form = undefined) => {
     if (!/^https?:\/\//i.test(url)) throw new FetchError("BadAnswer", `${url} is not an HTTP address`);
-    const text = await fetchText(url, headers, limits, trust);
+    const text = await fetchText(
+      url,
+      form === undefined ? { headers } : { headers, method: "POST", body: form },
+      limits,
+      trust,
+    );
     try {
       return JSON.parse(text);
     } catch (cause) {
@@ -27,13 +35,13 @@ export function fetchJson(
 
 async function fetchText(
   url: string,
-  headers: Readonly<Record<string, string>>,
+  request: RequestInit,
   limits: { readonly timeoutMs: number; readonly bytesMax: number },
   trust: TrustStore,
 ): Promise<string> {
   try {
     const tls = { ca: (await trust.current()).pem };
-    const response = await fetch(url, { headers, tls, signal: AbortSignal.timeout(limits.timeoutMs) });
+    const response = await fetch(url, { ...request, tls, signal: AbortSignal.timeout(limits.timeoutMs) });
     if (!response.ok) throw new FetchError("BadAnswer", `${url} answers ${response.status}`);
     const text = await boundedText(response, limits.bytesMax);
     if (text === null) throw new FetchError("BadAnswer", `${url} returned too large a response`);

@@ -151,6 +151,11 @@ describe("values", () => {
     expect(serverOptions([])).toEqual({
       address: { host: "", port: 9000 },
       consoleAddress: null,
+      browser: true,
+      browserRedirect: true,
+      browserRedirectUrl: null,
+      serverUrl: null,
+      siteName: null,
       node: null,
       clusterSecret: null,
       certsDir: null,

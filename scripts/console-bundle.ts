@@ -1,0 +1,76 @@
+/**
+ * Builds `build/console.zip` from `src/console/web`: scripts in chunks, one stylesheet, fonts and pictures. Each member
+ * is compressed with Brotli, and all names but `index.html` contain a hash. The same sources give the same bytes.
+ */
+import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
+import { promisify } from "node:util";
+import { brotliCompress } from "node:zlib";
+import type { BunPlugin } from "bun";
+import { zipSync } from "fflate";
+
+const ROOT = resolve(import.meta.dir, "..");
+const WEB = join(ROOT, "src/console/web");
+const FONTS = join(ROOT, "node_modules/@fontsource-variable");
+
+/** React Aria carries its texts in 34 languages. The console is in English. */
+const englishOnly: BunPlugin = {
+  name: "english-only",
+  setup(build) {
+    build.onLoad({ filter: /\/intl\/.*[a-z]{2}-[A-Z]{2}\.m?js$/ }, ({ path }) =>
+      path.includes("en-US") ? undefined : { contents: "export default {};", loader: "js" },
+    );
+  },
+};
+
+const files = new Map<string, Uint8Array>();
+/** The name in the sources → the name with a hash. */
+const hashedNames = new Map<string, string>();
+
+function add(name: string, content: Uint8Array): void {
+  const hashed = name.replace(".", `-${Bun.hash(content).toString(36).slice(0, 8)}.`);
+  files.set(hashed, content);
+  hashedNames.set(name, hashed);
+}
+
+/** Replaces each `"./name"` in a text by the hashed name. */
+function linked(text: string): Uint8Array {
+  const replaced = text.replace(/"\.\/([\w.-]+)"/g, (_, name: string) => {
+    const hashed = hashedNames.get(name);
+    if (hashed === undefined) throw new Error(`the console refers to ${name}, which is not built`);
+    return `"${hashed}"`;
+  });
+  return Buffer.from(replaced);
+}
+
+const built = await Bun.build({
+  entrypoints: [join(WEB, "main.ts")],
+  target: "browser",
+  minify: true,
+  splitting: true,
+  naming: { entry: "main-[hash].js", chunk: "[name]-[hash].js" },
+  define: { "process.env.NODE_ENV": '"production"' },
+  plugins: [englishOnly],
+});
+for (const output of built.outputs) {
+  const name = basename(output.path);
+  files.set(name, new Uint8Array(await output.arrayBuffer()));
+  if (output.kind === "entry-point" && name.startsWith("main-")) hashedNames.set("main.ts", name);
+}
+
+for (const font of ["inter", "jetbrains-mono"])
+  add(`${font}.woff2`, readFileSync(join(FONTS, font, "files", `${font}-latin-wght-normal.woff2`)));
+for (const picture of ["plate.svg", "mark.svg"]) add(picture, readFileSync(join(WEB, picture)));
+
+// The sheets are joined in the order of their names. Bun's CSS bundler would inline the fonts and rewrite light-dark().
+const sheets = readdirSync(join(WEB, "styles")).sort();
+add("console.css", linked(sheets.map((name) => readFileSync(join(WEB, "styles", name), "utf8")).join("\n")));
+files.set("index.html", linked(readFileSync(join(WEB, "index.html"), "utf8")));
+
+const members = await Promise.all(
+  [...files.keys()].sort().map(async (name) => [name, await promisify(brotliCompress)(files.get(name) ?? "")] as const),
+);
+mkdirSync(join(ROOT, "build"), { recursive: true });
+const temporary = join(ROOT, `build/console.zip.${process.pid}`);
+writeFileSync(temporary, zipSync(Object.fromEntries(members), { level: 0, mtime: new Date(2000, 0, 1) }));
+renameSync(temporary, join(ROOT, "build/console.zip"));

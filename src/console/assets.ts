@@ -1,0 +1,75 @@
+/**
+ * Serves the browser application from the archive that `scripts/console-bundle.ts` builds: a zip file whose members are
+ * compressed with Brotli. Browsers accept Brotli only on https and loopback; the others get gzip, made on first use.
+ */
+import { promisify } from "node:util";
+import { brotliDecompress, gzip } from "node:zlib";
+import { unzipSync } from "fflate";
+import type { HeaderList } from "../http/response.ts";
+import type { HttpExchange } from "../http/server.ts";
+import { COMMON_HEADERS, ConsoleError } from "./reply.ts";
+
+const PAGE = "index.html";
+const TYPES: Readonly<Record<string, string>> = {
+  html: "text/html; charset=utf-8",
+  js: "text/javascript; charset=utf-8",
+  css: "text/css; charset=utf-8",
+  txt: "text/plain; charset=utf-8",
+  svg: "image/svg+xml",
+  woff2: "font/woff2",
+};
+const PAGE_POLICY = [
+  "default-src 'none'",
+  "script-src 'self'",
+  "style-src 'self'",
+  "img-src 'self' blob: data:",
+  "media-src 'self'",
+  "font-src 'self'",
+  "connect-src 'self'",
+  "form-action 'self'",
+  "frame-ancestors 'none'",
+  "base-uri 'none'",
+  "require-trusted-types-for 'script'",
+].join("; ");
+const PAGE_HEADERS: HeaderList = [
+  ["Content-Security-Policy", PAGE_POLICY],
+  ["Cross-Origin-Opener-Policy", "same-origin"],
+  ["Cache-Control", "no-cache"],
+];
+/** The names of all other files contain a hash of their content. */
+const FILE_HEADERS: HeaderList = [["Cache-Control", "public, max-age=31536000, immutable"]];
+
+export class Assets {
+  private readonly files: ReadonlyMap<string, Uint8Array>;
+  private readonly recoded = new Map<string, Promise<Uint8Array>>();
+
+  constructor(archive: Uint8Array) {
+    this.files = new Map(Object.entries(unzipSync(archive)));
+  }
+
+  /** Sends the file that the request's path names. Throws ConsoleError NotFound. */
+  async serve({ request, response }: HttpExchange): Promise<void> {
+    const name = request.rawPath.slice(1) || PAGE;
+    const packed = this.files.get(name);
+    if (packed === undefined) throw new ConsoleError("NotFound", "The console has no such page.");
+    const accepted = (request.headers.get("accept-encoding") ?? "").split(",").map((one) => one.trim());
+    const encoding = ["br", "gzip"].find((one) => accepted.includes(one));
+    const headers: HeaderList = [
+      ["Content-Type", TYPES[name.slice(name.lastIndexOf(".") + 1)] ?? "application/octet-stream"],
+      ["Vary", "Accept-Encoding"],
+      ...(encoding === undefined ? [] : [["Content-Encoding", encoding] as const]),
+      ...COMMON_HEADERS,
+      ...(name === PAGE ? PAGE_HEADERS : FILE_HEADERS),
+    ];
+    await response.send(200, headers, encoding === "br" ? packed : await this.recode(name, packed, encoding));
+  }
+
+  private recode(name: string, packed: Uint8Array, encoding: string | undefined): Promise<Uint8Array> {
+    const key = `${name} ${encoding}`;
+    const made =
+      this.recoded.get(key) ??
+      promisify(brotliDecompress)(packed).then((plain) => (encoding === undefined ? plain : promisify(gzip)(plain)));
+    this.recoded.set(key, made);
+    return made;
+  }
+}

@@ -1,0 +1,119 @@
+/**
+ * The gateway passes the browser's signed S3, STS and admin requests to the handler of the S3 port. It adds no
+ * permissions. The real path and query travel in one query value, `-/s3?t=<base64url>`, because proxies and browsers
+ * rewrite paths and would break the signature (ADR 0098).
+ */
+import type { HeaderList, HttpResponder } from "../http/response.ts";
+import type { HttpExchange, HttpHandler, HttpRequest } from "../http/server.ts";
+import type { LoginLimiter } from "../iam/login-limiter.ts";
+import { SIGNED_HOST } from "./protocol.ts";
+import { ConsoleError, INERT_HEADERS } from "./reply.ts";
+
+/** A request target as the HTTP parser would accept it: absolute, printable ASCII. */
+const TARGET = /^\/[!-~]*$/;
+/** Without these, bucket CORS rules never apply, and the session cookie never reaches a trace or an audit log. */
+const DROPPED_HEADERS = ["cookie", "origin"];
+/** `X-Accel-Buffering` makes nginx pass streamed responses on at once. */
+const ADDED_HEADERS: HeaderList = [...INERT_HEADERS, ["X-Accel-Buffering", "no"]];
+const REPLACED_HEADERS: ReadonlySet<string> = new Set(ADDED_HEADERS.map(([name]) => name.toLowerCase()));
+
+/** Serves `-/s3`. Throws ConsoleError for a malformed or anonymous request, and after too many wrong secrets. */
+export async function serveGateway(exchange: HttpExchange, api: HttpHandler, limiter: LoginLimiter): Promise<void> {
+  const request = innerRequest(exchange.request);
+  const authorization = request.headers.get("authorization") ?? "";
+  const isSts = isStsForm(request);
+  const isSigned = authorization.startsWith("AWS4-HMAC-SHA256 ") || /(?:^|&)X-Amz-Signature=/.test(request.rawQuery);
+  if (!isSigned && !isSts) throw new ConsoleError("AccessDenied", "The console passes on signed requests only.");
+
+  const signingIn = isSts ? /Credential=([^/]{1,256})/.exec(authorization)?.[1] : undefined;
+  const attempt = signingIn === undefined ? undefined : limiter.begin(signingIn, request.remoteAddress);
+  if (attempt === null) throw new ConsoleError("Throttling", "Too many failed attempts. Try again in a minute.");
+  const response = new InertResponder(exchange.response);
+  await api({
+    request,
+    response,
+    signedBy: (user) => exchange.signedBy(user),
+    named: (operation) => exchange.named(operation),
+    get receivedBytes() {
+      return exchange.receivedBytes;
+    },
+  });
+  if (response.status !== 403) attempt?.refund();
+}
+
+function isStsForm({ method, rawPath, headers }: HttpRequest): boolean {
+  const isForm = (headers.get("content-type") ?? "").startsWith("application/x-www-form-urlencoded");
+  return method === "POST" && rawPath === "/" && isForm;
+}
+
+function innerRequest(outer: HttpRequest): HttpRequest {
+  const target = Buffer.from(new URLSearchParams(outer.rawQuery).get("t") ?? "", "base64url").toString("latin1");
+  if (!TARGET.test(target)) throw new ConsoleError("InvalidRequest", "The parameter t is not a request target.");
+  const question = target.indexOf("?");
+  const headers = new Map(outer.headers).set("host", SIGNED_HOST);
+  for (const name of DROPPED_HEADERS) headers.delete(name);
+  return {
+    method: outer.method,
+    rawPath: question < 0 ? target : target.slice(0, question),
+    rawQuery: question < 0 ? "" : target.slice(question + 1),
+    headers,
+    remoteAddress: outer.remoteAddress,
+    isTls: outer.isTls,
+    clientCertificate: null,
+    body: outer.body,
+    signal: outer.signal,
+  };
+}
+
+/** Adds the headers that keep an uploaded page from running at the console's origin. */
+class InertResponder implements HttpResponder {
+  status = 0;
+
+  constructor(private readonly inner: HttpResponder) {}
+
+  send(status: number, headers: HeaderList, body: Uint8Array | string): Promise<void> {
+    this.status = status;
+    return this.inner.send(status, inert(headers), body);
+  }
+  start(status: number, headers: HeaderList, length: number | null) {
+    this.status = status;
+    return this.inner.start(status, inert(headers), length);
+  }
+  stream(send: Parameters<HttpResponder["stream"]>[0]): Promise<void> {
+    return this.inner.stream(send);
+  }
+  end(): Promise<void> {
+    return this.inner.end();
+  }
+  destroy(): void {
+    this.inner.destroy();
+  }
+  get headers(): HeaderList {
+    return this.inner.headers;
+  }
+  get headSent(): boolean {
+    return this.inner.headSent;
+  }
+  get bytesSent(): number {
+    return this.inner.bytesSent;
+  }
+  get firstByteMs(): number {
+    return this.inner.firstByteMs;
+  }
+  get clientLeft(): boolean {
+    return this.inner.clientLeft;
+  }
+}
+
+/**
+ * An object's own type is withheld if it is a script or a stylesheet: the application's policy trusts its origin, so an
+ * uploaded script must not be loadable from there.
+ */
+function inert(headers: HeaderList): HeaderList {
+  const kept = headers
+    .filter(([name]) => !REPLACED_HEADERS.has(name.toLowerCase()))
+    .map(([name, value]): [string, string] =>
+      name.toLowerCase() === "content-type" && /script|css/i.test(value) ? [name, "text/plain"] : [name, value],
+    );
+  return [...kept, ...ADDED_HEADERS];
+}

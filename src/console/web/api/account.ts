@@ -1,0 +1,107 @@
+/** The signed-in person's buckets and permissions. The server's own policy code evaluates them in the browser. */
+import { useQuery } from "@tanstack/react-query";
+import { useMemo } from "react";
+import { evaluate, type Policy, parsePolicy, type Statement } from "../../../iam/policy/policy.ts";
+import { admin } from "./admin.ts";
+
+export interface BucketInfo {
+  readonly name: string;
+  /** Bytes of all versions. */
+  readonly size: number;
+  readonly objects: number;
+  /** Null while the bucket has not been counted. */
+  readonly objectHistogram: unknown;
+  readonly created: string;
+  readonly details: {
+    readonly versioning: boolean;
+    readonly versioningSuspended: boolean;
+    readonly locking: boolean;
+    readonly replication: boolean;
+    readonly quota: { readonly quota?: number; readonly size?: number } | null;
+    readonly public?: boolean;
+    readonly lifecycle?: boolean;
+  } | null;
+}
+
+export interface Account {
+  readonly AccountName: string;
+  readonly Policy: { readonly Statement: readonly unknown[] | null };
+  readonly Buckets: readonly BucketInfo[] | null;
+}
+
+/** Queries `accountinfo`, once a minute. */
+export function useAccount() {
+  return useQuery({
+    queryKey: ["account"],
+    queryFn: () => admin<Account>("GET", "accountinfo", { query: { extended: "true" } }),
+    refetchInterval: 60_000,
+    staleTime: 5_000,
+  });
+}
+
+/** Condition keys whose values the browser knows. */
+const KNOWN_KEYS = ["aws:username", "aws:userid", "s3:prefix", "s3:delimiter"];
+
+/**
+ * Predicts what the server will allow, to disable controls. It errs towards allowing: a control that fails with a
+ * reason is better than one that is wrongly disabled.
+ */
+export class Rights {
+  readonly statements: readonly Statement[];
+  private readonly policies: readonly Policy[] | null;
+
+  constructor(private readonly account: Account | undefined) {
+    this.policies = account === undefined ? null : policiesOf(account);
+    this.statements = (this.policies ?? []).flatMap(({ statements }) => statements);
+  }
+
+  /** `action` is like "admin:ListUsers" or "s3:PutObject"; `resource` is "bucket" or "bucket/key". */
+  may(action: string, resource = "", prefix = ""): boolean {
+    if (this.policies === null) return true;
+    const name = [this.account?.AccountName ?? ""];
+    const known: Record<string, string[]> = {
+      "aws:username": name,
+      "aws:userid": name,
+      "s3:prefix": [prefix],
+      "s3:delimiter": ["/"],
+    };
+    const values = { get: (key: string) => known[key] };
+    return (
+      evaluate(this.policies, { action, resource: `arn:aws:s3:::${resource}`, principalNames: [], values }) === "allow"
+    );
+  }
+
+  /** Returns why an action is not allowed, for the `denied` property of buttons and menu items, or undefined. */
+  denied(action: string, resource = ""): string | undefined {
+    if (this.may(action, resource)) return undefined;
+    return `You need the permission ${action}${resource === "" ? "" : ` on ${resource}`}.`;
+  }
+}
+
+function policiesOf({ Policy: document }: Account): Policy[] | null {
+  try {
+    // One by one, because the merged policies of a person can exceed the size limit of one policy.
+    return (document.Statement ?? []).map((one) => {
+      const policy = parsePolicy(JSON.stringify({ Version: "2012-10-17", Statement: [one] }));
+      return { ...policy, statements: policy.statements.flatMap(optimistic) };
+    });
+  } catch {
+    return null; // the server decides
+  }
+}
+
+/** Assumes that whatever depends on values that only the server knows turns out in the person's favour. */
+function optimistic(statement: Statement): Statement[] {
+  const isKnown = (key: string): boolean => KNOWN_KEYS.includes(key);
+  const conditions = statement.conditions.filter(({ needs }) => needs.every(isKnown));
+  const hasKnownResources = (statement.resources?.list ?? []).every(({ variables }) => variables.every(isKnown));
+  if (statement.effect === "Allow")
+    return [{ ...statement, conditions, resources: hasKnownResources ? statement.resources : null }];
+  return hasKnownResources && conditions.length === statement.conditions.length ? [statement] : [];
+}
+
+/** Returns the signed-in person's permissions. */
+export function useRights(): Rights {
+  const { data } = useAccount();
+  return useMemo(() => new Rights(data), [data]);
+}

@@ -1,0 +1,62 @@
+/** The client of the admin API. Paths are below `/minio/admin/v3/`, or absolute. All functions throw ApiError. */
+import { isSealed, seal, unseal } from "./envelope.ts";
+import { sendWith, withSession } from "./request.ts";
+import type { Keys, Query } from "./sign.ts";
+
+export interface AdminOptions {
+  readonly query?: Query;
+  /** Sent as it is. */
+  readonly body?: string | Uint8Array;
+  /** Sent as JSON. */
+  readonly json?: unknown;
+  /** Sent encrypted: a string as it is, anything else as JSON. */
+  readonly sealed?: unknown;
+  readonly signal?: AbortSignal;
+}
+
+async function request(keys: Keys, method: string, path: string, options: AdminOptions): Promise<Response> {
+  const { query, json, sealed, signal } = options;
+  let body = json === undefined ? options.body : JSON.stringify(json);
+  if (sealed !== undefined) {
+    const text = typeof sealed === "string" ? sealed : JSON.stringify(sealed);
+    body = await seal(keys.secretAccessKey, new TextEncoder().encode(text));
+  }
+  const absolute = path.startsWith("/") ? path : `/minio/admin/v3/${path}`;
+  return await sendWith(keys, { method, path: absolute, query, body, signal, headers: { "x-sherd-envelope": "2" } });
+}
+
+/** Returns the response as it is, for archives and streams. */
+export function adminResponse(method: string, path: string, options: AdminOptions = {}): Promise<Response> {
+  return withSession((keys) => request(keys, method, path, options));
+}
+
+/** Returns the response's text, decrypted if it is encrypted. */
+export function adminText(method: string, path: string, options: AdminOptions = {}): Promise<string> {
+  return withSession(async (keys) => {
+    const bytes = new Uint8Array(await (await request(keys, method, path, options)).arrayBuffer());
+    return new TextDecoder().decode(isSealed(bytes) ? await unseal(keys.secretAccessKey, bytes) : bytes);
+  });
+}
+
+/** Returns the response's JSON, decrypted if it is encrypted, or null for an empty body. */
+export async function admin<T = null>(method: string, path: string, options: AdminOptions = {}): Promise<T> {
+  return JSON.parse((await adminText(method, path, options)) || "null") as T;
+}
+
+/** Yields each line of a streamed response as JSON, until it ends or `options.signal` aborts. Skips blank lines. */
+export async function* adminLines<T>(method: string, path: string, options: AdminOptions = {}): AsyncGenerator<T> {
+  const { body } = await adminResponse(method, path, options);
+  if (body === null) return;
+  const reader = body.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = "";
+  try {
+    for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
+      const lines = (rest + piece.value).split("\n");
+      rest = (lines.pop() ?? "").trimStart();
+      for (const line of lines) if (line.trim() !== "") yield JSON.parse(line) as T;
+    }
+    if (rest !== "") yield JSON.parse(rest) as T;
+  } finally {
+    await Promise.allSettled([reader.cancel()]); // an aborted stream rejects again
+  }
+}

@@ -1,0 +1,152 @@
+/**
+ * The session: temporary keys from STS, kept in memory only. An HttpOnly cookie lets a reload or another tab fetch them
+ * again. When the session ends, requests wait until the person has signed in again, so that no work is lost.
+ */
+import { Sha256 } from "@aws-crypto/sha256-js";
+import { type ProviderTokens, SESSION_PROOF_TEXT, type SessionKeys } from "../../protocol.ts";
+import { ApiError, errorOf } from "./errors.ts";
+import { consoleCall, reach } from "./server.ts";
+import { type ApiRequest, gatewayUrl, type Keys, randomText, signedHeaders } from "./sign.ts";
+import { Store } from "./store.ts";
+import { parseXml } from "./xml.ts";
+
+const SESSION_SECONDS = 12 * 3600;
+const DEFAULT_CREDENTIAL = "minioadmin";
+/** Marks that the well-known default credentials were used. It is not a secret. */
+const DEFAULT_MARK = "-default";
+
+export interface Session {
+  readonly keys: Keys;
+  readonly kind: "builtin" | "ldap" | "openid" | "access key";
+  /** The name to show. */
+  readonly name: string;
+  /** The user whom the server knows: it differs from `name` for LDAP and OpenID. */
+  readonly parent: string;
+  readonly expiresMs: number;
+  /** Names this session in `revoke-tokens`. */
+  readonly revokeType: string;
+  readonly usesDefaultCredentials: boolean;
+  /** Whether the server has refused the keys. */
+  readonly hasEnded: boolean;
+}
+
+export const session = new Store<Session | null>(null);
+
+/** Returns the keys. While the session has ended, this waits for the next one. */
+export async function currentKeys(): Promise<Keys> {
+  await session.until((now) => now !== null && !now.hasEnded);
+  return (session.get() as Session).keys;
+}
+
+function sessionOf(keys: SessionKeys): Session {
+  const payload = atob((keys.sessionToken.split(".")[1] ?? "").replaceAll("-", "+").replaceAll("_", "/"));
+  const claims = JSON.parse(new TextDecoder().decode(Uint8Array.from(payload, (sign) => sign.charCodeAt(0))));
+  const revokeType = String(claims.tokenRevokeType ?? "");
+  return {
+    keys,
+    kind: claims.ldapUser !== undefined ? "ldap" : claims.sub !== undefined ? "openid" : "builtin",
+    name: String(claims.ldapUsername ?? claims.preferred_username ?? claims.email ?? claims.sub ?? claims.parent),
+    parent: String(claims.parent),
+    expiresMs: Number(claims.exp) * 1000,
+    revokeType,
+    usesDefaultCredentials: revokeType.endsWith(DEFAULT_MARK),
+    hasEnded: false,
+  };
+}
+
+/** Continues the session of the cookie, or renews it with the OpenID provider. Returns whether there is one. */
+export async function resumeSession(): Promise<boolean> {
+  const keys = await consoleCall<SessionKeys | null>("GET", "session");
+  if (keys === null) return await renewWithProvider();
+  const [found, before] = [sessionOf(keys), session.get()];
+  // Another tab has signed in as someone else. This tab's pending work must not continue under that name.
+  if (before !== null && before.parent !== found.parent) return false;
+  session.set(found);
+  return true;
+}
+
+/** Gets a new session with the OpenID provider's refresh token. Returns whether that worked. */
+export async function renewWithProvider(): Promise<boolean> {
+  try {
+    const tokens = await consoleCall<ProviderTokens | null>("POST", "oidc-refresh");
+    if (tokens !== null) await signInWithTokens(tokens, session.get()?.revokeType);
+    return tokens !== null;
+  } catch (error) {
+    if (error instanceof ApiError) return false;
+    throw error;
+  }
+}
+
+/** Signs in as root, as a user, or with an access key. Throws ApiError. */
+export async function signInWithKey(accessKeyId: string, secretAccessKey: string): Promise<void> {
+  const keys = { accessKeyId, secretAccessKey };
+  const mark = accessKeyId === DEFAULT_CREDENTIAL && secretAccessKey === DEFAULT_CREDENTIAL ? DEFAULT_MARK : "";
+  try {
+    await assumeRole({ Action: "AssumeRole", TokenRevokeType: newRevokeType() + mark }, keys);
+  } catch (error) {
+    if (!(error instanceof ApiError && error.message.includes("service accounts"))) throw error;
+    // The signature was valid, but STS issues no sessions to access keys. This tab uses the key itself.
+    const own = { name: accessKeyId, parent: accessKeyId, expiresMs: Number.POSITIVE_INFINITY, revokeType: "" };
+    session.set({ ...own, keys, kind: "access key", usesDefaultCredentials: false, hasEnded: false });
+  }
+}
+
+/** Signs in with a directory account. Throws ApiError. */
+export function signInWithLdap(name: string, password: string): Promise<void> {
+  return assumeRole({ Action: "AssumeRoleWithLDAPIdentity", LDAPUsername: name, LDAPPassword: password });
+}
+
+/** Signs in with the tokens of an OpenID provider. Throws ApiError. */
+export function signInWithTokens(tokens: ProviderTokens, revokeType = newRevokeType()): Promise<void> {
+  return assumeRole({
+    Action: "AssumeRoleWithWebIdentity",
+    WebIdentityToken: tokens.idToken,
+    WebIdentityAccessToken: tokens.accessToken,
+    RoleArn: tokens.roleArn,
+    TokenRevokeType: revokeType,
+  });
+}
+
+function newRevokeType(): string {
+  return `console-${randomText(16)}`;
+}
+
+async function assumeRole(parameters: Record<string, string>, signer?: Keys): Promise<void> {
+  const usual = { Version: "2011-06-15", DurationSeconds: String(SESSION_SECONDS), TokenRevokeType: newRevokeType() };
+  const body = new URLSearchParams({ ...usual, ...parameters }).toString();
+  const form = { "content-type": "application/x-www-form-urlencoded" };
+  const request: ApiRequest = { method: "POST", path: "/", headers: form, body };
+  const headers = signer === undefined ? form : await signedHeaders(signer, request, "sts");
+  const response = await reach(gatewayUrl("/"), { method: "POST", headers, body });
+  if (!response.ok) throw await errorOf(response);
+  const root = parseXml(await response.text());
+  const text = (name: string): string => root.getElementsByTagName(name)[0]?.textContent ?? "";
+  const keys = {
+    accessKeyId: text("AccessKeyId"),
+    secretAccessKey: text("SecretAccessKey"),
+    sessionToken: text("SessionToken"),
+  };
+  const hmac = new Sha256(keys.secretAccessKey);
+  hmac.update(SESSION_PROOF_TEXT);
+  const proof = Array.from(hmac.digestSync(), (byte) => byte.toString(16).padStart(2, "0")).join("");
+  await consoleCall("POST", "session", { ticket: `${keys.accessKeyId}.${proof}` });
+  session.set(sessionOf(keys));
+}
+
+let recovery: Promise<void> | null = null;
+
+/** Called when the server has refused `keys`. Tries to continue silently, and otherwise marks the session as ended. */
+export function keysRefused(keys: Keys): Promise<void> {
+  const before = session.get();
+  if (before === null || before.keys !== keys || before.hasEnded) return Promise.resolve();
+  recovery ??= (async () => {
+    try {
+      const isResumed = before.kind !== "access key" && (await resumeSession());
+      if (!isResumed || session.get()?.keys.accessKeyId === keys.accessKeyId)
+        session.set({ ...before, hasEnded: true });
+    } finally {
+      recovery = null;
+    }
+  })();
+  return recovery;
+}

@@ -1,0 +1,92 @@
+/** Signs requests for the gateway with Signature Version 4, in JavaScript: plain http has no `crypto.subtle`. */
+import { Sha256 } from "@aws-crypto/sha256-js";
+import { SignatureV4 } from "@smithy/signature-v4";
+import { SIGNED_HOST } from "../../protocol.ts";
+import { region, serverNowMs } from "./server.ts";
+
+export interface Keys {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string;
+}
+
+/** Query parameters, not encoded. Those that are undefined are left out. */
+export type Query = Readonly<Record<string, string | string[] | undefined>>;
+
+export interface ApiRequest {
+  readonly method: string;
+  /** Percent-encoded. */
+  readonly path: string;
+  readonly query?: Query;
+  /** Names in lower case. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /** A Blob is sent without its hash in the signature. */
+  readonly body?: string | Uint8Array | Blob;
+  readonly signal?: AbortSignal;
+}
+
+const UNSIGNED = { "x-amz-content-sha256": "UNSIGNED-PAYLOAD" };
+
+/** Percent-encodes a path segment or a query value as Signature Version 4 requires. */
+export function uriEncode(text: string): string {
+  return encodeURIComponent(text).replace(/[!'()*]/g, (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`);
+}
+
+/** Encodes bytes as base64url without padding. */
+export function base64Url(bytes: Uint8Array): string {
+  return urlSafe(btoa(String.fromCharCode(...bytes)));
+}
+
+function urlSafe(base64: string): string {
+  return base64.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+}
+
+/** Returns random characters of an alphabet. The default one is safe in URLs and shells. */
+export function randomText(
+  length: number,
+  alphabet = "ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz23456789",
+): string {
+  return Array.from(crypto.getRandomValues(new Uint32Array(length)), (n) => alphabet[n % alphabet.length]).join("");
+}
+
+function targetOf(path: string, query: Query): string {
+  const pairs = Object.entries(query).flatMap(([name, values]) =>
+    [values ?? []].flat().map((value) => `${uriEncode(name)}=${uriEncode(value)}`),
+  );
+  return pairs.length === 0 ? path : `${path}?${pairs.join("&")}`;
+}
+
+/** Returns the gateway's URL for a request, relative to the page. */
+export function gatewayUrl(path: string, query: Query = {}): string {
+  return `-/s3?t=${urlSafe(btoa(targetOf(path, query)))}`;
+}
+
+function signerOf(credentials: Keys, service: string): SignatureV4 {
+  return new SignatureV4({ service, region: region(), credentials, sha256: Sha256, uriEscapePath: false });
+}
+
+function signable({ method, path, query = {}, headers, body }: ApiRequest, host: string) {
+  const defined = Object.entries(query).filter((entry): entry is [string, string | string[]] => entry[1] !== undefined);
+  const all = { host, ...headers, ...(body instanceof Blob ? UNSIGNED : {}) };
+  return { method, protocol: "http:", hostname: host, path, query: Object.fromEntries(defined), headers: all, body };
+}
+
+/** Returns the headers to send, including the signature. */
+export async function signedHeaders(keys: Keys, request: ApiRequest, service = "s3"): Promise<Record<string, string>> {
+  const signingDate = new Date(serverNowMs());
+  const signed = await signerOf(keys, service).sign(signable(request, SIGNED_HOST), { signingDate });
+  const { host: _, ...headers } = signed.headers;
+  return headers;
+}
+
+/**
+ * Returns a presigned URL that is valid for `seconds`. It leads to the S3 API at `origin`, or without that through the
+ * gateway, relative to the page.
+ */
+export async function presignedUrl(keys: Keys, request: ApiRequest, seconds: number, origin?: string): Promise<string> {
+  const host = origin === undefined ? SIGNED_HOST : new URL(origin).host;
+  const options = { expiresIn: seconds, signingDate: new Date(serverNowMs()) };
+  const signed = await signerOf(keys, "s3").presign(signable({ ...request, headers: UNSIGNED }, host), options);
+  const query = signed.query as Query;
+  return origin === undefined ? gatewayUrl(request.path, query) : origin + targetOf(request.path, query);
+}

@@ -1,0 +1,17 @@
+/** The entry point. It is small, so that the sign-in form appears at once; the application loads while one types. */
+import { background } from "./api/background.ts";
+import { resumeSession } from "./api/session.ts";
+import { applyPreferences } from "./shell/preferences.ts";
+import { showSignInForm } from "./sign-in/form.ts";
+import { greetServer } from "./sign-in/greeting.ts";
+
+async function start(): Promise<void> {
+  applyPreferences();
+  await greetServer();
+  const signedIn = (await resumeSession()) ? null : showSignInForm();
+  const [{ mountApp }] = await Promise.all([import("./shell/app.tsx"), signedIn]);
+  document.getElementById("sign-in")?.remove();
+  mountApp(document.getElementById("app") as HTMLElement);
+}
+
+background(start());

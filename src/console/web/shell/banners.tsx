@@ -1,0 +1,134 @@
+/** Lines above every page about the connection and the session, and the dialog that renews a session in place. */
+import { useEffect, useState } from "react";
+import { background, sleep } from "../api/background.ts";
+import { ApiError } from "../api/errors.ts";
+import { consoleCall, isReachable, serverNowMs } from "../api/server.ts";
+import {
+  renewWithProvider,
+  resumeSession,
+  type Session,
+  session,
+  signInWithKey,
+  signInWithLdap,
+} from "../api/session.ts";
+import { signInProblem } from "../sign-in/form.ts";
+import { Button } from "../ui/controls.tsx";
+import { FormDialog } from "../ui/dialog.tsx";
+import { Field } from "../ui/fields.tsx";
+import { formatTime } from "../ui/format.ts";
+import { refreshAll } from "../ui/queries.ts";
+import { useStore } from "../ui/use-store.ts";
+import { signOut } from "./sign-out.ts";
+
+const WARNING_MS = 5 * 60_000;
+/** Providers' tokens often last only five minutes, so they are renewed late. */
+const RENEWAL_MS = 45_000;
+
+export function Banners() {
+  const current = useStore(session) as Session;
+  const isEnding = useIsEnding(current);
+  const [isRenewing, setRenewing] = useState(false);
+  return (
+    <>
+      {!useStore(isReachable) && <Unreachable />}
+      {current.usesDefaultCredentials && (
+        <p className="banner">
+          <span>
+            This server uses the well-known default credentials. Set <code>SHERD_ROOT_USER</code> and{" "}
+            <code>SHERD_ROOT_PASSWORD</code>, and restart it.
+          </span>
+        </p>
+      )}
+      {isEnding && !current.hasEnded && (
+        <p className="banner" role="status">
+          <span>You will be signed out: {formatTime(current.expiresMs)}.</span>
+          <Button small onClick={() => setRenewing(true)}>
+            Stay signed in
+          </Button>
+        </p>
+      )}
+      {(current.hasEnded || isRenewing) && <SignInAgain current={current} onDone={() => setRenewing(false)} />}
+    </>
+  );
+}
+
+function Unreachable() {
+  useEffect(() => {
+    let isShown = true;
+    const probe = async () => {
+      for (let pauseMs = 500; isShown; pauseMs = Math.min(2 * pauseMs, 10_000)) {
+        await sleep(pauseMs);
+        await Promise.allSettled([consoleCall("GET", "hello")]); // a response hides this banner
+      }
+    };
+    background(probe());
+    return () => {
+      isShown = false;
+      refreshAll();
+    };
+  }, []);
+  return (
+    <p className="banner red" role="alert">
+      <span>The server is not responding. Trying again…</span>
+    </p>
+  );
+}
+
+/** Whether the session ends soon and could not be renewed silently. */
+function useIsEnding({ kind, expiresMs }: Session): boolean {
+  const [endingMs, setEndingMs] = useState(0);
+  useEffect(() => {
+    if (!Number.isFinite(expiresMs)) return;
+    const due = async () => {
+      if (kind !== "openid" || !(await renewWithProvider())) setEndingMs(expiresMs);
+    };
+    const leftMs = expiresMs - serverNowMs() - (kind === "openid" ? RENEWAL_MS : WARNING_MS);
+    const timer = setTimeout(() => background(due()), Math.max(leftMs, 10_000));
+    return () => clearTimeout(timer);
+  }, [kind, expiresMs]);
+  return endingMs === expiresMs;
+}
+
+function SignInAgain({ current, onDone }: { current: Session; onDone: () => void }) {
+  const { kind, name, hasEnded } = current;
+  const [secret, setSecret] = useState("");
+  const submit = async () => {
+    try {
+      if (kind !== "openid") await (kind === "ldap" ? signInWithLdap : signInWithKey)(name, secret);
+      else if (!(await resumeSession())) throw new Error("You are not signed in yet.");
+    } catch (error) {
+      throw error instanceof ApiError ? new Error(signInProblem(error)) : error;
+    }
+    onDone();
+  };
+  return (
+    <FormDialog
+      title={hasEnded ? "Your session has ended" : "Stay signed in"}
+      action="Continue"
+      onSubmit={submit}
+      onClose={hasEnded ? undefined : onDone}
+    >
+      <p className="soft">
+        Sign in again as {name}. This page and its uploads wait, and then continue.{" "}
+        <button type="button" className="link" onClick={() => background(signOut())}>
+          Sign out
+        </button>
+      </p>
+      {kind === "openid" ? (
+        <a className="btn" href="./" target="_blank" rel="noreferrer">
+          Sign in with your provider in a new tab
+        </a>
+      ) : (
+        <Field
+          label={kind === "ldap" ? "Password" : "Secret key"}
+          type="password"
+          autoComplete="current-password"
+          value={secret}
+          onChange={setSecret}
+          required
+          autoFocus
+        />
+      )}
+    </FormDialog>
+  );
+}

@@ -1,0 +1,30 @@
+/** The table of pages. Each row is an entry of the navigation, and a route `#/<id>/…`. Pages load when first opened. */
+import { Database, type LucideIcon } from "lucide-react";
+import { type ComponentType, lazy } from "react";
+import type { Rights } from "../api/account.ts";
+
+export interface Page {
+  readonly id: string;
+  readonly group: "Storage" | "Access" | "Operation";
+  readonly title: string;
+  readonly icon: LucideIcon;
+  /** The page is offered to those who have one of these permissions, or to everyone if there are none. */
+  readonly needs: readonly string[];
+  readonly component: ComponentType;
+}
+
+export const PAGES: readonly Page[] = [
+  {
+    id: "buckets",
+    group: "Storage",
+    title: "Buckets",
+    icon: Database,
+    needs: [],
+    component: lazy(async () => ({ default: (await import("../pages/buckets/buckets-page.tsx")).BucketsPage })),
+  },
+];
+
+/** Whether the person may open the page. */
+export function isOffered({ needs }: Pick<Page, "needs">, rights: Rights): boolean {
+  return needs.length === 0 || needs.some((action) => rights.may(action));
+}

@@ -1,0 +1,134 @@
+/** The navigation rail. On small screens it is a bar with a menu. */
+import { EllipsisVertical, LogOut, Menu, Palette, X } from "lucide-react";
+import { Fragment, useEffect, useState } from "react";
+import { useRights } from "../api/account.ts";
+import { background } from "../api/background.ts";
+import { hello } from "../api/server.ts";
+import { type Session, session } from "../api/session.ts";
+import { Button, classes, Icon, Name } from "../ui/controls.tsx";
+import { Dialog, useDialog } from "../ui/dialog.tsx";
+import { Checkbox, Choice } from "../ui/fields.tsx";
+import { ActionMenu } from "../ui/menu.tsx";
+import { useStore } from "../ui/use-store.ts";
+import { isOffered, PAGES } from "./pages.ts";
+import { prefer, preferences } from "./preferences.ts";
+import { signOut } from "./sign-out.ts";
+
+export function Rail({ current }: { current: string }) {
+  const rights = useRights();
+  const { name, region } = hello.get();
+  const [isOpen, setOpen] = useState(false);
+  useEffect(() => {
+    const close = () => setOpen(false);
+    addEventListener("hashchange", close);
+    return () => removeEventListener("hashchange", close);
+  }, []);
+  const groups = Map.groupBy(
+    PAGES.filter((page) => isOffered(page, rights)),
+    ({ group }) => group,
+  );
+  return (
+    <header className={classes("rail", isOpen && "open")}>
+      <div className="brand">
+        <i className="mark" />
+        <b>sherd</b>
+        <span>{[name, region].filter(Boolean).join(" · ")}</span>
+      </div>
+      <Button
+        className="menu push"
+        icon={isOpen ? X : Menu}
+        label="Menu"
+        aria-expanded={isOpen}
+        onClick={() => setOpen(!isOpen)}
+      />
+      <div className="rail-links">
+        <nav className="nav" aria-label="Main">
+          {[...groups].map(([group, pages]) => (
+            <Fragment key={group}>
+              <h2>{group}</h2>
+              {pages.map(({ id, title, icon }) => (
+                <a
+                  key={id}
+                  href={`#/${id}`}
+                  aria-current={id === current ? "page" : undefined}
+                  onClick={() => setOpen(false)}
+                >
+                  <Icon of={icon} />
+                  {title}
+                </a>
+              ))}
+            </Fragment>
+          ))}
+        </nav>
+        <div className="rail-foot">
+          <Me />
+        </div>
+      </div>
+    </header>
+  );
+}
+
+const KINDS = { builtin: "User", ldap: "Directory account", openid: "Single sign-on", "access key": "Access key" };
+
+function Me() {
+  const { name, kind } = useStore(session) as Session;
+  const isAdministrator = useRights().may("admin:CreateUser");
+  const [dialog, open] = useDialog();
+  const initials = (name.match(/[\p{L}\p{N}]+/gu) ?? []).slice(0, 2).map(([first]) => first);
+  return (
+    <div className="me">
+      <span className="avatar" aria-hidden>
+        {initials.join("").toUpperCase()}
+      </span>
+      <span className="who">
+        <b>
+          <Name>{name}</Name>
+        </b>
+        <span>{isAdministrator && kind !== "access key" ? "Administrator" : KINDS[kind]}</span>
+      </span>
+      <ActionMenu
+        label="Account and appearance"
+        icon={EllipsisVertical}
+        className="plain small only push"
+        actions={[
+          { label: "Appearance", icon: Palette, run: () => open((close) => <Appearance onClose={close} />) },
+          { label: "Sign out", icon: LogOut, run: () => background(signOut()) },
+          kind !== "access key" && {
+            label: "Sign out everywhere",
+            icon: LogOut,
+            run: () => background(signOut({ everywhere: true })),
+          },
+        ]}
+      />
+      {dialog}
+    </div>
+  );
+}
+
+function Appearance({ onClose }: { onClose: () => void }) {
+  const { theme, density, shortcuts } = useStore(preferences);
+  return (
+    <Dialog title="Appearance" onClose={onClose}>
+      <Choice
+        label="Theme"
+        value={theme}
+        onChange={(theme) => prefer({ theme })}
+        options={[
+          ["system", "System"],
+          ["light", "Light"],
+          ["dark", "Dark"],
+        ]}
+      />
+      <Choice
+        label="Rows"
+        value={density}
+        onChange={(density) => prefer({ density })}
+        options={[
+          ["compact", "Compact"],
+          ["comfortable", "Comfortable"],
+        ]}
+      />
+      <Checkbox label="Single-key shortcuts" checked={shortcuts} onChange={(shortcuts) => prefer({ shortcuts })} />
+    </Dialog>
+  );
+}

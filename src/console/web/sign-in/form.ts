@@ -1,0 +1,87 @@
+/** The sign-in form of `index.html`. It does without React, so that it appears before the application loads. */
+import { background } from "../api/background.ts";
+import { ApiError, messageOf } from "../api/errors.ts";
+import { hello } from "../api/server.ts";
+import { session, signInWithKey, signInWithLdap } from "../api/session.ts";
+import { finishWithProvider, goToProvider, isBackFromProvider } from "./openid.ts";
+
+const byId = <T extends HTMLElement>(id: string): T => document.getElementById(id) as T;
+
+/** Returns a sign-in error in words. An unknown name and a wrong secret get the same text. */
+export function signInProblem(error: unknown): string {
+  const isWrong =
+    error instanceof ApiError && error.status === 403 && /signature|access key|no such user/i.test(error.message);
+  return isWrong ? "The name or the secret is wrong." : messageOf(error);
+}
+
+/** Shows the form. Resolves when the person has signed in. */
+export function showSignInForm(): Promise<void> {
+  const { name: site, region } = hello.get();
+  const [name, secret] = [byId<HTMLInputElement>("name"), byId<HTMLInputElement>("secret")];
+  document.title = ["Sign in", site, "sherd"].filter(Boolean).join(" · ");
+  byId("title").textContent = site === "" ? "Sign in" : `Sign in to ${site}`;
+  byId("site").textContent = [site, region].filter(Boolean).join(", ");
+  byId("unencrypted").hidden = isSecureContext;
+  showProviders();
+  const usesDirectory = offerDirectory();
+  byId("reveal").onclick = () => {
+    secret.type = secret.type === "password" ? "text" : "password";
+    byId("reveal").ariaPressed = String(secret.type === "text");
+  };
+  byId("form").onsubmit = (event) => {
+    event.preventDefault();
+    attempt(async () => {
+      if (!usesDirectory()) return await signInWithKey(name.value.trim(), secret.value);
+      // Unlike a secret key, a directory password travels to the server.
+      if (!isSecureContext) throw new Error("Directory accounts can sign in only over https.");
+      await signInWithLdap(name.value.trim(), secret.value);
+    });
+  };
+  byId("sign-in").hidden = false;
+  name.focus();
+  if (isBackFromProvider()) attempt(finishWithProvider);
+  const plate = byId<HTMLImageElement>("plate");
+  requestAnimationFrame(() => plate.setAttribute("src", plate.dataset["src"] ?? ""));
+  return session.until((now) => now !== null);
+}
+
+function attempt(work: () => Promise<void>): void {
+  const [problem, submit] = [byId("problem"), byId<HTMLButtonElement>("submit")];
+  problem.hidden = true;
+  submit.disabled = true;
+  const failed = (error: unknown): void => {
+    problem.textContent = signInProblem(error);
+    problem.hidden = false;
+  };
+  background(
+    work()
+      .catch(failed)
+      .finally(() => (submit.disabled = false)),
+  );
+}
+
+function showProviders(): void {
+  for (const { id, name } of hello.get().providers.filter(({ kind }) => kind === "openid")) {
+    const button = document.createElement("button");
+    Object.assign(button, { type: "button", className: "btn block", textContent: `Continue with ${name}` });
+    button.onclick = () => attempt(() => goToProvider(id));
+    byId("providers").append(button);
+    byId("providers").hidden = byId("or").hidden = false;
+  }
+}
+
+/** Shows the switch between keys and directory accounts, if there is a directory. Returns a getter of its state. */
+function offerDirectory(): () => boolean {
+  let isChosen = false;
+  const toggle = byId("directory");
+  toggle.hidden = !hello.get().providers.some(({ kind }) => kind === "ldap");
+  toggle.onclick = () => {
+    isChosen = !isChosen;
+    toggle.textContent = isChosen ? "Use an access key" : "Use a directory account (LDAP)";
+    byId("or").textContent = isChosen ? "or with a directory account" : "or with an access key";
+    byId("name-label").textContent = isChosen ? "Directory user name" : "Access key or user name";
+    byId("secret-label").textContent = isChosen ? "Password" : "Secret key";
+    byId("name").focus();
+  };
+  return () => isChosen;
+}

@@ -1,0 +1,30 @@
+/** The cache of everything that was read from the server. */
+import { QueryClient, useMutation } from "@tanstack/react-query";
+import { background } from "../api/background.ts";
+import { ApiError } from "../api/errors.ts";
+
+export const queryClient = new QueryClient({
+  defaultOptions: {
+    // "always": a server on this machine or in the local network is reachable even if the browser is offline.
+    queries: {
+      networkMode: "always",
+      retry: (failures, error) => failures < 1 && error instanceof ApiError && error.isTransient,
+    },
+    mutations: { networkMode: "always" },
+  },
+});
+
+/** Reads everything on the screen again, so that the page shows what the server has and not what it expects. */
+export function refreshAll(): void {
+  background(queryClient.invalidateQueries());
+}
+
+/** A change on the server: `mutate` starts it, `isPending` and `error` tell its state. Then the page is read again. */
+export function useChange<Input = void>(change: (input: Input) => Promise<unknown>) {
+  return useMutation({ mutationFn: change, onSettled: refreshAll });
+}
+
+/** Runs a change that has no form, such as a menu item. A failure becomes a notification. */
+export function runChange(change: Promise<unknown>): void {
+  background(change.finally(refreshAll));
+}

@@ -1,0 +1,56 @@
+/** Short notifications about finished actions. An error that belongs to a form or a list is shown there instead. */
+import { X } from "lucide-react";
+import { Store } from "../api/store.ts";
+import { useStore } from "./use-store.ts";
+
+const SHOWN_MS = 10_000;
+const SHOWN_MAX = 3;
+
+interface Toast {
+  readonly id: number;
+  readonly text: string;
+  /** An error stays until it is dismissed. */
+  readonly isError?: boolean;
+  readonly action?: { readonly label: string; readonly run: () => void };
+}
+
+const toasts = new Store<readonly Toast[]>([]);
+let lastId = 0;
+
+function dismiss(id: number): void {
+  toasts.set(toasts.get().filter((toast) => toast.id !== id));
+}
+
+/** Shows a notification for ten seconds. */
+export function notify(text: string, options: Omit<Toast, "id" | "text"> = {}): void {
+  const id = ++lastId;
+  toasts.set([...toasts.get().filter((toast) => toast.text !== text), { id, text, ...options }].slice(-SHOWN_MAX));
+  if (options.isError !== true) setTimeout(() => dismiss(id), SHOWN_MS);
+}
+
+export function Toasts() {
+  return (
+    <div className="toasts" role="status">
+      {useStore(toasts).map(({ id, text, isError, action }) => (
+        <div className="toast" key={id}>
+          <span className={isError ? "bad" : undefined}>{text}</span>
+          {action && (
+            <button
+              type="button"
+              className="btn small"
+              onClick={() => {
+                dismiss(id);
+                action.run();
+              }}
+            >
+              {action.label}
+            </button>
+          )}
+          <button type="button" className="btn plain small only push" aria-label="Dismiss" onClick={() => dismiss(id)}>
+            <X className="icon" aria-hidden />
+          </button>
+        </div>
+      ))}
+    </div>
+  );
+}

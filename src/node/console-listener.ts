@@ -1,0 +1,112 @@
+/**
+ * Opens the console's port. Its code and its files are loaded by the first request, so an unused console costs one
+ * socket. A console that cannot listen never keeps the server from starting.
+ */
+import { type ListenAddress, reachableHost } from "../config/option-values.ts";
+import type { ServerOptions } from "../config/options.ts";
+import { HttpError } from "../http/error.ts";
+import type { HttpHandler, HttpRequest, RunningServer } from "../http/server.ts";
+import type { OpenedIdentities } from "./open-identities.ts";
+import type { Runtime } from "./open-store.ts";
+import { routerOf } from "./router.ts";
+
+const S3_PORT = 9000;
+const CONSOLE_PORT = 9001;
+
+export interface ConsoleListenerDeps extends Pick<Runtime, "clock" | "log"> {
+  readonly options: ServerOptions;
+  readonly endpoints: readonly string[];
+  readonly identities: OpenedIdentities;
+  readonly deploymentId: string;
+  readonly scheme: "http" | "https";
+  /** Starts an HTTP server like that of the S3 port. Throws HttpError CannotListen. */
+  readonly listen: (address: ListenAddress, handler: HttpHandler) => RunningServer;
+}
+
+/**
+ * Returns the addresses to try, in order. Port 9001 is the default only beside port 9000, and only if no node of the
+ * cluster uses it: a server that took it otherwise could keep its neighbour on the same host from starting.
+ */
+export function consoleAddresses(
+  { address, consoleAddress, browser }: Pick<ServerOptions, "address" | "consoleAddress" | "browser">,
+  endpoints: readonly string[],
+): ListenAddress[] {
+  if (!browser) return [];
+  if (consoleAddress !== null) return [consoleAddress];
+  const isUsual = address.port === S3_PORT && !endpoints.some((one) => one.includes(`:${CONSOLE_PORT}/`));
+  return (isUsual ? [CONSOLE_PORT, 0] : [0]).map((port) => ({ host: address.host, port }));
+}
+
+export class ConsoleListener {
+  /** Null while the console is not listening. */
+  url: string | null = null;
+  private http: RunningServer | null = null;
+  private handler: Promise<HttpHandler> | null = null;
+
+  constructor(private readonly deps: ConsoleListenerDeps) {}
+
+  /** Starts listening. `s3` is the server of the S3 port, whose handler the console uses. */
+  start(s3: RunningServer): void {
+    const { options, endpoints, scheme, listen, log } = this.deps;
+    const handle: HttpHandler = async (exchange) => (await (this.handler ??= this.load(s3)))(exchange);
+    for (const address of consoleAddresses(options, endpoints)) {
+      try {
+        this.http = listen(address, handle);
+        this.url = `${scheme}://${reachableHost(address)}:${this.http.port}`;
+        return;
+      } catch (error) {
+        if (!(error instanceof HttpError)) throw error;
+        log.warn("console address unavailable", { message: error.message.replace("--address", "--console-address") });
+      }
+    }
+  }
+
+  /** Wraps the handler of the S3 port, so that a browser that opens that port is sent to the console. */
+  redirecting(handler: HttpHandler): HttpHandler {
+    const { browser, browserRedirect, browserRedirectUrl } = this.deps.options;
+    if (!browser || !browserRedirect) return handler;
+    const handle: HttpHandler = ({ request, response }) => {
+      const location = browserRedirectUrl ?? `${this.deps.scheme}://${hostNameOf(request)}:${this.http?.port}/`;
+      return response.send(307, [["Location", location]], "");
+    };
+    return routerOf([{ matches: (request) => this.isBrowserAtRoot(request), handle }], handler);
+  }
+
+  certificatesRenewed(): void {
+    this.http?.certificatesRenewed();
+  }
+
+  /** Waits up to `timeoutMs` for requests in flight. Returns whether all of them finished. */
+  async stop(timeoutMs: number): Promise<boolean> {
+    return (await this.http?.stop(timeoutMs)) ?? true;
+  }
+
+  private isBrowserAtRoot(request: HttpRequest): boolean {
+    const { rawPath, rawQuery, method, headers } = request;
+    if (rawPath !== "/" || rawQuery !== "" || method !== "GET" || this.http === null) return false;
+    if (headers.has("authorization") || headers.get("accept")?.includes("text/html") !== true) return false;
+    const { domains, websiteDomains } = this.deps.options;
+    const host = hostNameOf(request);
+    return host !== "" && ![...domains, ...websiteDomains].some((domain) => host.endsWith(`.${domain}`));
+  }
+
+  private async load(s3: RunningServer): Promise<HttpHandler> {
+    const { options, identities, deploymentId, scheme, clock } = this.deps;
+    const { consoleHandler } = await import("../console/handler.ts");
+    const { readConsoleArchive } = await import("../sys/console-archive.ts");
+    const { siteName, region, serverUrl } = options;
+    return consoleHandler({
+      api: s3.handle,
+      archive: await readConsoleArchive(),
+      identities: identities.iam,
+      providers: identities.providers,
+      deploymentId,
+      site: { name: siteName ?? "", region, s3Address: serverUrl, s3Port: s3.port, s3Scheme: scheme },
+      clock,
+    });
+  }
+}
+
+function hostNameOf({ headers }: HttpRequest): string {
+  return URL.parse(`http://${headers.get("host") ?? ""}`)?.hostname ?? "";
+}
