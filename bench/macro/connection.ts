@@ -1,7 +1,7 @@
 /**
- * Connections: kept-alive HTTP/1.1 over plain sockets, one request at a time each: enough for a server whose answers
- * have a length or chunks. The client of `node:http` takes 0.13 ms of a lone PUT's time for itself, and the processor
- * from the server under load.
+ * Connections: keep-alive HTTP/1.1 over plain sockets, one request at a time each. It suffices for a server whose
+ * responses have a length or are chunked. The `node:http` client adds 0.13 ms to a single PUT, and takes CPU from the
+ * server under load.
  */
 const CRLF = "\r\n";
 const HEAD_END = Buffer.from("\r\n\r\n");
@@ -9,9 +9,9 @@ const NOTHING = Buffer.alloc(0);
 
 export interface HttpResult {
   readonly status: number;
-  /** Of the body. */
+  /** The length of the body. */
   readonly bytes: number;
-  /** Only if asked for. */
+  /** Kept only on request. */
   readonly text: string;
 }
 export interface HttpRequest {
@@ -57,7 +57,7 @@ class Connection {
   private request: HttpRequest | null = null;
   private resolve: (answer: HttpResult) => void = () => undefined;
   private reject: (error: Error) => void = () => undefined;
-  /** What the socket did not take yet. */
+  /** The bytes that the socket has not accepted yet. */
   private unsent: Buffer = NOTHING;
   private received: Buffer = NOTHING;
   private answer: AnswerReader | null = null;
@@ -110,7 +110,7 @@ class Connection {
     }
     this.received = this.received.length === 0 ? bytes : Buffer.concat([this.received, bytes]);
     this.answer ??= AnswerReader.begin(this.received, request);
-    if (this.answer === null) return; // the head is not whole
+    if (this.answer === null) return; // the head is incomplete
     this.received = this.answer.take(this.received);
     if (this.answer.isOver) this.over(this.answer);
   }
@@ -130,12 +130,12 @@ class Connection {
   }
 }
 
-/** Takes an answer from what is received. */
+/** Parses a response from the received bytes. */
 class AnswerReader {
   bytes = 0;
   isOver = false;
   private isHeadTaken = false;
-  /** Of the body or of the current chunk; what is left. */
+  /** The remaining bytes of the body or of the current chunk. */
   private left: number;
   private readonly pieces: Buffer[] = [];
 
@@ -166,7 +166,7 @@ class AnswerReader {
     });
   }
 
-  /** What it leaves. */
+  /** Returns the unconsumed bytes. */
   take(received: Buffer): Buffer {
     let rest = this.isHeadTaken ? received : received.subarray(this.shape.headBytes);
     this.isHeadTaken = true;
@@ -182,7 +182,7 @@ class AnswerReader {
         return rest;
       }
       const size = /^(?:\r\n)?([0-9a-f]+)[^\r]*\r\n/i.exec(rest.toString("latin1", 0, 64));
-      if (size === null) return rest; // the next chunk's head is not whole
+      if (size === null) return rest; // the next chunk's head is incomplete
       const bytes = Number.parseInt(size[1] as string, 16);
       if (bytes === 0 && rest.length < size[0].length + CRLF.length) return rest;
       rest = rest.subarray(size[0].length + (bytes === 0 ? CRLF.length : 0));

@@ -1,7 +1,7 @@
 /**
  * How long the health check of another client takes while a client without credentials floods the server, and the
- * server's memory at its peak. Each check opens a new connection from the flood's address. Bar: 100 ms.
- * `bun bench/macro/floods.ts --start dist/sherd --where /mnt/disk [--seconds 4] [--sockets 40] [--only chunks]`
+ * server's memory at its peak. Each check opens a new connection from the flood's address. Target: 100 ms. `bun
+ * bench/macro/floods.ts --start dist/sherd --where /mnt/disk [--seconds 4] [--sockets 40] [--only chunks]`
  */
 import { connect } from "node:net";
 import { parseArgs } from "node:util";

@@ -1,5 +1,5 @@
 /**
- * What identities cost when there are 10,000 of each kind: processor time of all nodes together, memory of the first
+ * What identities cost when there are 10,000 of each kind: CPU time of all nodes together, memory of the first
  * one, and the turns of the event loop that the nodes report as long. A request about one name must not depend on the
  * count. The drives are filled by one node, and then served by one and by four.
  * `bun bench/macro/identities.ts --start dist/sherd --where /dev/shm [--count 10000] [--nodes 1,4] [--keep FOLDER]`
@@ -119,7 +119,7 @@ class Nodes implements AsyncDisposable {
     const texts = await Promise.all(
       this.endpoints.map(async (at) => (await fetch(`${at}/minio/v2/metrics/node`)).text()),
     );
-    // Turns in which the thread did not get the processor are the machine's.
+    // Long turns in which the thread was descheduled are not the server's fault.
     const lines = texts.flatMap((text) => text.split("\n")).filter((line) => !line.includes('"machine"'));
     const sum = (name: string): number =>
       lines

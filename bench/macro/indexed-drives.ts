@@ -1,6 +1,6 @@
 /**
- * Key indexes of many keys, written directly to drives that a server made: the objects themselves are not there. What
- * starts and lists does not look for them; what reads or heals them would.
+ * Key indexes of many keys, written directly to drives that a server formatted. The objects themselves do not exist.
+ * Startup and listings do not notice that; reads and heals would.
  */
 import { indexRow } from "../../src/storage/index/index-row.ts";
 import { KeyIndex } from "../../src/storage/index/key-index.ts";
@@ -38,7 +38,7 @@ function object(): XlMeta {
   return meta;
 }
 
-/** Of the bucket `listed`, which the server made; it must be stopped. */
+/** Writes the indexes of the bucket `listed`, which the server created. The server must be stopped. */
 export async function writeIndexes(drives: readonly string[], keys: number): Promise<void> {
   const tables = new SqliteTables();
   const failed = (error: unknown): never => {

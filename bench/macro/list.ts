@@ -1,7 +1,7 @@
 /**
  * Listings of a million keys: writes the key indexes of four fresh drives directly (the objects themselves are not
- * there, and a listing does not look), starts the server on them and lists with one client, page after page.
- * `bun bench/macro/list.ts --start dist/sherd --where /mnt/disk [--keys 1000000] [--json FILE]`
+ * there, and a listing does not check), starts the server on them and lists with one client, page after page. `bun
+ * bench/macro/list.ts --start dist/sherd --where /mnt/disk [--keys 1000000] [--json FILE]`
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";

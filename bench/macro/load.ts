@@ -1,7 +1,7 @@
 /**
- * Load: an S3 client that does nothing but load: its own SigV4, kept-alive connections, closed loop (each
- * client sends its next request when the last is answered). Owns requests and timing, not what is asked (main.ts).
- * A wrong status, a short body or a broken connection is a failure that is counted and shown, never a fast success.
+ * Load: an S3 client that does nothing but load: its own SigV4, kept-alive connections, closed loop (each client sends
+ * its next request when the last is answered). Owns requests and timing, not the workloads (main.ts). A wrong status, a
+ * short body or a broken connection is a failure that is counted and shown, never a fast success.
  */
 import { createHash, createHmac } from "node:crypto";
 import { Connections } from "./connection.ts";
@@ -127,7 +127,7 @@ export interface LoadResult {
   readonly p99Ms: number;
 }
 
-/** Runs a plan; requests under way at the end are finished and counted, and so is their time. */
+/** Runs a plan; requests in flight at the end are finished and counted, and so is their time. */
 export async function runLoad(client: Client, plan: LoadPlan): Promise<LoadResult> {
   const latencies: number[] = [];
   let bytes = 0;

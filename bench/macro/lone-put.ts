@@ -1,8 +1,8 @@
 /**
- * What a lone client waits for a durable PUT of 4 KiB, beside one sync of the same disk, in turns of one run: a write
- * into a preallocated file with its fdatasync, and four of them at once as four drives on one disk do. Bar: 1.2 syncs
- * and 0.5 ms.
- * `bun bench/macro/lone-put.ts --start dist/sherd --where /mnt/disk [--rounds 40] [--each 20]`
+ * The latency of a single client's durable PUT of 4 KiB, compared with one fsync of the same disk in the same run. The
+ * baselines are a write into a preallocated file with fdatasync, and four of them concurrently, as four drives on one
+ * disk do. Target: 1.2 fsyncs plus 0.5 ms. `bun bench/macro/lone-put.ts --start dist/sherd --where /mnt/disk [--rounds
+ * 40] [--each 20]`
  */
 import { fdatasync, fdatasyncSync, mkdtempSync, openSync, rmSync, write, writeSync } from "node:fs";
 import { join, resolve } from "node:path";

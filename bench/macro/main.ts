@@ -120,7 +120,7 @@ async function fill(client: Client, bucket: string, needs: NonNullable<Workload[
 async function measure(client: Client, pid: number, plan: LoadPlan): Promise<Omit<Row, "name">> {
   const before = usageOf(pid);
   const result = await runLoad(client, plan);
-  await Bun.sleep(300); // what the server put off until after the last answer counts, too
+  await Bun.sleep(300); // work that the server deferred until after the last response counts too
   const after: Usage = usageOf(pid);
   return {
     ...result,

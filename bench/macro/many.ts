@@ -1,5 +1,5 @@
 /**
- * What listings and lookups cost when the store has 10,000 of their things: processor time of the server for the first
+ * What listings and lookups cost when the store has 10,000 of their things: CPU time of the server for the first
  * request after a start and for later ones, and its memory. A request about one name must not depend on the count.
  * `bun bench/macro/many.ts --start dist/sherd --where /dev/shm [--count 10000] [--only buckets,uploads,parts,versions]`
  */
@@ -21,7 +21,7 @@ const { values } = parseArgs({
 });
 const COUNT = Number(values.count);
 const CREDENTIALS = { user: "bench-user", password: "bench-password" };
-/** A request is repeated until it has used so much processor time, which is counted in steps of 10 ms. */
+/** A request is repeated until it has used so much CPU time, which is counted in steps of 10 ms. */
 const MEASURED_MS = 200;
 const REPEATS_MAX = 200;
 const BYTE = new Payload(Buffer.from("x"));

@@ -98,7 +98,7 @@ class Deployment implements AsyncDisposable {
       for (let i = next++; i < COUNT; i = next++) await this.send(method, `/bucket/${prefix}/${i}`, i);
     };
     await Promise.all(Array.from({ length: CLIENTS }, client));
-    await Bun.sleep(300); // what the server put off until after the last response counts, too
+    await Bun.sleep(300); // work that the server deferred until after the last response counts too
     return ((cpu() - before) * 1000) / COUNT;
   }
 

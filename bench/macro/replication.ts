@@ -1,5 +1,5 @@
 /**
- * What bucket replication costs the source: the processor time of marking and of sending, beside MinIO's in the same
+ * What bucket replication costs the source: the CPU time of marking and of sending, beside MinIO's in the same
  * run, the delay to an idle target, and memory and the time to report the lag with a large backlog.
  * `bun bench/macro/replication.ts --where DIR [--minio minio] [--count 4000] [--large 8] [--backlog 1000000]`
  */
@@ -88,7 +88,7 @@ class Pair implements AsyncDisposable {
     });
   }
 
-  /** Returns the source's processor time for each of `count` objects, in ms. */
+  /** Returns the source's CPU time for each of `count` objects, in ms. */
   async cost(bucket: string, count: number, body: Payload, until: "stored" | "sent"): Promise<number> {
     const before = usageOf(this.source.pid).cpuSeconds;
     const paths = await this.put(bucket, count, body);
@@ -107,7 +107,7 @@ class Pair implements AsyncDisposable {
   }
 }
 
-/** Returns the source's processor time for a PUT and its replication, in ms: of 4 KiB and of 64 MiB. */
+/** Returns the source's CPU time for a PUT and its replication, in ms: of 4 KiB and of 64 MiB. */
 async function sending(program: string): Promise<readonly [number, number]> {
   await using pair = await Pair.start(program);
   await pair.cost("sent", COUNT, SMALL, "sent");

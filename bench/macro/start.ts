@@ -40,7 +40,7 @@ interface LogUse {
   readonly fraction: number;
   readonly unappliedKeys: number;
 }
-/** Of the fullest log. */
+/** The used fraction of the fullest log. */
 async function logUse(server: StartedServer): Promise<LogUse> {
   const text = await (await fetch(`${server.endpoint}/minio/v2/metrics/node`)).text();
   const all = (name: string): number[] =>

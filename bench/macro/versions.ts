@@ -1,5 +1,5 @@
 /**
- * What operations on a key with many versions cost the server: processor time, and the bytes that it writes.
+ * What operations on a key with many versions cost the server: CPU time, and the bytes that it writes.
  * `bun bench/macro/versions.ts --start dist/sherd --where DIR [--count 400] [--bytes 4096]`. `--start` takes minio too.
  */
 import { createHash } from "node:crypto";

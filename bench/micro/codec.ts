@@ -1,7 +1,7 @@
 /**
  * Micro benchmark of the codec, one thread: what each byte of a PUT and of a GET costs. Prints mitata's table and,
- * below it, GB/s against the bars for the best ISA of this CPU and for those below it. `bun bench/micro/codec.ts`, on
- * a quiet machine.
+ * below it, GB/s against the targets for the best ISA of this CPU and for those below it. `bun bench/micro/codec.ts`,
+ * on a quiet machine.
  */
 import { bench, do_not_optimize, run } from "mitata";
 import { DIGEST, Digest } from "../../src/codec/checksum.ts";
@@ -27,7 +27,7 @@ interface Case {
   readonly run: () => unknown;
 }
 
-/** 64-aligned where the shard data begins: 32 bytes behind the start. */
+/** 64-aligned where the shard data begins: 32 bytes after the start. */
 function slots(bytes: number): Uint8Array {
   const memory = new Uint8Array(new ArrayBuffer(bytes + 128), 32, bytes);
   for (let i = 0; i < bytes; i++) memory[i] = (i * 131 + (i >> 9)) & 255;

@@ -1,7 +1,7 @@
 /**
- * Micro benchmark of the calls between nodes: processor time of one call of a remote drive over loopback, both sides
- * together. The drive answers from memory: what is measured is what the way there and back costs.
- * `bun bench/micro/remote-drive.ts`; a profile: `bun --cpu-prof --cpu-prof-dir=DIR bench/micro/remote-drive.ts commit`.
+ * Micro benchmark of drive RPCs: the CPU time of one call to a remote drive over loopback, both sides together. The
+ * drive responds from memory, so only the round trip is measured. `bun bench/micro/remote-drive.ts`; a profile: `bun
+ * --cpu-prof --cpu-prof-dir=DIR bench/micro/remote-drive.ts commit`.
  */
 import { once } from "node:events";
 import { type AddressInfo, createServer, connect as dial, type Socket } from "node:net";
@@ -101,7 +101,7 @@ async function connect(): Promise<Drive> {
   return node.drives[0] as Drive;
 }
 
-/** Microseconds of this process for each call, with so many at once: the least of several rounds. */
+/** Microseconds of CPU per call at this concurrency: the minimum of several rounds. */
 async function measure(name: string, calls: number, call: () => Promise<unknown>): Promise<void> {
   if (!name.startsWith(process.argv[2] ?? "")) return;
   const costs: string[] = [];

@@ -31,7 +31,7 @@ const REQUESTS_COUNTED = 300;
 const KINDS = ["PUT", "GET", "HEAD", "DELETE"] as const;
 type Kind = (typeof KINDS)[number];
 
-/** What the clients' process is told. */
+/** The instructions for the clients' process. */
 interface Round {
   readonly endpoint: string;
   readonly kind: Kind;
@@ -178,7 +178,7 @@ async function costOf(requests: number, work: () => Promise<void>): Promise<Cost
   return { all: (user + system) / requests, user: user / requests, main: (mainThreadUs() - mainBefore) / requests };
 }
 
-/** What the heap gains by requests, no collection coming between. */
+/** The heap growth caused by requests, with no garbage collection in between. */
 async function countObjects(kind: Kind, run: (kind: Kind, requests: number) => Promise<void>): Promise<void> {
   if (kind === "PUT") await run("DELETE", REQUESTS_COUNTED); // keys that are new
   if (kind === "DELETE") await run("PUT", REQUESTS_COUNTED); // and some that are there

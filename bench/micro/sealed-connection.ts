@@ -1,4 +1,4 @@
-/** What the encryption between nodes costs: processor time of sender and receiver together, for one write. */
+/** What the encryption between nodes costs: CPU time of sender and receiver together, for one write. */
 import { SealedConnection } from "../../src/cluster/sealed-connection.ts";
 import { loadCodec } from "../../src/codec/native.ts";
 import { NativeRecordCiphers } from "../../src/codec/record-cipher.ts";

@@ -1,4 +1,7 @@
-/** Files are removed or copied in while the server is stopped. The key index must not be believed against them. */
+/**
+ * Files are removed or copied in while the server is stopped. The stale key index must not override what is on the
+ * drives.
+ */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, mkdtempSync, rmSync } from "node:fs";
@@ -52,7 +55,7 @@ async function heal(path: string, query = ""): Promise<{ clientToken: string; su
   return { clientToken, summary: summary ?? Summary };
 }
 
-test("a GET or HEAD that finds no file takes the key out of listings", async () => {
+test("a GET or HEAD that finds no file removes the key from listings", async () => {
   const reads = LOGS.map((key, i) => server.client.call(i % 2 === 0 ? "GET" : "HEAD", `/read/${key}`));
   for (const { status } of await Promise.all(reads)) expect(status).toBe(404);
   expect((await listed("read")).filter((key) => LOGS.includes(key))).toEqual([]);

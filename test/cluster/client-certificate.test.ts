@@ -1,5 +1,5 @@
 /**
- * AssumeRoleWithCertificate: a client shows a certificate over TLS and gets keys with the policy of its name.
+ * AssumeRoleWithCertificate: a client presents a certificate over TLS and gets keys with the policy of its name.
  * Source: docs/s3.md §6.3.
  */
 import { afterAll, expect, test } from "bun:test";
@@ -40,7 +40,7 @@ function makeClient(name: string, authority: string, usage: string): void {
   openssl("x509", "-req", "-days", "2", "-in", `${name}.csr`, ...by, "-out", `${name}.crt`);
 }
 
-/** Status and document of the answer. */
+/** The status and body of the response. */
 async function assume(url: string, client: string | null, servername = ""): Promise<{ status: number; text: string }> {
   const { promise, resolve, reject } = Promise.withResolvers<{ status: number; text: string }>();
   const pair =

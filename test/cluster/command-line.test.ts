@@ -1,4 +1,6 @@
-/** The command line as a user meets it: plan writes nothing, mistakes are named, a taken port is told in words. */
+/**
+ * The command line from a user's view: `plan` writes nothing, and bad arguments and a port in use give clear errors.
+ */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -34,7 +36,7 @@ test("plan shows usable bytes and tolerated failures for absent and existing dri
   expect(state()).toEqual(formatted);
 });
 
-test("an unknown flag, command and SHERD_ variable are errors that name the nearest", () => {
+test("an unknown flag, command or SHERD_ variable is an error that suggests the closest name", () => {
   for (const [args, env, words] of [
     [["server", "--adress", ":1", "./d"], {}, "unknown flag --adress; the closest match is --address"],
     [["sever", "./d"], {}, 'unknown command "sever"; the closest match is "server"'],
@@ -46,7 +48,7 @@ test("an unknown flag, command and SHERD_ variable are errors that name the near
   }
 });
 
-test("a command makes no new deployment where a path is mistyped", () => {
+test("a command does not create a deployment at a mistyped path", () => {
   for (const command of [["heal"], ["drive", "flush"], ["quarantine", "--drop", "x"]]) {
     const { code, error } = run([...command, "./mistyped{1...4}"]);
     expect({ code, error }).toEqual({
@@ -86,7 +88,7 @@ test("a plan counts buckets without settings, also those that were just made", a
   expect(run(["plan", "./counted{1...4}"]).out).toContain("\n1 bucket\n");
 });
 
-test("no log line and no error holds a secret", async () => {
+test("no log line or error contains a secret", async () => {
   await using server = await ServerProcess.start({ cwd: root });
   await server.client.put("/secrets", "");
   await fetch(`${server.url}/secrets/x?X-Amz-Signature=${SECRET}`, { headers: { authorization: SECRET } });

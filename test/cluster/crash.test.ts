@@ -13,7 +13,7 @@ import { ServerProcess } from "./server-process.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-crash-"));
 const STEPS_MAX = 400;
-/** Steps left out between two that are tried; 1 = every step is tried. */
+/** The stride between tested steps; 1 = every step is tested. */
 const STRIDE = Number(process.env["CRASH_STRIDE"] ?? "31");
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
@@ -22,7 +22,7 @@ const LARGE = { old: Buffer.alloc(700_000, "OLD!"), next: Buffer.alloc(2_300_000
 const PATH = "/crash/dir/key";
 
 interface Case {
-  /** Makes the state before, without faults. Returns what `work` needs. */
+  /** Sets up the initial state, without faults. Returns what `work` needs. */
   readonly prepare: (client: S3Client) => Promise<string>;
   /** The operation; true = acknowledged. */
   readonly work: (client: S3Client, prepared: string) => Promise<boolean>;
@@ -162,7 +162,7 @@ async function killEverywhere(cwd: string, tried: Case, from: number): Promise<n
     server.signal("SIGUSR2");
     await server.until((line) => line.event === "armed");
     const acknowledged = await tried.work(server.client, prepared);
-    if (acknowledged) await server.stop(); // what follows the answer may have the step
+    if (acknowledged) await server.stop(); // the step may come after the response
     const code = acknowledged ? server.exitCode : await server.exited();
     await using again = await ServerProcess.start({ cwd });
     const seen = await tried.look(again.client, prepared);

@@ -43,7 +43,7 @@ NativePool.prototype.run = function crashing(this: NativePool, steps, light): Re
       () => process.kill(process.pid, "SIGKILL"),
       () => process.kill(process.pid, "SIGKILL"),
     );
-    return new Promise(() => undefined); // nothing is heard of it any more
+    return new Promise(() => undefined); // the process dies before this task completes
   }
   return run.call(this, steps, light);
 };

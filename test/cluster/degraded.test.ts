@@ -1,6 +1,6 @@
 /**
- * Drives become full, read-only or absent while clients read and write. With a quorum left, clients notice nothing.
- * Without one, writes are refused with the reason and reads go on. When the drives are back, everything works again.
+ * Drives become full, read-only or absent while clients read and write. While a quorum is left, clients notice nothing.
+ * Without one, writes fail with the reason and reads continue. When the drives are back, everything works again.
  */
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
@@ -25,7 +25,7 @@ if (refusal !== null)
   process.stdout.write(`full and read-only drives are not tried: mounting is refused: ${refusal}\n`);
 
 interface Fault {
-  /** Begins the fault on one of the drives. */
+  /** Injects the fault into one drive. */
   begin(drive: "d3" | "d4"): void;
   end(drive: "d3" | "d4"): void;
   /**
@@ -33,7 +33,7 @@ interface Fault {
    * interrupted.
    */
   readonly refusals: readonly [write: string, inDoubt?: string];
-  /** Drives that do not answer while both have the fault, by the metrics. */
+  /** The number of offline drives in the metrics while two drives have the fault. */
   readonly offline: number;
 }
 
@@ -58,7 +58,7 @@ async function failAndComeBack(cwd: string, fault: Fault): Promise<void> {
   expect(await metric(server, OFFLINE)).toBe(fault.offline);
   fault.end("d3");
   fault.end("d4");
-  // A drive that was out of use is tried again after a while, and free space is measured every few seconds.
+  // An offline drive is probed again after a while, and free space is measured every few seconds.
   for (let i = 0; (await load.look(OPERATIONS)).refused.length > 0; i++) expect(i).toBeLessThan(500);
   for (let i = 0; (await metric(server, OFFLINE)) > 0; i++) {
     expect(i).toBeLessThan(5000);
@@ -70,7 +70,7 @@ async function failAndComeBack(cwd: string, fault: Fault): Promise<void> {
   await healed(cwd, load);
 }
 
-/** After `sherd heal` the drives that missed writes carry all of it: two replaced ones are rebuilt from them. */
+/** After `sherd heal` the drives that missed writes are complete: two replaced drives are rebuilt from them. */
 async function healed(cwd: string, load: Load): Promise<void> {
   const heal = Bun.spawnSync([...PROGRAM, "heal", "--json", "./d{1...4}"], { cwd });
   expect([heal.exitCode, heal.stderr.toString()]).toEqual([0, ""]);

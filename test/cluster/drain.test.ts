@@ -1,4 +1,7 @@
-/** SIGTERM: what is in flight finishes, nothing new begins, the wait is bounded, and the exit code is 0. */
+/**
+ * Graceful shutdown on SIGTERM: in-flight requests finish, no new ones start, the wait is bounded, and the exit code is
+ * 0.
+ */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -113,7 +116,7 @@ test("a client that stops reading at the last bytes still gets them", async () =
   expect(await server.exited()).toBe(0);
 });
 
-test("a request that never ends does not hold the stop longer than --shutdown-timeout", async () => {
+test("a request that never ends does not delay shutdown beyond --shutdown-timeout", async () => {
   await using server = await ServerProcess.start({ cwd: root, flags: ["--shutdown-timeout", "500ms"] });
   const stuck = await RawConnection.open(server.url);
   stuck.send(server.client, "PUT", "/drain/stuck", { "content-length": "2000000", expect: "100-continue" });
@@ -138,7 +141,7 @@ test("an empty body announced with Expect: 100-continue gets its 100", async () 
   expect(await server.stop()).toBe(0);
 });
 
-test("a SIGTERM during the start, or right after it, stops the server cleanly", async () => {
+test("a SIGTERM during startup, or right after it, stops the server cleanly", async () => {
   const codes: number[] = [];
   for (let i = 0; i < 6; i++) {
     await using server = ServerProcess.spawn({ cwd: root });

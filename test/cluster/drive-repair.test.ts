@@ -1,6 +1,6 @@
 /**
- * `sherd drive repair` on a real drive: kill -9, a flipped bit in the log, the message, the command, the start, the
- * rebuild.
+ * `sherd drive repair` on a real drive, end to end: kill -9, a flipped bit in the log, the error message, the repair,
+ * the restart, the rebuild.
  */
 
 import { afterAll, expect, test } from "bun:test";
@@ -47,14 +47,14 @@ test("the log names the command that repairs a damaged drive, which is then rebu
   await using server = await ServerProcess.start({ cwd });
   const told = await server.until((line) => String(line["message"]).includes("sherd drive repair"));
   expect(String(told?.["message"])).toContain("./d3: the commit log is damaged");
-  expect((await server.client.put("/repair/meanwhile", "x")).status).toBe(200); // three of four take it
+  expect((await server.client.put("/repair/meanwhile", "x")).status).toBe(200); // three of four drives accept it
   const before = readFileSync(join(SHERD, "log/segment-0"));
   const dry = await sherd("drive", "repair", "--dry-run", "./d3");
   expect({ code: dry.code, error: dry.error }).toEqual({ code: 1, error: "" });
   expect(dry.out).toContain("nothing was changed");
   expect(readFileSync(join(SHERD, "log/segment-0")).equals(before)).toBe(true);
 
-  // The server runs on, and takes the drive back.
+  // The server keeps running, and brings the drive back online.
   const done = await sherd("drive", "repair", "./d3");
   expect({ code: done.code, error: done.error }).toEqual({ code: 0, error: "" });
   const aside = readdirSync(SHERD).find((name) => name.startsWith("damaged-log-")) ?? "";
@@ -68,7 +68,7 @@ test("the log names the command that repairs a damaged drive, which is then rebu
   expect(existsSync(join(SHERD, "rebuild"))).toBe(false);
   const again = await sherd("drive", "repair", "./d{1...4}");
   expect([again.code, again.out.match(/the commit log is intact/g)?.length]).toEqual([0, 4]);
-  // The repaired drive and one other are enough for every object, also for what was written while it took no writes.
+  // The repaired drive and one other are enough for every object, also for what was written while it rejected writes.
   for (const drive of ["d1", "d2"]) rmSync(join(cwd, drive), { recursive: true });
   await using half = await ServerProcess.start({ cwd });
   bodies.set("meanwhile", Buffer.from("x"));
@@ -87,7 +87,7 @@ test("a set whose drives were all repaired serves every key that survived", asyn
   for (const n of [1, 2, 3, 4]) flipABit(join(cwd, `all${n}/.minio.sys/sherd`));
   {
     await using server = await ServerProcess.start({ cwd, endpoints });
-    expect((await server.client.get("/repair/never")).status).toBe(503); // nobody can tell
+    expect((await server.client.get("/repair/never")).status).toBe(503); // the state cannot be determined
     await server.kill();
   }
   expect((await sherd("drive", "repair", ...endpoints)).code).toBe(0);
@@ -117,7 +117,7 @@ test("a repair waits for a server that is examining the drive", async () => {
   });
 });
 
-test("a folder that is no drive is refused, and so is a call without a drive", async () => {
+test("a directory that is not a drive is refused, and so is a call without a drive", async () => {
   const refused = await sherd("drive", "repair", "./nothing-here");
   expect([refused.code, refused.out.includes("not a formatted drive")]).toEqual([1, true]);
   expect(existsSync(join(cwd, "nothing-here"))).toBe(false);

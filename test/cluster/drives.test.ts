@@ -1,4 +1,6 @@
-/** Drives that vanish, come back empty or refuse while the server runs, and clients that go away in the middle. */
+/**
+ * Drives that vanish, come back empty or reject writes while the server runs, and clients that disconnect mid-request.
+ */
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync } from "node:fs";
 import { connect } from "node:net";
@@ -33,7 +35,7 @@ async function wrongOf(client: S3Client): Promise<string[]> {
   return wrong;
 }
 
-/** Files of a drive outside of what sherd and MinIO keep for themselves: name and size. */
+/** The names and sizes of a drive's files, excluding the internal files of sherd and MinIO. */
 function census(drive: string): string[] {
   return readdirSync(join(drive, "bucket"), { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
@@ -42,7 +44,7 @@ function census(drive: string): string[] {
     .sort();
 }
 
-test("a drive that comes back empty is completely rebuilt while the server serves, and the log says so", async () => {
+test("a drive that comes back empty is rebuilt online, and the rebuild is logged", async () => {
   const { server, cwd } = await started("replaced");
   await using _ = server;
   expect(await server.stop()).toBe(0);
@@ -57,7 +59,8 @@ test("a drive that comes back empty is completely rebuilt while the server serve
   expect(again.log().some((line) => line.event === "rebuild started")).toBe(true);
   expect(await again.stop()).toBe(0);
   expect(census(join(cwd, "d2"))).toEqual(before);
-  for (const lost of ["d1", "d3"]) renameSync(join(cwd, lost), join(cwd, `${lost}-away`)); // the rebuilt one must carry
+  // reads now depend on the rebuilt drive
+  for (const lost of ["d1", "d3"]) renameSync(join(cwd, lost), join(cwd, `${lost}-away`));
   for (const lost of ["d1", "d3"]) mkdirSync(join(cwd, lost));
   await using alone = await ServerProcess.start({ cwd });
   expect(await wrongOf(alone.client)).toEqual([]);
@@ -79,7 +82,7 @@ test("sherd heal restores files that were removed from a drive while the server 
 
 test("under load clients do not notice the loss of one drive folder, and without two writes are refused", async () => {
   const { server: first, cwd } = await started("vanished");
-  expect(await first.stop()).toBe(0); // what is read lies in the folders, no longer in the logs
+  expect(await first.stop()).toBe(0); // reads come from the tree, no longer from the commit logs
   await using server = await ServerProcess.start({ cwd });
   renameSync(join(cwd, "d4"), join(cwd, "d4-away"));
   expect(await wrongOf(server.client)).toEqual([]);
@@ -94,7 +97,7 @@ test("under load clients do not notice the loss of one drive folder, and without
       status: 503,
       text: expect.stringContaining("needed drives"),
     });
-    // The log names drives and reasons; the answer to a client does not.
+    // The log names drives and reasons; the response to a client does not.
     expect(refused.text).not.toMatch(/\.\/d|\.minio\.sys|\/tmp|ENOENT/);
   }
   expect((await fetch(`${server.url}/minio/health/cluster`)).status).toBe(503);
@@ -132,7 +135,7 @@ test("a download that loses its shards breaks the connection, and one that loses
   expect(await wrongOf(server.client)).toEqual([]);
 });
 
-test("clients that leave during an upload leave no file, no object and no lent memory", async () => {
+test("clients that disconnect during an upload leave no file, object or pinned buffer", async () => {
   const { server, cwd } = await started("aborted");
   await using _ = server;
   for (let i = 0; i < 20; i++) {
@@ -150,7 +153,7 @@ test("clients that leave during an upload leave no file, no object and no lent m
   }
   expect(await wrongOf(server.client)).toEqual([]);
   expect((await server.client.get("/bucket/aborted-3")).status).toBe(404);
-  expect(await server.stop()).toBe(0); // waits for what the twenty still had to remove
+  expect(await server.stop()).toBe(0); // waits for the cleanup of the twenty uploads
   for (const drive of ["d1", "d2", "d3", "d4"])
     expect(readdirSync(join(cwd, drive, ".minio.sys/tmp"), { recursive: true }).sort()).toEqual([
       ".trash",

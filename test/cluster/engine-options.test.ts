@@ -27,7 +27,7 @@ test("the server runs with the options of the engine", async () => {
   expect(await chosen(UNSET, FROM_SOURCES)).toEqual(ENGINE_OPTIONS);
 });
 
-test("an option that the user has set stays, and the others are set beside it", async () => {
+test("an option that the user has set is kept, and the others are added", async () => {
   const own = { MIMALLOC_PURGE_DELAY: "0" };
   expect(await chosen({ ...UNSET, ...own })).toEqual({ ...ENGINE_OPTIONS, ...own });
 });

@@ -20,7 +20,7 @@ const LONG_KEYS = 6_000;
 /** Reads of the drive, or writes, at the same time: more than the process has threads. */
 const AT_ONCE = 280;
 const FOLDERS = ["a", "b", "c"].map((letter) => letter.repeat(250)).join("/");
-/** A request that waits for the frozen drive waits for its deadline, 30 s. */
+/** A request that waits for the frozen drive waits for its timeout, 30 s. */
 const MOST_MS = 25_000;
 const ENV = { MINIO_PROMETHEUS_AUTH_TYPE: "public" };
 
@@ -31,7 +31,7 @@ async function timed<T>(into: number[], work: Promise<T>): Promise<T> {
   return value;
 }
 
-/** The bytes that the drive holds late, by the server's metrics. */
+/** The bytes of outstanding writes to the lagging drive, from the server's metrics. */
 async function lateBytes(url: string): Promise<number> {
   const text = await (await fetch(`${url}/minio/v2/metrics/node`)).text();
   return Number(/^sherd_drive_late_bytes\{[^}]*d2\/drive[^}]*\} (\d+)$/m.exec(text)?.[1] ?? Number.NaN);
@@ -75,31 +75,35 @@ test.skipIf(drive.refusal !== null)(`no write and no read waits for a drive that
   expect(await lateBytes(server.url)).toBeGreaterThan(OBJECTS * 1024);
 
   expect(drive.thaw()).toBeNull();
-  expect(await server.stop()).toBe(0); // what is late comes before it ends, and all of it goes into the tree
+  // outstanding writes complete before the server exits, and are all applied to the tree
+  expect(await server.stop()).toBe(0);
   for (let i = 0; i < OBJECTS; i++) {
     const there = ["new", "old"].map((name) => existsSync(join(root, `d2/drive/bucket/${name}-${i}/xl.meta`)));
     expect({ i, there }).toEqual({ i, there: [true, false] });
   }
 });
 
-test.skipIf(drive.refusal !== null)(`neither do more writes than the drive's memory holds${why}`, async () => {
-  await using server = await start();
-  const { client } = server;
-  await client.put("/bucket", "");
-  await client.put("/bucket/before", "small"); // its row is to be written when the drive is frozen
-  expect(drive.freeze()).toBeNull();
-  const times: number[] = [];
-  let next = 0;
-  const writer = async (): Promise<void> => {
-    while (next < MANY) expect((await timed(times, client.put(`/bucket/many-${next++}`, "small"))).status).toBe(200);
-  };
-  try {
-    await Promise.all(Array.from({ length: CLIENTS }, writer));
-  } finally {
-    expect(drive.thaw()).toBeNull();
-  }
-  expect(Math.max(...times)).toBeLessThan(MOST_MS);
-});
+test.skipIf(drive.refusal !== null)(
+  `nor do requests wait when the writes exceed the frozen drive's memory budget${why}`,
+  async () => {
+    await using server = await start();
+    const { client } = server;
+    await client.put("/bucket", "");
+    await client.put("/bucket/before", "small"); // its row is to be written when the drive is frozen
+    expect(drive.freeze()).toBeNull();
+    const times: number[] = [];
+    let next = 0;
+    const writer = async (): Promise<void> => {
+      while (next < MANY) expect((await timed(times, client.put(`/bucket/many-${next++}`, "small"))).status).toBe(200);
+    };
+    try {
+      await Promise.all(Array.from({ length: CLIENTS }, writer));
+    } finally {
+      expect(drive.thaw()).toBeNull();
+    }
+    expect(Math.max(...times)).toBeLessThan(MOST_MS);
+  },
+);
 
 /** Files below a folder. */
 function filesIn(folder: string): string[] {
@@ -108,7 +112,7 @@ function filesIn(folder: string): string[] {
 }
 
 test.skipIf(drive.hangRefusal !== null)(
-  `a drive of which reads hang too holds nobody up for long${drive.hangRefusal === null ? "" : ` (skipped: ${drive.hangRefusal})`}`,
+  `a drive whose reads hang too delays no request for long${drive.hangRefusal === null ? "" : ` (skipped: ${drive.hangRefusal})`}`,
   async () => {
     const names = Array.from({ length: LONG_KEYS }, (_, i) => `${FOLDERS}/${String(i).padStart(5, "0")}`);
     const some = names.slice(0, OBJECTS);
@@ -183,7 +187,7 @@ test.skipIf(drive.hangRefusal !== null)(
 );
 
 test.skipIf(drive.refusal !== null)(
-  `large bodies and uploads wait for a frozen drive once and briefly${why}`,
+  `large bodies and uploads wait for a frozen drive only once, briefly${why}`,
   async () => {
     await using server = await start();
     const { client } = server;

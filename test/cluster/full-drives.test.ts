@@ -1,4 +1,4 @@
-/** Drives that are full to the last block: the store starts, its users delete, and it takes data again. */
+/** Drives that are full to the last block: the store starts, its users delete, and it accepts data again. */
 import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, rmdirSync, rmSync } from "node:fs";
@@ -40,7 +40,7 @@ class Drives implements Disposable {
   }
 }
 
-/** Space returns when the commit log has been applied, and no event tells a client of that. */
+/** Space returns when the commit log has been applied, and clients get no notification of that. */
 async function eventually(request: () => Promise<Answer>): Promise<void> {
   while ((await request()).status !== 200) await Bun.sleep(50);
 }
@@ -59,7 +59,7 @@ async function putUntilFull(client: S3Client, prefix: string, body: Uint8Array):
 
 interface Contents {
   readonly plain: readonly string[];
-  /** Of one key, whose xl.meta is too large for a record of the log. */
+  /** The number of versions of one key, so that its xl.meta is too large for a log record. */
   readonly versions: readonly string[];
 }
 

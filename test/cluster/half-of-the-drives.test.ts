@@ -1,4 +1,6 @@
-/** A store starts with exactly half of its drives, serves reads to root and to users, and takes writes again later. */
+/**
+ * A store starts with exactly half of its drives, serves reads to root and to users, and accepts writes again later.
+ */
 import { afterAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";

@@ -40,7 +40,7 @@ class Writer {
       this.known.set(`/kill/${name}/${i}`, { acknowledged: null, attempted: undefined });
   }
 
-  /** Until an answer is missing: the server is dead. */
+  /** Runs until a request gets no response, which means that the server is dead. */
   async run(client: S3Client): Promise<void> {
     for (;;) {
       const paths = [...this.known.keys()];
@@ -52,12 +52,12 @@ class Writer {
       const answer = next === null ? await client.delete(path) : await client.put(path, contentOf(next));
       if (answer.status === 0) return;
       if (answer.status < 300) known.acknowledged = next;
-      if (answer.status < 500) known.attempted = undefined; // else it may have happened, or not
+      if (answer.status < 500) known.attempted = undefined; // otherwise the outcome is unknown
       this.operations++;
     }
   }
 
-  /** In words, what is not as it was acknowledged. */
+  /** Describes each key that is not in its acknowledged state. */
   async audit(client: S3Client): Promise<string[]> {
     const wrong: string[] = [];
     for (const [path, known] of this.known) {

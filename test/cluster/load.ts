@@ -1,6 +1,6 @@
 /**
  * Load: clients that write, overwrite, read and delete keys of their own, one request at a time each. They know for
- * each key what was acknowledged, and record unexpected answers and bytes as text.
+ * each key what was acknowledged, and record unexpected responses and contents as text.
  */
 import type { Answer, S3Client } from "./s3-client.ts";
 
@@ -16,7 +16,7 @@ export class Load implements AsyncDisposable {
   private readonly known = new Map<string, string | null>();
   /** A write of the key failed, so it may be old or new. */
   private readonly open = new Map<string, (string | null)[]>();
-  /** Codes of failed answers -> how often, since `look`. */
+  /** Error code -> number of failed responses in the current observation. */
   private refused = new Map<string, number>();
   private succeeded = { writes: 0, reads: 0 };
   private wrong: string[] = [];
@@ -33,7 +33,7 @@ export class Load implements AsyncDisposable {
     this.clients = Array.from({ length: clients }, (_, i) => this.run(i));
   }
 
-  /** Waits for `operations` more of each client's; what came of them. */
+  /** Waits for `operations` more operations of each client, and returns their results. */
   async look(operations: number): Promise<{ writes: number; reads: number; refused: string[]; wrong: string[] }> {
     await this.pass(this.clients.length); // those that began before are not counted
     this.refused = new Map();

@@ -1,4 +1,4 @@
-/** Group commit as the metrics of a real server tell it: how many syncs of its log a drive pays for a PUT. */
+/** Group commit, observed through a real server's metrics: the number of log fsyncs per PUT on each drive. */
 
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -18,7 +18,7 @@ async function logMetric(url: string, name: string): Promise<Map<string, number>
   return new Map([...rows].map((row) => [row[1] as string, Number(row[2])]));
 }
 
-test("sixty-four clients share the syncs of a drive's log: at most one for eight PUTs", async () => {
+test("sixty-four clients share the fsyncs of a drive's log: at most one per eight PUTs", async () => {
   await using server = await ServerProcess.start({ cwd, env: { SHERD_PROMETHEUS_AUTH_TYPE: "public" } });
   const { client } = server;
   await client.put("/syncs", "");
@@ -42,12 +42,13 @@ test("sixty-four clients share the syncs of a drive's log: at most one for eight
   expect(await server.stop()).toBe(0);
 });
 
-test("a lone client pays one sync a PUT", async () => {
+test("a single client costs one fsync per PUT", async () => {
   await using server = await ServerProcess.start({ cwd, env: { SHERD_PROMETHEUS_AUTH_TYPE: "public" } });
   const before = await logMetric(server.url, "syncs_total");
   for (let n = 0; n < 50; n++) await server.client.put(`/syncs/lone${n}`, "x");
   const after = await logMetric(server.url, "syncs_total");
-  // Settles ride along with the next record; what is left over may take a sync of its own when the drive is idle.
+  // Settle records are batched with the next record. The last ones may need an fsync of their own when the drive is
+  // idle.
   for (const [drive, syncs] of after) expect(syncs - (before.get(drive) ?? 0)).toBeLessThanOrEqual(50 + 5);
   expect(await server.stop()).toBe(0);
 });

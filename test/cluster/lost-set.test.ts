@@ -1,4 +1,6 @@
-/** A lost set, or a bucket with damaged settings, takes nothing else along. Settings are never guessed (ADR 0070). */
+/**
+ * A lost set, or a bucket with damaged settings, does not affect anything else. Settings are never guessed (ADR 0070).
+ */
 import { afterAll, expect, test } from "bun:test";
 import {
   cpSync,
@@ -73,7 +75,7 @@ test.each([1, 5])("objects of the healthy set are served while the set of drive 
   await using server = await ServerProcess.start({ cwd, ...TWO_SETS });
   expect(await listedBuckets(server.client)).toEqual(BUCKETS);
   for (const bucket of BUCKETS) expect((await server.client.get(`/${bucket}/${key}`)).text).toBe("content");
-  // Without the standby snapshot, nobody knows the policy, the versioning and the object lock of this bucket now.
+  // Without the standby snapshot, the policy, versioning and object lock of this bucket are now unknown.
   expect((await fetch(`${server.url}/${orphan}/${key}`)).status).toBe(503);
   expect((await server.client.put(`/${orphan}/${key}`, "other")).status).toBe(503);
   expect((await server.client.delete(`/${orphan}/${key}`, "versionId=null")).status).toBe(503);
@@ -130,7 +132,7 @@ test("a bucket with damaged settings is listed, read and deleted by root, and ke
   expect((await client.put("/plain/key", "new")).status).toBe(200);
 });
 
-test("settings that most drives have lost count as damaged, unlike those that never were or were removed", async () => {
+test("settings that most drives have lost count as damaged, unlike settings that never existed or were removed", async () => {
   const cwd = mkdtempSync(join(root, "missing-"));
   const settings = (drive: string, bucket: string): string =>
     join(cwd, drive, ".minio.sys/buckets", bucket, ".metadata.bin");

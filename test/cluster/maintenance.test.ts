@@ -36,7 +36,8 @@ const LONG_AGO = new Date(Date.now() - 3_600_000);
 async function filled(name: string): Promise<string> {
   const cwd = join(root, name);
   mkdirSync(cwd);
-  await using server = await ServerProcess.start({ cwd, env: { SHERD_SCRUB_DAYS: "0" } }); // its first round is to come
+  // its first scan has not run yet
+  await using server = await ServerProcess.start({ cwd, env: { SHERD_SCRUB_DAYS: "0" } });
   expect((await server.client.put("/bucket", "")).status).toBe(200);
   for (const key of ["big", "dir/big"]) expect((await server.client.put(`/bucket/${key}`, BIG)).status).toBe(200);
   expect((await server.client.put("/bucket/small", SMALL)).status).toBe(200);
@@ -80,7 +81,7 @@ test("a running server repairs a flipped bit, a lost data directory and a lost k
     ]);
   expect(await server.until((line) => line.event === "scan finished")).toMatchObject({ set: 0 });
   expect(await metric(server, "sherd_scrub_damaged_total")).toBeGreaterThan(0);
-  // A key that was reported again while it was healed counts until it has rested and was looked at.
+  // A key that was reported again during its heal counts until its cooldown has passed and it was rechecked.
   expect(await metric(server, "sherd_objects_below_full_redundancy")).toBeLessThanOrEqual(2);
   expect((await server.client.get("/bucket/big")).bytes.equals(BIG)).toBe(true);
   expect(await server.stop()).toBe(0);
@@ -89,14 +90,14 @@ test("a running server repairs a flipped bit, a lost data directory and a lost k
   expect(existsSync(join(cwd, "d3/bucket/small/xl.meta"))).toBe(true);
 });
 
-test("old orphans and leftovers in tmp are removed, and young ones and all other files stay", async () => {
+test("old orphans and leftovers in tmp are removed, and recent ones and all other files stay", async () => {
   const cwd = await filled("orphans");
   const orphan = join(cwd, "d2/bucket/big", UUID);
   mkdirSync(orphan);
   writeFileSync(join(orphan, "part.1"), BIG);
   utimesSync(orphan, LONG_AGO, LONG_AGO);
   await using server = await ServerProcess.start({ cwd, env: { ...EAGER, SHERD_SCANNER_GRACE: "10m" } });
-  const staged = join(cwd, "d1/.minio.sys/tmp", `${UUID}.${UUID}`); // as a write of long ago left it
+  const staged = join(cwd, "d1/.minio.sys/tmp", `${UUID}.${UUID}`); // as left by an old write
   const young = join(cwd, "d1/.minio.sys/tmp", `${UUID.replace("7", "8")}.${UUID}`);
   for (const path of [staged, young]) mkdirSync(path);
   utimesSync(staged, LONG_AGO, LONG_AGO);
@@ -122,9 +123,9 @@ function sherd(cwd: string, args: readonly string[]): { readonly text: string; r
   return { text: stdout.toString(), code: exitCode };
 }
 
-test("a version on a single drive is quarantined, listed, put back, and dropped by an operator", async () => {
+test("a version on a single drive is quarantined, listed, restored, and dropped by an operator", async () => {
   const cwd = await filled("quarantine");
-  // Without their indexes the drives look as if they had taken a delete.
+  // Without their indexes the drives look as if they had applied a delete.
   for (const drive of ["d2", "d3", "d4"])
     for (const path of ["bucket/dir", ".minio.sys/sherd/index.db"]) rmSync(join(cwd, drive, path), { recursive: true });
   const shard = readFileSync(partOf(cwd, "d1", "dir/big"));

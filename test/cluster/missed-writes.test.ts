@@ -1,6 +1,6 @@
 /**
- * A drive is removed from a running server and comes back. It is given the writes and deletes that it missed, and then
- * counts in a quorum.
+ * A drive is removed from a running server and comes back. The writes and deletes that it missed are replayed, and it
+ * then counts towards quorums.
  */
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -15,7 +15,7 @@ const OBJECTS = 20;
 const contentOf = (i: number, round: string): Buffer =>
   Buffer.alloc(i % 4 === 0 ? 700_000 : 1500 + i, `${round} ${i} `);
 
-/** Overwrites, deletes and a new object, while a drive is away. */
+/** Overwrites, deletes and a new object, while a drive is offline. */
 async function change({ client }: ServerProcess): Promise<void> {
   for (let i = 0; i < OBJECTS; i++) {
     if (i % 5 === 1) expect((await client.delete(`/bucket/${i}`)).status).toBe(204);
@@ -33,7 +33,7 @@ async function started(cwd: string): Promise<ServerProcess> {
   return server;
 }
 
-/** Two of the drives that were there all the time are lost: the one that was away must carry. */
+/** Two of the drives that stayed online are lost, so reads depend on the one that was offline. */
 async function judgeWithoutOthers(cwd: string): Promise<void> {
   expect(existsSync(join(cwd, "d1/bucket/1"))).toBe(false);
   for (const lost of ["d2", "d3"]) renameSync(join(cwd, lost), join(cwd, `${lost}-away`));
@@ -41,7 +41,7 @@ async function judgeWithoutOthers(cwd: string): Promise<void> {
   await using again = await ServerProcess.start({ cwd, flags: ["--allow-root-drive"] });
   for (let i = 0; i < OBJECTS; i++) {
     const { status, bytes } = await again.client.get(`/bucket/${i}`);
-    // Without two of four drives the server cannot tell that a key is absent: 404 or 503, and never the deleted
+    // Without two of four drives the server cannot prove that a key is absent: 404 or 503, and never the deleted
     // content.
     if (i % 5 === 1) expect([404, 503]).toContain(status);
     else
@@ -55,7 +55,7 @@ async function judgeWithoutOthers(cwd: string): Promise<void> {
 
 const isGiven = (line: LogLine): boolean => line.event === "missed writes replayed" && line["left"] === 0;
 
-test("a returning drive becomes whole without a read, a walk or a restart, and then the others may fail", async () => {
+test("a returning drive is healed without a read, a scan or a restart, and then the others may fail", async () => {
   const cwd = join(root, "returns");
   await using server = await started(cwd);
   renameSync(join(cwd, "d1"), join(cwd, "d1-away"));
@@ -66,7 +66,7 @@ test("a returning drive becomes whole without a read, a walk or a restart, and t
   await judgeWithoutOthers(cwd);
 });
 
-test("a drive absent at the start gets every missed write from a later process", async () => {
+test("a drive that is absent at startup gets every missed write from a later process", async () => {
   const cwd = join(root, "notes");
   {
     await using server = await started(cwd);
@@ -84,7 +84,7 @@ test("a drive absent at the start gets every missed write from a later process",
   renameSync(join(cwd, "d1-away"), join(cwd, "d1"));
   await using server = await ServerProcess.start({ cwd });
   expect(await server.until(isGiven)).not.toBeNull();
-  // One that is busy at the first try is given at the next.
+  // A key that is busy on the first attempt is replayed on the next.
   const given = server.log().filter((line) => line.event === "missed writes replayed");
   expect(given[0]).toMatchObject({ before: 17 });
   expect(given.reduce((sum, line) => sum + Number(line["settled"]), 0)).toBe(17);

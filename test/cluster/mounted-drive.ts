@@ -54,7 +54,7 @@ export class MountedDrive implements Disposable {
     return join(this.folder, ".minio.sys", "filler");
   }
 
-  /** Until not one more byte fits. */
+  /** Fills the drive until not one more byte fits. */
   fill(): void {
     const file = openSync(this.filler, "a");
     try {
@@ -100,12 +100,12 @@ export class MountedDrive implements Disposable {
   }
 }
 
-/** Where processes are told how fast a disk is to be for them. */
+/** The cgroup file that throttles the disk I/O of processes. */
 const THROTTLES = "/sys/fs/cgroup/blkio";
 
-/** An ext4 of its own in a file, that can be frozen. */
+/** A separate ext4 file system in an image file, which can be frozen. */
 export class FreezableDrive implements Disposable {
-  /** Why there is none; null = it is mounted. */
+  /** Why it could not be mounted; null = it is mounted. */
   readonly refusal: string | null;
   /** Why it cannot hang for one process; null = it can. */
   readonly hangRefusal: string | null;
@@ -135,7 +135,7 @@ export class FreezableDrive implements Disposable {
     return command("fsfreeze", "--unfreeze", this.folder);
   }
 
-  /** Makes the kernel forget what it has in memory of the files. */
+  /** Evicts the files from the page cache. */
   forget(files: readonly string[]): void {
     for (const file of files)
       must("dd", "if=/dev/null", `of=${file}`, "count=0", "oflag=nocache", "conv=notrunc,fdatasync");
@@ -160,17 +160,17 @@ export class FreezableDrive implements Disposable {
       writeFileSync(join(this.group, `blkio.throttle.${name}_bps_device`), `${this.device} ${bytesPerSecond}`);
   }
 
-  /** From now on, what a process reads from the disk or writes to it takes hours. */
+  /** Throttles a process's I/O on the disk so that it takes hours. */
   hang(pid: number): void {
     this.throttle(1);
     writeFileSync(join(this.group, "cgroup.procs"), String(pid));
   }
-  /** Lets hanging calls go on. */
+  /** Unblocks the hung calls. */
   resume(): void {
     this.throttle(0);
   }
 
-  /** After the process has ended. */
+  /** Call it after the process has exited. */
   [Symbol.dispose](): void {
     this.thaw();
     if (this.hangRefusal === null) this.resume();

@@ -1,4 +1,4 @@
-/** The nodes of one store: real processes, on addresses of loopback that no other test uses. */
+/** The nodes of one store: real processes, on loopback addresses that no other test uses. */
 import { mkdirSync } from "node:fs";
 import { createServer } from "node:net";
 import { S3Client } from "./s3-client.ts";
@@ -12,7 +12,7 @@ export interface NodesShape {
   /** The pools share the nodes evenly, in their order. Default: 1. */
   readonly pools?: number;
   readonly scheme?: "http" | "https";
-  /** The first three numbers of the addresses. Default: some of loopback. */
+  /** The first three octets of the addresses. Default: a loopback range. */
   readonly network?: string;
   /** How a node is started, each time. */
   readonly options?: (number: number) => Partial<StartOptions>;
@@ -20,7 +20,7 @@ export interface NodesShape {
 
 export class NodeProcesses implements AsyncDisposable {
   private readonly running = new Map<number, ServerProcess>();
-  /** Of all nodes, from 1. */
+  /** The numbers of all nodes, from 1. */
   readonly numbers: readonly number[];
 
   private constructor(
@@ -92,11 +92,11 @@ export class NodeProcesses implements AsyncDisposable {
   node(number: number): ServerProcess {
     return this.running.get(number) as ServerProcess;
   }
-  /** Of a node that may not serve yet, too. */
+  /** Also works for a node that is not serving yet. */
   client(number: number): S3Client {
     return new S3Client(this.urlOf(number), USER, SECRET);
   }
-  /** Resolves when the node has said so. */
+  /** Resolves when the node has logged this. */
   async said(number: number, event: string, words: string): Promise<LogLine | null> {
     return await this.node(number).until((line) => line.event === event && JSON.stringify(line).includes(words));
   }

@@ -1,4 +1,4 @@
-/** What one process of a store has acknowledged, the others know: users, settings of buckets, parts of uploads. */
+/** What one node has acknowledged is visible on all others: users, bucket settings, upload parts. */
 import { afterAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -15,7 +15,7 @@ const root = mkdtempSync(join(tmpdir(), "sherd-alike-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 const envelope = new PasswordEnvelope(loadCodec({ isa: -1 }), realRng());
 
-test("users, buckets and uploads of one node are there on all others at once", async () => {
+test("users, buckets and uploads created on one node are visible on all others immediately", async () => {
   await using nodes = await NodeProcesses.create(root);
   await nodes.start(1, 2, 3, 4);
   const admin = async (node: number, what: string, query: string, sealed: unknown = ""): Promise<number> => {

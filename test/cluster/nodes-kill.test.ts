@@ -1,6 +1,6 @@
 /**
- * Four nodes under load, while one after the other is killed, frozen, or all at once: nothing acknowledged is lost or
- * comes back. A key has one writer, which sends each operation to any node. test/trials has the long runs.
+ * Four nodes under load are killed or frozen, in turn or all at once. No acknowledged write is lost and no deleted key
+ * reappears. Each key has one writer, which sends each operation to any node. test/trials has the long runs.
  */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";

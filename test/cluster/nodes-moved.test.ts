@@ -19,7 +19,7 @@ function exchange(one: string, other: string): void {
   renameSync(`${one}-out`, other);
 }
 
-test("hosts can be renamed, and drives that two nodes have exchanged are named with both places", async () => {
+test("hosts can be renamed, and drives swapped between two nodes are reported with both positions", async () => {
   await using before = await NodeProcesses.create(root, { drivesEach: 2 });
   await before.start(1, 2, 3, 4);
   await before.client(1).put("/bucket", "");

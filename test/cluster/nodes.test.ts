@@ -1,4 +1,4 @@
-/** Four processes are one store: any of them answers any request, also while another is dead. */
+/** Four processes form one store: any of them serves any request, also while another is dead. */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -53,7 +53,7 @@ test("four nodes: one dies and returns, all stop and start, one has another secr
     new RegExp(`^minio_${name}_total\\S* (.*)`, "m").exec(metrics)?.[1];
   expect(["node_drive_online", "node_drive_offline", "cluster_drive_offline"].map(total)).toEqual(["1", "0", "1"]);
 
-  // With another secret it is nobody's node.
+  // With a different secret it cannot join the cluster.
   nodes.spawn(3, { env: { SHERD_CLUSTER_SECRET: "another secret" } });
   expect(await nodes.said(3, "node not connected", "cluster secret mismatch")).not.toBeNull();
   const alone = await nodes.client(3).get("/bucket/small");
@@ -64,7 +64,7 @@ test("four nodes: one dies and returns, all stop and start, one has another secr
   expect((await nodes.client(3).get("/bucket/missed")).text).toBe("missed");
   expect(await nodes.said(1, "missed writes replayed", "/d3")).not.toBeNull();
 
-  // One request stops all. Half of them are too few to write, more than half serve.
+  // One request stops all nodes. Half of them are too few to write; more than half can serve.
   const stop = { query: "action=stop&type=2", headers: SIGNED_BODY };
   const { results } = JSON.parse((await nodes.client(1).call("POST", "/minio/admin/v3/service", stop)).text) as {
     readonly results: readonly object[];

@@ -1,4 +1,4 @@
-/** The socket of a supervisor, as systemd makes it for Type=notify: datagrams of the Unix domain, which Bun has not. */
+/** A supervisor's socket, as systemd creates it for Type=notify: a Unix datagram socket, which Bun does not support. */
 import { dlopen, FFIType, ptr } from "bun:ffi";
 
 const AF_UNIX = 1;

@@ -45,7 +45,7 @@ test("servers that replace each other under load wait for their drives and lose 
       }
     });
     await enough.promise;
-    expect(next.url).toBe(""); // it does not listen while another has the drives
+    expect(next.url).toBe(""); // it does not listen while another process holds the drives
     if (generation % 2 === 0) expect(await serving.stop()).toBe(0);
     else await serving.kill();
     await Promise.all(writers);
@@ -58,7 +58,7 @@ test("servers that replace each other under load wait for their drives and lose 
   expect(await serving.stop()).toBe(0);
 });
 
-test("beside a running server only commands that do not change the drives work", async () => {
+test("while a server is running, only commands that do not change the drives work", async () => {
   const cwd = mkdtempSync(join(root, "commands-"));
   await using server = await ServerProcess.start({ cwd });
   const drives = "./d{1...4}";
@@ -84,7 +84,7 @@ test("beside a running server only commands that do not change the drives work",
   for (const args of [
     ["quarantine", drives],
     ["plan", drives],
-    ["drive", "repair", drives], // the logs are whole
+    ["drive", "repair", drives], // the logs are intact
   ])
     expect((await sherd(cwd, ...args)).code).toBe(0);
   expect((await server.client.put("/after", "")).status).toBe(200);

@@ -1,7 +1,7 @@
 /**
  * The commands of the pages for users work as printed. Each page is one bash session on a folder of its own. Blocks
- * marked `sh` are run. Those marked `bash` need a machine of the reader, with disks or systemd. Blocks with clients are
- * run by `make compat`, which installs them.
+ * marked `sh` are run. Those marked `bash` need the reader's own machine, with disks or systemd. Blocks with clients
+ * are run by `make compat`, which installs them.
  */
 
 import { afterAll, expect, test } from "bun:test";
@@ -18,12 +18,12 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 /** Clients whose blocks are run, by `make compat`: they take too long for each run of the tests. */
 const CLIENTS = (process.env["PAGES_CLIENTS"] ?? "").split(" ");
 const LEFT_OUT = ["aws", "mc", "rclone"].filter((name) => !CLIENTS.includes(name));
-/** What the pages take for granted. */
+/** What the pages assume. */
 const HAS_TOOLS = ["bash", "curl", "openssl"].every((name) => Bun.which(name) !== null);
 
 /**
  * `sherd server` and `make run` start a server on any port and wait until it listens; the one before is stopped. Other
- * targets of make are not the matter of this test.
+ * targets of make are out of scope.
  */
 const PREAMBLE = `
 set -eu

@@ -1,4 +1,4 @@
-/** Real servers drain their first pool, through the admin API and `sherd pool`, and go on without it. */
+/** Real servers drain their first pool, through the admin API and `sherd pool`, and continue without it. */
 import { afterAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -18,7 +18,7 @@ const ENV = {
 };
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 const UNSTABLE_HEADERS = /^(date|x-amz-request-id|x-amz-id-2)$/;
-/** The admin API demands the hash of the body, here an empty one. */
+/** The admin API requires the hash of the body, here an empty one. */
 const SIGNED = { headers: { "x-amz-content-sha256": new Bun.CryptoHasher("sha256").digest("hex") } };
 const root = mkdtempSync(join(tmpdir(), "sherd-drain-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -75,7 +75,7 @@ async function fill(client: S3Client): Promise<void> {
   await ok(client.delete("/bucket/versions"));
 }
 
-test("a drain takes every kind of version and waits for an upload; then the pool can be deleted", async () => {
+test("a drain moves every kind of version and waits for an upload; then the pool can be deleted", async () => {
   const cwd = mkdtempSync(join(root, "own-"));
   let upload = "";
   let part: Answer;
@@ -133,7 +133,7 @@ test.each([
 ])("MinIO's drives %s: nothing moves by itself, and a drain changes nothing for clients", async (name, state) => {
   const cwd = mkdtempSync(join(root, `${name}-`));
   expect(Bun.spawnSync(["tar", "xzf", fixturePath(`takeover/${name}.tar.gz`), "-C", cwd]).exitCode).toBe(0);
-  // The uploads in the recording are stale by now, but their files may be as young as this test.
+  // The uploads in the recording are stale by now, but their files may be as recent as this test.
   for (const drive of [1, 2, 3, 4]) rmSync(join(cwd, `d${drive}/.minio.sys/multipart`), { recursive: true });
   await using both = await ServerProcess.start({
     cwd,

@@ -1,6 +1,6 @@
 /**
  * What can happen to drives before a server starts and while it runs. Each fault is reported with its cause. Once it is
- * mended, the drive is used again within seconds and without a restart.
+ * fixed, the drive is used again within seconds and without a restart.
  */
 import { afterAll, expect, test } from "bun:test";
 import {
@@ -24,7 +24,7 @@ const at = (path: string): string => join(cwd, path);
 const move = (from: string, to: string): void => renameSync(at(from), at(to));
 const large = (text: string): Buffer => Buffer.alloc(600_000, text);
 
-/** Waits until the log has so many lines about drives with these words. */
+/** Waits until the log has this many drive lines with this text. */
 async function says(server: ServerProcess, words: string, times = 1): Promise<void> {
   const count = (): number => server.log().filter((line) => `${line.event} ${line["message"]}`.includes(words)).length;
   const found = await server.until(() => count() >= times);
@@ -49,7 +49,7 @@ test("absent, damaged, misplaced, replaced and returning drives are used again w
   await says(server, "./d3 is back online");
   await says(server, "missed writes replayed");
 
-  // Two drives change their places.
+  // Two drives are swapped.
   for (const [from, to] of [
     ["d1", "d0"],
     ["d2", "d1"],
@@ -69,7 +69,7 @@ test("absent, damaged, misplaced, replaced and returning drives are used again w
   await says(server, "./d1 is back online");
   await says(server, "./d2 is back online");
 
-  // An empty drive instead of the fourth; the old one misses a delete that the new one takes, and comes back.
+  // An empty drive instead of the fourth; the old one misses a delete that the new one accepts, and comes back.
   move("d4", "d4-old");
   await says(server, "./d4 is not used: the directory");
   mkdirSync(at("d4"));
@@ -129,7 +129,7 @@ test("an empty drive in the place of the only one is not used, so that its keys 
   expect((await server.client.get("/bucket/key")).text).toBe("x");
 });
 
-test("an absent pool is neither formatted again nor left out, and a lost one can be given up", async () => {
+test("an absent pool is neither formatted again nor left out, and a lost one can be abandoned", async () => {
   const [first, second] = ["./p{1...2}", "./q{1...2}"];
   const keys = Array.from({ length: 8 }, (_, i) => `/bucket/${i}`);
   const start = async (endpoints: readonly string[], ...flags: string[]): Promise<string> => {

@@ -1,5 +1,5 @@
 /**
- * S3Client: sends signed requests as the test gives them, once, and returns the answer unchanged. A broken connection
+ * S3Client: sends signed requests as the test gives them, once, and returns the response unchanged. A broken connection
  * has status 0. Signature V4, with UNSIGNED-PAYLOAD or the x-amz-content-sha256 of the caller.
  */
 import { createHash, createHmac } from "node:crypto";

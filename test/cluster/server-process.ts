@@ -9,7 +9,7 @@ import { S3Client } from "./s3-client.ts";
 
 export const USER = "cluster-admin";
 export const SECRET = "cluster-admin-secret";
-/** Nothing more is to be expected: far over what any machine needs. */
+/** A timeout far above what any machine needs. */
 const SILENT_MS = 300_000;
 /** Chosen here, so that a server does not start twice to choose it (sys/process-life.ts). */
 const ENGINE = { ...ENGINE_OPTIONS, BUN_JSC_heapGrowthMaxIncrease: "0.5" };
@@ -100,7 +100,7 @@ export class ServerProcess implements AsyncDisposable {
     return this.lines.flatMap((line) => (line.startsWith("{") ? [JSON.parse(line) as LogLine] : []));
   }
 
-  /** The first log line for which `matches`, printed already or later; null = the process ended, or time is up. */
+  /** Returns the first matching log line, past or future; null = the process exited or the wait timed out. */
   async until(matches: (line: LogLine) => boolean, timeoutMs = SILENT_MS): Promise<LogLine | null> {
     const { promise: late, resolve: giveUp } = Promise.withResolvers<"late">();
     const timer = setTimeout(() => giveUp("late"), timeoutMs);

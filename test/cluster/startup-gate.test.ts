@@ -1,7 +1,6 @@
 /**
- * Whoever starts MinIO can start sherd by changing one word. A real server gets the unchanged command lines and
- * variables of MinIO's image, chart, operator and unit, and of Bitnami's image. Only ports and paths are the test's
- * own.
+ * sherd is a drop-in replacement for MinIO's executable. A real server gets the unchanged command lines and variables
+ * of MinIO's image, chart, operator and unit, and of Bitnami's image. Only ports and paths are the test's own.
  */
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -15,7 +14,7 @@ const root = mkdtempSync(join(tmpdir(), "sherd-front-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 const NO_CREDENTIALS = { SHERD_ROOT_USER: undefined, SHERD_ROOT_PASSWORD: undefined };
-/** Set in MinIO's image for everybody. */
+/** Always set in MinIO's image. */
 const IMAGE = {
   MINIO_ACCESS_KEY_FILE: "access_key",
   MINIO_SECRET_KEY_FILE: "secret_key",
@@ -34,7 +33,7 @@ function folder(name: string, files: Readonly<Record<string, string>> = {}): str
   return path;
 }
 
-/** The credentials that were given open the server, the published ones do not. */
+/** The configured credentials are accepted, and the well-known defaults are not. */
 async function expectOpenTo(server: ServerProcess, user: string, secret: string): Promise<void> {
   expect((await new S3Client(server.url, user, secret).put("/first", "")).status).toBe(200);
   expect((await new S3Client(server.url, "minioadmin", "minioadmin").put("/second", "")).status).toBe(403);

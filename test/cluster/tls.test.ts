@@ -39,7 +39,7 @@ function makePair(folder: string, commonName: string, names: string): void {
   expect(made.exitCode).toBe(0);
 }
 
-/** The common name that a handshake for `serverName` is answered with. */
+/** The common name of the certificate that is presented for `serverName`. */
 async function nameServed(url: string, serverName?: string): Promise<string> {
   const { promise, resolve, reject } = Promise.withResolvers<string>();
   const name = serverName === undefined ? {} : { servername: serverName };
@@ -83,7 +83,7 @@ test("each name gets its own certificate, and all others get the main one", asyn
   expect(await server.stop()).toBe(0);
 });
 
-test("a refusal reaches a client that sends its whole body first", async () => {
+test("an error response reaches a client that sends its whole body first", async () => {
   const { server } = await serverWithCertificates("refusal");
   await using _ = server;
   const body = Buffer.alloc(12 * 1024 * 1024);
@@ -92,7 +92,7 @@ test("a refusal reaches a client that sends its whole body first", async () => {
   expect(await sendAllThenRead(socket, [head, body])).toStartWith("HTTP/1.1 404");
 });
 
-test("renewed pairs are served without a restart, and a running upload arrives whole", async () => {
+test("renewed pairs are served without a restart, and a running upload completes", async () => {
   const { server, certs } = await serverWithCertificates("renewal");
   await using _ = server;
   const insecure = { tls: { rejectUnauthorized: false } };
@@ -158,7 +158,7 @@ test("a broken new pair is logged once, and the old one is served until a good o
   expect(refusals()).toBe(2);
 });
 
-test("a certificate without its key is refused at the start with a reason, and never means plain HTTP", async () => {
+test("a certificate without its key is refused at startup with a reason, and never means plain HTTP", async () => {
   const cwd = join(root, "none");
   makePair(join(cwd, "certs"), "half", "DNS:half.test");
   rmSync(join(cwd, "certs/private.key"));

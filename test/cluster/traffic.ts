@@ -1,6 +1,7 @@
 /**
  * Traffic: clients that write, read, list and delete keys of their own, one request at a time each, through any of the
- * given nodes. Each answer is held against what was acknowledged. Some keys are written once and left for the audit.
+ * given nodes. Each response is checked against what was acknowledged. Some keys are written once and left for the
+ * audit.
  */
 import { createHash } from "node:crypto";
 import type { Answer, CallOptions, S3Client } from "./s3-client.ts";
@@ -29,7 +30,7 @@ export function completion(parts: readonly Answer[]): string {
   return `<CompleteMultipartUpload><Part>${named.join("</Part><Part>")}</Part></CompleteMultipartUpload>`;
 }
 
-/** The query that names the upload which this answer began. */
+/** The query that names the upload which this response began. */
 export function uploadOf({ text }: Answer): string {
   return `uploadId=${encodeURIComponent(/<UploadId>([^<]*)/.exec(text)?.[1] ?? "")}`;
 }
@@ -47,9 +48,9 @@ export interface TrafficOptions {
 export class Traffic implements AsyncDisposable {
   /** What each path may hold: the content that was acknowledged or read last, then those of failed writes since. */
   readonly known = new Map<string, readonly Content[]>();
-  /** Answers that no failure excuses. */
+  /** Responses that no injected fault can explain. */
   readonly wrong: string[] = [];
-  /** Requests that got 503 or no answer. */
+  /** Requests that got 503 or no response. */
   readonly refused: string[] = [];
   slowest = { ms: 0, request: "" };
   acknowledged = 0;
@@ -73,7 +74,7 @@ export class Traffic implements AsyncDisposable {
     return Promise.resolve();
   }
 
-  /** Stops, and reads every key. Returns all wrong answers since the beginning. */
+  /** Stops, and reads every key. Returns all wrong responses since the beginning. */
   async audit(through: readonly S3Client[]): Promise<readonly string[]> {
     await this.stop();
     for (const path of this.known.keys()) {
@@ -159,7 +160,7 @@ export class Traffic implements AsyncDisposable {
     );
   }
 
-  /** What was acknowledged before the content that is seen must never be seen again. */
+  /** A content that was acknowledged before the one just read must never be seen again. */
   private evaluate(path: string, seen: string, is: (content: Content) => boolean): void {
     const may = this.known.get(path) ?? [null];
     const at = may.findIndex(is);

@@ -1,4 +1,4 @@
-/* check.c — counts tests, and lends guarded memory and noise; see check.h. */
+/* check.c — counts tests, and provides guarded memory and random bytes; see check.h. */
 #define _GNU_SOURCE
 #include "check.h"
 

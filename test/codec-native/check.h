@@ -23,7 +23,7 @@ void release_guarded(void *memory);
 /* Frees all memory between guard pages. */
 void release_all_guarded(void);
 
-/* The noise is the same after each restart with the same seed. */
+/* The random bytes are the same after each restart with the same seed. */
 void noise_restart(uint64_t seed);
 uint32_t noise_below(uint32_t limit);
 void noise_fill(uint8_t *bytes, size_t count);

@@ -14,7 +14,7 @@
 #define STREAMS_MAX 40
 #define LONG_BYTES 20000
 
-/* A state in memory of its own, aligned for uint64, as JavaScript lends it. */
+/* A state in memory of its own, aligned for uint64, as JavaScript passes it. */
 typedef struct {
     uint64_t words[STATE_BYTES / 8];
 } state_memory;

@@ -1,5 +1,5 @@
-/* meta-compare-test.c — sherd_compare_metas on xl.meta files that lie between guard pages: whole, cut, and damaged at
-   every byte. A damaged file gets a fitting checksum, so that the code behind the checksum runs too. */
+/* meta-compare-test.c — sherd_compare_metas on xl.meta files that lie between guard pages: whole, cut, and damaged
+ * at every byte. A damaged file gets a matching checksum, so that the code behind the checksum runs too. */
 #include "../../src/codec/native/codec.h"
 #include "../../src/codec/native/hash/digests.h"
 #include "check.h"

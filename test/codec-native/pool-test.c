@@ -289,7 +289,7 @@ static void stuck_workers_are_replaced_up_to_the_most(void) {
     for (uint32_t i = 0; i < 4; i++) stuck_task();
     CHECK(wait_until_stat(THREADS_NOW, THREADS_MAX) &&
           wait_until_left(3));                         /* a new thread takes its task with a delay */
-    nanosleep(&(struct timespec){0, 200000000}, NULL); /* ten looks of the monitor, none of which may add a worker */
+    nanosleep(&(struct timespec){0, 200000000}, NULL); /* ten polls of the monitor, none of which may add a worker */
     CHECK(stat_of(THREADS_NOW) == THREADS_MAX && stat_of(IDLE) == 0 && stat_of(READY) == 3);
     free_the_stuck();
     stop_pool();
@@ -368,7 +368,7 @@ static void workers_that_sleep_are_joined_by_others(void) {
 }
 
 /* One worker hangs, and the others have more to compute than they can. One worker is added for it, not one at each
-   look of the monitor. */
+ * poll of the monitor. */
 static void a_worker_that_hangs_has_another_in_its_place(void) {
     enum { BYTES = 16 << 20 };
     uint8_t *data = calloc(1, BYTES);
@@ -393,7 +393,7 @@ static void a_worker_that_hangs_has_another_in_its_place(void) {
     free(data);
 }
 
-/* Light tasks share a hand-over. If one of them hangs, those before it and behind it still end. */
+/* Light tasks are dispatched in one batch. If one of them hangs, those before and after it still complete. */
 static void a_stuck_task_holds_none_of_its_batch(void) {
     start_pool();
     uint64_t batch[4];
@@ -448,7 +448,7 @@ static void stop_waits_for_what_runs_and_says_what_hangs(void) {
     CHECK(wait_until_stat(SUBMITTED, 1));
     while (stat_of(READY)) nanosleep(&(struct timespec){0, 1000000}, NULL);
     const uint32_t woken = atomic_load(&wakes);
-    CHECK(sherd_pool_stop(1000) == 1);                            /* the monitor's naps are a tenth of that */
+    CHECK(sherd_pool_stop(1000) == 1);                            /* the monitor polls at a tenth of that interval */
     CHECK(sherd_pool_start(THREADS, THREADS_MAX, on_wake) == -1); /* refused while a worker is left */
     const int fd = open(path_text[0], O_RDWR | O_NONBLOCK);
     CHECK(fd >= 0);

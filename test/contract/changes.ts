@@ -95,7 +95,7 @@ export async function commit(
   return said(must(await drive.commit(key ?? KEY, change, terms(stamp, rest))));
 }
 
-/** Commits a put and settles it: a state that nobody doubts. */
+/** Commits a put and settles it: nothing is left in doubt. */
 export async function settled(drive: Drive, stamp: Stamp, tag: string, key: ObjectPath = KEY): Promise<void> {
   const answer = must(await drive.commit(key, put(stamp, tag), terms(stamp)));
   if (!answer.accepted) throw new Error(`not accepted: ${answer.reason}`);
@@ -144,7 +144,7 @@ export function shardFile(blocks: number, fill: number): Uint8Array {
 }
 export const SHARD_BYTES: number = BLOCK_BYTES / 2;
 
-/** Appends a piece of a file at its place, with the room before it that the drive fills. */
+/** Appends a piece of a file at its offset, with the leading space that the drive fills. */
 export async function append(writer: ShardWriter, piece: Uint8Array, offset: number): Promise<void> {
   const lead = offset % PAGE_BYTES;
   const region = new Uint8Array(new ArrayBuffer(lead + piece.length + 1024)).subarray(0, lead + piece.length);

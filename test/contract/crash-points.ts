@@ -1,6 +1,6 @@
 /**
  * Power cuts on one drive. A history runs once for each of its durable steps and is cut before that step. Unsynced
- * changes are lost in seeded ways, and the drive that opens afterwards is judged. A judge returns what is wrong, so
+ * changes are lost in seeded ways, and the drive that opens afterwards is checked. A checker returns what is wrong, so
  * that a test can show that it finds a planted bug.
  */
 
@@ -21,7 +21,7 @@ const CUTS_EACH = 24;
 export interface History {
   /** Done and synced before the part that is cut. */
   prepare(drive: Drive): Promise<void>;
-  /** Cut at every step. Returns after each thing that was answered, with its name, through `onResponded`. */
+  /** The part that is cut at every step. It reports each acknowledged operation by name through the callback. */
   run(drive: Drive, onResponded: (what: string) => void): Promise<void>;
   /** Returns what is wrong with the drive that opened after the cut, or []. */
   evaluate(drive: Drive, onResponded: ReadonlySet<string>): Promise<readonly string[]>;
@@ -48,7 +48,7 @@ export function openerWith(syncOf: (disk: SimulatedDisk) => GroupSync): Opener {
 }
 export const openRight: Opener = openerWith((disk) => new GroupSync(disk, ROOT));
 
-/** Cuts `history` before every step, a few times each; returns the steps it has and what was wrong. */
+/** Cuts `history` before every step, a few times each. Returns the number of steps and the violations. */
 export async function cutEverywhere(
   history: History,
   order: CrashOrder,

@@ -287,7 +287,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(must(await drive.readParts("multipart/parent/none", D1)).size).toBe(0);
     });
 
-    /** A sending of part 1 with this time, filled with it. */
+    /** An attempt of part 1 with this time, filled with that value. */
     const send = async (drive: Drive, ns: number): Promise<void> => {
       const sizes = { sizeBytes: 1, actualBytes: 1 };
       const record = { etag: `${ns}`, number: 1, ...sizes, modTime: BigInt(ns), index: null, checksums: new Map() };

@@ -1,7 +1,7 @@
 /**
  * The drives that the contract suite runs on: LocalDrive on a real directory with the native pool, LocalDrive on the
- * simulated disk, a GuardedDrive around each, and both as another node has them. A new implementation adds a maker here
- * and changes no test.
+ * simulated disk, a GuardedDrive around each, and both as remote drives. A new implementation adds a maker here and
+ * changes no test.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -22,7 +22,7 @@ import { seededRng } from "../sim/seeded.ts";
 import { SimulatedDisk } from "../sim/simulated-disk.ts";
 import { MemoryConnection } from "../unit/cluster/memory-connection.ts";
 
-/** One empty drive and what a test may do behind its back. Dispose it. */
+/** One empty drive, and ways for a test to tamper with it. Dispose it. */
 export interface DriveUnderTest extends Disposable {
   readonly drive: Drive;
   /** The drive as the next process finds it after this one was killed. */
@@ -106,7 +106,7 @@ async function makeSimulated(): Promise<DriveUnderTest> {
   };
 }
 
-/** Makes the same drives behind something that passes on their calls. */
+/** Creates the same drives behind a wrapper that forwards their calls. */
 function behind(
   make: () => Promise<DriveUnderTest>,
   wrap: (drive: Drive) => Drive | Promise<Drive>,
@@ -116,7 +116,7 @@ function behind(
     return { ...inner, drive: await wrap(inner.drive), reopen: async () => await wrap(await inner.reopen()) };
   };
 }
-/** Reaches a drive as another node does, over connections in memory that cut the bytes into odd pieces. */
+/** Reaches a drive as a peer does, over in-memory connections that split the bytes at odd offsets. */
 async function remote(drive: Drive): Promise<Drive> {
   const options = { clock: realClock(), spareBuffers: new SpareBuffers() };
   const [calls, data] = [memoryPair(), memoryPair()];

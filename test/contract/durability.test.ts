@@ -1,7 +1,6 @@
 /**
- * Durability of one drive (docs/protocol.md §3, §7): what it answered survives a power cut, what it did not answer is
- * old or new, whole, and what is in doubt can still be taken back. Bugs planted in the order of syncs are caught by the
- * same judges.
+ * Durability of one drive (docs/protocol.md §3, §7). An acknowledged change survives a power cut, an unacknowledged one
+ * is atomic, and one in doubt can still be rolled back. The same checkers catch bugs planted in the order of fsyncs.
  */
 import { describe, expect, test } from "bun:test";
 import type { Change, Drive } from "../../src/storage/drive/drive.ts";
@@ -17,7 +16,7 @@ const D2 = "d2222222-2222-4222-8222-222222222222";
 const UPLOAD = "multipart/parent/upload";
 const ORDERS: readonly CrashOrder[] = ["ordered", "any"];
 
-/** The key shows one of two states, whole; a doubt leads back to the old one, whole. */
+/** The key is intact, in one of two states. Rolling back a write in doubt restores the old state. */
 async function oldOrNew(
   drive: Drive,
   options: { isNew: boolean; old: string | null; next: string | null; dataOf: (tag: string) => string | null },
@@ -229,7 +228,7 @@ describe("a power cut at any step", () => {
       });
 });
 
-/** A sync that answers at once when `skips` says so: the n-th of a process, counted from 0. */
+/** An fsync that returns without effect if `skips` says so for its number in the process, counted from 0. */
 class SkippingSync extends GroupSync {
   private count = 0;
   constructor(

@@ -1,4 +1,6 @@
-/** A drive whose folder is away for a while: what its log holds is neither taken for applied nor given up. */
+/**
+ * A drive whose directory is missing for a while: the records in its log are neither treated as applied nor discarded.
+ */
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,7 +14,7 @@ import { must, native, SMALL_LOG, stillClock } from "./drive-makers.ts";
 const base = mkdtempSync(join(tmpdir(), "sherd-away-"));
 afterAll(() => rmSync(base, { recursive: true, force: true }));
 
-test("changes that are only in the log stay there while the drive is away, and are applied when it is back", async () => {
+test("changes that are only in the log stay there while the drive is offline, and are applied when it is back", async () => {
   const [root, elsewhere, other] = ["d1", "d1-away", "d2"].map((name) => join(base, name)) as [string, string, string];
   for (const folder of [root, other]) mkdirSync(folder);
   const warnings: string[] = [];
@@ -46,7 +48,7 @@ test("changes that are only in the log stay there while the drive is away, and a
   await drive.close();
 });
 
-test("a drive that is away never says that a key is absent", async () => {
+test("an offline drive never reports a key as absent", async () => {
   const [root, elsewhere] = [join(base, "d3"), join(base, "d3-away")];
   mkdirSync(root);
   const groupSync = new GroupSync(native, root);
@@ -58,7 +60,7 @@ test("a drive that is away never says that a key is absent", async () => {
   expect(await tagAt(drive, "never")).toBeNull();
 
   renameSync(root, elsewhere);
-  // The kernel remembers from the first time that there is no such file.
+  // The kernel has cached the negative lookup from the first time.
   for (let i = 0; i < 3; i++)
     for (const key of ["kept", "never"]) {
       const answer = await drive.read(keyOf(key));

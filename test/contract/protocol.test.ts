@@ -1,4 +1,4 @@
-/** The commit protocol that every single drive keeps, whatever it is made of (docs/protocol.md §1 to §3). */
+/** The commit protocol that every Drive implementation must follow (docs/protocol.md §1 to §3). */
 import { describe, expect, test } from "bun:test";
 import {
   type Change,
@@ -90,7 +90,7 @@ for (const maker of DRIVE_MAKERS) {
     });
 
     on(
-      "a commit that is taken at once is told its answer later, once; one that is not changes nothing",
+      "a commit that is taken at once is told its response later, once; one that is not changes nothing",
       async (drive) => {
         const { local } = drive;
         if (local === null) return;
@@ -125,7 +125,7 @@ for (const maker of DRIVE_MAKERS) {
         must(await drive.settle(KEY, 20n));
         expect(await now(put(20n, "x"), 20n)).toBe("not taken"); // done already
         expect(await now(put(15n, "x"), 15n)).toBe("not taken"); // stale
-        expect(await now(put(90n, "x"), 90n, { prior: 10n })).toBe("not taken"); // and 90 is not promised to anybody
+        expect(await now(put(90n, "x"), 90n, { prior: 10n })).toBe("not taken"); // and 90 is not promised
         expect(await now(remove("11111111-2222-4333-8444-555555555555"), 90n)).toBe("not taken");
         expect(await now(put(90n, "x"), 90n, {}, { bucket: "no-such-bucket", path: "k" })).toBe("not taken");
         expect(await now(remove("null"), 40n, { prior: 20n })).toBe("accepted");
@@ -225,7 +225,7 @@ for (const maker of DRIVE_MAKERS) {
     });
   });
 
-  describe(`restore, fence and help on a ${maker.name}`, () => {
+  describe(`rollback, fence and roll-forward on a ${maker.name}`, () => {
     on("a restore puts back what was there; the stamp stays refused, a larger one is taken", async (drive) => {
       await settled(drive, 10n, "old");
       await commit(drive, put(20n, "new"), 20n);
@@ -455,13 +455,13 @@ for (const maker of DRIVE_MAKERS) {
       "a read at the same time as a commit shows one whole state: no old bytes at a new stamp, nothing settled too early",
       async (drive) => {
         let last = 10n;
-        let named = 10n; // up to here a settle was asked for
+        let named = 10n; // a settle was requested up to here
         await settled(drive, last, "s10");
         const seen: string[] = [];
         let writing = true;
         const reader = async (): Promise<void> => {
           while (writing) {
-            await turns(); // a drive may answer from memory: others get their turn too
+            await turns(); // a drive may respond from memory: yield to other tasks
             const { tags: now, stamp, prev } = await shown(drive);
             const early = prev === "settled" && stamp > named;
             if (early || now?.[0] !== `s${stamp}` || (prev !== "settled" && prev?.[0] === now[0]))

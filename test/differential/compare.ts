@@ -1,5 +1,5 @@
 /**
- * Compares two answers to the same request. An answer is flattened into named fields: headers, paths of XML elements
+ * Compares two responses to the same request. A response is flattened into named fields: headers, paths of XML elements
  * and paths in JSON. Values that each server chooses for itself (ids, tokens, times) are compared by their role.
  */
 import { createHash } from "node:crypto";
@@ -7,7 +7,7 @@ import { readXml, type XmlElement } from "../../src/core/formats/xml-reader.ts";
 import type { Answer } from "../s3/server.ts";
 
 export interface Received extends Answer {
-  /** The body of an admin answer, decrypted and parsed. */
+  /** The body of an admin response, decrypted and parsed. */
   readonly json?: unknown;
 }
 
@@ -15,7 +15,7 @@ type Fields = Map<string, string[]>;
 
 /** Headers that describe the connection or the length of what is compared anyway. */
 const TRANSPORT = /^(?:date|connection|keep-alive|transfer-encoding|content-length)$/;
-/** Fields whose value is different in every answer, or for every server. Only their presence is compared. */
+/** Fields whose value is different in every response, or for every server. Only their presence is compared. */
 const VOLATILE = /(?:x-amz-request-id|x-amz-id-2|RequestId|HostId|SecretAccessKey|SessionToken|AccessKeyId)$/;
 /** Fields that hold an id of the server's choice, which later requests send back. */
 const ID = /(?:version-id|VersionId|VersionIdMarker|UploadId|UploadIdMarker|ContinuationToken)$/;
@@ -38,7 +38,7 @@ export class Ids {
     return result;
   }
 
-  /** Whether two ids name the same thing. An id that is new is paired. A token is paired anew each time. */
+  /** Whether two ids name the same thing. An id that is new is paired. A token is paired again each time. */
   match(ours: string, theirs: string, isToken: boolean): boolean {
     if ([ours, theirs].some((id) => id === "" || id === "null")) return false;
     const isNew = !this.ofMinio.has(ours) && !this.ofMinio.values().some((id) => id === theirs);

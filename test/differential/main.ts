@@ -31,7 +31,7 @@ class Run {
   constructor(private readonly servers: { readonly sherd: Server; readonly minio: Server }) {}
 
   async seed(seed: number): Promise<void> {
-    const chance = new Chance(2 * seed); // Chance takes an even seed and its successor for the same
+    const chance = new Chance(2 * seed); // the generator treats an even seed and its successor as the same
     const deck = CASES.map((one) => ({ one, rank: chance.below(2 ** 30) }))
       .sort((a, b) => a.rank - b.rank)
       .map(({ one }) => one);

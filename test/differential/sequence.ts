@@ -1,5 +1,5 @@
 /**
- * A Sequence sends each request to both servers, in a bucket of its own, and reports how the answers differ. It keeps
+ * A Sequence sends each request to both servers, in a bucket of its own, and reports how the responses differ. It keeps
  * track of what exists, so that a request can be wrong in exactly one way.
  */
 import type { Chance } from "../fuzz/fuzz.ts";
@@ -34,7 +34,7 @@ export interface SequenceDeps {
   readonly sherd: Server;
   readonly minio: Server;
   readonly chance: Chance;
-  /** Takes a difference as `case: field: sherd | MinIO`. Returns whether the sequence can go on after it. */
+  /** Takes a difference as `case: field: sherd | MinIO`. Returns whether the sequence can continue after it. */
   readonly report: (difference: string, request: Request) => boolean;
 }
 
@@ -86,7 +86,7 @@ export class Sequence {
     if (kind === "suspended") await this.send("PutBucketVersioning", { ...change, body: versioning("Suspended") });
   }
 
-  /** Returns sherd's answer. Throws Diverged. */
+  /** Returns sherd's response. Throws Diverged. */
   async send(name: string, request: Request): Promise<Received> {
     const { sherd, minio, report } = this.deps;
     this.requests++;
@@ -157,7 +157,7 @@ export class Sequence {
   }
 }
 
-/** A connection that ends without an answer gives status 0. */
+/** A connection that ends without a response gives status 0. */
 function answerOf(server: Server, request: Request): Promise<Received> {
   const none = { status: 0, headers: new Map(), headerNames: [], body: Buffer.alloc(0), isCut: true, text: "" };
   return sendTo(server, request).catch((error: unknown) => {

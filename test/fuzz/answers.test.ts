@@ -1,6 +1,6 @@
 /**
- * Damaged answers of servers that sherd asks, and damaged rows of a key index: each gives a value or the error meant
- * for it.
+ * Malformed responses of servers that sherd calls, and damaged rows of a key index: each gives a value or the expected
+ * error.
  */
 import { expect } from "bun:test";
 import { KesKms } from "../../src/kms/kes-kms.ts";
@@ -15,7 +15,7 @@ const KEY = Buffer.alloc(32, 7).toString("base64");
 const STATUSES = [200, 200, 200, 200, 204, 302, 400, 401, 404, 409, 500];
 const vault = { endpoint: "http://vault", token: "t", mount: "transit", defaultKeyId: "k" };
 
-/** One question of every kind; what a key comes from has its size, whatever the server says. */
+/** One request of every kind. Key material has the right size, whatever the server returns. */
 async function ask(kms: Kms, chance: Chance): Promise<void> {
   const context = new Map([["bucket", "bucket/key"]]);
   const questions = [

@@ -51,7 +51,7 @@ const xlMetas = real(() => [
     ),
 ]).concat(XlMeta.empty().encode());
 
-/** Writes the checksum that belongs to the payload, so that what is behind it is reached. */
+/** Writes the checksum that belongs to the payload, so that the code after the check is reached. */
 function withChecksum(bytes: Uint8Array): Uint8Array {
   const at = bytes[8] === 0xc6 ? 13 + new DataView(bytes.buffer, bytes.byteOffset).getUint32(9) : -1;
   if (at < 0 || at + 5 > bytes.length || bytes[at] !== 0xce) return bytes;
@@ -284,7 +284,7 @@ fuzz("log record", {
         key: { bucket: "b", path: "k/ü" },
         stamp: 5n,
       });
-    // A valid checksum lets the decoder reach what is behind it.
+    // A valid checksum lets the decoder reach the code after the check.
     if (bytes.length < 25) return;
     const sealed = new Uint8Array(bytes);
     sealRecords(sealed, 9);

@@ -17,7 +17,7 @@ const POLICY = Buffer.from(
   JSON.stringify({ expiration: "2030-01-01T00:00:00Z", conditions: [{ bucket: "b" }, ["starts-with", "$key", "a"]] }),
 ).toString("base64");
 
-/** Pieces of the input, as a socket might give them; each is gone when the next one is asked for. */
+/** Pieces of the input, as a socket might give them; each is invalid once the next one is requested. */
 function pieces(input: Uint8Array, chance: Chance): ByteSource {
   let at = 0;
   let lent: Uint8Array | null = null;

@@ -8,7 +8,7 @@ import { test } from "bun:test";
 
 const SECONDS = Number(process.env["SHERD_FUZZ_SECONDS"] || "1");
 const SEED = Number(process.env["SHERD_FUZZ_SEED"] || "1");
-/** Far over what any input here needs, also on a busy machine: longer is a hang in the making. */
+/** Far above what any input here needs, even on a busy machine. A longer time counts as a hang. */
 const MILLISECONDS_MAX = 3000;
 const GROWTH_BYTES_MAX = 512 * 1024 * 1024;
 const ROUNDS_BETWEEN_LOOKS = 64;

@@ -1,6 +1,6 @@
 /**
- * What another node may send, damaged in every way: frames, calls that reach a real drive, and answers. Each is
- * answered, or ends the connection; nothing ends the process. Checks are put right again, so that the damage reaches
+ * What a peer may send, damaged in every way: frames, calls that reach a real drive, and responses. Each gets a
+ * response or closes the connection; nothing crashes the process. Checksums are recomputed, so that the damage reaches
  * the decoders.
  */
 import { expect } from "bun:test";
@@ -26,7 +26,7 @@ const spareBuffers = new SpareBuffers();
 /** The event loop has no turns while the fuzzer runs. */
 const CLOCK = { ...stillClock(), yieldNow: () => Promise.resolve() };
 
-/** What the other side writes, in the hands of a test. */
+/** The peer's side of the connection, controlled by the test. */
 class Wire implements Connection {
   readonly unsentBytes = 0;
   readonly isFull = false;
@@ -64,7 +64,7 @@ function frameOf({ kind, number, place = 0, bulk = 0 }: Sent, write: (to: Msgpac
   return checked(frame);
 }
 
-/** The frame as its head says, with the check that it should have. */
+/** The frame as its head says, with the checksum that it should have. */
 function checked(input: Uint8Array): Uint8Array {
   if (input.length < HEAD_BYTES) return input;
   const view = new DataView(input.buffer, input.byteOffset, input.length);
@@ -136,7 +136,7 @@ fuzz("frames", {
   },
 });
 
-/** The drive, and what it was asked and has not answered. */
+/** The drive, and its outstanding calls. */
 function followed(drive: Drive): { readonly drive: Drive; readonly answers: Promise<unknown>[] } {
   const answers: Promise<unknown>[] = [];
   const follow = <T extends object>(target: T): T =>

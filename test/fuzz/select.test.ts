@@ -1,5 +1,5 @@
 /**
- * Damaged statements, CSV and JSON for S3 Select: each gives an answer or a SelectError, however the input is cut into
+ * Damaged statements, CSV and JSON for S3 Select: each gives a response or a SelectError, however the input is cut into
  * pieces.
  */
 import { expect } from "bun:test";
@@ -34,7 +34,7 @@ fuzz("S3 Select statements", {
   },
 });
 
-/** The answer; which of several errors is met first may depend on the pieces. */
+/** The response; which of several errors is met first may depend on the pieces. */
 function answerOf(sql: string, input: Uint8Array, how: How): Promise<string> {
   return runSelect(sql, input, how).catch((error: unknown) => {
     if (error instanceof SelectError) return "refused";

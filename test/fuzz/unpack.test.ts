@@ -1,6 +1,6 @@
 /**
  * Damaged and cut compressed streams: each gives bytes or the error of its format, and takes no more memory than was
- * lent.
+ * granted.
  */
 import { expect } from "bun:test";
 import { FormatError } from "../../src/core/format-error.ts";

@@ -1,8 +1,7 @@
 /**
- * Memory of a real server under its heaviest promise: 64 uploads of (by their headers) 5 GiB each and 64 downloads, all
- * slow, at the same time; then a single PUT of 5 GiB; then 10,000 parts. Bounded in time; prints the peaks and the
- * usual last line.
- * `make memory`; needs 12 GB of disk below TMPDIR. Exit status 1 when a bound is broken.
+ * Memory of a real server under the heaviest load that it guarantees: 64 uploads of (by their headers) 5 GiB each and
+ * 64 downloads, all slow, at the same time; then a single PUT of 5 GiB; then 10,000 parts. Bounded in time; prints the
+ * peaks and the usual last line. `make memory`; needs 12 GB of disk below TMPDIR. Exit status 1 when a bound is broken.
  */
 import { createHash } from "node:crypto";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
@@ -41,7 +40,7 @@ function open(client: S3Client, method: string, path: string, length: number): P
   return promise;
 }
 
-/** All at once for SECONDS, then every client goes away. */
+/** All at once for SECONDS, then every client disconnects. */
 async function slowClients(server: ServerProcess): Promise<void> {
   const { client } = server;
   await client.put("/memory/download", Buffer.alloc(256 * MIB, "d"));

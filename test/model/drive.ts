@@ -17,7 +17,9 @@ export interface Version extends Labels {
   readonly id: string;
   /** The stamp of the put. */
   readonly born: Stamp;
-  /** The modification time, which orders different ids. It equals `born` unless the version was given a time. */
+  /**
+   * The modification time, which orders different ids. It equals the write stamp unless the version was given a time.
+   */
   readonly time: Stamp;
   /** The stamp of the last change of metadata, or that of the put. */
   readonly changed: Stamp;
@@ -38,11 +40,11 @@ export interface Held {
   readonly stamp: Stamp;
   readonly versions: Versions;
 }
-/** What a drive shows. `prev` is null unless the operation `stamp` is in doubt. */
+/** A drive's visible state. `prev` is null unless the operation `stamp` is in doubt. */
 export interface State extends Held {
   readonly prev: Held | null;
   readonly promised: Stamp;
-  /** Of the operation in doubt: the fast quorum that its writer named, 0 if it named none, or PRECOMMITTED. */
+  /** For the operation in doubt: the fast quorum that its writer named, 0 if it named none, or PRECOMMITTED. */
   readonly fastQuorum: number;
 }
 export const PRECOMMITTED = 255;
@@ -64,7 +66,7 @@ export interface Fenced {
   readonly state: State;
 }
 
-/** The code remembers sixteen. With fewer, short runs get beyond them. */
+/** The code remembers sixteen. With fewer, short runs exceed the limit. */
 const ACCEPTED_MAX = 4;
 
 /** Null: no version that the change names is there. */
@@ -82,7 +84,7 @@ function applied(versions: Versions, change: Change): Versions | null {
 
 export class Drive {
   isOffline = false;
-  /** Every commit that arrived. Only the verdict on a run reads it. */
+  /** Every commit that arrived. Only the final check of a run reads it. */
   readonly asked: { readonly stamp: Stamp; readonly change: Change }[] = [];
   private cur: Held = { stamp: 0, versions: [] };
   private prev: Held | null = null;
@@ -122,7 +124,7 @@ export class Drive {
 
   /**
    * A resolver learns what a removal names from what one holder lost. If a drive removed only some of the versions, the
-   * others would stay on the drives that are helped from it.
+   * others would stay on the drives that are rolled forward from it.
    */
   private hasOnlySome(change: Change): boolean {
     if (change.kind !== "remove" || this.plant === "removal-of-some") return false;
@@ -154,7 +156,7 @@ export class Drive {
     return { hasPromised, state: this.read() };
   }
 
-  /** Takes back the operation `expect`. True: the drive does not have it, and has not kept it. */
+  /** Rolls back the operation `expect`. True: the drive does not have it, and has not kept it. */
   rollBack(fence: Stamp, expect: Stamp): boolean {
     if (this.plant !== "undo-overtakes-commit") this.promised = Math.max(this.promised, expect);
     if (this.cur.stamp !== expect) return !this.accepted.includes(expect) && expect > this.forgotten;

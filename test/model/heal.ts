@@ -1,6 +1,6 @@
 /**
- * How a coordinator gives drives what they lack (docs/protocol.md §4). The code is src/erasure/repair/heal-version.ts
- * and src/erasure/repair/gone-versions.ts.
+ * How a coordinator heals drives (docs/protocol.md §4). The code is src/erasure/repair/heal-version.ts and
+ * src/erasure/repair/gone-versions.ts.
  */
 import type { State, Version, Versions } from "./drive.ts";
 import { areSame, count, highestOf, majority, type Reading } from "./judge.ts";
@@ -28,7 +28,7 @@ export function* heal(by: Coordinator): Steps<void> {
   }
 }
 
-/** What the drive is to have. Null: it has that, or is silent. */
+/** The state that the drive should have. Null: it has that state, or did not respond. */
 function healedVersions({ world }: Coordinator, reading: Reading, position: number): Versions | null {
   const { states, versions, undecided } = reading;
   const [own, view] = [states[position], reading.views[position]];
@@ -45,7 +45,7 @@ function healedVersions({ world }: Coordinator, reading: Reading, position: numb
   return areSame(target, view) ? null : target;
 }
 
-/** What the drives have, if the key is as it was read, nothing is in doubt, and no removal can be overtaken. */
+/** What the drives have, if the key is as it was read, nothing is in doubt, and no removal can be superseded. */
 function* unchanged(by: Coordinator, before: Reading): Steps<Answers<State> | null> {
   for (let looks = 0; looks < 2; looks++) {
     const now = yield* look(by);

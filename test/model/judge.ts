@@ -1,5 +1,5 @@
 /**
- * What the answers of drives prove (docs/protocol.md §3.3). Pure functions. The code has them in
+ * What the responses of drives prove (docs/protocol.md §3.3). Pure functions. The code has them in
  * src/erasure/protocol/doubts.ts, src/erasure/set/quorum.ts and src/erasure/protocol/reconcile-key.ts.
  */
 import { PRECOMMITTED, type Stamp, type State, type Version, type Versions } from "./drive.ts";
@@ -7,11 +7,11 @@ import type { Answers, World } from "./world.ts";
 
 type Setting = Pick<World, "shape" | "plant">;
 
-/** W of what needs no shards. */
+/** The write quorum of changes that need no shards. */
 export function majority(size: number): number {
   return Math.floor(size / 2) + 1;
 }
-/** So many drives meet every write. */
+/** This many drives overlap every write quorum. */
 export function half(size: number): number {
   return size - Math.floor(size / 2);
 }
@@ -55,12 +55,12 @@ export function doubtQuorum({ shape: { size }, plant }: Setting, doubt: State): 
 export function doubtCopies({ shape: { size } }: Setting, doubt: State): number {
   return Math.max(holdersMin(size), ...brought(doubt).map(({ k }) => k));
 }
-/** No operation is rolled forward from fewer drives, so that a writer can give up its write on one that hangs. */
+/** No operation is rolled forward from fewer drives, so that a writer can abandon its write on a hung drive. */
 export function holdersMin(size: number): number {
   return size >= 4 ? 2 : 1;
 }
 
-/** What the holders of an operation in doubt say of its fast quorum. `quorum`: its W. */
+/** What the holders of an operation in doubt report about its fast quorum. `quorum`: its W. */
 export function fastRule(holders: readonly State[], quorum: number) {
   const named = holders.map(({ fastQuorum }) => fastQuorum);
   const fast = Math.max(quorum, ...named.filter((one) => one !== PRECOMMITTED));
@@ -79,7 +79,7 @@ export function allOf({ versions, prev }: State): Versions {
   return prev === null ? versions : [...prev.versions, ...versions];
 }
 
-/** "absent": the operation is a removal, and the drive lacks the version. It may have taken the removal. */
+/** "absent": the operation is a removal, and the drive lacks the version. It may have accepted the removal. */
 export function evidenceOf({ plant }: Setting, state: State, doubt: State): "settled" | "taken" | "absent" | "not" {
   const { stamp } = doubt;
   if (state.stamp === stamp) return state.prev === null ? "settled" : "taken";
@@ -95,14 +95,14 @@ export function evidenceOf({ plant }: Setting, state: State, doubt: State): "set
   return removed.length > 0 && state.promised >= stamp ? "absent" : "not";
 }
 
-/** True if the drive lacks what a removal names, and has a put in doubt. That put may rest on the version. */
+/** True if the drive lacks what a removal names, and has a put in doubt. That put may depend on the version. */
 export function hasRival(state: State, removed: readonly string[]): boolean {
   const { prev } = state;
   if (prev === null || removed.length === 0 || prev.versions.some(({ id }) => removed.includes(id))) return false;
   return changeOf(state).put.length > 0;
 }
 
-/** The stamps of the operations in doubt that do not count. Null: only a silent drive can tell. */
+/** The stamps of the operations in doubt that do not count. Null: it depends on a drive that did not respond. */
 function judgeDoubts(setting: Setting, states: Answers<State>): ReadonlySet<Stamp> | null {
   let known = states.filter((state) => state !== undefined);
   const silent = states.length - known.length;
@@ -137,15 +137,15 @@ export interface Reading {
   readonly rolledBack: ReadonlySet<Stamp>;
   /** The committed versions, newest first. */
   readonly versions: Versions;
-  /** Versions that may be committed, with silent drives. */
+  /** Versions that may be committed, depending on the drives that did not respond. */
   readonly undecided: Versions;
   /** A drive has a version that does not count, and that is newer than the one with its id that does. */
   readonly hasTraces: boolean;
-  /** One drive was read, and stands for all. */
+  /** One drive was read, and represents all. */
   readonly isGuess?: boolean;
 }
 
-/** The reading if at least `few` drives have answered, all have the same, and nothing is in doubt. */
+/** The reading if at least `few` drives have responded, all have the same, and nothing is in doubt. */
 export function agreeing(states: Answers<State>, few: number): Reading | null {
   const known = states.filter((state) => state !== undefined);
   const [first] = known;
@@ -163,7 +163,7 @@ function lastChanged({ plant }: Setting, copies: Versions): Version {
   return copies.toSorted((a, b) => byTime * (b.changed - a.changed) || rank(b) - rank(a))[0] as Version;
 }
 
-/** "doubt": an operation must be resolved first. "too few": the drives that answer cannot tell. */
+/** "doubt": an operation must be resolved first. "too few": the responding drives are inconclusive. */
 export function judgeKey(setting: Setting, states: Answers<State>): Reading | "doubt" | "too few" {
   const { size } = setting.shape;
   const rolledBack = judgeDoubts(setting, states);
@@ -203,12 +203,12 @@ export function hasCopy(view: Versions | undefined, version: Version): boolean {
   return view?.some(({ born }) => born === version.born) === true;
 }
 
-/** False: the version counts, but the drives that answer have too few of its shards. */
+/** False: the version counts, but the drives that responded have too few of its shards. */
 export function hasShards({ views }: Reading, version: Version): boolean {
   return count(views, (view) => hasCopy(view, version)) >= version.k;
 }
 
-/** True if the answers may be from before and after a change. */
+/** True if the responses may be from before and after a change. */
 export function mayBeMoving({ shape: { size }, plant }: Setting, reading: Reading): boolean {
   const { states, views, versions, hasTraces } = reading;
   if (plant === "no-second-look") return false;

@@ -5,7 +5,7 @@ import { FIRST_SEED, runModel } from "./run.ts";
 
 const SEEDS = 500;
 
-test("what clients see is linearizable, and a healer ends every doubt", () => {
+test("what clients see is linearizable, and a healer resolves every write in doubt", () => {
   const outcomes = new Set<string>();
   for (let seed = 1; seed <= SEEDS; seed++) {
     const { problem, history } = runModel(seed);

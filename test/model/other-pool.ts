@@ -1,6 +1,6 @@
 /**
  * What a write to another pool does to this set: it reads the key and fences it (docs/protocol.md §3.7). That write
- * then rests on the reading, so no change with a lower stamp may take effect here afterwards. The code is
+ * then depends on the reading, so no change with a lower stamp may take effect here afterwards. The code is
  * src/erasure/protocol/other-pools.ts.
  */
 import type { Change, Fenced, Stamp, Version, Versions } from "./drive.ts";
@@ -25,7 +25,7 @@ function* keepUnchanged(
   };
   const kept = (yield* fenceAll(by, stamp)).map(isKept);
   const needed = plant === "half-fence" ? half(shape.size) : majority(shape.size);
-  // A drive that lacks a version counts for its removal, so it does not stand in the way of one.
+  // A drive that lacks a version counts for its removal, so it does not block one.
   const isGuarded = (version: Version): boolean =>
     plant === "fence-without-version" ||
     count(kept, (is, position) => is && hasCopy(views[position], version)) >= needed;

@@ -1,6 +1,6 @@
 /**
- * Bugs that can be planted in the model. Each takes one rule away, at the place that names it. That the model catches
- * them shows that its runs reach the rule, and that the rule is needed.
+ * Bugs that can be planted in the model. Each removes one rule, at the place that names it. That the model catches them
+ * shows that its runs reach the rule, and that the rule is needed.
  */
 
 /** For each bug, a seed whose run is not linearizable with it. */

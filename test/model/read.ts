@@ -11,7 +11,7 @@ export function look(by: Coordinator, isAsked = (_position: number) => true): St
   return by.ask("read", (position) => (isAsked(position) ? (drive) => drive.read() : null));
 }
 
-/** `isQuick`: a few drives are asked first. Null: the answer is 503. */
+/** `isQuick`: a minimal quorum is queried first. Null: the response is 503. */
 export function* readKey(by: Coordinator, isQuick: boolean): Steps<Reading | null> {
   for (let tries = 0; tries < TRIES; tries++) {
     const found = yield* isQuick ? readFew(by) : verdict(by, yield* look(by));
@@ -43,7 +43,7 @@ function isUnchanged({ world }: Coordinator, one: State | undefined, other: Stat
   return world.plant === "looks-by-stamps" || (one?.prev === null) === (other?.prev === null);
 }
 
-/** Judges the answers. While they may be from before and after a change, it looks until two looks agree. */
+/** Reconciles the responses. While they may straddle a change, it rereads until two reads agree. */
 function* verdict(by: Coordinator, first: Answers<State>): Steps<ReturnType<typeof judgeKey>> {
   let found = agreeing(first, first.length);
   if (found !== null) return found;

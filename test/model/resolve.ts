@@ -34,7 +34,7 @@ export function* resolve(by: Coordinator): Steps<Stamp | "clear" | "open"> {
   if (newest === undefined) return "clear";
   const doubt = doubts.find((state) => isRivalled(by, state, newest)) ?? newest;
   const decided = yield* decide(by, doubt, by.stampAbove(highestOf(states)));
-  // An older doubt may occupy the drive that the newest one needs.
+  // An older write in doubt may occupy the drive that the newest one needs.
   const older = doubts.find(({ stamp }) => stamp < doubt.stamp);
   if (decided !== "blocked") return decided;
   if (older === undefined) return "open";
@@ -71,7 +71,7 @@ function* decide(by: Coordinator, doubt: State, fence: Stamp): Steps<Stamp | "op
     );
     return "open";
   }
-  // Drives that lack the version are no holders to help from: the writer may have taken its removal back.
+  // Drives that lack the version are no source for a roll-forward: the writer may have rolled its removal back.
   const sources = world.plant === "help-without-holder" ? [doubt] : takers;
   const mayFinish = !isCommitted && holders >= doubtCopies(world, doubt);
   if (mayFinish && (holders >= half(answers.length) || isNewestOfAllPools(by, fence, doubt.stamp))) {
@@ -89,7 +89,7 @@ function* decide(by: Coordinator, doubt: State, fence: Stamp): Steps<Stamp | "op
 
 /**
  * A write to another pool may have fenced a majority of this set without seeing an operation that few drives have, and
- * rests on its absence. True: no such write has been committed, and the fence stops those that are in flight.
+ * depends on its absence. True: no such write has been committed, and the fence stops those that are in flight.
  */
 function isNewestOfAllPools({ world }: Coordinator, fence: Stamp, stamp: Stamp): boolean {
   const { otherPool, plant } = world;
@@ -97,7 +97,9 @@ function isNewestOfAllPools({ world }: Coordinator, fence: Stamp, stamp: Stamp):
   return otherPool.newest < stamp || plant === "few-are-helped";
 }
 
-/** The second round of a write that missed its fast quorum. True: W drives have taken it, so the write is committed. */
+/**
+ * The second round of a write that missed its fast quorum. True: W drives have accepted it, so the write is committed.
+ */
 export function* precommit(by: Coordinator, fence: Stamp, stamp: Stamp, quorum: number): Steps<boolean> {
   const answers = yield* by.ask(`precommit ${stamp}`, () => (drive) => drive.precommit(fence, stamp));
   return count(answers, (isTaken) => isTaken === true) >= quorum;
@@ -121,7 +123,7 @@ interface RollForward {
   changeFor(position: number): Change | null;
 }
 
-/** Gives the operation to one drive after the other. True: as many as are wanted have taken it. */
+/** Rolls the drives forward one at a time. True: enough of them have accepted the operation. */
 function* rollForward(by: Coordinator, { fence, stamp, able, wanted, changeFor }: RollForward): Steps<boolean> {
   if (wanted <= 0) return true;
   if (able.length < wanted) return false;

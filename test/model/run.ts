@@ -1,4 +1,4 @@
-/** One run of the model by its seed: clients, healers and faults, and the verdict on what the clients were told. */
+/** One run of the model by its seed: clients, healers and faults, and the check of the clients' history. */
 import { type Action, type Aged, canBe, describe, type KeyOperation } from "../sim/cluster/key-history.ts";
 import { heal } from "./heal.ts";
 import { count } from "./judge.ts";
@@ -36,16 +36,16 @@ export const FIRST_SEED = { pools: 1_000_001, batches: 2_000_001, spare: 3_000_0
 const OPEN_WRITES_MAX = 5;
 
 export interface Verdict {
-  /** Null: the run is as it should be. */
+  /** Null: the run passed. */
   readonly problem: string | null;
   readonly history: readonly KeyOperation[];
-  /** Every message that arrived, if the run was to be told. */
+  /** Every message that arrived, if the run is traced. */
   readonly story: readonly string[];
 }
 
 class Run {
   readonly history: KeyOperation[] = [];
-  /** Each run prefers some kinds of request, so that rare meetings of them become common. */
+  /** Each run prefers some kinds of request, so that their rare races become common. */
   private readonly kinds: readonly Kind[];
   private readonly faults: Record<"death" | "cut" | "lag" | "skewMs", number>;
   /** The chance that a put makes a version with a new id. */
@@ -162,7 +162,7 @@ class Run {
     else by.start(then(kind === "heal" ? heal(by) : this.request(by, this.actionOf(kind)), goOn));
   }
 
-  /** Drives go away for a while, and forget what they have only in memory. */
+  /** Drives go offline for a while, and forget what they have only in memory. */
   troubleDrives(): void {
     const { world } = this;
     for (let n = world.pick([0, 0, 1, 3]); n > 0; n--) {
@@ -171,7 +171,7 @@ class Run {
       world.after(atMs, () => Object.assign(drive, { isOffline: true }));
       world.after(atMs + world.next() * 400, () => Object.assign(drive, { isOffline: false }));
     }
-    // No drive forgets a message before its double arrives: nodes send nothing twice on their own.
+    // No drive forgets a message before its duplicate arrives: nodes send nothing twice on their own.
     for (let n = world.network.doubling > 0 ? 0 : world.pick([0, 3, 12]); n > 0; n--)
       world.after(world.next() * 500, () => {
         const drive = world.pick(world.drives);
@@ -180,7 +180,10 @@ class Run {
       });
   }
 
-  /** Without faults, a healer ends every doubt, and every version can be read. Returns what stands against that. */
+  /**
+   * Without faults, a healer must resolve every write in doubt, and every version must be readable. Returns the
+   * violations.
+   */
   recover(): string | null {
     const { world } = this;
     const calmly = (work: (by: Coordinator) => Steps<void>): void => {

@@ -1,14 +1,14 @@
 /**
- * The world of the model: time, chance, the drives of one set, and a network that loses, delays and doubles messages.
- * A coordinator is a generator that yields whenever it waits, so that a seed decides everything.
+ * The world of the model: time, randomness, the drives of one set, and a network that loses, delays and duplicates
+ * messages. A coordinator is a generator that yields whenever it waits, so that a seed decides everything.
  */
 import { seededRng } from "../sim/seeded.ts";
 import { Drive, type Stamp, type State, type Versions } from "./drive.ts";
 import type { Plant } from "./plants.ts";
 
-/** Work that waits. What it yields is given the function that lets it go on. */
+/** A coroutine. Each value that it yields is called with the function that resumes it. */
 export type Steps<T> = Generator<(resume: () => void) => void, T, void>;
-/** By drive; undefined = no answer. */
+/** By drive; undefined = no response. */
 export type Answers<T> = readonly (T | undefined)[];
 
 export interface Shape {
@@ -32,13 +32,13 @@ export class World {
   now = 0;
   readonly drives: readonly Drive[];
   readonly story: string[] = [];
-  /** Chances for each message. Every run has its own mix. */
+  /** Fault probabilities for each message. Every run has its own mix. */
   network: { readonly loss: number; readonly doubling: number; readonly delay: number };
-  /** Removals that were acknowledged or settled: what the debts of drives can name. */
+  /** Removals that were acknowledged or settled: those that hints can name. */
   readonly removals: { readonly id: string; readonly stamp: Stamp }[] = [];
   /** The key in another pool, as one register: the highest fence, and the stamp of the newest change. */
   readonly otherPool = { promised: 0, newest: 0 };
-  /** An answer that takes longer is not waited for. The message may still arrive. */
+  /** The timeout for a response. The message may still arrive later. */
   readonly timeoutMs: number;
   readonly next: () => number;
   /** The latest first. */
@@ -65,7 +65,7 @@ export class World {
     return of[Math.floor(this.next() * of.length)] as T;
   }
 
-  /** A stamp that nobody else gets, above `floor`, by a clock that is so far ahead. */
+  /** A unique stamp above `floor`, from a clock with the given skew. */
   stampAbove(floor: Stamp, aheadMs: number): Stamp {
     const ms = Math.max(Math.floor(this.now + aheadMs), Math.floor(floor / STAMPS_A_MS) + 1);
     return ms * STAMPS_A_MS + (this.stamps++ % STAMPS_A_MS);
@@ -80,7 +80,7 @@ export class World {
     events[place] = event;
   }
 
-  /** Lets time pass until nothing is left to happen. */
+  /** Advances time until no events are left. */
   run(): void {
     for (let event = this.events.pop(); event !== undefined; event = this.events.pop()) {
       this.now = event.at;
@@ -97,7 +97,7 @@ export class World {
   }
 }
 
-/** What a drive is asked, by its position. Null: it is not asked. */
+/** The call for each drive, by position. Null: the drive is not called. */
 export type Call<T> = (position: number) => ((drive: Drive) => T) | null;
 
 /** One request on some node. It shares no memory with others, and takes no lock. */
@@ -105,7 +105,7 @@ export class Coordinator {
   isDead = false;
   /** Drives that this coordinator does not reach. */
   readonly cutOff = new Set<number>();
-  /** The chance that a call is held back on its way to many drives. */
+  /** The probability that a call to several drives is delayed. */
   stalling = 0;
 
   constructor(
@@ -129,7 +129,7 @@ export class Coordinator {
     yield (resume) => this.world.after(this.world.next() * limitMs, resume);
   }
 
-  /** Asks the drives, and waits for all answers, for the timeout, or until `isEnough`. */
+  /** Calls the drives, and waits for all responses, for the timeout, or until `isEnough`. */
   *ask<T>(what: string, call: Call<T>, isEnough?: (answers: Answers<T>) => boolean): Steps<Answers<T>> {
     const answers = new Array<T | undefined>(this.world.shape.size).fill(undefined);
     yield (resume) => {
@@ -151,7 +151,7 @@ export class Coordinator {
     return answers;
   }
 
-  /** Sends without waiting. Returns how many drives were asked. */
+  /** Sends without waiting. Returns how many drives were called. */
   send<T>(what: string, call: Call<T>, heard?: (position: number, answer: T | undefined) => void): number {
     const { world } = this;
     const { loss, doubling } = world.network;

@@ -13,13 +13,13 @@ const FATE_LOOKS = 2;
 
 export interface Plan {
   readonly quorum: number;
-  /** So many drives commit the change in one round. With fewer, but `quorum`, it takes a precommit. */
+  /** This many drives commit the change in one round. With fewer, but `quorum`, it takes a precommit. */
   readonly fastQuorum: number;
   /** The ids of the versions that the change removes, if it does. */
   readonly removes: readonly string[] | null;
-  /** The client is told the same whether this removal took the version or another one did. */
+  /** The client gets the same response whether this removal or another one removed the version. */
   readonly isPlain: boolean;
-  /** What the change rests on; null = nothing. */
+  /** What the change depends on; null = nothing. */
   readonly reading: Reading | null;
   changeAt(stamp: Stamp, position: number): Change;
 }
@@ -27,7 +27,7 @@ export interface Plan {
 /** "overtaken": it has no effect, and the key is to be read again. "failed": it has no effect. */
 export type Ending = "committed" | "overtaken" | "failed" | "unknown";
 type WriteOutcome = "committed" | "gone" | "unknown";
-/** "untouched": the drive was not asked. */
+/** "untouched": the drive was not called. */
 type Vote = "accepted" | "missing" | "refused" | "untouched" | "unknown";
 
 interface Attempt {
@@ -64,7 +64,7 @@ export function* commitChange(by: Coordinator, plan: Plan): Steps<Ending> {
   return "failed";
 }
 
-/** The condition under which the drive takes the change. Null: it is not asked. */
+/** The condition under which the drive accepts the change. Null: it is not called. */
 function conditionFor(by: Coordinator, { reading }: Plan, position: number): Pick<Terms, "prior" | "promised"> | null {
   const { plant } = by.world;
   const state = reading?.states[position];
@@ -117,15 +117,15 @@ function* endOf(by: Coordinator, attempt: Attempt): Steps<WriteOutcome> {
   return plant === "retry-unclean" ? "gone" : yield* outcomeOf(by, attempt);
 }
 
-// ---- the fate of a write that could not be taken back
+// ---- the outcome of a write that could not be rolled back
 
 interface DriveVote {
   readonly vote: Vote | undefined;
   readonly fenced: Fenced | undefined;
-  /** Undefined: the drive cannot tell, or may still be given the write. */
+  /** Undefined: the drive does not know, or may still receive the write. */
   readonly has: boolean | undefined;
   readonly isInDoubt: boolean;
-  /** The write is a removal, and the drive still has the version. Undefined: it did not answer. */
+  /** The write is a removal, and the drive still has the version. Undefined: it did not respond. */
   readonly keeps: boolean | undefined;
 }
 
@@ -142,8 +142,8 @@ function* collectVotes(by: Coordinator, { plan, stamp, votes }: Attempt, fence: 
   const has = again.map(
     (answer, position) => (isClosed[position] && isShown(position)) || (answer && answer.vote === "accepted"),
   );
-  // A drive that has forgotten the write refuses it too. Only a restore tells the difference.
-  // It names no fence: if it came late, it would undo the help that is given under that fence.
+  // A drive that has forgotten the write refuses it too. Only a rollback reveals the difference. It names no fence: if
+  // it arrived late, it would undo a roll-forward made under that fence.
   const authority = by.world.plant === "question-undoes-help" ? fence : stamp;
   const isSure = yield* by.ask(`restore ${stamp}`, (position) =>
     has[position] === false ? (drive) => drive.rollBack(authority, stamp) : null,
@@ -177,7 +177,7 @@ function* outcomeOf(by: Coordinator, attempt: Attempt): Steps<WriteOutcome> {
   return "unknown";
 }
 
-/** "short": the write never had its quorum, and may be taken back. */
+/** "short": the write never had its quorum, and may be rolled back. */
 type Finding = "committed" | "short" | "open";
 
 function isSettled({ has, isInDoubt }: DriveVote): boolean {
@@ -198,7 +198,10 @@ function fencedHolders(voters: readonly DriveVote[]): readonly State[] {
   return voters.flatMap(({ fenced, isInDoubt }) => (isInDoubt && fenced?.hasPromised === true ? [fenced.state] : []));
 }
 
-/** Drives that lack the version count for every removal of it. So that a removal counts does not say who took it. */
+/**
+ * Drives that lack the version count for every removal of it, so a committed removal does not show which writer removed
+ * it.
+ */
 function judgeRemoval({ world }: Coordinator, plan: Plan, voters: readonly DriveVote[]): Finding {
   const { quorum, removes } = plan;
   const isNamed = ({ id }: Version): boolean => removes?.includes(id) === true;
@@ -226,7 +229,7 @@ function hadVersion({ reading, removes }: Plan, position: number): boolean {
   return had.length === removes?.length;
 }
 
-/** Takes back a write that too few drives have. True: it has no effect, and never will have one. */
+/** Rolls back a write that too few drives have. True: it has no effect, and never will have one. */
 function* isGone(
   by: Coordinator,
   { plan, stamp }: Attempt,
@@ -239,8 +242,8 @@ function* isGone(
   );
   const keepers = voters.filter((voter, position) => mayKeep(voter) && back[position] !== true);
   if (keepers.length === 0) return true;
-  // Silent drives may keep the write if they are too few to roll it forward. A drive without the version counts for
-  // a removal.
+  // Unresponsive drives may keep the write if they are too few to roll it forward. A drive without the version counts
+  // for a removal.
   const isClean = ({ has, fenced }: DriveVote, position: number): boolean =>
     (has === false || back[position] === true) &&
     (plan.removes === null || plan.removes.every((id) => fenced && allOf(fenced.state).some((held) => held.id === id)));
@@ -256,7 +259,7 @@ function* isGone(
   );
 }
 
-/** The writer has every shard, so it can help drives to a write of which too few shards are left for a resolver. */
+/** The writer has every shard, so it can roll forward a write of which too few shards are left for a resolver. */
 function* finish(
   by: Coordinator,
   { plan, stamp }: Attempt,

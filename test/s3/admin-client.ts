@@ -23,7 +23,7 @@ export function sealedWith(
 }
 
 export interface AdminAnswer extends Answer {
-  /** The answer's JSON, opened if it was sealed. */
+  /** The response's JSON, opened if it was sealed. */
   // biome-ignore lint/suspicious/noExplicitAny: tests look into it
   readonly json: any;
 }

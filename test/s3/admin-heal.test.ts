@@ -49,7 +49,7 @@ async function shardsOf(key: string): Promise<[string, string, string, string]> 
   }
 }
 
-test("a missing and a rotten shard are shown by a dry run, and healed by a real one", async () => {
+test("a missing and a corrupt shard are shown by a dry run, and healed by a real one", async () => {
   const [missing, rotten] = await shardsOf("one");
   const sound = [readFileSync(missing), readFileSync(rotten)];
   rmSync(missing);
@@ -61,7 +61,7 @@ test("a missing and a rotten shard are shown by a dry run, and healed by a real 
   expect([readFileSync(missing), readFileSync(rotten)]).toEqual(sound);
 });
 
-test("an object that cannot be healed is told, and its last shard stays in spite of `remove`", async () => {
+test("an object that cannot be healed is reported, and its last shard stays in spite of `remove`", async () => {
   const [last, ...others] = await shardsOf("lost");
   for (const file of others) rmSync(file);
   const { end, objects } = await heal("damaged/lost", { remove: true });
@@ -96,7 +96,7 @@ test("each version and delete marker is an item", async () => {
   expect((await heal("versions")).objects).toMatchObject(ids.map((versionId) => ({ versionId })));
 });
 
-test("what names nothing is refused, and a heal that the node does not know has not finished", async () => {
+test("a path that matches nothing is refused, and a heal that the node does not know has not finished", async () => {
   expect((await heal("nobucket")).end).toBe("the bucket nobucket does not exist");
   const answers = [
     await root.call("POST", "heal//prefix", { plain: {} }),

@@ -1,6 +1,6 @@
 /**
- * Repeats recorded requests of MinIO's client to a MinIO server, signed and sealed anew. Each answer has the recorded
- * status and error code, and fields of the same names and types.
+ * Repeats recorded requests of MinIO's client to a MinIO server, signed and sealed again. Each response has the
+ * recorded status and error code, and fields of the same names and types.
  */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";

@@ -1,4 +1,4 @@
-/** Loaded into a server before its own files: every operation that takes a millisecond counts as a long one. */
+/** Preloaded into a server: every operation that takes a millisecond counts as a long one. */
 import { KEEP_ALIVE } from "../../src/s3/call/early-response.ts";
 
 KEEP_ALIVE.intervalMs = 0;

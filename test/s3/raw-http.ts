@@ -1,6 +1,6 @@
 /**
- * One HTTP/1.1 exchange over a raw socket: the request's bytes are exactly those given, the answer is read by its
- * Content-Length or its chunks. For what clients may not send and libraries tidy up. Bytes; milliseconds.
+ * One HTTP/1.1 exchange over a raw socket: the request's bytes are exactly those given, the response is read by its
+ * Content-Length or its chunks. For what clients may not send and libraries normalize. Bytes; milliseconds.
  */
 import { connect, type Socket } from "node:net";
 
@@ -35,7 +35,8 @@ export function sendAndLeave(
 }
 
 /**
- * Sends all pieces before it reads the answer, as simple clients do. Fails if the connection breaks before the answer.
+ * Sends all pieces before it reads the response, as simple clients do. Fails if the connection breaks before the
+ * response.
  */
 export function sendAllThenRead(socket: Socket, pieces: readonly (string | Uint8Array)[]): Promise<string> {
   return new Promise((resolve, reject) => {
@@ -50,7 +51,7 @@ export function sendAllThenRead(socket: Socket, pieces: readonly (string | Uint8
   });
 }
 
-/** Sends the pieces in order; fails when no whole answer comes in time. */
+/** Sends the pieces in order; fails when no whole response comes in time. */
 export function exchange(
   address: { readonly host: string; readonly port: number },
   pieces: readonly (string | Uint8Array)[],
@@ -117,7 +118,7 @@ function parseAnswer(received: Buffer, isHead: boolean, isEnd: boolean): RawAnsw
   }
 }
 
-/** The body of a chunked answer; null = its last chunk is not there. */
+/** The body of a chunked response; null = its last chunk is not there. */
 function withoutChunks(bytes: Buffer): Buffer | null {
   const pieces: Buffer[] = [];
   for (let at = 0; ; ) {

@@ -122,7 +122,7 @@ test("errors say whether to retry, and show no secret", async () => {
   );
 });
 
-test("a server that stalls is given up: before its head, within its body, and while it does not read", async () => {
+test("a server that stalls times out: before its head, within its body, and while it does not read", async () => {
   const request = { method: "PUT", bucket, key: "k", timeoutMs: 30 } as const;
   const body = { length: 500 * MIB, writeTo: blocks(500) };
   const timesOut = (more: object) => async (stalled: RemoteClient) =>

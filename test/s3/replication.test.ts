@@ -1,4 +1,4 @@
-/** Replication between two buckets of a real server, and what operators are told about it. */
+/** Replication between two buckets of a real server, and what is reported to operators. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { makeVersionedBucket, replicateBucket } from "../../scripts/replicate-bucket.ts";
 import { unzipped } from "../../src/admin/zip-archive.ts";

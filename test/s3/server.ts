@@ -2,7 +2,6 @@
  * The harness of the HTTP tests: a server on four fresh folders, and a client that signs requests and returns answers.
  * Call `startServer` in beforeAll and `stop` in afterAll. It listens on loopback, on any free port.
  */
-
 import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -43,7 +42,7 @@ export interface S3Server {
   readonly host: string;
   readonly port: number;
   readonly root: string;
-  /** Ends the server's process without a word, and starts it again on the same port. */
+  /** Kills the server's process, and restarts it on the same port. */
   restart(whileDown?: () => Promise<void>): Promise<void>;
   /** Sends a request that makes the server restart itself. Call it after `restart`, or the server gets another port. */
   whenListeningAgain(ask: () => Promise<unknown>): Promise<void>;
@@ -189,7 +188,7 @@ function shown(answer: RawAnswer): Answer {
   return { ...answer, text, code: /<Code>([^<]*)/.exec(text)?.[1] ?? answer.headers.get("x-minio-error-code") };
 }
 
-// ---- what tests say often
+// ---- common helpers
 
 export function md5(data: string | Uint8Array): Buffer {
   return createHash("md5").update(data).digest();

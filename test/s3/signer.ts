@@ -85,7 +85,7 @@ export interface ChunkedForm {
   /** The text after the trailer lines. The standard has CRLF. */
   readonly trailerEnd?: string;
   readonly lineEnd?: string;
-  /** Between the trailers and their signature; nothing by the book. */
+  /** Between the trailers and their signature; the standard has nothing there. */
   readonly beforeSignature?: string;
 }
 

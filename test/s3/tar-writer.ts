@@ -1,4 +1,4 @@
-/** Tar archives for tests: ustar members and PAX records. Written apart from src. */
+/** Tar archives for tests: ustar members and PAX records. Written independently of src. */
 export interface Member {
   readonly name: string;
   readonly content?: string | Uint8Array;

@@ -1,4 +1,4 @@
-/** Zip archives for tests: stored and deflated members, folders, links, zip64. Written apart from src. */
+/** Zip archives for tests: stored and deflated members, folders, links, zip64. Written independently of src. */
 import { crc32, deflateRawSync } from "node:zlib";
 
 export interface Packed {

@@ -1,15 +1,15 @@
 /**
- * Loaded into a server before its own files: counts the steps that each turn of its event loop takes. Its own code
- * counts calls and rounds of loops (`counted-code.ts`); what the engine does with a whole text, list or buffer counts
- * by its length. Each answer says in headers how many were taken so far, how many the longest turn took since the
- * answer before, and where one went beyond the bound.
+ * Preloaded into a server: counts the steps that each turn of its event loop takes. The server's own code counts calls
+ * and loop iterations (`counted-code.ts`); engine operations on a whole string, array or buffer count by their length.
+ * Each response has headers with the total so far, the steps of the longest turn since the previous response, and where
+ * a turn exceeded the limit.
  */
 import { plugin } from "bun";
 import { countSteps } from "./counted-code.ts";
 
 const { BOUND } = process.env;
 const bound = Number(BOUND);
-/** Of a text or a buffer that the engine goes over in the time of one step. */
+/** The length of a string or buffer that the engine processes in the time of one step. */
 const UNITS_A_STEP = 32;
 
 const count = { all: 0, turn: 0, most: 0, at: "" };
@@ -21,7 +21,7 @@ function add(steps: number): void {
   count.all += steps;
   if (before < bound && count.turn >= bound) count.at = place();
 }
-/** What the turn was at when it went beyond the bound. */
+/** Where the turn was when it exceeded the limit. */
 function place(): string {
   const frames = new Error("beyond the bound").stack?.split("\n") ?? [];
   const own = frames.flatMap((line) => /at (?:async )?(\S+) .*\/(src\/\S+?):/.exec(line)?.slice(1, 3).join(" ") ?? []);
@@ -81,7 +81,7 @@ weigh(Buffer.prototype, ["toString", "latin1Slice", "utf8Slice"], ofResult);
 weigh(Buffer, ["concat"], ofResult);
 weigh(JSON, ["parse"], (_, __, [text]: [string]) => 4 * text.length);
 weigh(JSON, ["stringify"], (_, text: string | undefined) => 4 * (text?.length ?? 0));
-/** An expression that may begin in one place only looks at the rest of the text in that place alone. */
+/** A sticky regular expression matches at one position only, and does not scan the rest of the text. */
 weigh(RegExp.prototype, ["exec"], (self: RegExp, found: RegExpExecArray | null, [text]: [string]) =>
   found === null && (self.sticky || self.source.startsWith("^")) ? 0 : 8 * (found?.[0] ?? text).length,
 );
@@ -103,6 +103,6 @@ Responder.prototype.start = function (status, headers, length) {
   const told = [...headers];
   told.push(["x-steps", String(Math.max(count.most, count.turn))], ["x-steps-all", String(count.all)]);
   if (count.at !== "") told.push(["x-steps-at", count.at]);
-  Object.assign(count, { turn: 1, most: 0, at: "" }); // what comes behind it counts for the next one
+  Object.assign(count, { turn: 1, most: 0, at: "" }); // later work counts for the next one
   return start.call(this, status, told, length);
 };

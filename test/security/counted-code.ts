@@ -10,7 +10,7 @@ interface Insert {
 }
 
 const LOOP = /\b(?:for|while)\s*(?:await\s*)?$/;
-/** What a parenthesis with a block behind it belongs to, if not to a function. */
+/** What a parenthesis with a block after it belongs to, if not to a function. */
 const CONTROL = /\b(?:(?:if|for|while|switch|catch|with)\s*(?:await\s*)?|extends\s+[\w.$]+)$/;
 
 /** `$step()` counts one and is true; `$each(items)` gives the items and counts each. */

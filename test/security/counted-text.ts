@@ -1,6 +1,6 @@
 /**
- * A text that counts the characters that its reader looks at: what is passed over by a search, compared or cut out.
- * Doubling a text doubles the count of a reader in linear time, whatever the machine does meanwhile.
+ * A string that counts the characters that its reader touches: searched, compared or sliced. Doubling the text doubles
+ * the count of a linear-time reader, independently of the machine's load.
  */
 export class CountedText {
   steps = 0;

@@ -13,7 +13,7 @@ beforeAll(async () => {
 });
 afterAll(() => s3.stop());
 
-/** No two places of it are alike. */
+/** Its content does not repeat. */
 const CONTENT = Buffer.from(Uint32Array.from({ length: 750_000 }, (_, i) => i).buffer);
 
 test("a server with 400 descriptors stores an object beside 450 idle connections", async () => {

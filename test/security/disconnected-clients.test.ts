@@ -1,6 +1,6 @@
 /**
- * Long work lets others be served before it is done. For a client that has left it ends soon: it is far less than for
- * one that waits. What counts is steps of the server's code and tasks of its native threads; nothing is timed.
+ * Long operations yield to other requests, and end soon after their client disconnects. The tests count steps of the
+ * server's code and tasks of its native threads; nothing is timed.
  */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";

@@ -1,7 +1,7 @@
 /**
- * Every operation of the tables is asked with hostile input, and no turn of the event loop may take more than a bound
- * of steps: so nobody else waits for long. Steps are counted (`count-steps.ts`), nothing is timed. A new row of a table
- * is asked as the others are.
+ * Every operation in the tables gets hostile input, and no turn of the event loop may exceed a step limit, so that no
+ * other request waits for long. Steps are counted (`count-steps.ts`), nothing is timed. A new row of a table is covered
+ * automatically.
  */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
@@ -29,13 +29,14 @@ beforeAll(async () => {
 afterAll(() => s3.stop());
 
 type Ask = (more: Options) => Promise<Answer>;
-/** What took too many steps, by what was asked. */
+/** The requests that took too many steps. */
 async function longTurns(asked: readonly (readonly [what: string, more: Options])[], ask: Ask): Promise<string[]> {
   const found: string[] = [];
   for (const [what, more] of asked) {
     const { headers, status } = await ask(more);
     let steps = Number(headers.get("x-steps") ?? 0); // a head that is too long is refused before there is a request
-    // What an earlier request left to do may fall into the same turn. What is long by itself is so again.
+    // Work left by an earlier request may fall into the same turn. A request that is slow by itself is slow again on a
+    // retry.
     if (steps >= STEPS_MAX) steps = Math.min(steps, Number((await ask(more)).headers.get("x-steps") ?? 0));
     if (steps >= STEPS_MAX) found.push(`${what}: ${steps} steps, in ${headers.get("x-steps-at")}`);
     if (status >= 500 && status !== 501) found.push(`${what}: ${status}`);
@@ -175,8 +176,8 @@ const EXTRACT = { "x-amz-meta-snowball-auto-extract": "true" };
 const ANYBODY = { Effect: "Allow", Principal: "*", Action: "s3:*", Resource: "arn:aws:s3:::bucket/*" };
 const DENIED = many(200, () => `arn:aws:s3:::bucket/${"*a".repeat(30)}b`, " ").split(" ");
 
-/** What is as large as it may be, and is done: in many turns. */
-test("long work leaves turns to others", async () => {
+/** Valid requests of the maximum size, which must be spread over many turns. */
+test("long operations yield to other requests", async () => {
   const zip = zipOf(Array.from({ length: 60_000 }, (_, i) => ({ name: `${i}`, method: 0 })));
   const policy = { Version: "2012-10-17", Statement: [ANYBODY, { ...ANYBODY, Effect: "Deny", Resource: DENIED }] };
   const rule = (i: number): string =>

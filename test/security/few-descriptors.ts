@@ -1,2 +1,2 @@
-/** Loaded into a server before its own files: the process may have 400 file descriptors. */
+/** Preloaded into a server: the process may have 400 file descriptors. */
 Bun.spawnSync(["prlimit", `--pid=${process.pid}`, "--nofile=400"]);

@@ -24,7 +24,7 @@ async function connections(count: number, port: number): Promise<Socket[]> {
   return made;
 }
 
-test("pipelined requests are served some in each turn, and a new client passes them", async () => {
+test("pipelined requests are served a few per turn, and a new client overtakes them", async () => {
   const served = new Tally();
   let servedBeforeOther = 0;
   await using server = bareServer(({ request, response }) => {
@@ -86,7 +86,7 @@ test("of responses that nobody reads, the client with the most loses its oldest"
   expect(dropped).toEqual(["/greedy1", "/greedy2"]);
 });
 
-test("chunks of a byte on many connections are read some in each turn", async () => {
+test("one-byte chunks on many connections are read a few per turn", async () => {
   const read = new Tally();
   await using server = bareServer(async ({ request: { body }, response }) => {
     for (let piece = await body.next(); piece !== null; piece = await body.next()) read.add(piece.length);
@@ -105,7 +105,7 @@ test.each([
   ["pipelined requests", GET.repeat(1_000)],
   ["bodies that nobody reads", put("/flood")],
   ["heads without an end", `GET /${"a".repeat(30_000)}`],
-])("%s have a bound together, and take no room from a signed upload", async (_, request) => {
+])("%s share one memory limit, and take no memory from a signed upload", async (_, request) => {
   const [begun, dropped, released] = [new Tally(), new Tally(), Promise.withResolvers<void>()];
   await using server = bareServer(
     async (exchange) => {
@@ -124,7 +124,7 @@ test.each([
   expect(await upload).toStartWith("HTTP/1.1 200");
 });
 
-test("connections are accepted some in each turn, and none is lost", async () => {
+test("connections are accepted a few per turn, and none is lost", async () => {
   const accepted = new Tally();
   const options = { host: "127.0.0.1", port: 0, tls: null, connectionsMax: 1_000, calls: codec };
   const listener = Listener.open(options, () => accepted.add());

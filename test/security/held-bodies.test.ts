@@ -216,7 +216,7 @@ describe("admin operations", () => {
     expect((await s3.call("GET", "/", { keys: { ...keys, user: "wide" } })).code).toBe("InvalidAccessKeyId");
   });
 
-  test("a remote server that delays its answer does not keep the right to become a target", async () => {
+  test("a remote server that delays its response does not keep the right to become a target", async () => {
     const keys = await newCaller();
     await using remote = Bun.serve({
       hostname: "127.0.0.1",

@@ -1,4 +1,7 @@
-/** Documents, forms and small objects are read into memory. A client that keeps back their ends holds only a share. */
+/**
+ * Documents, forms and small objects are read into memory. A client that withholds their last bytes holds only a
+ * limited share.
+ */
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
@@ -38,7 +41,7 @@ test.each([
   ["files of forms", "POST /bucket", { anonymous: true, headers: FORM }, field("key", "k") + field("file", TEXT)],
   ["documents", "POST /bucket?delete=", {}, TEXT],
   ["small objects", "PUT /bucket/k", {}, TEXT],
-])("%s without their ends have a bound together", async (_, line, options, body) => {
+])("unfinished %s share one memory limit", async (_, line, options, body) => {
   const [method = "", path = "", query = ""] = line.split(/[ ?]/);
   const { head } = requestOf(s3, method, path, { ...options, query, body });
   const closed = new Tally();
@@ -49,7 +52,7 @@ test.each([
   await closed.reaches(6);
 });
 
-test("texts that end in the same turn are parsed some in each turn, and not for a client that has left", async () => {
+test("documents that end in the same turn are parsed a few per turn, and not for a client that has disconnected", async () => {
   const [begun, parsed, ended] = [new Tally(), new Tally(), new Tally()];
   await using server = bareServer(async ({ request: { body, signal } }) => {
     begun.add();
@@ -69,7 +72,7 @@ test("texts that end in the same turn are parsed some in each turn, and not for 
   expect(parsed.all).toBeLessThan(50);
 });
 
-test("the headers of a form's fields have a bound together, and so has a form of STS", async () => {
+test("the headers of a form's fields share one size limit, and an STS form has one too", async () => {
   const body = Array.from({ length: 20 }, (_, i) => field(`f${i}`, "", `; a=${"a".repeat(8_000)}`)).join("");
   expect((await s3.call("POST", "/bucket", { anonymous: true, headers: FORM, body })).code).toBe("EntityTooLarge");
   const sts = await s3.call("POST", "/", { anonymous: true, query: "Action=AssumeRole", body: "a".repeat(140_000) });

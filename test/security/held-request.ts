@@ -4,7 +4,7 @@ import { connect } from "node:net";
 export interface HeldRequest {
   /** False if the server answered without asking for the body. */
   readonly isHeld: boolean;
-  /** Sends the rest, and returns the status of the answer. */
+  /** Sends the rest, and returns the status of the response. */
   finish(): Promise<number>;
 }
 

@@ -1,4 +1,7 @@
-/** Strangers who want to be a node, and nodes whose names lead elsewhere. Each host of the drives is a relay. */
+/**
+ * Attackers who try to pass for a node, and nodes whose names resolve to the wrong host. Each host of the drives is a
+ * relay.
+ */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
@@ -62,7 +65,7 @@ afterAll(async () => {
   rmSync(root, { recursive: true, force: true });
 });
 
-test("T18: a node that starts tells strangers nothing of hosts and folders", async () => {
+test("T18: a starting node reveals no hosts or paths to unauthenticated peers", async () => {
   nodes.spawn(1);
   await nodes.said(1, "waiting for peers", "");
   const answer = await fetch(nodes.urlOf(1));
@@ -84,7 +87,7 @@ test("T10: a relay between nodes reads neither names nor data", async () => {
   for (const words of ["plainly-named", "a secret key", "cwd/data"]) expect(seen.includes(words)).toBe(false);
 });
 
-test("T13, T17: root's password makes nobody a node, no request is upgraded, and the log has the attempts", async () => {
+test("T13, T17: root's password does not authenticate a node, no request is upgraded, and the attempts are logged", async () => {
   const options = peerOptions([await clusterKey(`${USER}:${SECRET}`)]);
   const intruder = new RemoteNode(options);
   const dialling = dialNode(intruder, { ...addressOf(1), trust: null }, options);
@@ -103,11 +106,11 @@ test("T13, T17: root's password makes nobody a node, no request is upgraded, and
   expect(await nodes.said(1, "node connection refused", "it has the root credentials")).not.toBeNull();
 });
 
-test("T10: who has the address of a stopped node cannot pass another node off for it, or change a call", async () => {
+test("T10: an attacker with the address of a stopped node cannot pass another node off as it, or alter a call", async () => {
   await nodes.node(4).kill();
   point(4, 3);
   expect(await nodes.said(1, "node not connected", `identifies itself as ${hostOf(3)}`)).not.toBeNull();
-  // Behind the handshake of 170 bytes.
+  // After the handshake of 170 bytes.
   nameOf(4).alter = (piece, offset) => (offset < 170 ? piece : Buffer.from(piece).fill(0, 4));
   point(4, null);
   nodes.spawn(4);

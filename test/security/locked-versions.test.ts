@@ -1,4 +1,4 @@
-/** A locked version outlives every attack, also by who may do everything. */
+/** A locked version survives every attack, even by a caller with all permissions. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type Answer, md5Header, type Options, type S3Server, startServer } from "../s3/server.ts";
 import { tarOf } from "../s3/tar-writer.ts";

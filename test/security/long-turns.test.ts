@@ -1,4 +1,4 @@
-/** A turn that holds the thread for long is told with the operation that caused it, by the metrics and by the log. */
+/** A turn that blocks the event loop is attributed to its operation, in the metrics and in the log. */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";

@@ -1,6 +1,6 @@
 /**
- * Any operation with the parameters, headers and documents of others, at random: no answer is an error of the server,
- * and it goes on.
+ * Random operations with the parameters, headers and documents of other operations: no response is a 5xx, and the
+ * server keeps running.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { OPERATIONS } from "../../src/s3/operations.ts";
@@ -85,7 +85,7 @@ const PATHS = [
 ];
 const METHODS = ["GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS"];
 
-test("no odd request is an error of the server", async () => {
+test("no malformed request causes a server error", async () => {
   const chance = new Chance(21);
   const some = (from: readonly string[], most: number): string[] =>
     Array.from({ length: chance.below(most + 1) }, () => chance.pick(from));

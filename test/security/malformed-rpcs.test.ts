@@ -1,6 +1,6 @@
 /**
- * T14, T16: a peer that has the cluster's secret sends every call and every question with odd values. No node ends, no
- * file outside of the drives is touched, and the node starts again from what it was made to store.
+ * T14, T16: a peer that has the cluster's secret sends every drive call and every RPC with invalid values. No node
+ * crashes, no file outside of the drives is touched, and the node restarts from what it was made to store.
  */
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -144,7 +144,7 @@ function oddJson(sample: unknown): unknown[] {
   ];
 }
 
-test("no call of a peer ends a node, or touches a file outside of its drives", async () => {
+test("no call of a peer crashes a node, or touches a file outside of its drives", async () => {
   const program = [process.execPath, join(import.meta.dir, "topic-printing-server.ts")];
   const env = { SHERD_CLUSTER_SECRET: SECRET };
   await using nodes = await NodeProcesses.create(root, { count: 2, drivesEach: 2, options: () => ({ env }) });

@@ -1,6 +1,6 @@
 /**
- * Calls of a node with odd values of the right shape. They are made from the tables of calls and from EVERY_CALL, so a
- * new call is covered by itself: each value that a sample writes is replaced in turn by each odd value of its type.
+ * RPCs with well-typed but invalid values. They are generated from the tables of calls and from EVERY_CALL, so a new
+ * call is covered automatically: each value that a sample writes is replaced in turn by each invalid value of its type.
  */
 
 import { NODE_CALL } from "../../src/cluster/node-calls.ts";
@@ -127,7 +127,7 @@ export function encoded(call: Call, oddity: Oddity | null): { readonly fields: U
   return { fields: writer.finish(), types };
 }
 
-/** All oddities that the shapes of the call let through. The others close the connection before a drive sees them. */
+/** All invalid values that the call's schema accepts. The others close the connection before a drive sees them. */
 export function odditiesOf(call: Call): Oddity[] {
   const all = encoded(call, null).types.flatMap((type, at) => (ODD[type] ?? []).map((value) => ({ at, value })));
   return all.filter((oddity) => {

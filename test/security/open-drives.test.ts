@@ -1,4 +1,4 @@
-/** Drives that others of the machine could read when they came, as MinIO and older builds leave them. */
+/** Drives that other local users can read, as MinIO and older builds leave them. */
 
 import { afterAll, expect, test } from "bun:test";
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
@@ -36,7 +36,7 @@ function drive(name: string, top: number, system: number, bucket: number): strin
   return path;
 }
 
-test("a start closes what holds keys, tells once of open buckets, and changes nothing of the operator's", async () => {
+test("startup restricts the directories that hold keys, warns once about readable buckets, and leaves the operator's files alone", async () => {
   const cwd = join(root, "server");
   mkdirSync(cwd);
   {
@@ -69,7 +69,7 @@ test("buckets are open where others can pass through the drive's folder and read
   expect(await open("as-tmp", 0o1777, 0o700)).toEqual([false, false]);
 });
 
-test("a system folder that stays open, though its mode was taken, is told with the command", async () => {
+test("a system directory that stays readable despite chmod is reported with the command that fixes it", async () => {
   const path = drive("without-modes", 0o755, 0o755, 0o700);
   const lane = pool.lane();
   const withoutModes: DriveDisk = {
@@ -84,7 +84,7 @@ test("a system folder that stays open, though its mode was taken, is told with t
   expect(await closeSystemFolder(lane, join(root, "none"))).toBeNull();
 });
 
-test("`sherd plan` says both and changes nothing", async () => {
+test("`sherd plan` reports both and changes nothing", async () => {
   const path = drive("planned", 0o755, 0o755, 0o755);
   const command = parseCommandLine(["plan", path], {});
   if (command.name !== "plan") throw new Error(JSON.stringify(command));

@@ -1,5 +1,5 @@
 /**
- * Passwords that are guessed: there are few tries by name and by address, and nobody is kept out by what others try.
+ * Password guessing: attempts are limited by name and by address, and nobody is locked out by the attempts of others.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { LoginLimiter } from "../../src/iam/login-limiter.ts";
@@ -42,28 +42,28 @@ function login(name: string, password: string, address: string): Promise<Answer>
   });
 }
 
-test("who guesses a password is told to wait, and its owner is let in from elsewhere", async () => {
+test("a client that guesses a password is throttled, and the owner can log in from elsewhere", async () => {
   const guesses: (string | undefined)[] = [];
   for (let i = 0; i < 12; i++) guesses.push((await login("alice", `guess-${i}`, "203.0.113.1")).code);
   expect(guesses[0]).toBe("AccessDenied");
   expect(guesses.at(-1)).toBe("Throttling");
   expect((await login("alice", "alice-password", "203.0.113.1")).code).toBe("Throttling");
-  // No policy is attached to her: that is told to who knows the password.
+  // No policy is attached to her. Only a caller with the right password learns that.
   expect((await login("alice", "alice-password", "203.0.113.2")).text).toContain("No policy is attached");
 });
 
-test("a name that is not there is answered as one that is", async () => {
+test("an unknown name gets the same response as a known one", async () => {
   const [known, unknown] = [await login("alice", "x", "203.0.113.3"), await login("nobody", "x", "203.0.113.3")];
   const words = ({ status, text }: Answer): unknown[] => [status, text.replace(/<RequestId>.*<\/RequestId>/, "")];
   expect(words(known)).toEqual(words(unknown));
 });
 
-/** How many of so many wrong tries are let through. */
+/** How many of this many wrong attempts are let through. */
 function wrongTries(brake: LoginLimiter, count: number, who: (i: number) => [name: string, address: string]): number {
   return Array.from({ length: count }, (_, i) => brake.begin(...who(i))).filter((attempt) => attempt !== null).length;
 }
 
-test("an address has few tries for one name, some more for many names, and gets them back with time", () => {
+test("an address has a few attempts for one name and more for many names, and regains them over time", () => {
   let nowMs = 0;
   const brake = new LoginLimiter(() => nowMs);
   expect(wrongTries(brake, 300, () => ["alice", "192.0.2.1"])).toBe(6);
@@ -73,7 +73,7 @@ test("an address has few tries for one name, some more for many names, and gets 
   expect(wrongTries(brake, 300, () => ["alice", "192.0.2.1"])).toBe(6);
 });
 
-test("a name that is tried from everywhere has one try from each address: its owner comes in", () => {
+test("a name under attack from everywhere has one attempt per address, so its owner can log in", () => {
   const brake = new LoginLimiter(() => 0);
   const address = (i: number): string => `10.0.${i >> 8}.${i & 255}`;
   expect(wrongTries(brake, 2000, (i) => ["alice", address(i % 1000)])).toBeLessThan(1200);
@@ -84,7 +84,7 @@ test("a name that is tried from everywhere has one try from each address: its ow
   }
 });
 
-test("a password that was right costs no try", () => {
+test("a correct password costs no attempt", () => {
   const brake = new LoginLimiter(() => 0);
   for (let i = 0; i < 1000; i++) brake.begin("alice", "192.0.2.1")?.refund();
   expect(wrongTries(brake, 10, () => ["alice", "192.0.2.1"])).toBe(6);

@@ -1,6 +1,6 @@
 /**
- * Loaded into a server before its own files: JSON that asks for it holds the thread for so many milliseconds, and works
- * as long, because a thread that waits for a processor holds nobody up by its own fault.
+ * Preloaded into a server: a marked JSON document blocks the event loop for a given number of milliseconds. It spins on
+ * the CPU, because time in which the thread is descheduled is not attributed to an operation.
  */
 import { threadCpuMs } from "../../src/sys/machine.ts";
 

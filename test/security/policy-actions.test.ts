@@ -1,4 +1,4 @@
-/** Policies do what they say: each operation asks for its own action, and what can match nothing is refused. */
+/** Policies do what they say: each operation requires its own action, and what can match nothing is refused. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { ADMIN_OPERATIONS } from "../../src/admin/operations.ts";
 import { CANNED_POLICIES } from "../../src/iam/canned-policies.ts";

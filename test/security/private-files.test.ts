@@ -1,4 +1,4 @@
-/** What lies on the drives is for nobody but the server's user. */
+/** Only the server's user can access the files on the drives. */
 import { expect, test } from "bun:test";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ test("folders and files of the drives are closed to other users", async () => {
   await s3.call("PUT", "/bucket/a/b", { body: Buffer.alloc(1024 * 1024) });
   const paths = readdirSync(s3.root, { recursive: true, encoding: "utf8" });
   const open = paths.filter((path) => {
-    const found = statSync(join(s3.root, path), { throwIfNoEntry: false }); // what is staged goes meanwhile
+    const found = statSync(join(s3.root, path), { throwIfNoEntry: false }); // staged files disappear meanwhile
     return found !== undefined && !found.isSocket() && (found.mode & 0o077) !== 0;
   });
   await s3.stop();

@@ -1,4 +1,4 @@
-/** What a client or an identity provider can do to the questions that the server asks of others. */
+/** Attacks by a client or an identity provider on the requests that the server sends to other services. */
 import { expect, test } from "bun:test";
 import { hmacHex } from "../../src/core/sigv4.ts";
 import { fetchJson } from "../../src/sys/net/fetch-json.ts";
@@ -15,7 +15,7 @@ test.each([
   expect(filterOf("(&(uid=%s)(member=%d))", name, "cn=%s")).toBe(`(&(uid=${value})(member=cn=%s))`);
 });
 
-test("an answer of a provider or a KMS is given up at its limit, not at its end", async () => {
+test("a response of a provider or a KMS is aborted at its size limit, not read to its end", async () => {
   const over = Promise.withResolvers<void>();
   await using server = bareServer(async ({ response }) => {
     await response.start(200, [], null).write(new Uint8Array(5 * 1024 * 1024));

@@ -1,7 +1,7 @@
 /**
- * What clients hold that take nothing or send nothing more: never what others need. Every attacker still holds its
- * connection when the honest client has its answers. SLOW_CLIENTS: how many attack at a time; continuous integration
- * takes more.
+ * Clients that stop reading or sending never hold resources that others need. Every attacker still holds its connection
+ * when the honest client has its responses. SLOW_CLIENTS: the number of concurrent attackers; continuous integration
+ * uses more.
  */
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";
@@ -36,7 +36,7 @@ afterEach(() => {
 });
 afterAll(() => server.stop());
 
-/** So many send these bytes and nothing more, and read nothing. */
+/** This many clients send these bytes and nothing more, and read nothing. */
 async function attack(count: number, head: string, body: Uint8Array = new Uint8Array(0)): Promise<void> {
   const bytes = Buffer.concat([Buffer.from(head, "latin1"), body]);
   const one = (): Promise<void> =>
@@ -65,7 +65,7 @@ async function honestWork(key: string, headers: Readonly<Record<string, string>>
     expect((await server.call("PUT", "/room/honest", { body: LARGE, headers })).status).toBe(200);
   }
 }
-/** The body of an answer that nobody has read so far. */
+/** The body of a response that nobody has read so far. */
 function readOn(socket: Socket): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const pieces: Buffer[] = [];
@@ -138,13 +138,13 @@ test.each([
   }
 });
 
-test.each([100_000, 900_000])("uploads that stop after %d bytes hold up no other", async (sent) => {
+test.each([100_000, 900_000])("uploads that stop after %d bytes delay no other", async (sent) => {
   await attack(CLIENTS, upload(PLAIN), Buffer.alloc(sent));
   await honestWork("plain", PLAIN);
   if (CLIENTS <= 120) expect(areHeld()).toBe(true); // of a thousand the slowest are cut off
 });
 
-test("compressed archives that stop hold up no other", async () => {
+test("compressed archives that stop delay no other", async () => {
   const [, packed] = COMPRESSED.find(([name]) => name === "lz4") as (typeof COMPRESSED)[number];
   const extract = { "x-amz-meta-snowball-auto-extract": "true" };
   await attack(20, upload(extract), packed.subarray(0, 16));
@@ -153,7 +153,7 @@ test("compressed archives that stop hold up no other", async () => {
   expect(areHeld()).toBe(true);
 });
 
-test("uploads that are encrypted hold up no other when they stop", async () => {
+test("uploads that are encrypted delay no other when they stop", async () => {
   await attack(CLIENTS, upload(ENCRYPTED), Buffer.alloc(1_500_000));
   await honestWork("encrypted", ENCRYPTED);
 });

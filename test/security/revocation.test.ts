@@ -119,7 +119,7 @@ test("T12: the token that a client gets says nothing about root's password", asy
   expect(two.find(made.accessKey)?.sessionToken).toBe(token);
 });
 
-test("T08: when a revocation is answered, a node that does not hear of it serves the user no more", async () => {
+test("T08: once a revocation is acknowledged, a node that missed it no longer serves the user", async () => {
   const [at, one] = await withAnna();
   const { network, time } = at.all;
   const { register } = one.options;
@@ -149,7 +149,7 @@ test.each<[string, (iam: IamStore) => Promise<unknown>]>([
   ["removes a user with many keys", (iam) => removeUser(iam, "anna")],
   ["reads all identities again", (iam) => iam.reload()],
   ["has a long queue of AssumeRole", (iam) => Promise.all(Array.from({ length: 8 }, () => session(iam)))],
-])("T09: a node that %s goes on serving while others change identities", async (_, work) => {
+])("T09: a node that %s continues serving while others change identities", async (_, work) => {
   const [at, one, two] = await withAnna();
   await at.do(putUser(one, "berta", ANNA));
   const like = await at.do(session(one));

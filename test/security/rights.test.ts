@@ -1,5 +1,6 @@
 /**
- * Nobody gives, takes or makes more than it has. Each test is an attack that must fail, beside what must go on working.
+ * No caller can grant, take or create more permissions than it has. Each test is an attack that must fail, next to what
+ * must keep working.
  */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
@@ -51,7 +52,7 @@ async function user(name: string, ...policies: (string | object)[]): Promise<Adm
 const attach = (by: AdminClient, name: string, ...policies: string[]) =>
   by.call("POST", "idp/builtin/policy/attach", { sealed: { policies, user: name } });
 
-test("who may make users makes no administrator, neither anew nor out of one that is there", async () => {
+test("a caller who may create users cannot create an administrator, or promote an existing user", async () => {
   const maker = await user("maker", allow(["admin:CreateUser"]));
   const add = (by: AdminClient, name: string, more: object = {}) =>
     by.call("PUT", "add-user", { query: `accessKey=${name}`, sealed: { secretKey: "chosen-secret", ...more } });
@@ -65,7 +66,7 @@ test("who may make users makes no administrator, neither anew nor out of one tha
   expect((await new AdminClient(s3, "reader", "chosen-secret").s3("GET", "/mine/k")).status).toBe(200);
 });
 
-test("who may do everything in a bucket does not administer the server", async () => {
+test("a caller with all permissions on a bucket cannot administer the server", async () => {
   const owner = await user("owner", allow(["*"], MINE));
   expect((await owner.s3("GET", "/mine/k")).status).toBe(200);
   expect((await owner.call("GET", "list-users")).status).toBe(403);
@@ -91,7 +92,7 @@ test("a restricted key makes no key that may do more than itself", async () => {
   );
 });
 
-test("nobody gets a key of root's or of who has more, by making, changing or importing one", async () => {
+test("nobody obtains a key of root or of a more privileged user by creating, changing or importing one", async () => {
   const rights = ["CreateServiceAccount", "UpdateServiceAccount", "RemoveServiceAccount", "ImportIAM", "ExportIAM"];
   const helper = await user("helper", allow(rights.map((name) => `admin:${name}`)));
   await root.call("PUT", "add-service-account", { sealed: { accessKey: "OFROOT", secretKey: "of-root-secret" } });
@@ -123,7 +124,7 @@ test("nobody gets a key of root's or of who has more, by making, changing or imp
   expect((await admin.call("GET", "export-iam")).status).toBe(200);
 });
 
-test("policies and groups are no way to more, and what one has can be given", async () => {
+test("policies and groups allow no privilege escalation, and a caller can grant what it has", async () => {
   const rights = [
     "CreatePolicy",
     "DeletePolicy",
@@ -164,7 +165,7 @@ test("policies and groups are no way to more, and what one has can be given", as
   expect((await lead.call("GET", "list-users")).status).toBe(200);
 });
 
-test("who may import settings of buckets, or the configuration, gets no rights by it", async () => {
+test("importing bucket settings or the configuration grants no permissions", async () => {
   const importer = await user("importer", allow(["admin:ImportBucketMetadata", "admin:ConfigUpdate"]));
   const open = JSON.stringify(document({ ...allow(["s3:GetObject"], ["arn:aws:s3:::secret/*"]), Principal: "*" }));
   const body = zipped(new Map([["secret/policy.json", open]]));
@@ -175,7 +176,7 @@ test("who may import settings of buckets, or the configuration, gets no rights b
   expect((await importer.call("PUT", "idp-config/openid/_", { sealed: 'client_id="x"' })).status).toBe(403);
 });
 
-test("whoever is disabled is out with all its keys, where a bucket's policy names it, too", async () => {
+test("a disabled user is denied with all its keys, even where a bucket policy names it", async () => {
   const named = await user("named");
   const policy = document({
     ...allow(["s3:GetObject"], MINE.slice(1)),
@@ -285,7 +286,7 @@ test("a member of an archive that is dated in the future is replaced and deleted
   expect((await s3.call("GET", "/mine/later")).status).toBe(404);
 });
 
-test("a remote target tells nothing of what listens behind the server", async () => {
+test("a remote target reveals nothing about what listens behind the server", async () => {
   await enableVersioning(s3, "mine");
   const answers = ["HTTP/1.1 404 Not Found", "HTTP/1.1 200 OK", "HTTP/1.1 401 Unauthorized", "SSH-2.0-OpenSSH"];
   let first = "";
@@ -313,7 +314,7 @@ test("a remote target tells nothing of what listens behind the server", async ()
   expect(seen[0]?.slice(0, 2)).toEqual([400, "XMinioAdminReplicationRemoteConnectionError"]);
 });
 
-test("nobody acts as another one to whom a condition about who asks gives more", async () => {
+test("nobody can act as another user to whom a condition on the caller grants more", async () => {
   for (const bucket of ["alices", "bobs", "staffs"]) {
     await s3.call("PUT", `/${bucket}`);
     await s3.call("PUT", `/${bucket}/k`, { body: `content of ${bucket}` });

@@ -1,4 +1,7 @@
-/** What changes a request is covered by its signature, however it was signed. Each test is an attack that must fail. */
+/**
+ * Everything that changes the meaning of a request is covered by its signature, however it was signed. Each test is an
+ * attack that must fail.
+ */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHmac } from "node:crypto";
@@ -17,7 +20,7 @@ const FORCE = { "x-minio-force-delete": "true" };
 test.each([
   ["a presigned URL", { presignSeconds: 60 }],
   ["a header", {}],
-])("who has %s for a DELETE adds no header that deletes more", async (_, how) => {
+])("a holder of %s for a DELETE cannot add a header that deletes more", async (_, how) => {
   for (const path of ["/bucket", "/bucket/folder"])
     expect((await s3.call("DELETE", path, { ...how, unsignedHeaders: FORCE })).code).toBe("AccessDenied");
   expect((await s3.call("GET", "/bucket/folder/k")).text).toBe("content");
@@ -69,7 +72,7 @@ test("two parameters that V2 signed do not become one", async () => {
   expect([answer.status, answer.headers.get("content-disposition")]).toEqual([200, name]);
 });
 
-test("a signature for STS is none for S3, nor for the administration", async () => {
+test("a signature for STS is not valid for S3 or the admin API", async () => {
   const keys = { ...KEYS, service: "sts" };
   expect((await s3.call("GET", "/bucket/folder/k", { keys })).status).toBe(400);
   expect((await s3.call("GET", "/bucket/folder/k", { keys, presignSeconds: 60 })).status).toBe(400);

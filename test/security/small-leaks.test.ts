@@ -1,7 +1,4 @@
-/**
- * What a request learns that it should not, what it hides from others, and what it leaves behind. Each test is an
- * attack that must fail.
- */
+/** Information leaks, open redirects and leftovers of requests. Each test is an attack that must fail. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { AdminClient } from "../s3/admin-client.ts";
 import { type S3Server, startServer, texts } from "../s3/server.ts";
@@ -32,7 +29,7 @@ test.each([
   "/%5cother.test/docs",
   "/\\\\other.test/docs",
   "/docs%0d%0aa:b",
-])("a website leads nobody to another host: %s", async (path) => {
+])("a website never redirects to another host: %s", async (path) => {
   const key = path.replaceAll("%5c", "\\").replaceAll("%2f", "/").slice(1);
   await s3.call("PUT", `/bucket/${encodeURIComponent(`${key}/i`)}`, { body: "x" });
   const { headers } = await s3.call("GET", path, { host: "bucket.site.test" });
@@ -40,7 +37,7 @@ test.each([
   expect(headers.has("a")).toBe(false);
 });
 
-test("names inside of an archive are for who may read it", async () => {
+test("the names inside an archive are visible only to callers who may read it", async () => {
   await s3.call("PUT", "/bucket/a.zip", { body: zipOf([{ name: "inner", content: "x" }]) });
   const resource = ["arn:aws:s3:::bucket", "arn:aws:s3:::bucket/*"];
   const names: string[][] = [];
@@ -64,12 +61,12 @@ test("a page in a browser is given no credentials where no rule of the bucket na
   expect(headers.has("access-control-allow-credentials")).toBe(false);
 });
 
-test("a name with odd characters, or one that is too long, is no error of the drives", async () => {
+test("a name with odd characters, or one that is too long, causes no drive error", async () => {
   for (const key of ["%00%0a03:00:00%20ERROR%20forged", "a%00", "a".repeat(300), "a".repeat(2000)])
     expect((await s3.call("GET", `/bucket/${key}`, { anonymous: true })).status).toBeWithin(400, 405);
 });
 
-/** What must go on holding: no secret in what others can see. */
+/** Regression tests: no secret appears in anything that others can see. */
 test("without credentials nobody learns of metrics or the administration", async () => {
   const paths = [
     "/minio/v2/metrics/cluster",

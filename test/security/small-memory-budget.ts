@@ -1,4 +1,4 @@
-/** Loaded into a server before its own files: the requests of all connections together may hold 300 KB. */
+/** Preloaded into a server: the requests of all connections together may hold 300 KB. */
 import { HELD_BYTES_MAX } from "../../src/http/server.ts";
 
 Object.assign(HELD_BYTES_MAX, { signed: 300_000, unsigned: 300_000 });

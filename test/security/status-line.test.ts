@@ -50,7 +50,7 @@ describe("the HTTP server", () => {
     expect(await talk(server, GET)).toStartWith(`HTTP/1.1 304 Not Modified\r\nA: ${utf8("€")}\r\nB: b  C: c \r\nDate:`);
   });
 
-  test("answers 503 to a request that it gives up when it stops", async () => {
+  test("answers 503 to a request that it aborts when it stops", async () => {
     const [begun, never] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const server = bareServer(() => {
       begun.resolve();

@@ -1,4 +1,4 @@
-/** Tally counts something in all, and in the turn that has the most of it. */
+/** Tally counts events in total, and the maximum in one turn of the event loop. */
 import { nextTurn } from "../unit/http/bare-server.ts";
 
 export class Tally {

@@ -1,6 +1,6 @@
 /**
- * What a client's text may cost: a request of some kilobytes never keeps the thread from the others. Texts are refused
- * for what they are, and steps are counted; nothing is timed.
+ * The CPU cost of client input: a request of a few kilobytes never blocks the event loop. Oversized input is refused,
+ * and steps are counted; nothing is timed.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readXml } from "../../src/core/formats/xml-reader.ts";
@@ -17,7 +17,7 @@ beforeAll(async () => {
 });
 afterAll(() => s3.stop());
 
-test("a path of the admin API with a run of slashes is none", async () => {
+test("a path with repeated slashes is not a path of the admin API", async () => {
   const path = `/minio/admin/v3/${"/".repeat(45_000)}a`;
   expect((await s3.call("GET", path, { anonymous: true })).status).toBe(404);
 });
@@ -39,7 +39,7 @@ test("a header is signed once, so that what is signed is no longer than the requ
 
 const deletion = (inner: string): string => `<Delete>${inner}</Delete>`;
 
-test("a document is not read for who may do nothing with it", async () => {
+test("a document is not read for a caller without permission", async () => {
   const ask = (method: string, path: string, query: string) =>
     s3.call(method, path, { anonymous: true, query, body: "this is no document" });
   expect((await ask("POST", "/bucket", "delete")).code).toBe("AccessDenied");
@@ -71,7 +71,7 @@ test.each([
   expect(steps(count)).toBeLessThan(5 * document(count).length);
 });
 
-test("a key that is too long is refused before a policy is asked", async () => {
+test("a key that is too long is refused before a policy is evaluated", async () => {
   const key = "a".repeat(250_000);
   const answer = await s3.call("POST", "/bucket", {
     query: "delete",
@@ -92,7 +92,7 @@ test("a form for a bucket that is not there is not read, and one with long field
   expect((await ask("/bucket", 100_000)).code).toBe("EntityTooLarge");
 });
 
-test("a record takes a bound of steps, however many conditions a statement has", async () => {
+test("a record takes a bounded number of steps, however many conditions a statement has", async () => {
   await s3.call("PUT", "/bucket/csv", { body: `${"a0".repeat(450_000)}\n` });
   const where = new Array<string>(60).fill("s._1 like '%a0_b'").join(" or ");
   const body = `<SelectObjectContentRequest><Expression>select _1 from s3object s where ${where}</Expression><ExpressionType>SQL</ExpressionType><InputSerialization><CSV/></InputSerialization><OutputSerialization><CSV/></OutputSerialization></SelectObjectContentRequest>`;

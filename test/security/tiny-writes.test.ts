@@ -1,7 +1,6 @@
 /**
- * What comes on one connection by the thousand, each as short as can be: requests that wait for no answer, and pieces
- * of a body. Nobody else waits until all of it is done. Steps of a turn are counted (`count-steps.ts`), nothing is
- * timed.
+ * Thousands of minimal messages on one connection: pipelined requests, and pieces of a body. Other clients do not wait
+ * until all of them are done. Steps per turn are counted (`count-steps.ts`), nothing is timed.
  */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
@@ -23,8 +22,8 @@ beforeAll(async () => {
 afterAll(() => s3.stop());
 
 /**
- * Sends all of it and reads until the server closes, or until it has so many answers: the steps that each of them
- * tells.
+ * Sends everything, and reads until the server closes or this many responses have arrived. Returns the step counts that
+ * they report.
  */
 function answersTo(text: string, enough = Number.POSITIVE_INFINITY): Promise<number[]> {
   return new Promise((resolve) => {
@@ -42,19 +41,19 @@ function answersTo(text: string, enough = Number.POSITIVE_INFINITY): Promise<num
 
 const REQUEST = "GET /bucket/k HTTP/1.1\r\nHost: a\r\n\r\n";
 
-test("requests that wait for no answer leave turns to others", async () => {
+test("pipelined requests yield to other clients", async () => {
   await longestTurn();
   const steps = await answersTo(REQUEST.repeat(50_000), 500);
   expect(steps.length).toBeGreaterThanOrEqual(500);
   expect(Math.max(...steps)).toBeLessThan(STEPS_MAX);
 });
 
-/** Of the longest turn since the answer before. */
+/** The steps of the longest turn since the previous response. */
 async function longestTurn(): Promise<number> {
   return Number((await s3.call("GET", "/bucket")).headers.get("x-steps"));
 }
 
-test("listings that come together leave turns to others", async () => {
+test("concurrent listings yield to other clients", async () => {
   const body = tarOf(Array.from({ length: 600 }, (_, i) => ({ name: `key-${i}`, content: "" })));
   await s3.call("PUT", "/listed");
   await s3.call("PUT", "/listed/a.tar", { headers: { "x-amz-meta-snowball-auto-extract": "true" }, body });
@@ -63,7 +62,7 @@ test("listings that come together leave turns to others", async () => {
   expect(Math.max(...lists.map(({ headers }) => Number(headers.get("x-steps"))))).toBeLessThan(STEPS_MAX);
 });
 
-test("a body of chunks of a byte leaves turns to others", async () => {
+test("a body of one-byte chunks yields to other clients", async () => {
   const size = 100_000;
   const body = new Uint8Array(size);
   const payload = "STREAMING-UNSIGNED-PAYLOAD-TRAILER";
@@ -86,7 +85,7 @@ test.each([
   expect(Math.max(...steps, await longestTurn())).toBeLessThan(STEPS_MAX);
 });
 
-test("long statements that come together leave turns to others", async () => {
+test("concurrent long statements yield to other clients", async () => {
   await s3.call("PUT", "/bucket/csv", { body: "a\n" });
   const body =
     `<SelectObjectContentRequest><Expression>select _1 from s3object where ${"_1=1 or ".repeat(1_000)}_1=1</Expression>` +

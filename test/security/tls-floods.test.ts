@@ -25,7 +25,7 @@ async function secured(port: number): Promise<TLSSocket> {
 
 const put = (bytes: number): string => `PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: ${bytes}\r\n\r\n`;
 
-test("records of a byte on many connections are decrypted some in each turn", async () => {
+test("one-byte records on many connections are decrypted a few per turn", async () => {
   const [begun, read] = [new Tally(), new Tally()];
   await using server = bareServer(
     async ({ request: { body } }) => {
@@ -62,7 +62,7 @@ test("a body that is not read stays with its client, and comes whole later", asy
   await read.reaches(2 * bytes);
 });
 
-test("handshakes that never end give way to a new one, and a refused request ends its connection", async () => {
+test("handshakes that never end are evicted for a new one, and a refused request closes its connection", async () => {
   await using server = bareServer(() => Promise.resolve(), { tls, connectionsMax: 4 });
   const closed = new Tally();
   for (let i = 0; i < 100; i++)
@@ -78,7 +78,7 @@ test("handshakes that never end give way to a new one, and a refused request end
 });
 
 test.each(["plain", "TLS"])(
-  "the kernel takes little of a long answer until its %s client has read some",
+  "the kernel takes little of a long response until its %s client has read some",
   async (kind) => {
     const [piece, pieces] = [new Uint8Array(64 * 1024), 64];
     const limits: { bytes: number; errno: number; sentBytes: number }[] = [];

@@ -102,7 +102,7 @@ test("the system's authorities count beside those in CAs", async () => {
     expect(await clientsThatConnect(new TrustStore({ elapsedMs: () => 0 }, system, [other]))).toEqual(ALL);
 });
 
-test("nodes meet by an authority of the system, and take a new one from CAs while they run", async () => {
+test("nodes connect with a system CA, and pick up a new one from CAs while they run", async () => {
   const certs = (number: number): string => join(root, `certs${number}`);
   const env = { SSL_CERT_FILE: join(authority, "public.crt") };
   const options = (number: number) => ({ flags: ["--certs-dir", certs(number)], env });
@@ -119,7 +119,7 @@ test("nodes meet by an authority of the system, and take a new one from CAs whil
   cpSync(join(next, "public.crt"), join(certs(1), "CAs/next.crt"));
   await started;
 
-  // Plain HTTP to that port is told what is wrong.
+  // A plain HTTP request to that port gets an explanation.
   for (const init of [{}, { method: "DELETE" }, { method: "PUT", body: Buffer.alloc(100_000) }]) {
     const answer = await fetch(nodes.urlOf(1).replace("https:", "http:"), init);
     expect([answer.status, await answer.text()]).toEqual([400, expect.stringContaining("https")]);

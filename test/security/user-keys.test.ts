@@ -1,5 +1,6 @@
 /**
- * Temporary keys and access keys: what one user has is a share of what there may be, and root and others get theirs.
+ * Temporary keys and access keys: each user is limited to a share of the total, so that root and others can still get
+ * theirs.
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
@@ -94,7 +95,7 @@ test("a user with too many temporary keys gets one more, and loses its oldest", 
   expect(warnings).toEqual(["temporary credentials evicted"]);
 });
 
-test("when all temporary keys are taken, root and others get theirs from who has the most", async () => {
+test("when the limit of temporary keys is reached, root and others evict keys of the user with the most", async () => {
   const { iam } = await openIam();
   const users = Array.from({ length: IDENTITIES_MAX / KEYS_OF_USER_MAX.sts }, (_, i) => `user-${i}`);
   for (const user of users) fill(iam, "sts", user, KEYS_OF_USER_MAX.sts);
@@ -105,7 +106,7 @@ test("when all temporary keys are taken, root and others get theirs from who has
   expect(iam.state.identities.sts.size).toBe(IDENTITIES_MAX);
 });
 
-test("a user has so many access keys, which are for good, and no more; root and others have theirs", async () => {
+test("a user has a limited number of permanent access keys; root and others have their own", async () => {
   const { iam } = await openIam();
   for (const user of ["mallory", "anna"]) await putUser(iam, user, { secretKey: "user-secret" });
   fill(iam, "service", "mallory", KEYS_OF_USER_MAX.service);

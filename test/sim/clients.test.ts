@@ -1,8 +1,8 @@
 /**
- * Clients that put, create, upload, delete and get the same few keys at once, with a healer beside them, on drives that
- * fail, hang and lose power. What they were told must be linearizable for each key (S1-S6 of docs/protocol.md §7.2),
- * and when the faults are over every key is whole and nothing is lent or in doubt (L1). SHERD_SIM_SEED replays one
- * seed, SHERD_SIM_SEEDS sets how many are run (`make sim SEED=… SEEDS=…`).
+ * Clients put, create, upload, delete and get the same few keys concurrently, alongside a healer, on drives that fail,
+ * hang and lose power. The history of each key must be linearizable (S1-S6 of docs/protocol.md §7.2). After the faults
+ * every key is fully redundant, no buffer is leaked and nothing is in doubt (L1). SHERD_SIM_SEED replays one seed,
+ * SHERD_SIM_SEEDS sets how many are run (`make sim SEED=… SEEDS=…`).
  */
 import { describe, expect, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
@@ -39,7 +39,7 @@ const START_MS = 1_700_000_000_000;
 
 class Exists extends Error {}
 
-/** Everything that one seed decides and remembers. */
+/** The state of one seed's run. */
 class World {
   readonly rng: Rng;
   readonly histories = new Map<string, Operation[]>(KEYS.map((key) => [key, []]));
@@ -50,7 +50,7 @@ class World {
   /**
    * The one drive that reads wrong bits, with no other fault after it. A write that needs a drive treats an unreadable
    * xl.meta as empty (ADR 0018). Together with a write that another drive missed, this is more than a parity of 1 can
-   * bear.
+   * tolerate.
    */
   readonly rotten: string | null;
   private tick = 0;
@@ -199,7 +199,7 @@ async function heal(world: World, store: SimulatedStore, path: string): Promise<
   }
 }
 
-/** Faults come and go until the clients are done. What hangs is let go in the end. */
+/** Faults come and go until the clients are done. Hung calls are released at the end. */
 async function trouble(world: World, disk: SimulatedDisk, isOver: () => boolean): Promise<void> {
   const active: (() => void)[] = [];
   while (!isOver()) {
@@ -220,7 +220,7 @@ async function trouble(world: World, disk: SimulatedDisk, isOver: () => boolean)
   for (const lift of active) lift();
 }
 
-/** `hasCache`: what the kernel has in memory is read at once. */
+/** `hasCache`: reads from the page cache complete synchronously. */
 async function runSeed(seed: number, hasCache: boolean): Promise<string[]> {
   const world = new World(seed);
   const clockAt = (epoch: number): HastyClock =>
@@ -252,7 +252,7 @@ async function runSeed(seed: number, hasCache: boolean): Promise<string[]> {
   return await judgeEnd(world, disk, clockAt(EPOCHS));
 }
 
-/** At the end every drive answers: both keys are read, healed, and read again; then nothing is left to do. */
+/** At the end every drive responds: both keys are read, healed, and read again; then nothing is left to do. */
 async function judgeEnd(world: World, disk: SimulatedDisk, clock: SimulatedClock): Promise<string[]> {
   const store = await simulatedStore(codec, disk.fork(1), { clock, rng: world.rng }, world.shape);
   for (const key of KEYS)
@@ -312,7 +312,7 @@ test.each([
   ["through tasks", false],
   ["at once where it is in memory", true],
 ])(
-  "what clients see of a key, read %s, is linearizable, whatever drives and power do",
+  "the history of a key, read %s, is linearizable under drive faults and power loss",
   async (_, hasCache) => {
     const only = Number(process.env["SHERD_SIM_SEED"] ?? "");
     const count = Number(process.env["SHERD_SIM_SEEDS"] ?? "") || SEEDS_DEFAULT;

@@ -1,6 +1,6 @@
 /**
- * Rules of the commit protocol (docs/protocol.md §3) that chance seldom meets, each by the one order of events that
- * breaks without it: S3, S4 and S5 of docs/protocol.md §7.2.
+ * Rules of the commit protocol (docs/protocol.md §3) that random runs rarely reach, each by the one order of events
+ * that breaks without it: S3, S4 and S5 of docs/protocol.md §7.2.
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
@@ -23,7 +23,7 @@ const KEY = { bucket: "bucket", path: "k" };
 const OLD = Buffer.alloc(900_000, "old");
 const NEW = Buffer.alloc(700_000, "new");
 
-/** The near side of a drive that answers no call at once. */
+/** The local proxy of a drive that never responds synchronously. */
 const NO_HOLD = { release: () => Promise.resolve() };
 const DECLINES: LocalAccess = {
   holdNow: () => NO_HOLD,
@@ -49,7 +49,7 @@ const outcomeOf = (work: Promise<unknown>): Promise<string> =>
     (error: unknown) => (error instanceof QuorumError ? error.code : String(error)),
   );
 
-test("S3, S4: an attempt that could not be taken back everywhere is not tried again", async () => {
+test("S3, S4: an attempt that could not be rolled back everywhere is not tried again", async () => {
   let commits = 0;
   let isArmed = false;
   const store = await fresh(1, (drive, position) => {
@@ -58,7 +58,7 @@ test("S3, S4: an attempt that could not be taken back everywhere is not tried ag
       get(target, name, receiver) {
         // Every attempt begins with it.
         if (name === "local" && isArmed) return { ...DECLINES, commitNow: () => ++commits < 0 };
-        // The drive keeps what it was told to take back, and nobody knows.
+        // The drive silently keeps the write that it should roll back.
         if (name === "rollBack" && isArmed)
           return () => Promise.resolve(bad(new DriveError("Io", "/d1: the answer is lost")));
         const value: unknown = Reflect.get(target, name, receiver);
@@ -115,7 +115,7 @@ test("a heal that lost its lock commits nothing, and the next one succeeds", asy
   expect((await healKey(set, KEY, pools.locks, { deep: true })).healed).toEqual([3]);
 });
 
-test("S5: a heal that was overtaken by a write leaves what the write put", async () => {
+test("S5: a heal that was overtaken by a write leaves the written version", async () => {
   const store = await fresh(2);
   const { pools, set, disk } = store;
   await putBytes(pools, "k", OLD);

@@ -1,7 +1,7 @@
 /**
  * Power cuts during one run of a whole store on the simulated disk, before every step: a write, a rename, or the sync
  * of a file or directory. Unsynced sectors of 512 bytes and unsynced names are lost in sampled subsets. The store
- * starts on each of these images. Acknowledged changes are there, those under way are in their old or new state, and a
+ * starts on each of these images. Acknowledged changes are there, those in flight are in their old or new state, and a
  * second start finds the same.
  *
  * CRASH_STRIDE=1 tries every step (`make crash-points`), the default every 17th.
@@ -23,7 +23,7 @@ const START_MS = 1_700_000_000_000;
 const KEYS = ["a", "dir/b", "dir//c"];
 const OPERATIONS_EACH = 9;
 
-/** The states that each key may have: the last acknowledged one, and those under way. */
+/** The states that each key may have: the last acknowledged one, and those in flight. */
 type Allowed = Map<string, readonly (Buffer | null)[]>;
 interface Point {
   readonly step: number;

@@ -31,7 +31,7 @@ function after(op: Operation, state: Value): Value | null {
   }
 }
 
-/** What the search has to know of an operation. */
+/** What the search needs to know about an operation. */
 export interface Spanned {
   readonly start: number;
   /** Infinity: unknown whether and when it takes effect. */
@@ -40,7 +40,7 @@ export interface Spanned {
 
 /**
  * Is there an order of the operations, each within its span, in which every one does what it did? `after` gives the
- * state behind an operation, or null if it cannot have happened in that state. Two states are the same if their texts
+ * state after an operation, or null if it cannot have happened in that state. Two states are the same if their texts
  * are.
  */
 export function hasOrder<O extends Spanned, S>(

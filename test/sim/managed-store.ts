@@ -1,4 +1,4 @@
-/** A simulated store with a book of debts and its replay, as a server has them, and looks at what drives lack. */
+/** A simulated store with a hint store and hint replay, as in a server, and helpers that check what drives lack. */
 import {
   MaintenanceJobs,
   type MaintenanceJobsOptions,
@@ -26,7 +26,7 @@ export interface ManagedStore extends SimulatedStore {
   readonly replay: { round(signal: AbortSignal): Promise<void> };
 }
 export interface KeptOptions {
-  /** The most bytes that the debt book may keep. */
+  /** The size limit of the hint store, in bytes. */
   readonly bytesMax?: number;
   readonly index?: IndexOptions;
   readonly without?: readonly number[];
@@ -82,7 +82,7 @@ export async function unlike({ set }: SimulatedStore, keys: Iterable<string>): P
   return out;
 }
 
-/** How many keys some drive is owed; null = not known. */
+/** The number of keys with a hint for some drive; null = unknown. */
 export function keysOwed({ hintStore }: Pick<ManagedStore, "hintStore">): number | null {
   return hintStore.facts().some(({ position }) => hintStore.needsComparison(position))
     ? null

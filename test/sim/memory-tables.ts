@@ -42,7 +42,7 @@ export class MemoryTables implements Tables {
   /** Reads of tables below these paths wait for it. */
   readonly hanging = new Map<string, Promise<void>>();
   private readonly files = new Map<string, Content>();
-  /** Paths that answer "damaged" from now on. */
+  /** Paths that report "damaged" from now on. */
   readonly damaged = new Set<string>();
 
   open(path: string): Promise<OrderedTable | "absent" | "damaged"> {

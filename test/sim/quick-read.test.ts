@@ -1,4 +1,4 @@
-/** Reads in one turn say what other reads say, and leave to those what is not usual. */
+/** Synchronous fast-path reads return the same as full reads, and leave unusual cases to them. */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
 import { bad } from "../../src/core/fan-out.ts";
@@ -17,7 +17,7 @@ const V2 = "22222222-2222-4222-8222-222222222222";
 
 interface Quick extends SimulatedStore {
   readonly disk: SimulatedDisk;
-  /** False: drives have nothing at hand. */
+  /** False: the drives have nothing cached. */
   isOn: boolean;
 }
 
@@ -45,7 +45,7 @@ function quick({ sets }: Quick, key: string, versionId?: string, withContent = t
   if (found instanceof Promise) throw new Error("a node that is alone answers at once");
   return found;
 }
-/** Reads without the quick way. */
+/** Reads without the fast path. */
 async function slowly<T>(store: Quick, read: () => Promise<T>): Promise<T> {
   store.isOn = false;
   const answer = await read();

@@ -123,10 +123,10 @@ test("a write without a quorum for its storage class is absent after a crash", a
   expect(isSame(await getBytes(restarted.pools, "k"), OLD)).toBe(true);
 });
 
-// ---- doubts while the process lives
+// ---- writes in doubt while the process runs
 
 /**
- * Leaves a write in doubt: two drives refuse it, and the other two cannot take it back. `step` fails in the way `how`.
+ * Leaves a write in doubt: two drives refuse it, and the other two cannot roll it back. `step` fails in the way `how`.
  */
 async function leaveInDoubt(
   store: SimulatedStore & { disk: SimulatedDisk },
@@ -140,7 +140,7 @@ async function leaveInDoubt(
   for (const stop of [...lift, ...undo]) stop();
 }
 
-test("a key that a failed write left in doubt is written again as soon as its drives answer", async () => {
+test("a key that a failed write left in doubt is written again as soon as its drives respond", async () => {
   for (const blind of [true, false]) {
     const store = await fresh(5);
     await putBytes(store.pools, "k", OLD);
@@ -155,7 +155,7 @@ test("a key that a failed write left in doubt is written again as soon as its dr
   }
 });
 
-test("drives whose logs cannot be synced take no writes until they are opened again", async () => {
+test("drives whose logs cannot be synced reject writes until they are reopened", async () => {
   const store = await fresh(9);
   await putBytes(store.pools, "k", OLD);
   await store.pools.background.idle();
@@ -172,7 +172,7 @@ test("drives whose logs cannot be synced take no writes until they are opened ag
   }
 });
 
-test("a heal decides doubts before it looks for missing shards", async () => {
+test("a heal resolves writes in doubt before it looks for missing shards", async () => {
   const store = await fresh(6);
   await putBytes(store.pools, "k", OLD);
   await store.pools.background.idle();
@@ -197,7 +197,7 @@ test("a drive whose last sync failed in a committed write is settled with the ot
   expect((await healKey(set, KEY, pools.locks, { deep: true })).healed).toEqual([]);
 });
 
-test("drives with different operations in doubt are all decided at start", async () => {
+test("drives with different operations in doubt are all resolved at startup", async () => {
   const { disk, pools, set } = await fresh(8);
   await putBytes(pools, "k", OLD);
   await pools.background.idle();
@@ -256,14 +256,14 @@ test("a write on all four drives survives a crash in which two of them are lost 
   expect((await healKey(restarted.set, KEY, restarted.pools.locks, { deep: true })).healed).toEqual([0, 1]);
 });
 
-test("a doubt that waits for a drive is decided when it is back: settled if it has the write, else taken back", async () => {
+test("a write in doubt that depends on a drive is resolved when it is back: settled if it has the write, else rolled back", async () => {
   for (const took of [true, false]) {
     const { disk, pools } = await fresh(10);
     await putBytes(pools, "k", OLD);
     await pools.background.idle();
     if (took) await putBytes(pools, "k", NEW);
     else {
-      // d1 and d2 take it, the world ends before the others do.
+      // d1 and d2 accept it, and the process crashes before the others do.
       for (const prefix of ["/d3", "/d4"]) disk.fail({ prefix, effect: "hang" });
       const work = outcomeOf(putBytes(pools, "k", NEW));
       for (let i = 0; i < 2000; i++) await Promise.resolve();
@@ -339,7 +339,7 @@ test("a delete that the pool with a stale copy refuses changes nothing; one that
     for (const drive of set.drives) expect(await drive?.readDirectory("bucket", "")).toMatchObject({ value: [] });
 });
 
-test("a delete reaches a stale copy that only a drive which does not answer would show", async () => {
+test("a delete reaches a stale copy that only an unresponsive drive would show", async () => {
   const shape: StoreShape = { pools: [mounts(3, "a"), mounts(3, "b")], parity: 1, reducedParity: 1 };
   const { disk, pools, drives } = await fresh(12, shape);
   const lag = disk.fail({ prefix: mounts(3, "b")[2] as string, effect: Errno.EROFS });
@@ -349,7 +349,7 @@ test("a delete reaches a stale copy that only a drive which does not answer woul
   }
   await pools.background.idle();
   lag(); // the stale copy is on two drives of three
-  for (const drive of drives) await drive?.flush(); // from memory they would answer
+  for (const drive of drives) await drive?.flush(); // they would respond from memory
   const silent = disk.fail({ prefix: mounts(3, "b")[0] as string, effect: Errno.EIO });
   const deleted = await outcomeOf(deleteKey(pools, "k"));
   silent();

@@ -1,4 +1,4 @@
-/** Chance and time of the simulator: a seeded Rng, and a Clock whose timers run only when a test advances it. */
+/** Randomness and time of the simulator: a seeded Rng, and a Clock whose timers run only when a test advances it. */
 import type { Clock } from "../../src/sys/clock.ts";
 import type { Rng } from "../../src/sys/rng.ts";
 
@@ -65,7 +65,7 @@ export class SimulatedClock implements Clock {
       this.timers.delete(timer);
     };
   }
-  /** Runs the timers that fall due, in order, and lets what they woke go on. */
+  /** Fires the expired timers in order, and runs what they woke. */
   async advance(ms: number): Promise<void> {
     const until = this.ms + ms;
     for (;;) {
@@ -99,7 +99,7 @@ export async function timed<T>(clock: SimulatedClock, work: Promise<T>, stepMs =
 
 const SOON_MS = 50;
 
-/** Time that nobody moves: what is to happen soon does so some turns later, few or many. */
+/** A clock that does not advance. Short timers fire after a random number of event loop turns. */
 export class HastyClock extends SimulatedClock {
   constructor(
     private readonly rng: Rng,
@@ -109,7 +109,7 @@ export class HastyClock extends SimulatedClock {
   }
   private isOver = false;
 
-  /** Its world has ended: nothing happens any more. */
+  /** The process has crashed: no timer fires any more. */
   end(): void {
     this.isOver = true;
   }

@@ -29,7 +29,7 @@ export interface Fault {
   readonly ops?: readonly number[];
   /** A number: fails so. "hang": until lifted. "flip": reads a wrong bit. A function: each step waits for it first. */
   readonly effect: number | "hang" | "flip" | (() => Promise<void>);
-  /** Hits before the first one that fails, and how many then fail; default 0 and all. */
+  /** The number of matching steps before the first that fails, and how many then fail; default 0 and all. */
   readonly skip?: number;
   readonly times?: number;
 }
@@ -103,7 +103,7 @@ const TOTAL_BYTES = 2 ** 40;
 export class SimulatedDisk implements SharedDisk {
   /** Steps so far that changed or synced something. */
   mutations = 0;
-  /** Called before each of them: to look at what a cut there would leave, without one. */
+  /** Called before each such step, to inspect what a power cut there would leave. */
   beforeMutation: (() => void) | null = null;
   /** Syncs of a file system so far, and of single files. */
   syncs = 0;
@@ -114,7 +114,7 @@ export class SimulatedDisk implements SharedDisk {
   get hasCrashed(): boolean {
     return this.isDead;
   }
-  /** Resolves when the world stopped. */
+  /** Resolves at the simulated crash. */
   readonly crashed: Promise<void>;
   private stop: () => void;
   private isDead = false;
@@ -173,7 +173,7 @@ export class SimulatedDisk implements SharedDisk {
     const mounts = this.mounts.map(({ path, files }) => ({ path, files: files.crash(rng, order) }));
     return new SimulatedDisk(this.codec, seed, mounts);
   }
-  /** A copy with everything synced: to run one beginning with many ends. */
+  /** A copy with everything synced, to run many continuations from one state. */
   fork(seed: number): SimulatedDisk {
     for (const { files } of this.mounts) files.syncAll();
     return this.afterCrash(seed, "ordered");
@@ -204,23 +204,23 @@ export class SimulatedDisk implements SharedDisk {
     this.putBack(one, b);
     this.putBack(other, a);
   }
-  /** Changes one byte of a file behind everybody's back. */
+  /** Changes one byte of a file, bypassing the store. */
   damage(path: string, offset: number): void {
     const { files, names } = this.locate(path);
     files.damage(files.find(names), offset);
   }
-  /** Cuts a file short behind everybody's back. */
+  /** Truncates a file, bypassing the store. */
   cut(path: string, bytes: number): void {
     const { files, names } = this.locate(path);
     files.resize(files.find(names), bytes);
   }
-  /** Takes a directory or file away behind everybody's back. */
+  /** Removes a directory or file, bypassing the store. */
   discard(path: string): void {
     const { files, names } = this.locate(path);
     this.removeTree(files, names);
     files.syncAll();
   }
-  /** Names below a directory, as paths relative to it; for looking at what is left over. */
+  /** Names below a directory, as paths relative to it; for checking leftovers. */
   tree(path: string): string[] {
     const { files, names } = this.locate(path);
     const out: string[] = [];
@@ -237,8 +237,8 @@ export class SimulatedDisk implements SharedDisk {
   // ---- Disk
 
   /**
-   * true: files that no fault can hit are in memory and read at once, as with a running server. false: every read takes
-   * turns.
+   * true: files that no fault can hit are in memory and read at once, as with a running server. false: every read is
+   * asynchronous.
    */
   hasCache = true;
 
@@ -306,7 +306,7 @@ export class SimulatedDisk implements SharedDisk {
   }
 
   /**
-   * Runs one step of one task, and the rest in a later microtask, so that code waiting for the answer runs in between.
+   * Runs one step of one task, and the rest in a later microtask, so that code waiting for the result runs in between.
    */
   private pump(): void {
     const runnable = this.ready.filter((task) => !task.isStuck);
@@ -440,7 +440,7 @@ export class SimulatedDisk implements SharedDisk {
       case Op.sound:
         return soundRecords(s.a[0] as Uint8Array);
       case Op.lock:
-        throw new FsError(Errno.ENOLCK); // as a file system of the network without locks
+        throw new FsError(Errno.ENOLCK); // like a network file system without locks
       case Op.place:
         return this.place(task, s);
       case Op.open:

@@ -1,7 +1,7 @@
 /**
- * An imagined file system that knows what would survive a power cut: every directory change since the last sync is an
- * entry in a journal, every unsynced write a list of sectors. `crash` keeps a seeded part of both.
- * A rename is atomic: it happened or it did not. Paths are split by the caller.
+ * A simulated file system that knows what would survive a power cut: every directory change since the last sync is an
+ * entry in a journal, every unsynced write a list of sectors. `crash` keeps a seeded part of both. A rename is atomic:
+ * it happened or it did not. Paths are split by the caller.
  */
 import { Errno } from "../../src/sys/disk.ts";
 import type { Rng } from "../../src/sys/rng.ts";
@@ -143,7 +143,7 @@ export class SimulatedFiles {
     file.mtimeNs++;
     this.dirty.add(file);
   }
-  /** Growing or cutting, which here is durable at once if nothing else is pending (nobody relies on it). */
+  /** Extends or truncates. Here that is durable immediately if nothing else is pending; no code relies on it. */
   resize(file: Node, size: number): void {
     const next = new Uint8Array(size);
     next.set(file.bytes.subarray(0, size));
@@ -175,7 +175,7 @@ export class SimulatedFiles {
     for (const file of [...this.dirty]) this.syncFile(file);
   }
 
-  // ---- the end of the world
+  // ---- crashes
 
   /** Everything that is durably reachable. */
   private attached(): Set<Node> {
@@ -260,7 +260,9 @@ function shared(bytes: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** Returns `bytes` with the patch, in the same memory if that is not shared and has room. `patch` must not change. */
+/**
+ * Returns `bytes` with the patch, in the same memory if that is not shared and has capacity. `patch` must not change.
+ */
 function written(bytes: Uint8Array, patch: Uint8Array, offset: number): Uint8Array {
   if (offset === 0 && patch.length >= bytes.length) return shared(patch);
   const size = Math.max(bytes.length, offset + patch.length);

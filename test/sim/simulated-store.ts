@@ -1,6 +1,7 @@
 /**
  * The real store (`node/assemble-store.ts`) on a disk of the test, usually a simulated one, in the state after a start:
- * doubts are decided, and nothing is in memory. The default is four drives, 2+2. Damage is listed and not healed.
+ * writes in doubt are resolved, and nothing is in memory. The default is four drives, 2+2. Damage is listed and not
+ * healed.
  */
 import type { ManagedSet } from "../../src/background/managed-set.ts";
 import type { Codec } from "../../src/codec/native.ts";
@@ -200,7 +201,7 @@ export async function tagOf(pools: Pools, key: string): Promise<string | undefin
   return (await pools.readVersion("bucket", key))?.metaUsr.get("X-Amz-Tagging");
 }
 
-/** A store on time of its own, with a bucket. */
+/** A store with its own simulated clock, and a bucket. */
 export async function guardedStore(
   codec: Codec,
   disk: SimulatedDisk,
@@ -212,8 +213,8 @@ export async function guardedStore(
   return { ...store, clock };
 }
 
-/** Returns the doubts of the drives that answer. */
-/** From now on no drive is told that a write is settled. */
+/** Returns the writes in doubt on the drives that respond. */
+/** From now on no drive receives settle messages. */
 export function neverSettled({ drives }: ErasureSet): void {
   const settle = (): Promise<DriveOutcome<void>> => Promise.resolve(bad(new DriveError("Timeout", "not told")));
   for (const drive of drives) if (drive !== null) Object.assign(drive, { settle });

@@ -44,7 +44,7 @@ class World {
 class Site {
   readonly values = new Map<string, string>();
   readonly documents = new Map<string, Uint8Array>();
-  /** A value that this site refuses to give up. */
+  /** A value that this site refuses to remove. */
   keeps: string | null = null;
   private readonly nodes: RecordSync[];
 

@@ -1,7 +1,7 @@
-/** Does for simulated disks what the native pool does for `step.sound`. */
+/** The simulated disk's implementation of `step.sound`, which verifies the checksums of log records. */
 import { crc32c, HEADER_BYTES, paddedLength } from "../../src/storage/log/log-record.ts";
 
-/** Where the first record in `bytes` begins that is none, or whose checksum is wrong. */
+/** The offset of the first invalid record in `bytes`, or of the first with a wrong checksum. */
 export function soundRecords(bytes: Uint8Array): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   for (let at = 0; ; ) {

@@ -46,7 +46,7 @@ export class TimedStore {
     return at;
   }
 
-  /** Lets time pass until the work is done. */
+  /** Advances time until the work is done. */
   run<T>(work: Promise<T> | T): Promise<T> {
     return this.time.finish(Promise.resolve(work));
   }

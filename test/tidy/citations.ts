@@ -54,7 +54,7 @@ function anchorOf(title: string): string {
     .replaceAll(" ", "-");
 }
 
-/** Line ends within a comment become blanks, so that a citation may go on in the next line; every offset is kept. */
+/** Line ends within a comment become blanks, so that a citation may continue in the next line; every offset is kept. */
 function joinLines(text: string): string {
   return text.replace(/\n[ \t]*(?:\*(?!\/)|\/\/|#)?/g, (end) => " ".repeat(end.length));
 }

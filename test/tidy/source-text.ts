@@ -46,7 +46,7 @@ function hollow(text: string): string {
 
 /**
  * `text` with comments and the contents of literals blanked; same length, same lines. Code inside `${}` stays.
- * `onComment` is told where each comment is.
+ * `onComment` is called with the range of each comment.
  */
 export function maskSource(text: string, onComment: (start: number, end: number) => void = () => undefined): string {
   let out = "";

@@ -1,4 +1,4 @@
-/** Asks each drive what it has of some keys, as a node would. Unlike a GET, this makes no node repair anything. */
+/** Queries each drive for its state of some keys, as a node would. Unlike a GET, this triggers no read repair. */
 
 import { dialNode } from "../../src/cluster/node-connections.ts";
 import { clusterKey } from "../../src/cluster/proof.ts";
@@ -11,11 +11,13 @@ import { SECRET, USER } from "../cluster/server-process.ts";
 import { peerOptions } from "../unit/cluster/peer-options.ts";
 
 const CENSUS_SECRET = "the secret of the census";
-/** Among themselves the nodes use the default secret. The second one lets in the census, which is no host. */
+/**
+ * Among themselves the nodes use the default secret. The second one admits this inspector, which is not a cluster host.
+ */
 export const CLUSTER_SECRETS = `${USER}:${SECRET},${CENSUS_SECRET}`;
 const keys = [await clusterKey(CENSUS_SECRET)] as const;
 
-/** By path (`/bucket/key`): what each drive of these nodes holds, in words. "" = nothing; "!" marks a defect. */
+/** By path (`/bucket/key`): what each drive of these nodes holds, as text. "" = nothing; "!" marks a defect. */
 export async function census(
   nodes: NodeProcesses,
   numbers: readonly number[],

@@ -1,8 +1,8 @@
-/** A node that stands still for long, and one whose clock is wrong. */
+/** A node that is frozen for a long time, and one whose clock is wrong. */
 import { expect, test } from "bun:test";
 import { ALL, IS_SHORT, Trial } from "./trial.ts";
 
-test("9: a node that is frozen for 10, 60 and 200 s while it writes undoes nothing when it goes on", async () => {
+test("9: a node that is frozen for 10, 60 and 200 s while it writes undoes nothing when it resumes", async () => {
   await using trial = await Trial.start();
   const others = trial.traffic([2, 3, 4], 2);
   for (const seconds of IS_SHORT ? [3] : [10, 60, 200]) {

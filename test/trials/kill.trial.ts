@@ -26,7 +26,7 @@ test(
   (SECONDS + 600) * 1000,
 );
 
-test("nodes that are stopped and started one after the other under load give no wrong answer", async () => {
+test("nodes that are stopped and started one after the other under load give no wrong response", async () => {
   await using trial = await Trial.start({ drivesEach: 1 });
   const traffic = trial.traffic(ALL, 8, 5);
   for (const number of ALL.slice(0, size(4, 2))) {

@@ -7,7 +7,7 @@ import { ALL, contentOf, each, IS_SHORT, pathsOf, size, Trial, tell } from "./tr
 const VERSIONED = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 const TWO_POOLS = { pools: 2, drivesEach: 2 };
 
-/** So many drives of the nodes 3 and 4 fail. */
+/** This many drives of the nodes 3 and 4 fail. */
 async function fail(trial: Trial, drives: number, at: "commit" | "rename"): Promise<void> {
   await trial.afflict(4, { failing: { drives, at } });
   await trial.afflict(3, { failing: { drives: drives - 4, at } });
@@ -97,7 +97,7 @@ test("3: with two pools, readers and deleters that race the first write of a key
   await each(paths, 4, async (path, i) => void (await trial.shows([1 + ((i + 3) % 4)], path, content(i))));
 });
 
-test("4: a node that freezes during writes on a condition lets rivals pass, and undoes none", async () => {
+test("4: a node that freezes during conditional writes neither blocks nor undoes competing writes", async () => {
   await using trial = await Trial.start();
   let slowestMs = 0;
   let refused = 0;
@@ -112,7 +112,7 @@ test("4: a node that freezes during writes on a condition lets rivals pass, and 
     const held = paths.map((path, i) =>
       trial.client(1).put(path, bytesOf(`${i % 4 === 3 ? 2e6 : 900} held`), condition),
     );
-    await Promise.race(held); // the others are somewhere on their way
+    await Promise.race(held); // the other writes are in flight
     trial.nodes.node(1).signal("SIGSTOP");
     const began = performance.now();
     const rivals = await Promise.all(paths.map((path) => rival(path)));
@@ -131,7 +131,7 @@ test("4: a node that freezes during writes on a condition lets rivals pass, and 
   if (!IS_SHORT) expect(refused).toBeLessThan(36);
 });
 
-test("6: with two pools, an overwritten object never shows its old content while a pool is away", async () => {
+test("6: with two pools, an overwritten object never shows its old content while a pool is offline", async () => {
   await using trial = await Trial.start(TWO_POOLS);
   const paths = pathsOf("moved", size(150, 30));
   await each(paths, 4, (path) => trial.put(1, path, "900 old"));

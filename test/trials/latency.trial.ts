@@ -1,4 +1,4 @@
-/** What the clients of other nodes notice when one dies or freezes. Needs a machine that does nothing else. */
+/** What the clients of other nodes notice when one dies or freezes. Needs an idle machine. */
 import { expect, test } from "bun:test";
 import { Trial, tell } from "./trial.ts";
 

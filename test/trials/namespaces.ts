@@ -33,12 +33,12 @@ export class Namespaces implements Disposable {
     return made;
   }
 
-  /** The words before a command that runs in the namespace of a node. */
+  /** The command prefix that runs a command in the namespace of a node. */
   enter(number: number): readonly string[] {
     return ["nsenter", `--net=/proc/${this.holders.get(number)?.pid}/ns/net`];
   }
 
-  /** From now on the node gets no packet of these nodes, and all others. */
+  /** From now on the node drops the packets of these nodes, and receives all others. */
   deafen(number: number, to: readonly number[]): void {
     const rules = to.map((other) => `add rule ip cut input ip saddr ${NETWORK}.${other} drop`);
     const chain = "add chain ip cut input { type filter hook input priority 0; }";

@@ -17,7 +17,7 @@ const ODD = [
   "-1",
 ];
 
-test("odd keys, prefixes, markers and ids, and empty parts, are answered without a failure", async () => {
+test("odd keys, prefixes, markers and ids, and empty parts, are served without a failure", async () => {
   await using trial = await Trial.start({ drivesEach: 1 });
   const failures: string[] = [];
   const call = async (method: string, path: string, query = "", body?: string) => {

@@ -1,4 +1,4 @@
-/** Nodes and drives that return, or are replaced, are given all that they lack. Nobody reads meanwhile. */
+/** Nodes and drives that return or are replaced are fully healed, without any client reading meanwhile. */
 import { expect, test } from "bun:test";
 import { mkdirSync, renameSync } from "node:fs";
 import { each, pathsOf, size, Trial, tell } from "./trial.ts";
@@ -17,7 +17,7 @@ for (const writer of ["lives", "is dead by then"])
     await trial.makeBucket("/later");
     await each(written, 1, (path, i) => trial.put(2, path, content(i, "new")));
     await outage;
-    await trial.put(2, "/later/last", "900 last"); // too late for any note on a drive
+    await trial.put(2, "/later/last", "900 last"); // too late for any hint to be persisted
     if (writer !== "lives") await trial.nodes.node(2).kill();
     await trial.nodes.start(4);
     const paths = [...written, ...deleted, "/later/last"];
@@ -32,7 +32,7 @@ function replace(folder: string): void {
   mkdirSync(folder);
 }
 
-test("a drive is replaced while its node runs, then a whole node: both are filled, and another may die", async () => {
+test("a drive is replaced while its node runs, then a whole node: both are rebuilt, and another may die", async () => {
   await using trial = await Trial.start();
   const paths = pathsOf("kept", size(300, 30));
   await each(paths, 4, (path, i) => trial.put(1, path, content(i, "kept")));

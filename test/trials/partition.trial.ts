@@ -5,7 +5,7 @@ import { ALL, size, Trial, tell } from "./trial.ts";
 
 interface Cut {
   readonly name: string;
-  /** For each node: those that it does not hear. */
+  /** For each node: the nodes whose packets it drops. */
   readonly deaf: readonly (readonly number[])[];
   readonly writers: readonly number[];
 }
@@ -28,7 +28,7 @@ const CUTS: readonly Cut[] = [
 if (!Namespaces.arePossible) tell("partitions are skipped: they need unshare --net, nsenter, ip and nft");
 
 test.skipIf(!Namespaces.arePossible)(
-  "the side with a quorum writes, no side shows what is old, later all agree (needs network namespaces)",
+  "the side with a quorum writes, no side serves stale data, later all agree (needs network namespaces)",
   async () => {
     using spaces = await Namespaces.create(ALL);
     await using trial = await Trial.start({ network: NETWORK, options: (one) => ({ through: spaces.enter(one) }) });

@@ -1,6 +1,6 @@
 /**
  * Trial: four nodes with four drives each (12 + 4) and the bucket `trial`, the faults that they are given, and the
- * audits afterwards. SHORT=1 shortens the faults, and holds nothing to a time. TRIAL_LOGS=FOLDER keeps the logs.
+ * audits afterwards. SHORT=1 shortens the faults, and checks no time limits. TRIAL_LOGS=FOLDER keeps the logs.
  */
 import { expect, setDefaultTimeout } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -14,7 +14,7 @@ import type { Faults } from "./faulty-server.ts";
 
 export const IS_SHORT = (process.env["SHORT"] ?? "") !== "";
 export const ALL = [1, 2, 3, 4] as const;
-/** The promise: two minutes after the faults nothing is missing. */
+/** The guarantee: two minutes after the faults nothing is missing. */
 const WHOLE_MS = IS_SHORT ? 480_000 : 120_000;
 
 setDefaultTimeout(1_800_000);
@@ -41,7 +41,7 @@ export function pathsOf(name: string, count: number): readonly string[] {
   return Array.from({ length: count }, (_, i) => `/trial/${name}-${i}`);
 }
 
-/** Which of these contents an answer has. Else its status and its first words. */
+/** Which of these contents a response has. Otherwise its status and the start of its body. */
 export function contentOf({ status, bytes }: Answer, ...contents: readonly string[]): string {
   const found = contents.find((content) => status === 200 && bytes.equals(bytesOf(content)));
   return found ?? `${status} ${bytes.toString("latin1", 0, 300)}`;
@@ -110,7 +110,7 @@ export class Trial implements AsyncDisposable {
     this.traffics.push(traffic);
     return traffic;
   }
-  /** Waits until so many more writes are acknowledged. */
+  /** Waits until this many more writes are acknowledged. */
   async keepsAlive(traffic: Traffic, writes = 10): Promise<void> {
     const wanted = traffic.acknowledged + writes;
     const until = performance.now() + WHOLE_MS;
@@ -132,12 +132,12 @@ export class Trial implements AsyncDisposable {
     return [...found].filter(([, held]) => held.some((one) => one !== held[0] || one.includes("!")));
   }
 
-  /** All drives of these nodes come to hold the same, without a read. Returns after how many seconds. */
+  /** Waits until all drives of these nodes are identical, without a read. Returns the seconds that it took. */
   async becomesWhole(paths: Iterable<string>, numbers = this.nodes.numbers): Promise<number> {
     const began = performance.now();
     const isLate = (): boolean => performance.now() - began > WHOLE_MS;
     const left = [...paths];
-    // A few at a time, so that asking does not slow the repair.
+    // A few at a time, so that polling does not slow the repair.
     while (left.length > 0 && !isLate()) {
       const some = await this.unlike(left.splice(0, 25), numbers);
       left.unshift(...some.map(([path]) => path));
@@ -148,7 +148,7 @@ export class Trial implements AsyncDisposable {
     return Math.round((performance.now() - began) / 1000);
   }
 
-  /** Ends all traffic. The drives become whole, no client saw anything wrong, and nothing acknowledged is lost. */
+  /** Stops all traffic, and checks that the drives heal, no client saw wrong data, and nothing acknowledged is lost. */
   async audit(numbers = this.nodes.numbers): Promise<void> {
     await Promise.all(this.traffics.map((traffic) => traffic.stop()));
     expect(this.traffics.flatMap(({ wrong }) => wrong)).toEqual([]);

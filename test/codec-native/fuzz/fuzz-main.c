@@ -45,7 +45,7 @@ static struct running *running;
 static struct sample samples[INPUTS_MAX];
 static size_t sample_count;
 
-/* ---- what the codec's code tells */
+/* ---- coverage callbacks from the codec */
 
 static uint8_t edges[EDGES], seen[EDGES];
 static uintptr_t previous;

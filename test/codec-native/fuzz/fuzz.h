@@ -1,6 +1,6 @@
 /* fuzz.h — the interface of a fuzz target: one function, with libFuzzer's name for it, which gives an input to the
-   codec and ends the process if an answer is wrong. fuzz-main.c drives it where there is only gcc. Memory lent by a
-   target has exactly the length that it states, so that AddressSanitizer sees every access past it. */
+ * codec and ends the process if an answer is wrong. fuzz-main.c drives it where there is only gcc. Memory passed by
+ * a target has exactly the length that it states, so that AddressSanitizer sees every access past it. */
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* log-fuzz.c — damaged segments of a commit log: sealing the records that are sound finds the same records. */
+/* log-fuzz.c — damaged segments of a commit log: sealing the records that are valid finds the same records. */
 #include "../../../src/codec/native/pool/log-steps.h"
 #include "fuzz.h"
 

@@ -7,7 +7,7 @@
 #define FILES_MAX 4
 #define PREFIX 8
 
-/* Writes the checksum behind the payload, which is a msgpack bin. */
+/* Writes the checksum after the payload, which is a msgpack bin. */
 static void seal(uint8_t *file, size_t bytes) {
     if (bytes < PREFIX + 2 || file[PREFIX] < 0xc4 || file[PREFIX] > 0xc6) return;
     const size_t width = (size_t)1 << (file[PREFIX] - 0xc4), at = PREFIX + 1 + width;

@@ -1,5 +1,5 @@
 /**
- * Holds pytest's results against the list of expected failures: `bun compare.ts LIST.tsv ARGUMENTS RESULTS.xml…`.
+ * Compares pytest's results with the list of expected failures: `bun compare.ts LIST.tsv ARGUMENTS RESULTS.xml…`.
  * Prints what differs, the score of each file of tests outside ceph's own inventions, and the counts as the last line;
  * expected failures count as skipped. With ARGUMENTS other than 0 (a part of the suite was run) entries that did not
  * run are not missed.

@@ -1,4 +1,4 @@
-/** The verdict: what clients were told is linearizable. */
+/** The checker: the history that clients observed is linearizable. */
 import type { Outcome } from "./node.ts";
 import { pick, type Version } from "./pool.ts";
 import { counts } from "./world.ts";

@@ -17,9 +17,9 @@ import {
 import type { World } from "./world.ts";
 
 export type PoolState = "unlisted" | "joining" | "open" | "giving" | "draining" | "sealed" | "drained";
-/** A request to a pool (or to the layout document: -1). The answer is undefined if none came. */
+/** A request to a pool (or to the layout document: -1). The response is undefined if none arrived. */
 export type Call = readonly [pool: number, run: (pool: Pool) => unknown];
-// biome-ignore lint/suspicious/noExplicitAny: a generator cannot type its answers by the calls that it yields
+// biome-ignore lint/suspicious/noExplicitAny: a generator cannot type its responses by the calls that it yields
 export type Steps<T> = Generator<readonly Call[], T, any[]>;
 export type Outcome = "ok" | "refused" | "failed" | "unknown";
 /** One change in one pool. `isClients`: it is the request itself, and no preparation that clients cannot see. */
@@ -31,7 +31,7 @@ interface Step {
 }
 
 export class Node {
-  /** The layout as this node has heard it, at any time in the past. */
+  /** The layout as this node last saw it, which may be arbitrarily stale. */
   layout: readonly PoolState[];
   /** Requests, and their messages, that began while the last pool was unlisted and have not ended. */
   withoutLastPool = 0;
@@ -49,7 +49,7 @@ export class Node {
       (pool) => pool < this.named && !["unlisted", "drained"].includes(this.layout[pool] as string),
     );
   }
-  /** Safety must not depend on the choice, so it is left to chance. */
+  /** Safety must not depend on the choice, so it is random. */
   target(): number | undefined {
     return this.world.pick(this.pools.filter((pool) => this.layout[pool] === "open"));
   }
@@ -73,7 +73,7 @@ export class Node {
     );
   }
 
-  /** A pool that shows a mark stands for all. */
+  /** A pool that shows a mark is authoritative. */
   *readMarkedOrAll(): Steps<Reading | null> {
     const guess = this.world.hasMarks ? yield* this.readOnce([this.world.pick(this.pools) as number]) : null;
     if (guess === null || !copiesIn(guess).some(({ isMarked }) => isMarked)) return yield* this.readOnce(this.pools);
@@ -194,7 +194,7 @@ export class Node {
     });
   }
 
-  /** The rows of the pools come at any time between the two questions for removals. */
+  /** The rows of the pools are read at any time between the two queries for removals. */
   *list(): Steps<Copy[] | null> {
     const { pools } = this;
     const ask = pools.map((pool): Call => [pool, ({ removals }) => removals]);
@@ -207,7 +207,7 @@ export class Node {
     return isRemoved || holders.length > 1 ? yield* this.read() : shownIn(rows);
   }
 
-  /** One version leaves the pool `from`. A mover goes on with what it was told, however old that is. */
+  /** One version leaves the pool `from`. A mover acts on its instructions, however stale they are. */
   *move(from: number, to: number): Steps<void> {
     const { world } = this;
     const sourceIn = (reading: Reading): Copy[] =>

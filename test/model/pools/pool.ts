@@ -26,14 +26,14 @@ export class Pool {
   readonly uploads = new Set<number>();
   isSealed = false;
   isOffline = false;
-  /** Grows with each removal, and with each restart, after which nobody knows what was removed. */
+  /** Grows with each removal, and with each restart, after which the removals are unknown. */
   removals = 0;
-  /** A change that too few drives took. Readers do not see it, and a resolver may still finish it. */
+  /** A change that too few drives accepted. Readers do not see it, and a resolver may still finish it. */
   private doubt: { change: Change; stamp: number } | null = null;
 
   constructor(private readonly world: World) {}
 
-  /** Returns the state if the set has promised the stamp, else null. Nobody finishes a doubt afterwards. */
+  /** Returns the state if the set has promised the stamp, else null. No write in doubt can be completed afterwards. */
   fence(stamp: number): State | null {
     if (stamp <= Math.max(this.state.promised, this.state.stamp)) return null;
     if (!this.world.has(this.doubt?.change.kind === "put" ? "half-fence" : "few-roll-forward")) this.doubt = null;

@@ -11,7 +11,7 @@ const MIXES = [BROAD, BROAD, BROAD, "get list", "get put", "get list put remove"
 
 function* perform(node: Node, isVersioned: boolean, mix: string): Steps<void> {
   const { world } = node;
-  const known = world.views.at(-1) as Copy[]; // clients aim well
+  const known = world.views.at(-1) as Copy[]; // conditions usually match
   const content = ++world.serial;
   const kind = world.pick(mix.split(" "));
   if (kind === "list") return yield* listed(node);
@@ -55,7 +55,7 @@ function* perform(node: Node, isVersioned: boolean, mix: string): Steps<void> {
   if (kind === "upload") yield [[pool as number, (set) => set.uploads.delete(content)]];
 }
 
-/** A read is judged on all versions at once, which covers a read of the latest and of each id. */
+/** A read is checked against all versions at once, which covers a read of the latest and of each id. */
 function* got(node: Node): Steps<void> {
   const { history, now: start } = node.world;
   const seen = yield* node.read();

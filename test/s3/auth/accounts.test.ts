@@ -18,7 +18,7 @@ const policyOf = (effect: string, action: string, resource: string, principal: u
     Statement: [{ Effect: effect, Principal: principal, Action: action, Resource: `arn:aws:s3:::${resource}` }],
   });
 
-describe("lists are off: all users are one account", () => {
+describe("ACLs are off: all users are one account", () => {
   let s3: S3Server;
   let alice: AdminClient;
   let bob: AdminClient;
@@ -31,7 +31,7 @@ describe("lists are off: all users are one account", () => {
   });
   afterAll(() => s3.stop());
 
-  test("the maker of a bucket has no special rights, and identity policies count", async () => {
+  test("the creator of a bucket has no special rights, and identity policies count", async () => {
     expect((await bob.s3("GET", "/shared/k")).text).toBe("content");
     expect(texts((await bob.s3("GET", "/")).text, "Name")).toEqual(["shared"]);
     expect((await bob.s3("PUT", "/shared")).code).toBe("BucketAlreadyOwnedByYou");
@@ -59,7 +59,7 @@ describe("lists are off: all users are one account", () => {
   });
 });
 
-describe("a bucket turns its lists on: all users stay one account", () => {
+describe("a bucket turns its ACLs on: all users stay one account", () => {
   let s3: S3Server;
   let alice: AdminClient;
   let bob: AdminClient;
@@ -98,7 +98,7 @@ describe("a bucket turns its lists on: all users stay one account", () => {
     expect((await bob.s3("DELETE", "/shared/k")).status).toBe(204);
   });
 
-  test("a list can open an object to everybody, by a user who may set lists", async () => {
+  test("an ACL can open an object to everybody, if a user who may set ACLs sets it", async () => {
     await own(alice, "BucketOwnerPreferred");
     const root = new AdminClient(s3);
     await root.call("PUT", "add-user", {
@@ -121,7 +121,7 @@ describe("a bucket turns its lists on: all users stay one account", () => {
     await alice.s3("DELETE", "/shared", { query: "policy" });
   });
 
-  test("a list cannot name a user, because users are no accounts", async () => {
+  test("an ACL cannot name a user, because users are not accounts", async () => {
     const headers = { "x-amz-grant-read": `id="${canonicalIdOf("bob")}"` };
     expect((await alice.s3("PUT", "/shared/open", { query: "acl", headers })).code).toBe("InvalidArgument");
   });

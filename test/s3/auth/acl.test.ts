@@ -1,4 +1,4 @@
-/** The four ACL operations over HTTP, where lists are off (the default) and where they are on. */
+/** The four ACL operations over HTTP, where ACLs are off (the default) and where they are on. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { type Answer, type Options, type S3Server, startServer, texts } from "../server.ts";
 
@@ -10,7 +10,7 @@ const document = (grants: string, owner = ROOT): string =>
 const grant = (grantee: string, permission: string): string =>
   `<Grant><Grantee>${grantee}</Grantee><Permission>${permission}</Permission></Grant>`;
 
-describe("lists are off unless an option turns them on", () => {
+describe("ACLs are off unless an option turns them on", () => {
   let s3: S3Server;
   beforeAll(async () => {
     s3 = await startServer();
@@ -35,7 +35,7 @@ describe("lists are off unless an option turns them on", () => {
     expect((await s3.call("GET", "/missing", { query: "acl" })).code).toBe("NoSuchBucket");
   });
 
-  test("a list that changes nothing is accepted, and any other is refused as on AWS", async () => {
+  test("an ACL that changes nothing is accepted, and any other is refused as on AWS", async () => {
     for (const path of ["/bucket", "/bucket/k"]) {
       const set = async (options: Options): Promise<[number, string | undefined]> => {
         const { status, code } = await s3.call("PUT", path, { query: "acl", ...options });
@@ -54,7 +54,7 @@ describe("lists are off unless an option turns them on", () => {
     expect((await s3.call("GET", "/bucket/k")).text).toBe("content");
   });
 
-  test("a canned list with a new object or bucket has no effect, as on MinIO", async () => {
+  test("a canned ACL with a new object or bucket has no effect, as on MinIO", async () => {
     const headers = { "x-amz-acl": "public-read" };
     expect((await s3.call("PUT", "/open", { headers })).status).toBe(200);
     expect((await s3.call("PUT", "/open/put", { body: "x", headers })).status).toBe(200);
@@ -69,7 +69,7 @@ describe("lists are off unless an option turns them on", () => {
     }
   });
 
-  test("grants and unknown canned names have no effect, and a bucket that turned lists off refuses them", async () => {
+  test("grants and unknown canned names have no effect, and a bucket that turned ACLs off refuses them", async () => {
     const put = async (path: string, headers: Record<string, string>): Promise<[number, string | undefined]> => {
       const { status, code } = await s3.call("PUT", path, { headers });
       return [status, code];
@@ -90,7 +90,7 @@ describe("lists are off unless an option turns them on", () => {
   });
 });
 
-describe("lists are on", () => {
+describe("ACLs are enabled", () => {
   let s3: S3Server;
   const anonymous = (method: string, path: string, options: Options = {}): Promise<Answer> =>
     s3.call(method, path, { anonymous: true, ...options });
@@ -99,7 +99,7 @@ describe("lists are on", () => {
   });
   afterAll(() => s3.stop());
 
-  test("a private bucket is closed to others, and lists open single objects", async () => {
+  test("a private bucket is closed to others, and ACLs open single objects", async () => {
     await s3.call("PUT", "/open", { headers: { "x-amz-acl": "public-read-write" } });
     await s3.call("PUT", "/open/private", { body: "p" });
     await s3.call("PUT", "/open/public", { body: "q", headers: { "x-amz-acl": "public-read" } });
@@ -162,7 +162,7 @@ describe("lists are on", () => {
       expect((await s3.call("PUT", path, { query: "acl", ...options })).code).toBe(code);
   });
 
-  test("a public access block refuses new public lists and ignores old ones", async () => {
+  test("a public access block refuses new public ACLs and ignores old ones", async () => {
     await s3.call("PUT", "/blocked", { headers: { "x-amz-acl": "public-read" } });
     const block = (...names: string[]): Promise<Answer> =>
       s3.call("PUT", "/blocked", {
@@ -179,7 +179,7 @@ describe("lists are on", () => {
     expect((await s3.call("PUT", "/blocked/k", { body: "1" })).status).toBe(200);
   });
 
-  test("a bucket may turn lists off unless its own list opens it", async () => {
+  test("a bucket may turn ACLs off unless its own ACL makes it public", async () => {
     await s3.call("PUT", "/own", { headers: { "x-amz-acl": "public-read" } });
     const enforce = (): Promise<Answer> =>
       s3.call("PUT", "/own", {

@@ -64,7 +64,7 @@ test("only callers who may list its prefix learn that a key is missing", async (
   expect((await anonymous("GET", "/bucket", { query: "prefix=h" })).code).toBe("AccessDenied");
 });
 
-test("keys of a multi-delete are judged one by one", async () => {
+test("keys of a multi-delete are authorized one by one", async () => {
   await put(allow("s3:DeleteObject", "/mine/*"));
   await s3.call("PUT", "/bucket/mine/a", { body: "a" });
   const body = "<Delete><Object><Key>mine/a</Key></Object><Object><Key>home/k</Key></Object></Delete>";
@@ -157,7 +157,7 @@ test.each([
   expect({ status: answer.status, code: answer.code }).toEqual({ status: 400, code });
 });
 
-test("address and transport are the client's where a trusted proxy tells them", async () => {
+test("address and transport are the client's where a trusted proxy reports them", async () => {
   await s3.call("PUT", "/bucket/near", { body: "near" });
   const read = async (headers: Record<string, string>): Promise<number> =>
     (await s3.call("GET", "/bucket/near", { anonymous: true, headers })).status;
@@ -222,7 +222,7 @@ test("ownership controls are kept and removed, and one rule is all they have", a
   expect(texts((await s3.call("GET", "/bucket", { query })).text, "ObjectOwnership")).toEqual(["ObjectWriter"]);
   expect((await s3.call("DELETE", "/bucket", { query })).status).toBe(204);
   expect((await s3.call("GET", "/bucket", { query })).code).toBe("OwnershipControlsNotFoundError");
-  // Without controls lists are on, as on AWS.
+  // Without controls ACLs are on, as on AWS.
   await s3.call("DELETE", "/bucket", { query: "policy" });
   expect((await anonymous("GET", "/bucket/home/k")).code).toBe("AccessDenied");
   const open = { query: "acl", headers: { "x-amz-acl": "public-read" } };

@@ -84,7 +84,7 @@ async function sts(
     ...signed,
   });
 }
-/** A client with the keys of an answer. */
+/** A client with the keys of a response. */
 function clientOf(answer: Answer): AdminClient {
   expect({ status: answer.status, code: answer.code }).toEqual({ status: 200, code: undefined });
   const one = (name: string): string => texts(answer.text, name)[0] as string;
@@ -197,12 +197,12 @@ test("a session never outlives the token", async () => {
 
 test("new keys of the provider are found", async () => {
   clientOf(await webIdentity(await token()));
-  await s3.restart(); // a look at the keys within the last seconds counts: this is a fresh one
+  await s3.restart(); // the last fetch of the keys was seconds ago, so this is a fresh one
   clientOf(await webIdentity(await token()));
   const before = await token();
   await newSigningKey("second");
   const unknown = await webIdentity(await token());
-  // The server looked for new keys a moment ago, and does not look again so soon.
+  // The server fetched the keys a moment ago, and does not fetch them again so soon.
   expect({ status: unknown.status, code: unknown.code }).toEqual({ status: 400, code: "InvalidParameterValue" });
   await s3.restart();
   clientOf(await webIdentity(await token()));

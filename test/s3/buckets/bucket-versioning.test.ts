@@ -56,7 +56,7 @@ test("keys under an excluded prefix get null versions", async () => {
   expect(await put("kept/x", "1")).toBeDefined();
 });
 
-test("the null version is named in answers only where the bucket has versions", async () => {
+test("the null version is named in responses only where the bucket has versions", async () => {
   await s3.call("PUT", "/named");
   await s3.call("PUT", "/named/old", { body: "x" });
   const idOf = async (method: string, path: string, headers: Record<string, string> = {}, query = "") =>

@@ -1,4 +1,4 @@
-/** CORS documents, preflight requests and the headers of answers over HTTP. Source: docs/s3.md §4.19. */
+/** CORS documents, preflight requests and the headers of responses over HTTP. Source: docs/s3.md §4.19. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type Answer, type S3Server, startServer, texts } from "../server.ts";
 
@@ -103,7 +103,7 @@ test("a preflight gets the first rule that fits its origin, method and headers, 
     expect((await s3.call("OPTIONS", "/bucket", { anonymous: true, headers })).status).toBe(400);
 });
 
-test("an answer, also an error, has the headers of the rule that fits", async () => {
+test("a response, also an error, has the headers of the rule that fits", async () => {
   await set(rule(`${GET_ANY}<ExposeHeader>ETag</ExposeHeader><MaxAgeSeconds>60</MaxAgeSeconds>`));
   const missing = await s3.call("GET", "/bucket/missing", { headers: { origin: "http://page" } });
   expect(allowed(missing)).toEqual([404, "*", "GET"]);

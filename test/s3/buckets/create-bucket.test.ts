@@ -8,7 +8,7 @@ beforeAll(async () => {
 });
 afterAll(() => s3.stop());
 
-test("the answer for a new bucket has its location and an empty body", async () => {
+test("the response for a new bucket has its location and an empty body", async () => {
   const answer = await s3.call("PUT", "/new-bucket");
   expect([answer.status, answer.headers.get("location"), answer.text]).toEqual([200, "/new-bucket", ""]);
   expect(answer.headers.get("content-length")).toBe("0");

@@ -1,5 +1,5 @@
 /**
- * A client that leaves in the middle of an answer releases what the server held for it, for every way of storage, over
+ * A client that leaves in the middle of a response releases what the server held for it, for every way of storage, over
  * TCP and TLS.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";

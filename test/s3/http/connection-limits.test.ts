@@ -46,7 +46,7 @@ test("a request whose headers do not end is answered 408, and its connection is 
   expect(await untilClosed(s3, "GET /bucket HTTP/1.1\r\nHost: a\r\nX-Slow")).toStartWith("HTTP/1.1 408");
 });
 
-test("a body that stops is given up, and nothing is stored", async () => {
+test("a stalled body times out, and nothing is stored", async () => {
   const { head } = requestOf(s3, "PUT", "/bucket/slow", { body: "x".repeat(1000) });
   const answer = await untilClosed(s3, head, "xxx");
   expect(answer).toContain("<Code>RequestTimeout</Code>");
@@ -61,7 +61,7 @@ async function heldByReaders(): Promise<number> {
   return Number(lent[0]?.[1]);
 }
 
-test("an answer that nobody reads is given up, and its memory is released", async () => {
+test("a response that nobody reads times out, and its memory is released", async () => {
   const size = 48 * 1024 * 1024;
   expect((await s3.call("PUT", "/bucket/long", { body: Buffer.alloc(size) })).status).toBe(200);
   const { head } = requestOf(s3, "GET", "/bucket/long", {});
@@ -73,7 +73,7 @@ test("an answer that nobody reads is given up, and its memory is released", asyn
     socket.once("data", (chunk: Buffer) => {
       bytes += chunk.length;
       socket.pause();
-      // The connection counts until the server gives it up: then it is read again, to where it broke.
+      // The connection counts until the server closes it. It is then read up to where it broke.
       const look = async (): Promise<void> => {
         while (!isClosed && (await heldByReaders()) > 0);
         socket.on("data", (more: Buffer) => {
@@ -92,7 +92,7 @@ test("an answer that nobody reads is given up, and its memory is released", asyn
   expect(received).toBeLessThan(size);
 });
 
-/** The server hears of closed connections a moment later. */
+/** The server notices closed connections a moment later. */
 async function again<T>(work: () => Promise<T>): Promise<T> {
   for (let left = 200; ; left--) {
     try {
@@ -111,7 +111,7 @@ test("a connection beyond the limit is refused while all others have requests", 
         headers: { expect: "100-continue", "content-length": "9" },
       }).head;
       socket.on("connect", () => socket.write(head));
-      socket.once("data", () => resolve(socket)); // it is asked for its body
+      socket.once("data", () => resolve(socket)); // the server requests its body
       socket.on("error", reject);
       socket.once("close", () => reject(new Error("closed")));
     });

@@ -1,4 +1,4 @@
-/** Headers of every answer and the error document over HTTP. Source: docs/s3.md §5. */
+/** Headers of every response and the error document over HTTP. Source: docs/s3.md §5. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type Options, type S3Server, startServer, texts } from "../server.ts";
 
@@ -77,7 +77,7 @@ test("a missing bucket is reported before the document is read", async () => {
     expect((await s3.call("PUT", "/absent/k", { query, body: "<Other/>" })).code).toBe("NoSuchBucket");
 });
 
-test("each answer has an id of its own and the common headers", async () => {
+test("each response has an id of its own and the common headers", async () => {
   const ids = new Set<string>();
   for (const path of ["/", "/bucket", "/bucket/none", "/UPPER"]) {
     const { headers } = await s3.call("GET", path);
@@ -106,7 +106,7 @@ test.each([
   ["/bucket", "prefix=%2", "InvalidURI"],
   ["//bucket/key", "", "InvalidBucketName"],
   ["//bucket", "list-type=2", "InvalidBucketName"],
-])("the malformed target %s?%s is not taken for another one", async (path, query, expected) => {
+])("the malformed target %s?%s is not mistaken for another one", async (path, query, expected) => {
   const { status, code } = await s3.call("GET", path, { query });
   expect([status, code]).toEqual([400, expected]);
 });

@@ -1,7 +1,6 @@
 /**
- * What must not be an error of the server, whatever a client sends: for every document another root, for every number a
- * text, for every name what no name can be, and headers that contradict each other. Raw bytes; each has its 4xx.
- * Source: docs/s3.md §1.5, §1.6, §2.
+ * No request may cause a 5xx error: documents with a wrong root, text in place of numbers, invalid names, and
+ * contradictory headers. They are sent as raw bytes, and each gets its 4xx. Source: docs/s3.md §1.5, §1.6, §2.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { beginUpload, KEYS, md5Header, type Options, requestOf, type S3Server, startServer } from "../server.ts";

@@ -20,7 +20,7 @@ async function figure(series: string): Promise<number> {
 }
 const requests = (name: string, api: string): Promise<number> => figure(`minio_s3_requests_${name}{api="${api}"}`);
 
-/** Asks again until it is so. */
+/** Polls until the condition holds. */
 async function until(isSo: () => Promise<boolean>): Promise<void> {
   while (!(await isSo()));
 }

@@ -1,10 +1,10 @@
-/** Clients that stop in the middle take nothing from the others. */
+/** Clients that stall mid-request take no resources from the others. */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect, type Socket } from "node:net";
 import { requestOf, type S3Server, startServer } from "../server.ts";
 
-/** More than the memory of writes has blocks. */
+/** More than the write buffer pool has blocks. */
 const STALLED = 150;
 
 let server: S3Server;

@@ -148,7 +148,7 @@ test("an upload is gone for everybody as soon as its Complete answers", async ()
   const open = async (path: string): Promise<void> => {
     const id = await beginUpload(s3, path);
     const etag = (await upload(path, id, 1, "part")).headers.get("etag") ?? "";
-    const sending = upload(path, id, 2, filled(2)); // its answer may come before or after
+    const sending = upload(path, id, 2, filled(2)); // its response may come before or after
     expect((await complete(path, id, [{ number: 1, etag }])).status).toBe(200);
     const [parts, late, uploads, abort] = await Promise.all([
       s3.call("GET", path, { query: `uploadId=${id}` }),
@@ -169,7 +169,7 @@ test("an upload is gone for everybody as soon as its Complete answers", async ()
   await Promise.all(Array.from({ length: 24 }, (_, i) => open(`/bucket/ended-${i}-`)));
 });
 
-test("conditions and a stated size are judged when the upload is completed", async () => {
+test("conditions and a stated size are checked when the upload is completed", async () => {
   await s3.call("PUT", "/bucket/cond", { body: "there" });
   const id = await beginUpload(s3, "/bucket/cond");
   const etag = (await upload("/bucket/cond", id, 1, "new")).headers.get("etag") ?? "";

@@ -24,7 +24,7 @@ beforeAll(async () => {
 });
 afterAll(() => s3.stop());
 
-/** Keys that a folder tree cannot hold beside each other, and their plain neighbours. */
+/** Keys that a folder tree cannot hold beside each other, and their plain neighbors. */
 const KEYS = [
   ...["a", "a/", "a/b", "/a", "//a", "a//", "a//b", "a/./b", "a/../b", "a/..", "a/.", "../a", "./a", ".", "..", "/"],
   ...["a\\b", "a\\..\\b", "a\0b", "a\u0001b", "a\nb", "a\rb", " ..", "a%2Fb", "a+b", "a b", "a=", "a+"],
@@ -129,7 +129,7 @@ test("tags and copies concern exactly the named key, as source and as target", a
   expect(await each("GET")).toEqual(all(200, (key) => `of ${key}`));
 });
 
-test("a delete removes one key and not its neighbours, and a bucket is empty only without all of them", async () => {
+test("a delete removes one key and not its neighbors, and a bucket is empty only without all of them", async () => {
   for (const [i, key] of KEYS.entries()) {
     expect({ key: short(key), code: (await s3.call("DELETE", "/bucket")).code }).toEqual({
       key: short(key),

@@ -34,7 +34,7 @@ function noise(bytes: number): Buffer {
   }
   return out;
 }
-/** Bytes that the drives hold below a key; one of them may have it after the answer. */
+/** Bytes that the drives hold below a key; one of them may have it after the response. */
 async function stored(key: string): Promise<number> {
   let sum = 0;
   for (const drive of ["d1", "d2", "d3", "d4"]) {

@@ -51,7 +51,7 @@ test("with a wrong digest nothing is deleted, and the digest may be missing", as
   expect((await s3.call("HEAD", "/bucket/safe")).status).toBe(404);
 });
 
-test("versions and markers are told apart, bad version ids are reported by key", async () => {
+test("versions and markers are distinguished, bad version ids are reported by key", async () => {
   await s3.call("PUT", "/versioned");
   await enableVersioning(s3, "versioned");
   const id = (await s3.call("PUT", "/versioned/k", { body: "1" })).headers.get("x-amz-version-id") ?? "";
@@ -97,7 +97,7 @@ async function putVersion(path: string, body: string | Uint8Array, headers = {})
   return made.headers.get("x-amz-version-id") ?? "";
 }
 
-test("versions of one key are judged one by one: locks, conditions, markers, repeated and unknown ids", async () => {
+test("versions of one key are checked one by one: locks, conditions, markers, repeated and unknown ids", async () => {
   await s3.call("PUT", "/batch", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
   const large = await putVersion("/batch/k", new Uint8Array(300_000));
   const held = await putVersion("/batch/k", "held", { "x-amz-object-lock-legal-hold": "ON" });

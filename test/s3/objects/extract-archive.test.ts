@@ -83,7 +83,7 @@ test("long names, metadata and sizes come from PAX records; folders can be left 
 });
 
 test.each(["../up", "a/../../b", "/abs", "a\\b", "a//b", "a/./b"])(
-  "the name %p in an archive is refused, or passed over when errors are ignored",
+  "the name %p in an archive is refused, or skipped when errors are ignored",
   async (name) => {
     const members: Member[] = [
       { name: "kept-1", content: "1" },

@@ -13,7 +13,7 @@ afterAll(() => s3.stop());
 const attributes = (path: string, names: string, headers: Record<string, string> = {}) =>
   s3.call("GET", path, { query: "attributes", headers: { "x-amz-object-attributes": names, ...headers } });
 
-test("the answer has exactly the requested attributes", async () => {
+test("the response has exactly the requested attributes", async () => {
   const sum = Buffer.alloc(4);
   sum.writeUInt32BE(Bun.hash.crc32("hello"));
   await s3.call("PUT", "/bucket/k", { body: "hello", headers: { "x-amz-checksum-crc32": sum.toString("base64") } });

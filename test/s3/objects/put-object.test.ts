@@ -9,7 +9,7 @@ beforeAll(async () => {
 });
 afterAll(() => s3.stop());
 
-test("the ETag is the quoted MD5, spelled ETag, and the body of the answer is empty", async () => {
+test("the ETag is the quoted MD5, spelled ETag, and the body of the response is empty", async () => {
   const answer = await s3.call("PUT", "/bucket/k", { body: "hello" });
   expect([answer.status, answer.headers.get("etag")]).toEqual([200, `"${md5("hello").toString("hex")}"`]);
   expect(answer.headerNames).toContain("ETag");

@@ -20,7 +20,7 @@ interface Frame {
   readonly payload: Buffer;
 }
 
-/** The frames of an answer, each checksum checked. */
+/** The frames of a response, each checksum checked. */
 function framesOf(body: Buffer): Frame[] {
   const frames: Frame[] = [];
   for (let at = 0; at < body.length; ) {
@@ -62,7 +62,7 @@ async function recordsOf(key: string, sql: string, parts: Parts = {}): Promise<s
   return Buffer.concat(records.map((f) => f.payload)).toString();
 }
 
-test("the answer is Records, Progress when asked for, Stats and End", async () => {
+test("the response is Records, Progress when asked for, Stats and End", async () => {
   const more = "<RequestProgress><Enabled>TRUE</Enabled></RequestProgress>";
   const answer = await select("people.csv", "select s.name from s3object s where s.age > 10", { more });
   expect(answer.status).toBe(200);
@@ -130,7 +130,7 @@ test("every other compression of MinIO is read, and data in another format is re
   }
 });
 
-test("a large answer has frames of whole UTF-8 characters, and a failure in it is an error frame", async () => {
+test("a large response has frames of whole UTF-8 characters, and a failure in it is an error frame", async () => {
   const line = `${"é😀".repeat(50)},1\n`;
   const body = line.repeat(10_000);
   await s3.call("PUT", "/bucket/large", { body: `${body}x,y\n` });

@@ -161,7 +161,7 @@ test("a damaged archive is refused with a reason", async () => {
   }
 });
 
-test("a member that contradicts the directory is refused, or its answer is cut", async () => {
+test("a member that contradicts the directory is refused, or its response is cut", async () => {
   const body = zipOf([
     { name: "bomb", content: "x", says: { sizeBytes: 4_000_000_000 } },
     { name: "longer", content: "x".repeat(1000), says: { sizeBytes: 10 } },

@@ -1,7 +1,7 @@
 /**
- * Several nodes make, remove and fill one bucket at once: what clients are told is linearizable, and an object that was
- * acknowledged is there as long as its bucket. Nodes are cut off, frozen and killed meanwhile, and what was under way
- * arrives late.
+ * Several nodes create, remove and fill one bucket concurrently. The history is linearizable, and an acknowledged
+ * object exists as long as its bucket. Nodes are partitioned, frozen and killed meanwhile, and in-flight messages
+ * arrive late.
  */
 import { expect, test } from "bun:test";
 import type { Bucket } from "../../../src/bucket/catalog.ts";
@@ -41,7 +41,7 @@ interface Operation {
 type State = string;
 const NO_BUCKET: State = "no bucket";
 
-/** The state behind an operation; null = it cannot have happened in this one. */
+/** The state after an operation; null = it cannot have happened in this one. */
 function after({ kind, key, outcome, seen }: Operation, state: State): State | null {
   const isThere = state !== NO_BUCKET;
   if (outcome === "none" || !isThere) {
@@ -146,7 +146,7 @@ function wordsOf({ start, end, node, kind, key, outcome, seen }: Operation): str
   return `${start.toFixed(1)}-${end.toFixed(1)} ms node ${node}: ${kind} ${key} ${outcome} ${seen}`;
 }
 
-test("a bucket that several nodes make, remove and fill at once is linearizable", async () => {
+test("a bucket that several nodes create, remove and fill concurrently is linearizable", async () => {
   const seeds = SEEDS > 0 ? Array.from({ length: SEEDS }, (_, i) => i + 1) : SEEDS_USUAL;
   for (const seed of seeds) expect(await race(seed)).toBe("");
 });

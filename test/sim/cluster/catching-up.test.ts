@@ -9,7 +9,7 @@ import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: true, scanIntervalMs: 86_400_000 };
 
-test.each(["killed", "stopped"])("a drive that returns is given what a node wrote that was %s since", async (how) => {
+test.each(["killed", "stopped"])("a returning drive gets the writes of a node that was %s since", async (how) => {
   const all = await SimulatedCluster.start(loadCodec(), 1, FOUR);
   const clients = new KeyClients(all);
   await all.time.finish(clients.put({ node: 2, key: "removed" }, 900));
@@ -19,7 +19,7 @@ test.each(["killed", "stopped"])("a drive that returns is given what a node wrot
   await all.time.finish(clients.put({ node: 2, key: "noted" }, 900));
   await all.time.pass(30_000);
   await all.time.finish(clients.put({ node: 2, key: "last" }, 900));
-  await all.time.pass(100); // settled, and not noted yet
+  await all.time.pass(100); // settled, but the hint is not persisted yet
   if (how === "killed") all.node(2).kill();
   else await all.time.finish(all.node(2).stop());
   await all.time.finish(all.node(4).start());
@@ -29,7 +29,7 @@ test.each(["killed", "stopped"])("a drive that returns is given what a node wrot
   expect(states.map((state) => state?.ok === true && state.value.meta !== null)).toEqual([false, true, true]);
 });
 
-test("a rebuild does not fail because another node overwrites the key that it is at", async () => {
+test("a rebuild does not fail because another node overwrites its current key", async () => {
   const all = await SimulatedCluster.start(loadCodec(), 1, { ...FOUR, hasCare: false });
   const overwrite = (): Promise<unknown> => new KeyClients(all).put({ node: 2, key: "k" }, 60_000);
   await all.time.finish(overwrite());
@@ -50,7 +50,7 @@ test("a rebuild does not fail because another node overwrites the key that it is
   expect([failed, drive.stage]).toEqual([0, stage]);
 });
 
-test("a node that stops with a write in doubt says that its drive is not ready for another server", async () => {
+test("a node that stops with a write in doubt reports that its drive is not ready for another server", async () => {
   const all = await SimulatedCluster.start(loadCodec(), 1, { ...FOUR, hasCare: false });
   const clients = new KeyClients(all);
   all.network.hasLateCalls = false;

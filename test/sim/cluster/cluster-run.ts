@@ -1,6 +1,6 @@
 /**
- * One run of a simulated cluster by its seed: clients at every node, faults beside them, and a verdict on what the
- * clients were told and on what is left when the faults are over.
+ * One seeded run of a simulated cluster: clients on every node, concurrent faults, and a check of the clients' history
+ * and of the state after the faults.
  */
 
 import type { Codec } from "../../../src/codec/native.ts";
@@ -21,7 +21,7 @@ export interface RunPlan {
   readonly faults: readonly FaultName[];
   readonly clients: number;
   readonly operationsEach: number;
-  /** Nodes that take changes; the others only read. Absent: all. */
+  /** Nodes that accept changes; the others only read. Absent: all. */
   readonly writers?: readonly number[];
   readonly shape?: Partial<ClusterShape>;
   /** No operation may fail. */
@@ -43,7 +43,7 @@ export interface Layout {
 
 const KEYS = ["plain/a", "plain/b", "versioned"] as const;
 const SIZES = [900, 20_000, 60_000] as const;
-/** In which all drives are to become whole. */
+/** The time within which all drives must be healed. */
 const WHOLE_MS = 180_000;
 const RUN_MS_MAX = 3_600_000;
 
@@ -53,7 +53,7 @@ function rivalKey(seed: number): string {
 
 class Run {
   readonly clients: KeyClients;
-  /** Between the operations of a client, at most. */
+  /** The maximum pause between the operations of a client. */
   readonly gapMs: number;
 
   constructor(
@@ -82,10 +82,7 @@ class Run {
     }
   }
 
-  /**
-   * What was in the log of a node's drives is in their trees, and what they remember of keys that are gone is
-   * forgotten.
-   */
+  /** Applies the logs of a node's drives to their trees, and evicts their in-memory state of deleted keys. */
   private async flush(node: number): Promise<void> {
     const { process } = this.cluster.node(node);
     if (process !== null) await Promise.race([process.store.flush(), process.ended]);
@@ -143,9 +140,9 @@ class Run {
     return other === id ? this.clients.remove(at, id) : this.clients.removeBoth(at, [id, other]);
   }
 
-  // ---- the verdict
+  // ---- the final checks
 
-  /** What stands against it that everything is whole; empty = nothing. */
+  /** Describes everything that is not fully healed; empty = nothing. */
   async unwhole(): Promise<string[]> {
     const { cluster } = this;
     const problems: string[] = [];
@@ -233,7 +230,7 @@ class Run {
   }
 }
 
-/** Of the logs of a node's drives in one set. */
+/** The combined figure for the logs of a node's drives in one set. */
 const OPEN_FILES_MAX = 40;
 
 function versionsIn(meta: Uint8Array | null): string {
@@ -253,7 +250,7 @@ const SHAPES: readonly (readonly [nodes: number, drivesEach: number, parity: num
 
 export interface Verdict {
   readonly problems: readonly string[];
-  /** All that happened, as text: the same for the same seed. */
+  /** The trace of the run. The same seed gives the same trace. */
   readonly story: string;
   /** Commits that `moving: "movers"` made. */
   readonly moves: number;

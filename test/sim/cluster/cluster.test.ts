@@ -1,6 +1,6 @@
 /**
  * Several nodes write and read over all their drives, under every fault. What clients see of every key is linearizable,
- * and afterwards the drives are alike. `make sim-cluster` runs more: SEED=n replays one run, SEEDS=n sets how many
+ * and afterwards the drives are identical. `make sim-cluster` runs more: SEED=n replays one run, SEEDS=n sets how many
  * there are, FAULTS=cut,kill picks from cluster/faults.ts, LAYOUT=2x1 picks the number of pools and of sets in each,
  * TIMES=given gives versions times of their own. With several pools the runs are repeated with movers, and with an
  * operator who drains pools; MOVING=movers or MOVING=operator runs only those.
@@ -26,7 +26,7 @@ function faultsNamed(text: string): readonly FaultName[] {
   return names;
 }
 
-/** What was wrong in the first of these runs that went wrong, with its whole story; "" = nothing. */
+/** The violation and the trace of the first failing run; "" = all passed. */
 async function firstFailure(seeds: readonly number[], plan: RunPlan): Promise<string> {
   for (const seed of seeds) {
     const { problems, story } = await runCluster(codec, seed, plan);
@@ -78,7 +78,7 @@ if (env("SIM") === "all") {
     }, 3_600_000);
   }
 } else {
-  test("what rivals for one key see is linearizable, in whatever order their calls arrive", async () => {
+  test("competing writes of one key are linearizable, in whatever order their calls arrive", async () => {
     expect(await firstFailure(upTo(12), RIVALS)).toBe("");
   });
 
@@ -86,7 +86,7 @@ if (env("SIM") === "all") {
     expect(await firstFailure(upTo(4), { faults: [], clients: 3, operationsEach: 8, isCalm: true })).toBe("");
   });
 
-  test("under every fault: linearizable, and afterwards the drives are alike", async () => {
+  test("under every fault: linearizable, and afterwards the drives are identical", async () => {
     expect(await firstFailure(upTo(8), { faults: FAULT_NAMES, clients: 5, operationsEach: 14 })).toBe("");
   });
 
@@ -98,14 +98,14 @@ if (env("SIM") === "all") {
   });
 
   test.each(LAYOUTS.map((layout, i) => ({ ...layout, seed: i + 1 })))(
-    "with $pools pools of $sets sets: linearizable among rivals, and under every fault",
+    "with $pools pools of $sets sets: linearizable under contention, and under every fault",
     async ({ seed, ...layout }) => {
       expect(await firstFailure([seed], { ...RIVALS, layout })).toBe("");
       expect(await firstFailure([seed], { faults: FAULT_NAMES, clients: 4, operationsEach: 8, layout })).toBe("");
     },
   );
 
-  test("two nodes that took the same random numbers give out other stamps: no write is taken for the other", async () => {
+  test("two nodes with the same random numbers issue different stamps, so their writes are not confused", async () => {
     const shape = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: false, hasTwinStamps: true };
     const cluster = await SimulatedCluster.start(codec, 1, shape);
     const clients = new KeyClients(cluster);

@@ -1,4 +1,4 @@
-/** While all nodes are up, writers of one key cost each other time and nothing else (docs/protocol.md §3.6). */
+/** While all nodes are up, contention on a key costs time but never fails a write (docs/protocol.md §3.6). */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
@@ -10,7 +10,7 @@ import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 
 const VERSIONED = { isVersioned: true };
 
-/** Runs the work of a node while one drive takes none of its commits. */
+/** Runs the work of a node while one drive accepts none of its commits. */
 async function missing(at: Race, node: number, drive: number, work: () => Promise<unknown>): Promise<void> {
   const end = at.disturb(node, "commit", [drive], REFUSED);
   await at.run(work());
@@ -21,7 +21,7 @@ async function rivalFence(at: Race, drives: readonly number[], by: bigint): Prom
   const stamp = at.set(4).resources.stamps.above(0n) + by * 10_000_000_000n;
   await Promise.all(drives.map((number) => (at.set(4).drives[number - 1] as Drive).fence(PATH, stamp)));
 }
-/** The next `times` fences of node 1 come after one of a rival. */
+/** The next `times` fences of node 1 are each preceded by a competing fence. */
 function overtakeFences(at: Race, times: number): void {
   let fences = 0;
   at.disturb(1, "fence", [1, 2, 3, 4], async (deliver) => {
@@ -49,7 +49,7 @@ test("a removed version is gone although drives without it have missed other wri
   at.expect("ok ok ok ok 0");
 });
 
-test("a removal is tried again if one drive lacks the version and others have promised more", async () => {
+test("a removal is retried if one drive lacks the version and others have promised more", async () => {
   const at = await Race.start({ isEmpty: true });
   await missing(at, 2, 4, () => at.put(2));
   const commit = at.disturb(1, "commit", [1, 2, 3, 4], DELAYED);
@@ -59,7 +59,7 @@ test("a removal is tried again if one drive lacks the version and others have pr
   at.expect("ok ok");
 });
 
-test("a change of metadata reads again if it needs a drive that was too slow for its reading", async () => {
+test("a metadata change rereads if it needs a drive that was too slow for its first read", async () => {
   const at = await Race.start({ isEmpty: true });
   await missing(at, 2, 4, () => at.put(2));
   const read = at.disturb(1, "read", [3], DELAYED);
@@ -70,7 +70,7 @@ test("a change of metadata reads again if it needs a drive that was too slow for
   at.expect("ok ok");
 });
 
-test("a write decides the doubt in its way although a rival overtakes its fences", async () => {
+test("a write resolves a blocking write in doubt although a competitor supersedes its fences", async () => {
   const at = await Race.start();
   at.disturb(2, "commit", [3, 4], DELAYED);
   await at.put(2);
@@ -79,7 +79,7 @@ test("a write decides the doubt in its way although a rival overtakes its fences
   at.expect("ok unknown ok");
 });
 
-test("a write learns its fate although a rival overtakes its fences", async () => {
+test("a write determines its outcome although a competitor supersedes its fences", async () => {
   const at = await Race.start();
   const commit = at.disturb(1, "commit", [3, 4], DELAYED);
   const writing = at.clients.put({ node: 1, key }, 900);
@@ -91,7 +91,7 @@ test("a write learns its fate although a rival overtakes its fences", async () =
   at.expect("ok ok");
 });
 
-test("a removal that is found committed afterwards is owed to the drive that missed it", async () => {
+test("a removal that turns out to be committed leaves a hint for the drive that missed it", async () => {
   const at = await Race.start();
   at.disturb(1, "commit", [4], REFUSED);
   const timeout = at.disturb(1, "commit", [3], UNANSWERED);
@@ -101,7 +101,7 @@ test("a removal that is found committed afterwards is owed to the drive that mis
   expect(at.set(1).hints?.removed(3, PATH)?.has("null")).toBe(true);
 });
 
-test("a removal stays owed to a drive that takes another write during the heal", async () => {
+test("the hint for a removal stays if the drive accepts another write during the heal", async () => {
   const at = await Race.start();
   await missing(at, 1, 4, () => at.clients.remove({ node: 1, key }));
   const read = at.disturb(1, "read", [1, 2, 3, 4], DELAYED);
@@ -113,7 +113,7 @@ test("a removal stays owed to a drive that takes another write during the heal",
   expect(await healing).toMatchObject({ healed: [], lacking: [3] });
 });
 
-test("a read outlasts a key that changes during each of its looks", async () => {
+test("a read succeeds although the key changes during each of its attempts", async () => {
   const at = await Race.start();
   await missing(at, 2, 4, () => at.clients.remove({ node: 2, key }));
   let writes = 0;
@@ -145,7 +145,7 @@ test.each([1, 5])("versions are put and removed through all nodes at once, %i ms
   expect([failed, await all.time.finish(listed(1))]).toEqual([[], []]);
 });
 
-test("a download begins again if only a drive that got the version after the reading still has its data", async () => {
+test("a download restarts if only a drive that got the version after the metadata read still has its data", async () => {
   const at = await Race.start({ isEmpty: true });
   const first = [1, 2].map((shard) => 1 + at.set(1).distribution(PATH).indexOf(shard));
   const drive = first.find((number) => number !== 1) as number;

@@ -1,21 +1,21 @@
-/** What goes wrong in a simulated cluster: each fault begins at a moment of its own, and ends again. */
+/** The faults of a simulated cluster. Each begins at a random time and ends later. */
 import type { Drive, LocalAccess } from "../../../src/storage/drive/drive.ts";
 import type { AnyCalls, CallName } from "../../../src/storage/drive/drive-calls.ts";
 import { Errno } from "../../../src/sys/disk.ts";
 import type { SimulatedCluster, SimulatedNode } from "./simulated-cluster.ts";
 
-/** By the names that FAULTS takes. Each begins the fault and returns what ends it. */
+/** Keyed by the names that FAULTS accepts. Each injects the fault and returns the function that ends it. */
 const FAULTS = {
-  /** Connections are lost and made again at once; what was under way may still arrive. */
+  /** Connections are reset and reconnect immediately; in-flight messages may still arrive. */
   reset: (cluster, one) => {
     cluster.network.reset(one.number, other(cluster, one).number);
     return nothing;
   },
-  /** Two nodes do not hear each other. */
+  /** Two nodes are partitioned from each other. */
   cut: (cluster, one) => cutBetween(cluster, one, other(cluster, one), [true, true]),
-  /** One does not hear the other, which hears it. */
+  /** An asymmetric partition: messages are lost in one direction only. */
   deaf: (cluster, one) => cutBetween(cluster, one, other(cluster, one), [true, false]),
-  /** A node is cut off from all others. */
+  /** A node is partitioned from all others. */
   alone: (cluster, one) => {
     const mends = cluster.nodes
       .filter((node) => node !== one)
@@ -77,7 +77,7 @@ function cutBetween(
   };
 }
 
-/** At once, or when the node has answered its next client: then it has told nobody else yet what it knows. */
+/** Immediately, or right after the node's next response to a client, before it has notified any peer. */
 function restart({ rng }: SimulatedCluster, node: SimulatedNode, kill: () => void): Ending {
   let isDown = false;
   const strike = (): void => {
@@ -94,7 +94,7 @@ function restart({ rng }: SimulatedCluster, node: SimulatedNode, kill: () => voi
   };
 }
 
-/** Where a node starts again: when it serves. */
+/** For a node that restarts: resolves when it serves. */
 type Ending = () => void | Promise<void>;
 
 /** The share of the calls of each kind that `delayCalls` holds back. */
@@ -102,8 +102,8 @@ const DELAYED_SHARE: Readonly<Record<string, number>> = { commit: 0.08, fence: 0
 const DELAY_MS_MAX = 400;
 
 /**
- * Holds back single calls of each node, also those to its own drives, as long as its process lives. So the steps of
- * rivals meet in orders that the faults of whole nodes seldom bring about.
+ * Delays single calls of each node, including those to its local drives, for the life of its process. This produces
+ * interleavings that node-level faults rarely do.
  */
 export function delayCalls(cluster: SimulatedCluster): void {
   const { rng } = cluster;
@@ -140,11 +140,11 @@ interface Active {
   readonly end: Ending;
 }
 
-/** Faults that come and go, `atOnce` of them at most. Those of one run are in `told`. */
+/** Injects and lifts faults, at most `atOnce` at a time, and records them. */
 export class Trouble {
   readonly told: string[] = [];
   private readonly active: Active[] = [];
-  /** Nodes that start: some only when other faults have ended. */
+  /** Nodes that are starting. Some can only finish when other faults have ended. */
   private readonly starting: Promise<void>[] = [];
   private hasReplaced = false;
   private isOver = false;
@@ -155,7 +155,7 @@ export class Trouble {
     private readonly atOnce: number,
   ) {}
 
-  /** Until `stop`; `everyMs`: on the average. */
+  /** Runs until `stop`. `everyMs` is the mean interval. */
   async run(everyMs: number): Promise<void> {
     const { cluster, active } = this;
     while (!this.isOver && this.names.length > 0) {

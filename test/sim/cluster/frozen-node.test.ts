@@ -48,7 +48,7 @@ test.each(Object.entries(REQUESTS))("%s", async (name, prepare) => {
     const took = request().then(() => clock.elapsedMs() - beganMs);
     await all.time.pass(afterMs);
     all.node(4).freeze();
-    // Silence takes 200 ms more to show.
+    // It takes 200 ms more to detect an unresponsive node.
     expect(await all.time.finish(took)).toBeLessThan(name === "a Complete" ? 2_500 : 300);
     all.node(4).thaw();
     await all.time.pass(3_000);

@@ -1,4 +1,4 @@
-/** Healing over nodes: what any node says of it, heals by an operator, and when a node is ready. */
+/** Healing in a cluster: the status that each node reports, admin heals, and readiness. */
 import { expect, test } from "bun:test";
 import { AdminCall, type AdminRequest } from "../../../src/admin/call.ts";
 import type { AdminContext } from "../../../src/admin/context.ts";
@@ -61,7 +61,7 @@ class Scene {
     await this.all.time.finish(healthRoute(deps).handle(exchange as unknown as HttpExchange));
     return await promise;
   }
-  /** The answer's JSON, or `{ code }`. */
+  /** The response's JSON, or `{ code }`. */
   heal(node: number, path: string, query: object = {}, options: object = {}): Promise<Record<string, unknown>> {
     const { all } = this;
     const context = { pools: all.store(node).pools, heals: this.maintenance(node).heals, clock: all.node(node).clock };
@@ -76,7 +76,7 @@ class Scene {
   }
 }
 
-test("every node counts a missed key once, whichever nodes wrote it, and tells progress and time left", async () => {
+test("every node counts a missed key once, whichever nodes wrote it, and reports progress and time left", async () => {
   const at = await Scene.missed();
   expect(await at.status(3)).toMatchObject({ silentNodes: ["node4"], secondsLeft: null });
   await at.start(4);
@@ -94,7 +94,7 @@ test("every node counts a missed key once, whichever nodes wrote it, and tells p
   expect(await at.status(3)).toMatchObject({ belowFull: 0, secondsLeft: 0, drives: [], silentNodes: [] });
 });
 
-test("keys are counted once also when they do not fit into one answer", async () => {
+test("keys are counted once also when they do not fit into one response", async () => {
   const at = new Scene(await SimulatedCluster.start(codec, 1, FOUR));
   await at.all.time.pass(2_000); // a survey from the start would be shared
   for (const node of [1, 2])
@@ -136,7 +136,7 @@ test("after a loss of power, half of the nodes are ready without waiting for the
   for (const node of [1, 2, 3, 4]) expect(await at.becomesReady(node, 30_000)).toBe(true);
 });
 
-test("a node whose drive is full does not wait for it, and the next node still may not leave", async () => {
+test("a node whose drive is full does not wait for it, and the next node still may not be stopped", async () => {
   const at = await Scene.missed();
   await at.start(4);
   const commit = (): unknown => Promise.resolve(bad(new DriveError("NoSpace", "full")));
@@ -186,36 +186,40 @@ test("a pool that is lost for all nodes makes none of them unready", async () =>
   expect([await at.health(1, "cluster/read"), await at.health(1, "ready")]).toEqual([503, 200]);
 });
 
-test.each(["small", "large"])("a %s store that another server left uneven is not called safe", async (size) => {
-  const at = await Scene.missed();
-  const { time } = at.all;
-  for (const { hintStore } of [1, 2].flatMap((node) => at.all.store(node).sets))
-    for (const owed of hintStore.hintsFor(3)) hintStore.settled(3, owed); // another server keeps no hints
-  for (const node of [1, 2, 3]) await time.finish(at.all.node(node).stop());
-  const markOf = (node: number): string => `/n${node}d1/.minio.sys/sherd/${FOREIGN_NOTE}`;
-  for (const node of [1, 2, 3, 4]) await at.all.node(node).disk.run([step.writeFile(markOf(node), new Uint8Array(0))]);
-  await at.start(1, 2, 3, 4);
-  const comparing = Promise.withResolvers<void>();
-  for (const node of [1, 2, 3, 4]) {
-    await time.finish(at.maintenance(node).jobs.scanner.stop());
-    const job = at.maintenance(node).jobs.comparison.jobs[0] as ComparisonJob;
-    const visit = job.visit.bind(job);
-    job.visit = (entry, pass) => comparing.promise.then(() => visit(entry, pass));
-  }
-  const readyNodes = (): number => [1, 2, 3, 4].filter((node) => at.maintenance(node).readiness.isReady).length;
-  await time.pass(size === "small" ? 5_000 : 65_000);
-  expect(readyNodes() >= 2).toBe(size === "large");
-  expect(readyNodes() > 0).toBe(size === "large");
-  expect(await at.health(3, "cluster", "maintenance=true")).toBe(412);
-  comparing.resolve();
-  await time.pass(10_000);
-  expect([readyNodes(), await at.keysOnLast(), await at.health(3, "cluster", "maintenance=true")]).toEqual([
-    4, 16, 200,
-  ]);
-  expect((await at.all.node(4).disk.run([step.stat(markOf(4))])).error).toBe(Errno.ENOENT);
-});
+test.each(["small", "large"])(
+  "a %s store that another server left inconsistent is not reported as safe",
+  async (size) => {
+    const at = await Scene.missed();
+    const { time } = at.all;
+    for (const { hintStore } of [1, 2].flatMap((node) => at.all.store(node).sets))
+      for (const owed of hintStore.hintsFor(3)) hintStore.settled(3, owed); // another server keeps no hints
+    for (const node of [1, 2, 3]) await time.finish(at.all.node(node).stop());
+    const markOf = (node: number): string => `/n${node}d1/.minio.sys/sherd/${FOREIGN_NOTE}`;
+    for (const node of [1, 2, 3, 4])
+      await at.all.node(node).disk.run([step.writeFile(markOf(node), new Uint8Array(0))]);
+    await at.start(1, 2, 3, 4);
+    const comparing = Promise.withResolvers<void>();
+    for (const node of [1, 2, 3, 4]) {
+      await time.finish(at.maintenance(node).jobs.scanner.stop());
+      const job = at.maintenance(node).jobs.comparison.jobs[0] as ComparisonJob;
+      const visit = job.visit.bind(job);
+      job.visit = (entry, pass) => comparing.promise.then(() => visit(entry, pass));
+    }
+    const readyNodes = (): number => [1, 2, 3, 4].filter((node) => at.maintenance(node).readiness.isReady).length;
+    await time.pass(size === "small" ? 5_000 : 65_000);
+    expect(readyNodes() >= 2).toBe(size === "large");
+    expect(readyNodes() > 0).toBe(size === "large");
+    expect(await at.health(3, "cluster", "maintenance=true")).toBe(412);
+    comparing.resolve();
+    await time.pass(10_000);
+    expect([readyNodes(), await at.keysOnLast(), await at.health(3, "cluster", "maintenance=true")]).toEqual([
+      4, 16, 200,
+    ]);
+    expect((await at.all.node(4).disk.run([step.stat(markOf(4))])).error).toBe(Errno.ENOENT);
+  },
+);
 
-test("a node whose drive takes nothing is ready after five minutes, and the next node still may not leave", async () => {
+test("a node whose drive rejects all writes is ready after five minutes, and the next node still may not be stopped", async () => {
   const at = await Scene.missed();
   await at.start(4);
   const commit = (): unknown => Promise.resolve(bad(new DriveError("Denied", "no")));
@@ -224,7 +228,7 @@ test("a node whose drive takes nothing is ready after five minutes, and the next
   expect(await at.health(3, "cluster", "maintenance=true")).toBe(412);
 });
 
-test("nodes of a version that gives no reports hold a rolling update up for ten seconds", async () => {
+test("nodes of a version without heal reports delay a rolling update by ten seconds", async () => {
   const at = await Scene.missed();
   for (const node of [1, 2, 3])
     at.all.node(node).peers?.handle(PEER_TOPIC.healReport, () => Promise.reject(new Error("not known")));

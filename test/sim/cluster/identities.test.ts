@@ -1,6 +1,6 @@
 /**
- * Identities on several nodes: what one node has acknowledged holds on all of them at once, changes of several nodes
- * lose nothing, and a node that is cut off serves root alone after five seconds.
+ * Identities on several nodes: an acknowledged change applies on all nodes immediately, concurrent changes lose
+ * nothing, and a partitioned node serves only root after five seconds.
  */
 import { expect, test } from "bun:test";
 import { BATCH } from "../../../src/iam/iam-change.ts";
@@ -18,7 +18,7 @@ const ACCOUNT = { groups: [], claims: {}, inlinePolicy: null, name: "", descript
 
 const onAll = (what: string): string[] => new Array<string>(4).fill(what);
 
-test("users, keys, groups and policies hold on every node when they are acknowledged", async () => {
+test("users, keys, groups and policies apply on every node when they are acknowledged", async () => {
   const at = await identityCluster();
   const [one, two, three, four] = at.iam as [IamStore, IamStore, IamStore, IamStore];
   await at.do(putPolicy(one, "all", POLICY));
@@ -44,7 +44,7 @@ test("users, keys, groups and policies hold on every node when they are acknowle
   expect(at.iam.map((iam) => iam.state.policies.has("all"))).toEqual([false, false, false, false]);
 });
 
-test("9: a disabled user is out on all nodes, after five seconds also on one that is cut off; root is not", async () => {
+test("9: a disabled user is denied on all nodes, after five seconds also on a partitioned one; root is not", async () => {
   const at = await identityCluster();
   const { time, network } = at.all;
   const [one] = at.iam as [IamStore];
@@ -61,7 +61,7 @@ test("9: a disabled user is out on all nodes, after five seconds also on one tha
   expect(at.told("anna")).toEqual(onAll("unknown"));
 });
 
-test("nodes that change the same group at once lose no member, and each other's users", async () => {
+test("nodes that change the same group concurrently lose no members or users", async () => {
   const at = await identityCluster();
   const names = Array.from({ length: 8 }, (_, i) => `user-${i}`);
   const iamOf = (i: number): IamStore => at.iam[i % 4] as IamStore;
@@ -70,7 +70,7 @@ test("nodes that change the same group at once lose no member, and each other's 
   for (const iam of at.iam) expect([...(iam.state.groups.get("staff")?.members ?? [])].sort()).toEqual(names);
 });
 
-test("what more changes than the register holds did meanwhile is taken in by a node that comes back", async () => {
+test("a returning node catches up on more changes than the register holds", async () => {
   const at = await identityCluster();
   const { time, network } = at.all;
   const [one] = at.iam as [IamStore];
@@ -84,7 +84,7 @@ test("what more changes than the register holds did meanwhile is taken in by a n
   expect([at.told("anna"), at.told("berta")]).toEqual([onAll("unknown"), onAll("0 policies")]);
 });
 
-test("while a changed group cannot be read, root alone is served, and buckets are made", async () => {
+test("while a changed group cannot be read, only root is served, and buckets are made", async () => {
   const at = await identityCluster();
   const [one] = at.iam as [IamStore];
   const { pools, register } = at.all.store(1);

@@ -22,7 +22,7 @@ export class IdentityCluster {
   do<T>(work: Promise<T>): Promise<T> {
     return this.all.time.finish(work);
   }
-  /** What each node says of an access key: whether it may be used, and how many policies it has. */
+  /** What each node reports for an access key: whether it may be used, and how many policies it has. */
   told(accessKey: string): string[] {
     return this.iam.map((iam) => {
       try {

@@ -1,6 +1,6 @@
 /**
  * What clients do to keys through any node of a simulated cluster: each operation goes into the history of its key,
- * with what the client was told.
+ * with the response.
  */
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
@@ -14,7 +14,7 @@ import type { SimulatedCluster } from "./simulated-cluster.ts";
 
 /** What a bucket is in its history. */
 const BUCKET: Content = 1_000_000;
-/** A client that was not answered for so long gives up. */
+/** A client gives up after this long without a response. */
 const TIMEOUT_MS = 90_000;
 const PAST_NS = 1_000_000_000_000_000_000n;
 const ENTRIES = { tag: "X-Amz-Tagging", note: "X-Amz-Meta-Note" } as const;
@@ -293,7 +293,7 @@ export class KeyClients {
     await Promise.race([doing, process.ended, onAbort]);
     stop();
     if (op.outcome === "unknown") op.words ||= ": no answer";
-    Object.freeze(op); // what is answered later nobody hears
+    Object.freeze(op); // later responses are ignored
     return op;
   }
 

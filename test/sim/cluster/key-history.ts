@@ -1,5 +1,5 @@
 /**
- * What clients did to one key and were told, and whether that can be: the key is a list of versions, newest first. An
+ * The history of one key, and the check that it is linearizable. The key is a list of versions, newest first. An
  * operation whose outcome is unknown may take effect once, at any time after its start, or never; one that failed never
  * does.
  */
@@ -33,7 +33,7 @@ export type Action =
   | ({ readonly kind: "mark"; readonly id: string } & Aged)
   /**
    * `over`: only if the version has that content. `isPlain`: a DELETE without conditions in a bucket without versions.
-   * S3 answers it alike whether the version was there or not. Every other removal tells that it took the version.
+   * S3 responds the same whether the version was there or not. Every other removal reports that it removed the version.
    * `also`: further versions that go in the same step, and only if all are there.
    */
   | {
@@ -49,10 +49,10 @@ export interface KeyOperation {
   readonly action: Action;
   readonly start: number;
   end: number;
-  /** "refused": its condition did not hold, or there was nothing to do it to. */
+  /** "refused": its condition did not hold, or its target did not exist. */
   outcome: "ok" | "refused" | "failed" | "unknown";
   seen: Seen | null;
-  /** For who reads the history. */
+  /** A description for the trace. */
   words: string;
 }
 
@@ -95,7 +95,8 @@ function after({ action, outcome, seen }: KeyOperation, state: State): State | n
       const found = versions.find(({ id }) => id === action.id);
       const { also = [] } = action;
       const isNamed = ({ id }: Version): boolean => id === action.id || also.includes(id);
-      // Each version is an entry of its own to the client, so an unanswered request may take those that rivals left.
+      // Each version is an entry of its own to the client, so an unanswered request may remove those that concurrent
+      // requests left.
       if (outcome === "unknown" && also.length > 0) return becomes(versions.filter((version) => !isNamed(version)));
       const areAllThere = also.every((id) => versions.some((version) => version.id === id));
       const isThere = areAllThere && found !== undefined && found.content === (action.over ?? found.content);

@@ -130,7 +130,7 @@ test("passes follow the days, keep what is held, and move to another node", asyn
   expect((await world.contents()).slice(0, 2)).toEqual(["locked mdd", "owed d"]);
 });
 
-test("rules that were found start a day after their dry run", async () => {
+test("rules that were found on the drives take effect a day after their dry run", async () => {
   const world = await World.start(2, false);
   await world.run(world.put(1, "old", "null"));
   const rules = documentOf("<Expiration><Date>2001-01-01T00:00:00Z</Date></Expiration>");

@@ -1,4 +1,4 @@
-/** Listings while nodes are away. */
+/** Listings while nodes are offline. */
 import { expect, test } from "bun:test";
 import type { ManagedSet } from "../../../src/background/managed-set.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
@@ -25,7 +25,7 @@ test.each(["k", "a//b"])(
   },
 );
 
-test("a listing fails rather than leave out a key that only drives show which are yet to be compared", async () => {
+test("a listing fails rather than omit a key that is only on drives that are yet to be compared", async () => {
   const all = await SimulatedCluster.start(loadCodec(), 1, FOUR);
   all.network.hasLateCalls = false;
   all.network.cut(1, 4);

@@ -12,7 +12,7 @@ import { SimulatedCluster } from "./simulated-cluster.ts";
 const codec = loadCodec();
 const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: false };
 const NODES = [1, 2, 3, 4];
-/** The longest way of a few messages in the simulated network. */
+/** The worst-case latency of a few messages in the simulated network. */
 const WAYS_MS = 40;
 const key = "k";
 
@@ -48,7 +48,7 @@ test.each([1, 2, 3, 4])("one node holds a lock at a time, whatever network and c
   expect(NODES.map((node) => all.store(node).nodeLocks.size)).toEqual([0, 0, 0, 0]);
 });
 
-test("neither half of a divided cluster gets a lock", async () => {
+test("neither half of a partitioned cluster gets a lock", async () => {
   const all = await SimulatedCluster.start(codec, 1, FOUR);
   for (const one of [1, 2]) for (const other of [3, 4]) all.network.cut(one, other);
   const either = Promise.race([claim(all, 1).granted, claim(all, 3).granted]);
@@ -56,7 +56,7 @@ test("neither half of a divided cluster gets a lock", async () => {
   expect(Bun.peek.status(either)).toBe("pending");
 });
 
-test("nodes that ask at once are called one after the other, and none waits for a timer", async () => {
+test("nodes that ask at once are granted the lock in turn, and none waits for a timer", async () => {
   const all = await SimulatedCluster.start(codec, 1, FOUR);
   const take = async (node: number): Promise<void> => {
     using lock = claim(all, node);
@@ -75,7 +75,7 @@ test.each(ENDS)("a holder that is %s blocks nobody for longer than its lease", a
   expect(await all.time.finish(next.granted, LEASE_MS + WAYS_MS)).toBe(true);
 });
 
-test("a holder that is cut off is told before the lock passes on", async () => {
+test("a partitioned holder is notified before the lock passes on", async () => {
   const all = await SimulatedCluster.start(codec, 1, FOUR);
   const first = claim(all, 1);
   await all.time.finish(first.granted);
@@ -83,7 +83,7 @@ test("a holder that is cut off is told before the lock passes on", async () => {
   expect(await all.time.run(() => first.lost.aborted, LEASE_MS - 300)).toBe(true);
 });
 
-test.each(ENDS)("one node cares for a set, and another one within 3 s when it is %s", async (_, end) => {
+test.each(ENDS)("one node maintains a set, and another takes over within 3 s when it is %s", async (_, end) => {
   const all = await SimulatedCluster.start(codec, 1, { ...FOUR, hasCare: true });
   const caring = (nodes: readonly number[]): number[] =>
     nodes.filter(
@@ -107,7 +107,7 @@ test.each(ENDS)("one node cares for a set, and another one within 3 s when it is
 });
 
 test.each(["put", "tag"])(
-  "nodes that %s one key without a pause take turns; lone writes take no lock",
+  "nodes that %s one key without a pause take turns; uncontended writes take no lock",
   async (kind) => {
     const all = await SimulatedCluster.start(codec, 1, FOUR);
     const clients = new KeyClients(all);
@@ -130,7 +130,7 @@ test.each(["put", "tag"])(
   },
 );
 
-test("writes go on without a lock that its holder does not release, and only the first one waits", async () => {
+test("writes continue without a lock that its holder does not release, and only the first one waits", async () => {
   const all = await SimulatedCluster.start(codec, 1, FOUR);
   const clients = new KeyClients(all);
   claim(all, 1);
@@ -139,7 +139,7 @@ test("writes go on without a lock that its holder does not release, and only the
   expect(clients.histories.get(key)?.map(({ outcome }) => outcome)).toEqual(["ok", "ok", "ok", "ok"]);
 });
 
-test("requests of another shape fail, and a flood of claims is bounded", async () => {
+test("malformed requests fail, and a flood of claims is bounded", async () => {
   const all = await SimulatedCluster.start(codec, 1, FOUR);
   const peer = all.store(1).peers.others[0] as Peer;
   const request = { name: "n", purpose: "", id: "", node: 0, quorum: 3, ticket: 1, round: 1, isHeld: false };

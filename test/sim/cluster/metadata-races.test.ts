@@ -1,4 +1,4 @@
-/** Changes of metadata that meet other requests, or that drives have missed (docs/protocol.md §3.3, §3.4). */
+/** Metadata changes that race with other requests, or that drives have missed (docs/protocol.md §3.3, §3.4). */
 import { expect, test } from "bun:test";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
 import { DELAYED, key, PATH, Race, REFUSED } from "./race.ts";
@@ -7,9 +7,9 @@ function lastSeen(at: Race): unknown {
   return at.clients.histories.get(key)?.at(-1)?.seen;
 }
 
-test("a read that meets a refused change of metadata and an overwrite does not show the refused metadata", async () => {
+test("a read that races with a refused change of metadata and an overwrite does not show the refused metadata", async () => {
   const at = await Race.start();
-  // A read that begins at a drive in doubt asks all drives.
+  // A read that begins at a drive in doubt queries all drives.
   const [first, second] = [1, 3].map((shard) => at.set(4).distribution(PATH).indexOf(shard) + 1) as [number, number];
   const others = [1, 2, 3, 4].filter((drive) => drive !== first && drive !== second);
   const commit = at.disturb(1, "commit", others, DELAYED);
@@ -39,7 +39,7 @@ test("a change of metadata does not undo an earlier one that most of its drives 
   expect(lastSeen(at)).toEqual({ content: 1, tag: 7, note: 8 });
 });
 
-test("drives that are helped to a change of metadata get the earlier one that they have missed", async () => {
+test("drives that are rolled forward to a metadata change get the earlier one that they have missed", async () => {
   const at = await Race.start({ nodes: 5 });
   at.disturb(1, "commit", [4, 5], REFUSED);
   await at.run(at.clients.tag({ node: 1, key }, 7));
@@ -51,7 +51,7 @@ test("drives that are helped to a change of metadata get the earlier one that th
   expect(lastSeen(at)).toEqual({ content: 1, tag: 7, note: 8 });
 });
 
-test("a drive that has forgotten the stamp of newer metadata is not helped to older ones", async () => {
+test("a drive that has forgotten the stamp of newer metadata is not rolled forward to older ones", async () => {
   const at = await Race.start({ nodes: 3, parity: 1 });
   at.all.node(1).clock.aheadMs = 10_000;
   at.disturb(1, "commit", [2, 3], DELAYED);

@@ -1,4 +1,4 @@
-/** What moves keys between pools during a run of the cluster, and what watches that no client notices. */
+/** Moves keys between pools during a cluster run, and checks that no client notices. */
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { LayoutChangeError, startDrain } from "../../../src/erasure/move/layout-changes.ts";
 import { moveKey } from "../../../src/erasure/move/move-key.ts";
@@ -54,7 +54,7 @@ export class Movers {
     this.still = await listStill(this.cluster.node(1).process as NodeProcess);
   }
 
-  /** Moves any key out of any pool, as a mover would that acts on an order long withdrawn. */
+  /** Moves any key out of any pool, as a mover would that acts on a drain that was canceled long ago. */
   mover(count: number): Promise<void> {
     return this.repeat(count, async ({ store: { pools } }) => {
       const key = { bucket: "bucket", path: this.pick([...this.keys, ...this.keys, ...STILL]) };
@@ -111,7 +111,7 @@ export class Movers {
   }
 }
 
-/** Without the check for room: simulated drives are half full, and have no key index that would know better. */
+/** Without the capacity check: simulated drives are half full, and have no key index that would know better. */
 export function drain({ layoutStore }: NodeProcess["store"], pool: Pool, id: string): Promise<unknown> {
   return layoutStore.change((layout) => startDrain(layout, [pool.id], { id, nowMs: 0, sizes: new Map() }));
 }

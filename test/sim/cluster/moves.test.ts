@@ -63,7 +63,7 @@ test("a copy shadows its source, which is dropped then", async () => {
   at.expect("ok 1");
 });
 
-test("a copy does not bring back a version whose removal was under way", async () => {
+test("a copy does not bring back a version whose removal was in flight", async () => {
   const at = await withKey();
   const removal = at.in(0).disturb(3, "commit", ALL, DELAYED);
   await at.run(at.clients.remove({ node: 3, key }));
@@ -172,7 +172,7 @@ test("an upload that is completed during the proof is found, as an upload or as 
   at.expect("ok 1");
 });
 
-test("leftovers on a minority of the drives do not hold up the proof, and too few sealed drives do", async () => {
+test("leftovers on a minority of the drives do not block the proof, and too few sealed drives do", async () => {
   const at = await emptied();
   at.aim(1, 0);
   for (const drive of [1, 2, 3]) {

@@ -1,4 +1,4 @@
-/** The mover as a job: drains and rebalances from the order to the end, in bad states too. */
+/** The mover as a job: drains and rebalances from start to finish, in bad states too. */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { present } from "../../../src/core/assert.ts";
@@ -132,7 +132,7 @@ test("a key that cannot be read is named and retried, and does not stop the rest
   await lab.until("drained,open");
 });
 
-test("a drain is refused with the figures if the other pools lack room", async () => {
+test("a drain is refused with the figures if the other pools lack space", async () => {
   const lab = await Lab.start();
   await lab.fill(4, 100);
   lab.measure(0, 10);
@@ -153,7 +153,7 @@ test("the bandwidth limit holds, and a new one applies at once", async () => {
   expect(await lab.states()).toBe("drained,open");
 });
 
-test("a rebalance gives until the pool is level, can be stopped, and excludes a drain", async () => {
+test("a rebalance runs until the pool is balanced, can be stopped, and excludes a drain", async () => {
   const lab = await Lab.start();
   await lab.fill(60, 1_000);
   for (const pool of [0, 1]) lab.measure(pool, 100);
@@ -171,7 +171,7 @@ test("a rebalance gives until the pool is level, can be stopped, and excludes a 
   expect(1 - (giver?.freeBytes ?? 0) / (giver?.totalBytes ?? 1)).toBeWithin(0.2, 0.31);
 });
 
-test("another node goes on when the mover's node dies, and a node that missed the drain finds it in pool.bin", async () => {
+test("another node takes over when the mover's node dies, and a node that missed the drain finds it in pool.bin", async () => {
   const lab = await Lab.start({ nodes: 4, drivesEach: 2 });
   await lab.fill(12, 1_000);
   await lab.do(lab.moves().limit(1_000, ALLOWED));
@@ -179,7 +179,7 @@ test("another node goes on when the mover's node dies, and a node that missed th
   await lab.all.time.pass(5_000);
   lab.all.node(1).freeze();
   await lab.until("drained,open", 2);
-  // The drained pool is unplugged, so the layout document cannot be read by a node that still asks that pool.
+  // The drained pool is unplugged, so the layout document cannot be read by a node that still reads that pool.
   for (const node of [2, 3, 4]) lab.all.node(node).disk.fail({ prefix: `/n${node}d1`, effect: Errno.EIO });
   lab.all.node(1).thaw();
   await lab.all.time.pass(20_000);

@@ -21,7 +21,7 @@ test("a slow PUT to another pool does not return after a DELETE that did not see
   at.expect("ok ok ok 1 0");
 });
 
-test("a GET that meets the DELETE of a key with a shadowed copy does not serve that copy", async () => {
+test("a GET that races with the DELETE of a key with a shadowed copy does not serve that copy", async () => {
   const at = await TwoPools.open();
   await at.shadow();
   const slow = at.in(1).disturb(2, "read", ALL, DELAYED);
@@ -52,7 +52,7 @@ test("a condition is not refused because of a shadowed copy that a DELETE uncove
   expect(seen).toEqual(["1", "absent"]);
 });
 
-test("a create that half of the drives took is not finished after a create in another pool", async () => {
+test("a create that half of the drives accepted is not finished after a create in another pool", async () => {
   const at = await TwoPools.open();
   at.aim(1, 0);
   at.aim(2, 1);
@@ -71,7 +71,7 @@ test("a create that half of the drives took is not finished after a create in an
   expect((await at.versionsByPool()).reduce((sum, count) => sum + count)).toBe(1);
 });
 
-test("a removal that few drives took is finished only after it has fenced out a PUT on a condition", async () => {
+test("a removal that few drives accepted is finished only after it has fenced out a conditional PUT", async () => {
   const at = await TwoPools.open(6);
   const six = [...ALL, 5, 6];
   at.aim(1, 0);

@@ -1,4 +1,4 @@
-/** A quick read among several nodes: whom it asks, and which answers it leaves to the full way. */
+/** The fast read path in a cluster: which nodes it queries, and which cases it leaves to the full quorum read. */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { good } from "../../../src/core/fan-out.ts";
@@ -10,7 +10,7 @@ import { TravellingDrive } from "./travelling-drive.ts";
 const codec = loadCodec();
 const SHAPE = { nodes: 4, drivesEach: 2, parity: 2, inlineBytesMax: 4096, hasCare: false };
 
-/** A cluster with one object, as node 2 reads it. `alter` changes what the drives of other nodes answer. */
+/** A cluster with one object, as node 2 reads it. `alter` changes the responses of remote drives. */
 async function scene(sizeBytes: number, alter = (file: Uint8Array): Uint8Array | null => file) {
   const all = await SimulatedCluster.start(codec, 1, SHAPE);
   const put = async (): Promise<void> => {
@@ -52,7 +52,7 @@ test("an object that no node has in memory comes whole too", async () => {
   expect((await read(true))?.data.inline).toEqual(known?.data.inline as Uint8Array);
 });
 
-test("no other node is asked for content that lies in files", async () => {
+test("no other node is queried for content that lies in files", async () => {
   const { read, asked } = await scene(60_000);
   expect([await read(true), asked.size]).toEqual([null, 0]);
 });
@@ -62,7 +62,7 @@ test("a drive that declines proves nothing", async () => {
   expect([await read(false), await read(true)]).toEqual([null, null]);
 });
 
-test("a version that only the own drives show is not served", async () => {
+test("a version that only the local drives show is not served", async () => {
   let first: Uint8Array | undefined;
   const { put, read } = await scene(900, (file) => {
     first ??= file;

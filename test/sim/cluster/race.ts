@@ -46,9 +46,7 @@ export class Race {
     return this.all.store(node).pools.allSets[0] as ErasureSet;
   }
 
-  /**
-   * A test holds calls back to fix their order, however long that takes. So the node must not take them for hanging.
-   */
+  /** A test holds calls back to fix their order, however long that takes. So the node must not treat them as hung. */
   private neverGivesUp(node: number): void {
     const set = this.set(node);
     Object.assign(set, { nodes: [] }); // so that W drives of three commit a write, as they do while a node is offline
@@ -62,7 +60,7 @@ export class Race {
     Object.assign(set, { readTimeout: new DriveTimeouts(set.size, set.standardParity, set.clock, WAIT_MS.call) });
   }
 
-  /** Disturbs the calls of a node to some drives, until the returned function is called. */
+  /** Drops or delays the calls of a node to some drives, until the returned function is called. */
   disturb(node: number, call: CallName | "all", drives: readonly number[], effect: Effect): () => Promise<void> {
     const { promise: ended, resolve } = Promise.withResolvers<void>();
     let isOver = false;
@@ -86,7 +84,7 @@ export class Race {
     };
   }
 
-  /** Lets the work go on as far as it comes. */
+  /** Runs the work until it blocks. */
   run(work: Promise<unknown>): Promise<void> {
     this.begun.push(work);
     return this.all.time.pass(500);
@@ -94,7 +92,7 @@ export class Race {
   put(node: number, how: Parameters<KeyClients["put"]>[2] = {}): Promise<void> {
     return this.run(this.clients.put({ node, key }, 900, how));
   }
-  /** Reads while the drives `without` are away. */
+  /** Reads while the drives `without` are offline. */
   async get(node: number, without: readonly number[] = [], id: string | null = null): Promise<void> {
     const end = this.disturb(node, "all", without, REFUSED);
     await this.all.time.finish(this.clients.get({ node, key }, { id }));

@@ -1,6 +1,6 @@
 /**
  * For each rule of the protocol, the order of calls between nodes that breaks without it. What clients see must be
- * linearizable. test/sim/planted/cluster-plants.ts takes the rules away one by one. No lock and no healer runs here.
+ * linearizable. test/sim/planted/cluster-plants.ts removes the rules one by one. No lock and no healer runs here.
  */
 import { expect, test } from "bun:test";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
@@ -19,7 +19,7 @@ test("a drive that missed a removal does not bring the key back", async () => {
   at.expect("ok ok 0");
 });
 
-test("a removal reads nothing from other nodes if its own drive has the key", async () => {
+test("a removal reads nothing from other nodes if its local drive has the key", async () => {
   const at = await Race.start();
   const end = at.disturb(1, "read", [2, 3, 4], REFUSED);
   await at.run(at.clients.remove({ node: 1, key }));
@@ -28,7 +28,7 @@ test("a removal reads nothing from other nodes if its own drive has the key", as
   at.expect("ok ok 0");
 });
 
-test("a removal whose own drive missed a write removes that write", async () => {
+test("a removal whose local drive missed a write removes that write", async () => {
   const at = await Race.start();
   at.disturb(2, "all", [1], REFUSED);
   await at.put(2);
@@ -57,7 +57,7 @@ test("a removal whose outcome is unknown does not go on to remove a newer versio
   at.expect("ok ok 2");
 });
 
-test("a drive that missed a write cannot say alone that there is no key", async () => {
+test("a drive that missed a write cannot say alone that the key is absent", async () => {
   const at = await Race.start({ isEmpty: true });
   at.disturb(1, "all", [4], REFUSED);
   await at.put(1);
@@ -92,7 +92,7 @@ test("two unfinished writes do not push out the acknowledged one", async () => {
   at.expect("ok unknown unknown 1");
 });
 
-test("answers from before and after an overwrite are not taken for a missing key", async () => {
+test("responses from before and after an overwrite are not mistaken for a missing key", async () => {
   const at = await Race.start({ parity: 1 });
   let reads = 0;
   const answer = at.disturb(2, "read", [1, 2, 3, 4], (deliver, ended) =>
@@ -120,7 +120,7 @@ test.each([
   at.expect("ok refused ok");
 });
 
-test("a condition does not rest on a write in doubt that the reader looked behind", async () => {
+test("a condition does not depend on a write in doubt that the reader ignored", async () => {
   const at = await Race.start();
   at.disturb(1, "commit", [4], REFUSED);
   const first = at.disturb(1, "commit", [3], DELAYED);
@@ -132,7 +132,7 @@ test("a condition does not rest on a write in doubt that the reader looked behin
   at.expect("ok ok refused");
 });
 
-test("a resolver does not undo what a silent drive may have completed", async () => {
+test("a resolver does not undo what an unresponsive drive may have completed", async () => {
   const at = await Race.start();
   at.disturb(1, "commit", [4], REFUSED);
   at.disturb(1, "settle", [1, 2, 3], DELAYED);
@@ -141,7 +141,7 @@ test("a resolver does not undo what a silent drive may have completed", async ()
   at.expect("ok ok 2 2");
 });
 
-test("a writer that got no answers does not undo what was read already", async () => {
+test("a writer that got no responses does not undo what was read already", async () => {
   const at = await Race.start();
   const timeout = at.disturb(1, "commit", [2, 3, 4], UNANSWERED);
   await at.put(1);
@@ -174,7 +174,7 @@ test("a write that a resolver has undone cannot reach its quorum afterwards", as
   at.expect("ok ok 2");
 });
 
-test("a drive that has something newer is not helped to a change on a condition", async () => {
+test("a drive that has something newer is not rolled forward to a conditional change", async () => {
   const at = await Race.start({ nodes: 3, parity: 1 });
   at.all.node(1).clock.aheadMs = 10_000;
   at.disturb(1, "commit", [2, 3], DELAYED);
@@ -185,7 +185,7 @@ test("a drive that has something newer is not helped to a change on a condition"
   at.expect("ok unknown ok 1 failed");
 });
 
-test("help that comes after another resolver has undone the change is refused", async () => {
+test("a roll-forward that arrives after another resolver has undone the change is refused", async () => {
   const at = await Race.start({ nodes: 3, parity: 1 });
   at.disturb(1, "commit", [2, 3], DELAYED);
   await at.run(at.clients.tag({ node: 1, key }, 7));
@@ -223,21 +223,24 @@ test("a drive that has promised the last stamp does not pass it on to the others
 test.each([
   ["all drives answer", [], "ok refused ok 3"],
   ["the drives that refused it are away", [2, 3, 4], "ok unknown ok 3"],
-])("a refused write does not count because a resolver settles it below its rival, if %s", async (_, away, outcomes) => {
-  const at = await Race.start();
-  const commit = at.disturb(1, "commit", [2, 3, 4], DELAYED);
-  const rollBack = at.disturb(1, "rollBack", [1], DELAYED);
-  await at.put(1, { over: 1 });
-  await at.put(2, { over: 1 });
-  await commit();
-  await at.run(resolveDoubt(at.set(3), PATH));
-  at.disturb(1, "all", away, REFUSED);
-  await rollBack();
-  await at.get(3);
-  at.expect(outcomes);
-});
+])(
+  "a refused write does not count because a resolver settles it below a competing write, if %s",
+  async (_, away, outcomes) => {
+    const at = await Race.start();
+    const commit = at.disturb(1, "commit", [2, 3, 4], DELAYED);
+    const rollBack = at.disturb(1, "rollBack", [1], DELAYED);
+    await at.put(1, { over: 1 });
+    await at.put(2, { over: 1 });
+    await commit();
+    await at.run(resolveDoubt(at.set(3), PATH));
+    at.disturb(1, "all", away, REFUSED);
+    await rollBack();
+    await at.get(3);
+    at.expect(outcomes);
+  },
+);
 
-test("a rival that comes while a resolver looks is no holder of the write that it judges", async () => {
+test("a competing write that arrives during a resolver's read does not count as a copy of the write being resolved", async () => {
   const at = await Race.start({ parity: 1 });
   at.disturb(1, "commit", [3, 4], DELAYED);
   await at.put(1);
@@ -277,7 +280,7 @@ test("a removal that one drive has settled is not acknowledged while its version
   at.expect("ok failed 1");
 });
 
-test("a removal that readers have counted is not taken back because a drive without the version refuses it", async () => {
+test("a removal that readers have counted is not rolled back because a drive without the version refuses it", async () => {
   const at = await Race.start({ isEmpty: true });
   const missed = at.disturb(2, "commit", [4], REFUSED);
   await at.put(2);
@@ -287,7 +290,7 @@ test("a removal that readers have counted is not taken back because a drive with
   const stamp = at.set(3).resources.stamps.above(0n);
   for (const drive of at.set(3).drives.slice(2)) await at.run((drive as Drive).fence(PATH, stamp));
   await at.get(3);
-  // No second try hides it from the next read.
+  // No retry hides it from the next read.
   const again = at.disturb(1, "read", [1, 2, 3, 4], DELAYED);
   await commit();
   await at.get(3);
@@ -295,7 +298,7 @@ test("a removal that readers have counted is not taken back because a drive with
   at.expect("ok ok 0 0");
 });
 
-test("a condition does not rest on half of the drives from before a removal and half from after it", async () => {
+test("a condition does not depend on half of the drives from before a removal and half from after it", async () => {
   const at = await Race.start();
   let reads = 0;
   const late = Promise.withResolvers<void>();
@@ -311,7 +314,7 @@ test("a condition does not rest on half of the drives from before a removal and 
   at.expect("ok refused ok 0");
 });
 
-test("two looks are not the same if a write was settled during the second one", async () => {
+test("two reads do not count as equal if a write was settled during the second one", async () => {
   const at = await Race.start({ nodes: 3, parity: 1 });
   at.disturb(1, "commit", [3], REFUSED);
   await at.put(1);
@@ -325,7 +328,7 @@ test("two looks are not the same if a write was settled during the second one", 
   at.expect("ok ok ok 3");
 });
 
-test("a drive that has a version in doubt has not taken its removal", async () => {
+test("a drive that has a version in doubt has not accepted its removal", async () => {
   const at = await Race.start({ isEmpty: true });
   at.disturb(2, "settle", [3, 4], DELAYED);
   await at.put(2);
@@ -336,7 +339,7 @@ test("a drive that has a version in doubt has not taken its removal", async () =
   expect(left.map((state) => state.ok && state.value.meta !== null)).toEqual([true, true, true, true]);
 });
 
-test("a drive that is still to get a version has not taken its removal", async () => {
+test("a drive that has yet to receive a version has not accepted its removal", async () => {
   const at = await Race.start({ isEmpty: true });
   const put = at.disturb(2, "commit", [4], DELAYED);
   await at.put(2);
@@ -348,7 +351,7 @@ test("a drive that is still to get a version has not taken its removal", async (
   at.expect("ok unknown 1 1");
 });
 
-test("a write that its drives have forgotten is not said to have failed", async () => {
+test("a write that its drives have forgotten is not reported as failed", async () => {
   const at = await Race.start();
   at.disturb(1, "commit", [1], REFUSED);
   const timeout = at.disturb(1, "commit", [2, 3, 4], UNANSWERED);
@@ -361,7 +364,7 @@ test("a write that its drives have forgotten is not said to have failed", async 
   at.expect("ok unknown 2 ok 3");
 });
 
-test("a removal that arrives after it was taken back has no effect", async () => {
+test("a removal that arrives after it was rolled back has no effect", async () => {
   const at = await Race.start({ nodes: 3, parity: 1 });
   const held: (() => Promise<unknown>)[] = [];
   at.disturb(1, "commit", [2, 3], REFUSED);
@@ -376,7 +379,7 @@ test("a removal that arrives after it was taken back has no effect", async () =>
 });
 
 test.each([900, 60_000])(
-  "with no drive to spare, a write of %d bytes that met the doubt of another one is finished by its node",
+  "with no drive to spare, a write of %d bytes that met another write in doubt is finished by its node",
   async (size) => {
     const at = await Race.start({ parity: 1 });
     for (const node of [1, 3]) at.disturb(node, "all", [4], REFUSED);

@@ -1,6 +1,6 @@
 /**
- * Removals that meet other requests (docs/protocol.md §3.6). A drive that lacks a version counts for its removal and
- * keeps nothing of it but a promise. Each test is the order of calls that breaks without one rule about that.
+ * Removals that race with other requests (docs/protocol.md §3.6). A drive that lacks a version counts for its removal
+ * and keeps nothing of it but a promise. Each test is the order of calls that breaks without one rule about that.
  */
 import { expect, test } from "bun:test";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
@@ -18,7 +18,7 @@ async function missedByThird(): Promise<Race> {
 test.each([
   ["on a condition", (at: Race, node: number) => at.clients.removeIf({ node, key }, 1)],
   ["by its id", (at: Race, node: number) => at.clients.remove({ node, key }, "null", false)],
-])("of two removals of one version %s, only one is told that it took it", async (_, remove) => {
+])("of two removals of one version %s, only one reports that it removed it", async (_, remove) => {
   const at = await Race.start();
   const commit = at.disturb(1, "commit", [2, 3, 4], DELAYED);
   await at.run(remove(at, 1));
@@ -29,7 +29,7 @@ test.each([
   at.expect("ok refused ok 0");
 });
 
-test("a removal is not acknowledged by a drive that lacked the version and has taken an overwrite", async () => {
+test("a removal is not acknowledged by a drive that lacked the version and has accepted an overwrite", async () => {
   const at = await missedByThird();
   const commit = at.disturb(1, "commit", [2, 3], DELAYED);
   await at.run(at.clients.removeIf({ node: 1, key }, 1));
@@ -52,7 +52,7 @@ test("a removal and a write on one condition do not both count a drive that lack
   at.expect("ok ok refused 0");
 });
 
-test("a drive that lacks a version does not count for its removal while it has a rival in doubt", async () => {
+test("a drive that lacks a version does not count for its removal while it has a competing write in doubt", async () => {
   const at = await missedByThird();
   at.all.node(1).clock.aheadMs = 10_000;
   at.disturb(1, "commit", [2], DELAYED);
@@ -69,7 +69,7 @@ test("a drive that lacks a version does not count for its removal while it has a
   at.expect("ok unknown ok failed 2");
 });
 
-test("late help does not bring a version to a drive that has counted for its removal", async () => {
+test("a late roll-forward does not bring a version to a drive that has counted for its removal", async () => {
   const at = await Race.start({ isEmpty: true });
   at.disturb(1, "commit", [3, 4], DELAYED);
   await at.put(1);
@@ -84,7 +84,7 @@ test("late help does not bring a version to a drive that has counted for its rem
   at.expect("unknown 1 ok 0");
 });
 
-test("a removal that was taken back is not finished by a resolver that saw it before", async () => {
+test("a removal that was rolled back is not finished by a resolver that saw it before", async () => {
   const at = await missedByThird();
   at.disturb(1, "commit", [2, 3], REFUSED);
   const rollBack = at.disturb(1, "rollBack", [1], DELAYED);
@@ -98,7 +98,7 @@ test("a removal that was taken back is not finished by a resolver that saw it be
   at.expect("ok failed 1");
 });
 
-test("a drive that lacks the key and has promised the last stamp keeps no write on a condition from succeeding", async () => {
+test("a drive that lacks the key and has promised the last stamp does not block conditional writes", async () => {
   const at = await missedByThird();
   const fenced = await at.all.time.finish(
     at.set(3).each((drive, i) => drive.fence(PATH, i === 2 ? 2n ** 63n - 1n : 1n)),

@@ -1,6 +1,6 @@
 /**
- * Several nodes write to the same drives: schedules that once lost, hid or refused something, each by one short order
- * of events. Chance finds more (cluster.test.ts).
+ * Several nodes write to the same drives. Each test is a short schedule that once lost, hid or refused something.
+ * Random runs find more (cluster.test.ts).
  */
 import { describe, expect, test } from "bun:test";
 import type { BucketCatalog } from "../../../src/bucket/catalog.ts";
@@ -39,7 +39,7 @@ async function scene(shape: Partial<ClusterShape> = {}): Promise<Scene> {
   return new Scene(await SimulatedCluster.start(codec, 1, { ...FOUR, ...shape }));
 }
 
-test("a read goes on when another node overwrites the key", async () => {
+test("a read continues when another node overwrites the key", async () => {
   const at = await scene();
   await at.do(at.clients.put({ node: 1, key }, LARGE));
   const reading = at.clients.get({ node: 1, key }, { pauseMs: 100 });
@@ -50,7 +50,7 @@ test("a read goes on when another node overwrites the key", async () => {
   expect(canBe(at.history)).toBe(true);
 });
 
-test("a drive that came back empty is no witness against an acknowledged write, whichever node reads", async () => {
+test("a drive that came back empty does not vote against an acknowledged write, whichever node reads", async () => {
   const at = await scene();
   const { all, clients } = at;
   all.network.hasLateCalls = false;
@@ -59,7 +59,7 @@ test("a drive that came back empty is no witness against an acknowledged write, 
   all.network.cut(1, 4);
   const writing = clients.put({ node: 1, key }, SMALL);
   await all.time.run(() => at.history[1]?.outcome === "ok", 5_000);
-  all.node(1).kill(); // before it told the drives that enough of them have it
+  all.node(1).kill(); // before it has settled the write on the drives
   await writing;
   all.node(2).kill();
   all.node(2).disk.wipe("/n2d1");
@@ -92,7 +92,7 @@ test("two documents that two nodes set at once are both there", async () => {
   expect([documents?.tagging.length, documents?.policy.length]).toEqual([10, 2]);
 });
 
-test("of two nodes that make a bucket at once, one is told that it is there", async () => {
+test("of two nodes that create a bucket concurrently, one reports that it exists", async () => {
   const at = await scene();
   const make = (node: number): Promise<void> => at.clients.bucket({ node, key: bucketName }, "make");
   await at.do(Promise.all([make(1), make(2)]));
@@ -102,7 +102,7 @@ test("of two nodes that make a bucket at once, one is told that it is there", as
   expect(canBe(history)).toBe(true);
 });
 
-test("a drive is given all that it missed by the nodes that wrote it, also after a stop of all", async () => {
+test("a drive gets all missed writes from the nodes that wrote them, also after all were stopped", async () => {
   const at = await scene({ hasCare: true });
   const { all, clients } = at;
   const keys = [1, 2].map((node) => ({ node, key: `of-${node}` }));
@@ -111,7 +111,7 @@ test("a drive is given all that it missed by the nodes that wrote it, also after
   for (const { node } of keys) all.network.cut(node, 4);
   await all.time.pass(3_000);
   for (const one of keys) await at.do(clients.remove(one));
-  await all.time.pass(1_000); // both have noted what drive 4 missed
+  await all.time.pass(1_000); // both have recorded hints for drive 4
   for (const node of [1, 2, 3]) await at.do(all.store(node).flush());
   for (const node of all.nodes) await at.do(node.stop());
   for (const { node } of keys) all.network.mend(node, 4);
@@ -123,7 +123,7 @@ test("a drive is given all that it missed by the nodes that wrote it, also after
     expect(await drive?.read({ bucket: "bucket", path: one.key })).toMatchObject({ ok: true, value: { meta: null } });
 });
 
-test("a drive that was not told the end of a write is told without anybody asking for the key", async () => {
+test("a drive that missed the settle of a write gets it without any read of the key", async () => {
   const at = await scene({ hasCare: true });
   const { all, clients } = at;
   all.network.hasLateCalls = false;
@@ -199,7 +199,7 @@ describe("a key is removed by one node while another one heals the drive that la
   const heal = ({ all, healing }: Awaited<ReturnType<typeof missedByOne>>): Promise<unknown> =>
     healKey(healing, { bucket: "bucket", path: key }, all.store(2).pools.locks, { deep: false });
 
-  test.each([false, true])("a removal that most drives have taken is not undone (plain: %p)", async (isPlain) => {
+  test.each([false, true])("a removal that most drives have accepted is not undone (plain: %p)", async (isPlain) => {
     const at = await missedByOne();
     const { all, clients, healing } = at;
     all.network.cut(3, 1); // the first drive misses the removal
@@ -233,7 +233,7 @@ describe("a key is removed by one node while another one heals the drive that la
   });
 });
 
-test("a drive that hangs holds up no download through another node", async () => {
+test("a hung drive delays no download through another node", async () => {
   const at = await scene();
   const { all, clients } = at;
   await at.do(clients.put({ node: 1, key }, LARGE));
@@ -256,7 +256,7 @@ test("a write does not wait for ever while other nodes write without a pause", a
   expect(await at.do(contention.clear(at.all.store(1).background))).toBe(false);
 });
 
-test("a slow drive takes a removal when it is needed", async () => {
+test("a slow drive accepts a removal when it is needed", async () => {
   const at = await scene();
   const { all, clients } = at;
   await at.do(clients.put({ node: 1, key }, SMALL));

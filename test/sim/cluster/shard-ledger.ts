@@ -8,7 +8,7 @@ import { headerOf } from "../../../src/storage/xl-meta/xl-meta-header.ts";
 import { decodeVersion } from "../../../src/storage/xl-meta/xl-meta-version.ts";
 import type { Content } from "./key-history.ts";
 
-/** One coding of a content. */
+/** One erasure coding of a content. */
 interface Coding {
   readonly content: Content;
   readonly dataShards: number;

@@ -1,7 +1,7 @@
 /**
- * Two to six nodes in one process: the store that ships on each, with drives, a clock and chance of its own, and one
- * simulated network between them. Every node coordinates requests over all drives. A process of a node dies with its
- * memory; its drives stay.
+ * Two to six nodes in one process: the store that ships on each, with drives, a clock and a random generator of its
+ * own, and one simulated network between them. Every node coordinates requests over all drives. A process of a node
+ * dies with its memory; its drives stay.
  */
 
 import { BucketCatalog } from "../../../src/bucket/catalog.ts";
@@ -31,7 +31,7 @@ import { TravellingDrive, TravellingNode, type Way } from "./travelling-drive.ts
 
 const BLOCKS_BYTES_MAX = 64 * 1024 * 1024;
 const START_LIMIT_MS = 120_000;
-/** Between the tries of a node to start. */
+/** The delay between a node's attempts to start. */
 const RETRY_MS = 1_000;
 
 export interface ClusterShape {
@@ -39,23 +39,23 @@ export interface ClusterShape {
   readonly drivesEach: number;
   /** Each set of each pool has an even share of the drives of every node. Default: 1. */
   readonly pools?: number;
-  /** So many of the pools, the last ones, are not formatted, and no node names them at first. Default: 0. */
+  /** This many of the pools, the last ones, are not formatted, and no node names them at first. Default: 0. */
   readonly newPools?: number;
   /** In each pool. Default: 1. */
   readonly sets?: number;
-  /** New versions go to any pool, as if pools were filling up all the time. No safety may rest on the choice. */
+  /** New versions go to any pool, as if pools were filling up all the time. No safety may depend on the choice. */
   readonly scatters?: boolean;
   readonly parity: number;
   /** Default: `parity`. */
   readonly reducedParity?: number;
-  /** The drives of a frozen node say at once that it is silent. */
+  /** The drives of a frozen node are reported as unresponsive immediately. */
   readonly tellsSilence?: boolean;
   readonly inlineBytesMax: number;
-  /** The scanner, the replay of debts and the rest run on each node. */
+  /** The scanner, hint replay and the other background jobs run on each node. */
   readonly hasCare: boolean;
   /** Between two rounds of the scanner. Default: ten seconds. */
   readonly scanIntervalMs?: number;
-  /** The nodes take the same random numbers for their stamps. */
+  /** The nodes use the same random numbers for their stamps. */
   readonly hasTwinStamps?: boolean;
   /** False: writes of a contended key take no lock, so that the rules of the drives meet every race. Default: true. */
   readonly hasKeyLocks?: boolean;
@@ -63,9 +63,9 @@ export interface ClusterShape {
   readonly hasMarks?: boolean;
   /** As `--debug`. */
   readonly logsDebug?: boolean;
-  /** The drives have key indexes. A process that starts builds them anew. */
+  /** The drives have key indexes. A process that starts rebuilds them. */
   readonly hasIndex?: boolean;
-  /** For several clusters that live in one time. */
+  /** For several clusters that share one simulated clock. */
   readonly time?: SimulatedTime;
 }
 
@@ -84,15 +84,15 @@ export class SimulatedNode {
   process: NodeProcess | null = null;
   disk: SimulatedDisk;
   clock: NodeClock;
-  /** How other nodes ask several drives of this one. */
+  /** How peers call several drives of this node at once. */
   readonly asNode = new TravellingNode();
-  /** Of the process that runs or starts. */
+  /** Belongs to the process that is running or starting. */
   peers: SimulatedPeers | null = null;
   /** The indices of the pools that its next process names. Null: all but the new ones. */
   namedPools: readonly number[] | null = null;
-  /** Called when a client of the node was told that its change is done. */
+  /** Called when the node has acknowledged a change to a client. */
   onAnswer: (() => void) | null = null;
-  /** Of the process that is there: the guards of its own drives, when it has opened them. */
+  /** The guards of the current process's local drives, once it has opened them. */
   private served = new Map<string, PromiseWithResolvers<Drive>>();
   private end: () => void = () => undefined;
   private lift: (() => void) | null = null;
@@ -207,7 +207,7 @@ export class SimulatedNode {
     };
   }
 
-  /** Its care stops, and what it had begun ends. */
+  /** Stops its background jobs, and waits for the work in progress. */
   async rest(): Promise<void> {
     await this.process?.store.layoutStore.stop();
     await this.process?.store.register.stop();
@@ -218,7 +218,7 @@ export class SimulatedNode {
 
   // ---- what a test does to it
 
-  /** As by an operator: what the process knows is written down. */
+  /** A graceful stop: the process persists its state. */
   async stop(): Promise<void> {
     const { process } = this;
     await process?.maintenance?.stop();
@@ -262,7 +262,7 @@ export class SimulatedCluster {
   readonly layouts: readonly PoolLayout[];
   /** By endpoint. */
   private readonly formats = new Map<string, DriveFormat>();
-  /** What the nodes said. */
+  /** The log lines of the nodes. */
   readonly log: string[] = [];
 
   private constructor(
@@ -324,7 +324,7 @@ export class SimulatedCluster {
     if (from.endpoints.includes(endpoint)) return null;
     const { network } = this;
     const to = this.nodes.find((node) => node.endpoints.includes(endpoint)) as SimulatedNode;
-    const { clock } = from; // of the process that asks
+    const { clock } = from; // of the calling process
     const way: Way = {
       get isOpen() {
         return network.canReach(from.number, to.number) && to.names(endpoint);

@@ -1,7 +1,7 @@
 /**
- * The connections between the nodes of a simulated cluster, one in each direction of asking. Messages of a connection
- * arrive in order, after a while. Where a direction is cut or a process frozen they wait; after SILENT_MS the
- * connection is given up. What was under way then may still arrive, also when its sender is dead.
+ * The connections between the nodes of a simulated cluster, one for each calling direction. Messages of a connection
+ * arrive in order, with a delay. If a direction is cut or a process is frozen they wait, and after SILENT_MS the
+ * connection is closed. Messages that were in flight may still arrive, even if their sender is dead.
  */
 import type { Rng } from "../../../src/sys/rng.ts";
 import type { SimulatedTime } from "./simulated-time.ts";
@@ -10,7 +10,7 @@ import type { SimulatedTime } from "./simulated-time.ts";
 const SILENT_MS = 2_000;
 export const LATE_MS_MAX = 20_000;
 
-/** "lost": it was sent, and nobody knows whether it arrived. "refused": it was not. */
+/** "lost": it was sent, and it is unknown whether it arrived. "refused": it was not. */
 export type Undelivered = "lost" | "refused";
 
 interface Message {
@@ -21,7 +21,7 @@ interface Message {
   isHeld: boolean;
 }
 
-/** From one process to another: requests there, answers back. */
+/** From one process to another: requests one way, responses back. */
 class Connection {
   isOpen = true;
   readonly asked = new Set<(end: Undelivered) => void>();
@@ -31,7 +31,7 @@ class Connection {
   answersAt = 0;
 }
 
-/** What a request is answered by: it may keep something for as long as the connection lasts. */
+/** The context of a request handler. It may hold state for the life of the connection. */
 export interface Caller {
   /** The same for all requests of a connection. */
   readonly connection: object;
@@ -40,7 +40,7 @@ export interface Caller {
 }
 
 export class SimulatedNetwork {
-  /** Calls that wait for their answers: must be none in the end. */
+  /** The number of calls that await a response. It must be 0 at the end. */
   waiting = 0;
   private readonly open = new Map<string, Connection>();
   private readonly cuts = new Set<string>();
@@ -49,9 +49,9 @@ export class SimulatedNetwork {
   /** Processes that each node has had: what was sent to one does not reach the next. */
   private readonly lives = new Map<number, number>();
   private readonly stalled = new Map<string, (() => void)[]>();
-  /** Of a connection that nobody disturbs, in ms. */
+  /** The latency of an undisturbed connection, in ms. */
   delayMs = 0.5;
-  /** What was under way when its connection was lost may still arrive. */
+  /** Messages that were in flight when their connection was lost may still arrive. */
   hasLateCalls = true;
 
   constructor(
@@ -59,14 +59,14 @@ export class SimulatedNetwork {
     private readonly rng: Rng,
   ) {}
 
-  /** `serve` runs at `to` when the request is there. */
+  /** `serve` runs at `to` when the request arrives. */
   call<T>(from: number, to: number, serve: (caller: Caller) => Promise<T>): Promise<T | Undelivered> {
     const line = this.connection(from, to);
     if (line === null) return Promise.resolve("refused");
     return this.callOn(line, from, to, serve);
   }
 
-  /** The connection that there is now; null = the other side cannot be reached. */
+  /** The current connection; null = the other side is unreachable. */
   private connection(from: number, to: number): Connection | null {
     const name = `${from}>${to}`;
     const known = this.open.get(name);
@@ -112,7 +112,7 @@ export class SimulatedNetwork {
             this.carry(to, from, line.answersAt - this.time.now, () => onResponded(answer));
           },
           (error: unknown) => {
-            throw error; // what serves answers with values
+            throw error; // handlers return errors as values
           },
         );
       },
@@ -128,7 +128,7 @@ export class SimulatedNetwork {
     return Math.max(after, this.time.now + this.delayMs * (0.5 + this.rng.next() * spread));
   }
 
-  /** Waits where the way is cut or the receiver frozen. */
+  /** Waits while the link is cut or the receiver is frozen. */
   private carry(from: number, to: number, ms: number, deliver: () => void): void {
     const arrive = (): void => {
       const way = `${from}>${to}`;
@@ -190,7 +190,7 @@ export class SimulatedNetwork {
     return !isCut && !this.frozen.has(one) && !this.frozen.has(other);
   }
 
-  /** Of all these nodes: where it is still silent then. */
+  /** For all these nodes: the links that are still silent by then. */
   private giveUpLater(nodes: readonly number[]): void {
     this.time.after(SILENT_MS, () => {
       for (const [name, line] of this.open) {

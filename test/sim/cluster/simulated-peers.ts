@@ -1,11 +1,11 @@
-/** What the nodes of a simulated cluster ask each other beside the calls to their drives. */
+/** The RPCs between the nodes of a simulated cluster, other than drive calls. */
 import { bad, good, type Outcome } from "../../../src/core/fan-out.ts";
 import type { Peer, Peers, PeerTopic } from "../../../src/core/peers.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 
 type Answerer = Parameters<Peers["handle"]>[1];
 
-/** Those of one process. */
+/** The peers of one process. */
 export class SimulatedPeers implements Peers {
   readonly others: readonly Peer[];
   readonly place: Peers["place"];
@@ -15,7 +15,7 @@ export class SimulatedPeers implements Peers {
     private readonly network: SimulatedNetwork,
     private readonly own: number,
     others: readonly number[],
-    /** Of the process that the node has now. */
+    /** The handlers of the node's current process. */
     private readonly peersOf: (node: number) => SimulatedPeers | null,
   ) {
     this.place = { number: own - 1, count: others.length + 1 };

@@ -1,7 +1,7 @@
 /**
- * One time for all nodes of a simulated cluster. Nothing happens by itself: `run` takes the next event and lets all
- * that it woke go on before the one after it. Each process of a node sees that time through a clock of its own, which
- * may be wrong, stop or end.
+ * One time for all nodes of a simulated cluster. Nothing happens by itself: `run` fires the next event and runs
+ * everything that it woke before the following one. Each process of a node sees that time through a clock of its own,
+ * which may be wrong, stop or end.
  */
 import type { Clock } from "../../../src/sys/clock.ts";
 import { turns } from "../seeded.ts";
@@ -34,7 +34,7 @@ export class SimulatedTime {
     };
   }
 
-  /** Until `isOver`, for `limitMs` at most. False: it is not over. */
+  /** Runs until `isOver`, for at most `limitMs`. False: it timed out. */
   async run(isOver: () => boolean, limitMs: number): Promise<boolean> {
     const end = this.now + limitMs;
     for (;;) {
@@ -55,7 +55,7 @@ export class SimulatedTime {
     await this.run(() => false, ms);
   }
 
-  /** What `work` gives, in its own time. Throws if that is more than `limitMs`. */
+  /** Returns the result of `work`, in simulated time. Throws if it takes more than `limitMs`. */
   async finish<T>(work: Promise<T>, limitMs = 120_000): Promise<T> {
     let isOver = false;
     const done = work.finally(() => {
@@ -122,7 +122,7 @@ export class NodeClock implements Clock {
   freeze(): void {
     this.isFrozen = true;
   }
-  /** What fell due meanwhile happens now. */
+  /** Timers that expired meanwhile fire now. */
   thaw(): void {
     this.isFrozen = false;
     for (const fire of this.held.splice(0)) fire();

@@ -91,7 +91,7 @@ test.each(Object.keys(WRITES))("%s during which a node pauses survives the loss 
   }
 });
 
-test.each(Object.keys(WRITES))("%s that meets a hanging drive takes under 3 s, and survives a node", async (name) => {
+test.each(Object.keys(WRITES))("%s that hits a hung drive takes under 3 s, and survives a node", async (name) => {
   for (const atMs of [0, 2, 4, 8]) {
     const all = await start();
     const hang = (): void => void all.node(4).disk.fail({ prefix: "/n4d1", effect: "hang" });
@@ -184,7 +184,7 @@ test.each(LAYOUTS)("$nodes x $drivesEach: a writer that dies in its commit leave
     }
 });
 
-test("a write that was read without its fast quorum is not rolled back by a node that hears other drives", async () => {
+test("a write that was read without its fast quorum is not rolled back by a node that reaches other drives", async () => {
   const all = await start();
   const never = (): Promise<never> => new Promise(() => undefined);
   const drivesOf = (node: number) => (all.store(node).pools.allSets[0] as ErasureSet).drives;
@@ -204,11 +204,11 @@ test("a write that was read without its fast quorum is not rolled back by a node
   expect(String(await all.time.finish(getBytes(all.store(3).pools, key)).catch(String))).not.toBe("old");
 });
 
-test("a read whose answers are from before and after a write does not take the new version for lost", async () => {
+test("a read whose responses are from before and after a write does not treat the new version as lost", async () => {
   const all = await start();
   const [{ drives }] = all.store(2).pools.allSets as [ErasureSet];
   const written = Promise.withResolvers<void>();
-  // Node 4 and one drive of node 3 answer at once. The others answer their first read after the write.
+  // Node 4 and one drive of node 3 respond immediately. The others respond to their first read after the write.
   for (const drive of drives.slice(0, 5) as Drive[]) {
     const read = drive.read.bind(drive);
     Object.defineProperty(drive, "local", { value: null });

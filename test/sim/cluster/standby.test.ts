@@ -1,4 +1,4 @@
-/** A node that starts while a set or a pool is offline knows its users, and no revoked right (ADR 0070). */
+/** A node that starts while a set or a pool is offline knows its users, and honors every revocation (ADR 0070). */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { bad } from "../../../src/core/fan-out.ts";
@@ -37,7 +37,7 @@ async function withUsers(shape: (typeof LAYOUTS)[keyof typeof LAYOUTS]) {
   await all.time.finish(addMembers(iam, "suspended", ["finn"]));
   await all.time.finish(setGroupStatus(iam, "suspended", false));
   await all.time.finish(standby.stop());
-  /** What a node that has nothing in memory says of each user, while it does not reach the set. */
+  /** What a node with empty caches reports for each user while the set is unreachable. */
   const toldWithout = async (set: ErasureSet): Promise<string[]> => {
     const drives = set.drives as Drive[];
     const before = drives.splice(0, drives.length, ...drives.map(offline));

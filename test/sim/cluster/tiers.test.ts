@@ -1,4 +1,6 @@
-/** Transitions on four simulated nodes with two pools, cut off or overtaken at the upload. The tier is a map. */
+/**
+ * Transitions on four simulated nodes with two pools, partitioned or superseded during the upload. The tier is a map.
+ */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import type { ByteSink } from "../../../src/core/streams/byte-stream.ts";

@@ -44,20 +44,22 @@ function holdsOf({ connection, whenEnded }: Caller): CallerHolds {
   HOLDS.set(connection, fresh);
   whenEnded(() => {
     fresh.end().catch((error: unknown) => {
-      throw error; // drives answer with values
+      throw error; // drives return errors as values
     });
   });
   return fresh;
 }
 
-/** The way to the node of the drive. */
+/** The link to the drive's node. */
 export interface Way {
   readonly isOpen: boolean;
-  /** `serve` runs there, with the drive that the node has at this place then. */
+  /** `serve` runs there, with the drive that the node has at this position at that time. */
   call<T>(serve: (drive: Drive, caller: Caller) => Promise<DriveOutcome<T>>): Promise<DriveOutcome<T> | Undelivered>;
 }
 
-/** As bytes would be: only what the receiver needs, and nothing shared. Throws where something is no data. */
+/**
+ * Copies a value as serialization would: only what the receiver needs, and nothing shared. Throws for non-data values.
+ */
 export function copied<T>(value: T): T {
   if (value === null || typeof value !== "object") {
     if (typeof value === "function") throw new Error("a function cannot be sent");
@@ -70,7 +72,7 @@ export function copied<T>(value: T): T {
   return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, copied(one)])) as T;
 }
 
-/** What is sent of an argument: a put without what the drive can make of its body. */
+/** The serialized form of an argument: a put is sent without what the drive can derive from its body. */
 function plain(argument: unknown): unknown {
   const change = argument as Change | undefined;
   if (change?.kind !== "put") return argument;
@@ -143,7 +145,7 @@ export class TravellingDrive extends forwarding<DriveCalls>(DRIVE_CALLS) impleme
     return arrived(this.endpoint, answer);
   }
 
-  /** The frames come back as bytes, and lie in the caller's memory when it is answered, not later. */
+  /** The frames come back as bytes, and are copied to the caller's memory before the call returns, never later. */
   private async readSlots(file: unknown, frames: readonly Frame[]): Answer {
     const asked = copied(file) as Parameters<Drive["readFrames"]>[0];
     const sizes = frames.map(({ slot, offset }) => ({ bytes: slot.length, offset }));
@@ -226,7 +228,7 @@ export class TravellingNode implements DriveNode {
   }
 }
 
-/** After its end it takes nothing more: the client may have gone, and its connection with it. */
+/** It accepts nothing after its end: the client may have disconnected. */
 function closedOnce(writer: ShardWriter): ShardWriter {
   let isOver = false;
   const over = (): Promise<DriveOutcome<void>> =>

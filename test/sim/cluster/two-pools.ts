@@ -33,7 +33,7 @@ export class TwoPools extends Race {
     this.all.store(node).pools.chooser.choose = (sets) => Promise.resolve(sets[pool] as ErasureSet);
   }
 
-  /** Leaves content 1 in pool 0, shadowed by content 2 in pool 1, as a writer does that dies after its answer. */
+  /** Leaves content 1 in pool 0, shadowed by content 2 in pool 1, as a writer does that dies after its response. */
   async shadow(): Promise<void> {
     this.aim(1, 0);
     await this.put(1);

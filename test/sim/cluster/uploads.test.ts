@@ -1,6 +1,6 @@
 /**
  * Uploads that several nodes work on: whichever node begins, sends and completes, the object has whole parts, each the
- * newest sending that was acknowledged.
+ * newest attempt that was acknowledged.
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
@@ -23,7 +23,7 @@ async function scene(seed: number): Promise<{ all: SimulatedCluster; on: (node: 
   const all = await SimulatedCluster.start(codec, seed, FOUR);
   return { all, on: (node) => all.store(node).pools };
 }
-/** Which sendings are in the object, for example "b2"; anything else is no whole part. */
+/** Which part attempts are in the object, for example "b2". Anything else is not an intact part. */
 async function content(pools: Pools): Promise<string> {
   const bytes = await getBytes(pools, key);
   const [first, second] = [bytes?.subarray(0, PART), bytes?.subarray(PART)];
@@ -34,7 +34,7 @@ async function content(pools: Pools): Promise<string> {
   return name(first) + name(second);
 }
 
-test("5: of two sendings of a part by two nodes at once one counts, and any node completes the upload", async () => {
+test("5: of two concurrent attempts of a part one counts, and any node completes the upload", async () => {
   for (let seed = 1; seed <= 20; seed++) {
     const { all, on } = await scene(seed);
     const upload = { key, id: await all.time.finish(beginUpload(on(1), key)) };
@@ -48,7 +48,7 @@ test("5: of two sendings of a part by two nodes at once one counts, and any node
   }
 });
 
-test("a sending that too few drives got costs none that was acknowledged", async () => {
+test("a part attempt that too few drives received does not destroy an acknowledged one", async () => {
   const { all, on } = await scene(1);
   const upload = { key, id: await all.time.finish(beginUpload(on(1), key)) };
   await all.time.finish(sendPart(on(1), upload, 1, filled("a")));

@@ -1,4 +1,6 @@
-/** Pieces of a body are lent: their memory is gone when the next one is asked for, whatever kind of array they are. */
+/**
+ * The pieces of a body are borrowed: their memory is invalid once the next one is requested, whatever their array type.
+ */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import type { ByteSource } from "../../../src/core/streams/byte-stream.ts";
@@ -9,7 +11,7 @@ import { DRIVES, getBytes, NO_SIGNAL, simulatedStore } from "../simulated-store.
 
 const codec = loadCodec();
 
-/** In pieces that are taken back at the next call. */
+/** Yields pieces that are invalidated by the next call. */
 function lending(bytes: Buffer, pieceBytes: number, as: (bytes: ArrayBuffer) => Uint8Array): ByteSource {
   let at = 0;
   let lent: ArrayBuffer | null = null;
@@ -30,7 +32,7 @@ function lending(bytes: Buffer, pieceBytes: number, as: (bytes: ArrayBuffer) => 
 test.each([
   ["Uint8Array", (bytes: ArrayBuffer) => new Uint8Array(bytes)],
   ["Buffer", (bytes: ArrayBuffer) => Buffer.from(bytes)],
-] as const)("a body in small pieces, each a %s that is gone afterwards, is stored whole", async (_, as) => {
+] as const)("a body in small pieces, each a %s that is invalidated afterwards, is stored whole", async (_, as) => {
   const disk = SimulatedDisk.create(codec, 1, DRIVES);
   const { pools } = await simulatedStore(codec, disk, { clock: realClock(), rng: seededRng(1) });
   await pools.makeBucket("bucket");

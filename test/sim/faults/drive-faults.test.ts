@@ -1,7 +1,7 @@
 /**
  * Drives are slow, restored from an older copy, or swapped. A slow drive within its deadline costs only time, and one
  * beyond it is left out. A stale copy is outvoted and healed. Swapped drives are neither read nor written. After the
- * faults every key is whole on every drive, and no request holds a buffer.
+ * faults every key is intact on every drive, and no request holds a buffer.
  */
 import { describe, expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
@@ -44,7 +44,7 @@ async function guarded(disk: SimulatedDisk, seed: number, startMs = START_MS): P
   return { ...store, disk, clock };
 }
 
-/** L1: every key is whole on every drive. S8: nothing is lent, locked, unsettled or in doubt any more. */
+/** L1: every key is intact on every drive. S8: no buffer or lock is held, and nothing is unsettled or in doubt. */
 async function expectWhole({ pools, set, clock }: Guarded, known: Known): Promise<void> {
   await timed(clock, pools.background.idle());
   for (const [key, bytes] of known) {
@@ -67,7 +67,7 @@ describe("a slow drive", () => {
   test.each([
     ["within its deadline", 20, 40 * 20],
     ["beyond its deadline", 3 * DEADLINE_MS, 3 * DEADLINE_MS],
-  ])("%s holds a request up by a bound, and every key is whole afterwards", async (_, stepMs, boundMs) => {
+  ])("%s delays a request by a bounded time, and every key is intact afterwards", async (_, stepMs, boundMs) => {
     for (let seed = 1; seed <= 12; seed++) {
       const rng = seededRng(seed);
       const disk = SimulatedDisk.create(codec, seed, DRIVES);
@@ -89,7 +89,7 @@ describe("a slow drive", () => {
         expect({ seed, value, same: same(got.value, known.get(key) ?? null) }).toEqual({ seed, value, same: true });
       }
       lift();
-      await store.clock.advance(60_000); // late answers come, probes find the drive well
+      await store.clock.advance(60_000); // late responses arrive, and probes find the drive healthy
       if (stepMs < DEADLINE_MS) expect(store.states).toEqual([]);
       else expect(store.states).toContain(`${slow} faulty`);
       expect(store.set.drives.map((drive) => drive?.state)).toEqual(["ok", "ok", "ok", "ok"]);
@@ -120,7 +120,7 @@ async function written(
   return { store, known, write };
 }
 
-test("a drive restored from an older copy is outvoted, and after a heal every key is whole", async () => {
+test("a drive restored from an older copy is outvoted, and after a heal every key is intact", async () => {
   for (let seed = 1; seed <= 25; seed++) {
     const { store, known, write } = await written(seed);
     const stale = DRIVES[seed % 4] as string;
@@ -147,7 +147,7 @@ test("a drive restored from an older copy is outvoted, and after a heal every ke
   }
 });
 
-test("swapped drives are neither read nor written, and whole when they are back in their places", async () => {
+test("swapped drives are neither read nor written, and are healed when they are swapped back", async () => {
   const { store, known, write } = await written(7);
   await write(15);
   for (const drive of store.drives) await drive?.flush(); // what is in doubt could not be decided by two drives
@@ -157,7 +157,7 @@ test("swapped drives are neither read nor written, and whole when they are back 
   const wrong = await guarded(swapped, 8, START_MS + 60_000);
   expect(wrong.drives.map((drive) => drive !== null)).toEqual([false, true, false, true]);
   for (const [key, bytes] of known) {
-    if (bytes === null) continue; // two of four cannot say that something is not there
+    if (bytes === null) continue; // two of four drives cannot prove that a key is absent
     const got = await timed(wrong.clock, getBytes(wrong.pools, key));
     expect({ key, same: same(got.value, bytes) }).toEqual({ key, same: true });
   }
@@ -174,7 +174,7 @@ test("swapped drives are neither read nor written, and whole when they are back 
   await expectWhole(again, known);
 });
 
-test("a drive that fails every write for a while leaves nothing lent, locked or in doubt behind", async () => {
+test("a drive that fails every write for a while leaks no buffer or lock, and leaves nothing in doubt", async () => {
   for (const effect of [Errno.EIO, Errno.ENOSPC, Errno.EROFS]) {
     const { store, known, write } = await written(effect);
     await write(5);

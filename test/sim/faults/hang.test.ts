@@ -18,7 +18,7 @@ async function guarded(seed: number): Promise<{ disk: SimulatedDisk; clock: Simu
   return { disk, ...(await guardedStore(codec, disk, { seed, deadlineMs: DEADLINE_MS })) };
 }
 
-/** Ends `work` by no more than two deadlines of simulated time. */
+/** Runs `work`, which must end within two drive timeouts of simulated time. */
 async function inTime<T>(clock: SimulatedClock, work: Promise<T>): Promise<T> {
   let ended = false;
   const done = work.finally(() => {

@@ -1,4 +1,4 @@
-/** Drives that hang keep the blocks that they were given. Requests that can do without them still get memory. */
+/** Hung drives pin the buffers that they were given. Requests that do not need those drives still get memory. */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
@@ -10,7 +10,7 @@ import { getBytes, mounts, putBytes, simulatedStore } from "../simulated-store.t
 const codec = loadCodec();
 const DRIVES = mounts(9);
 const BODY = Buffer.alloc(1024 * 1024, "one block ");
-/** So many requests need more memory than a pool has. */
+/** This many requests need more memory than a pool has. */
 const MANY = 72;
 const READS = [Op.readFrame, Op.readFrames];
 
@@ -33,7 +33,7 @@ async function expectAllBack({ clock, set }: Awaited<ReturnType<typeof scene>>, 
   expect([blocks, readBlocks].map((pool) => pool.lentBytes + pool.strayBytes)).toEqual([0, 0]);
 }
 
-test("reads go on while as many drives as there is parity begin to hang, one after the other", async () => {
+test("reads continue while as many drives as there are parity shards hang, one after the other", async () => {
   const store = await scene();
   const { pools, clock, disk, holders } = store;
   const lifts: (() => void)[] = [];
@@ -46,7 +46,7 @@ test("reads go on while as many drives as there is parity begin to hang, one aft
   await expectAllBack(store, lifts);
 });
 
-test("reads go on if the drive that stands in for a hanging one is slow for a moment", async () => {
+test("reads continue if the substitute for a hung drive is briefly slow", async () => {
   const store = await scene();
   const { pools, clock, disk, holders } = store;
   const lift = disk.fail({ prefix: holders[0] as string, ops: READS, effect: "hang" });
@@ -58,7 +58,7 @@ test("reads go on if the drive that stands in for a hanging one is slow for a mo
   await expectAllBack(store, [lift]);
 });
 
-test("writes go on while drives begin to hang one after the other, as long as a shard is spare", async () => {
+test("writes continue while drives begin to hang one after the other, as long as a shard is spare", async () => {
   const store = await scene();
   const { pools, clock, disk } = store;
   const lifts: (() => void)[] = [];
@@ -71,7 +71,7 @@ test("writes go on while drives begin to hang one after the other, as long as a 
   await expectAllBack(store, lifts);
 });
 
-test("a drive that tells its free space and still keeps blocks is given no more of them", async () => {
+test("a drive that reports its free space but still pins buffers gets no more of them", async () => {
   const store = await scene();
   const { pools, clock, disk, holders, set } = store;
   const lift = disk.fail({ prefix: holders[0] as string, ops: READS, effect: "hang" });

@@ -1,7 +1,7 @@
 /**
- * A drive hangs during large bodies and uploads. Writes that wait for it go on without it after a moment, and others at
- * once. What it missed is owed to it, and it releases the memory that it was given. An upload is whole, whichever drive
- * missed which step.
+ * A drive hangs during large bodies and uploads. Writes that are waiting for it continue without it after a moment, and
+ * later ones immediately. It gets hints for what it missed, and releases the memory that it was given. An upload is
+ * intact, whichever drive missed which step.
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
@@ -27,7 +27,7 @@ interface Hung extends SimulatedStore {
   readonly clock: SimulatedClock;
   /** The position of the drive that hangs. */
   readonly position: number;
-  /** The keys that the drive was owed. */
+  /** The keys for which the drive got hints. */
   readonly owed: string[];
 }
 
@@ -48,11 +48,11 @@ async function hung(seed: number): Promise<Hung> {
   return { ...store, disk, position, owed };
 }
 
-/** The drive answers again: after a heal each key is whole, and nothing is left of what it was given in vain. */
+/** The drive responds again. After a heal each key is intact, and no abandoned staged data is left. */
 async function expectWholeAfter(lift: () => void, store: Hung, known: ReadonlyMap<string, Buffer>): Promise<void> {
   const { pools, set, disk, clock, position } = store;
   lift();
-  await clock.advance(60_000); // a guard looks after its drive again
+  await clock.advance(60_000); // the guard probes its drive again
   await timed(clock, pools.background.idle());
   const { blocks, readBlocks } = set.resources;
   expect([blocks, readBlocks].map((pool) => pool.lentBytes + pool.strayBytes)).toEqual([0, 0]);
@@ -70,7 +70,7 @@ async function expectWholeAfter(lift: () => void, store: Hung, known: ReadonlyMa
   }
 }
 
-test("large bodies under way wait a moment for a drive that hangs, the next ones not at all", async () => {
+test("large bodies in flight wait briefly for a hung drive, and later ones not at all", async () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const store = await hung(seed);
     const { pools, clock, disk, set, position, owed } = store;
@@ -90,7 +90,8 @@ test("large bodies under way wait a moment for a drive that hangs, the next ones
       const { ms } = await timed(clock, put(`next-${i}`, LARGE.subarray(0, size)));
       expect({ seed, i, next: ms <= 1 || ms }).toEqual({ seed, i, next: true });
     }
-    const { lentBytes, strayBytes } = set.resources.blocks; // what it holds is beside what others may have
+    // the memory that it pins does not count against other requests
+    const { lentBytes, strayBytes } = set.resources.blocks;
     expect([seed, lentBytes, strayBytes > 0]).toEqual([seed, 0, true]);
     expect({ seed, toSorted: owed.toSorted() }).toEqual({
       seed,
@@ -187,7 +188,7 @@ test("buckets are made and removed without a drive that hangs", async () => {
   }
 });
 
-test("a slow drive is not left out, and neither are hanging ones if the others are too few", async () => {
+test("a slow drive is not excluded, and neither are hung ones if the others are too few", async () => {
   const slow = WAIT_MS.transfer * 0.9;
   for (const [positions, ms] of [
     [[1], slow],

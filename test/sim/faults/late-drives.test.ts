@@ -1,7 +1,6 @@
 /**
- * A write is answered when a quorum has it (docs/protocol.md §3.1): drives that are slow or hang hold it up by nothing,
- * are told and given all of it later, and lose nothing in a power cut meanwhile. What is kept for them is bounded, and
- * so is the time that they cost.
+ * A write is acknowledged at quorum (docs/protocol.md §3.1). Slow or hung drives do not delay it, receive it later, and
+ * lose nothing in a power cut meanwhile. The memory kept for them is bounded, and so is the time that they cost.
  */
 import { describe, expect, spyOn, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
@@ -29,7 +28,7 @@ const codec = loadCodec();
 const DEADLINE_MS = 1_000;
 const SLOW_MS = 500;
 const AT_ONCE_MS = 10;
-/** Less than what it takes to hang. */
+/** Below the threshold at which a drive counts as hung. */
 const WAITED_MS = 0.6 * WAIT_MS.commit;
 const START_MS = 1_700_000_000_000;
 const KEYS = ["a", "b/c", "b/d"];
@@ -38,7 +37,7 @@ const IN_LOG = { ops: [Op.fdatasync] };
 interface Late extends SimulatedStore {
   readonly disk: SimulatedDisk;
   readonly clock: SimulatedClock;
-  /** Positions that were owed something. */
+  /** Positions that got hints. */
   readonly owed: number[];
 }
 
@@ -75,7 +74,9 @@ function logOf(drive: string): string {
   return `${drive}/.minio.sys/sherd/log`;
 }
 
-/** Nothing is held, lent, in doubt or late any more, and each key is whole on every drive without a heal. */
+/**
+ * No lock or buffer is held, nothing is in doubt or outstanding, and each key is intact on every drive without a heal.
+ */
 async function expectWhole(store: Late, known: ReadonlyMap<string, Buffer | null>): Promise<void> {
   const { pools, set, clock } = store;
   await timed(clock, pools.background.idle());
@@ -101,7 +102,7 @@ function stagedOn(disk: SimulatedDisk, drive: string): string[] {
 }
 
 describe("a drive that is slow to sync", () => {
-  test("holds up no write, and has all of them in the end", async () => {
+  test("delays no write, and has all of them in the end", async () => {
     for (let seed = 1; seed <= 16; seed++) {
       const store = await fresh(seed, 20 * SLOW_MS); // writes of one key wait for each other there
       const { pools, clock, disk } = store;
@@ -132,7 +133,7 @@ describe("a drive that is slow to sync", () => {
     }
   });
 
-  test("has taken its writes before their bucket is removed", async () => {
+  test("has accepted its writes before their bucket is removed", async () => {
     const store = await fresh(3);
     const { pools, clock, disk } = store;
     disk.fail({ prefix: logOf("/d3"), effect: () => clock.sleep(SLOW_MS), ...IN_LOG });
@@ -142,7 +143,7 @@ describe("a drive that is slow to sync", () => {
     for (const drive of DRIVES) expect(disk.tree(drive).includes("bucket")).toBe(false);
   });
 
-  test("keeps the staged data of a large write until it has taken it", async () => {
+  test("keeps the staged data of a large write until it has accepted it", async () => {
     const store = await fresh(4);
     const { pools, clock, disk } = store;
     const lift = disk.fail({ prefix: logOf("/d2"), effect: () => clock.sleep(SLOW_MS), ...IN_LOG });
@@ -177,7 +178,7 @@ test("an upload waits for all drives that do not hang at its beginning and its e
 });
 
 describe("a drive that hangs", () => {
-  test("is owed what it does not take, whether it took it later or never", async () => {
+  test("gets a hint for each write that timed out, whether or not it accepted it later", async () => {
     for (const comes of [true, false]) {
       const store = await fresh(comes ? 5 : 6);
       const { pools, clock, disk, set } = store;
@@ -203,8 +204,8 @@ describe("a drive that hangs", () => {
         expect(set.drives[1]?.state).toBe("faulty");
         lift();
         await clock.advance(60_000);
-        // The drive accepted the writes after it was given up, and does not know that they count until the debt is
-        // paid.
+        // The drive accepted the writes after they timed out, and does not know that they are committed until the hints
+        // are replayed.
         for (const path of known.keys())
           await timed(clock, healKey(set, { bucket: "bucket", path }, pools.locks, { deep: true }));
       }
@@ -262,7 +263,7 @@ describe("a drive that hangs", () => {
 });
 
 describe("the memory of inline shards", () => {
-  test("is used again only when a late drive has taken its shard", async () => {
+  test("is reused only after a lagging drive has written its shard", async () => {
     const store = await fresh(1, 60_000);
     const { pools, set, clock } = store;
     const drive = set.drives[0] as Drive;

@@ -1,7 +1,7 @@
 /**
- * Reads wait only a moment for a drive that hangs, as long as the others can answer (`erasure/set/drive-timeouts.ts`):
- * reads of metadata and of data, of present and absent keys, and those that writes need. Where the others cannot
- * answer, reads wait for the drive.
+ * Reads wait only a moment for a drive that hangs, as long as the others can respond (`erasure/set/drive-timeouts.ts`):
+ * reads of metadata and of data, of present and absent keys, and those that writes need. Where the others do not
+ * suffice, reads wait for the drive.
  */
 import { expect, test } from "bun:test";
 import { randomUUID } from "node:crypto";
@@ -119,7 +119,7 @@ test("reads that have waited for memory do not give it to a drive that hangs mea
   lift();
 });
 
-/** A drive hangs: both its files and its key index. What ends that. */
+/** Hangs a drive, both its files and its key index. Returns the function that ends the hang. */
 function hang({ disk, tables }: Slow, drive: string): () => void {
   const lift = disk.fail({ prefix: drive, effect: "hang" });
   const { promise, resolve } = Promise.withResolvers<void>();
@@ -164,7 +164,7 @@ test("listings, of indexes and walked, usage and the buckets wait once for a dri
   }
 });
 
-test("a listing begins its page again without a drive that stops answering", async () => {
+test("a listing restarts its page without a drive that stops responding", async () => {
   for (let seed = 1; seed <= 8; seed++) {
     const { pools, set, clock } = await cold(seed, true);
     for (const key of ["a", "b", "c", "d"])
@@ -177,7 +177,7 @@ test("a listing begins its page again without a drive that stops answering", asy
           signal: NO_SIGNAL,
           decide: () => ({ kind: "delete-marker", versionId: randomUUID() }),
         }),
-      ); // what a first look at the indexes finds is not shown
+      ); // the result of the first index read is discarded
     await timed(clock, pools.background.idle());
     const drive = set.drives[seed % 2] as GuardedDrive;
     const list = drive.list.bind(drive);
@@ -229,7 +229,7 @@ test.each(["this node", "another node"])(
   },
 );
 
-test("a drive that hangs from its first data read on is not asked in vain for metadata", async () => {
+test("a drive that hangs from its first data read on is not queried for metadata", async () => {
   let asked = 0;
   for (let seed = 1; seed <= 8; seed++) {
     const { pools, disk, clock } = await cold(seed);
@@ -270,7 +270,7 @@ test("a drive that is slow but needed is waited for, and no request fails for a 
   }
 });
 
-test("where all drives are slow it is the load, and no drive gets more requests than without patience", async () => {
+test("where all drives are slow it is the load, and reads are not hedged", async () => {
   for (let seed = 1; seed <= 8; seed++) {
     const { pools, set, disk, clock } = await cold(seed);
     let reads = 0;
@@ -290,7 +290,7 @@ test("where all drives are slow it is the load, and no drive gets more requests 
   }
 });
 
-test("with too few answers there is no verdict, whatever the patience", async () => {
+test("with too few responses there is no result, whatever the timeout", async () => {
   const { pools, disk, clock } = await cold(3);
   for (const drive of DRIVES.slice(0, 3)) disk.fail({ prefix: drive, effect: "hang" });
   const read = getBytes(pools, "a").then(
@@ -299,5 +299,5 @@ test("with too few answers there is no verdict, whatever the patience", async ()
   );
   const { value, ms } = await timed(clock, read);
   expect(value).toBe("ReadQuorum");
-  expect(ms).toBeGreaterThanOrEqual(DEADLINE_MS); // until then it might have been answered
+  expect(ms).toBeGreaterThanOrEqual(DEADLINE_MS); // a response was possible until then
 });

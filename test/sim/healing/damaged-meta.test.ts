@@ -1,4 +1,4 @@
-/** A drive reads an xl.meta wrong, once or always: no write and no heal loses anything that it may hold (ADR 0018). */
+/** A drive misreads an xl.meta, once or always: no write and no heal loses anything that it may hold (ADR 0018). */
 import { expect, test } from "bun:test";
 import { healDrives } from "../../../src/background/heal/drive-healer.ts";
 import { isCorruptMetaError } from "../../../src/erasure/repair/clear-damage.ts";
@@ -11,7 +11,7 @@ import { DRIVES, deleteKey, getBytes, listRequest, putBytes, walked } from "../s
 
 const V1 = "11111111-1111-4111-8111-111111111111";
 const V2 = "22222222-2222-4222-8222-222222222222";
-const FIRST = Buffer.alloc(500_000, "first"); // beside xl.meta, so that what is flipped there is no shard
+const FIRST = Buffer.alloc(500_000, "first"); // not inline, so that a bit flipped in xl.meta hits no shard
 const SECOND = Buffer.alloc(900, "second");
 
 async function flushed(store: ManagedStore): Promise<void> {
@@ -61,7 +61,7 @@ for (const effect of ["flip", Errno.EIO] as const)
   });
 
 for (let count = 1; count <= DRIVES.length; count++)
-  test(`a put is taken over an xl.meta that ${count} of four drives cannot read, and they are owed it`, async () => {
+  test(`a put succeeds over an xl.meta that ${count} of four drives cannot read, and they get hints`, async () => {
     const disk = SimulatedDisk.create(codec, count, DRIVES);
     const store = await managedStore(disk, count);
     await store.pools.makeBucket("bucket");
@@ -80,12 +80,12 @@ for (let count = 1; count <= DRIVES.length; count++)
     await store.hintStore.close();
   });
 
-test("a drive that lost an xl.meta is no witness against its versions until it has been healed", async () => {
+test("a drive that lost an xl.meta does not vote against its versions until it has been healed", async () => {
   const disk = SimulatedDisk.create(codec, 7, DRIVES);
   const store = await withoutThird(disk, 7);
   await store.replay.round(signal).then(() => store.hintStore.flush());
   await flushed(store);
-  disk.discard("/d3/bucket/k"); // as if it had not been given it
+  disk.discard("/d3/bucket/k"); // as if it had never received it
   damage(disk, "/d2");
   const drives = store.set.drives as (Drive | null)[];
   const away = drives[3] as Drive;
@@ -108,7 +108,7 @@ test("a drive that lost an xl.meta is no witness against its versions until it h
 test("a heal leaves an unreadable xl.meta while an absent drive may know its content", async () => {
   const disk = SimulatedDisk.create(codec, 9, DRIVES);
   const store = await withoutThird(disk, 9);
-  Object.assign(store.set, { hints: null }); // that the third drive missed one is not known any more
+  Object.assign(store.set, { hints: null }); // the hint for the third drive is lost
   await putBytes(store.pools, "k", SECOND, V2);
   await flushed(store);
   damage(disk, "/d2");
@@ -178,7 +178,7 @@ test("versions that absent drives may have are not removed, and are read when th
   await store.hintStore.close();
 });
 
-test("the rest of a damaged key with versions is quarantined, unless it has to be kept", async () => {
+test("the remainder of a damaged key with versions is quarantined, unless it has to be kept", async () => {
   const disk = SimulatedDisk.create(codec, 33, DRIVES);
   const store = await managedStore(disk, 33);
   await store.pools.makeBucket("bucket");

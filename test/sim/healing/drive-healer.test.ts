@@ -1,4 +1,6 @@
-/** A drive that lost everything, or a part, is given it back: real drives, a census of files before and after. */
+/**
+ * A drive that lost all or part of its data is rebuilt. Uses real drives, and compares their files before and after.
+ */
 import { afterEach, expect, test } from "bun:test";
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -159,7 +161,7 @@ test("a bucket wiped from one drive comes back as it was, shard for shard", asyn
   expect(census(paths[1] as string)).toEqual(before);
 });
 
-test("a replaced, empty drive is found at start and rebuilt whole, system objects included", async () => {
+test("a replaced, empty drive is found at startup and fully rebuilt, system objects included", async () => {
   const paths = freshDrives();
   await filled(paths);
   await flushed();
@@ -173,12 +175,12 @@ test("a replaced, empty drive is found at start and rebuilt whole, system object
   expect(paths.map(census)).toEqual(before);
   await open(paths);
   await flushed();
-  expect(paths.map(census)).toEqual(before); // a restart takes nothing of it back
+  expect(paths.map(census)).toEqual(before); // a restart undoes none of it
   const { store: withTwo } = await open(paths, [1, 2]);
   await expectReadable(withTwo); // from what was rebuilt, and one more
 });
 
-test("a heal leaves whole keys alone, also when it verifies their data", async () => {
+test("a heal leaves intact keys alone, also when it verifies their data", async () => {
   const paths = freshDrives();
   const store = await filled(paths);
   expect(await healDrives(store, { deep: true, signal })).toMatchObject({
@@ -208,7 +210,7 @@ test("a flipped bit is found by a deep heal and repaired", async () => {
 test("a key is found that only drives outside a listing's quorum have", async () => {
   const paths = freshDrives();
   const store = await filled(paths);
-  // Drives 1 and 2 are those that a listing asks.
+  // Drives 1 and 2 are those that a listing queries.
   for (const path of paths.slice(0, 2)) rmSync(join(path, "bkt", "big"), { recursive: true });
   expect(await healDrives(store, { deep: false, signal })).toMatchObject({ healed: 1, failed: 0 });
   await flushed();
@@ -239,7 +241,7 @@ test("an aborted walk stops", async () => {
   await healing.catch((error: unknown) => expect(error).toBeInstanceOf(Error));
 });
 
-test("an interrupted rebuild goes on after a restart, also a second time", async () => {
+test("an interrupted rebuild resumes after a restart, also a second time", async () => {
   const paths = freshDrives();
   await filled(paths);
   await flushed();

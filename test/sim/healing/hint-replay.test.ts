@@ -1,4 +1,4 @@
-/** Drives that go away and return under writes: they are given what they missed, and nothing else is needed. */
+/** Drives go offline and return under writes. Hint replay alone brings them up to date. */
 import { expect, test } from "bun:test";
 import type { ComparisonJob } from "../../../src/background/comparison.ts";
 import { Errno } from "../../../src/sys/disk.ts";
@@ -7,7 +7,7 @@ import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, deleteKey, getBytes, putBytes, tagKey } from "../simulated-store.ts";
 
-/** Writes while one drive refuses them; what every key then is. */
+/** Writes while one drive rejects writes. Returns the resulting state of every key. */
 async function workWithout(disk: SimulatedDisk, { pools }: Kept, seed: number): Promise<Map<string, Buffer | null>> {
   const { next } = seededRng(seed);
   const model = new Map<string, Buffer | null>();
@@ -37,7 +37,7 @@ async function workWithout(disk: SimulatedDisk, { pools }: Kept, seed: number): 
 }
 
 for (let seed = 1; seed <= 4; seed++) {
-  test(`a drive that missed writes is whole after the replay alone, seed ${seed}`, async () => {
+  test(`a drive that missed writes is complete after hint replay alone, seed ${seed}`, async () => {
     const disk = SimulatedDisk.create(codec, seed, DRIVES);
     const store = await open(disk, seed);
     await store.pools.makeBucket("bucket");
@@ -53,7 +53,7 @@ for (let seed = 1; seed <= 4; seed++) {
   });
 }
 
-test("notes survive a clean stop, and the next process gives the drive the writes that it missed", async () => {
+test("hints survive a clean stop, and the next process replays them", async () => {
   const disk = SimulatedDisk.create(codec, 5, DRIVES);
   const store = await open(disk, 5);
   await store.pools.makeBucket("bucket");
@@ -69,7 +69,7 @@ test("notes survive a clean stop, and the next process gives the drive the write
   expect(await unlike(again, model.keys())).toEqual([]);
 });
 
-test("after a crash all drives are compared, since the latest notes may be lost", async () => {
+test("after a crash all drives are compared, since the latest hints may be lost", async () => {
   const disk = SimulatedDisk.create(codec, 7, DRIVES);
   const store = await open(disk, 7);
   await store.pools.makeBucket("bucket");
@@ -99,7 +99,7 @@ test("after a crash all drives are compared, since the latest notes may be lost"
   ).toEqual([]);
 });
 
-test("a drive owed more notes than the bound is compared instead", async () => {
+test("a drive with more hints than the limit is compared instead", async () => {
   const disk = SimulatedDisk.create(codec, 9, DRIVES);
   const store = await open(disk, 9, { bytesMax: 200 });
   await store.pools.makeBucket("bucket");
@@ -118,7 +118,7 @@ test("a drive owed more notes than the bound is compared instead", async () => {
   ).toEqual([]);
 });
 
-test("writes that a drive misses during its comparison stay owed", async () => {
+test("writes that a drive misses during its comparison keep their hints", async () => {
   const disk = SimulatedDisk.create(codec, 11, DRIVES);
   const store = await open(disk, 11, { bytesMax: 200 });
   const comparison = store.maintenance.comparison.jobs[0] as ComparisonJob;
@@ -149,7 +149,7 @@ test("writes that a drive misses during its comparison stay owed", async () => {
   });
 });
 
-test("drives that are owed a write answer for it when all that know more came back empty, and not before", async () => {
+test("drives with a hint for a key are trusted on it only when all better-informed drives came back empty", async () => {
   const disk = SimulatedDisk.create(codec, 9, DRIVES);
   const whole = await open(disk, 9);
   await whole.pools.makeBucket("bucket");
@@ -158,7 +158,7 @@ test("drives that are owed a write answer for it when all that know more came ba
   for (const drive of whole.drives) await drive?.flush();
   await whole.hintStore.close();
   const { pools, set, hintStore } = await open(disk, 10, { without: [0, 1] });
-  // A note that cannot be settled.
+  // A hint that cannot be replayed.
   hintStore.addHint({ key: { bucket: "bucket", path: "k" }, stamp: 2n ** 62n, removed: [] }, [2, 3]);
   expect(await getBytes(pools, "k").catch((error: { code: string }) => error.code)).toBe("ReadQuorum");
   for (const position of [0, 1]) set.rebuilding.add(position);

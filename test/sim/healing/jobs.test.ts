@@ -85,7 +85,7 @@ test.each(["two sets", "two pools"] as const)("the scrub of %s keeps its period 
 });
 
 test.each(["two sets", "two pools"] as const)(
-  "of %s, the first has no quorum and the second is kept up",
+  "of %s, the first has no quorum and the second is still maintained",
   async (shape) => {
     const at = await TimedStore.open(SHAPES[shape]);
     for (const key of KEYS) await at.run(putBytes(at.store.pools, key, Buffer.alloc(900)));
@@ -155,7 +155,7 @@ test("a rebuild and the scanner give a drive the parts of an open upload", async
   expect(parts()).toHaveLength(1);
 });
 
-test("a lost version holds up neither a rebuild, nor a replay, nor the other versions of its key", async () => {
+test("a lost version blocks neither a rebuild, nor a replay, nor the other versions of its key", async () => {
   const at = await TimedStore.open(SHAPES["one set"]);
   const [lost, kept] = ["11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"];
   await at.run(putBytes(at.store.pools, "k", BIG, lost));

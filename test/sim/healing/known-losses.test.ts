@@ -54,14 +54,14 @@ const outcomeOf = (work: Promise<unknown>): Promise<string> =>
   );
 const isSame = (a: Buffer | null, b: Buffer | null): boolean => (a === null || b === null ? a === b : a.equals(b));
 
-/** Every drive has every version, whole: there is nothing to heal. */
+/** Asserts that every drive has every version intact, so there is nothing to heal. */
 async function expectWhole({ set, pools }: SimulatedStore, where: string): Promise<void> {
   await pools.background.idle();
   const { healed, lacking, silent } = await healKey(set, PATH, pools.locks, { deep: true });
   expect({ where, healed, lacking, silent }).toEqual({ where, healed: [], lacking: [], silent: [] });
 }
 
-describe("1: an overwrite that drives refuse at the commit leaves the old object whole on all", () => {
+describe("1: an overwrite that drives refuse at the commit leaves the old object intact on all", () => {
   const SIZES = [
     ["inline", Buffer.alloc(3_000, "old"), Buffer.alloc(3_500, "new")],
     ["of data files", Buffer.alloc(1_500_000, "OLD!"), Buffer.alloc(1_300_000, "NEW!")],
@@ -106,7 +106,7 @@ describe("1: an overwrite that drives refuse at the commit leaves the old object
   );
 });
 
-describe("3: readers who spin on a key while it is written first never harm it", () => {
+describe("3: readers that poll a key during its first write never harm it", () => {
   const CASES = [0, 131_072].flatMap((inlineBytesMax) =>
     ["one pool", "two pools"].map((pools) => ({ inlineBytesMax, pools })),
   );
@@ -146,7 +146,7 @@ describe("3: readers who spin on a key while it is written first never harm it",
   });
 });
 
-test("4: a writer that stalls holds nobody up, and its condition is judged when it goes on", async () => {
+test("4: a stalled writer blocks no other, and its condition is evaluated when it resumes", async () => {
   for (let seed = 1; seed <= 20; seed++) {
     const { pools } = await made(seed);
     const bytes = Buffer.alloc(2_000, "stalled");
@@ -182,7 +182,7 @@ test("4: a writer that stalls holds nobody up, and its condition is judged when 
   }
 });
 
-test("6: an overwrite stays in its pool, and with that pool away nothing older is shown", async () => {
+test("6: an overwrite stays in its pool, and with that pool offline nothing older is shown", async () => {
   for (let seed = 1; seed <= 30; seed++) {
     const store = await made(seed, TWO_POOLS);
     const next = Buffer.alloc(4_000, `last of ${seed} `);
@@ -211,7 +211,7 @@ test("6: an overwrite stays in its pool, and with that pool away nothing older i
   }
 });
 
-test("6: half of a set cannot say that its pool has nothing newer than another pool", async () => {
+test("6: half of a set cannot prove that its pool has nothing newer than another pool", async () => {
   for (let seed = 1; seed <= 6; seed++) {
     const store = await made(seed, TWO_POOLS);
     const both = await Promise.all(["older", "newer"].map((text) => stagedBytes(store.pools, Buffer.from(text))));
@@ -249,7 +249,10 @@ async function uploaded(store: SimulatedStore): Promise<{ key: string; id: strin
   return upload;
 }
 
-/** After a Complete of which `outcome` was told: the key is old or new, and what is old can still be completed. */
+/**
+ * After a Complete that returned `outcome`: the key is in its old or new state, and if old, the upload can still be
+ * completed.
+ */
 async function expectCompletable(
   { pools }: SimulatedStore,
   upload: { key: string; id: string },
@@ -384,7 +387,7 @@ describe("S1, S8: a drive that missed a part", () => {
   ];
   for (const again of [false, true])
     test.each(CASES)(
-      `is given it before a Complete counts it${again ? ", also if it has an older sending" : ""}: %s`,
+      `gets it before a Complete counts it${again ? ", also if it has an older sending" : ""}: %s`,
       async (_, misses) => {
         for (let away = -1; away < 4; away++) {
           const store = await made(away + 20, { inlineBytesMax: 0 });
@@ -404,7 +407,7 @@ describe("S1, S8: a drive that missed a part", () => {
           lift?.();
           await store.pools.background.idle();
           for (const gone of DRIVES) {
-            if (away >= 0 && gone !== DRIVES[away]) continue; // the one that has it not is the one that may fail
+            if (away >= 0 && gone !== DRIVES[away]) continue; // the drive that lacks it is the one that may fail
             const undo = store.disk.fail({ prefix: gone, effect: Errno.EIO });
             expect({ where, gone, is: isSame(await getBytes(store.pools, KEY), JOINED) }).toEqual({
               where,
@@ -419,14 +422,14 @@ describe("S1, S8: a drive that missed a part", () => {
     );
 });
 
-test("S8: parts that too few drives can tell are no parts that were never sent", async () => {
+test("S8: parts that too few drives can confirm are not treated as never sent", async () => {
   for (let silent = 1; silent < 16; silent++) {
     const store = await made(silent, { inlineBytesMax: 0 });
     const upload = await uploaded(store);
     const state = await store.pools.openUpload("bucket", KEY, upload.id);
     if (state === null) throw new Error("no such upload");
     const bad = DRIVES.filter((_, i) => ((silent >> i) & 1) === 1);
-    const ops = [Op.readFile]; // the directories answer, the records do not
+    const ops = [Op.readFile]; // the directories are readable, the records are not
     const lift = bad.map((drive) =>
       store.disk.fail({ prefix: `${drive}/.minio.sys/multipart`, effect: Errno.EIO, ops }),
     );

@@ -27,7 +27,7 @@ async function listed(at: TimedStore): Promise<string[]> {
 async function metric(at: TimedStore): Promise<number> {
   return (await at.run(upkeepOf(at.store).facts({ belowFull: 0, secondsLeft: 0 }))).lost;
 }
-/** One round of a job, and the heals that it asks for. */
+/** One round of a job, and the heals that it requests. */
 async function find(at: TimedStore, job: "scanner" | "scrub"): Promise<void> {
   const { pools, damage } = at.store;
   await at.run(upkeepOf(at.store)[job]?.round(signal));

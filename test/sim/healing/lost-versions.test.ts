@@ -24,7 +24,7 @@ const KEY = { bucket: "bucket", path: "k" };
 const BODIES = { inline: Buffer.alloc(900, "small"), files: Buffer.alloc(700_000, "large") };
 const NEWER = "5bd2f0c1-7a0e-4c0e-9d55-0f3a8c1e2b44";
 
-/** A set of 4 + 2 with the object `k`. `open` starts the store anew, without the drives at these positions. */
+/** A set of 4 + 2 with the object `k`. `open` restarts the store, without the drives at these positions. */
 async function setWith(body: Buffer, index?: IndexOptions) {
   const disk = SimulatedDisk.create(codec, 1, DRIVES);
   let seed = 0;
@@ -123,7 +123,7 @@ test("a version whose xl.meta is damaged or gone on most drives is recovered fro
   expect(await getBytes(store.pools, "k")).toEqual(BODIES.files);
 });
 
-test("the copies on drives that missed a removal are not taken for a lost version", async () => {
+test("the copies on drives that missed a removal are not mistaken for a lost version", async () => {
   const { open } = await setWith(BODIES.inline, newIndex());
   const remover = await open([0, 1]);
   await deleteKey(remover.pools, "k");

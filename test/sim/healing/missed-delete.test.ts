@@ -1,6 +1,6 @@
 /**
- * A drive misses a delete or a change of metadata. The deleted key does not come back, and the drive does not count as
- * a witness.
+ * A drive misses a delete or a change of metadata. The deleted key does not come back, and the drive does not vote on
+ * it.
  */
 import { expect, test } from "bun:test";
 import { healDrives } from "../../../src/background/heal/drive-healer.ts";
@@ -28,7 +28,7 @@ const KEY = { bucket: "bucket", path: "k" };
 const V1 = "11111111-1111-4111-8111-111111111111";
 const V2 = "22222222-2222-4222-8222-222222222222";
 
-/** Keys of the kinds that a drive can miss the end of, deleted while the first drive refuses writes. */
+/** Keys of each kind whose delete a drive can miss, deleted while the first drive rejects writes. */
 async function deletedWithout(disk: SimulatedDisk, { pools }: SimulatedStore): Promise<void> {
   await pools.makeBucket("bucket");
   await putBytes(pools, "k", Buffer.alloc(900_000, "k"));
@@ -160,7 +160,7 @@ test("a drive that missed a change of metadata does not outvote one that has it"
     await tagKey(store.pools, "k", `new=${seed}`);
     await store.pools.background.idle();
     lift();
-    // The drive is back, and two that accepted the change are absent: one answer against another.
+    // The drive is back, and two that accepted the change are absent: one vote against another.
     const drives = store.set.drives as (LocalDrive | null)[];
     const away = [1, 2].map((i) => [i, drives[i] as LocalDrive] as const);
     for (const [i] of away) drives[i] = null;
@@ -171,7 +171,7 @@ test("a drive that missed a change of metadata does not outvote one that has it"
   }
 });
 
-test("a read of a key makes the repair queue remove the rest that a missed delete left", async () => {
+test("a read of a key makes the repair queue remove the leftovers that a missed delete left", async () => {
   const disk = SimulatedDisk.create(codec, 7, DRIVES);
   const store = await managedStore(disk, 7);
   await deletedWithout(disk, store);

@@ -14,7 +14,7 @@ import { DRIVES, deleteKey, getBytes, putBytes } from "../simulated-store.ts";
 
 type Model = Map<string, Buffer | null>;
 
-/** A drive that failed is tried again by then. */
+/** An offline drive is probed again within this time. */
 const PROBED_MS = 6_000;
 
 type Kept = ManagedStore & { readonly clock: SimulatedClock };
@@ -40,7 +40,7 @@ async function write({ pools }: ManagedStore, model: Model, seed: number, what: 
 
 const UNKNOWN = Buffer.from("503");
 
-/** Every key with one drive after the other failing: the truth or an honest 503. */
+/** Reads every key with each drive failing in turn. The result is the correct content or a 503. */
 async function evaluate(
   disk: SimulatedDisk,
   { pools, clock }: Kept,
@@ -65,7 +65,7 @@ function told(bytes: Buffer | null): string | null {
 }
 
 for (let seed = 1; seed <= 4; seed++) {
-  test(`a drive that missed changes is no witness when it serves again, nor after a crash, seed ${seed}`, async () => {
+  test(`a drive that missed changes does not vote on them when it is back online, nor after a crash, seed ${seed}`, async () => {
     const disk = SimulatedDisk.create(codec, seed, DRIVES);
     const store = await open(disk, seed);
     const model: Model = new Map();
@@ -114,7 +114,7 @@ test("a replaced drive that comes back does not undo the writes of its replaceme
     old = disk.image("/d4");
     disk.wipe("/d4");
   });
-  for (let i = 0; i < 2; i++) await slot.poll(); // one that is empty is looked at twice
+  for (let i = 0; i < 2; i++) await slot.poll(); // an empty drive is inspected twice
   expect([slot.isReplaced, store.set.rebuilding.has(3)]).toEqual([true, true]);
   store.set.rebuilding.clear(); // rebuilt
   await write(store, model, 10, "with the new one");

@@ -31,7 +31,7 @@ interface Scanned extends ManagedStore {
   readonly queue: HealQueue;
   readonly scrub: NonNullable<MaintenanceJobs["scrub"]>;
   scanner(graceMs?: number, staleUploadMs?: number): Scanner;
-  /** One round, and the repairs that it asked for. */
+  /** One round, and the repairs that it requested. */
   scan(graceMs?: number): Promise<Scanner["totals"]>;
 }
 
@@ -87,7 +87,7 @@ async function isThere(disk: SimulatedDisk, path: string): Promise<boolean> {
   return (await disk.run([step.stat(path)])).error === 0;
 }
 
-test("a round leaves a whole set as it is, and reports its counts", async () => {
+test("a round leaves a healthy set unchanged, and reports its counts", async () => {
   const store = await filled(1);
   const totals = await store.scan();
   expect(totals).toMatchObject({ objects: 5, versions: 5, damaged: 0, orphans: 0, staged: 0, indexRows: 0, rounds: 1 });
@@ -140,7 +140,7 @@ test("data that no version names is removed when it is old enough, and nothing s
   expect((await getBytes(store.pools, `mine/${UUID}/part.1`))?.equals(BIG)).toBe(true);
 });
 
-test("data of a version that a silent drive may name are no orphans", async () => {
+test("data of a version that an unresponsive drive may reference are not orphans", async () => {
   const store = await filled(5);
   await store.disk.run([step.mkdirPath(`/d2/bucket/big/${UUID}`, "/d2/bucket")]);
   const lifts = ["/d3", "/d4"].map((prefix) => store.disk.fail({ prefix, effect: Errno.EIO }));
@@ -200,7 +200,7 @@ test("missing, surplus and wrong rows of the index are corrected", async () => {
       .map(({ key, value }) => `${key} ${value.length > 20}`);
   expect(keysOf()).not.toContain("a/big true");
   expect((await store.scan()).indexRows).toBe(3);
-  await store.drives[1]?.usage("bucket"); // waits until what is noted is written
+  await store.drives[1]?.usage("bucket"); // waits until the pending rows are written
   expect([...keysOf()].sort()).toEqual([...KEYS.map((key) => `${key} true`)].sort());
   expect((await store.scan()).indexRows).toBe(0);
 });
@@ -242,7 +242,7 @@ test("a version that most drives have lost is not quarantined", async () => {
 });
 
 for (const path of ["big", "small"]) {
-  test(`a version on too few drives is quarantined when it was seen twice, and can be put back: ${path}`, async () => {
+  test(`a version on too few drives is quarantined when it was seen twice, and can be restored: ${path}`, async () => {
     const store = await dangling(10, path);
     const { disk, pools, set } = store;
     const whole = (await disk.run([step.stat(`/d1/bucket/${path}/xl.meta`)])).error;
@@ -285,7 +285,7 @@ test("a quarantined version can be read again when another drive with a shard of
   expect((await getBytes(pools, "big"))?.equals(BIG)).toBe(true);
 });
 
-test("no version is quarantined while it is young, owed, or a drive is away", async () => {
+test("no version is quarantined while it is recent, has a hint, or a drive is offline", async () => {
   const store = await dangling(12, "big");
   for (let i = 0; i < 3; i++) expect((await store.scan(FOR_EVER)).quarantined).toBe(0);
   const drives = store.set.drives as (ManagedStore["drives"][number] | null)[];

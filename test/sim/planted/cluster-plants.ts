@@ -45,7 +45,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     find: "isPlainRemoval && isVersionGone",
     replace: "isVersionGone",
     by: REMOVALS,
-    test: "only one is told",
+    test: "only one reports",
   },
   {
     name: "nodes: a reader counts a drive without the version for its removal",
@@ -53,7 +53,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     find: ", set.isShared);",
     replace: ");",
     by: REMOVALS,
-    test: "rival in doubt",
+    test: "competing write in doubt",
   },
   {
     name: "nodes: a removal is decided before its rival",
@@ -61,7 +61,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     find: "return changeOf(state).put.length > 0;",
     replace: "return false;",
     by: REMOVALS,
-    test: "rival in doubt",
+    test: "competing write in doubt",
   },
   {
     name: "nodes: a write overtakes a removal",
@@ -118,7 +118,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     find: "{ fenced, promised }: Memory",
     replace: "{ fenced, last: promised }: Memory",
     by: REMOVALS,
-    test: "late help",
+    test: "late roll-forward",
   },
   {
     name: "nodes: half of the drives need no second look",
@@ -174,7 +174,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     find: "await this.promise(key, expect, current.value)",
     replace: "null",
     by: RACES,
-    test: "arrives after",
+    test: "removal that arrives after",
   },
   {
     name: "nodes: a writer does not finish its write",
@@ -182,7 +182,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     find: 'found === "open" && ',
     replace: "false && ",
     by: "test/sim/cluster/spare-shards.test.ts",
-    test: "a small PUT that meets a hanging drive",
+    test: "a small PUT that hits a hung drive",
   },
   {
     name: "nodes: stale-counts (old metadata win)",
@@ -270,7 +270,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     find: "? state.prev.stamp : state.stamp;",
     replace: "? state.stamp : state.stamp;",
     by: RACES,
-    test: "looked behind",
+    test: "the reader ignored",
   },
   {
     name: "nodes: restore-unsure (a writer)",
@@ -278,7 +278,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     find: 'verdict === "refused" && (await rollBack',
     replace: "(await rollBack",
     by: RACES,
-    test: "got no answers",
+    test: "got no responses",
   },
   {
     name: "nodes: restore-unsure (a resolver)",
@@ -286,7 +286,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     find: "without.length > set.size - fastQuorum",
     replace: "without.length > 0",
     by: RACES,
-    test: "silent drive may",
+    test: "unresponsive drive may",
   },
   {
     name: "nodes: retry-unclean",
@@ -302,7 +302,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     find: "isHalf(voters, isHolder) && ",
     replace: "",
     by: RACES,
-    test: "below its rival",
+    test: "below a competing write",
   },
   {
     name: "nodes: a rival in doubt is evidence",
@@ -310,7 +310,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     find: "const own = versionsOf(settledOf(state));",
     replace: "const own = versionsOf(state.meta);",
     by: RACES,
-    test: "while a resolver looks",
+    test: "arrives during a resolver",
   },
   {
     name: "nodes: undo-newer (than the fence)",
@@ -334,7 +334,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     find: "fenced !== fence || state.stamp > stamp || promised > fence",
     replace: "state.stamp > stamp",
     by: RACES,
-    test: "help that comes after",
+    test: "roll-forward that arrives after",
   },
   {
     name: "nodes: heal-stale",
@@ -462,7 +462,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     find: "if (isSameReading(before, now)) return now;",
     replace: "if (reread === 0) return before;",
     by: POOLS,
-    test: "a GET that meets",
+    test: "a GET that races",
   },
   {
     name: "nodes: pools: a refusal that is not confirmed",
@@ -494,7 +494,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     find: "if (await dropShadowed(at, versionIds)) throw changed(path);",
     replace: "",
     by: POOLS,
-    test: "a GET that meets",
+    test: "a GET that races",
   },
   {
     name: "nodes: pools: a page that is not corrected",

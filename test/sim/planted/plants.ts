@@ -1,7 +1,7 @@
 /**
  * Bugs to plant in the real code, one at a time: each is an edit of a source text that the loader makes while a test
- * process reads it, so that production has no seam for them. `by`: the test file that must fail, and within it the
- * test. The first ones are rules of the commit protocol (docs/protocol.md §3), the others of its properties
+ * process reads it, so that production code needs no hooks for them. `by`: the test file that must fail, and within it
+ * the test. The first ones are rules of the commit protocol (docs/protocol.md §3), the others of its properties
  * (docs/protocol.md §7.2) and of the commit log.
  */
 
@@ -21,7 +21,7 @@ export interface Plant {
   readonly isQuick?: boolean;
 }
 
-const CLIENTS = { by: "test/sim/clients.test.ts", test: "what clients see" };
+const CLIENTS = { by: "test/sim/clients.test.ts", test: "the history of a key" };
 const LOG = "src/storage/commit/key-writes.ts";
 const RULES = "src/storage/commit/commit-rules.ts";
 const READS = "src/storage/commit/key-reads.ts";
@@ -163,7 +163,7 @@ export const PLANTS: readonly Plant[] = [
     find: "      step.pwrite(bytes, segment.fill),\n      step.fdatasync(),\n",
     replace: "      step.pwrite(bytes, segment.fill),\n",
     by: "test/sim/storage/commit-log-crash.test.ts",
-    test: "answered operations survive",
+    test: "acknowledged operations survive",
   },
   {
     name: "checkpoint before the sync of the tree",
@@ -171,7 +171,7 @@ export const PLANTS: readonly Plant[] = [
     find: "    const unsynced = await this.sync();\n    if (unsynced !== null) return unsynced;\n    const next",
     replace: "    const next",
     by: "test/sim/storage/commit-log-crash.test.ts",
-    test: "answered operations survive",
+    test: "acknowledged operations survive",
   },
   {
     name: "a sync that failed in the middle of a pass is forgotten",
@@ -179,7 +179,7 @@ export const PLANTS: readonly Plant[] = [
     find: "    if (!isAbsence(failure)) health.end(untilStart(failure));\n    return failure;",
     replace: "    return health.failure;",
     by: "test/unit/storage/commit-log.test.ts",
-    test: "not believed a second time",
+    test: "not trusted a second time",
   },
   {
     name: "a record lets go what it refers to",
@@ -187,7 +187,7 @@ export const PLANTS: readonly Plant[] = [
     find: "placed: needed ?? placed,",
     replace: "placed,",
     by: "test/sim/storage/commit-log-crash.test.ts",
-    test: "answered operations survive",
+    test: "acknowledged operations survive",
   },
   {
     name: "purge on read",
@@ -212,7 +212,7 @@ export const PLANTS: readonly Plant[] = [
     find: 'if (evidence === "inconclusive") lost++;',
     replace: 'if (evidence === "inconclusive" && state.meta === null) lost++;',
     by: "test/sim/storage/log-repair.test.ts",
-    test: "a drive with a gap shows is no vote",
+    test: "a gap in its log does not vote",
   },
   {
     name: "heal over a doubt",
@@ -322,7 +322,7 @@ export const PLANTS: readonly Plant[] = [
     find: "      addHint(set, done, [position]);\n",
     replace: "",
     by: "test/sim/faults/late-drives.test.ts",
-    test: "is owed what it does not take",
+    test: "gets a hint for each write",
     isQuick: true,
   },
   {
@@ -384,7 +384,7 @@ export const PLANTS: readonly Plant[] = [
     find: "    if (error.buffersFreed !== null) this.stragglers.push(error.buffersFreed);\n",
     replace: "",
     by: "test/sim/faults/hung-writes.test.ts",
-    test: "large bodies under way",
+    test: "large bodies in flight",
   },
   {
     name: "an upload begins, or ends, while a drive is late with it",
@@ -493,7 +493,7 @@ export const PLANTS: readonly Plant[] = [
     find: "unresponsive >= smallest",
     replace: "unresponsive > smallest",
     by: "test/sim/healing/known-losses.test.ts",
-    test: "half of a set cannot say",
+    test: "half of a set cannot prove",
   },
   ...CLUSTER_PLANTS,
   ...SITE_PLANTS,

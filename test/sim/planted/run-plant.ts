@@ -1,6 +1,6 @@
 /**
- * Runs the test that must catch a planted bug, in a process of its own, and judges the result. A failure counts only if
- * the test passes without the bug, so `runSound` runs first.
+ * Runs the test that must catch a planted bug, in a process of its own, and evaluates the result. A failure counts only
+ * if the test passes without the bug, so `runSound` runs first.
  */
 import { join } from "node:path";
 import type { Plant } from "./plants.ts";
@@ -13,7 +13,7 @@ export interface PlantOutcome {
   readonly seconds: number;
 }
 
-/** Whether the test of these plants passes on the code as it is; null = it does, else what it says. */
+/** Runs the test of these plants on the unmodified code. Returns null if it passes, else its output. */
 export async function runSound(
   guard: Pick<Plant, "by" | "test">,
   seeds: number,

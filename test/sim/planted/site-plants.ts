@@ -71,7 +71,7 @@ export const SITE_PLANTS: readonly Plant[] = [
     MARKING,
     'origin === "replica" && isTombstone(change)',
     "false",
-    "purge is sent on",
+    "purge is forwarded",
   ),
   plant(
     "a repeated purge is sent on again",

@@ -108,7 +108,7 @@ test("a late copy does not bring back a purged version, and tombstones go after 
   expect([await a.entries("k"), await b.entries("k")]).toEqual([[], []]);
 });
 
-test("a purge is sent on by a site that delivered the version after the purger's tombstone was gone", async () => {
+test("a purge is forwarded by a site that delivered the version after the purger's tombstone was gone", async () => {
   const sites = await Sites.start({ aheadMs: [0, 0, 0] });
   const [a, b, c] = sites.all as [Site, Site, Site];
   sites.network.cut(a, c);
@@ -146,7 +146,7 @@ test("lifting a hold and purging arrive as one change", async () => {
   expect(await sites.converged("k", 60_000)).toEqual([]);
 });
 
-test("a purge fails against the target's lock, and goes through after the lock has ended", async () => {
+test("a purge fails against the target's lock, and succeeds after the lock has ended", async () => {
   const { sites, a, b, id } = await withVersion();
   await sites.partitioned(async () => {
     await b.retain("k", id, "COMPLIANCE", HOUR_MS / 2);

@@ -1,5 +1,4 @@
 /** The sender: what is sent, how failures are handled, and what it reports. Several tests name a fault of MinIO. */
-
 import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { listBacklog } from "../../../src/replication/backlog.ts";
@@ -83,7 +82,7 @@ test("the lag is exact over sets and pools, survives a crash, and drains without
   expect(sites.log().join()).not.toContain(CREDENTIALS.secretKey);
 });
 
-test("a target that hangs gets a bounded number of requests, and holds up neither clients nor another target", async () => {
+test("a target that hangs gets a bounded number of requests, and delays neither clients nor another target", async () => {
   const { sites, a, b, network } = await oneWay({}, { aheadMs: [0, 0, 0] });
   const c = sites.all[2] as Site;
   await a.replicateTo(c);
@@ -96,7 +95,7 @@ test("a target that hangs gets a bounded number of requests, and holds up neithe
   expect([network.inFlight, (await a.lag(b)).pending.count, (await a.lag(c)).pending.count]).toEqual([32, 100, 0]);
 });
 
-test("a refused version is listed with its reason, holds up no other, and can be sent again", async () => {
+test("a refused version is listed with its reason, delays no other, and can be sent again", async () => {
   const { sites, a, b, network } = await oneWay();
   network.middlebox = async ({ target }, deliver) => {
     if (target.includes("refused")) return errorResponse(400, "InvalidStorageClass");
@@ -126,7 +125,7 @@ test.each([
   [403, "AccessDenied"],
   [404, "NoSuchBucket"],
   [503, "SlowDown"],
-])("a target that answers everything with %d %s fails no version", async (status, code) => {
+])("a target that responds to everything with %d %s fails no version", async (status, code) => {
   const { sites, a, network } = await oneWay();
   await a.put("first");
   await sites.time.pass(5_000);
@@ -190,7 +189,7 @@ test("existing versions are sent only if the rule says so; a resync refills an e
   ]);
 });
 
-test("replicas are not sent on, except those that were there before the rule", async () => {
+test("replicas are not forwarded, except those that were there before the rule", async () => {
   const { sites, a, b } = await oneWay({}, { aheadMs: [0, 0, 0] });
   const c = sites.all[2] as Site;
   await a.put("before");
@@ -305,7 +304,7 @@ test("an interrupted upload resumes with the missing parts, within the bandwidth
   expect(checksums).toEqual([expect.any(String), checksums[0]]);
 });
 
-test("MinIO, which removes a marker that comes twice, is asked before each attempt", async () => {
+test("MinIO, which removes a marker that comes twice, is checked before each attempt", async () => {
   const { sites, a, b, network } = await oneWay(null);
   network.middlebox = async (message, deliver) => {
     const response = await asMinio(message, deliver);

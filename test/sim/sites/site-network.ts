@@ -1,4 +1,4 @@
-/** The network between simulated sites. A request that its sender has given up can still arrive. */
+/** The network between simulated sites. A request that its sender has abandoned can still arrive. */
 import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
 import type { Transport, TransportResponse } from "../../../src/sys/net/transport.ts";
 import type { SimulatedTime } from "../cluster/simulated-time.ts";
@@ -63,7 +63,7 @@ export class SiteNetwork {
     return async (request) => streamed(await host.handle(await collected(request)));
   }
 
-  /** For one process of a site. Once it is dead it sends and hears nothing. */
+  /** For one process of a site. Once it is dead it sends and receives nothing. */
   from(source: Host, isAlive: () => boolean): Transport {
     const whileAlive = (): Promise<void> => (isAlive() ? Promise.resolve() : new Promise(() => undefined));
     return async (request) => {

@@ -90,7 +90,7 @@ export class Sites {
     return this.writes.length === writes;
   }
 
-  /** Passes time until no site has a backlog and no request is under way. */
+  /** Advances time until no site has a backlog and no request is in flight. */
   async settle(limitMs = 300_000): Promise<void> {
     const beganMs = this.time.now;
     while (!(await this.isQuiet())) {
@@ -112,7 +112,7 @@ export class Sites {
   async partitioned(work: () => Promise<void>): Promise<void> {
     for (const from of this.all) for (const to of this.all) this.network.cut(from, to);
     await work();
-    await this.time.pass(100); // requests under way fail
+    await this.time.pass(100); // in-flight requests fail
     this.network.mendAll();
   }
 

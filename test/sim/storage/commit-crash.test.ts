@@ -1,6 +1,6 @@
 /**
- * Crashes before every step of a commit, with unsynced changes lost in seeded ways: the key is whole, in its old or new
- * state.
+ * Crashes before every step of a commit, with unsynced changes lost in seeded ways: the key is intact, in its old or
+ * new state.
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
@@ -90,7 +90,7 @@ test("after a crash at any step a delete is complete or without effect", async (
   expect(steps).toBeGreaterThan(7);
 });
 
-test("a refused overwrite leaves the old object whole, whichever drives refuse it", async () => {
+test("a refused overwrite leaves the old object intact, whichever drives refuse it", async () => {
   for (let refusing = 1; refusing < 16; refusing++) {
     const disk = await prepared(refusing, SMALL_OLD);
     const { pools } = await simulatedStore(codec, disk, { clock, rng: seededRng(refusing) });

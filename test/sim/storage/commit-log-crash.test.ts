@@ -1,7 +1,7 @@
 /**
  * One drive runs a random history, is cut at a random step with any subset of unsynced writes lost, and is opened and
- * checked; then once more. Acknowledged changes are there, and others are in their old or new state. The same judge has
- * to catch bugs planted in the order of writes and syncs.
+ * checked; then once more. Acknowledged changes are there, and others are in their old or new state. The same checker
+ * has to catch bugs planted in the order of writes and syncs.
  */
 import { expect, test } from "bun:test";
 import { FormatError } from "../../../src/core/format-error.ts";
@@ -21,11 +21,11 @@ const OPERATIONS = 25;
 const STEPS_MAX = 300;
 const TURNS_MAX = 3_000;
 
-/** The state of a key at the last acknowledgement, and the states that an operation under way may give it. */
+/** The state of a key at the last acknowledgement, and the states that an operation in flight may give it. */
 interface Known {
   tag: string | null;
   maybe: { readonly tag: string | null } | null;
-  /** The state that a restore would bring back; undefined: the key is settled. */
+  /** The state that a rollback would restore; undefined: the key is settled. */
   prev: string | null | undefined;
   stamp: bigint;
 }
@@ -53,7 +53,7 @@ class History {
 
   private async change(drive: LocalDrive, path: string, known: Known, p: number): Promise<void> {
     if (known.prev !== undefined) {
-      known.prev = undefined; // asked for is enough: it may be durable unanswered
+      known.prev = undefined; // a request is enough: it may be durable without a response
       const settled = await drive.settle(keyOf(path), known.stamp);
       if (this.isOver() || !settled.ok) return;
     }
@@ -75,7 +75,9 @@ class History {
     Object.assign(known, { tag: known.prev, prev: undefined, maybe: null });
   }
 
-  /** Returns what is wrong with the drive that opened after the cut. The history goes on from what the drive shows. */
+  /**
+   * Returns what is wrong with the drive that opened after the cut. The history continues from what the drive shows.
+   */
   async evaluate(drive: LocalDrive): Promise<string[]> {
     const wrong: string[] = [];
     if (drive.writeFailure !== null) wrong.push(drive.writeFailure.message);
@@ -141,7 +143,7 @@ async function run(
     });
     for (let turn = 0; !isOver; turn++) {
       if (turn > TURNS_MAX) return [`seed ${seed}, ${order}, round ${round}: stuck`];
-      await clock.advance(7); // timers of idleness and back pressure
+      await clock.advance(7); // idle and backpressure timers
     }
     await ended;
     disk.crash();
@@ -156,7 +158,7 @@ async function run(
 }
 
 test.each(["ordered", "any"] as const)(
-  "answered operations survive cuts at any step, changes lost: %s",
+  "acknowledged operations survive power cuts at any step, changes lost: %s",
   async (order) => {
     for (let seed = 1; seed <= 120; seed++) expect(await run(seed, order)).toEqual([]);
   },
@@ -192,7 +194,7 @@ test("planted: a checkpoint before the sync of the tree is caught", async () => 
   expect(await caught(without((s) => s.op === Op.syncfs))).toBe(true);
 });
 
-test("planted: a segment that is written over too early is caught", async () => {
+test("planted: a segment that is overwritten too early is caught", async () => {
   const { release } = LogSegments.prototype;
   LogSegments.prototype.release = function early(this: LogSegments, sequence: number, rewind: boolean): boolean {
     return release.call(this, sequence + 20, rewind);

@@ -10,7 +10,7 @@ import { DRIVES, putBytes } from "../simulated-store.ts";
 test.each([
   ["for the first time", ["tmp", "sherd"]],
   ["again", ["tmp"]],
-])("drives that come from MinIO %s are compared, also if the first start is cut short", async (_, removed) => {
+])("drives that come from MinIO %s are compared, also if the first startup is interrupted", async (_, removed) => {
   const disk = SimulatedDisk.create(codec, 1, DRIVES);
   const gentle = { ...clock, sleep: () => Promise.resolve() };
   const index = { tables: new MemoryTables(), clock: gentle, summaries: new SummaryCache(), warn: () => undefined };

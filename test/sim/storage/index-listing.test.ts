@@ -26,7 +26,7 @@ import {
 } from "../simulated-store.ts";
 
 const codec = loadCodec();
-/** Builds need not be gentle here. */
+/** Index builds need no throttling here. */
 const clock: Clock = { ...realClock(), sleep: () => Promise.resolve() };
 
 function indexIn(tables: MemoryTables, warnings: string[] = []): IndexOptions {
@@ -40,7 +40,7 @@ async function indexedStore(disk: SimulatedDisk, index: IndexOptions, seed = 1):
 async function keysOf(pools: Pools, part: Partial<ListRequest> = {}): Promise<string[]> {
   return (await pools.list(listRequest(part))).entries.map((e) => e.key);
 }
-/** How often drives answer from their index. */
+/** How often drives serve a listing from their index. */
 async function fromIndex(store: SimulatedStore): Promise<number> {
   const answers = await Promise.all(
     store.drives.map((d) => d?.list(listRequest({ limit: 1 })).then((a) => a.ok && a.value !== null)),
@@ -260,7 +260,7 @@ test("listings work without a damaged index while it is rebuilt", async () => {
   expect((await store.pools.usage("bucket"))?.objects).toBe(4);
 });
 
-test("an interrupted build goes on after a clean stop, with the writes in between", async () => {
+test("an interrupted build resumes after a clean stop, with the writes in between", async () => {
   const tables = new MemoryTables();
   const disk = SimulatedDisk.create(codec, 12, DRIVES);
   const plain = await simulatedStore(codec, disk, { clock, rng: seededRng(1) });
@@ -294,7 +294,7 @@ function never(signal: AbortSignal | undefined): Promise<void> {
   return new Promise((_, reject) => signal?.addEventListener("abort", () => reject(signal.reason as Error)));
 }
 
-test("a bucket that is made again has no rows of the old one", async () => {
+test("a bucket that is recreated has no rows of the old one", async () => {
   const disk = SimulatedDisk.create(codec, 13, DRIVES);
   const { pools } = await indexedStore(disk, indexIn(new MemoryTables()));
   await pools.makeBucket("bucket");
@@ -319,7 +319,7 @@ test("the mark is where a starting MinIO server removes it", async () => {
   expect(stat.error).toBe(0);
 });
 
-test("a listing that finds nothing to show ends when its client has gone", async () => {
+test("a listing that finds nothing to show ends when its client has disconnected", async () => {
   const disk = SimulatedDisk.create(codec, 9, DRIVES);
   const store = await indexedStore(disk, indexIn(new MemoryTables()));
   await store.pools.makeBucket("bucket");

@@ -64,7 +64,7 @@ class Run {
 
   async open(): Promise<SimulatedStore> {
     const clock = new SimulatedClock(1_700_000_000_000 + ++this.epoch * 60_000);
-    const eager: Clock = { ...bound(clock), sleep: () => Promise.resolve() }; // builds need not be gentle
+    const eager: Clock = { ...bound(clock), sleep: () => Promise.resolve() }; // index builds need no throttling
     const created: string[] = [];
     const create = this.tables.create.bind(this.tables);
     this.tables.create = (path) => {
@@ -156,13 +156,13 @@ async function runSeeds(seeds: number): Promise<{ believed: number; rebuilt: num
 
 test("after a power cut with unsynced tables lost, a listing equals a walk", async () => {
   const { believed, rebuilt } = await runSeeds(SEEDS);
-  // Both happened: indexes that a cut left behind, and such that had to be built anew.
+  // Both cases occurred: indexes that survived a power cut, and indexes that had to be rebuilt.
   expect([believed > SEEDS, rebuilt > SEEDS / 4]).toEqual([true, true]);
 });
 
 test("planted: an index used without its lost changes is caught", async () => {
   const { position } = KeyIndex.prototype;
-  KeyIndex.prototype.position = () => 2n ** 50n; // believed whatever it lacks
+  KeyIndex.prototype.position = () => 2n ** 50n; // trusted although it is incomplete
   try {
     expect(
       await runSeeds(SEEDS).then(

@@ -36,7 +36,10 @@ function bytesOf(seed: number, value: number): Buffer {
   return Buffer.alloc(value % 5 === 0 ? 400_000 : 100 + ((value * 977) % 3000), `${seed}:${value} `);
 }
 
-/** Writes, overwrites and deletes; what is acknowledged. Only the last operation's settles may be outstanding. */
+/**
+ * Writes, overwrites and deletes, and returns the acknowledged state. Only the last operation's settles may be
+ * outstanding.
+ */
 async function history(store: SimulatedStore, rng: Rng, seed: number): Promise<Map<string, Buffer | null>> {
   const known = new Map<string, Buffer | null>();
   for (let value = 1; value <= 30; value++) {
@@ -53,7 +56,7 @@ async function history(store: SimulatedStore, rng: Rng, seed: number): Promise<M
   return known;
 }
 
-/** Hurts what the segments of a drive hold. */
+/** Corrupts the log segments of a drive. */
 function hurt(disk: SimulatedDisk, drive: string, rng: Rng): void {
   const folder = `${drive}/.minio.sys/sherd/log`;
   const names = disk.tree(folder).filter((name) => name.startsWith("segment-"));
@@ -122,7 +125,7 @@ function same(a: Buffer | null, b: Buffer | null): boolean {
   return a === null || b === null ? a === b : a.equals(b);
 }
 
-test("what a drive with a gap shows is no vote against what it may have lost", async () => {
+test("a drive with a gap in its log does not vote against what it may have lost", async () => {
   const disk = SimulatedDisk.create(codec, 1, DRIVES);
   const store = await simulatedStore(codec, disk, { clock: new SimulatedClock(START_MS), rng: seededRng(1) });
   await store.pools.makeBucket("bucket");
@@ -141,7 +144,7 @@ test("what a drive with a gap shows is no vote against what it may have lost", a
   expect(same(await getBytes(again.pools, "k"), bytesOf(1, 2))).toBe(true);
 });
 
-test("a drive with an unreadable xl.meta is no witness that a drive with a gap lacks a version", async () => {
+test("a drive with an unreadable xl.meta does not confirm that a drive with a gap lacks a version", async () => {
   const first = "11111111-1111-4111-8111-111111111111";
   const second = "22222222-2222-4222-8222-222222222222";
   const disk = SimulatedDisk.create(codec, 1, DRIVES);

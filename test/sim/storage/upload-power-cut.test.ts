@@ -31,7 +31,7 @@ async function completing(seed: number, steps: number): Promise<{ disk: Simulate
   const upload = { key: "k", id: await beginUpload(store.pools, "k") };
   for (const [i, part] of PARTS.entries()) await sendPart(store.pools, upload, i + 1, part);
   await store.pools.background.idle();
-  const first = store.set.drives[0] as { removeUpload: Drive["removeUpload"] }; // the first that is told
+  const first = store.set.drives[0] as { removeUpload: Drive["removeUpload"] }; // the first drive to be settled
   const remove = first.removeUpload.bind(first);
   first.removeUpload = (path) => {
     disk.crashAt(steps);
@@ -41,7 +41,7 @@ async function completing(seed: number, steps: number): Promise<{ disk: Simulate
   return { disk, ended };
 }
 
-test("at whatever step, and whatever of it outlives the loss", async () => {
+test("at every step, and whichever unsynced changes survive", async () => {
   let stepsMade = 0;
   for (let steps = 0; steps < STEPS_MAX; steps++)
     for (let seed = 1; seed <= SEEDS; seed++) {

@@ -100,7 +100,7 @@ describe("drives of MinIO", () => {
   });
 });
 
-test("a drive in file system mode, a file and new drives are told apart", async () => {
+test("a drive in file system mode, a file and new drives are distinguished", async () => {
   const folder = join(root, "fs");
   mkdirSync(join(folder, ".minio.sys"), { recursive: true });
   const format = { version: "1", format: "fs", id: "6e8f0ac0-9d1b-4c3c-8b8a-9b6b8cfb2f11", fs: { version: "2" } };

@@ -23,7 +23,7 @@ function queueOf(heal: (damage: DamageReport) => Promise<number> = () => Promise
   return { clock, queue, healed, report, overflows, lines };
 }
 
-test("a key that is damaged again right after its heal is healed again after a rest", async () => {
+test("a key that is damaged again right after its heal is healed again after a cooldown", async () => {
   const { clock, queue, healed, report } = queueOf();
   report("k");
   await clock.advance(100);
@@ -81,7 +81,7 @@ test("one cause for many keys is logged once, and again after a while", async ()
   expect(lines.length).toBeLessThan(40);
 });
 
-test("a short rest does not wait for a long one", async () => {
+test("a short cooldown does not wait for a long one", async () => {
   const { clock, healed, report } = queueOf((damage) =>
     damage.path === "bad" ? Promise.reject(new Error("no")) : Promise.resolve(1),
   );
@@ -95,7 +95,7 @@ test("a short rest does not wait for a long one", async () => {
   expect(healed.slice(tries).filter((line) => line.startsWith("k "))).toHaveLength(2);
 });
 
-test("reports beyond the queue's bytes are counted, and their finders are told to search again", async () => {
+test("reports beyond the queue's memory limit are counted, and a rescan is requested", async () => {
   const { clock, queue, healed, report, overflows } = queueOf(() => Promise.resolve(1), 2_000);
   for (let i = 0; i < 100; i++) report(`key-${i}`);
   expect([queue.length + queue.dropped, overflows.count]).toEqual([100, queue.dropped]);

@@ -1,4 +1,4 @@
-/** Heals that nobody follows hold a bounded amount of memory, for a bounded time. */
+/** Heals that nobody polls hold a bounded amount of memory, for a bounded time. */
 import { expect, test } from "bun:test";
 import { HealSequences, type SequenceStatus } from "../../../src/background/heal/heal-sequences.ts";
 import { NO_PEERS, REQUEST_BYTES_MAX } from "../../../src/core/peers.ts";
@@ -7,7 +7,7 @@ import { createLog } from "../../../src/observe/log.ts";
 import { NodeClock, SimulatedTime } from "../../sim/cluster/simulated-time.ts";
 import { seededRng } from "../../sim/seeded.ts";
 
-test("a heal pauses until its items are fetched, and is dropped when nobody asks", async () => {
+test("a heal pauses until its items are fetched, and is dropped when nobody polls", async () => {
   const time = new SimulatedTime();
   const clock = new NodeClock(time);
   const buckets = Array.from({ length: 200 }, (_, i) => ({ name: String(i).padEnd(10_000, "b") }));

@@ -1,11 +1,11 @@
-/** Anti-entropy by key indexes: what the hash of a range covers, and that equal ranges need no look at any key. */
+/** Anti-entropy by key indexes: what the hash of a range covers, and that equal ranges need no read of any key. */
 import { expect, test } from "bun:test";
 import { RANGE_OPERATIONS, RangeComparison } from "../../../src/background/range-compare.ts";
 import { good } from "../../../src/core/fan-out.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { DriveOutcome, IndexRangeRequest, IndexRangeResponse } from "../../../src/storage/drive/drive.ts";
 
-test("a range of a thousand keys counts for many looks, because it takes as much time", async () => {
+test("a range of a thousand keys counts as many I/O operations, because it takes as much time", async () => {
   const ends = ["k1", "k2", null];
   const indexRange = ({ after, limit }: IndexRangeRequest): Promise<DriveOutcome<IndexRangeResponse | null>> => {
     const last = limit > 1_000 ? null : (ends[after === "" ? 0 : Number(after.slice(1))] ?? null);

@@ -1,8 +1,8 @@
-/** When the clock of another node is far from this one's, as single looks tell it that may be wrong. */
+/** Detecting clock skew against a peer, from individual measurements that may be wrong. */
 import { expect, test } from "bun:test";
 import { ClockDifference, CommonTime } from "../../../src/cluster/clock-difference.ts";
 
-test("a difference is told once, when eight looks agree, and again when it was gone", () => {
+test("clock skew is reported once, when eight measurements agree, and again after it has disappeared and returned", () => {
   const clock = new ClockDifference();
   const looks = (aheadMs: number, count = 8): number =>
     Array.from({ length: count }, () => clock.sample(aheadMs)).filter(Boolean).length;
@@ -30,11 +30,11 @@ test.each<[string, readonly (number | null)[], boolean]>([
   expect(time.refusal() !== null).toBe(isRefused);
 });
 
-test("a jump of the own clock shows before the next look, and gives no stamp of the future", () => {
+test("a jump of the local clock is detected before the next measurement, and yields no future stamp", () => {
   let nowMs = 1e9;
   const time = new CommonTime({ nowMs: () => nowMs, nowNs: () => BigInt(nowMs) * 1_000_000n, elapsedMs: () => 5 });
   time.sample("other", nowMs);
-  time.sample("other", nowMs - 200_000); // an answer that waited while this node was frozen
+  time.sample("other", nowMs - 200_000); // a response that waited while this node was frozen
   expect(time.refusal()).toBeNull();
   nowMs += 600_000;
   expect([time.refusal(), time.nowNs()]).toEqual([expect.stringContaining("600 s ahead"), 10n ** 15n]);

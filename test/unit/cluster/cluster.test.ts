@@ -22,7 +22,7 @@ interface Node {
   readonly lines: string[];
 }
 
-/** A port that nobody answers as a node yet. */
+/** A port on which no node is listening yet. */
 async function listening(): Promise<Node> {
   const node: Node = {
     server: startHttpServer({
@@ -84,7 +84,7 @@ async function until(holds: () => boolean): Promise<void> {
   while (!holds()) await new Promise((resolve) => setTimeout(resolve, 5));
 }
 
-test("nodes find themselves among the hosts, and ask each other", async () => {
+test("nodes find themselves among the hosts, and exchange RPCs", async () => {
   const nodes = [await listening(), await listening(), await listening()];
   const hosts = nodes.map(({ host }) => host);
   const clusters = nodes.map((node) => join(node, hosts));
@@ -130,7 +130,7 @@ test("a drive is used as soon as its node serves it, and again when its node is 
   await leave(nodes);
 });
 
-test("a node with another shape or another deployment is refused, one with other settings is told of", async () => {
+test("a node with another shape or another deployment is refused, one with other settings is reported", async () => {
   const nodes = [await listening(), await listening(), await listening(), await listening()] as const;
   const hosts = nodes.map(({ host }) => host);
   const first = join(nodes[0], hosts);
@@ -161,7 +161,7 @@ test("a node of another deployment is dropped when the drives here are read afte
   await leave(nodes);
 });
 
-test("a node that cannot reach itself is told which host it is", async () => {
+test("a node that cannot reach itself learns from its peers which host it is", async () => {
   const nodes = [await listening(), await listening()] as const;
   const hosts = nodes.map(({ host }) => host);
   expect(() => join(nodes[0], hosts, { ownName: "elsewhere:9000" })).toThrow("is not one of the hosts");

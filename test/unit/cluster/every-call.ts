@@ -1,4 +1,4 @@
-/** Arguments and an answer of every call of a drive: the compiler refuses a call that has none. */
+/** Arguments and a response of every call of a drive: the compiler refuses a call that has none. */
 import type { DataCallName, PlainCallName } from "../../../src/cluster/wire/call-shapes.ts";
 import type {
   Change,

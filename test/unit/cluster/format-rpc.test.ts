@@ -1,4 +1,4 @@
-/** What a node tells another one about the places of its drives. */
+/** The RPCs by which a node reports the formats of its drives to a peer. */
 import { expect, test } from "bun:test";
 import { type DrivePlace, RemotePosition, serveFormatRpcs } from "../../../src/cluster/format-rpc.ts";
 import { PeerHandlers } from "../../../src/cluster/peer-handlers.ts";
@@ -39,7 +39,7 @@ test("each reading arrives as it was made, and so does a format that is to be wr
   expect(asked).toEqual([{ pool: 2, position: 0 }, FORMAT, { pool: 2, position: 1 }, FORMAT]);
 });
 
-test("a node that does not answer has no drives, and one that answers nonsense has damaged ones", async () => {
+test("a node that does not respond has no drives, and one that responds with garbage has damaged ones", async () => {
   const of = (request: () => Promise<unknown>): RemotePosition =>
     new RemotePosition({ request } as unknown as PeerNode, { pool: 0, position: 0, endpoint: "/d" });
   const away = of(() => Promise.resolve({ ok: false, error: new Error("no connection") }));

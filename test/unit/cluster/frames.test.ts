@@ -1,4 +1,4 @@
-/** Frames: what was sent arrives whole and in order however it is cut, and nothing else is taken for a frame. */
+/** Frames: what was sent arrives whole and in order however it is cut, and nothing else is mistaken for a frame. */
 import { expect, test } from "bun:test";
 import { FRAME, type Frame } from "../../../src/cluster/wire/frame.ts";
 import { FrameReader } from "../../../src/cluster/wire/frame-reader.ts";
@@ -78,7 +78,7 @@ test("frames arrive whole and in order, however they are cut", () => {
   }
 });
 
-test("the small frames of a turn leave in one write, and what waits for room leaves behind them", () => {
+test("the small frames of a turn are sent in one write, followed by those that waited for buffer space", () => {
   const connection = new Recorder();
   const { writer, turnOver } = writerOn(connection);
   const numbers = Array.from({ length: 50 }, (_, id) => writer.send({ ...HEAD, id }, textOf("small")));

@@ -1,4 +1,4 @@
-/** What clients hear from a node of a cluster before its store is there, and while it must not write. */
+/** What clients get from a cluster node before its store is open, and while it must not write. */
 import { expect, test } from "bun:test";
 import type { HttpExchange } from "../../../src/http/server.ts";
 import { StartupGate } from "../../../src/node/startup-gate.ts";
@@ -13,7 +13,7 @@ async function ask(door: StartupGate, method: string, rawPath: string): Promise<
   return answer;
 }
 
-test("a node says that it starts, and takes no writes while its clock is wrong", async () => {
+test("a node reports that it is starting, and rejects writes while its clock is wrong", async () => {
   let why: string | null = null;
   const door = new StartupGate(() => why);
   const starting = "503 the node is starting: see its log for details";

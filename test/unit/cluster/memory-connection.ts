@@ -5,9 +5,9 @@
 import type { Connection, ConnectionEnd } from "../../../src/sys/connection.ts";
 
 export interface PairOptions {
-  /** How long the next piece is, of so many bytes that wait. */
+  /** The length of the next piece, given this many waiting bytes. */
   readonly cut: (waiting: number) => number;
-  /** So many unsent bytes are full. */
+  /** The number of unsent bytes at which the send buffer is full. */
   readonly fullBytes: number;
 }
 
@@ -55,7 +55,7 @@ export class MemoryConnection implements Connection {
     this.isPaused = false;
     this.other?.plan();
   }
-  /** Nothing arrives any more, in either direction, and nobody is told. */
+  /** Silently drops everything in both directions. */
   freeze(): void {
     for (const side of [this, this.other])
       if (side !== null) {

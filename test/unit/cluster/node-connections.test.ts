@@ -1,4 +1,4 @@
-/** Nodes over real sockets on the port of the server, plain and with TLS; and others who knock there. */
+/** Nodes over real sockets on the port of the server, plain and with TLS; and unauthorized connections to that port. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -84,7 +84,7 @@ async function served(isTls: boolean, options: ListenerOptions): Promise<Served>
 }
 
 describe.each([false, true])("with TLS: %p", (isTls) => {
-  test("a node that knows the secret uses the drives; when the server stops, they are away", async () => {
+  test("a node that knows the secret uses the drives; when the server stops, they are offline", async () => {
     const { server, listener, target } = await served(isTls, peerOptions(KEYS));
     const options = peerOptions(KEYS);
     const node = new RemoteNode(options);
@@ -135,7 +135,7 @@ async function knock(port: number, pieces: Uint8Array[]): Promise<Buffer> {
 
 const GREETING = Buffer.concat([Buffer.from("\xf5sherd\0\x02", "latin1"), Buffer.alloc(32, 5)]);
 
-test("who floods the port, or greets wrong, is cut off without a word", async () => {
+test("a peer that floods the port or sends a wrong greeting is disconnected silently", async () => {
   const { server, listener } = await served(false, peerOptions(KEYS));
   const wrong = [Buffer.alloc(8 * 1024 * 1024, FIRST_BYTE), Buffer.alloc(40, FIRST_BYTE)];
   for (const bytes of [...wrong, Buffer.concat([GREETING, GREETING])])
@@ -144,7 +144,7 @@ test("who floods the port, or greets wrong, is cut off without a word", async ()
   await server.stop(1_000);
 });
 
-test("a proof that was overheard is worth nothing on another connection", async () => {
+test("a captured proof cannot be replayed on another connection", async () => {
   const { server, listener, target } = await served(false, peerOptions(KEYS));
   using proxy = await Relay.open(target);
   const options = peerOptions(KEYS);
@@ -158,7 +158,7 @@ test("a proof that was overheard is worth nothing on another connection", async 
   await server.stop(1_000);
 });
 
-test("a proof is worth nothing where somebody stands in between who speaks TLS with both", async () => {
+test("a proof is invalid if a man in the middle terminates TLS on both sides", async () => {
   const outcomes = async (bindings: readonly [number, number]): Promise<boolean[]> => {
     const forged = (): void => undefined;
     const [dialled, accepted] = MemoryConnection.pair();
@@ -196,7 +196,7 @@ test("the key of a process cannot be borrowed, and a machine without AES is unde
   await server.stop(1_000);
 });
 
-test("who begins a handshake and says no more is cut off after a while", async () => {
+test("a peer that stalls in the handshake is disconnected after a timeout", async () => {
   const clock = realClock();
   const hasty: Clock = { ...clock, after: (ms, run) => clock.after(ms / 100, run) };
   const { server } = await served(false, peerOptions(KEYS, hasty));

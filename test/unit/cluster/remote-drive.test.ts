@@ -1,4 +1,4 @@
-/** A remote drive when things go wrong: lost and silent connections, late answers, peers that break the rules. */
+/** A remote drive when things go wrong: lost and silent connections, late responses, peers that break the rules. */
 import { expect, test } from "bun:test";
 import type { CallClient } from "../../../src/cluster/call-client.ts";
 import { DriveService } from "../../../src/cluster/drive-service.ts";
@@ -28,7 +28,7 @@ class TestClock extends SimulatedClock {
   override yieldNow(): Promise<void> {
     return new Promise((resolve) => setImmediate(resolve));
   }
-  /** In steps, with time for what they bring about. */
+  /** Advances in steps, and lets their effects run. */
   async pass(ms: number): Promise<void> {
     for (let left = ms; left > 0; left -= 50) {
       await this.advance(Math.min(left, 50));
@@ -49,7 +49,7 @@ interface Setting {
   readonly data: MemoryConnection;
 }
 
-/** `answers`: of the drive that is served. */
+/** `answers`: the methods of the drive that is served. */
 async function connected(answers: Partial<Drive>, options: Partial<PairOptions> = {}): Promise<Setting> {
   const clock = new TestClock();
   const node = new RemoteNode({ clock, spareBuffers: new SpareBuffers() });
@@ -78,7 +78,7 @@ const never = (): Promise<never> => new Promise(() => undefined);
 const codeOf = (outcome: DriveOutcome<unknown>): string => (outcome.ok ? "ok" : outcome.error.code);
 
 test.each(Object.keys(EVERY_CALL) as PlainCallName[])(
-  "%s arrives as it was called, and so does its answer",
+  "%s arrives as it was called, and so does its response",
   async (name) => {
     const { args, answer } = EVERY_CALL[name];
     const seen: unknown[][] = [];
@@ -99,7 +99,7 @@ test.each(Object.keys(EVERY_CALL) as PlainCallName[])(
   },
 );
 
-test("an error arrives with its code, words and details", async () => {
+test("an error arrives with its code, message and details", async () => {
   const error = new DriveError("NoSpace", "/d: it is full", {
     endpoint: "/d",
     errno: 28,
@@ -117,7 +117,7 @@ test("an error arrives with its code, words and details", async () => {
   });
 });
 
-test("the calls of a turn leave in one write, and their answers too", async () => {
+test("the calls of a turn leave in one write, and their responses too", async () => {
   const { drive, calls } = await connected({ settle: () => Promise.resolve(good(undefined)) });
   const before = calls.writes;
   await Promise.all(Array.from({ length: 200 }, (_, i) => drive.settle(KEY, BigInt(i))));
@@ -140,7 +140,7 @@ test("when the connection is lost, a call that was sent may have had its effect;
   expect([codeOf(await drive.settle(KEY, 4n)), drive.state, drive === node.drives[0]]).toEqual(["ok", "ok", true]);
 });
 
-test("a drive that its node does not have any more is away, and comes back with another number", async () => {
+test("a drive that its node no longer has is offline, and comes back with another number", async () => {
   const { node, drive, clock } = await connected({ settle: () => Promise.resolve(good(undefined)) });
   const settle = (): Promise<DriveOutcome<void>> => Promise.resolve(good(undefined));
   const returns = async (drives: Drive[]): Promise<void> => {
@@ -155,7 +155,7 @@ test("a drive that its node does not have any more is away, and comes back with 
   expect([drive.state, codeOf(await drive.settle(KEY, 1n))]).toEqual(["ok", "ok"]);
 });
 
-test("a node that is refused for what it says of itself is not used, also when it says so later", async () => {
+test("a node that is refused because of its hello is not used, even if that hello comes later", async () => {
   const clock = new TestClock();
   const evaluate = ({ facts }: Hello): string | null => (facts.deployment === "other" ? "another deployment" : null);
   const node = new RemoteNode({ clock, spareBuffers: new SpareBuffers(), evaluate });
@@ -173,7 +173,7 @@ test("a node that is refused for what it says of itself is not used, also when i
   expect(drive?.state).toBe("faulty");
 });
 
-test("a node is asked a question, and every question ends", async () => {
+test("a node receives an RPC, and every RPC completes", async () => {
   const answers = new PeerHandlers();
   const clock = new TestClock();
   const node = new RemoteNode({ clock, spareBuffers: new SpareBuffers() });
@@ -205,7 +205,7 @@ test("a node is asked a question, and every question ends", async () => {
   expect(new Set(await Promise.all(hanging))).toEqual(new Set(["Timeout: request 1 timed out"]));
 });
 
-test("the drives of a silent node hang after a moment, and are away after two seconds", async () => {
+test("the drives of an unresponsive node count as hung after a moment, and as offline after two seconds", async () => {
   const { drive, clock, calls } = await connected({ settle: never });
   await clock.pass(1_000);
   const asked = drive.settle(KEY, 1n);
@@ -256,7 +256,7 @@ test("a thousand slow uploads through one node may each write to eight drives of
   }
 });
 
-test("a call that is not answered in time is given up; its memory is free when the other side has ended it", async () => {
+test("a call without a response times out; its memory is freed when the peer has finished it", async () => {
   const reading = Promise.withResolvers<DriveOutcome<void>>();
   const { drive, clock } = await connected({ readFrames: () => reading.promise });
   const slot = new Uint8Array(new ArrayBuffer(5_000)).fill(7);
@@ -295,7 +295,7 @@ test("a drive that hangs is sent a window of data and no more; what comes later 
 
 interface Stranger {
   readonly connection: MemoryConnection;
-  /** Sends a call with a right check. */
+  /** Sends a call with a right checksum. */
   call(
     number: number,
     write: (to: MsgpackWriter) => void,
@@ -355,7 +355,7 @@ test.each<[string, (peer: Stranger) => void]>([
       for (const id of [7, 7]) peer.call(PLAIN_CALLS.read.number, text("bucket", "a"), { id });
     },
   ],
-])("who sends %s is cut off before a drive sees it", async (_, send) => {
+])("a peer that sends %s is disconnected before a drive sees it", async (_, send) => {
   let calls = 0;
   const seen = (): Promise<never> => {
     calls++;
@@ -368,7 +368,7 @@ test.each<[string, (peer: Stranger) => void]>([
   expect(calls).toBeLessThan(2);
 });
 
-test("who asks and takes no answers has to wait with further questions", async () => {
+test("a peer that does not read its responses is subject to backpressure", async () => {
   let reads = 0;
   const meta = new Uint8Array(1024 * 1024);
   const read: Drive["read"] = () => {
@@ -399,7 +399,7 @@ test("a stamp that no other one could follow reaches no drive, and the limit mov
   expect(codeOf(await drive.fence(KEY, limit + 2_000_000n))).toBe("ok");
 });
 
-test("questions that are answered from memory are not refused, however many come at once", async () => {
+test("RPCs that are served from memory are not refused, however many arrive at once", async () => {
   const answers = new PeerHandlers();
   answers.set(PEER_TOPIC.requestLock, (request) => Promise.resolve(request));
   const asked = Array.from({ length: 200 }, () => answers.handle(PEER_TOPIC.requestLock, new Uint8Array(0), "node"));

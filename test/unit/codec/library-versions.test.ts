@@ -1,4 +1,4 @@
-/** The codec's library starts on the systems that people have: it asks for no newer C library than theirs. */
+/** The codec's library starts on the systems that people have: it requires no newer C library than theirs. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** The native look at the files of one key, against the reader that takes everything. */
+/** The native comparison of a key's xl.meta files, checked against the full decoder. */
 import { describe, expect, test } from "bun:test";
 import type { MetaComparer } from "../../../src/codec/meta-comparer.ts";
 import { loadCodec } from "../../../src/codec/native.ts";

@@ -120,7 +120,7 @@ test("a process can end while tasks run and wait", async () => {
   }
 });
 
-test("frames behind each other are read in one step, each with its hash, and none is taken that is wrong", async () => {
+test("consecutive frames are read in one step, each with its hash, and a wrong one is never accepted", async () => {
   const [bytes, stride, count] = [1000, 3000, 3];
   const file = Buffer.alloc(count * (32 + bytes));
   for (let i = 0; i < count; i++) {

@@ -1,4 +1,4 @@
-/** Settings in files, and the names that are understood or refused: no way leads to a server that is open by a slip. */
+/** Settings in files, and the names that are understood or refused: no typo can leave a server unprotected. */
 import { describe, expect, test } from "bun:test";
 import { type Command, parseCommandLine } from "../../../src/config/command-line.ts";
 import { parseEnvironmentFile, type SettingFile } from "../../../src/config/environment-files.ts";

@@ -13,7 +13,7 @@ test("folders of one machine name no nodes", () => {
   expect(nodes(["/mnt/d{1...4}"])).toBeNull();
 });
 
-test("the drives of a node are spread over the sets, and its neighbours in a set are other nodes", () => {
+test("the drives of a node are spread over the sets, and its neighbors in a set are other nodes", () => {
   const args = ["http://node{1...8}:9000/mnt/drive{1...4}"];
   const [pool] = layoutPools(args);
   expect([pool?.setSize, pool?.setCount]).toEqual([16, 2]);

@@ -51,7 +51,7 @@ test.each([
   expect(bytesText(bytes)).toBe(text);
 });
 
-test("the plan of several nodes says how many of them may be away", () => {
+test("the plan of several nodes says how many of them may be offline", () => {
   const planOf = (args: readonly string[], standardParity: number): string => {
     const layouts = layoutPools(args);
     const nodes = nodeEndpoints(

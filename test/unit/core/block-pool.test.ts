@@ -1,4 +1,4 @@
-/** BlockPool: what is lent and what is kept for later never exceed its capacity together. */
+/** BlockPool: borrowed and cached blocks together never exceed its capacity. */
 import { expect, test } from "bun:test";
 import { type Block, BlockPool } from "../../../src/core/memory/block-pool.ts";
 
@@ -60,7 +60,7 @@ test("a request for more than is free waits, and a block is free after its last 
   expect({ got, lentBytes: pool.lentBytes }).toEqual({ got: true, lentBytes: 0 });
 });
 
-test("blocks held only by a hanging drive do not count against the capacity, up to half of it", async () => {
+test("blocks held only by a hung drive do not count against the capacity, up to half of it", async () => {
   const pool = new BlockPool(4 * MIB);
   const blocks = await lend(pool, 4, MIB);
   const { promise: until, resolve: letGo } = Promise.withResolvers<void>();
@@ -109,7 +109,7 @@ test("a replacement for a block that a drive holds is lent at once, and new requ
   expect({ lentBytes: pool.lentBytes, strayBytes: pool.strayBytes }).toEqual({ lentBytes: 0, strayBytes: 0 });
 });
 
-test("a quarter of the capacity is left to a user, however many blocks hanging drives hold", async () => {
+test("a quarter of the capacity is left to a user, however many blocks hung drives hold", async () => {
   const pool = new BlockPool(8 * MIB);
   const client = { user: "user", address: "address" };
   const never = Promise.withResolvers<void>().promise;

@@ -44,7 +44,7 @@ test("stamps do not follow a jump of years, and all is as before when the clock 
   expect([time.nowMs(), stampMs()]).toEqual([at.wall, at.wall]);
 });
 
-test("a clock that was behind, or not set yet, is believed when it is corrected", () => {
+test("a clock that was behind, or not set yet, is trusted when it is corrected", () => {
   const behind = scene();
   behind.at.wall = 0;
   expect([behind.time.nowMs(), behind.time.reachedMs]).toEqual([0, START]);

@@ -1,4 +1,4 @@
-/** pipeContent: the reader goes on when the writer asks, its failures arrive, and it ends when the writer does. */
+/** pipeContent: the reader advances on the writer's demand, its errors propagate, and it ends when the writer does. */
 import { expect, test } from "bun:test";
 import type { ByteSink } from "../../../src/core/streams/byte-stream.ts";
 import { pipeContent } from "../../../src/core/streams/pipe-content.ts";

@@ -1,4 +1,4 @@
-/** Locks of one process: one holder a name, in the order of asking; who gave up waiting is passed over. */
+/** In-process locks: one holder per name, granted in FIFO order; canceled waiters are skipped. */
 import { expect, test } from "bun:test";
 import { processLocks } from "../../../src/core/process-locks.ts";
 
@@ -16,7 +16,7 @@ test("a lock has one holder, and the next is the one who asked first", async () 
     free: false,
   });
   first[Symbol.dispose]();
-  first[Symbol.dispose](); // the second time it is not the first one's to give
+  first[Symbol.dispose](); // a second release has no effect
   await Promise.all(others);
   expect({ order, held: locks.size, isLost: first.lost.aborted }).toEqual({
     order: ["second", "third"],

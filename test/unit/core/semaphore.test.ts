@@ -1,11 +1,13 @@
-/** Semaphore: users and their addresses have turns, and no user has everything. */
+/** Semaphore: permits are shared fairly among users and their addresses, and no user gets all of them. */
 import { expect, test } from "bun:test";
 import type { Client } from "../../../src/core/client-queue.ts";
 import { Semaphore } from "../../../src/core/semaphore.ts";
 
 const client = (user: string, address = "a"): Client => ({ user, address });
 
-/** Asks for one unit for each of them, and gives one of the server's back at a time; who got one, in order. */
+/**
+ * Requests one unit for each of them, and releases the server's units one at a time. Returns the order of the grants.
+ */
 async function order(asking: readonly Client[]): Promise<string[]> {
   const semaphore = new Semaphore(64);
   await semaphore.acquire(64);
@@ -19,7 +21,7 @@ async function order(asking: readonly Client[]): Promise<string[]> {
   return served;
 }
 
-test("permits go round the users, and round the addresses of a user", async () => {
+test("permits are granted round-robin among users, and among the addresses of a user", async () => {
   const many = Array.from({ length: 4 }, () => client("m", "1"));
   expect(await order([...many, client("m", "2"), client("n", "3")])).toEqual(["m1", "n3", "m2", "m1", "m1", "m1"]);
 });

@@ -1,4 +1,4 @@
-/** Long turns are told by the work that caused them; a thread that is free is not taken for one that is held. */
+/** Long turns are attributed to the work that caused them, and an idle thread is not mistaken for a blocked one. */
 import { expect, test } from "bun:test";
 import { TurnWatch } from "../../../src/core/turn-watch.ts";
 import { createLog } from "../../../src/observe/log.ts";
@@ -39,7 +39,7 @@ function thread() {
     now += ms;
     cpu += ms;
   };
-  /** Others have its core. */
+  /** The thread is descheduled. */
   const stands = (ms: number): void => {
     now += ms;
   };
@@ -82,7 +82,7 @@ test("no timer runs without a named operation, and the idle time counts for none
   expect(isBeating()).toBe(false);
 });
 
-test("an operation that yields goes on under its own name", async () => {
+test("an operation that yields continues under its own name", async () => {
   const { watch } = thread();
   const clock = namedWaits(realClock(), watch);
   watch.enter("first");

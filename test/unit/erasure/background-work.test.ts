@@ -1,4 +1,4 @@
-/** BackgroundWork: who waits for the work of one bucket waits for no other, and not for ever. */
+/** BackgroundWork: waiting for the work of one bucket involves no other bucket, and has a timeout. */
 import { expect, test } from "bun:test";
 import { BackgroundWork } from "../../../src/erasure/set/background-work.ts";
 import { realClock } from "../../../src/sys/clock.ts";

@@ -1,4 +1,4 @@
-/** The copies of the change register: a node trusts its memory only while it cannot miss an acknowledged change. */
+/** The copies of the change register: a node trusts its caches only while it cannot miss an acknowledged change. */
 import { expect, test } from "bun:test";
 import { bad, good } from "../../../src/core/fan-out.ts";
 import type { Peers } from "../../../src/core/peers.ts";
@@ -45,7 +45,7 @@ async function twoNodes(...pathsByPool: readonly (readonly string[])[]) {
   return { world, one: await nodeAt(0), two: await nodeAt(1) };
 }
 
-test.each(["a", "b"])("with copy %s of two lost, memories stay good and changes reach the peer", async (copy) => {
+test.each(["a", "b"])("with copy %s of two lost, caches stay valid and changes reach the peer", async (copy) => {
   const { world, one, two } = await twoNodes(["a", "b"]);
   for (const node of [one, two]) node.lost.add(copy);
   world.ms = 60_000;
@@ -54,7 +54,7 @@ test.each(["a", "b"])("with copy %s of two lost, memories stay good and changes 
   expect([one.register.isGood, two.register.isGood]).toEqual([true, true]);
 });
 
-test("a change is not acknowledged while a peer may go on with the other copy alone", async () => {
+test("a change is not acknowledged while a peer may continue with the other copy alone", async () => {
   const { world, one, two } = await twoNodes(["a", "b"]);
   one.lost.add("b");
   two.lost.add("a");
@@ -81,7 +81,7 @@ test("of three copies two suffice without the peer, and one does not", async () 
   expect(two.heard).toEqual([["user"]]);
 });
 
-test("a pool that is offline stops neither memories nor changes, however many copies it has", async () => {
+test("a pool that is offline blocks neither caching nor changes, however many copies it has", async () => {
   const { world, one, two } = await twoNodes(["a1", "a2", "a3"], ["b"], ["c"]);
   world.isCut = true;
   for (const node of [one, two]) node.lost.add("a1").add("a2").add("a3");

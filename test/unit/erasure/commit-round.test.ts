@@ -1,4 +1,4 @@
-/** How long a commit waits for the answers of its drives: until enough have accepted it, or all have answered. */
+/** How long a commit waits for the responses of its drives: until enough have accepted it, or all have answered. */
 import { expect, test } from "bun:test";
 import { bad, good } from "../../../src/core/fan-out.ts";
 import { CommitRound, type RoundResponse, type RoundRules } from "../../../src/erasure/protocol/commit-round.ts";
@@ -35,13 +35,13 @@ function placeOf(size: number): Place {
   return { size, lateness: new Lateness(size, clock), clock };
 }
 
-/** A drive that takes commits at once; its answer is the test's. */
+/** A drive that receives commits synchronously. The test supplies its response. */
 function quickDrive(): { readonly drive: Drive; readonly waiters: CommitWaiter[] } {
   const waiters: CommitWaiter[] = [];
   const commitNow: LocalAccess["commitNow"] = (_key, _change, _terms, waiter) => waiters.push(waiter) > 0;
   return { drive: { local: { commitNow } } as unknown as Drive, waiters };
 }
-/** One that has something to wait for. */
+/** A drive that receives commits asynchronously. */
 function slowDrive(answer: Promise<DriveOutcome<CommitResponse>>): Drive {
   return { local: null, commit: () => answer } as unknown as Drive;
 }
@@ -60,7 +60,7 @@ async function soon<T>(promise: Promise<T>): Promise<T | string | null> {
   return found;
 }
 
-test("a round ends when every drive has answered, and gives the answers by position", async () => {
+test("a round ends when every drive has answered, and gives the responses by position", async () => {
   const [first, last] = [quickDrive(), quickDrive()];
   const { promise, resolve } = Promise.withResolvers<DriveOutcome<CommitResponse>>();
   const round = new CommitRound(placeOf(4), KEY, ALL);
@@ -76,14 +76,14 @@ test("a round ends when every drive has answered, and gives the answers by posit
   expect(await round.over).toEqual([YES, YES, good(null), NO]);
 });
 
-test("it is over a moment after enough have taken it, and those that answer later are told to who asks for them", async () => {
+test("a round ends shortly after enough drives have accepted, and late responses go to a listener", async () => {
   const place = placeOf(4);
   const round = new CommitRound(place, KEY, { enough: 2, removes: false });
   round.onResponded(0, YES);
   round.onResponded(3, NO);
   round.onResponded(2, REFUSED);
   await place.clock.advance(WAIT_MS.commitGrace);
-  expect(await soon(round.over)).toBeNull(); // of four, three answered and one took it
+  expect(await soon(round.over)).toBeNull(); // of four, three answered and one accepted it
   round.onResponded(1, YES);
   expect(await round.over).toEqual([YES, YES, REFUSED, NO]);
 
@@ -91,7 +91,7 @@ test("it is over a moment after enough have taken it, and those that answer late
   other.onResponded(0, YES);
   other.onResponded(2, YES);
   await soon(other.over);
-  other.onResponded(3, YES); // in time: it is no late one
+  other.onResponded(3, YES); // in time, so it does not count as late
   await place.clock.advance(WAIT_MS.commitGrace);
   const answers = await other.over;
   expect(answers).toEqual([YES, null, YES, YES]);
@@ -152,7 +152,7 @@ test("a drive that stopped answering is not waited for until it answers again", 
   expect(await waits()).toBe("a moment"); // it has caught up
 });
 
-test("a drive that throws ends the round with its error, and answered requests go on", async () => {
+test("a drive that throws ends the round with its error, and answered requests continue", async () => {
   const round = new CommitRound(placeOf(2), KEY, ALL);
   round.send(slowDrive(Promise.reject(new Error("broken"))), 0, CHANGE, TERMS);
   expect(await soon(round.over)).toBe("Error: broken");
@@ -171,7 +171,7 @@ test("a drive that throws ends the round with its error, and answered requests g
   expect(late.map((answer) => !answer.ok && answer.error.code)).toEqual(["Io"]);
 });
 
-test("a patient round waits for the others until they hang, and for those that do so already not at all", async () => {
+test("a round that needs more drives waits until they hang, and not at all for those that are already hung", async () => {
   const patient: RoundRules = { enough: 2, removes: false, waitsForAll: true };
   const place = placeOf(3);
   const round = new CommitRound(place, KEY, patient);

@@ -1,4 +1,4 @@
-/** DigestLanes: who waits for whom, and that waiting changes no digest. */
+/** DigestLanes: which bodies wait for which, and that batching changes no digest. */
 
 import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
@@ -12,7 +12,7 @@ import type { Disk, Step } from "../../../src/sys/disk.ts";
 const codec = loadCodec();
 const pool = new NativePool(codec, { threads: 2, threadsMax: 4 });
 
-/** Notes the size of each hand-over; a timer runs when the test says so. */
+/** Records the size of each batch. Timers fire when the test says so. */
 function lanes(): { lanes: DigestLanes; handOvers: number[]; timers: (() => void)[] } {
   const handOvers: number[] = [];
   const timers: (() => void)[] = [];

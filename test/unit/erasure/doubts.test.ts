@@ -1,4 +1,4 @@
-/** What drives tell of operations in doubt: truth tables. */
+/** What drives report about operations in doubt: truth tables. */
 import { describe, expect, test } from "bun:test";
 import { doubtQuorum, type Evidence, evaluateDoubts, evidenceOf } from "../../../src/erasure/protocol/doubts.ts";
 import { applyChange } from "../../../src/storage/commit/commit-rules.ts";
@@ -42,7 +42,7 @@ describe("evaluateDoubts", () => {
     expect(shown).toBe(verdict);
   });
 
-  test("a drive with an older version of the id that is deleted did not take the delete, one without any may have", () => {
+  test("a drive with an older version of the id that is deleted did not accept the delete, one without any may have", () => {
     const meta = (stamp: bigint): Uint8Array | null => applyChange(null, put(stamp, "x"))?.meta ?? null;
     const [stale, found] = [meta(10n), meta(20n)];
     const deleted: KeyState = { meta: null, stamp: 30n, prev: { meta: found, stamp: 20n }, promised: 30n };

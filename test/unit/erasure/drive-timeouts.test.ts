@@ -4,10 +4,10 @@ import { DriveTimeouts } from "../../../src/erasure/set/drive-timeouts.ts";
 import { SimulatedClock } from "../../sim/seeded.ts";
 
 const LIMIT_MS = 100;
-/** A call is given up after its limit, at most a quarter later. */
+/** A call times out after its limit, at most a quarter later. */
 const OVER_MS = LIMIT_MS * 1.25;
 
-/** Asks drives that answer after so many milliseconds. */
+/** Calls drives that respond after these numbers of milliseconds. */
 async function collect(
   timeouts: DriveTimeouts,
   clock: SimulatedClock,
@@ -74,7 +74,7 @@ test.each<[string, readonly number[], readonly number[], number]>([
   expect(found).not.toBeNull();
 });
 
-test("a hanging drive is not waited for again until it has answered", async () => {
+test("a hung drive is not waited for again until it has answered", async () => {
   const clock = new SimulatedClock();
   const timeouts = new DriveTimeouts(4, 2, clock, LIMIT_MS);
   await collect(timeouts, clock, [5, 5, 5, 500]);

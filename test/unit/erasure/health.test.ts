@@ -1,4 +1,4 @@
-/** Health of erasure sets as a truth table: who is there, what may be written and read. */
+/** Health of erasure sets as a truth table: which drives are online, what may be written and read. */
 import { expect, test } from "bun:test";
 import { clusterHealth, type SetShape, setHealth } from "../../../src/erasure/set/health.ts";
 
@@ -33,7 +33,7 @@ test("the quorums are k for reads, k for writes, and one more when data and pari
   expect(setHealth(setOf([ok], 0))).toMatchObject({ writeQuorum: 1, readQuorum: 1, writable: true });
 });
 
-test("one set without quorum makes the cluster unhealthy, and the largest quorum is told", () => {
+test("one set without quorum makes the cluster unhealthy, and the largest quorum is reported", () => {
   const health = clusterHealth([setOf([ok, ok, ok, ok], 2), setOf([ok, ok, bad, none, ok, ok], 3)]);
   expect(health).toMatchObject({ writable: true, writeQuorum: 4, readQuorum: 3, drives: 10, online: 8 });
   const worse = clusterHealth([setOf([ok, ok, ok, ok], 2), setOf([ok, bad, bad, none, ok, ok], 3)]);
@@ -47,7 +47,7 @@ test("maintenance: without the drives of the node that leaves", () => {
   expect(clusterHealth(sets, { without: () => true })).toMatchObject({ writable: false, readable: false });
 });
 
-test("a drive that is being rebuilt takes writes and does not count for reads", () => {
+test("a drive that is being rebuilt accepts writes and does not count for reads", () => {
   const health = clusterHealth([setOf([ok, ok, bad, none], 2)], { isHealing: (id) => id === "drive-1" });
   expect(health).toMatchObject({ healing: 1, readable: false });
 });

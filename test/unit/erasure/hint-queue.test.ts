@@ -1,4 +1,4 @@
-/** The debts to a drive, in memory and as notes. */
+/** The hints for a drive, in memory and persisted. */
 import { expect, test } from "bun:test";
 import { HintQueue, type Missed } from "../../../src/erasure/repair/hint-queue.ts";
 
@@ -9,7 +9,7 @@ const missed = (path: string, stamp: bigint, removed = ""): Missed => ({
   sinceMs: 7,
 });
 
-/** Reads the notes as another process does. */
+/** Reads the persisted hints as another process does. */
 function reread(account: HintQueue): HintQueue {
   const again = new HintQueue(1_000_000);
   for (const { segment, text } of account.dirty())
@@ -41,7 +41,7 @@ test("of a key the newest operation counts, and every removed version", () => {
     ]);
 });
 
-test("an operation missed after the repair began stays owed", () => {
+test("an operation missed after the repair began keeps its hint", () => {
   const account = new HintQueue(1_000_000);
   account.add(missed("k", 5n, "v1"));
   account.add(missed("k", 8n));
@@ -52,7 +52,7 @@ test("an operation missed after the repair began stays owed", () => {
   expect(account.dirty().map(({ text }) => text)).toEqual([null]);
 });
 
-test("a key overwritten many times costs one entry, and its notes are removed when it is settled", () => {
+test("a key overwritten many times costs one entry, and its persisted hints are removed when it is settled", () => {
   const account = new HintQueue(200_000);
   for (let i = 1; i <= 5_000; i++) {
     expect(account.add(missed("hot", BigInt(i)))).toBe(true);
@@ -71,7 +71,7 @@ test("hints beyond the bound are replaced by a comparison, and no more are kept"
   expect(account.add(missed("later", 2n))).toBe(false);
 });
 
-test("a damaged note is reported and not used", () => {
+test("a damaged hint file is reported and not used", () => {
   const account = new HintQueue(1_000_000);
   account.add(missed("k", 1n, "v1"));
   const text = account.dirty()[0]?.text as string;

@@ -1,6 +1,6 @@
 /**
- * What a set of four drives, 2+2, concludes about a key from the answers of its drives, some of which are silent,
- * behind or being rebuilt.
+ * What a set of four drives, 2+2, concludes about a key from the responses of its drives, some of which are
+ * unresponsive, behind or being rebuilt.
  */
 import { describe, expect, test } from "bun:test";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
@@ -54,7 +54,7 @@ describe("reconcileKey", () => {
     [["new", "new", "silent", "silent"], "new"],
     [["none", "none", "none", "none"], "absent"],
     [["none", "none", "none", "silent"], "absent"],
-    [["none", "none", "silent", "silent"], "unknown"], // two copies may be with the silent ones
+    [["none", "none", "silent", "silent"], "unknown"], // two copies may be with the unresponsive ones
     [["none", "none", "none", "bad"], "absent"],
     [["none", "none", "bad", "bad"], "unknown"],
     [["new", "silent", "silent", "silent"], "unknown"],
@@ -67,7 +67,7 @@ describe("reconcileKey", () => {
     expect(verdict(said)).toBe(answer);
   });
 
-  test("a drive that missed a write supports the answer of others, and gives none alone", () => {
+  test("a drive that missed a write supports the response of others, and gives none alone", () => {
     expect(verdict(["new", "new", "old", "old"], [2, 3])).toBe("new");
     expect(verdict(["none", "none", "old", "old"], [])).toBe("old");
     expect(verdict(["none", "none", "old", "old"], [2, 3])).toBe("absent");
@@ -95,7 +95,7 @@ test.each<[readonly Said[], number, string | null]>([
   expect(reading === null ? null : tag).toBe(answer);
 });
 
-test("the number of silent drives decides whether a version may be hidden", () => {
+test("the number of unresponsive drives decides whether a version may be hidden", () => {
   const buckets = { bucket: ".minio.sys", path: "buckets/b/.metadata.bin" };
   const own = { bucket: ".minio.sys", path: "buckets/b/.sherd-settings" };
   const shape = { size: 16, dataShards: 12, rebuilding: new Set<number>() };

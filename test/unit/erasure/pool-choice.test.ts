@@ -1,4 +1,4 @@
-/** The choice of a pool tells a set that is full from one that cannot be measured. */
+/** The choice of a pool distinguishes a set that is full from one that cannot be measured. */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { bad } from "../../../src/core/fan-out.ts";

@@ -1,4 +1,4 @@
-/** Changes of the layout: operators' orders, and what is taken over from MinIO. */
+/** Changes of the layout: operators' commands, and what is taken over from MinIO. */
 import { expect, test } from "bun:test";
 import { cancelDrain, finishDrain, sealPool, startDrain } from "../../../src/erasure/move/layout-changes.ts";
 import { type Layout, NO_LAYOUT, withPools } from "../../../src/erasure/pools/layout.ts";
@@ -13,7 +13,7 @@ import {
 const POOLS = ["a", "b", "c"].map((id) => ({ id, argument: `/${id}{1...4}` }));
 const OPEN = withPools({ ...NO_LAYOUT, revision: 1 }, POOLS, 0);
 const NOTHING = { versions: 0, bytes: 0 };
-/** Written by MinIO 2025-10-15 while its first pool was giving. */
+/** Written by MinIO 2025-10-15 while its first pool was a rebalance source. */
 const REBALANCING = Buffer.from(
   [
     "AQABAISmc3RvcFRzxwwF////8YhuCQAAAAAAomlktjlwY2RhM0pTNnB4SDVVTGtrYWFBblOicGbLP+gB+SxfksajcnNzkoujaWZzziWKAACiaW",
@@ -39,7 +39,7 @@ function onePool(): PoolDocuments {
   };
 }
 
-test("one pool stays open, and repeating an order changes nothing", () => {
+test("one pool stays open, and repeating a command changes nothing", () => {
   const two = drain(OPEN, "first", "a", "b");
   expect(states(two)).toBe("draining,draining,open");
   expect(drain(two, "again", "a")).toBe(two);

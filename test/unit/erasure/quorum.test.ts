@@ -1,4 +1,4 @@
-/** Truth tables of the quorum rules: who counts, what is committed, what is looked behind, what is not known. */
+/** Truth tables of the quorum rules: which votes count, and what is committed, ignored or unknown. */
 import { describe, expect, test } from "bun:test";
 import { type CommitVote, evaluateCommit, voteOfError } from "../../../src/erasure/protocol/commit-round.ts";
 import { mergeVersions } from "../../../src/erasure/protocol/merge-versions.ts";
@@ -22,7 +22,7 @@ describe("quorums", () => {
     [8, 8, 9],
   ])("%p data and %p parity shards need %p drives for a write", (k, m, write) => {
     expect(writeQuorum(k, m)).toBe(write);
-    expect(write).toBeGreaterThan((k + m) / 2); // two writes meet
+    expect(write).toBeGreaterThan((k + m) / 2); // two write quorums overlap
     expect(k + write).toBeGreaterThan(k + m); // any k answers hold a copy
   });
 

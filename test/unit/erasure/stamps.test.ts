@@ -33,7 +33,7 @@ test("stamps of the clock and stamps of floors are never the same", () => {
   }
 });
 
-test("nodes that take the same random numbers at the same time never give out the same stamp", () => {
+test("nodes that draw the same random numbers at the same time never issue the same stamp", () => {
   const given = new Set<bigint>();
   const nodes = Array.from({ length: 5 }, (_, number) => {
     return new Stamps(new SimulatedClock(NOW_MS), seededRng(4), { number, count: 5 });
@@ -43,7 +43,7 @@ test("nodes that take the same random numbers at the same time never give out th
   expect(given.size).toBe(10_000);
 });
 
-test("a server that starts again with its clock set back, and another server, give out others", () => {
+test("a server that restarts with its clock set back, and another server, issue different stamps", () => {
   const given = new Set<bigint>();
   for (let run = 1; run <= 20; run++) {
     const stamps = new Stamps(new SimulatedClock(NOW_MS), seededRng(run));

@@ -45,7 +45,7 @@ describe.each<[string, BulkSender]>([
     expect(pool.stats().submitted > before).toBe(sendBulk !== NO_BULK_SENDER);
   });
 
-  test("a client that stops reading holds up nobody, and gets the rest later", async () => {
+  test("a client that stops reading delays nobody, and gets the rest later", async () => {
     await using server = bareServer(download, { sendBulk });
     const slow = connect(server.port, "127.0.0.1");
     slow.write(LAST);
@@ -55,7 +55,7 @@ describe.each<[string, BulkSender]>([
   });
 });
 
-test("bytes for a client that has left reach no later connection, and stay lent until their task ends", async () => {
+test("bytes for a client that has left reach no later connection, and stay pinned until their task ends", async () => {
   const [queued, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const sendBulk = threadSender(codec, {
     async run(steps) {

@@ -52,11 +52,11 @@ test.each([
   [431, "too many headers", `GET / ${HEAD}${"a: b\r\n".repeat(600)}\r\n`],
   [431, "too long a header", `GET / ${HEAD}a: ${"b".repeat(70_000)}\r\n\r\n`],
   [431, "endless empty lines", "\r\n".repeat(40_000)],
-])("%d answers a request with %s, and nothing behind it is served", async (status, _, request) => {
+])("%d answers a request with %s, and nothing after it is served", async (status, _, request) => {
   expect(statuses(await talk(echo, request + LAST))).toEqual([status]);
 });
 
-test("a body that nobody reads is not taken for a request", async () => {
+test("a body that nobody reads is not mistaken for a request", async () => {
   await using server = bareServer(({ request, response }) => response.send(403, [], `[${request.rawPath}]`));
   const hidden = `GET /hidden ${HEAD}\r\n`;
   const text = await talk(server, `PUT /a ${HEAD}Content-Length: ${hidden.length}\r\n\r\n`, hidden + LAST);

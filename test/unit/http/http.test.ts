@@ -27,7 +27,7 @@ test.each([
   ["whose body is empty", "later", `GET / ${HEAD}Content-Length: 0\r\n\r\n`],
   ["whose body is under way", "at once", `PUT / ${HEAD}Content-Length: 5\r\n\r\nab`],
   ["whose body is under way", "later", `PUT / ${HEAD}Content-Length: 5\r\n\r\nab`],
-] as const)("a request %s, asked %s, is over when the client goes away", async (_, when, head) => {
+] as const)("a request %s, asked %s, is over when the client disconnects", async (_, when, head) => {
   const listening = Promise.withResolvers<void>();
   const gone = Promise.withResolvers<unknown>();
   const server = bareServer(async ({ request, response }) => {

@@ -1,4 +1,4 @@
-/** A TurnBudget with an Adaptation follows the processor time that its bytes take. The times are those of the test. */
+/** A TurnBudget with an Adaptation follows the CPU time that its bytes take. The times are those of the test. */
 import { expect, test } from "bun:test";
 import { TurnBudget } from "../../../src/http/turn-budget.ts";
 import { nextTurn } from "./bare-server.ts";

@@ -3,7 +3,7 @@ import { TurnQueue, type TurnRules } from "../../../src/http/turn-queue.ts";
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-/** A queue, and what was done of it. */
+/** A queue, and the tasks that it has run. */
 function noting(rules: Partial<TurnRules> = {}): {
   queue: TurnQueue;
   done: string[];

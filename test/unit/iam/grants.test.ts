@@ -1,4 +1,4 @@
-/** The truth table of "may A bring about this right". */
+/** The truth table of privilege escalation: which permissions a caller can effectively grant. */
 import { expect, test } from "bun:test";
 import { CANNED_POLICIES } from "../../../src/iam/canned-policies.ts";
 import { mayGrant } from "../../../src/iam/grants.ts";
@@ -71,7 +71,7 @@ test.each([
   ["its own folder", ["nothing"]],
   ["tagged objects", ["nothing", "GetObject b/x, tagged"]],
   ["nobody", ["nothing"]],
-] as const)("%s brings about %j and no more", (name, brought) => {
+] as const)("%s implies %j and no more", (name, brought) => {
   const maker = makers[name] as Principal;
   const given = Object.entries(rights).filter(([, right]) => mayGrant(maker, right));
   expect(given.map(([right]) => right)).toEqual([...brought]);

@@ -30,7 +30,7 @@ const statement = (extra: object, effect = "Allow"): object => ({
 const when = (operator: string, key: string, value: unknown): object =>
   statement({ Condition: { [operator]: { [key]: value } } });
 
-describe("which statement speaks", () => {
+describe("which statement applies", () => {
   test("an empty policy decides nothing, an Allow allows, and a Deny wins over any number of Allows", () => {
     const allow = { Effect: "Allow", Action: "s3:GetObject", Resource: "arn:aws:s3:::bucket/*" };
     const deny = { Effect: "Deny", Action: "*", Resource: "arn:aws:s3:::bucket/key" };
@@ -238,16 +238,19 @@ test.each([
   [["admin:*", "s3:*"], ["arn:aws:s3:::*"], "allow", "allow"],
   [["admin:*", "s3:*"], ["arn:aws:s3:::b", "arn:aws:s3:::b/*"], "none", "allow"],
   [["admin:*"], undefined, "allow", "none"],
-] as const)("%j on %j: who names buckets gives nothing beyond them", (Action, Resource, administration, object) => {
-  const policy = parsePolicy(
-    JSON.stringify({ Version: "2012-10-17", Statement: [{ Effect: "Allow", Action, Resource }] }),
-  );
-  const values = { get: () => undefined };
-  const verdict = (action: string, resource: string) =>
-    evaluate([policy], { action, resource, principalNames: [], values });
-  expect(verdict("admin:ListUsers", "")).toBe(administration);
-  expect(verdict("s3:GetObject", "arn:aws:s3:::b/k")).toBe(object);
-});
+] as const)(
+  "%j on %j: a statement that names buckets grants nothing beyond them",
+  (Action, Resource, administration, object) => {
+    const policy = parsePolicy(
+      JSON.stringify({ Version: "2012-10-17", Statement: [{ Effect: "Allow", Action, Resource }] }),
+    );
+    const values = { get: () => undefined };
+    const verdict = (action: string, resource: string) =>
+      evaluate([policy], { action, resource, principalNames: [], values });
+    expect(verdict("admin:ListUsers", "")).toBe(administration);
+    expect(verdict("s3:GetObject", "arn:aws:s3:::b/k")).toBe(object);
+  },
+);
 
 test("in an identity policy, bucket/* covers the listing of the bucket and nothing else of it", () => {
   const Resource = "arn:aws:s3:::bucket/*";

@@ -1,4 +1,4 @@
-/** The budget of background work: paced, a tenth of it beside clients, none on a late thread. */
+/** The budget of background work: paced, cut to a tenth under client load, and paused while the event loop lags. */
 import { expect, test } from "bun:test";
 import { Throttle } from "../../../src/jobs/throttle.ts";
 import { SimulatedClock } from "../../sim/seeded.ts";
@@ -14,7 +14,7 @@ function throttled() {
     load,
     lateness: () => late.seconds,
   });
-  /** Looks taken within so many simulated ms. */
+  /** The I/O operations that are admitted within this many simulated ms. */
   const taken = async (ms: number): Promise<number> => {
     const run = { count: 0, isOver: false };
     const work = async (): Promise<void> => {
@@ -34,16 +34,16 @@ function throttled() {
   return { clock, load, late, ending, throttle, taken };
 }
 
-// Each throttle begins with 100 saved looks.
+// Each throttle begins with a burst of 100 operations.
 
-test("looks come at the configured rate, and at a tenth of it while a client is served", async () => {
+test("operations are admitted at the configured rate, and at a tenth of it while a client is served", async () => {
   expect(Math.abs((await throttled().taken(5_000)) - 600)).toBeLessThan(60);
   const { load, taken } = throttled();
   load.inFlight = 1;
   expect(Math.abs((await taken(5_000)) - 150)).toBeLessThan(20);
 });
 
-test("a request that begins and ends between two looks counts for a second", async () => {
+test("a request that begins and ends between two operations counts for a second", async () => {
   expect(await throttled().taken(900)).toBeGreaterThan(170);
   const { load, taken } = throttled();
   load.begun++;
@@ -64,7 +64,7 @@ test("the wait grows with the number of bytes, and the signal ends it", async ()
   await refused;
 });
 
-test("every look waits while the thread is late", async () => {
+test("every operation waits while the event loop lags", async () => {
   const { clock, late, ending, throttle } = throttled();
   late.seconds = 1;
   const took = throttle.take(1, 0, ending.signal).then(() => clock.elapsedMs());

@@ -19,7 +19,7 @@ function setUp() {
 }
 const of = (value: string): ReadonlyMap<string, string> => new Map([["bucket", value]]);
 
-test("a data key is requested once while it is fresh, and wiping one answer wipes no other", async () => {
+test("a data key is requested once while it is fresh, and wiping one response wipes no other", async () => {
   const { clock, asked, kms } = setUp();
   const first = await kms.decryptKey("k", Uint8Array.of(7), of("a"));
   first.fill(0);

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { CountedKms } from "../../../src/kms/counted-kms.ts";
 import { type Kms, KmsError, type KmsErrorCode } from "../../../src/kms/kms.ts";
 
-test("what the KMS refused is told from what it did not answer", async () => {
+test("refusals by the KMS are counted separately from missing responses", async () => {
   let code: KmsErrorCode | null = null;
   const answer = (): Promise<void> => (code === null ? Promise.resolve() : Promise.reject(new KmsError(code, "no")));
   const kms = new CountedKms({ createKey: answer } as unknown as Kms);

@@ -1,5 +1,5 @@
 /**
- * A small KES server: master keys in memory, data keys made with them, and refusals in the words of KES. Over TLS it
+ * A small KES server: master keys in memory, data keys made with them, and refusals with KES's messages. Over TLS it
  * accepts only clients with one certificate.
  */
 import { createHmac, timingSafeEqual } from "node:crypto";

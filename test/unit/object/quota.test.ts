@@ -42,7 +42,7 @@ test("bytes released after the measurement began still count", async () => {
   expect(await second).toBeNull();
 });
 
-test("a failed measurement releases the room, and without any measurement every write is allowed", async () => {
+test("a failed measurement releases the reservation, and without any measurement every write is allowed", async () => {
   const ledger = new QuotaLedger();
   const failing = ledger.reserve("b", 10, LIMIT, () => Promise.reject(new Error("no drives")));
   expect(failing).rejects.toThrow("no drives");

@@ -45,7 +45,7 @@ test("a change names the event, the object and the caller", async () => {
   });
 });
 
-test("a write without a look at the key does not report that it was absent", async () => {
+test("a write without a read of the key does not report that it was absent", async () => {
   const change = await write().commit("none", () => ({ kind: "delete-marker", versionId: "v2" }));
   expect({ kind: change?.kind, before: change?.before }).toEqual({ kind: "delete-marker", before: undefined });
 });

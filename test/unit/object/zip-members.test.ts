@@ -47,7 +47,7 @@ test("reading every member of an archive reads its directory once", async () => 
   expect(archive.bytes).toBeLessThan(3 * large.length);
 });
 
-test("archives that differ in bucket, key, version, time or ETag are told apart", async () => {
+test("archives that differ in bucket, key, version, time or ETag are distinguished", async () => {
   const known = new KnownMembers();
   const old = archiveOf(zipOf([{ name: "n", content: "1" }]));
   expect(await textOf(old, "n", known)).toBe("1");
@@ -77,7 +77,7 @@ test("memory is bounded: the least recently used directory is dropped, and one t
   };
   for (const archive of archives) {
     expect(await readsFor(archive)).toBe(2);
-    expect(await readsFor(archives[0] as (typeof archives)[0])).toBe(0); // asked for all the time
+    expect(await readsFor(archives[0] as (typeof archives)[0])).toBe(0); // requested all the time
   }
   expect(await readsFor(archives[1] as (typeof archives)[0])).toBe(2);
   expect(await readsFor(archives[119] as (typeof archives)[0])).toBe(0);

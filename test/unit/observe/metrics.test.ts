@@ -112,7 +112,7 @@ test("requests of a bucket count as in flight until they end", async () => {
   expect([...requests.buckets.values()].map(({ apis }) => apis.get("GetObject")?.inflight)).toEqual([0, 0]);
 });
 
-test("what MinIO's dashboards ask of drives, KMS, scanner and repair is there", async () => {
+test("the drive, KMS, scanner and repair metrics of MinIO's dashboards exist", async () => {
   const samples = samplesOf(await setUp().metrics.render("cluster"));
   const drive = (what: string): number | undefined => samples.get(`minio_node_drive_${what}{drive="/d1"}`);
   expect(["errors_availability", "errors_timeout", "errors_ioerror", "io_waiting"].map(drive)).toEqual([0, 1, 2, 3]);

@@ -6,7 +6,7 @@ import type { Log } from "../../../src/observe/log.ts";
 import { type ApiCounter, RequestCounters } from "../../../src/observe/request-counters.ts";
 import { type Refusal, ServedRequest, type Surface } from "../../../src/observe/served-request.ts";
 
-/** Serves one request; what came of it. */
+/** Serves one request, and returns the outcome. */
 async function outcomeOf(handle: Surface["handle"], refusal: Partial<Refusal> = {}, response: object = {}) {
   const sent: unknown[] = [];
   const logged: unknown[] = [];
@@ -34,7 +34,7 @@ async function outcomeOf(handle: Surface["handle"], refusal: Partial<Refusal> = 
 }
 const fails = (error: Error) => () => Promise.reject(error);
 
-test("an handle is counted with the time to its first byte and not logged", async () => {
+test("a response is counted with the time to its first byte and not logged", async () => {
   const counted = { total: 1, inflight: 0, errors4xx: 0, errors5xx: 0, canceled: 0, seconds: 0.5 };
   expect(await outcomeOf(() => Promise.resolve(200))).toEqual({ end: "served", sent: [], logged: [], counted });
 });

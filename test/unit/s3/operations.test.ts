@@ -1,5 +1,5 @@
 /**
- * The table: every request finds one row or none, and a plain row is never the answer to a sub-resource.
+ * The table: every request finds one row or none, and a plain row is never the response to a sub-resource.
  * Source: docs/s3.md §1.
  */
 

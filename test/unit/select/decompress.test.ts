@@ -1,4 +1,4 @@
-/** gunzip between a producer and a consumer: whoever fails first is the answer, and neither is left waiting. */
+/** gunzip between a producer and a consumer: the first failure is the result, and neither is left waiting. */
 import { expect, test } from "bun:test";
 import { gzipSync } from "node:zlib";
 import type { ByteSink } from "../../../src/core/streams/byte-stream.ts";

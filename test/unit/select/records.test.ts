@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { ScanRange } from "../../../src/select/formats/scan-range.ts";
 import { CSV_OUT, codeOf, csvWith, DOCUMENT, type How, JSON_OUT, runSelect } from "./run-select.ts";
 
-/** Returns the answer, which has to be the same however the input is cut. */
+/** Returns the response, which has to be the same however the input is cut. */
 async function inAnyPieces(sql: string, data: string, how: How): Promise<string> {
   const whole = await runSelect(sql, data, how);
   for (const pieceBytes of [1, 2, 3, 7, 16]) expect(await runSelect(sql, data, { ...how, pieceBytes })).toBe(whole);
@@ -154,7 +154,7 @@ test("a document may be larger than a record if its path selects smaller ones", 
 
 // ---- scan ranges
 
-test.each(["\n", "\r\n", "::"])("neighbouring scan ranges have each record once, records ended by %p", (delimiter) => {
+test.each(["\n", "\r\n", "::"])("neighboring scan ranges have each record once, records ended by %p", (delimiter) => {
   const records = ["a", "bcd", "", "ef", "ghijklm", "n"];
   const data = Buffer.from(records.map((record) => record + delimiter).join(""));
   const read = (first: number, last: number, piece: number): string => {

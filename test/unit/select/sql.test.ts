@@ -241,7 +241,7 @@ test("long chains of operators are compiled and evaluated, or refused", async ()
   }
 });
 
-test("JSON strings are not taken for numbers, CSV fields are", async () => {
+test("JSON strings are not mistaken for numbers, CSV fields are", async () => {
   const document = '{"a":"31","b":31,"c":1.0}';
   const sql = (condition: string): string => `select count(*) from s3object s where ${condition}`;
   expect(await runSelect(sql("s.a > 4"), document, { input: DOCUMENT })).toBe("0\n");

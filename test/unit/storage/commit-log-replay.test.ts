@@ -67,7 +67,7 @@ test("a log torn in its last record is read up to that record", async () => {
   await write(drive, "key", 10n, "old");
   must(await drive.commit(keyOf("key"), put(20n, "new"), terms(20n)));
   const segment = await bytesOf(disk, SEGMENT);
-  // In the last batch: the commit, and the settle of the one before, which rode along.
+  // In the last batch: the commit, and the settle of the one before, which was batched with it.
   const [last, settle, end] = startsOf(segment).slice(-3) as [number, number, number];
   for (let cut = last; cut < end; cut += cut < last + 64 ? 1 : 13) {
     const torn = await overwritten(disk, cut, new Uint8Array(end - cut), cut);
@@ -77,23 +77,24 @@ test("a log torn in its last record is read up to that record", async () => {
     expect(again.writeFailure).toBeNull();
     must(await again.settle(keyOf("key"), 20n));
     must(await again.settle(keyOf("key"), 10n));
-    await write(again, "key", 30n, "next"); // it goes on behind the torn end
+    await write(again, "key", 30n, "next"); // it continues after the torn end
     expect(await tagAt(await openDrive(torn.fork(1)), "key")).toBe("next");
   }
 });
 
-test("records behind the hole of a torn batch are never read", async () => {
+test("records after the hole of a torn batch are never read", async () => {
   const { disk, drive } = await opened();
   const paths = ["a", "b", "c"];
   for (const path of paths) await write(drive, path, 10n, "x");
   await Promise.all(paths.map((path) => drive.commit(keyOf(path), put(20n, "torn"), terms(20n))));
   const starts = startsOf(await bytesOf(disk, SEGMENT));
-  const hole = starts.at(-5) as number; // of the batch: a, b, c and the settle of the last one, which rode along
+  // of the batch: a, b, c and the settle of the last one, which was batched with them
+  const hole = starts.at(-5) as number;
   const torn = await overwritten(disk, hole, new Uint8Array(8), 3);
   const again = await openDrive(torn);
   expect(again.writeFailure).toBeNull();
   for (const path of paths) expect(await tagAt(again, path)).toBe("x");
-  // A record as long as the lost one: the stale ones behind it must not join it.
+  // A record as long as the lost one: the stale ones after it must not join it.
   must(await again.settle(keyOf("c"), 10n));
   must(await again.commit(keyOf("a"), put(30n, "torn"), terms(30n)));
   const third = await openDrive(torn.fork(4));
@@ -136,7 +137,7 @@ test("a client's data that looks like a record is not replayed", async () => {
   const bait: Change = { ...plain, data: { kind: "inline", bytes: craftedRecords(500) } };
   must(await drive.commit(keyOf("bait"), bait, terms(11n)));
   must(await drive.settle(keyOf("bait"), 11n));
-  expect(await drive.flush()).toBe(true); // the log begins anew in the same segment
+  expect(await drive.flush()).toBe(true); // the log begins again in the same segment
   await write(drive, "after", 12n, "y");
   const again = await openDrive(disk.fork(2)); // throws at a warning
   expect(again.writeFailure).toBeNull();
@@ -183,7 +184,7 @@ test("a log from before there were marks is read, and gets one when it is stoppe
   expect(claimedMark(await bytesOf(old, SEGMENT), 0)).toBeGreaterThan(0);
 });
 
-test("doubts, promises and fences survive a crash, and restored changes do not come back", async () => {
+test("writes in doubt, promises and fences survive a crash, and rolled-back changes do not come back", async () => {
   const { disk, drive } = await opened();
   await write(drive, "doubt", 10n, "old");
   must(await drive.commit(keyOf("doubt"), put(20n, "new"), terms(20n)));
@@ -221,7 +222,7 @@ test("a key that another program changed keeps the newer version, and a warning 
   };
   await foreign("newer", 90n);
   await foreign("older", 20n);
-  // Its start put tmp away.
+  // Its startup has moved tmp away.
   await crashed.run([
     step.rename(`${ROOT}/.minio.sys/tmp`, `${ROOT}/.minio.sys/tmp-old/minio`),
     step.mkdirPath(`${ROOT}/.minio.sys/tmp/.trash`, ROOT),

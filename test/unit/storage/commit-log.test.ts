@@ -53,7 +53,7 @@ test("64 concurrent commits share their syncs, and a single one takes one", asyn
   expect(disk.fileSyncs).toBe(singleVersion + 1);
 });
 
-/** Requests that are here come by in the turn after. */
+/** Requests that have already arrived join in the next turn. */
 class TurningClock extends SimulatedClock {
   /** The time that each turn takes. */
   turnMs = 0;
@@ -137,7 +137,7 @@ test("the tree is written when the drive is idle, and without keys that were rep
   expect(await tagAt(drive, "gone")).toBeNull();
 });
 
-test("a young change stays in the log until it is old enough", async () => {
+test("a recent change stays in the log until it is old enough", async () => {
   const clock = new SimulatedClock();
   const { drive, disk } = await opened({ clock, log: { ...SMALL_LOG, applyAfterMs: 60_000 } });
   await write(drive, "old", 10n, "one");
@@ -233,7 +233,7 @@ test("after a clean stop the tree is complete and no record is replayed", async 
   });
 });
 
-test("many times the log's size goes through it: segments are written over, commits only slow down", async () => {
+test("a workload of many times the log's size reuses segments, and commits only slow down", async () => {
   const clock = new SimulatedClock();
   const { drive, disk } = await opened({ clock });
   let slowest = 0;
@@ -274,7 +274,7 @@ test("an operation that stays in doubt is written again, so that its segment is 
   expect(await tagAt(again, "doubtful")).toBe("before");
 });
 
-test("a log of which most is in doubt is not written again for it, and holds up what is not until it is decided", async () => {
+test("a log that is mostly in doubt is not rewritten, and blocks other commits until it is resolved", async () => {
   const { drive, disk } = await opened();
   const run = disk.run.bind(disk);
   let tasks = 0;
@@ -297,8 +297,7 @@ test("a log of which most is in doubt is not written again for it, and holds up 
 });
 
 /**
- * Returns what the key shows, what it replaced and its stamp; then what it shows after the change is taken back, and
- * after that is applied.
+ * Returns the key's state, what it replaced and its stamp; then its state after a rollback, and after that is applied.
  */
 async function takenBack(drive: LocalDrive): Promise<unknown[]> {
   const { meta, prev } = must(await drive.read(keyOf("key")));
@@ -308,7 +307,7 @@ async function takenBack(drive: LocalDrive): Promise<unknown[]> {
   return [tagOf(meta), tagOf(prev?.meta ?? null), prev?.stamp, restored, await tagAt(drive, "key")];
 }
 
-test("what the log has of a key is not written again by what replaces it, and a restore finds it there", async () => {
+test("a key's image in the log is not written again by the commit that replaces it, and a rollback finds it there", async () => {
   const { drive, disk } = await opened();
   await write(drive, "key", 10n, "before", 3_000);
   const { usedBytes } = drive.logStats();
@@ -340,7 +339,7 @@ test("what a record replaces is found in the tree if it was brought there before
   }
 });
 
-test("a delete after a commit that was taken back removes what reached the tree while it was taken back", async () => {
+test("a delete after a rolled-back commit removes what reached the tree during the rollback", async () => {
   const clock = new SimulatedClock();
   const { drive, disk } = await opened({ clock });
   await write(drive, "key", 10n, "before");
@@ -403,7 +402,7 @@ test.each([
   ["EIO", Errno.EIO, "ReadOnly"],
   ["ENOSPC", Errno.ENOSPC, "NoSpace"],
   ["EROFS", Errno.EROFS, "ReadOnly"],
-])("a log that fails with %s stops writes to the drive, and reads go on", async (_, errno, code) => {
+])("a log that fails with %s stops writes to the drive, and reads continue", async (_, errno, code) => {
   const said: string[] = [];
   const { drive, disk } = await opened({ warn: (message) => said.push(message) });
   await write(drive, "key", 10n, "kept");
@@ -482,7 +481,7 @@ test("what a full log needs in the tree is synced in pieces", async () => {
   expect(disk.syncs - before - others).toBeGreaterThanOrEqual(Math.floor(applied / (32 * 24)));
 });
 
-test("what waits for a full log to be applied does not wait for the rests that are left to clients", async () => {
+test("a commit that waits for a full log to be applied does not wait for the pauses that yield to clients", async () => {
   const clock = new SimulatedClock();
   const { drive, disk } = await opened({ clock, log: WIDE_LOG });
   disk.fail({ prefix: `${ROOT}/bucket`, effect: () => clock.sleep(PLACE_MS), ops: [Op.place] });
@@ -509,7 +508,7 @@ async function brokenPass(): Promise<Awaited<ReturnType<typeof opened>> & { read
   }
 }
 
-test("a sync of the tree that failed is not believed a second time, in the middle of a pass either", async () => {
+test("a sync of the tree that failed is not trusted a second time, in the middle of a pass either", async () => {
   const { drive, disk, stamp } = await brokenPass();
   expect(drive.writeFailure?.message).toContain("until sherd is restarted");
   const later = await drive.commit(keyOf("later"), put(stamp, "x"), terms(stamp));
@@ -558,7 +557,7 @@ test("a segment whose name could not be synced takes no record until it could", 
   }
 });
 
-test("who wants to write does not wait for the next attempt longer than a moment", async () => {
+test("a writer waits only briefly for the next attempt", async () => {
   const clock = new SimulatedClock();
   const { drive, disk } = await opened({ clock, warn: () => undefined });
   const lift = disk.fail({ prefix: LOG_FOLDER, effect: Errno.ENOSPC, ops: [Op.pwrite] });
@@ -610,7 +609,7 @@ test("a drive without the data of a commit does not count as its holder, nor aft
   expect(must(await crashed.shardSize({ ...keyOf("a"), dataDir: DATA, part: 1 }))).toBe(100);
 
   lift();
-  expect(must(await drive.read(keyOf("a"))).stamp).toBe(20n); // who asks makes it try again
+  expect(must(await drive.read(keyOf("a"))).stamp).toBe(20n); // a read triggers a retry
   must(await drive.settle(keyOf("a"), 20n));
   expect(must(await drive.shardSize({ ...keyOf("a"), dataDir: DATA, part: 1 }))).toBe(100);
 });
@@ -627,7 +626,7 @@ test("an invalid change leaves neither its key nor its bucket locked", async () 
   must(await drive.removeBucket("bucket"));
 });
 
-test("a commit without its data can be taken back", async () => {
+test("a commit without its data can be rolled back", async () => {
   const { drive, disk } = await opened();
   await write(drive, "a", 10n, "old");
   must(await drive.stageWhole("op", "00000000-0000-4000-8000-000000000001", 1, new Uint8Array(100)));
@@ -681,7 +680,7 @@ test("a bucket is empty only if the log has no keys of it, and a new one of the 
   }
 });
 
-test("a follower gets each change in order, and after a restart those behind its position again", async () => {
+test("a follower gets each change in order, and after a restart those after its position again", async () => {
   const heard: string[] = [];
   const changes = {
     after: 0,

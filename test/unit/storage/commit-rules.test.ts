@@ -1,4 +1,4 @@
-/** Truth tables of the rules by which one drive answers the commit protocol. */
+/** Truth tables of the rules by which one drive follows the commit protocol. */
 import { describe, expect, test } from "bun:test";
 import {
   applyChange,
@@ -33,7 +33,7 @@ const STATES = {
 } satisfies Record<string, KeyState>;
 const CHANGES = { put: put(30n, "more"), remove: remove(), "remove another": remove(OTHER_ID), patch: PATCH };
 
-/** The tags of what a drive then has, or why it takes nothing. */
+/** The tags of the drive's resulting state, or why it refuses. */
 function told(decision: ReturnType<typeof decideCommit | typeof decideRollForward>): unknown {
   return typeof decision === "string" ? decision : tagsOf(decision.meta);
 }

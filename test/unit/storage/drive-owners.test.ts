@@ -129,7 +129,7 @@ test("without locks: an owner that wakes up after a takeover acknowledges and ch
   expect({ kept: await tagAt(again, "kept"), late: await tagAt(again, "late") }).toEqual({ kept: "two", late: null });
 });
 
-test("a hanging drive is waited for once, and not owned", async () => {
+test("a hung drive is waited for once, and not owned", async () => {
   const clock = new SimulatedClock();
   const lane = { ended: 0, run: () => new Promise<never>(() => undefined) };
   const owners = ownersOf({ ...lane, lane: () => lane }, 1, clock);

@@ -20,7 +20,7 @@ async function withUpload(seed: number) {
   return { clock, disk, drive };
 }
 
-/** The n-th sending of part 1, of n bytes. */
+/** The n-th attempt of part 1, of n bytes. */
 function send(drive: LocalDrive, n: number) {
   const meta = encodePartMeta({
     etag: `${n}`,
@@ -58,7 +58,7 @@ test("parts come into an upload in the order in which they were sent, however sl
   }
 });
 
-test("an upload is removed after the parts under way, together with their staged data", async () => {
+test("an upload is removed after the parts in flight, together with their staged data", async () => {
   for (let seed = 1; seed <= 20; seed++) {
     const { clock, disk, drive } = await withUpload(seed);
     await stagedAll(drive, 2);

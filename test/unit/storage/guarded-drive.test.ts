@@ -1,4 +1,4 @@
-/** Deadlines and health of a drive, with time and answers in the test's hand. */
+/** Timeouts and health of a drive, with time and responses controlled by the test. */
 import { expect, test } from "bun:test";
 import { bad, good } from "../../../src/core/fan-out.ts";
 import {
@@ -80,7 +80,7 @@ test("a read into the caller's buffers ends at the deadline, and reports when th
   expect(isFree).toBe(true);
 });
 
-test("a hanging writer is given up, also during its abort, and one that opens too late is closed", async () => {
+test("a hanging writer times out, also during its abort, and one that opens too late is closed", async () => {
   let aborted = 0;
   const abort = (): Promise<void> => {
     aborted++;
@@ -117,7 +117,7 @@ test("a writer whose close is refused does not keep its file open", async () => 
   expect([codeOf(await staged.value.close()), aborted]).toEqual(["Faulty", 1]);
 });
 
-test("a commit that hangs after it was accepted ends with one Timeout, and counts as under way until it answers", async () => {
+test("a commit that hangs after it was accepted ends with one Timeout, and counts as in flight until it answers", async () => {
   const waiting: CommitWaiter[] = [];
   const commitNow: LocalAccess["commitNow"] = (_key, _change, _terms, waiter) => waiting.push(waiter) > 0;
   const { drive, fire } = setup({ local: { commitNow } as LocalAccess, space: () => Promise.resolve(good(SPACE)) }, 2);
@@ -141,7 +141,7 @@ test("a commit that hangs after it was accepted ends with one Timeout, and count
   fire(); // the probe
   await Promise.resolve();
   await Promise.resolve();
-  // The drive is back, and both calls are still under way.
+  // The drive is back, and both calls are still in flight.
   expect({ state: drive.state, ask: ask() }).toEqual({ state: "ok", ask: false });
   waiting[1]?.onResponded(good({ accepted: true }));
   waiting[2]?.onResponded(bad(new DriveError("Io", "x")));
@@ -149,7 +149,7 @@ test("a commit that hangs after it was accepted ends with one Timeout, and count
   expect(ask()).toBe(true);
 });
 
-test("beyond its cap of calls a drive refuses untouched, and takes calls again when some have ended", async () => {
+test("beyond its limit of calls a drive refuses without executing, and accepts calls again when some have ended", async () => {
   const ends: (() => void)[] = [];
   const read = (): Promise<never> =>
     new Promise((resolve) => ends.push(() => resolve(bad(new DriveError("NotFound", "x")) as never)));

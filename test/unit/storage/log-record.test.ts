@@ -1,4 +1,4 @@
-/** The record codec: what is written is read, the checksum is Castagnoli's, and no bytes make the reader stumble. */
+/** The record codec: what is written is read, the checksum is Castagnoli's, and no bytes crash the reader. */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { NativePool } from "../../../src/codec/pool.ts";
@@ -110,7 +110,7 @@ test("the native pool seals like the portable code", async () => {
   expect(copy).toEqual(log);
 });
 
-test("the native pool finds the first unsound record like the portable code", async () => {
+test("the native pool finds the first corrupt record like the portable code", async () => {
   const { log, starts } = written(RECORDS, 12_345);
   const both = async (bytes: Uint8Array): Promise<readonly (number | undefined)[]> => [
     (await native.run([step.sound(bytes)])).results[0],

@@ -72,7 +72,7 @@ const used = ({ pool }: Opening): boolean[] => pool?.drives.map((drive) => drive
 
 class GaveUp extends Error {}
 
-/** Drives that another node looks after: what it finds there. Who has to wait for it gives up. */
+/** Drives of another node, and what it finds on them. Waiting for that node times out. */
 function distantDrives(
   endpoints: readonly string[],
   readFormat: () => FormatReading,
@@ -212,7 +212,7 @@ test("an empty drive counts as a replacement until its rebuild is done, also aft
   for (let start = 0; start < 2; start++) expect((await open(disk)).pool?.replaced).toEqual([2]);
 });
 
-test("an empty drive is left alone while too few others are whole to rebuild it, unless the loss is accepted", async () => {
+test("an empty drive is left alone while too few others are intact to rebuild it, unless the loss is accepted", async () => {
   const disk = await formatted();
   for (const drive of ["/d3", "/d4"]) {
     disk.wipe(drive);
@@ -345,7 +345,7 @@ test("drives of other nodes count by what their nodes find there, and are left t
   );
 });
 
-test("the node of the first drive formats all, when the others are empty and have their formats written aside", async () => {
+test("the node of the first drive formats all, when the others are empty and have their formats staged", async () => {
   const empty = (): FormatReading => ({ kind: "unformatted" });
   const disk = SimulatedDisk.create(codec, 1, DRIVES);
   const given: DriveFormat[] = [];
@@ -366,7 +366,7 @@ test("the node of the first drive formats all, when the others are empty and hav
   expect(given.map(({ driveId }) => driveId)).toEqual([opening.pool?.format.sets[0]?.[3] as string]);
 });
 
-test("a drive with a format that was written aside takes it when another drive of the pool is formatted", async () => {
+test("a drive with a staged format commits it when another drive of the pool is formatted", async () => {
   const disk = SimulatedDisk.create(codec, 1, DRIVES);
   const [first] = freshFormats(seededRng(1).uuid(), 1, 4, () => seededRng(++opened).uuid()) as [DriveFormat];
   const [root] = await Promise.all([inspectRoot({ endpoint: "/d4", path: "/d4", disk: disk.lane() })]);

@@ -110,7 +110,7 @@ test("unreadable sectors are counted, and the rest of the segment is kept", asyn
   expect((await tagsOf(disk)).filter((tag) => tag !== null).length).toBeGreaterThan(1);
 });
 
-test("a dry run reports the same and changes nothing, and a whole log stays as it is", async () => {
+test("a dry run reports the same and changes nothing, and a intact log stays as it is", async () => {
   const disk = await killed();
   expect(await repair(disk)).toMatchObject({ damage: null, movedTo: null });
   disk.damage(SEGMENT, (await startOf(disk, "k3")) + 60);

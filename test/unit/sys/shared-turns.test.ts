@@ -6,7 +6,7 @@ test.each([
   [10, 1],
   [2, 3],
   [0, 32],
-])("of 100 jobs with slices of %d ms, %d go on in a turn", async (sliceMs, expected) => {
+])("of 100 jobs with slices of %d ms, %d continue in a turn", async (sliceMs, expected) => {
   let [nowMs, slices, most] = [0, 0, 0];
   const real = realClock();
   const clock = withSharedTurns({ ...real, elapsedMs: () => nowMs });
