@@ -191,9 +191,10 @@ function numberIn(element: XmlElement, name: string, min: number, max: number): 
 
 /** Some SDKs write what is not set as an empty element or as 0. As on MinIO, that counts as absent. */
 function filterOf(rule: XmlElement): LifecycleFilter {
-  const children = (firstChild(rule, "Filter")?.children ?? []).filter(
-    (c) => c.name !== "And" || c.children.length > 0,
+  const given = (firstChild(rule, "Filter")?.children ?? []).filter(
+    (c) => (c.name !== "And" && c.name !== "Tag") || c.children.length > 0,
   );
+  const children = given.length > 1 ? given.filter((c) => !c.name.startsWith("ObjectSize") || c.text !== "0") : given;
   const filter = { ...rule, children };
   const all = firstChild(filter, "And");
   if (all === undefined && filter.children.length > 1)

@@ -117,7 +117,7 @@ export function withDocument(
 }
 
 /** Key that says that the bucket has own documents. MinIO drops it when it writes the file. */
-const HAS_OWN_KEY = "SherdDocuments";
+export const HAS_OWN_KEY = "SherdDocuments";
 const TRUE: Uint8Array = Uint8Array.of(0xc3);
 
 export function namesOwnDocuments(file: BucketMetadataFile): boolean {

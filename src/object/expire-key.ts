@@ -15,14 +15,13 @@ import {
 } from "../bucket/lifecycle-plan.ts";
 import { hasStarted } from "../bucket/lifecycle-start.ts";
 import { isProtected } from "../bucket/object-lock.ts";
-import { matchRules } from "../bucket/replication-rules.ts";
 import { modeOf } from "../bucket/versioning.ts";
 import type { Cancellation } from "../core/cancellation.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { StoredVersion, VersionChange } from "../erasure/store.ts";
 import type { ObjectContext } from "./context/context.ts";
+import { awaitsReplication } from "./context/expiry.ts";
 import { remoteDataOf } from "./context/remote-data.ts";
-import { replicationStatusOf, STATUS_KEY, statusesOf } from "./context/replication-meta.ts";
 import { actualSize, modTimeMs, TAGGING_KEY } from "./context/version-info.ts";
 import { NULL_VERSION } from "./put-object.ts";
 import { VersionWrite } from "./write-version.ts";
@@ -70,7 +69,7 @@ export async function expireKey(ctx: ObjectContext, target: LifecycleTarget, sin
       const stored = versionOf.all();
       decision = {
         ...decide(ctx, current, key, stored),
-        moves: dueTransitions(current, key, stored, ctx.time.nowMs()),
+        moves: dueTransitions(ctx, current, key, stored, ctx.time.nowMs()),
       };
       return decision?.change ?? null;
     });
@@ -99,8 +98,8 @@ export async function previewKey(
   sink: StepSink,
 ): Promise<void> {
   const stored = await ctx.store.readAllVersions(bucket.name, key);
-  const { steps, held } = planOf(bucket, key, stored, atMs);
-  for (const move of dueTransitions(bucket, key, stored, atMs)) sink.moving?.(key, move);
+  const { steps, held } = planOf(ctx, bucket, key, stored, atMs);
+  for (const move of dueTransitions(ctx, bucket, key, stored, atMs)) sink.moving?.(key, move);
   const mode = modeOf(bucket.versioning, key);
   for (const step of steps) {
     const isReplaced = mode !== "enabled" && step.version.versionId === NULL_VERSION;
@@ -110,14 +109,30 @@ export async function previewKey(
 }
 
 /** The versions of a key that the bucket's rules make due for a tier at `nowMs`. */
-export function dueTransitions(bucket: Bucket, key: string, stored: readonly StoredVersion[], nowMs: number): Move[] {
+export function dueTransitions(
+  ctx: ObjectContext,
+  bucket: Bucket,
+  key: string,
+  stored: readonly StoredVersion[],
+  nowMs: number,
+): Move[] {
   if (bucket.lifecycle.every(({ transitions }) => transitions.length === 0)) return [];
-  const versions = stored.filter(({ isPurged }) => !isPurged).map((version) => planned(bucket, key, version, nowMs));
+  const versions = stored
+    .filter(({ isPurged }) => !isPurged)
+    .map((version) => planned(ctx, bucket, key, version, nowMs));
   return planMoves(bucket.lifecycle, key, versions, nowMs);
 }
 
-function planOf(bucket: Bucket, key: string, stored: readonly StoredVersion[], nowMs: number): KeyPlan {
-  const versions = stored.filter(({ isPurged }) => !isPurged).map((version) => planned(bucket, key, version, nowMs));
+function planOf(
+  ctx: ObjectContext,
+  bucket: Bucket,
+  key: string,
+  stored: readonly StoredVersion[],
+  nowMs: number,
+): KeyPlan {
+  const versions = stored
+    .filter(({ isPurged }) => !isPurged)
+    .map((version) => planned(ctx, bucket, key, version, nowMs));
   const plan = planKey(bucket.lifecycle, key, versions, nowMs);
   const last = plan.steps.at(-1);
   // Without versioning, the delete marker would replace the null version, which may be an older one.
@@ -128,17 +143,13 @@ function planOf(bucket: Bucket, key: string, stored: readonly StoredVersion[], n
   return replacesHeld ? { steps: plan.steps.slice(0, -1), held: [...plan.held, last] } : plan;
 }
 
-/** A version that is older than a replication rule has no mark until the backfill reaches it. */
-function awaitsReplication(bucket: Bucket, key: string, { metaSys, metaUsr, isDeleteMarker }: StoredVersion): boolean {
-  const status = replicationStatusOf(metaSys);
-  if (status === "PENDING" || status === "FAILED") return true;
-  if (status === "REPLICA" || isDeleteMarker || bucket.replication.length === 0) return false;
-  const marked = statusesOf(metaSys, STATUS_KEY);
-  const rules = matchRules(bucket.replication, key, metaUsr.get(TAGGING_KEY) ?? "");
-  return rules.some(({ arn, existingObjects }) => existingObjects && !marked.has(arn));
-}
-
-function planned(bucket: Bucket, key: string, version: StoredVersion, nowMs: number): PlannedVersion {
+function planned(
+  ctx: ObjectContext,
+  bucket: Bucket,
+  key: string,
+  version: StoredVersion,
+  nowMs: number,
+): PlannedVersion {
   return {
     versionId: version.versionId,
     modTimeMs: modTimeMs(version),
@@ -146,7 +157,7 @@ function planned(bucket: Bucket, key: string, version: StoredVersion, nowMs: num
     sizeBytes: actualSize(version),
     storageClass: remoteDataOf(version)?.tier ?? "STANDARD",
     tagging: version.metaUsr.get(TAGGING_KEY) ?? "",
-    isHeld: awaitsReplication(bucket, key, version) || isProtected(version.metaUsr, nowMs, false),
+    isHeld: awaitsReplication(ctx, bucket, key, version) || isProtected(version.metaUsr, nowMs, false),
   };
 }
 
@@ -155,7 +166,7 @@ function planned(bucket: Bucket, key: string, version: StoredVersion, nowMs: num
  * and would then uncover an older version.
  */
 function decide(ctx: ObjectContext, bucket: Bucket, key: string, stored: readonly StoredVersion[]): Decision {
-  const plan = planOf(bucket, key, stored, ctx.time.nowMs());
+  const plan = planOf(ctx, bucket, key, stored, ctx.time.nowMs());
   const latestId = stored.find(({ isLatest }) => isLatest)?.versionId;
   const older = plan.steps.map(({ version }) => version.versionId).filter((id) => id !== latestId);
   if (older.length > 0)

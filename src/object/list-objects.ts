@@ -58,11 +58,11 @@ export async function listObjects(ctx: ObjectContext, request: ListObjectsReques
 
 /**
  * Leaves out expired objects, so that a page can have fewer than `maxKeys`. Common prefixes are shown
- * until their objects are removed. In buckets with object lock
- * all objects are shown, because listings do not know which are protected.
+ * until their objects are removed. So are objects in buckets with object lock, and replicated keys, because listings
+ * do not know which versions are held.
  */
 function alive(ctx: ObjectContext, bucket: Bucket, entries: readonly ListedKey[]): readonly ListedKey[] {
-  if (!hasExpiration(bucket.lifecycle) || hasObjectLock(bucket) || bucket.replication.length > 0) return entries;
+  if (!hasExpiration(bucket.lifecycle) || hasObjectLock(bucket)) return entries;
   const now = ctx.time.nowMs();
   return entries.filter(({ key, versions }) => {
     const latest = versions[0];
@@ -70,7 +70,7 @@ function alive(ctx: ObjectContext, bucket: Bucket, entries: readonly ListedKey[]
     const tags = latest.tagging === "" ? null : new Map(new URLSearchParams(latest.tagging));
     const subject = { key, sizeBytes: latest.sizeBytes, tags, modTimeMs: latest.modTimeMs };
     const due = expiryOf(bucket.lifecycle, subject);
-    return due === null || due.atMs > now;
+    return due === null || due.atMs > now || ctx.hooks.rewritesRemovals(bucket, key);
   });
 }
 

@@ -83,7 +83,13 @@ async function markKey(context: ScanContext, scan: Scan, key: string, queued: Sc
   }
 }
 
-function needsMark({ book, bucket }: ScanContext, scan: Scan, key: string, version: StoredVersion): boolean {
+/** Whether the scan queues this version when it reaches the key. */
+export function needsMark(
+  { book, bucket }: Pick<ScanContext, "book" | "bucket">,
+  scan: Scan,
+  key: string,
+  version: StoredVersion,
+): boolean {
   const { arn, olderThanMs } = scan;
   const rule = book.match(bucket, key, version.metaUsr.get(TAGGING_KEY) ?? "").find((one) => one.arn === arn);
   if (rule === undefined || version.isPurged || (version.isDeleteMarker && !rule.deleteMarkers)) return false;

@@ -7,10 +7,11 @@ import type { Bucket } from "../bucket/catalog.ts";
 import { messageOf } from "../core/message-of.ts";
 import { listQueues } from "../erasure/list/outbox-queues.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
+import type { StoredVersion } from "../erasure/store.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Log } from "../observe/log.ts";
 import { queueName } from "../storage/xl-meta/outbox-queue.ts";
-import { scanPage } from "./backfill-scan.ts";
+import { needsMark, scanPage } from "./backfill-scan.ts";
 import { changeScans, newScan, readScans, type Scan, scansPath } from "./backfill-state.ts";
 import type { Lanes } from "./lanes.ts";
 import type { Links } from "./links.ts";
@@ -47,7 +48,7 @@ export class Backfill {
   /** Buckets that have changed or have an open scan, with the elapsed time at which to visit them. */
   private readonly watched = new Map<string, number>();
   /** Buckets that are known to have had rules, and so may have a document. */
-  private readonly replicated = new Map<string, { readonly isScanning: boolean }>();
+  private readonly replicated = new Map<string, { readonly scans: readonly Scan[] }>();
   private readonly wakeup: Wakeup;
   private mustListBuckets = true;
   private nextLogMs = 0;
@@ -70,7 +71,16 @@ export class Backfill {
 
   /** As of this node's last visit to the bucket. */
   isScanning(bucket: string): boolean {
-    return this.replicated.get(bucket)?.isScanning === true;
+    return this.replicated.get(bucket)?.scans.some(isScanning) === true;
+  }
+
+  /** Whether a scan may still queue the version. A scan that this node has not seen finished counts as open. */
+  willQueue(bucket: Bucket, key: string, version: StoredVersion): boolean {
+    const { book } = this.deps;
+    if (book.rules(bucket).length === 0) return false;
+    return this.reconciled(bucket, this.replicated.get(bucket.name)?.scans ?? []).some(
+      (scan) => (isScanning(scan) || scan.restartMs !== null) && needsMark({ book, bucket }, scan, key, version),
+    );
   }
 
   /** Resolves when the server stops. */
@@ -124,7 +134,7 @@ export class Backfill {
       return null;
     }
     const scans = await this.scans(bucket);
-    this.replicated.set(name, { isScanning: scans.some(isScanning) });
+    this.replicated.set(name, { scans });
     await links.of(bucket); // so that the metrics know its targets
     const waitMs = (scan: Scan): number =>
       scan.endedMs === null ? 0 : Math.max(0, (scan.restartMs ?? Number.POSITIVE_INFINITY) - objects.clock.nowMs());

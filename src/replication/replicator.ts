@@ -104,6 +104,7 @@ export class Replicator {
       beforeCommit: (proposed) =>
         book.rules(proposed.bucket).length === 0 ? proposed.change : markChange(book, proposed, clock.nowNs()),
       afterCommit: (change) => this.committed(change),
+      holds: (bucket, key, version) => this.backfill.willQueue(bucket, key, version),
       beforeBucketRemoval: (bucket) => removeTombstonesOf(bucket, { ...deps, book }),
     });
     objects.buckets.changes.listen((bucket) => this.rulesChanged(bucket));

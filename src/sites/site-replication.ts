@@ -51,7 +51,8 @@ export class SiteReplication implements RuleSource {
     });
     iam.changes.listen(() => this.current?.changed("identity"));
     objects.buckets.changes.listen(() => this.current?.changed("bucket"));
-    objects.hooks.add({ requiresVersioning: () => this.current != null });
+    // While the list of sites is unknown, any version may be one that another site lacks.
+    objects.hooks.add({ requiresVersioning: () => this.current != null, holds: () => this.current === undefined });
   }
 
   /** Reads the list of sites. Call it before requests are served. It does not throw; `start` retries. */

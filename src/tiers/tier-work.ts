@@ -26,7 +26,7 @@ import { dueTransitions } from "../object/expire-key.ts";
 import { VersionWrite } from "../object/write-version.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { type JournalRecord, readRecord, removeRecord, writeRecord } from "./journal.ts";
-import { PART_BYTES } from "./tier-client.ts";
+import { PART_BYTES, type TierClient } from "./tier-client.ts";
 import type { TierRegistry } from "./tier-registry.ts";
 
 /** In a version that is being uploaded: the name of the only remote object that its transition may commit. */
@@ -34,10 +34,14 @@ const CLAIM_KEY = "x-minio-internal-sherd-transition";
 const RESTORE_KEYS = [RESTORE_KEY, RESTORE_DAYS_KEY, "X-Amz-Restore-Request-Date"];
 /** How long a record waits for the change that it announces. It affects wasted work and orphans, never data. */
 const GRACE_MS = 24 * 3_600_000;
+/** After a timeout, work on that tier fails at once for this long. */
+const BACKOFF_MS = 120_000;
 const NO_SIGNAL = new AbortController().signal;
 
 export class TierWork {
   readonly totals = { transitions: 0, transitionedBytes: 0, restores: 0, deletes: 0, failures: 0 };
+  /** Tier → the elapsed time of its last timeout. */
+  private readonly timedOutMs = new Map<string, number>();
 
   constructor(
     private readonly objects: ObjectContext,
@@ -51,7 +55,7 @@ export class TierWork {
     const bucket = await objects.buckets.get(place.bucket);
     if (bucket === null || !hasStarted(bucket)) return;
     const stored = await objects.store.readAllVersions(place.bucket, place.key);
-    for (const { version, tier } of dueTransitions(bucket, place.key, stored, objects.time.nowMs()))
+    for (const { version, tier } of dueTransitions(objects, bucket, place.key, stored, objects.time.nowMs()))
       await this.transition(
         place,
         stored.find(({ versionId }) => versionId === version.versionId) as StoredVersion,
@@ -69,7 +73,7 @@ export class TierWork {
     const id = rng.uuid();
     const folder = Bun.hash.xxHash3(`${this.pools.options.deploymentId}/${place.bucket}`).toString(16);
     const name = `${folder}/${id.slice(0, 2)}/${id.slice(2, 4)}/${id}`;
-    await client.head({ name, versionId: "" }); // a tier that is down must not cost commits and records
+    await this.request(tier, () => client.head({ name, versionId: "" })); // a tier that is down must not cost commits and records
     const claim = { kind: "patch", versionId, metaSys: new Map([[CLAIM_KEY, Buffer.from(name)]]) } as const;
     const decide = (current: StoredVersion | null) => (current?.writeStamp === writeStamp ? claim : null);
     await this.patch(place, { versionId }, decide);
@@ -130,7 +134,7 @@ export class TierWork {
     const named = new Set(versions.flatMap((one) => [remoteDataOf(one)?.name, textOf(one.metaSys, CLAIM_KEY)]));
     const unnamed = remotes.filter(({ name }) => name !== "" && !named.has(name));
     for (const remote of unnamed) {
-      await (await this.registry.clientOf(remote.tier)).remove(remote);
+      await this.request(remote.tier, (client) => client.remove(remote));
       this.totals.deletes++;
     }
     return unnamed.length === remotes.length;
@@ -147,22 +151,18 @@ export class TierWork {
       remoteDataOf(current)?.name === remote.name && current.metaUsr.get(RESTORE_KEY) === state;
     if (state === RESTORING) {
       const until = restoredUntil(dueAfter(time.nowMs(), Number(version.metaUsr.get(RESTORE_DAYS_KEY)) || 1));
-      const isRestored = await this.rewrite(
-        place,
-        versionId,
-        await this.sourceOf(version, remote),
-        (current, metaUsr) => {
-          metaUsr.set(RESTORE_KEY, until);
-          return isSame(current);
-        },
-      );
+      const isRestored = await this.rewrite(place, versionId, this.sourceOf(version, remote), (current, metaUsr) => {
+        metaUsr.set(RESTORE_KEY, until);
+        return isSame(current);
+      });
       this.totals.restores += Number(isRestored);
       return true;
     }
     const untilMs = restoredUntilMs(version);
     if (untilMs === null || untilMs > time.nowMs()) return untilMs !== null;
     // The copy may be the last one.
-    if ((await (await this.registry.clientOf(remote.tier)).head(remote))?.sizeBytes !== version.sizeBytes) return true;
+    if ((await this.request(remote.tier, (client) => client.head(remote)))?.sizeBytes !== version.sizeBytes)
+      return true;
     return !(await this.rewrite(place, versionId, null, (current, metaUsr) => {
       for (const name of RESTORE_KEYS) metaUsr.delete(name);
       return isSame(current);
@@ -174,7 +174,7 @@ export class TierWork {
     const { store, time } = this.objects;
     const record = { kind: "release", ...place, createdMs: time.nowMs(), remotes: [remote] } as const;
     const path = await writeRecord(store, this.objects.rng.uuid(), record);
-    const source = await this.sourceOf(version, remote);
+    const source = this.sourceOf(version, remote);
     const isBack = await this.rewrite(place, version.versionId, source, (current, metaUsr, metaSys) => {
       for (const name of RESTORE_KEYS) metaUsr.delete(name);
       for (const name of REMOTE_KEYS) metaSys.delete(name);
@@ -196,9 +196,23 @@ export class TierWork {
     await new VersionWrite(this.objects, bucket, target).commit(reads, decide);
   }
 
-  private async sourceOf({ sizeBytes }: StoredVersion, remote: RemoteData): Promise<Rewrite["data"]> {
-    const client = await this.registry.clientOf(remote.tier);
-    return { stream: (sink: ByteSink, offset, length) => client.read(remote, sizeBytes, sink, [offset, length]) };
+  private sourceOf({ sizeBytes }: StoredVersion, remote: RemoteData): Rewrite["data"] {
+    const stream = (sink: ByteSink, offset: number, length: number): Promise<void> =>
+      this.request(remote.tier, (client) => client.read(remote, sizeBytes, sink, [offset, length]));
+    return { stream };
+  }
+
+  /** All tiers share the queues. Without the backoff, a frozen tier would occupy them for one timeout per key. */
+  private async request<T>(tier: string, send: (client: TierClient) => Promise<T>): Promise<T> {
+    const { clock } = this.objects;
+    if (clock.elapsedMs() - (this.timedOutMs.get(tier) ?? Number.NEGATIVE_INFINITY) < BACKOFF_MS)
+      throw new RemoteError("Timeout", `the tier ${tier} has not responded recently`);
+    try {
+      return await send(await this.registry.clientOf(tier));
+    } catch (error) {
+      if (error instanceof RemoteError && error.code === "Timeout") this.timedOutMs.set(tier, clock.elapsedMs());
+      throw error;
+    }
   }
 
   private rewrite(

@@ -73,3 +73,9 @@ export function nextPassMs(bucket: Bucket, { running, last, failedPasses }: Buck
   if (failedPasses > 0) times.push(last.endedMs + Math.min(HOUR_MS, (MINUTE_MS / 4) * 2 ** (failedPasses - 1)));
   return Math.min(...times);
 }
+
+/** Whether work for the bucket may be waiting in a node's memory: recent writes, or transitions. */
+export function usesQueues(bucket: Bucket, { last }: BucketState, nowMs: number): boolean {
+  if (last === null || last.isDryRun) return false;
+  return last.transitions > 0 || bucket.lifecycle.some((rule) => actsAtOnce(rule, nowMs));
+}

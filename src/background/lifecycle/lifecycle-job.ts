@@ -11,7 +11,7 @@ import type { JobKind } from "../../jobs/runner.ts";
 import type { JobStatus } from "../../jobs/status.ts";
 import { startLifecycle } from "../../object/buckets.ts";
 import { BucketPass, type BucketPassDeps } from "./bucket-pass.ts";
-import { type BucketState, loadState, nextPassMs, revisionOf, STATE_FOLDER } from "./bucket-state.ts";
+import { type BucketState, loadState, nextPassMs, revisionOf, STATE_FOLDER, usesQueues } from "./bucket-state.ts";
 import type { BucketsWithRules } from "./buckets-with-rules.ts";
 
 /** Under load the throttle leaves a tenth: 2,000 removals or 64,000 searched keys a second. */
@@ -74,10 +74,12 @@ export class LifecycleJob implements Job {
     if (bucket === null || !bucket.lifecycle.some(({ isEnabled }) => isEnabled)) return;
     // Another node may have held the lease since the last visit.
     const state = await loadState(objects.store, name);
+    const isFirstVisit = !this.states.has(name);
     this.states.delete(name);
     this.states.set(name, state);
     const nowMs = objects.time.nowMs();
-    const nextMs = nextPassMs(bucket, state, nowMs);
+    // The queues of the previous process, or of the previous holder of the lease, may be lost.
+    const nextMs = isFirstVisit && usesQueues(bucket, state, nowMs) ? 0 : nextPassMs(bucket, state, nowMs);
     if (nextMs > nowMs) return;
     if (nextMs > 0 && state.last?.isDryRun === true) await startLifecycle(objects, bucket);
     else await new BucketPass(this.deps, bucket, state, pass).runSlice();

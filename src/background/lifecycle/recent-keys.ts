@@ -1,7 +1,9 @@
 /**
- * Applies the rules that act at once, such as NewerNoncurrentVersions, to the keys that this node has just changed.
- * The queue is in memory and bounded: what it loses or fails on, the bucket's hourly pass finds.
+ * Applies the rules to keys that a change on this node may have made due: under rules that act at once, such as
+ * NewerNoncurrentVersions, and where an old version was tagged, unlocked, imported or replicated. The queue is in memory
+ * and bounded: what it loses or fails on, the bucket's next pass finds.
  */
+import type { LifecycleRule } from "../../bucket/lifecycle.ts";
 import { actsAtOnce } from "../../bucket/lifecycle-plan.ts";
 import { OperatingError } from "../../core/errors.ts";
 import { forEachLimit } from "../../core/map-limit.ts";
@@ -16,6 +18,7 @@ const KEYS_MAX = 20_000;
 const KEYS_AT_ONCE = 16;
 /** Collects the writes of a busy key into one commit. */
 const DELAY_MS = 1_000;
+const DAY_MS = 86_400_000;
 const IDLE_MS = 3_600_000;
 
 export class RecentKeys implements CommitHook {
@@ -36,10 +39,12 @@ export class RecentKeys implements CommitHook {
     return this.queue.size;
   }
 
-  afterCommit({ bucket, key, cause }: CommittedChange): void {
+  afterCommit({ bucket, key, cause, kind, after }: CommittedChange): void {
     if (bucket.lifecycle.length === 0 || cause !== undefined || this.queue.size >= KEYS_MAX) return;
     const nowMs = this.objects.time.nowMs();
-    if (!bucket.lifecycle.some((rule) => actsAtOnce(rule, nowMs) && key.startsWith(rule.filter.prefix))) return;
+    const isOld = (kind === "put" || kind === "patch") && nowMs - Number(after.modTimeNs / 1_000_000n) >= DAY_MS;
+    const mayAct = (rule: LifecycleRule): boolean => (isOld ? rule.isEnabled : actsAtOnce(rule, nowMs));
+    if (!bucket.lifecycle.some((rule) => mayAct(rule) && key.startsWith(rule.filter.prefix))) return;
     this.queue.add(`${bucket.name}/${key}`);
     this.worker.wake();
   }

@@ -54,6 +54,8 @@ export interface CommitHook {
    * although the change is committed.
    */
   afterCommit?(change: CommittedChange): Promise<void> | void;
+  /** True if the version is still to be sent somewhere, although it has no mark that says so. It does not expire yet. */
+  holds?(bucket: Bucket, key: string, version: StoredVersion): boolean;
   /** Runs before a bucket is deleted, to remove entries that clients cannot see. If it throws, the bucket stays. */
   beforeBucketRemoval?(bucket: Bucket): Promise<void>;
   /** True if new buckets must have versioning, and no bucket may suspend it. */
@@ -74,6 +76,10 @@ export class CommitHooks {
 
   rewritesRemovals(bucket: Bucket, key: string): boolean {
     return this.hooks.some((hook) => hook.rewritesRemovals?.(bucket, key) === true);
+  }
+
+  holds(bucket: Bucket, key: string, version: StoredVersion): boolean {
+    return this.hooks.some((hook) => hook.holds?.(bucket, key, version) === true);
   }
 
   requiresVersioning(): boolean {

@@ -26,12 +26,15 @@ export function expiryOfVersion(ctx: ObjectContext, bucket: Bucket, key: string,
     tags: new Map(new URLSearchParams(version.metaUsr.get(TAGGING_KEY) ?? "")),
     modTimeMs: modTimeMs(version),
   });
-  return isExpired(ctx, due) && awaitsReplication(version.metaSys) ? null : due;
+  return isExpired(ctx, due) && awaitsReplication(ctx, bucket, key, version) ? null : due;
 }
 
-/** A version does not expire before its targets have it. */
-function awaitsReplication(metaSys: StoredVersion["metaSys"]): boolean {
-  return [...statusesOf(metaSys, STATUS_KEY).values()].some((status) => !status.startsWith("COMPLETE"));
+/** Whether a replication target still lacks the version. Until it has it, the version is neither hidden nor removed. */
+export function awaitsReplication(ctx: ObjectContext, bucket: Bucket, key: string, version: StoredVersion): boolean {
+  const statuses = [...statusesOf(version.metaSys, STATUS_KEY).values()];
+  return (
+    statuses.some((status) => status === "PENDING" || status === "FAILED") || ctx.hooks.holds(bucket, key, version)
+  );
 }
 
 export function isExpired(ctx: ObjectContext, due: Due | null): boolean {

@@ -49,7 +49,7 @@ test("a preview changes nothing, and the pass removes by prefix, tag and size", 
   expect(await whenAtMost("plain", 5)).toHaveLength(5);
 
   const filters = [
-    "<Prefix>logs/</Prefix>",
+    "<Prefix>logs/</Prefix><Tag></Tag><ObjectSizeGreaterThan>0</ObjectSizeGreaterThan>", // unset, as MinIO takes them
     "<Tag><Key>a b</Key><Value>c</Value></Tag>",
     "<ObjectSizeGreaterThan>1000</ObjectSizeGreaterThan>",
   ];

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { Lifecycle } from "../../../src/background/lifecycle/lifecycle.ts";
 import { statusOf } from "../../../src/background/lifecycle/status.ts";
 import type { Bucket } from "../../../src/bucket/catalog.ts";
+import { readStoredReplication } from "../../../src/bucket/replication-rules.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { OperatingError } from "../../../src/core/errors.ts";
 import { processLocks } from "../../../src/core/process-locks.ts";
@@ -12,7 +13,10 @@ import { putLifecycle, putVersioning } from "../../../src/object/buckets.ts";
 import { CommitHooks } from "../../../src/object/context/commit-hooks.ts";
 import type { ObjectContext } from "../../../src/object/context/context.ts";
 import { expireKey } from "../../../src/object/expire-key.ts";
+import { listObjects } from "../../../src/object/list-objects.ts";
+import { patchVersion } from "../../../src/object/patch-version.ts";
 import { createLog } from "../../../src/observe/log.ts";
+import { Replicator, type ReplicatorDeps } from "../../../src/replication/replicator.ts";
 import { seededRng } from "../seeded.ts";
 import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 
@@ -59,8 +63,8 @@ class World {
     return this.run(this.on(1).clock.sleep(ms));
   }
 
-  startJobs(): void {
-    for (const node of this.cluster.nodes) {
+  startJobs(): Maintenance[] {
+    return this.cluster.nodes.map((node) => {
       const { store, clock } = node.process as NodeProcess;
       const log = createLog({ json: true, quiet: false, debug: false, clock, write: (l) => this.cluster.log.push(l) });
       const scan = {
@@ -73,7 +77,8 @@ class World {
       const maintenance = new Maintenance({ store, clock, clockOf: () => clock, log, settings });
       new Lifecycle({ objects: this.on(node.number), store, jobs: maintenance.jobs, log });
       maintenance.start();
-    }
+      return maintenance;
+    });
   }
 
   async put(node: number, key: string, versionId: string, usr: Record<string, string> = {}, sys = {}): Promise<void> {
@@ -174,16 +179,54 @@ test.each([1, 2, 3])("what a client has written or untagged meanwhile stays, see
   }
 });
 
-test("a version that the backfill of a replication rule has not reached stays", async () => {
+test.each(["the bucket", "a site"])("a version that the backfill for %s has not reached stays", async (whose) => {
   const world = await World.start(3, true);
+  const objects = world.on(1);
   for (const key of ["copied/a", "other"]) await world.run(world.put(1, key, world.cluster.rng.uuid()));
   const existing = "<ExistingObjectReplication><Status>Enabled</Status></ExistingObjectReplication>";
   const rule = `<Status>Enabled</Status><Prefix>copied/</Prefix>${existing}<Destination><Bucket>arn</Bucket></Destination>`;
-  const replication = Buffer.from(`<ReplicationConfiguration><Rule>${rule}</Rule></ReplicationConfiguration>`);
-  await world.run(world.on(1).buckets.setDocument({ name: "logs" }, "replication", replication));
-  await world.run(putLifecycle(world.on(1), "logs", () => documentOf("<Expiration><Days>1</Days></Expiration>")));
+  const document = Buffer.from(`<ReplicationConfiguration><Rule>${rule}</Rule></ReplicationConfiguration>`);
+  const replicator = new Replicator({ ...world.cluster.store(1), objects } as unknown as ReplicatorDeps); // never started
+  const rules = await readStoredReplication(document, () => Promise.resolve());
+  if (whose === "the bucket") await world.run(objects.buckets.setDocument({ name: "logs" }, "replication", document));
+  else replicator.addRuleSource({ rulesOf: () => ({ rules, sinceNs: 1n }), targetsOf: () => Promise.resolve([]) });
+  await world.run(putLifecycle(objects, "logs", () => documentOf("<Expiration><Days>1</Days></Expiration>")));
   world.aheadMs = 3 * DAY_MS;
+  const listing = { bucket: "logs", prefix: "", delimiter: "", after: "", maxKeys: 10, signal };
+  expect((await world.run(listObjects(objects, listing))).objects.map(({ key }) => key)).toEqual(["copied/a"]);
   for (const key of ["copied/a", "other"])
-    await world.run(expireKey(world.on(1), { bucket: "logs", key, signal }, NO_SINK));
+    await world.run(expireKey(objects, { bucket: "logs", key, signal }, NO_SINK));
   expect(await world.contents()).toEqual(["copied/a d", "other md"]);
+});
+
+test("an old version that a tag makes due is removed without waiting for midnight", async () => {
+  const world = await World.start(4, false);
+  await world.run(world.put(1, "old", "null"));
+  world.aheadMs = 3 * DAY_MS;
+  const filter = "<Filter><Tag><Key>old</Key><Value>yes</Value></Tag></Filter>";
+  await world.run(
+    putLifecycle(world.on(1), "logs", () => documentOf(`${filter}<Expiration><Days>1</Days></Expiration>`)),
+  );
+  world.startJobs();
+  await world.wait(3_000);
+  expect(await world.contents()).toEqual(["old d"]);
+  const metaUsr = new Map([["X-Amz-Tagging", "old=yes"]]);
+  await world.run(
+    patchVersion(world.on(2), { bucket: "logs", key: "old", by: { accessKey: null, signal } }, () => ({ metaUsr })),
+  );
+  await world.wait(3_000);
+  expect(await world.contents()).toEqual([]);
+});
+
+test("a new process makes up for the queue that the previous one lost", async () => {
+  const world = await World.start(5, false);
+  const rules = documentOf("<Expiration><Date>2001-01-01T00:00:00Z</Date></Expiration>");
+  await world.run(putLifecycle(world.on(1), "logs", () => rules));
+  const earlier = world.startJobs();
+  await world.wait(3_000);
+  await world.run(Promise.all(earlier.map((maintenance) => maintenance.stop())));
+  await world.run(world.put(1, "unqueued", "null"));
+  world.startJobs();
+  await world.wait(15_000);
+  expect(await world.contents()).toEqual([]);
 });

@@ -7,7 +7,8 @@ import type { ByteSink } from "../../../src/core/streams/byte-stream.ts";
 import { putLifecycle } from "../../../src/object/buckets.ts";
 import { CommitHooks } from "../../../src/object/context/commit-hooks.ts";
 import type { ObjectContext } from "../../../src/object/context/context.ts";
-import { remoteDataOf } from "../../../src/object/context/remote-data.ts";
+import { type RemoteData, remoteDataOf } from "../../../src/object/context/remote-data.ts";
+import { RemoteError } from "../../../src/remote/errors.ts";
 import { JOURNAL_FOLDERS } from "../../../src/tiers/journal.ts";
 import type { TierRegistry } from "../../../src/tiers/tier-registry.ts";
 import { TierWork } from "../../../src/tiers/tier-work.ts";
@@ -84,3 +85,17 @@ test.each(["nothing", "a crash", "a sweep", "an overwrite"])(
     expect([...tier]).toEqual(remote === null ? [] : [remote.name]);
   },
 );
+
+test("a frozen tier costs one timeout, not one for each key", async () => {
+  const asked: string[] = [];
+  const remove = ({ tier }: RemoteData): Promise<void> => {
+    asked.push(tier);
+    return tier === "FROZEN" ? Promise.reject(new RemoteError("Timeout", "no progress")) : Promise.resolve();
+  };
+  const objects = { store: { readAllVersions: () => Promise.resolve([]) }, clock: { elapsedMs: () => 0 } };
+  const registry = { clientOf: () => Promise.resolve({ remove }) };
+  const work = new TierWork(objects as never, {} as never, registry as never);
+  for (const tier of ["FROZEN", "FROZEN", "WELL"])
+    await work.deleteUnnamed(PLACE, [{ tier, name: "name", versionId: "" }]).catch(() => undefined);
+  expect(asked).toEqual(["FROZEN", "WELL"]);
+});
