@@ -73,7 +73,8 @@ export class TierWork {
     const id = rng.uuid();
     const folder = Bun.hash.xxHash3(`${this.pools.options.deploymentId}/${place.bucket}`).toString(16);
     const name = `${folder}/${id.slice(0, 2)}/${id.slice(2, 4)}/${id}`;
-    await this.request(tier, () => client.head({ name, versionId: "" })); // a tier that is down must not cost commits and records
+    // A tier that is down must not cost commits and records.
+    await this.request(tier, () => client.head({ name, versionId: "" }));
     const claim = { kind: "patch", versionId, metaSys: new Map([[CLAIM_KEY, Buffer.from(name)]]) } as const;
     const decide = (current: StoredVersion | null) => (current?.writeStamp === writeStamp ? claim : null);
     await this.patch(place, { versionId }, decide);

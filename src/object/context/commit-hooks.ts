@@ -54,7 +54,7 @@ export interface CommitHook {
    * although the change is committed.
    */
   afterCommit?(change: CommittedChange): Promise<void> | void;
-  /** True if the version is still to be sent somewhere, although it has no mark that says so. It does not expire yet. */
+  /** True if the version is still to be sent somewhere, although no mark says so. It does not expire yet. */
   holds?(bucket: Bucket, key: string, version: StoredVersion): boolean;
   /** Runs before a bucket is deleted, to remove entries that clients cannot see. If it throws, the bucket stays. */
   beforeBucketRemoval?(bucket: Bucket): Promise<void>;

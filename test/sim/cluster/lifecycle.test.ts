@@ -186,7 +186,7 @@ test.each(["the bucket", "a site"])("a version that the backfill for %s has not 
   const existing = "<ExistingObjectReplication><Status>Enabled</Status></ExistingObjectReplication>";
   const rule = `<Status>Enabled</Status><Prefix>copied/</Prefix>${existing}<Destination><Bucket>arn</Bucket></Destination>`;
   const document = Buffer.from(`<ReplicationConfiguration><Rule>${rule}</Rule></ReplicationConfiguration>`);
-  const replicator = new Replicator({ ...world.cluster.store(1), objects } as unknown as ReplicatorDeps); // never started
+  const replicator = new Replicator({ ...world.cluster.store(1), objects } as unknown as ReplicatorDeps);
   const rules = await readStoredReplication(document, () => Promise.resolve());
   if (whose === "the bucket") await world.run(objects.buckets.setDocument({ name: "logs" }, "replication", document));
   else replicator.addRuleSource({ rulesOf: () => ({ rules, sinceNs: 1n }), targetsOf: () => Promise.resolve([]) });
