@@ -3,6 +3,7 @@
 import type { HealReports } from "../background/heal/heal-report.ts";
 import type { HealSequences } from "../background/heal/heal-sequences.ts";
 import type { PoolMoves } from "../background/move/pool-moves.ts";
+import type { BatchJobs } from "../batch/batch-jobs.ts";
 import type { Buckets } from "../bucket/catalog.ts";
 import type { NodeLocks } from "../core/locks.ts";
 import type { Peers } from "../core/peers.ts";
@@ -27,6 +28,7 @@ export interface AdminContext {
   readonly buckets: Buckets;
   readonly pools: Pools;
   readonly tiers: Tiers;
+  readonly batch: BatchJobs;
   readonly objects: ObjectContext;
   readonly clock: Clock;
   readonly rng: Rng;

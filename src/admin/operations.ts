@@ -5,6 +5,17 @@
  */
 
 import { trimEndOf } from "../core/formats/trim.ts";
+import {
+  BATCH_METRICS,
+  batchMetrics,
+  cancelJob,
+  describeJob,
+  generateJob,
+  jobStatus,
+  listJobs,
+  listJobTypes,
+  startJob,
+} from "./batch-operations.ts";
 import { exportBucketMetadata } from "./bucket-export.ts";
 import { importBucketMetadata } from "./bucket-import.ts";
 import { getBucketQuota, setBucketQuota } from "./bucket-operations.ts";
@@ -136,7 +147,9 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("PUT", "site-replication/edit", "SiteReplicationAdd", editSiteReplication),
   op("PUT", "site-replication/remove", "SiteReplicationRemove", removeSiteReplication),
   op("PUT", "site-replication/resync/op", "SiteReplicationResync", resyncSite),
-  op("GET", "metrics", "ServerInfo", resyncMetrics),
+  op("GET", "metrics", "ServerInfo", (call) =>
+    (call.optional("types") === BATCH_METRICS ? batchMetrics : resyncMetrics)(call),
+  ),
   op("POST", "site-replication/sherd/*", "SiteReplicationOperation", servePeer),
   ...["GET", "PUT"].flatMap((method) =>
     ["site-replication/*", "site-replication/peer/*"].map((path) =>
@@ -225,11 +238,13 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   missing("GET", "inspect-data", "InspectData"),
   missing("POST", "inspect-data", "InspectData"),
   missing("POST", "profile", "Profiling"),
-  missing("POST", "start-job", "StartBatchJob"),
-  missing("GET", "list-jobs", "ListBatchJobs"),
-  missing("GET", "status-job", "ListBatchJobs"),
-  missing("GET", "describe-job", "DescribeBatchJob"),
-  missing("DELETE", "cancel-job", "CancelBatchJob"),
+  op("GET", "generate-job", "GenerateBatchJob", generateJob),
+  op("GET", "list-supported-job-types", "ListBatchJobs", listJobTypes),
+  op("POST", "start-job", "StartBatchJob", startJob),
+  op("GET", "list-jobs", "ListBatchJobs", listJobs),
+  op("GET", "status-job", "ListBatchJobs", jobStatus),
+  op("GET", "describe-job", "DescribeBatchJob", describeJob),
+  op("DELETE", "cancel-job", "CancelBatchJob", cancelJob),
   op("PUT", "tier", "SetTier", addTier),
   op("GET", "tier", "ListTier", listTiers),
   op("GET", "tier-stats", "ListTier", tierStats),

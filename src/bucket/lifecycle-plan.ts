@@ -113,9 +113,9 @@ export function actsAtOnce({ isEnabled, expiration, noncurrent, transitions }: L
   return isPastDate || expiration?.loneMarker === true || noncurrent?.newerKept != null;
 }
 
-/** The fewest prefixes that cover these rules. They are in byte order, and none starts with another. */
-export function prefixesOf(rules: readonly LifecycleRule[]): string[] {
-  const sorted = rules.map(({ filter }) => filter.prefix).sort(compareKeys);
+/** The fewest prefixes that cover these. They are in byte order, and none starts with another. */
+export function mergedPrefixes(prefixes: readonly string[]): string[] {
+  const sorted = prefixes.toSorted(compareKeys);
   const merged: string[] = [];
   for (const prefix of sorted)
     if (merged.length === 0 || !prefix.startsWith(merged.at(-1) as string)) merged.push(prefix);

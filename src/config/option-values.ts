@@ -5,6 +5,7 @@
 
 import { z } from "zod";
 import { type IpRange, parseIpRange } from "../core/formats/ip-range.ts";
+import { sizeOf } from "../core/formats/sizes.ts";
 
 /** Makes a schema from a parser. `parse` returns null for invalid text. */
 function parsedAs<T>(expected: string, parse: (text: string) => { readonly value: T } | null) {
@@ -115,26 +116,6 @@ export const durationMs = parsedAs(DURATION_FORM, durationOf);
 export const optionalDurationMs = parsedAs<number | null>(DURATION_FORM, (text) =>
   text === "" ? { value: null } : durationOf(text),
 );
-
-const SIZE_UNITS: Readonly<Record<string, number>> = {
-  "": 1,
-  B: 1,
-  KB: 1000,
-  MB: 1000 ** 2,
-  KIB: 1024,
-  MIB: 1024 ** 2,
-  GB: 1000 ** 3,
-  GIB: 1024 ** 3,
-  TB: 1000 ** 4,
-  TIB: 1024 ** 4,
-};
-
-function sizeOf(text: string): number | null {
-  const match = /^(\d{1,15}(?:\.\d{1,6})?)\s*([A-Za-z]*)$/.exec(text);
-  const name = (match?.[2] ?? "").toUpperCase();
-  const unit = SIZE_UNITS[name] ?? SIZE_UNITS[`${name}B`]; // Kubernetes and MinIO write 512Mi and 2G
-  return match === null || unit === undefined ? null : Math.floor(Number(match[1]) * unit);
-}
 
 /** A size such as "128KiB" or "131072", or null if the text is empty. */
 export const optionalSizeBytes = parsedAs<number | null>("a size such as 128KiB", (text) => {

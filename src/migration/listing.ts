@@ -37,8 +37,10 @@ export type Scope = "versions" | "current";
 
 type Query = Record<string, string | undefined>;
 
-export function listKeys(place: Place, scope: Scope): AsyncGenerator<ListedKey> {
-  return keysOf(place, scope, { prefix: place.prefix });
+/** Yields the keys of a place in order, beginning after the key `after`. */
+export function listKeys(place: Place, scope: Scope, after = ""): AsyncGenerator<ListedKey> {
+  const start = after === "" ? {} : { [scope === "versions" ? "key-marker" : "start-after"]: after };
+  return keysOf(place, scope, { prefix: place.prefix, ...start });
 }
 
 export async function isEmpty(place: Place, scope: Scope): Promise<boolean> {

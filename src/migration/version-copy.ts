@@ -45,8 +45,11 @@ export class VersionCopy {
     private readonly from: Place,
     private readonly to: Place,
     private readonly uploads: Semaphore,
+    /** Put before each key that `copy` writes. */
+    private readonly folder = "",
   ) {
-    this.target = new ReplicaTarget(to.client.withHeaders({ "x-sherd-import": "true" }), to.bucket, to.kind);
+    const client = to.kind === "s3" ? to.client : to.client.withHeaders({ "x-sherd-import": "true" });
+    this.target = new ReplicaTarget(client, to.bucket, to.kind);
   }
 
   /** The id by which the source knows a listed version. Of plain S3 only current objects are listed. */
@@ -56,7 +59,7 @@ export class VersionCopy {
 
   async copy(key: string, version: ListedVersion, modTimeNs: bigint, events: CopyEvents): Promise<CopyOutcome> {
     if (version.isMarker) {
-      const marker = { key, versionId: version.versionId, modTimeNs };
+      const marker = { key: this.folder + key, versionId: version.versionId, modTimeNs };
       return (await withRetries(this.to, () => this.target.putMarker(marker, this.to.signal))).outcome;
     }
     try {
@@ -179,7 +182,7 @@ export class VersionCopy {
       throw error;
     } finally {
       this.uploads.release(1);
-      if (uploadId !== undefined) await this.target.abortUpload(key, uploadId);
+      if (uploadId !== undefined) await this.target.abortUpload(this.folder + key, uploadId);
     }
   }
 
@@ -204,7 +207,7 @@ export class VersionCopy {
     headers: Headers,
   ): Replica {
     return {
-      key,
+      key: this.folder + key,
       versionId,
       modTimeNs,
       etag,

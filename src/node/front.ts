@@ -2,6 +2,7 @@
 
 import { type AdminOptions, isAdminPath, serveAdmin } from "../admin/serve.ts";
 import { handleServiceRequests } from "../admin/service-operations.ts";
+import type { BatchJobs } from "../batch/batch-jobs.ts";
 import { reachableHost } from "../config/option-values.ts";
 import type { ServerOptions } from "../config/options.ts";
 import { VERSION } from "../config/version.ts";
@@ -42,6 +43,7 @@ export interface FrontOptions {
   readonly peerNodes: PeerNodes | null;
   readonly objects: ObjectContext;
   readonly tiers: Tiers;
+  readonly batch: BatchJobs;
   readonly identities: OpenedIdentities;
   readonly metrics: Metrics;
   readonly observers: Observers;
@@ -135,6 +137,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       ...identities,
       buckets: objects.buckets,
       tiers: shared.tiers,
+      batch: shared.batch,
       pools: store.pools,
       objects,
       clock,

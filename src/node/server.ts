@@ -37,6 +37,7 @@ import { makeInitialBuckets } from "./initial-buckets.ts";
 import { Maintenance } from "./maintenance.ts";
 import { memoryBudget } from "./memory-budget.ts";
 import { metricSources } from "./metric-sources.ts";
+import { openBatch } from "./open-batch.ts";
 import { openIdentities } from "./open-identities.ts";
 import { openReplication } from "./open-replication.ts";
 import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-store.ts";
@@ -157,13 +158,35 @@ export async function startServer(
   const replication = await openReplication(store, objects, identities, { log, trust });
   const tiers = new Tiers({ objects, pools, register, jobs: maintenance.jobs, log, transport: fetchTransport(trust) });
   const lifecycle = new Lifecycle({ objects, store, jobs: maintenance.jobs, log });
-  const sources = { ...metricSources(store, maintenance, peerNodes, counted, replication), lifecycle, tiers };
+  const origin = (): string => `${scheme}://${reachableHost(options.address)}:${http.port}`;
+  const batch = openBatch({
+    objects,
+    pools,
+    register,
+    jobs: maintenance.jobs,
+    log,
+    iam: identities.iam,
+    trust,
+    origin,
+  });
+  const sources = { ...metricSources(store, maintenance, peerNodes, counted, replication), lifecycle, tiers, batch };
   const server = `${reachableHost(options.address)}:${options.address.port}`;
   const metrics = new Metrics({ sources, clock, lag: maintenance.lag, turns, server, version: VERSION });
 
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const serviceRequested = Promise.withResolvers<"restart" | "stop">();
-  const parts = { tiers, store, maintenance, peerNodes, objects, identities, metrics, observers, ...replication };
+  const parts = {
+    batch,
+    tiers,
+    store,
+    maintenance,
+    peerNodes,
+    objects,
+    identities,
+    metrics,
+    observers,
+    ...replication,
+  };
   const front = { ...parts, options, runtime, trust, scheme, serviceRequested: serviceRequested.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
   const http = openPorts(front, endpoints, open, sockets);
@@ -172,7 +195,7 @@ export async function startServer(
   const notice = startTakeoverNotice({ objects, config: identities.config, sets: pools.allSets, log });
 
   return {
-    url: `${scheme}://${reachableHost(options.address)}:${http.port}`,
+    url: origin(),
     consoleUrl: http.consoleUrl,
     serviceRequested: Promise.race([
       serviceRequested.promise,
@@ -183,6 +206,7 @@ export async function startServer(
     inspectCertificates: http.inspectCertificates,
     async stop() {
       observers.feeds.stop();
+      await batch.stop();
       const finished = await http.stop(options.drainTimeoutMs);
       await Promise.all([identities.iam.stop(), objects.buckets.stop(), notice.stop(), replication.stop()]);
       await Promise.all([maintenance.stop(), standby.stop()]);

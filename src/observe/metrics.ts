@@ -13,6 +13,7 @@ import {
   kmsFamilies,
   lastActivityFamilies,
 } from "./activity-families.ts";
+import { type BatchFacts, batchFamilies } from "./batch-families.ts";
 import type { EventLoopLag } from "./event-loop-lag.ts";
 import type { Families, Labels, MetricsKind, Row } from "./families.ts";
 import { type LifecycleFacts, lifecycleFamilies, type TierFacts, tierFamilies } from "./lifecycle-families.ts";
@@ -102,6 +103,7 @@ export interface MetricSources {
   healedMs(): number | null;
   /** Null if no KMS is configured. */
   kms(): Promise<KmsFacts | null>;
+  readonly batch?: { facts(): BatchFacts };
   readonly tiers?: { facts(): TierFacts };
   readonly lifecycle?: { facts(): LifecycleFacts };
   driveCalls(): readonly DriveCallFacts[];
@@ -184,6 +186,7 @@ export class Metrics {
       lastActivityFamilies(families, { scannedMs, healedMs: this.options.sources.healedMs() }, nowMs);
       const lifecycle = this.options.sources.lifecycle?.facts();
       if (lifecycle !== undefined) lifecycleFamilies(families, lifecycle);
+      batchFamilies(families, this.options.sources.batch?.facts() ?? []);
       const tiers = this.options.sources.tiers?.facts();
       if (tiers !== undefined) tierFamilies(families, tiers);
       const kms = await this.options.sources.kms();

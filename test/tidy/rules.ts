@@ -40,6 +40,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   background: ["core", "sys", "http", "observe", "storage", "erasure", "jobs", "bucket", "object"],
   replication: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote"],
   tiers: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote"],
+  batch: ["core", "sys", "observe", "erasure", "jobs", "bucket", "iam", "object", "remote", "migration", "replication"],
   sites: ["core", "sys", "observe", "erasure", "bucket", "iam", "object", "remote", "replication"],
   s3: ["core", "sys", "http", "observe", "codec", "bucket", "object", "select", "iam", "replication"],
   admin: [
@@ -58,6 +59,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
     "remote",
     "replication",
     "tiers",
+    "batch",
     "sites",
   ],
   console: ["core", "sys", "http", "iam"],

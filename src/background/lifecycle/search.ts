@@ -4,7 +4,7 @@
  */
 import type { Bucket } from "../../bucket/catalog.ts";
 import { abortOf } from "../../bucket/lifecycle.ts";
-import { planKey, planMoves, prefixesOf } from "../../bucket/lifecycle-plan.ts";
+import { mergedPrefixes, planKey, planMoves } from "../../bucket/lifecycle-plan.ts";
 import type { Cancellation } from "../../core/cancellation.ts";
 import { compareKeys } from "../../core/key-order.ts";
 import { Pace } from "../../core/pace.ts";
@@ -43,7 +43,7 @@ export async function* searchKeys(ctx: ObjectContext, search: Search, cursor: st
   const request = { bucket: bucket.name, delimiter: "", inclusive: false, limit: PAGE_KEYS, allVersions: true, signal };
   const pace = new Pace(ctx.clock);
   let after = cursor;
-  for (const prefix of prefixesOf(rules).filter(isPrefix)) {
+  for (const prefix of mergedPrefixes(rules.map(({ filter }) => filter.prefix)).filter(isPrefix)) {
     if (compareKeys(after, prefix) > 0 && !after.startsWith(prefix)) continue;
     const below = rules.filter(({ filter }) => filter.prefix.startsWith(prefix));
     for (let hasMore = true; hasMore; ) {

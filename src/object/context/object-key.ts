@@ -66,17 +66,18 @@ function pathOf({ bucket, key }: Place): string {
   return path.endsWith("/") ? path.slice(0, -1) : path;
 }
 
-/** Creates an object key. Returns it with the metadata that contain its encrypted form. */
+/** Creates an object key, or takes `given`. Returns it with the metadata that contain its encrypted form. */
 export async function newObjectKey(
   transforms: Transforms,
   place: Place,
   encryption: Encryption,
+  given?: Uint8Array,
 ): Promise<{ readonly objectKey: Uint8Array; readonly metaSys: ReadonlyMap<string, Uint8Array> }> {
   const { rng, codec } = transforms;
   const data = encryption.kind === "SSE-C" ? null : await dataKey(transforms, place, encryption);
   const external = data?.plaintext ?? (encryption as Encryption & { kind: "SSE-C" }).key;
   const iv = rng.fill(new Uint8Array(KEY_BYTES));
-  const objectKey = hmac(external, "object-encryption-key generation", rng.fill(new Uint8Array(KEY_BYTES)));
+  const objectKey = given ?? hmac(external, "object-encryption-key generation", rng.fill(new Uint8Array(KEY_BYTES)));
   const sealingKey = hmac(external, iv, encryption.kind, SEAL, pathOf(place));
   const sealed = sealStream(codec, sealingKey, rng.fill(new Uint8Array(NONCE_BYTES)), objectKey);
   sealingKey.fill(0);
@@ -94,6 +95,32 @@ export async function newObjectKey(
   if (encryption.kind === "SSE-KMS" && encryption.context !== "")
     metaSys.set(KMS_CONTEXT, Buffer.from(encryption.context));
   return { objectKey, metaSys };
+}
+
+/**
+ * Encrypts a version's object key with a new data key of the KMS. Returns the MetaSys entries to change; null removes
+ * one. They are opened once before, because they will replace the only way to the content. Throws ObjectError.
+ */
+export async function resealObjectKey(
+  transforms: Transforms,
+  place: Place,
+  current: MetaSys,
+  encryption: Encryption,
+): Promise<Map<string, Uint8Array | null>> {
+  const objectKey = await openObjectKey(transforms, place, current, null);
+  try {
+    const { metaSys } = await newObjectKey(transforms, place, encryption, objectKey);
+    (await openObjectKey(transforms, place, metaSys, null)).fill(0);
+    const stale = [...Object.values(SEALED_KEY), KMS_CONTEXT].filter((name) => current.has(name));
+    return new Map<string, Uint8Array | null>([...stale.map((name) => [name, null] as const), ...metaSys]);
+  } finally {
+    objectKey.fill(0);
+  }
+}
+
+/** Whether two states of a version have the same encrypted object key. Each encryption has a random IV. */
+export function hasSameSeal(a: MetaSys, b: MetaSys): boolean {
+  return text(a, IV) === text(b, IV);
 }
 
 async function dataKey(transforms: Transforms, place: Place, encryption: Exclude<Encryption, { kind: "SSE-C" }>) {

@@ -38,8 +38,12 @@ export interface TransportResponse {
 /** Resolves with the response's head, whatever its status, once `writeTo` has ended. Follows no redirects. */
 export type Transport = (request: TransportRequest) => Promise<TransportResponse>;
 
-/** The transport over sockets. Connections are kept alive, and TLS trusts the CAs of `trust`. */
-export function fetchTransport(trust: TrustStore): Transport {
+/**
+ * The transport over sockets. Connections are kept alive, and TLS trusts the CAs of `trust`. "own port" is only for an
+ * address on which this server listens: such a connection stays on the machine, and the certificate has other names.
+ */
+export function fetchTransport(trust: TrustStore | "own port"): Transport {
+  const tls = async () => (trust === "own port" ? { rejectUnauthorized: false } : { ca: (await trust.current()).pem });
   return async ({ method, origin, target, headers, body, signal }) => {
     const options = {
       method,
@@ -48,7 +52,7 @@ export function fetchTransport(trust: TrustStore): Transport {
       decompress: false,
       // The caller has a deadline without progress. Bun's own would end a response that is quiet on purpose.
       timeout: false,
-      ...(origin.startsWith("https:") ? { tls: { ca: (await trust.current()).pem } } : {}),
+      ...(origin.startsWith("https:") ? { tls: await tls() } : {}),
     } as const;
     if (body === null || body instanceof Uint8Array)
       return responseOf(await fetch(origin + target, { ...options, headers, body }));

@@ -1,7 +1,7 @@
 /** What lifecycle rules do to one key, action by action. */
 import { expect, test } from "bun:test";
 import { storedRules } from "../../../src/bucket/lifecycle-document.ts";
-import { type PlannedVersion, planKey, prefixesOf } from "../../../src/bucket/lifecycle-plan.ts";
+import { type PlannedVersion, planKey, mergedPrefixes } from "../../../src/bucket/lifecycle-plan.ts";
 import { parseXmlDocument } from "../../../src/core/formats/xml.ts";
 
 const DAY_MS = 86_400_000;
@@ -81,5 +81,5 @@ test.each([
 
 test("prefixes are merged", () => {
   const rules = rulesOf(...["b/x", "a", "b/", "ab"].map((prefix) => `<Prefix>${prefix}</Prefix>${days(1)}`));
-  expect(prefixesOf(rules)).toEqual(["a", "b/"]);
+  expect(mergedPrefixes(rules.map(({ filter }) => filter.prefix))).toEqual(["a", "b/"]);
 });

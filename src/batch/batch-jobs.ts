@@ -1,0 +1,180 @@
+/**
+ * BatchJobs starts and cancels batch jobs, and runs them on the node that holds the lease of the first erasure set
+ * (ADR 0107). Every node answers for a job from its document.
+ */
+import { mapLimit } from "../core/map-limit.ts";
+import { messageOf } from "../core/message-of.ts";
+import type { ChangeRegister } from "../erasure/pools/change-register.ts";
+import type { Pools } from "../erasure/pools/pools.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import type { Entry, Job, Pass } from "../jobs/job.ts";
+import type { JobKind, JobRunner } from "../jobs/runner.ts";
+import { newObjectKey } from "../object/context/object-key.ts";
+import type { BatchFacts } from "../observe/batch-families.ts";
+import { Wakeup } from "../replication/wakeup.ts";
+import { BatchError, definitionOf, readYaml } from "./definition.ts";
+import { JOB_FOLDER, type JobRecord, JobStore, newRecord, pathOf } from "./job-store.ts";
+import { encryptionOf } from "./keyrotate.ts";
+import { contextOf, openTask, RunningJob, type RunningJobDeps } from "./running-job.ts";
+
+const JOBS_AT_ONCE = 4;
+const UNFINISHED_MAX = 100;
+/** The documents of older finished jobs are removed. */
+const FINISHED_MAX = 200;
+const READS_AT_ONCE = 8;
+/** The pause after an outage. The job then resumes from its document. */
+const RESUME_MS = 10_000;
+const ID_LETTERS = "23456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
+
+const BATCH: JobKind = {
+  name: "batch",
+  scope: "leased",
+  pollMs: 60_000,
+  speed: { operationsPerSecond: 20_000, bytesPerSecond: Number.MAX_SAFE_INTEGER },
+};
+
+type Runner = Pick<JobRunner<Job>, "wake" | "stop">;
+
+export interface BatchDeps extends Omit<RunningJobDeps, "store"> {
+  readonly documents: ConstructorParameters<typeof JobStore>[0];
+  readonly pools: Pick<Pools, "allSets">;
+  readonly register: Pick<ChangeRegister, "listen" | "announce">;
+  readonly jobs: { add(kind: JobKind, jobOf: (of: { readonly set: ErasureSet }) => Job): Runner };
+}
+
+export interface StartRequest extends Pick<JobRecord, "user" | "accessKey"> {
+  readonly yaml: string;
+  /** Throws if the caller may no longer start jobs. */
+  readonly confirm: () => void;
+}
+
+export class BatchJobs {
+  readonly store: JobStore;
+  isStopped = false;
+  private readonly deps: BatchDeps & RunningJobDeps;
+  private readonly runner: Runner;
+  /** The jobs that this node runs. Null while the document is being read. */
+  private readonly running = new Map<string, RunningJob | null>();
+  /** Finished jobs never change, so the holder of the lease reads each of them once. */
+  private readonly finished = new Map<string, JobRecord>();
+  private wakeup: Wakeup | null = null;
+
+  constructor(deps: BatchDeps) {
+    this.store = new JobStore(deps.documents);
+    this.deps = { ...deps, store: this.store };
+    this.runner = deps.jobs.add(BATCH, ({ set }) => ({
+      set,
+      concurrency: JOBS_AT_ONCE,
+      due: async () => (deps.pools.allSets[0] === set && (await this.unfinished()).length > 0 ? "jobs" : null),
+      entries: (pass) => this.entries(pass),
+      visit: ({ key }, pass) => this.visit(key.path, pass),
+    }));
+    deps.register.listen((paths) => {
+      if (paths === null || paths.some((path) => path.startsWith(JOB_FOLDER))) this.changed();
+    });
+  }
+
+  /** Checks a definition against the buckets and servers that it names, and stores the job. Throws BatchError. */
+  async start({ yaml, confirm, ...owner }: StartRequest): Promise<JobRecord> {
+    const { objects, register } = this.deps;
+    const document = readYaml(yaml);
+    const definition = definitionOf(document);
+    const { type, bucket: name } = definition;
+    const bucket = await objects.buckets.get(name);
+    if (bucket === null) {
+      const isTarget = definition.type === "replicate" && definition.source.endpoint !== undefined;
+      throw new BatchError(
+        isTarget ? "NoSuchTargetBucket" : "NoSuchSourceBucket",
+        `The bucket ${name} does not exist.`,
+      );
+    }
+    const letters = Array.from(objects.rng.fill(new Uint8Array(22)), (byte) => ID_LETTERS[byte % ID_LETTERS.length]);
+    const startedMs = objects.clock.nowMs();
+    const record = newRecord({
+      ...{ id: `${type}-${letters.join("")}:0`, type, document, bucket: name, bucketCreated: `${bucket.createdNs}` },
+      ...{ ...owner, startedMs, updatedMs: startedMs, agesFromMs: objects.time.nowMs() },
+    });
+    await openTask(contextOf(this.deps, record, new AbortController().signal), definition, this.deps);
+    if (definition.type === "keyrotate")
+      await newObjectKey(objects.transforms, { bucket: name, key: "" }, encryptionOf(definition));
+    if ((await this.list()).filter(({ state }) => state === "running").length >= UNFINISHED_MAX)
+      throw new BatchError("TooMany", `${UNFINISHED_MAX} jobs are unfinished: wait for one, or cancel one.`);
+    confirm();
+    await this.store.create(record);
+    this.changed();
+    await register.announce([pathOf(record.id)]);
+    return record;
+  }
+
+  /** Stops a job and forgets it. The keys that are being visited may still be finished. */
+  async cancel(id: string): Promise<void> {
+    await this.store.remove(id);
+    this.running.get(id)?.cancel();
+    this.finished.delete(id);
+    await this.deps.register.announce([pathOf(id)]);
+  }
+
+  /** All jobs, oldest first. */
+  async list(): Promise<JobRecord[]> {
+    const ids = await this.store.ids();
+    for (const id of new Set(this.finished.keys()).difference(new Set(ids))) this.finished.delete(id);
+    const records = await mapLimit(ids, READS_AT_ONCE, async (id) => this.finished.get(id) ?? this.store.read(id));
+    return records.filter((record) => record !== null).sort((a, b) => a.startedMs - b.startedMs);
+  }
+
+  /** The jobs that this node runs, or has seen finished as the holder of the lease. */
+  facts(): BatchFacts {
+    const running = [...this.running.values()].flatMap((job) => job?.record ?? []);
+    return [...this.finished.values(), ...running.filter(({ id }) => !this.finished.has(id))];
+  }
+
+  /** Suspends the jobs. Call it before the S3 port closes, which replicate jobs would take for a failure. */
+  stop(): Promise<void> {
+    this.isStopped = true;
+    return this.runner.stop();
+  }
+
+  private changed(): void {
+    for (const job of this.running.values()) job?.saveSoon();
+    this.wakeup?.wake();
+    this.runner.wake();
+  }
+
+  private async unfinished(): Promise<JobRecord[]> {
+    const records = await this.list();
+    const finished = records.filter(({ isNotified }) => isNotified);
+    for (const record of finished.slice(-FINISHED_MAX)) this.finished.set(record.id, record);
+    for (const { id } of finished.slice(0, -FINISHED_MAX)) await this.store.remove(id);
+    return records.filter(({ isNotified }) => !isNotified);
+  }
+
+  /** Yields jobs as they are started, so that a long one delays no later one. Ends when none is left. */
+  private async *entries({ signal }: Pass): AsyncGenerator<Entry> {
+    const wakeup = (this.wakeup = new Wakeup(this.deps.objects.clock, signal));
+    while (!signal.aborted) {
+      const waiting = (await this.unfinished()).filter(({ id }) => !this.running.has(id));
+      if (waiting.length === 0 && this.running.size === 0) return;
+      for (const { id } of waiting) yield { key: { bucket: "", path: id }, isObject: false };
+      await wakeup.wait(0, BATCH.pollMs);
+    }
+  }
+
+  private async visit(id: string, pass: Pass): Promise<void> {
+    const { objects, log } = this.deps;
+    this.running.set(id, null);
+    try {
+      const record = await this.store.read(id);
+      if (record === null || record.isNotified) return;
+      const job = new RunningJob(this.deps, record, pass);
+      this.running.set(id, job);
+      await job.run();
+    } catch (error) {
+      pass.signal.throwIfAborted();
+      log.warn("batch job delayed", { id, message: messageOf(error) });
+      await objects.clock.sleep(RESUME_MS, pass.signal);
+    } finally {
+      this.running.delete(id);
+      this.wakeup?.wake();
+    }
+  }
+}

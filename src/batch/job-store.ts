@@ -1,0 +1,92 @@
+/**
+ * JobStore keeps each batch job in one system document: its definition, its cursor and its counts. With a KMS the
+ * document is encrypted, because a definition can hold secret keys. All methods throw QuorumError and KmsError.
+ */
+import { z } from "zod";
+import type { ConfigDocuments } from "../iam/config-documents.ts";
+import { parseNote } from "../jobs/status.ts";
+import { JOB_TYPES } from "./definition.ts";
+
+export const JOB_FOLDER = "config/sherd-batch/";
+const ID = /^[a-z]+-[0-9A-Za-z]{22}:0$/;
+
+const count = z.number().default(0);
+export const COUNTS = z.object({
+  ...{ objects: count, objectsFailed: count, deleteMarkers: count, deleteMarkersFailed: count },
+  ...{ bytesTransferred: count, bytesFailed: count },
+});
+export type Counts = z.infer<typeof COUNTS>;
+
+const RECORD = z.object({
+  id: z.string(),
+  type: z.enum(JOB_TYPES),
+  /** As `readYaml` returned it. */
+  document: z.unknown(),
+  bucket: z.string(),
+  /** Tells the bucket from a later one of the same name. In ns since 1970. */
+  bucketCreated: z.string(),
+  user: z.string(),
+  /** The key whose permissions the job has. Null stands for root, whose key may change. */
+  accessKey: z.string().nullable(),
+  /** Later versions are left alone. In ms since 1970, like the other times. */
+  startedMs: z.number(),
+  /** The start by the cautious clock. Ages count back from it. */
+  agesFromMs: z.number(),
+  updatedMs: z.number(),
+  state: z.enum(["running", "complete", "failed"]).default("running"),
+  isNotified: z.boolean().default(false),
+  /** Every key up to this one is done, and `settled` counts them. A resumed job starts here. */
+  cursor: z.string().default(""),
+  settled: COUNTS.prefault({}),
+  /** With the keys beyond the cursor. */
+  counts: COUNTS.prefault({}),
+  lastKey: z.string().default(""),
+  retries: count,
+  /** The last reason for which a key or the job failed, or for which the job waits. */
+  failure: z.string().default(""),
+});
+export type JobRecord = z.infer<typeof RECORD>;
+
+/** Fills in the progress of a job that has not begun. */
+export function newRecord(fields: z.input<typeof RECORD>): JobRecord {
+  return RECORD.parse(fields);
+}
+
+/** The path of a job's document. */
+export function pathOf(id: string): string {
+  return `${JOB_FOLDER}${id.replace(":0", "")}.json`;
+}
+
+export class JobStore {
+  constructor(private readonly documents: Pick<ConfigDocuments, "read" | "write" | "change" | "remove" | "list">) {}
+
+  async ids(): Promise<string[]> {
+    const paths = await this.documents.list(JOB_FOLDER);
+    return paths.map((path) => `${path.slice(JOB_FOLDER.length, -".json".length)}:0`);
+  }
+
+  /** Returns null if there is no such job. */
+  async read(id: string): Promise<JobRecord | null> {
+    return ID.test(id) ? parseNote(RECORD, await this.documents.read(pathOf(id))) : null;
+  }
+
+  create(record: JobRecord): Promise<void> {
+    return this.documents.write(pathOf(record.id), Buffer.from(JSON.stringify(record)));
+  }
+
+  /** Saves the progress. Returns false if the job was cancelled, or another node has ended it. */
+  async update(record: JobRecord): Promise<boolean> {
+    const [bytes, { state }] = [Buffer.from(JSON.stringify(record)), record];
+    let isSaved = false;
+    await this.documents.change(pathOf(record.id), (current) => {
+      const stored = parseNote(RECORD, current)?.state;
+      isSaved = stored === "running" || stored === state;
+      return Promise.resolve(isSaved ? bytes : current);
+    });
+    return isSaved;
+  }
+
+  async remove(id: string): Promise<void> {
+    if (ID.test(id)) await this.documents.remove(pathOf(id));
+  }
+}

@@ -1,0 +1,69 @@
+/**
+ * The batch job `keyrotate` seals the object keys of SSE-S3 and SSE-KMS versions with new data keys of the KMS. The
+ * object key stays, so the content is not rewritten, and the change is one patch of the version's metadata.
+ */
+import { QuorumError } from "../core/quorum-error.ts";
+import type { StoredVersion } from "../erasure/store.ts";
+import { bucketOf } from "../object/context/context.ts";
+import { encryptionKind, hasSameSeal, KMS_KEY_ID, resealObjectKey } from "../object/context/object-key.ts";
+import { textOf } from "../object/context/replication-meta.ts";
+import type { Encryption } from "../object/context/types.ts";
+import { modTimeMs, TAGGING_KEY } from "../object/context/version-info.ts";
+import { VersionWrite } from "../object/write-version.ts";
+import type { KeyrotateDefinition } from "./definition.ts";
+import { hasLabels, isInTime, localKeys, type Outcome, type Task, type TaskContext } from "./task.ts";
+
+const OBJECT = { isDeleteMarker: false };
+
+/** Returns the task of a keyrotate job. */
+export function keyrotateTask(context: TaskContext, definition: KeyrotateDefinition): Task {
+  return async function* (cursor) {
+    for await (const { key, versions } of localKeys(context, definition.prefix, cursor)) {
+      const mayMatch = versions.some(
+        (one) => !one.isDeleteMarker && isInTime(definition.flags.filter, context.record, one.modTimeMs),
+      );
+      yield { key, visit: mayMatch ? (outcome) => rotateKey(context, definition, key, outcome) : null };
+    }
+  };
+}
+
+/** The encryption that the job gives to versions. */
+export function encryptionOf({ encryption: { type, key, context } }: KeyrotateDefinition): Encryption {
+  return type === "sse-s3" ? { kind: "SSE-S3" } : { kind: "SSE-KMS", keyId: bareKeyId(key) || null, context };
+}
+
+function bareKeyId(id: string): string {
+  return id.replace(/^arn:aws:kms:/, "");
+}
+
+function isSelected({ record }: TaskContext, { encryption, flags }: KeyrotateDefinition, version: StoredVersion) {
+  const { filter } = flags;
+  const kind = encryptionKind(version.metaSys);
+  // SSE-KMS is never turned into SSE-S3, which would put the version under the default key.
+  if (version.isPurged || (kind !== "SSE-S3" && (kind !== "SSE-KMS" || encryption.type === "sse-s3"))) return false;
+  const keyId = bareKeyId(filter.kmskey || filter.kmskeyid);
+  if (keyId !== "" && keyId !== bareKeyId(textOf(version.metaSys, KMS_KEY_ID))) return false;
+  const labels = { tagging: version.metaUsr.get(TAGGING_KEY) ?? "", metadata: version.metaUsr };
+  return isInTime(filter, record, modTimeMs(version)) && hasLabels(filter, "some", labels);
+}
+
+async function rotateKey(context: TaskContext, definition: KeyrotateDefinition, key: string, outcome: Outcome) {
+  const { objects, record } = context;
+  const place = { bucket: record.bucket, key };
+  for (const version of await objects.store.readAllVersions(record.bucket, key)) {
+    if (!isSelected(context, definition, version)) continue;
+    const { versionId, modTimeNs } = version;
+    await outcome.attempt(versionId, OBJECT, async () => {
+      const metaSys = await resealObjectKey(objects.transforms, place, version.metaSys, encryptionOf(definition));
+      const target = { ...place, by: context.callerFor("s3:PutObject", key), origin: "server" } as const;
+      const write = new VersionWrite(objects, await bucketOf(objects, record.bucket), target);
+      // A null version that was overwritten meanwhile has another object key. This patch would destroy it.
+      const change = await write.commit({ versionId }, (current) => {
+        if (current?.modTimeNs !== modTimeNs) return null;
+        if (hasSameSeal(current.metaSys, version.metaSys)) return { kind: "patch", versionId, metaSys };
+        throw new QuorumError("WriteQuorum", "the version's key was changed meanwhile");
+      });
+      return change !== null;
+    });
+  }
+}

@@ -1,0 +1,184 @@
+/** RunningJob is one batch job on the node that runs it: its owner's permissions, its saved progress and its end. */
+import { messageOf } from "../core/message-of.ts";
+import type { FoundIdentity, Principal } from "../iam/principal.ts";
+import type { Pass } from "../jobs/job.ts";
+import type { ObjectContext } from "../object/context/context.ts";
+import type { Log } from "../observe/log.ts";
+import { Wakeup } from "../replication/wakeup.ts";
+import { BatchError, type Definition, definitionOf } from "./definition.ts";
+import { Execution, isOutage } from "./execution.ts";
+import { expireTask } from "./expire.ts";
+import type { JobRecord, JobStore } from "./job-store.ts";
+import { keyrotateTask } from "./keyrotate.ts";
+import { type Network, replicateTask } from "./replicate.ts";
+import type { Task, TaskContext } from "./task.ts";
+
+const SAVE_MS = 1_000;
+const NOTIFY_WAITS_MS = [0, 1_000, 10_000];
+const NOTIFY_TIMEOUT_MS = 10_000;
+
+export interface RunningJobDeps extends Network {
+  readonly objects: ObjectContext;
+  readonly store: JobStore;
+  readonly log: Log;
+  /** Looks up an access key; null stands for root. Throws IamError while that is not possible. */
+  findOwner(accessKey: string | null): FoundIdentity | null;
+  /** Whether the principal's policies allow an S3 action. */
+  isAllowed(principal: Principal, action: string, resource: string): boolean;
+}
+
+/** The context in which a job acts with its owner's current permissions. */
+export function contextOf(deps: RunningJobDeps, record: JobRecord, signal: AbortSignal): TaskContext {
+  const owner = (): FoundIdentity => {
+    const found = deps.findOwner(record.accessKey);
+    if (found !== null) return found;
+    throw new BatchError("AccessDenied", "The access key that started the job has expired or was revoked.");
+  };
+  return {
+    ...{ objects: deps.objects, record, signal },
+    credentials() {
+      const { principal, secretKey, sessionToken } = owner();
+      return { accessKey: principal.accessKey, secretKey, sessionToken: sessionToken ?? "" };
+    },
+    callerFor(action, key) {
+      const isCurrent = (): boolean => {
+        signal.throwIfAborted();
+        // The bucket may have been deleted and created again since the page was listed.
+        const created = deps.objects.buckets.known(record.bucket)?.createdNs ?? record.bucketCreated;
+        const resource = `arn:aws:s3:::${record.bucket}/${key}`;
+        if (`${created}` === record.bucketCreated && deps.isAllowed(owner().principal, action, resource)) return true;
+        throw new BatchError("AccessDenied", `the job's owner is not allowed ${action}`);
+      };
+      return { accessKey: owner().principal.accessKey, signal, permit: { isCurrent, renew: () => Promise.resolve() } };
+    },
+  };
+}
+
+/** Throws BatchError or RemoteError if a server or bucket of the job cannot be used. */
+export async function openTask(context: TaskContext, definition: Definition, network: Network): Promise<Task> {
+  if (definition.type === "replicate") return await replicateTask(context, definition, network);
+  return definition.type === "expire" ? expireTask(context, definition) : keyrotateTask(context, definition);
+}
+
+export class RunningJob {
+  private readonly stopping = new AbortController();
+  private readonly signal: AbortSignal;
+  private readonly saving: Wakeup;
+  private isCancelled = false;
+
+  constructor(
+    private readonly deps: RunningJobDeps,
+    readonly record: JobRecord,
+    private readonly pass: Pick<Pass, "signal" | "pace">,
+  ) {
+    this.signal = AbortSignal.any([pass.signal, this.stopping.signal]);
+    this.saving = new Wakeup(deps.objects.clock, this.signal);
+  }
+
+  cancel(): void {
+    this.isCancelled = true;
+    this.stopping.abort(new Error("the job was cancelled"));
+  }
+
+  /** A save also finds out whether the job was cancelled on another node. */
+  saveSoon(): void {
+    this.saving.wake();
+  }
+
+  /** Resolves when the job has ended or was cancelled. Throws if it has to be resumed later. */
+  async run(): Promise<void> {
+    const { record, deps } = this;
+    const definition = definitionOf(record.document);
+    if (record.state === "running") {
+      const saves = this.keepSaving();
+      const failure = await this.execute(definition).then(
+        () => null,
+        (error: unknown) => ({ error }),
+      );
+      const interruption: unknown = this.signal.reason;
+      this.stopping.abort(new Error("the job has ended"));
+      await saves;
+      if (this.isCancelled) return;
+      if (interruption !== undefined || isOutage(failure?.error)) throw interruption ?? failure?.error;
+      const { objectsFailed, deleteMarkersFailed } = record.counts;
+      if (failure !== null) record.failure = messageOf(failure.error);
+      record.state = failure === null && objectsFailed + deleteMarkersFailed === 0 ? "complete" : "failed";
+      record.isNotified = definition.notify.endpoint === undefined;
+      if (!(await this.save())) return;
+      const fields = { id: record.id, bucket: record.bucket, ...record.counts };
+      if (record.state === "complete") deps.log.info("batch job finished", fields);
+      else deps.log.warn("batch job failed", { ...fields, message: record.failure });
+    }
+    if (record.isNotified) return;
+    await this.notify(definition.notify);
+    await deps.store.update({ ...record, isNotified: true });
+  }
+
+  private execute(definition: Definition): Promise<void> {
+    const { deps, record, signal } = this;
+    const context = contextOf(deps, record, signal);
+    const check = async (): Promise<void> => {
+      context.credentials();
+      const bucket = await deps.objects.buckets.get(record.bucket);
+      if (`${bucket?.createdNs}` !== record.bucketCreated)
+        throw new BatchError("NoSuchSourceBucket", `The bucket ${record.bucket} was deleted.`);
+    };
+    const pace = async (operations: number): Promise<void> => {
+      await this.pass.pace(operations);
+      signal.throwIfAborted();
+    };
+    const execution = new Execution(record, {
+      clock: deps.objects.clock,
+      retry: definition.retry,
+      signal,
+      pace,
+      check,
+    });
+    return execution.run(() => openTask(context, definition, deps));
+  }
+
+  /** A job whose document cannot be written stops, because it might have been cancelled. */
+  private async keepSaving(): Promise<void> {
+    try {
+      for (await this.saving.wait(0, SAVE_MS); !this.signal.aborted; await this.saving.wait(0, SAVE_MS))
+        if (!(await this.save())) this.cancel();
+    } catch (error) {
+      this.stopping.abort(error);
+    }
+  }
+
+  private save(): Promise<boolean> {
+    this.record.updatedMs = this.deps.objects.clock.nowMs();
+    return this.deps.store.update(this.record);
+  }
+
+  /** Posts the result. A crash before that is recorded repeats it. */
+  private async notify({ endpoint = "", token }: Definition["notify"]): Promise<void> {
+    const { record, deps, pass } = this;
+    const { origin, host, pathname, search } = new URL(endpoint);
+    const headers = { host, "content-type": "application/json", ...(token === "" ? {} : { authorization: token }) };
+    const body = Buffer.from(JSON.stringify({ ...summaryOf(record), attempts: record.retries + 1, ...record.counts }));
+    let problem = "";
+    for (const waitMs of NOTIFY_WAITS_MS) {
+      await deps.objects.clock.sleep(waitMs, pass.signal);
+      const attempt = new AbortController();
+      const cancelTimer = deps.objects.clock.after(NOTIFY_TIMEOUT_MS, () => attempt.abort(new Error("no response")));
+      const signal = AbortSignal.any([attempt.signal, pass.signal]);
+      problem = await deps
+        .transport({ method: "POST", origin, target: pathname + search, headers, body, signal })
+        .then(({ status }) => (status < 300 ? "" : `it responded ${status}`), messageOf);
+      cancelTimer();
+      attempt.abort(); // frees the connection of the unread response
+      if (problem === "") return;
+    }
+    pass.signal.throwIfAborted();
+    deps.log.warn("batch notification failed", { id: record.id, host, message: problem });
+  }
+}
+
+/** The fields that MinIO's status and notification have in common. */
+export function summaryOf({ id, type, startedMs, updatedMs, retries, state }: JobRecord) {
+  const [startTime, lastUpdate] = [startedMs, updatedMs].map((ms) => new Date(ms).toISOString());
+  const [complete, failed] = [state === "complete", state === "failed"];
+  return { jobID: id, jobType: type, startTime, lastUpdate, retryAttempts: retries, complete, failed };
+}
