@@ -39,7 +39,6 @@ function bareKeyId(id: string): string {
 function isSelected({ record }: TaskContext, { encryption, flags }: KeyrotateDefinition, version: StoredVersion) {
   const { filter } = flags;
   const kind = encryptionKind(version.metaSys);
-  // SSE-KMS is never turned into SSE-S3, which would put the version under the default key.
   if (version.isPurged || (kind !== "SSE-S3" && (kind !== "SSE-KMS" || encryption.type === "sse-s3"))) return false;
   const keyId = bareKeyId(filter.kmskey || filter.kmskeyid);
   if (keyId !== "" && keyId !== bareKeyId(textOf(version.metaSys, KMS_KEY_ID))) return false;
@@ -54,7 +53,10 @@ async function rotateKey(context: TaskContext, definition: KeyrotateDefinition, 
     if (!isSelected(context, definition, version)) continue;
     const { versionId, modTimeNs } = version;
     await outcome.attempt(versionId, OBJECT, async () => {
-      const metaSys = await resealObjectKey(objects.transforms, place, version.metaSys, encryptionOf(definition));
+      // A version keeps its kind of encryption, because the ETag that clients see depends on it.
+      const encryption: Encryption =
+        encryptionKind(version.metaSys) === "SSE-S3" ? { kind: "SSE-S3" } : encryptionOf(definition);
+      const metaSys = await resealObjectKey(objects.transforms, place, version.metaSys, encryption);
       const target = { ...place, by: context.callerFor("s3:PutObject", key), origin: "server" } as const;
       const write = new VersionWrite(objects, await bucketOf(objects, record.bucket), target);
       // A null version that was overwritten meanwhile has another object key. This patch would destroy it.

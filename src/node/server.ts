@@ -1,6 +1,5 @@
 /** Starts a server: opens its components, serves requests, and stops them in reverse order. */
 import { CertificateWatch, certificatesOf, trustStoreOf } from "../background/certificate-watch.ts";
-import { Lifecycle } from "../background/lifecycle/lifecycle.ts";
 import { BucketCatalog } from "../bucket/catalog.ts";
 import { reachableHost } from "../config/option-values.ts";
 import type { ServerOptions } from "../config/options.ts";
@@ -27,9 +26,7 @@ import { Metrics } from "../observe/metrics.ts";
 import { validateIdentityEnvironment } from "../settings/identity-environment.ts";
 import type { Clock } from "../sys/clock.ts";
 import { threadCpuMs } from "../sys/machine.ts";
-import { fetchTransport } from "../sys/net/transport.ts";
 import { withSharedTurns } from "../sys/shared-turns.ts";
-import { Tiers } from "../tiers/tiers.ts";
 import { ConsoleListener } from "./console-listener.ts";
 import { connectionsMaxOf } from "./descriptors.ts";
 import { type FrontOptions, frontOf } from "./front.ts";
@@ -37,8 +34,8 @@ import { makeInitialBuckets } from "./initial-buckets.ts";
 import { Maintenance } from "./maintenance.ts";
 import { memoryBudget } from "./memory-budget.ts";
 import { metricSources } from "./metric-sources.ts";
-import { openBatch } from "./open-batch.ts";
 import { openIdentities } from "./open-identities.ts";
+import { openObjectJobs } from "./open-object-jobs.ts";
 import { openReplication } from "./open-replication.ts";
 import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-store.ts";
 import { type ServerListener, serverListenerOf } from "./server-listener.ts";
@@ -156,37 +153,15 @@ export async function startServer(
   const clockOf = (job: string): Clock => namedWaits(clock, work, job);
   const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log });
   const replication = await openReplication(store, objects, identities, { log, trust });
-  const tiers = new Tiers({ objects, pools, register, jobs: maintenance.jobs, log, transport: fetchTransport(trust) });
-  const lifecycle = new Lifecycle({ objects, store, jobs: maintenance.jobs, log });
   const origin = (): string => `${scheme}://${reachableHost(options.address)}:${http.port}`;
-  const batch = openBatch({
-    objects,
-    pools,
-    register,
-    jobs: maintenance.jobs,
-    log,
-    iam: identities.iam,
-    trust,
-    origin,
-  });
-  const sources = { ...metricSources(store, maintenance, peerNodes, counted, replication), lifecycle, tiers, batch };
+  const jobs = openObjectJobs({ store, objects, maintenance, identities, log, trust, origin });
+  const sources = { ...metricSources(store, maintenance, peerNodes, counted, replication), ...jobs };
   const server = `${reachableHost(options.address)}:${options.address.port}`;
   const metrics = new Metrics({ sources, clock, lag: maintenance.lag, turns, server, version: VERSION });
 
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const serviceRequested = Promise.withResolvers<"restart" | "stop">();
-  const parts = {
-    batch,
-    tiers,
-    store,
-    maintenance,
-    peerNodes,
-    objects,
-    identities,
-    metrics,
-    observers,
-    ...replication,
-  };
+  const parts = { store, maintenance, peerNodes, objects, identities, metrics, observers, ...jobs, ...replication };
   const front = { ...parts, options, runtime, trust, scheme, serviceRequested: serviceRequested.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
   const http = openPorts(front, endpoints, open, sockets);
@@ -206,7 +181,7 @@ export async function startServer(
     inspectCertificates: http.inspectCertificates,
     async stop() {
       observers.feeds.stop();
-      await batch.stop();
+      await jobs.batch.stop();
       const finished = await http.stop(options.drainTimeoutMs);
       await Promise.all([identities.iam.stop(), objects.buckets.stop(), notice.stop(), replication.stop()]);
       await Promise.all([maintenance.stop(), standby.stop()]);

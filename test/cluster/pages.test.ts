@@ -83,7 +83,9 @@ test
     "docs/encryption.md",
     "docs/lifecycle.md",
     "docs/operations/monitoring.md",
-    ...(LEFT_OUT.includes("mc") ? [] : ["docs/identities.md", "docs/tiers.md", "docs/batch.md", "docs/operations/backup.md"]),
+    ...(LEFT_OUT.includes("mc")
+      ? []
+      : ["docs/identities.md", "docs/tiers.md", "docs/batch.md", "docs/operations/backup.md"]),
   ])("%s", async (page) => {
   const drives = fixturePath("takeover/set4.tar.gz");
   const cwd = join(folder, page.replaceAll("/", "-"));

@@ -117,23 +117,22 @@ test("keyrotate seals the keys of all versions again, and their content stays", 
   await s3.call("PUT", "/sealed");
   await enableVersioning(s3, "sealed");
   for (const body of ["old", "new"]) await s3.call("PUT", "/sealed/key", { body, headers: { [SSE]: "AES256" } });
+  await s3.call("PUT", "/sealed/kms", { body: "kms", headers: { [SSE]: "aws:kms" } });
   await s3.call("PUT", "/sealed/plain", { body: "plain" });
   const before = await listing("sealed");
   const rotate = async (encryption: object) => (await run("keyrotate", { bucket: "sealed", encryption })).rotation;
   expect(await rotate({ type: "sse-s3" })).toMatchObject({ objects: 2, objectsFailed: 0 });
-  expect(await listing("sealed")).toBe(before);
   expect((await submit("keyrotate", { bucket: "sealed", encryption: { type: "sse-kms", key: "no" } })).status).toBe(
     400,
   );
-  expect(await rotate({ type: "sse-kms", key: "master", context: btoa('{"a":"b"}') })).toMatchObject({ objects: 2 });
-  expect(await rotate({ type: "sse-s3" })).toMatchObject({ objects: 0 });
-  const { text, headers } = await s3.call("GET", "/sealed/key", {
-    query: `versionId=${texts(before, "VersionId")[1]}`,
-  });
-  expect([text, headers.get(SSE)]).toEqual(["old", "aws:kms"]);
-  expect(texts(await listing("sealed"), "ETag")[1]).toContain((headers.get("etag") ?? "").replaceAll('"', ""));
-  const metrics = (await s3.call("GET", "/minio/v2/metrics/cluster", { anonymous: true })).text;
-  expect(metrics).toMatch(/^minio_bucket_batch_keyrotate_objects\{bucket="sealed".* 2$/m);
+  const context = btoa('{"a":"b"}');
+  expect(await rotate({ type: "sse-kms", key: "master", context })).toMatchObject({ objects: 3 });
+  const old = await s3.call("GET", "/sealed/key", { query: `versionId=${texts(before, "VersionId")[1]}` });
+  const { text, headers } = await s3.call("GET", "/sealed/kms");
+  expect([old.text, text, headers.get(`${SSE}-context`)]).toEqual(["old", "kms", context]);
+  expect(await listing("sealed")).toBe(before);
+  const metrics = async () => (await s3.call("GET", "/minio/v2/metrics/cluster", { anonymous: true })).text;
+  while (!/^minio_bucket_batch_keyrotate_objects\{bucket="sealed".* 3$/m.test(await metrics())) await Bun.sleep(20);
 });
 
 test("replicate pushes all versions, pulls the latest, resumes after a restart, and can be cancelled", async () => {

@@ -1,7 +1,7 @@
 /** What lifecycle rules do to one key, action by action. */
 import { expect, test } from "bun:test";
 import { storedRules } from "../../../src/bucket/lifecycle-document.ts";
-import { type PlannedVersion, planKey, mergedPrefixes } from "../../../src/bucket/lifecycle-plan.ts";
+import { mergedPrefixes, type PlannedVersion, planKey } from "../../../src/bucket/lifecycle-plan.ts";
 import { parseXmlDocument } from "../../../src/core/formats/xml.ts";
 
 const DAY_MS = 86_400_000;

@@ -1,0 +1,53 @@
+/** An expire job on four simulated nodes with two pools outlives its node, and spares what is written meanwhile. */
+import { expect, test } from "bun:test";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { ConfigDocuments } from "../../../src/iam/config-documents.ts";
+import { rootPrincipal } from "../../../src/iam/principal.ts";
+import { Maintenance } from "../../../src/node/maintenance.ts";
+import { type ObjectJobsOptions, openObjectJobs } from "../../../src/node/open-object-jobs.ts";
+import { CommitHooks } from "../../../src/object/context/commit-hooks.ts";
+import { createLog } from "../../../src/observe/log.ts";
+import { seededRng } from "../seeded.ts";
+import { putBytes } from "../simulated-store.ts";
+import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
+
+const SHAPE = { nodes: 4, drivesEach: 2, pools: 2, parity: 2, inlineBytesMax: 64, hasCare: false };
+const DAY_MS = 86_400_000;
+const SCAN = { scanSpeed: "slowest", scanIntervalMs: DAY_MS, scanGraceMs: DAY_MS, staleUploadMs: DAY_MS } as const;
+const SETTINGS = { ...SCAN, scrubDays: 0, scrubBytesPerSecond: null, moveBytesPerSecond: 0 };
+const UNSEALED = { open: (_: string, bytes: Uint8Array) => bytes, seal: (_: string, bytes: Uint8Array) => bytes };
+const { signal } = new AbortController();
+
+test("a job whose node dies in its first commit is finished by another", async () => {
+  const cluster = await SimulatedCluster.start(loadCodec({ isa: -1 }), 1, SHAPE);
+  const run = <T>(work: Promise<T>): Promise<T> => cluster.time.finish(work, 600_000);
+  const first = Promise.withResolvers<number>();
+  const jobs = cluster.nodes.map((node) => {
+    const { store, catalog: buckets, clock } = node.process as NodeProcess;
+    const log = createLog({ json: true, quiet: false, debug: false, clock, write: (line) => cluster.log.push(line) });
+    const hooks = new CommitHooks();
+    hooks.add({ afterCommit: () => first.resolve(node.number) });
+    const objects = { store: store.pools, buckets, clock, time: clock, rng: seededRng(node.number), hooks };
+    const options = { documents: new ConfigDocuments(store.pools, UNSEALED as never), root: { accessKey: "root" } };
+    const identities = { iam: { options, find: () => ({ principal: rootPrincipal("root") }) } };
+    const maintenance = new Maintenance({ store, clock, clockOf: () => clock, log, settings: SETTINGS });
+    const { batch } = openObjectJobs({ store, objects, maintenance, identities, log } as unknown as ObjectJobsOptions);
+    maintenance.start();
+    return { batch, clock, pools: store.pools };
+  });
+  const on = (number: number) => jobs[number - 1] as (typeof jobs)[number];
+  for (let i = 0; i < 24; i++) await run(putBytes(on(1).pools, `k${i}`, Buffer.alloc(10)));
+  const yaml = "expire: {apiVersion: v1, bucket: bucket, rules: [{type: object}]}";
+  await run(on(1).clock.sleep(1_000));
+  const starting = on(1).batch.start({ yaml, user: "root", accessKey: null, confirm: () => undefined });
+  const dead = await run(Promise.race([first.promise, starting.then(() => first.promise)]));
+  cluster.node(dead).kill();
+  const { batch, clock, pools } = on((dead % 4) + 1);
+  await run(clock.sleep(3_000));
+  await run(putBytes(pools, "k9", Buffer.alloc(20)));
+  while ((await run(batch.list()))[0]?.state === "running") await run(clock.sleep(1_000));
+
+  const listing = { bucket: "bucket", prefix: "", delimiter: "", after: "", inclusive: false, limit: 99 };
+  const { entries } = await run(pools.list({ ...listing, allVersions: true, signal }));
+  expect([(await run(batch.list()))[0]?.state, entries.map(({ key }) => key)]).toEqual(["complete", ["k9"]]);
+});
