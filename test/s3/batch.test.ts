@@ -29,10 +29,10 @@ async function forward(request: Request): Promise<Response> {
     return new Response();
   }
   const body = request.body === null ? null : await request.bytes();
-  if (held === null || method !== "PUT")
+  if (method !== "PUT" || (held === null && !url.includes("/never/")))
     return await fetch(url.replace(`:${link.port}`, `:${s3.port}`), { method, headers, body });
   const closed = new Promise((resolve) => signal.addEventListener("abort", resolve));
-  held.resolve();
+  held?.resolve();
   await closed;
   return new Response(null, { status: 503 });
 }
@@ -158,8 +158,8 @@ test("replicate pushes all versions, pulls the latest, resumes after a restart, 
   const cancelled = await begin("never");
   expect((await root.call("DELETE", "cancel-job", { query: `id=${cancelled}` })).status).toBe(204);
   const id = await begin("got");
-  await s3.restart();
   held = null;
+  await s3.restart();
   expect(await ended(id)).toMatchObject({
     complete: true,
     replicate: { objects: 3, deleteMarkers: 1, bytesTransferred: 4 },

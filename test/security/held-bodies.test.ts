@@ -125,6 +125,7 @@ describe("admin operations", () => {
     "PUT site-replication/edit": { sealed: {}, isInvalid: true },
     "PUT site-replication/remove": { body: "{}", isInvalid: true },
     "PUT site-replication/resync/op": { query: "operation=start", body: "{}", isInvalid: true },
+    "POST start-job": { body: "expire: {}", isInvalid: true },
     "PUT tier": { sealed: {}, isInvalid: true },
     "POST tier/*": { path: "tier/COLD", sealed: { access: "a", secret: "s" }, isInvalid: true },
   });
@@ -134,7 +135,7 @@ describe("admin operations", () => {
     DELETE remove-canned-policy, PUT set-user-or-group-policy, DELETE delete-service-account, POST revoke-tokens/*,
     DELETE remove-remote-target, POST kms/status, POST kms/key/create, POST key/create,
     POST pools/bandwidth, POST lifecycle/start, POST replication/diff, POST replication/retry, DELETE tier/*,
-    POST tier/*/verify, POST tier/*/recall`.split(/,\s+/);
+    DELETE cancel-job, POST tier/*/verify, POST tier/*/recall`.split(/,\s+/);
 
   async function holdAll(keys: Keys): Promise<Map<string, HeldRequest>> {
     const held = new Map<string, HeldRequest>();
