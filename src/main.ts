@@ -18,6 +18,7 @@ import type { CommandRuntime, OnDrives } from "./node/commands/command.ts";
 import { flush } from "./node/commands/flush.ts";
 import { heal } from "./node/commands/heal.ts";
 import { importOrVerify } from "./node/commands/import.ts";
+import { inspect } from "./node/commands/inspect.ts";
 import { lifecycle } from "./node/commands/lifecycle.ts";
 import { lost } from "./node/commands/lost.ts";
 import { plan } from "./node/commands/plan.ts";
@@ -25,6 +26,7 @@ import { pool } from "./node/commands/pool.ts";
 import { quarantine } from "./node/commands/quarantine.ts";
 import { repair } from "./node/commands/repair.ts";
 import { failedOrRetry } from "./node/commands/replicate.ts";
+import { status } from "./node/commands/status.ts";
 import { tier } from "./node/commands/tier.ts";
 import { type RunningSherd, startServer } from "./node/server.ts";
 import { createLog, type Log } from "./observe/log.ts";
@@ -61,6 +63,14 @@ async function main(): Promise<void> {
     case "server":
       if (command.otherDrives === null) await serve(command);
       else refuse(command.otherDrives);
+      return;
+    case "status":
+      holdProcess();
+      exitFlushed(await status(command, runtimeOf(command), print));
+      return;
+    case "inspect":
+      holdProcess();
+      exitFlushed(await inspect(command, runtimeOf(command), print));
       return;
     case "pool":
       holdProcess();
@@ -137,6 +147,7 @@ function runtimeOf({ options, name }: Extract<Command, { options: ServerOptions 
   });
   return {
     progress,
+    isTerminal: columns !== null && process.stdout.isTTY,
     clock,
     rng: realRng(),
     log,

@@ -7,12 +7,14 @@ import type { BatchJobs } from "../batch/batch-jobs.ts";
 import type { Buckets } from "../bucket/catalog.ts";
 import type { NodeLocks } from "../core/locks.ts";
 import type { Peers } from "../core/peers.ts";
+import type { SharedResult } from "../core/shared-result.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import type { IamStore } from "../iam/iam-store.ts";
 import type { PasswordEnvelope } from "../iam/password-envelope.ts";
 import type { StsProviders } from "../iam/sts.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Observers } from "../observe/live/observers.ts";
+import type { StatusSummary } from "../observe/status-summary.ts";
 import type { Replicator } from "../replication/replicator.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
 import type { SiteReplication } from "../sites/site-replication.ts";
@@ -20,6 +22,7 @@ import type { Clock } from "../sys/clock.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import type { Rng } from "../sys/rng.ts";
 import type { Tiers } from "../tiers/tiers.ts";
+import type { DriveFaults } from "./diagnostics/drive-faults.ts";
 
 export interface AdminContext {
   readonly iam: IamStore;
@@ -37,6 +40,8 @@ export interface AdminContext {
   readonly nodes?: NodesSeen;
   readonly peers: Peers;
   readonly observers: Observers;
+  readonly status: SharedResult<StatusSummary>;
+  readonly driveFaults: DriveFaults;
   readonly nodeLocks: NodeLocks;
   readonly replicator: Replicator;
   readonly sites: SiteReplication;

@@ -32,6 +32,8 @@ import {
   restoreConfigHistory,
   setConfig,
 } from "./config-operations.ts";
+import { inspectKey } from "./diagnostics/inspect-operation.ts";
+import { statusSummary } from "./diagnostics/status-collector.ts";
 import { AdminError } from "./errors.ts";
 import { heal } from "./heal-operations.ts";
 import {
@@ -140,6 +142,8 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "lost-versions", "Heal", listLostVersions),
   op("GET", "top/locks", "TopLocksInfo", topLocks),
   op("GET", "trace", "ServerTrace", trace),
+  op("GET", "sherd/summary", own, statusSummary),
+  op("GET", "sherd/inspect", "InspectData", inspectKey),
 
   op("PUT", "site-replication/add", "SiteReplicationAdd", addSiteReplication),
   op("GET", "site-replication/info", "SiteReplicationInfo", siteReplicationInfo),

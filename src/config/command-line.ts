@@ -1,6 +1,7 @@
 /** Parses the command line into a command, its flags and its drives. Usage errors are returned as a Command. */
 import { COMMANDS, type CommandName } from "./commands.ts";
 import { completionFor, SHELLS } from "./completion.ts";
+import { type InspectCommand, inspectCommandOf, type StatusCommand, statusCommandOf } from "./diagnostic-commands.ts";
 import { endpointsOf, otherDrives, refuseQuotedVariables } from "./endpoint-arguments.ts";
 import { type Environment, type ReadSettingFile, withSettingFiles } from "./environment-files.ts";
 import { commandHelp, shortHelp } from "./help-text.ts";
@@ -36,6 +37,8 @@ export type Command =
       readonly to: RemoteOperand;
     }
   | PoolCommand
+  | StatusCommand
+  | InspectCommand
   | {
       readonly name: "replicate failed" | "replicate retry";
       readonly options: ServerOptions;
@@ -156,6 +159,10 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
     }
     case "replicate":
       return replicateCommand(rest, readOptions(given, env), { env, read });
+    case "status":
+      return statusCommandOf(rest, readOptions(given, env), { env, read });
+    case "inspect":
+      return inspectCommandOf(rest, readOptions(given, env), { env, read });
     case "pool":
       return poolCommandOf(rest, readOptions(given, env), { env, read });
     case "lifecycle": {

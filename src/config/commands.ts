@@ -9,6 +9,8 @@ export interface CommandRow {
   readonly examples: readonly string[];
   /** The meaning of exit code 1 for this command. */
   readonly failure: string;
+  /** The meaning of exit code 4, for a command that has it. */
+  readonly critical?: string;
 }
 
 export const COMMANDS = {
@@ -36,6 +38,21 @@ export const COMMANDS = {
     flags: ["drive-wait"],
     examples: ["sherd heal /mnt/disk{1...4}"],
     failure: "some objects could not be healed; the log names them",
+  },
+  status: {
+    purpose: "show whether all data is safe, what is being repaired, and what needs attention",
+    operands: "[ALIAS | URL]",
+    flags: ["watch", "json", "certs-dir"],
+    examples: ["sherd status", "sherd status --watch one", "sherd status --json https://node1:9000"],
+    failure: "redundancy is reduced or something needs attention, or the server could not be queried",
+    critical: "reads or writes fail, or data is lost",
+  },
+  inspect: {
+    purpose: "show what each drive has of a key; changes nothing",
+    operands: "[ALIAS/]BUCKET/KEY",
+    flags: ["deep", "version-id", "json", "certs-dir"],
+    examples: ["sherd inspect photos/2024/beach.jpg", "sherd inspect --deep one/photos/2024/beach.jpg"],
+    failure: "the key does not exist, a drive lacks a part of it, or the server could not be queried",
   },
   lost: {
     purpose: "ask a running server for the versions that have too few shards to be read",
@@ -195,4 +212,5 @@ export const EXIT_CODES = {
   1: "failure, or something needs attention: see the output",
   2: "invalid arguments or settings: retrying will not help",
   3: "another process is using the drives: retry when it has exited",
+  4: "`sherd status` only: reads or writes fail, or data is lost",
 } as const;

@@ -79,7 +79,7 @@ export function commandHelp(name: CommandName, rows: readonly OptionRow[]): stri
       ? ["Run it with the same environment and flags as the server.", ""]
       : []),
     "Exit codes:",
-    exitCodes({ 1: failure }),
+    exitCodes({ 1: failure, 4: command.critical ?? "" }),
     "",
   ].join("\n");
 }
@@ -110,7 +110,10 @@ function flagRows(rows: readonly OptionRow[]): [string, string][] {
 }
 
 function exitCodes(other: Readonly<Record<number, string>> = {}): string {
-  return table(Object.entries(EXIT_CODES).map(([code, explanation]) => [code, other[Number(code)] ?? explanation]));
+  const rows = Object.entries(EXIT_CODES).map(
+    ([code, explanation]) => [code, other[Number(code)] ?? explanation] as const,
+  );
+  return table(rows.filter(([, words]) => words !== ""));
 }
 
 function table(rows: readonly (readonly [string, string])[]): string {

@@ -12,7 +12,7 @@ const optionalTimeMs = z
   .refine((text) => text === "" || parseRfc3339(text) !== null, "expected a time such as 2030-01-02T15:04:05Z")
   .transform((text) => (text === "" ? null : Date.parse(text)));
 
-const switchRow = (flag: string, help: string) =>
+export const switchRow = (flag: string, help: string) =>
   row({ flag, env: flag.toUpperCase(), isOurs: true, schema: onOff, fallback: "off", value: null, help });
 
 const keyRow = (env: string, help: string) =>
@@ -33,7 +33,7 @@ export const IMPORT_OPTIONS = {
     value: "TIME",
     help: "for `sherd import --final` after clients have switched: copy only versions written from this time on",
   }),
-  deep: switchRow("deep", "for `sherd replicate verify`: also read and compare metadata and content"),
+  deep: switchRow("deep", "for `sherd replicate verify` and `sherd inspect`: also read and verify the content"),
   workers: row({
     flag: "workers",
     env: "WORKERS",

@@ -6,6 +6,7 @@
 import { z } from "zod";
 import { CLUSTER_OPTIONS } from "./cluster-options.ts";
 import { CONSOLE_OPTIONS } from "./console-options.ts";
+import { DIAGNOSTIC_OPTIONS } from "./diagnostic-options.ts";
 import { IDENTITY_VARIABLE, ignoredEnvironment, refuseUnknownVariables } from "./environment.ts";
 import type { Environment } from "./environment-files.ts";
 import { FRONT_OPTIONS } from "./front-options.ts";
@@ -260,6 +261,7 @@ const OPTIONS = {
     help: "for `sherd quarantine`: delete this version permanently",
   }),
   ...IMPORT_OPTIONS,
+  ...DIAGNOSTIC_OPTIONS,
   ...LIFECYCLE_OPTIONS,
   ...PROTECTION_OPTIONS,
   connectionsMax: row({

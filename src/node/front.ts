@@ -29,6 +29,7 @@ import type { SiteReplication } from "../sites/site-replication.ts";
 import { fetchTransport } from "../sys/net/transport.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import type { Tiers } from "../tiers/tiers.ts";
+import { diagnosticsOf } from "./diagnostics.ts";
 import type { Maintenance } from "./maintenance.ts";
 import type { OpenedIdentities } from "./open-identities.ts";
 import type { OpenedStore, Runtime } from "./open-store.ts";
@@ -146,6 +147,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       ...(peerNodes === null ? {} : { nodes: peerNodes }),
       peers: store.peers,
       observers: shared.observers,
+      ...diagnosticsOf(store, clock),
       nodeLocks: store.nodeLocks,
       replicator: shared.replicator,
       sites: shared.sites,

@@ -33,6 +33,8 @@ export interface UrlKeys {
   readonly from: string;
 }
 
+export class UnknownAlias extends UsageError {}
+
 const MC_CONFIG = z.object({
   aliases: z.record(
     z.string(),
@@ -100,7 +102,7 @@ function aliasOf(
     const credentialsFrom = `the alias "${alias}" in ${path}`;
     return { origin: originOf(url, credentialsFrom), credentials, credentialsFrom };
   }
-  throw new UsageError(
+  throw new UnknownAlias(
     `unknown alias "${alias}": run "mc alias set", set ${variable}, or give a URL with http:// or https://`,
   );
 }

@@ -184,7 +184,7 @@ export function findVersion(located: LocatedKey, versionId: string | undefined):
 }
 
 /** Names the sets that may hold a key, one in each pool. */
-interface SetsOfKeys {
+export interface SetsOfKeys {
   setsOf(key: ObjectPath): readonly ErasureSet[];
 }
 

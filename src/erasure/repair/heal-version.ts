@@ -3,7 +3,6 @@
  * and committed on the drive under the key's lock if the key has not changed meanwhile. A version that only a minority
  * holds stays where it is, unless gone-versions.ts proves that it is deleted. Source: docs/protocol.md §4.
  */
-
 import { framedFileBytes, HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
 import { present } from "../../core/assert.ts";
 import type { Lease, Locks } from "../../core/locks.ts";
@@ -212,8 +211,8 @@ export async function lackingVersions(
 /** The state of the data of a version, on a drive that has its metadata. */
 export async function dataState(
   set: ErasureSet,
-  reading: KeyReading,
-  version: MergedVersion,
+  reading: Pick<KeyReading, "key" | "metas">,
+  version: Pick<MergedVersion, "header">,
   at: { position: number; how: HealOptions },
 ): Promise<"ok" | "missing" | "corrupt"> {
   const body = bodyOn(reading, version, at.position);
@@ -269,7 +268,11 @@ async function verifyPart(
   return true;
 }
 
-function bodyOn(reading: KeyReading, version: MergedVersion, position: number): ReturnType<typeof decodeVersion> {
+function bodyOn(
+  reading: Pick<KeyReading, "metas">,
+  version: Pick<MergedVersion, "header">,
+  position: number,
+): ReturnType<typeof decodeVersion> {
   return decodeVersion(present(reading.metas[position]?.find(version.header.versionId), "a holder's version").body);
 }
 

@@ -13,6 +13,8 @@ export type OnDrives = Extract<
 
 export interface CommandRuntime extends Runtime {
   readonly progress: Progress;
+  /** Whether the standard output is a terminal that can be redrawn. */
+  readonly isTerminal?: boolean;
 }
 
 /** `print` writes to the standard output. Returns the exit code of the process. */

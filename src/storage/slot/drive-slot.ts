@@ -104,6 +104,10 @@ export class DriveSlot implements OpenedDrive {
   get isIncomplete(): boolean {
     return this.isReplaced || this.drive?.hasGap === true;
   }
+  /** Why the drive is not in use, or null. */
+  get fault(): string | null {
+    return this.why ?? this.drive?.writeFailure?.message ?? null;
+  }
   get endpoint(): string {
     return this.options.place.endpoint;
   }

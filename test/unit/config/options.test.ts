@@ -173,6 +173,8 @@ describe("values", () => {
       rulesFile: "",
       previewAt: "",
       deep: false,
+      watch: false,
+      versionId: "",
       workers: 16,
       fromAccessKey: "",
       fromSecretKey: "",

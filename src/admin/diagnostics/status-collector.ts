@@ -1,0 +1,147 @@
+/**
+ * StatusCollector gathers the facts of `sherd status` from all nodes. It must work when the store does not, so a fact
+ * that needs a lost quorum is left out instead of failing the call. Source: docs/admin.md §3.11.
+ */
+import { type HealingDrive, type HealStatus, healStatus } from "../../background/heal/heal-status.ts";
+import { recordNames } from "../../background/heal/lost-records.ts";
+import { QuorumError } from "../../core/quorum-error.ts";
+import { spacesOf } from "../../erasure/pools/set-space.ts";
+import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
+import { isOnline, setHealth } from "../../erasure/set/health.ts";
+import type { PoolMoveFacts } from "../../observe/pool-families.ts";
+import type { TargetFacts } from "../../observe/replication-families.ts";
+import type { StatusFacts, StatusSummary } from "../../observe/status-summary.ts";
+import { judgeStatus } from "../../observe/status-verdict.ts";
+import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
+import type { AdminContext } from "../context.ts";
+
+/** Callers who see only the state get a summary of up to this age, so that any user cannot keep the nodes busy. */
+const SHARED_MS = 5_000;
+
+type Spaces = Awaited<ReturnType<typeof spacesOf>>;
+type DriveRow = StatusFacts["drives"][number];
+
+export async function statusSummary(call: AdminCall): Promise<AdminReply> {
+  const { context } = call;
+  if (call.may("ServerInfo")) return jsonReply(await context.status.get(0, () => summarize(context)));
+  return jsonReply({ state: (await context.status.get(SHARED_MS, () => summarize(context))).state });
+}
+
+async function summarize(context: AdminContext): Promise<StatusSummary> {
+  const { pools, healReports, driveFaults, moves, replicator, nodes } = context;
+  const sets = pools.allSets;
+  const [heal, reasons, spaces, lost, poolFacts, replication] = await Promise.all([
+    unlessNoQuorum(healStatus(pools, healReports)),
+    driveFaults.collect(),
+    Promise.all(sets.map(spacesOf)),
+    Promise.all(sets.map((set) => unlessNoQuorum(recordNames(set)))),
+    pools.options.pools.length === 1 ? null : unlessNoQuorum(moves.status()),
+    unlessNoQuorum(replicator.status.facts(true)),
+  ]);
+  const drives = sets.map((set, i) => troubledDrives(context, set, { spaces: spaces[i] ?? [], heal, reasons }));
+  const others = nodes?.others() ?? [];
+  const offline = others.filter(({ name, isConnected }) => !isConnected && heal?.silentNodes.includes(name) !== false);
+  const online = 1 + others.filter(({ isConnected }) => isConnected).length;
+  const facts: StatusFacts = {
+    sets: sets.map((set, i) => setRow(set, drives[i] ?? [])),
+    drives: drives.flat(),
+    nodes: { online, all: online + offline.length, offline: offline.map(({ name }) => name) },
+    belowFullRedundancy: heal?.belowFull ?? null,
+    secondsLeft: heal?.secondsLeft ?? null,
+    lostVersions: sum(lost, (records) => records?.names.length ?? 0),
+    ...capacityOf(sets, spaces),
+    moves: (poolFacts ?? []).flatMap(runningMoves),
+    replication: [...Map.groupBy(replication?.targets ?? [], ({ host }) => host)].map(targetRow),
+  };
+  return { ...judgeStatus(facts), ...facts };
+}
+
+function unlessNoQuorum<T>(work: Promise<T>): Promise<T | null> {
+  return work.catch((error: unknown) => {
+    if (error instanceof QuorumError) return null;
+    throw error;
+  });
+}
+
+function sum<T>(items: readonly T[], of: (item: T) => number): number {
+  return items.reduce((total, item) => total + of(item), 0);
+}
+
+function troubledDrives(
+  { nodes, server }: AdminContext,
+  set: ErasureSet,
+  known: { readonly spaces: Spaces; readonly heal: HealStatus | null; readonly reasons: ReadonlyMap<string, string> },
+): DriveRow[] {
+  return set.drives.flatMap((drive, position): DriveRow[] => {
+    const endpoint = drive?.endpoint ?? "";
+    const place = nodes?.placeOf(endpoint) ?? { node: server.endpoint, path: endpoint };
+    // After a crash all drives are compared. That alone does not mean that any of them is behind.
+    const healing = known.heal?.drives.find((one) => one.set === set && one.position === position && (one.isRebuilt || one.total > 0));
+    const stateOf = (): DriveRow["state"] | null => {
+      if (nodes?.others().some(({ name, isConnected }) => name === place.node && !isConnected)) return "unreachable";
+      if (!isOnline(drive)) return "offline";
+      if (healing?.isRebuilt === true || set.rebuilding.has(position)) return "rebuilding";
+      if (drive?.state === "suspect") return "failing";
+      if (known.spaces[position]?.freeBytes === 0) return "full";
+      return healing === undefined ? null : "catching-up";
+    };
+    const state = stateOf();
+    if (state === null) return [];
+    const reason = known.reasons.get(drive?.id ?? "") ?? "";
+    const progress = healing === undefined ? null : progressOf(healing);
+    return [{ endpoint, ...place, pool: set.poolIndex, set: set.setIndex, position, state, reason, progress }];
+  });
+}
+
+function progressOf({ done, total, failed, bytes, ms, secondsLeft }: HealingDrive): DriveRow["progress"] {
+  const bytesPerSecond = ms > 0 ? Math.round((1000 * bytes) / ms) : 0;
+  return { done, total: total === 0 ? null : total, failed, bytesPerSecond, secondsLeft };
+}
+
+function setRow(set: ErasureSet, troubled: readonly DriveRow[]): StatusFacts["sets"][number] {
+  const count = (...states: DriveRow["state"][]): number =>
+    sum(troubled, ({ state }) => Number(states.includes(state)));
+  const { writeQuorum, readQuorum } = setHealth(set);
+  const online = set.size - count("unreachable", "offline");
+  const rebuilding = count("rebuilding");
+  const intact = online - rebuilding;
+  // A write that a drive missed has fewer shards, but it was acknowledged with at least one to spare (ADR 0057).
+  const ofMissedWrites = Math.max(intact - count("catching-up") - readQuorum, intact === set.size ? 1 : 0);
+  return {
+    ...{ pool: set.poolIndex, set: set.setIndex, drives: set.size, parity: set.standardParity, online, rebuilding },
+    writeTolerance: online - writeQuorum,
+    readTolerance: Math.min(intact - readQuorum, ofMissedWrites),
+  };
+}
+
+/** Every drive of a set gets a shard, so the smallest one decides. */
+function capacityOf(sets: readonly ErasureSet[], spaces: readonly Spaces[]) {
+  const usable = (of: "totalBytes" | "freeBytes"): number =>
+    sum([...sets.entries()], ([i, set]) => {
+      const bytes = (spaces[i] ?? []).flatMap((space) => space?.[of] ?? []);
+      return bytes.length === 0 ? 0 : set.dataShards * Math.min(...bytes);
+    });
+  return { usedBytes: usable("totalBytes") - usable("freeBytes"), usableBytes: usable("totalBytes") };
+}
+
+function runningMoves(pool: PoolMoveFacts): StatusFacts["moves"] {
+  return (["drain", "rebalance"] as const).flatMap((kind) => {
+    const move = pool[kind];
+    if (move?.outcome !== "running") return [];
+    const { bytes, bytesLeft, bytesPerSecond, secondsLeft, isStuck } = move;
+    return [{ pool: pool.index, kind, bytes, bytesLeft, bytesPerSecond, secondsLeft, isStuck }];
+  });
+}
+
+function targetRow([host, targets]: [string, TargetFacts[]]): StatusFacts["replication"][number] {
+  const pendingBytes = sum(targets, ({ pending }) => pending.bytes);
+  const bytesPerSecond = sum(targets, (target) => target.bytesPerSecond);
+  const isOnline = targets.every((target) => target.isOnline !== false);
+  return {
+    ...{ host, isOnline, pendingBytes, buckets: new Set(targets.map(({ bucket }) => bucket)).size },
+    pending: sum(targets, ({ pending }) => pending.count),
+    failed: sum(targets, ({ failed }) => failed.count),
+    lagSeconds: Math.round(targets.reduce((most, { ageMs }) => Math.max(most, ageMs), 0) / 1000),
+    secondsLeft: isOnline && bytesPerSecond > 0 ? Math.ceil(pendingBytes / bytesPerSecond) : null,
+  };
+}

@@ -1,0 +1,57 @@
+/** The operands of `sherd status` and `sherd inspect`. */
+import type { Environment, ReadSettingFile } from "./environment-files.ts";
+import { reachableHost } from "./option-values.ts";
+import type { ServerOptions } from "./options.ts";
+import { type RemoteOperand, remoteOperandOf, UnknownAlias } from "./remote-operand.ts";
+import { UsageError } from "./usage-error.ts";
+
+export interface StatusCommand {
+  readonly name: "status";
+  readonly options: ServerOptions;
+  readonly server: RemoteOperand;
+}
+
+export interface InspectCommand {
+  readonly name: "inspect";
+  readonly options: ServerOptions;
+  /** Its prefix is the key. */
+  readonly object: RemoteOperand;
+}
+
+interface Settings {
+  readonly env: Environment;
+  readonly read: ReadSettingFile;
+}
+
+/** Without an operand, the server on this machine is meant. Throws UsageError. */
+export function statusCommandOf(words: readonly string[], options: ServerOptions, settings: Settings): StatusCommand {
+  const server = words.length > 1 ? null : operandOf(words[0] ?? localOrigin(options), options, settings);
+  if (server === null || server.bucket !== "")
+    throw new UsageError("sherd status takes one alias of mc or the address of a node, such as http://node1:9000");
+  return { name: "status", options, server };
+}
+
+/** An operand that starts with neither a URL nor an alias is BUCKET/KEY on this machine's server. Throws UsageError. */
+export function inspectCommandOf(words: readonly string[], options: ServerOptions, settings: Settings): InspectCommand {
+  const objectOf = (text: string): RemoteOperand => {
+    try {
+      return operandOf(text, options, settings);
+    } catch (error) {
+      if (!(error instanceof UnknownAlias)) throw error;
+      return operandOf(`${localOrigin(options)}/${text}`, options, settings);
+    }
+  };
+  const object = words.length === 1 ? objectOf(words[0] as string) : null;
+  if (object === null || object.prefix === "")
+    throw new UsageError("sherd inspect needs one object: for example sherd inspect one/photos/2024/beach.jpg");
+  return { name: "inspect", options, object };
+}
+
+function localOrigin({ address }: ServerOptions): string {
+  return `http://${reachableHost(address)}:${address.port}`;
+}
+
+function operandOf(text: string, options: ServerOptions, { env, read }: Settings): RemoteOperand {
+  const from = "SHERD_ROOT_USER and SHERD_ROOT_PASSWORD";
+  return remoteOperandOf(text, { accessKey: options.rootUser, secretKey: options.rootPassword, from }, env, read);
+}

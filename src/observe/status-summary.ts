@@ -1,0 +1,89 @@
+/**
+ * The response of the admin call `sherd/summary`, which `sherd status` and the console show. Pools and sets are counted
+ * from 0, times are in seconds, and null stands for "not known". Source: docs/admin.md §3.11.
+ */
+import { z } from "zod";
+
+/** From best to worst. */
+export const STORE_STATES = ["safe", "degraded", "at-risk", "data-lost", "no-write", "no-read"] as const;
+export type StoreState = (typeof STORE_STATES)[number];
+
+const [count, text] = [z.number(), z.string()];
+const estimate = count.nullable();
+
+const SET = z.object({
+  pool: count,
+  set: count,
+  drives: count,
+  parity: count,
+  online: count,
+  /** Online drives that are still being rebuilt. */
+  rebuilding: count,
+  /** How many more drives may fail before writes stop, and before reads stop. Negative: they have stopped. */
+  writeTolerance: count,
+  readTolerance: count,
+});
+
+/** A drive that is not in order. */
+const DRIVE = z.object({
+  endpoint: text,
+  node: text,
+  path: text,
+  pool: count,
+  set: count,
+  position: count,
+  /** "unreachable": its node is offline. "failing": it is online, but returns errors. */
+  state: z.enum(["unreachable", "offline", "failing", "full", "rebuilding", "catching-up"]),
+  /** Why it is offline, according to its node, or "". */
+  reason: text,
+  /** Keys, while it is rebuilding or catching up. */
+  progress: z
+    .object({ done: count, total: estimate, failed: count, bytesPerSecond: count, secondsLeft: estimate })
+    .nullable(),
+});
+
+const MOVE = z.object({
+  pool: count,
+  kind: z.enum(["drain", "rebalance"]),
+  bytes: count,
+  bytesLeft: estimate,
+  bytesPerSecond: count,
+  secondsLeft: estimate,
+  isStuck: z.boolean(),
+});
+
+/** All buckets that replicate to one host. */
+const TARGET = z.object({
+  host: text,
+  buckets: count,
+  isOnline: z.boolean(),
+  pending: count,
+  pendingBytes: count,
+  failed: count,
+  lagSeconds: count,
+  secondsLeft: estimate,
+});
+
+export const STATUS_SUMMARY = z.object({
+  state: z.enum(STORE_STATES),
+  /** The state in one or two sentences. */
+  headline: text,
+  /** What needs an operator, most urgent first. `action` says what to do. */
+  problems: z.array(z.object({ text, action: text })),
+  sets: z.array(SET),
+  drives: z.array(DRIVE),
+  nodes: z.object({ online: count, all: count, offline: z.array(text) }),
+  /** Objects with less than full redundancy, and the time until they have it again. */
+  belowFullRedundancy: estimate,
+  secondsLeft: estimate,
+  lostVersions: count,
+  /** Without parity. */
+  usedBytes: count,
+  usableBytes: count,
+  /** Running drains and rebalances. */
+  moves: z.array(MOVE),
+  replication: z.array(TARGET),
+});
+export type StatusSummary = z.infer<typeof STATUS_SUMMARY>;
+/** The part of a summary that is measured. The rest is derived from it. */
+export type StatusFacts = Omit<StatusSummary, "state" | "headline" | "problems">;

@@ -1,0 +1,126 @@
+/** Turns the facts of a store into its state, a headline, and the actions that an operator should take. Pure. */
+import { bytesText } from "../core/formats/bytes-text.ts";
+import type { StatusFacts, StatusSummary, StoreState } from "./status-summary.ts";
+
+/** A store that is fuller than this needs attention. */
+const USED_SHARE_MAX = 0.9;
+
+type SetRow = StatusFacts["sets"][number];
+type DriveRow = StatusFacts["drives"][number];
+type Problem = StatusSummary["problems"][number];
+
+export function judgeStatus(facts: StatusFacts): Pick<StatusSummary, "state" | "headline" | "problems"> {
+  const [state, headline] = stateOf(facts);
+  const problems = [
+    ...facts.nodes.offline.map((node) => nodeProblem(node, facts)),
+    ...facts.drives.flatMap((drive) => driveProblems(drive, facts)),
+    ...lostProblems(facts),
+    ...spaceProblems(facts),
+    ...backgroundProblems(facts),
+  ];
+  return { state, headline, problems };
+}
+
+/** Returns, for example, "1 drive" or "1,200 drives". */
+export function counted(count: number, noun: string): string {
+  return `${count.toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+/** Names a set as `sherd pool status` and `mc admin info` count: from 1. */
+export function setName({ pool, set }: Pick<SetRow, "pool" | "set">): string {
+  return `pool ${pool + 1}, set ${set + 1}`;
+}
+
+function setNames(sets: readonly SetRow[]): string {
+  return sets.length === 1 ? setName(sets[0] as SetRow) : counted(sets.length, "set");
+}
+
+function stateOf({ sets, drives, lostVersions, belowFullRedundancy }: StatusFacts): [StoreState, string] {
+  const unreadable = sets.filter(({ readTolerance }) => readTolerance < 0);
+  if (unreadable.length > 0) return ["no-read", `Reads fail on ${setNames(unreadable)}: too few drives are online.`];
+  const unwritable = sets.filter(({ writeTolerance }) => writeTolerance < 0);
+  if (unwritable.length > 0) return ["no-write", `Writes fail on ${setNames(unwritable)}: too few drives are online.`];
+  if (lostVersions > 0) return ["data-lost", `${counted(lostVersions, "object version")} cannot be read any more.`];
+  const short = sets.filter((set) => set.online - set.rebuilding < set.drives);
+  for (const [what, field] of [
+    ["reads", "readTolerance"],
+    ["writes", "writeTolerance"],
+  ] as const) {
+    const last = short.filter((set) => set[field] === 0);
+    if (last.length > 0) return ["at-risk", `One more drive failure stops ${what} on ${setNames(last)}.`];
+  }
+  const weak = drives.filter(({ state }) => state !== "full").length;
+  if (weak > 0)
+    return [
+      "degraded",
+      `All data is readable, but ${counted(weak, "drive")} ${weak === 1 ? "is" : "are"} not healthy.`,
+    ];
+  if (belowFullRedundancy !== 0) return ["degraded", "All data is readable, but some objects may still need healing."];
+  if (sets.some(({ parity }) => parity === 0)) return ["safe", "All drives are online, but the data has no parity."];
+  return ["safe", "All data is safe."];
+}
+
+function nodeProblem(node: string, { drives }: StatusFacts): Problem {
+  const count = drives.filter((drive) => drive.node === node).length;
+  return {
+    text: `Node ${node} is offline, with ${counted(count, "drive")}.`,
+    action: "Start sherd on it, or check the network. Do not replace its drives: they catch up when it returns.",
+  };
+}
+
+function driveProblems(drive: DriveRow, { nodes, sets }: StatusFacts): Problem[] {
+  const { path, state, reason, progress } = drive;
+  const name = `Drive ${path}${nodes.all > 1 ? ` on ${drive.node}` : ""} (${setName(drive)})`;
+  const set = sets.find((one) => one.pool === drive.pool && one.set === drive.set) as SetRow;
+  const replace = `mount an empty drive at ${path}, writable by the user of sherd. It is rebuilt without a restart.`;
+  if (state === "offline") {
+    const text = `${name} is offline${reason === "" ? "" : `: ${reason}`}.`;
+    if (set.readTolerance >= 0) return [{ text, action: `Check its mount and dmesg. If it is broken, ${replace}` }];
+    return [{ text, action: "Bring this drive back. Do not format it: the other drives cannot rebuild its data." }];
+  }
+  if (state === "failing") {
+    const ifSafe =
+      set.readTolerance > 0 ? `To replace it, unmount it and ${replace}` : "Keep it until its set is healthy.";
+    return [{ text: `${name} returns I/O errors.`, action: `Check dmesg and smartctl. ${ifSafe}` }];
+  }
+  if (state === "full")
+    return [{ text: `${name} is full.`, action: "Delete versions (mc rm --versions), or add a pool." }];
+  if (progress === null || progress.failed === 0) return [];
+  const text = `${name} could not be healed of ${counted(progress.failed, "key")} yet.`;
+  return [{ text, action: "They are retried. mc admin logs shows the cause." }];
+}
+
+function lostProblems({ lostVersions }: StatusFacts): Problem[] {
+  if (lostVersions === 0) return [];
+  const text = `Too few shards are left of ${counted(lostVersions, "object version")}.`;
+  return [{ text, action: "sherd lost lists them. Restore them from a backup or a replica, or delete them." }];
+}
+
+function spaceProblems({ usedBytes, usableBytes }: StatusFacts): Problem[] {
+  if (usedBytes <= USED_SHARE_MAX * usableBytes) return [];
+  const text = `Only ${bytesText(usableBytes - usedBytes)} of ${bytesText(usableBytes)} are free.`;
+  return [{ text, action: "Delete versions, add lifecycle rules, or add a pool." }];
+}
+
+function backgroundProblems({ moves, replication }: StatusFacts): Problem[] {
+  const problems: Problem[] = [];
+  for (const { kind, pool, isStuck } of moves)
+    if (isStuck)
+      problems.push({
+        text: `The ${kind} of pool ${pool + 1} is stuck.`,
+        action: "sherd pool status names the keys that cannot be moved.",
+      });
+  for (const { host, isOnline, failed } of replication) {
+    if (!isOnline)
+      problems.push({
+        text: `Replication target ${host} is offline.`,
+        action: "Check the target and the network. Changes are queued until it returns.",
+      });
+    if (failed > 0)
+      problems.push({
+        text: `Replication target ${host} has refused ${counted(failed, "version")}.`,
+        action: "sherd replicate failed shows the reasons, and sherd replicate retry sends them again.",
+      });
+  }
+  return problems;
+}

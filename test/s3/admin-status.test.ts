@@ -1,0 +1,82 @@
+/** `sherd status` and `sherd inspect` against a server whose drives are damaged one after the other. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { KeyReport } from "../../src/observe/key-report-shape.ts";
+import type { StatusSummary } from "../../src/observe/status-summary.ts";
+import { PROGRAM } from "../cluster/program.ts";
+import { AdminClient } from "./admin-client.ts";
+import { KEYS, type S3Server, startServer } from "./server.ts";
+
+let s3: S3Server;
+let root: AdminClient;
+beforeAll(async () => {
+  s3 = await startServer();
+  root = new AdminClient(s3);
+  await s3.call("PUT", "/bucket");
+  await s3.call("PUT", "/bucket/large", { body: new Uint8Array(1_000_000), headers: { "x-amz-meta-a": "private" } });
+});
+afterAll(() => s3.stop());
+
+async function sherd(...words: string[]): Promise<{ code: number; text: string }> {
+  const keys = { SHERD_ROOT_USER: KEYS.user, SHERD_ROOT_PASSWORD: KEYS.secret };
+  const env = { ...process.env, ...keys, HOME: s3.root, SHERD_ADDRESS: `127.0.0.1:${s3.port}` };
+  const run = Bun.spawn([...PROGRAM, ...words], { env, stdout: "pipe", stderr: "inherit" });
+  return { text: await new Response(run.stdout).text(), code: await run.exited };
+}
+
+async function summaryWhen(fits: (summary: StatusSummary) => boolean): Promise<StatusSummary> {
+  for (; ; await Bun.sleep(20)) {
+    const summary: StatusSummary = (await root.call("GET", "sherd/summary")).json;
+    if (fits(summary)) return summary;
+  }
+}
+
+async function copiesOf(query: string): Promise<string[] | undefined> {
+  const report: KeyReport = (await root.call("GET", "sherd/inspect", { query: `bucket=bucket&${query}` })).json;
+  return report.sets[0]?.versions[0]?.copies.map(({ state }) => state);
+}
+
+test("a healthy store is safe, and a user without permissions sees only that", async () => {
+  const summary = await summaryWhen(({ state }) => state === "safe");
+  expect(summary).toMatchObject({
+    problems: [],
+    drives: [],
+    sets: [{ online: 4, writeTolerance: 1, readTolerance: 2 }],
+  });
+  await root.call("PUT", "add-user", {
+    query: "accessKey=ann",
+    sealed: { secretKey: "ann-secret", policy: "readwrite" },
+  });
+  const ann = new AdminClient(s3, "ann", "ann-secret");
+  expect(Object.keys((await ann.call("GET", "sherd/summary")).json)).toEqual(["state"]);
+  expect((await ann.call("GET", "sherd/inspect", { query: "bucket=bucket&key=large" })).status).toBe(403);
+});
+
+test("inspect finds missing and corrupt shards, and repairs nothing", async () => {
+  while ((await copiesOf("key=large"))?.some((state) => state !== "ok")) await Bun.sleep(20); // a drive may lag
+  const intact = await sherd("inspect", "--json", "bucket/large");
+  expect(intact.code).toBe(0);
+  expect(intact.text).not.toContain("private");
+  const { dataDir } = JSON.parse(intact.text).sets[0].versions[0];
+  const part = (drive: string): string => join(s3.root, drive, "bucket/large", dataDir, "part.1");
+  rmSync(part("d1"));
+  writeFileSync(part("d2"), readFileSync(part("d2")).fill(1, 100, 101));
+  expect(await copiesOf("key=large")).toEqual(["missing-shard", "ok", "ok", "ok"]);
+  expect(await copiesOf("key=large&deep=true")).toEqual(["missing-shard", "corrupt-shard", "ok", "ok"]);
+  expect(await copiesOf("key=absent")).toBeUndefined();
+  const damaged = await sherd("inspect", "--deep", "bucket/large");
+  expect(damaged).toEqual({ code: 1, text: expect.stringContaining("2 of 4 shards intact, 2 needed") });
+});
+
+test("status names the drives that are gone, and both commands work without a quorum", async () => {
+  const remove = (drive: string): void => renameSync(join(s3.root, drive), join(s3.root, `${drive}-gone`));
+  remove("d1");
+  const atRisk = await summaryWhen(({ drives }) => drives.some(({ state, reason }) => state === "offline" && reason.includes("does not exist")));
+  expect(atRisk).toMatchObject({ state: "at-risk", sets: [{ online: 3, writeTolerance: 0 }] });
+  remove("d2");
+  remove("d3");
+  await summaryWhen(({ state }) => state === "no-read");
+  expect(await sherd("status")).toEqual({ code: 4, text: expect.stringContaining("reads need 1 more drive") });
+  expect(await copiesOf("key=large")).toEqual(["offline", "offline", "offline", "ok"]);
+});

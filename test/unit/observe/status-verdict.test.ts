@@ -1,0 +1,65 @@
+/** The state, headline, advice, screen and exit code of `sherd status` for each kind of trouble. */
+import { expect, test } from "bun:test";
+import { exitCodeOf, statusText } from "../../../src/node/commands/status.ts";
+import type { StatusFacts, StatusSummary } from "../../../src/observe/status-summary.ts";
+import { judgeStatus } from "../../../src/observe/status-verdict.ts";
+
+const SET = { pool: 0, set: 0, drives: 8, parity: 4, online: 8, rebuilding: 0, writeTolerance: 3, readTolerance: 4 };
+const DRIVE: StatusFacts["drives"][number] = {
+  ...{ endpoint: "http://b:9000/d2", node: "b:9000", path: "/d2", pool: 0, set: 1, position: 1 },
+  state: "offline",
+  reason: "it is not responding",
+  progress: null,
+};
+const TARGET = { host: "far:9000", buckets: 2, isOnline: true, failed: 0 };
+const BACKLOG = { pending: 3, pendingBytes: 2048, lagSeconds: 70, secondsLeft: 5 };
+
+function summaryOf(facts: Partial<StatusFacts>): StatusSummary {
+  const all: StatusFacts = {
+    ...{ sets: [SET], drives: [], nodes: { online: 4, all: 4, offline: [] }, moves: [], replication: [] },
+    ...{ belowFullRedundancy: 0, secondsLeft: 0, lostVersions: 0, usedBytes: 2 ** 30, usableBytes: 2 ** 32 },
+    ...facts,
+  };
+  return { ...all, ...judgeStatus(all) };
+}
+
+/** A second set that lacks `count` drives. */
+function without(count: number): Partial<StatusFacts> {
+  const short = { ...SET, set: 1, online: 8 - count, writeTolerance: 3 - count, readTolerance: 4 - count };
+  return { sets: [SET, short], drives: Array.from({ length: count }, () => DRIVE), belowFullRedundancy: 10 };
+}
+
+test.each([
+  [{}, "safe", 0, "All data is safe."],
+  [{ replication: [{ ...TARGET, ...BACKLOG }] }, "safe", 0, "3 versions (2.0 KiB) pending, 2 min behind, 5 s left"],
+  [{ replication: [{ ...TARGET, ...BACKLOG, isOnline: false }] }, "safe", 1, "target far:9000 is offline"],
+  [{ usedBytes: 0.95 * 2 ** 32 }, "safe", 1, "of 4.0 GiB are free"],
+  [{ belowFullRedundancy: 1 }, "degraded", 1, "1 object below full redundancy"],
+  [{ belowFullRedundancy: null }, "degraded", 1, "may still need healing"],
+  [without(1), "degraded", 1, "Drive /d2 on b:9000 (pool 1, set 2) is offline: it is not responding."],
+  [without(3), "at-risk", 1, "One more drive failure stops writes on pool 1, set 2."],
+  [without(4), "no-write", 4, "writes need 1 more drive, 0 drives for reads"],
+  [without(6), "no-read", 4, "reads need 2 more drives"],
+  [{ lostVersions: 2 }, "data-lost", 4, "sherd lost lists them"],
+] as [Partial<StatusFacts>, StatusSummary["state"], number, string][])("case %#", (facts, state, code, words) => {
+  const summary = summaryOf(facts);
+  expect([summary.state, exitCodeOf(summary)]).toEqual([state, code]);
+  expect(statusText(summary)).toContain(words);
+});
+
+test("a replacement is advised only while the other drives can rebuild it", () => {
+  expect(statusText(summaryOf(without(4)))).toContain("mount an empty drive at /d2");
+  expect(statusText(summaryOf(without(5)))).not.toContain("empty drive");
+  const nodes = { online: 3, all: 4, offline: ["b:9000"] };
+  const { problems } = summaryOf({ ...without(1), nodes, drives: [{ ...DRIVE, state: "unreachable" }] });
+  expect(problems).toEqual([
+    { text: "Node b:9000 is offline, with 1 drive.", action: expect.stringContaining("Do not") },
+  ]);
+});
+
+test("a thousand troubled drives fit on one screen", () => {
+  const progress = { done: 1, total: 4, failed: 1, bytesPerSecond: 1, secondsLeft: 3 };
+  const sets = Array.from({ length: 1000 }, (_, set) => ({ ...SET, set, rebuilding: 1, readTolerance: 3 }));
+  const drives = sets.map(({ set }) => ({ ...DRIVE, set, state: "rebuilding" as const, progress }));
+  expect(statusText(summaryOf({ sets, drives })).split("\n").length).toBeLessThan(40);
+});
