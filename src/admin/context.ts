@@ -22,7 +22,7 @@ import type { Clock } from "../sys/clock.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import type { Rng } from "../sys/rng.ts";
 import type { Tiers } from "../tiers/tiers.ts";
-import type { DriveFaults } from "./diagnostics/drive-faults.ts";
+import type { NodeSamples } from "./diagnostics/node-samples.ts";
 
 export interface AdminContext {
   readonly iam: IamStore;
@@ -41,7 +41,7 @@ export interface AdminContext {
   readonly peers: Peers;
   readonly observers: Observers;
   readonly status: SharedResult<StatusSummary>;
-  readonly driveFaults: DriveFaults;
+  readonly samples: NodeSamples;
   readonly nodeLocks: NodeLocks;
   readonly replicator: Replicator;
   readonly sites: SiteReplication;

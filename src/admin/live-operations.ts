@@ -1,6 +1,7 @@
-/** Admin API: the live streams of `mc admin trace`. Source: docs/admin.md §3.10. */
+/** Admin API: the live streams of `mc admin trace` and `mc admin logs`. Source: docs/admin.md §3.10. */
 import { parseGoDuration } from "../core/formats/go-time.ts";
 import { type Feed, FeedLimitError } from "../observe/live/feed.ts";
+import { KEPT_ENTRIES_MAX } from "../observe/live/server-log.ts";
 import { TRACE_TYPES } from "../observe/live/trace.ts";
 import type { AdminCall, AdminReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
@@ -19,6 +20,16 @@ export function trace(call: AdminCall): Promise<AdminReply> {
     throw new AdminError("InvalidArgument", `sherd traces only these calls: ${Object.keys(TRACE_TYPES).join(", ")}.`);
   const filter = { types, onlyErrors: isSet("err"), thresholdMs: durationMsOf(call, "threshold", 0) };
   return Promise.resolve(streamReply(follow(call, call.context.observers.trace, filter)));
+}
+
+/** Streams the last `limit` log entries of each node, or all that are kept, and then the new ones. */
+export function followLog(call: AdminCall): Promise<AdminReply> {
+  const limit = Number(call.optional("limit"));
+  const filter = {
+    node: call.optional("node"),
+    last: limit >= 1 ? Math.min(limit, KEPT_ENTRIES_MAX) : KEPT_ENTRIES_MAX,
+  };
+  return Promise.resolve(streamReply(follow(call, call.context.observers.serverLog.feed, filter)));
 }
 
 /** Reads a parameter in Go's notation, such as `1.5s`. Throws InvalidArgument. */

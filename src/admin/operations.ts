@@ -3,7 +3,6 @@
  * the permission in their handler, because it depends on the parameters or on whose account is meant. Operations that
  * only MinIO has answer NotImplemented. Source: docs/admin.md §3.
  */
-
 import { trimEndOf } from "../core/formats/trim.ts";
 import {
   BATCH_METRICS,
@@ -33,6 +32,7 @@ import {
   setConfig,
 } from "./config-operations.ts";
 import { inspectKey } from "./diagnostics/inspect-operation.ts";
+import { realtimeMetrics } from "./diagnostics/realtime-metrics.ts";
 import { statusSummary } from "./diagnostics/status-collector.ts";
 import { AdminError } from "./errors.ts";
 import { heal } from "./heal-operations.ts";
@@ -71,7 +71,7 @@ import {
 } from "./identities/users.ts";
 import { createKmsKey, kmsKeyStatus, kmsStatus, kmsVersion, listKmsKeys } from "./kms-operations.ts";
 import { lifecycleStatus, previewRules, startRules } from "./lifecycle-operations.ts";
-import { trace } from "./live-operations.ts";
+import { followLog, trace } from "./live-operations.ts";
 import { topLocks } from "./lock-operations.ts";
 import { listLostVersions } from "./lost-operations.ts";
 import {
@@ -124,6 +124,13 @@ function notImplemented(): Promise<AdminReply> {
   throw new AdminError("NotImplemented", "This admin operation is not implemented.");
 }
 
+/** `types` is a set of bits. Clients ask for the progress of a job with its bit alone. */
+function liveMetrics(call: AdminCall): Promise<AdminReply> {
+  if (call.optional("types") === "16") return resyncMetrics(call);
+  if (call.optional("types") === BATCH_METRICS) return batchMetrics(call);
+  return realtimeMetrics(call);
+}
+
 /** Refuses an update. MinIO's operator continues only after this error code. */
 function noUpdate(): Promise<AdminReply> {
   throw new AdminError("MethodNotAllowed", "The server does not replace itself: update the package or the image.");
@@ -142,6 +149,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "lost-versions", "Heal", listLostVersions),
   op("GET", "top/locks", "TopLocksInfo", topLocks),
   op("GET", "trace", "ServerTrace", trace),
+  op("GET", "log", "ConsoleLog", followLog),
   op("GET", "sherd/summary", own, statusSummary),
   op("GET", "sherd/inspect", "InspectData", inspectKey),
 
@@ -151,9 +159,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("PUT", "site-replication/edit", "SiteReplicationAdd", editSiteReplication),
   op("PUT", "site-replication/remove", "SiteReplicationRemove", removeSiteReplication),
   op("PUT", "site-replication/resync/op", "SiteReplicationResync", resyncSite),
-  op("GET", "metrics", "ServerInfo", (call) =>
-    (call.optional("types") === BATCH_METRICS ? batchMetrics : resyncMetrics)(call),
-  ),
+  op("GET", "metrics", "ServerInfo", liveMetrics),
   op("POST", "site-replication/sherd/*", "SiteReplicationOperation", servePeer),
   ...["GET", "PUT"].flatMap((method) =>
     ["site-replication/*", "site-replication/peer/*"].map((path) =>
@@ -237,7 +243,6 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
 
   op("POST", "update", "ServerUpdate", noUpdate),
   missing("POST", "force-unlock", "ForceUnlock"),
-  missing("GET", "log", "ConsoleLog"),
   ...["", "/object", "/drive", "/net", "/site"].map((kind) => missing("POST", `speedtest${kind}`, "OBDInfo")),
   missing("GET", "inspect-data", "InspectData"),
   missing("POST", "inspect-data", "InspectData"),

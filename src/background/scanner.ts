@@ -20,6 +20,7 @@ import type { JobKind } from "../jobs/runner.ts";
 import { bucketsOfSet } from "../jobs/set-buckets.ts";
 import { hasPassed, type JobStatus } from "../jobs/status.ts";
 import { walkKeys } from "../jobs/walk-keys.ts";
+import { LastMinute } from "../observe/last-minute.ts";
 import type { MaintenanceFacts } from "../observe/maintenance-families.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
 import { isBucketDirectory, isUploadKey, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
@@ -59,6 +60,8 @@ export class ScanJob implements Job {
   readonly concurrency = 1;
   /** Since the start of the process. */
   readonly totals = noScannerTotals();
+  readonly lastMinute = { objects: new LastMinute(), versions: new LastMinute() };
+  readonly tracedAs = { type: "scanner", name: "scanner.ScanObject" } as const;
   /** By position: objects of one bucket in the drive's tree that are yet to be looked up in its index. */
   private readonly unchecked: readonly string[][];
   private uncheckedBucket = "";
@@ -119,7 +122,11 @@ export class ScanJob implements Job {
     if (orphans > 0)
       deps.log.info("orphaned data removed", { bucket: key.bucket, key: key.path, directories: orphans });
     if (!isObject) return;
+    const startedMs = set.clock.elapsedMs();
     const condition = await inspectOrRepair(set, key, deps, { deep: false });
+    const endedMs = set.clock.elapsedMs();
+    this.lastMinute.objects.add(endedMs, 1, endedMs - startedMs);
+    this.lastMinute.versions.add(endedMs, condition?.versions ?? 0, endedMs - startedMs);
     if (condition === null) return;
     const { lacking, dangling, versions } = condition;
     totals.versions += versions;

@@ -29,6 +29,7 @@ export function scrubKind({ scrubDays, scrubBytesPerSecond }: ScrubSettings): Jo
 }
 
 export class ScrubJob implements Job {
+  readonly tracedAs = { type: "scanner", name: "scanner.ScrubObject" } as const;
   /** A key is read from one drive at a time, so several keys are needed to use several drives. */
   readonly concurrency = 4;
   /** Since the start of the process. */

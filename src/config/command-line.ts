@@ -1,13 +1,18 @@
 /** Parses the command line into a command, its flags and its drives. Usage errors are returned as a Command. */
 import { COMMANDS, type CommandName } from "./commands.ts";
 import { completionFor, SHELLS } from "./completion.ts";
-import { type InspectCommand, inspectCommandOf, type StatusCommand, statusCommandOf } from "./diagnostic-commands.ts";
 import { endpointsOf, otherDrives, refuseQuotedVariables } from "./endpoint-arguments.ts";
 import { type Environment, type ReadSettingFile, withSettingFiles } from "./environment-files.ts";
 import { commandHelp, shortHelp } from "./help-text.ts";
 import { twoOperandsOf } from "./import-options.ts";
 import { flagWithoutEffect, isSizeOfLogFile } from "./minio-flags.ts";
 import { nearestOrHelp } from "./nearest-name.ts";
+import {
+  type InspectCommand,
+  inspectCommandOf,
+  type StatusCommand,
+  statusCommandOf,
+} from "./operands/diagnostic-commands.ts";
 import {
   type LifecycleOperands,
   lifecycleOperandsOf,

@@ -42,8 +42,8 @@ export const PEER_TOPIC = {
   applyLogs: 70,
   /** Fetches the queued records of live subscriptions, and renews their leases. */
   pollFeed: 90,
-  /** Reports why drives of the node are offline. */
-  driveFaults: 91,
+  /** Reports the state of the node's drives, network interface and scanner. */
+  sampleNode: 91,
 } as const;
 export type PeerTopic = (typeof PEER_TOPIC)[keyof typeof PEER_TOPIC];
 

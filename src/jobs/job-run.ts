@@ -107,15 +107,25 @@ export class JobRun implements Pass {
 
   private async visit(entry: Entry): Promise<void> {
     this.signal.throwIfAborted();
+    const startedMs = this.clock.elapsedMs();
     try {
       await this.job.visit(entry, this);
       forgetFailure(this.status, entry.key);
+      this.trace(entry, startedMs);
     } catch (error) {
       this.signal.throwIfAborted();
+      this.trace(entry, startedMs, messageOf(error));
       // Without a saved status the key would never be retried.
       if (this.deps.note !== null) noteFailure(this.status, entry.key, messageOf(error), this.clock.nowMs());
       this.deps.onFailure(entry.key, error);
     }
+  }
+
+  private trace({ key, isObject }: Entry, startedMs: number, error?: string): void {
+    const { tracedAs, set } = this.job;
+    if (tracedAs === undefined || isObject === false || set.resources.spans?.wants(tracedAs.type) !== true) return;
+    const durationMs = this.clock.elapsedMs() - startedMs;
+    set.resources.spans.publish({ ...tracedAs, path: `${key.bucket}/${key.path}`, durationMs, error });
   }
 
   private async checkpoint(): Promise<void> {

@@ -199,6 +199,7 @@ function resourcesOf(
   return {
     codec,
     jobs: disk,
+    spans: deps.spans,
     digests: new DigestLanes(disk, clock),
     blocks,
     senders: new SlowSenders([blocks], {

@@ -1,16 +1,51 @@
 /** Builds what the diagnostic operations of the admin API need of this node, and registers their RPC handlers. */
 import type { AdminContext } from "../admin/context.ts";
-import { DriveFaults } from "../admin/diagnostics/drive-faults.ts";
+import { type NodeSample, NodeSamples, type Samplers } from "../admin/diagnostics/node-samples.ts";
+import type { MaintenanceJobs } from "../background/maintenance-jobs.ts";
 import { SharedResult } from "../core/shared-result.ts";
+import { busiestInterface, deviceCounters, readProcFile } from "../observe/kernel-counters.ts";
+import type { TimedCount } from "../observe/last-minute.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { OpenedStore } from "./open-store.ts";
 
-export function diagnosticsOf(store: OpenedStore, clock: Clock): Pick<AdminContext, "status" | "driveFaults"> {
-  const ownBays = store.sets.flatMap(({ bays }) => bays).filter(({ remote }) => remote === null);
-  const faults = () =>
-    ownBays.flatMap(({ guard, fault }) => (fault === null ? [] : [{ driveId: guard.id, reason: fault }]));
-  return {
-    status: new SharedResult(() => clock.elapsedMs()),
-    driveFaults: new DriveFaults(store.peers, clock, faults),
+export interface DiagnosticsParts {
+  readonly store: OpenedStore;
+  readonly jobs: MaintenanceJobs;
+  /** The host of the listen address. */
+  readonly host: string;
+  readonly clock: Clock;
+}
+
+export function diagnosticsOf({
+  store,
+  jobs,
+  host,
+  clock,
+}: DiagnosticsParts): Pick<AdminContext, "status" | "samples"> {
+  const slots = store.sets.flatMap((set) => set.slots).filter(({ remote }) => remote === null);
+  const samplers: Samplers = {
+    faults: () => slots.flatMap(({ guard, fault }) => (fault === null ? [] : [{ driveId: guard.id, reason: fault }])),
+    async drives() {
+      const diskstats = await readProcFile(store.native, "/proc/diskstats");
+      return slots.map(({ guard, device }) => ({ driveId: guard.id, iostats: deviceCounters(diskstats, device) }));
+    },
+    net: async () =>
+      busiestInterface(await readProcFile(store.native, "/proc/net/dev"), /^(?:127\.|::1$|localhost$)/.test(host)),
+    scanner: () => scannerSample(jobs, clock.elapsedMs()),
   };
+  return { status: new SharedResult(() => clock.elapsedMs()), samples: new NodeSamples(store.peers, clock, samplers) };
+}
+
+function scannerSample({ scanner, scanned }: MaintenanceJobs, elapsedMs: number): NodeSample["scanner"] {
+  const recent = (of: "objects" | "versions"): TimedCount =>
+    scanner.jobs
+      .map(({ lastMinute }) => lastMinute[of].total(elapsedMs))
+      .reduce((sum, { count, ms }) => ({ count: sum.count + count, ms: sum.ms + ms }), { count: 0, ms: 0 });
+  const sets = scanner.loops.flatMap(({ status, isRunning }) => {
+    if (status === null || status.round === 0) return [];
+    const { round, startedMs, lastEndedMs, endedMs, bucket, path } = status;
+    const ends = [lastEndedMs, endedMs].filter((ms) => ms !== null);
+    return [{ round, startedMs, endedMs: ends, position: isRunning ? `${bucket}/${path}` : null }];
+  });
+  return { totals: scanned, lastMinute: { objects: recent("objects"), versions: recent("versions") }, sets };
 }

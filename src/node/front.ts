@@ -147,7 +147,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       ...(peerNodes === null ? {} : { nodes: peerNodes }),
       peers: store.peers,
       observers: shared.observers,
-      ...diagnosticsOf(store, clock),
+      ...diagnosticsOf({ store, jobs: shared.maintenance.jobs, host: options.address.host, clock }),
       nodeLocks: store.nodeLocks,
       replicator: shared.replicator,
       sites: shared.sites,

@@ -2,6 +2,7 @@
  * Opens the drives of the command line as a store, for the server and the commands. It locks the drives before it reads
  * them, so that no other process changes what it reads.
  */
+
 import { CachedReads } from "../codec/cached-reads.ts";
 import { type Codec, loadCodec } from "../codec/native.ts";
 import { NativePool } from "../codec/pool.ts";
@@ -10,6 +11,7 @@ import type { ServerOptions } from "../config/options.ts";
 import { storageClassesOf } from "../config/storage-class.ts";
 import type { CautiousTime } from "../core/cautious-time.ts";
 import type { TurnWatch } from "../core/turn-watch.ts";
+import type { SpanSink } from "../observe/live/trace.ts";
 import type { Log } from "../observe/log.ts";
 import { namedWaits } from "../observe/long-turns.ts";
 import { LOG_DEFAULTS } from "../storage/commit/drive-log.ts";
@@ -56,6 +58,8 @@ export interface Runtime {
   readonly stop?: AbortSignal;
   /** Measures event loop stalls. Set only in the server. */
   readonly work?: TurnWatch | undefined;
+  /** Receives traces of this work. Default: none are made. */
+  readonly spans?: SpanSink | undefined;
 }
 
 /** An AssembledStore with the codec and the drive locks that it uses. */
@@ -119,6 +123,7 @@ async function openOwned(
   {
     codec,
     native,
+    spans,
     owners,
     peerNodes,
   }: Pick<OpenedStore, "codec" | "native" | "owners"> & {
@@ -146,6 +151,7 @@ async function openOwned(
     nextTurn: () => clock.yieldNow(),
     rng,
     log,
+    spans,
     absolute: place,
     owners,
     ...(peerNodes === null ? {} : clusterDeps(peerNodes)),

@@ -72,6 +72,7 @@ async function objectContext(
     hasTiers: await hasTiers(store.pools),
     tiers: NO_TIERS,
     hooks: new CommitHooks(),
+    spans: runtime.spans,
     quotas: new QuotaLedger(),
     defaultChecksum: options.defaultChecksum ? "CRC64NVME" : null,
     transforms: newTransforms(deps, options, [resources.readBlocks], budget.transforms),
@@ -123,11 +124,12 @@ export async function startServer(
   endpoints: readonly string[],
   given: Runtime,
 ): Promise<RunningSherd> {
-  const { clock, log } = given;
+  const { clock } = given;
   const observers = new Observers(clock);
+  const log = observers.logTo(given.log);
   const turns = new LongTurns(clock, log, threadCpuMs);
   const { watch: work } = turns;
-  const runtime: Runtime = { ...given, work };
+  const runtime: Runtime = { ...given, log, work, spans: observers };
 
   const { certificates, trust, codec, native, kms, counted } = await prepare(options, runtime);
 
@@ -143,6 +145,7 @@ export async function startServer(
   const store = await openStore(options, endpoints, runtime, { codec, native }, peerNodes);
   returns.listen(() => store.returns.emit());
   observers.feeds.connect(store.peers);
+  observers.deploymentId = store.pools.options.deploymentId;
   const standby = startStandby(store, { clock, log });
   const objects = await objectContext(options, store, kms, { ...runtime, work });
   await makeInitialBuckets(objects, options.initialBuckets, log);

@@ -9,7 +9,7 @@ type SetRow = StatusFacts["sets"][number];
 type DriveRow = StatusFacts["drives"][number];
 type Problem = StatusSummary["problems"][number];
 
-export function judgeStatus(facts: StatusFacts): Pick<StatusSummary, "state" | "headline" | "problems"> {
+export function evaluateStatus(facts: StatusFacts): Pick<StatusSummary, "state" | "headline" | "problems"> {
   const [state, headline] = stateOf(facts);
   const problems = [
     ...facts.nodes.offline.map((node) => nodeProblem(node, facts)),

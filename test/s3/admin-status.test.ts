@@ -11,8 +11,11 @@ import { KEYS, type S3Server, startServer } from "./server.ts";
 let s3: S3Server;
 let root: AdminClient;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await startServer({ SHERD_SCRUB_DAYS: "0" });
   root = new AdminClient(s3);
+  // The first scan would heal the damage that the tests look for.
+  const scanner = async () => (await root.call("GET", "metrics", { query: "types=1&n=1" })).json.aggregated.scanner;
+  while ((await scanner()).cycle_complete_times.length === 0) await Bun.sleep(20);
   await s3.call("PUT", "/bucket");
   await s3.call("PUT", "/bucket/large", { body: new Uint8Array(1_000_000), headers: { "x-amz-meta-a": "private" } });
 });
@@ -72,7 +75,9 @@ test("inspect finds missing and corrupt shards, and repairs nothing", async () =
 test("status names the drives that are gone, and both commands work without a quorum", async () => {
   const remove = (drive: string): void => renameSync(join(s3.root, drive), join(s3.root, `${drive}-gone`));
   remove("d1");
-  const atRisk = await summaryWhen(({ drives }) => drives.some(({ state, reason }) => state === "offline" && reason.includes("does not exist")));
+  const atRisk = await summaryWhen(({ drives }) =>
+    drives.some(({ state, reason }) => state === "offline" && reason.includes("does not exist")),
+  );
   expect(atRisk).toMatchObject({ state: "at-risk", sets: [{ online: 3, writeTolerance: 0 }] });
   remove("d2");
   remove("d3");

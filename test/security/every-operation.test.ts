@@ -108,8 +108,12 @@ test.each(byHandler(OPERATIONS).map((row) => [row.name, row] as const))("%s", as
   expect(await longTurns(asked, ask)).toEqual([]);
 });
 
+/** Their responses never end. */
+const STREAMS = ["log", "metrics"];
 const ADMIN_ROWS = [
-  ...byHandler(ADMIN_OPERATIONS).map((row) => [`admin/v3/${row.path.join("/")}`, row.method] as const),
+  ...byHandler(ADMIN_OPERATIONS.filter(({ path }) => !STREAMS.includes(path.join()))).map(
+    (row) => [`admin/v3/${row.path.join("/")}`, row.method] as const,
+  ),
   ...byHandler(KMS_OPERATIONS).map((row) => [`kms/v1/${row.path.join("/")}`, row.method] as const),
 ];
 

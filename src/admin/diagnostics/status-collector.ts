@@ -11,7 +11,7 @@ import { isOnline, setHealth } from "../../erasure/set/health.ts";
 import type { PoolMoveFacts } from "../../observe/pool-families.ts";
 import type { TargetFacts } from "../../observe/replication-families.ts";
 import type { StatusFacts, StatusSummary } from "../../observe/status-summary.ts";
-import { judgeStatus } from "../../observe/status-verdict.ts";
+import { evaluateStatus } from "../../observe/status-verdict.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
 import type { AdminContext } from "../context.ts";
 
@@ -28,16 +28,18 @@ export async function statusSummary(call: AdminCall): Promise<AdminReply> {
 }
 
 async function summarize(context: AdminContext): Promise<StatusSummary> {
-  const { pools, healReports, driveFaults, moves, replicator, nodes } = context;
+  const { pools, healReports, samples, moves, replicator, nodes, server } = context;
   const sets = pools.allSets;
-  const [heal, reasons, spaces, lost, poolFacts, replication] = await Promise.all([
+  const [heal, sampled, spaces, lost, poolFacts, replication] = await Promise.all([
     unlessNoQuorum(healStatus(pools, healReports)),
-    driveFaults.collect(),
+    samples.collect(server.endpoint, ["faults"]),
     Promise.all(sets.map(spacesOf)),
     Promise.all(sets.map((set) => unlessNoQuorum(recordNames(set)))),
     pools.options.pools.length === 1 ? null : unlessNoQuorum(moves.status()),
     unlessNoQuorum(replicator.status.facts(true)),
   ]);
+  const faults = [...sampled.values()].flatMap((sample) => sample?.faults ?? []);
+  const reasons = new Map(faults.map(({ driveId, reason }) => [driveId, reason]));
   const drives = sets.map((set, i) => troubledDrives(context, set, { spaces: spaces[i] ?? [], heal, reasons }));
   const others = nodes?.others() ?? [];
   const offline = others.filter(({ name, isConnected }) => !isConnected && heal?.silentNodes.includes(name) !== false);
@@ -53,7 +55,7 @@ async function summarize(context: AdminContext): Promise<StatusSummary> {
     moves: (poolFacts ?? []).flatMap(runningMoves),
     replication: [...Map.groupBy(replication?.targets ?? [], ({ host }) => host)].map(targetRow),
   };
-  return { ...judgeStatus(facts), ...facts };
+  return { ...evaluateStatus(facts), ...facts };
 }
 
 function unlessNoQuorum<T>(work: Promise<T>): Promise<T | null> {
@@ -76,7 +78,9 @@ function troubledDrives(
     const endpoint = drive?.endpoint ?? "";
     const place = nodes?.placeOf(endpoint) ?? { node: server.endpoint, path: endpoint };
     // After a crash all drives are compared. That alone does not mean that any of them is behind.
-    const healing = known.heal?.drives.find((one) => one.set === set && one.position === position && (one.isRebuilt || one.total > 0));
+    const healing = known.heal?.drives.find(
+      (one) => one.set === set && one.position === position && (one.isRebuilt || one.total > 0),
+    );
     const stateOf = (): DriveRow["state"] | null => {
       if (nodes?.others().some(({ name, isConnected }) => name === place.node && !isConnected)) return "unreachable";
       if (!isOnline(drive)) return "offline";

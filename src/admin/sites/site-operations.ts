@@ -9,8 +9,6 @@ import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
 import { AdminError } from "../errors.ts";
 
 export const NEVER = "0001-01-01T00:00:00Z";
-/** The bit for site resyncs in the `types` of a request for metrics. */
-const RESYNC_METRICS = "16";
 const RESYNC_POLL_MS = 1_000;
 
 const Addresses = z.array(
@@ -91,10 +89,8 @@ export async function resyncSite(call: AdminCall): Promise<AdminReply> {
   return jsonReply({ op, id, status: op === "start" ? "Ongoing" : "Canceled", buckets, errorDetail });
 }
 
-/** Streams the progress of a site's resync until it ends. No other kind of live metrics exists. */
+/** Streams the progress of a site's resync until it ends. */
 export async function resyncMetrics(call: AdminCall): Promise<AdminReply> {
-  if (call.optional("types") !== RESYNC_METRICS)
-    throw new AdminError("NotImplemented", "This admin operation is not implemented.");
   const first = await resyncProgress(call);
   const { clock, server } = call.context;
   const limit = Number(call.optional("n")) || Number.POSITIVE_INFINITY;

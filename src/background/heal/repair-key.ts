@@ -1,5 +1,7 @@
 /** repairKey: the heal that all background work uses. A lost version does not fail it, nor the key's other versions. */
+
 import type { Locks } from "../../core/locks.ts";
+import { messageOf } from "../../core/message-of.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { lostWithoutVerdict } from "../../erasure/repair/find-lost.ts";
 import { type HealOptions, healKey } from "../../erasure/repair/heal-version.ts";
@@ -7,6 +9,7 @@ import { inspectKey, type KeyCondition } from "../../erasure/repair/inspect-key.
 import type { HealOutcome, LostVersion } from "../../erasure/set/damage.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { isOnline } from "../../erasure/set/health.ts";
+import type { Span, SpanSink } from "../../observe/live/trace.ts";
 import type { Log } from "../../observe/log.ts";
 import type { ObjectPath } from "../../storage/drive/drive.ts";
 import { isUploadKey } from "../../storage/drive/paths.ts";
@@ -29,7 +32,10 @@ export async function repairKey(
   deps: RepairDeps,
   how: HealOptions,
 ): Promise<Repaired> {
-  const repaired = await heal(set, key, deps, how);
+  const healing = heal(set, key, deps, how);
+  const { spans } = set.resources;
+  if (spans?.wants("healing") === true) traceHeal(spans, set, key, healing);
+  const repaired = await healing;
   if (isUploadKey(key)) return repaired;
   const { lost, lacking, silent, isUndecided } = repaired;
   if (lost.length > 0) await recordLost(set, key, lost, deps.log);
@@ -51,6 +57,21 @@ export async function inspectOrRepair(
     await repairKey(set, key, deps, how);
     return null;
   }
+}
+
+function traceHeal(spans: SpanSink, set: ErasureSet, { bucket, path }: ObjectPath, healing: Promise<Repaired>): void {
+  const startedMs = set.clock.elapsedMs();
+  const publish = (outcome: Pick<Span, "error" | "bytes" | "details">): void => {
+    const durationMs = set.clock.elapsedMs() - startedMs;
+    spans.publish({ type: "healing", name: "heal.Object", path: `${bucket}/${path}`, durationMs, ...outcome });
+  };
+  healing.then(
+    ({ healed, bytes, lost }) => {
+      const drives = healed.map((position) => set.drives[position]?.endpoint).join(",");
+      publish({ bytes, details: { healed: drives }, error: lost[0]?.reason });
+    },
+    (error: unknown) => publish({ error: messageOf(error) }),
+  );
 }
 
 async function heal(set: ErasureSet, key: ObjectPath, deps: RepairDeps, how: HealOptions): Promise<Repaired> {

@@ -3,6 +3,7 @@ import type { Step } from "../../bucket/lifecycle-plan.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
 import { expireKey, type LifecycleTarget, type StepSink } from "../../object/expire-key.ts";
 import type { LifecycleTotals } from "../../observe/lifecycle-families.ts";
+import type { Span } from "../../observe/live/trace.ts";
 
 const ACTION_NAMES = {
   expire: "delete_action",
@@ -19,11 +20,14 @@ export class KeyActions {
   /** Does all that is due for the key. Throws if that fails. */
   async apply(target: LifecycleTarget, sink?: StepSink): Promise<void> {
     const { totals } = this;
+    const { spans, clock } = this.objects;
+    const startedMs = clock.elapsedMs();
     const counting: StepSink = {
       done(key, step, isRemoved) {
         const name = ACTION_NAMES[step.action];
         totals.actions.set(name, (totals.actions.get(name) ?? 0) + 1);
         if (isRemoved) totals.bytes += step.version.sizeBytes;
+        if (spans?.wants("ilm") === true) spans.publish(spanOf(target, step, clock.elapsedMs() - startedMs));
         sink?.done(key, step, isRemoved);
       },
       held: (key, step) => sink?.held(key, step),
@@ -39,4 +43,18 @@ export class KeyActions {
       throw error;
     }
   }
+}
+
+function spanOf({ bucket, key }: LifecycleTarget, { action, version, ruleId }: Step, durationMs: number): Span {
+  const details = { "ilm-action": ACTION_NAMES[action], "ilm-rule-id": ruleId, "version-id": version.versionId };
+  const path = `${bucket}/${key}`;
+  return {
+    type: "ilm",
+    name: "ilm:expiry",
+    path,
+    object: { bucket, key },
+    durationMs,
+    bytes: version.sizeBytes,
+    details,
+  };
 }

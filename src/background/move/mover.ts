@@ -3,6 +3,7 @@
  * 0085). A drain repeats passes until one finds nothing. A rebalance makes one pass, which ends when the set is down to
  * the target utilization. The job of the pool's first set also concludes the move (conclude-move.ts).
  */
+
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { Semaphore } from "../../core/semaphore.ts";
 import { type MoveControl, moveKey } from "../../erasure/move/move-key.ts";
@@ -15,6 +16,7 @@ import type { Entry, Job, Pass } from "../../jobs/job.ts";
 import type { JobKind, RunnerDeps } from "../../jobs/runner.ts";
 import { hasPassed, type JobStatus, noteOf, saveStatus } from "../../jobs/status.ts";
 import { walkKeys } from "../../jobs/walk-keys.ts";
+import type { Span } from "../../observe/live/trace.ts";
 import { nameOf } from "../../storage/drive/drive.ts";
 import { isPoolLocal, isUploadKey, SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { type ConcludeDeps, concludeMove } from "./conclude-move.ts";
@@ -71,6 +73,12 @@ export class MoveJob implements Job {
     this.pool = pools.poolOf(set);
     const bytesPerSecond = (): number => pools.layout.current.bandwidth ?? settings.moveBytesPerSecond;
     this.pacer = new MovePacer({ ...deps, clock: deps.clockOf(MOVER), bytesPerSecond });
+  }
+
+  get tracedAs(): Pick<Span, "type" | "name"> {
+    return this.deps.pools.stateOf(this.set) === "giving"
+      ? { type: "rebalance", name: "rebalance.RebalanceObject" }
+      : { type: "decommission", name: "decommission.DecommissionObject" };
   }
 
   private get moveId(): string | null {

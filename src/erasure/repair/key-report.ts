@@ -12,13 +12,13 @@ import { hasLocalData } from "../../storage/xl-meta/version-state.ts";
 import { type FoundMeta, readMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { decodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import type { KeyReading } from "../protocol/judge-key.ts";
 import { versionName } from "../protocol/merge-versions.ts";
 import { readKeyUnreported } from "../protocol/read-version.ts";
+import type { KeyReading } from "../protocol/reconcile-key.ts";
 import { placeOf, type SetsOfKeys } from "../read/locate.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { ReadPin } from "../set/read-pin.ts";
-import { dataState, type HealHow } from "./heal-version.ts";
+import { dataState, type HealOptions } from "./heal-version.ts";
 
 /** The newest versions that are reported in detail. */
 const VERSIONS_MAX = 100;
@@ -30,14 +30,14 @@ interface Found {
   readonly metas: readonly (FoundMeta | "offline")[];
   /** Null without a read quorum. */
   readonly verdict: KeyReading | null;
-  readonly how: HealHow;
+  readonly how: HealOptions;
 }
 
 /** `versionId`: "" = the newest versions. */
 export async function reportKey(
   pools: SetsOfKeys,
   { bucket, key, versionId }: { readonly bucket: string; readonly key: string; readonly versionId: string },
-  how: HealHow,
+  how: HealOptions,
 ): Promise<KeyReport> {
   const place = await placeOf(pools, bucket, key);
   const sets = await Promise.all(pools.setsOf(place).map((set) => reportSet(set, place, versionId, how)));
@@ -45,7 +45,7 @@ export async function reportKey(
   return { bucket, key, path: `${stored.bucket}/${stored.path}`, sets };
 }
 
-async function reportSet(set: ErasureSet, key: ObjectPath, versionId: string, how: HealHow): Promise<SetReport> {
+async function reportSet(set: ErasureSet, key: ObjectPath, versionId: string, how: HealOptions): Promise<SetReport> {
   using _pin = new ReadPin([set], key);
   const [outcomes, verdict] = await Promise.all([
     set.each((drive) => drive.read(key)),

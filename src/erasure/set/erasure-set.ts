@@ -2,6 +2,7 @@
  * ErasureSet: the N drives over which an object is spread, in the order of format.json. It owns the parity of new
  * objects, and the state that reads, writes and repairs of one set share.
  */
+
 import type { Codec } from "../../codec/native.ts";
 import { assert } from "../../core/assert.ts";
 import type { ContendedKeys } from "../../core/contended-keys.ts";
@@ -10,6 +11,7 @@ import { bad, fanOut } from "../../core/fan-out.ts";
 import type { BlockPool } from "../../core/memory/block-pool.ts";
 import type { SlowSenders } from "../../core/memory/slow-senders.ts";
 import type { SpareBuffers } from "../../core/memory/spare-buffers.ts";
+import type { SpanSink } from "../../observe/live/trace.ts";
 import type { Log, LogFields } from "../../observe/log.ts";
 import {
   type Drive,
@@ -68,6 +70,8 @@ export interface SetResources {
    * `optimize=availability`. Otherwise parity is added only where the spare shards need it.
    */
   readonly parityGrows?: boolean;
+  /** Receives traces of this work. Default: none are made. */
+  readonly spans?: SpanSink | undefined;
 }
 
 /** A write that is acknowledged but not yet settled on every drive. */

@@ -1,5 +1,5 @@
 /** `sherd inspect`: shows what each drive has of a key. */
-import type { InspectCommand } from "../../config/diagnostic-commands.ts";
+import type { InspectCommand } from "../../config/operands/diagnostic-commands.ts";
 import { bytesText } from "../../core/formats/bytes-text.ts";
 import { type DriveCopy, KEY_REPORT, type SetReport, type VersionReport } from "../../observe/key-report-shape.ts";
 import { counted, setName } from "../../observe/status-verdict.ts";
@@ -19,7 +19,7 @@ const COPY_TEXT: Readonly<Record<DriveCopy["state"], string>> = {
 export async function inspect(
   { object, options }: InspectCommand,
   runtime: CommandRuntime,
-  say: (text: string) => void,
+  print: (text: string) => void,
 ): Promise<number> {
   const query = { bucket: object.bucket, key: object.prefix, deep: String(options.deep), versionId: options.versionId };
   const { body } = await clientOf(object, options, runtime)
@@ -34,7 +34,7 @@ export async function inspect(
   // The path is quoted, because a key may have control characters.
   const lines = [`${JSON.stringify(report.path)} on each drive`, ...report.sets.flatMap(setLines)];
   if (isIntact && !options.deep) lines.push("", "Shard files were checked by size. --deep verifies their checksums.");
-  say(`${options.json ? JSON.stringify(report) : lines.join("\n")}\n`);
+  print(`${options.json ? JSON.stringify(report) : lines.join("\n")}\n`);
   return isIntact ? 0 : 1;
 }
 

@@ -1,5 +1,5 @@
 /** `sherd status`: one screen that says whether the data is safe, what is being repaired, and what to do. */
-import type { StatusCommand } from "../../config/diagnostic-commands.ts";
+import type { StatusCommand } from "../../config/operands/diagnostic-commands.ts";
 import { bytesText } from "../../core/formats/bytes-text.ts";
 import { durationText } from "../../observe/progress.ts";
 import { STATUS_SUMMARY, type StatusSummary, type StoreState } from "../../observe/status-summary.ts";
@@ -18,7 +18,7 @@ const CRITICAL: readonly StoreState[] = ["data-lost", "no-write", "no-read"];
 export async function status(
   { server, options }: StatusCommand,
   runtime: CommandRuntime,
-  say: (text: string) => void,
+  print: (text: string) => void,
 ): Promise<number> {
   const client = clientOf(server, options, runtime);
   const read = async (): Promise<StatusSummary> => {
@@ -33,7 +33,7 @@ export async function status(
   const textOf = (summary: StatusSummary): string => (options.json ? JSON.stringify(summary) : statusText(summary));
   if (!options.watch) {
     const summary = await read().catch(explainRefusal(server));
-    say(`${textOf(summary)}\n`);
+    print(`${textOf(summary)}\n`);
     return exitCodeOf(summary);
   }
   const whileOffline = (error: unknown): string => {
@@ -43,9 +43,9 @@ export async function status(
   for (let shown = ""; ; await runtime.clock.sleep(WATCH_MS)) {
     const text = await read().then(textOf, whileOffline);
     const head = `${server.name} at ${new Date(runtime.clock.nowMs()).toISOString().slice(0, 19)}Z`;
-    if (options.json) say(`${text}\n`);
-    else if (runtime.isTerminal === true) say(`${CLEAR_SCREEN}${head}\n\n${text}\n`);
-    else if (text !== shown) say(`${head}\n${text}\n\n`);
+    if (options.json) print(`${text}\n`);
+    else if (runtime.isTerminal === true) print(`${CLEAR_SCREEN}${head}\n\n${text}\n`);
+    else if (text !== shown) print(`${head}\n${text}\n\n`);
     shown = text;
   }
 }

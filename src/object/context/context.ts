@@ -6,6 +6,7 @@ import type { Bucket, Buckets, SettingsTarget } from "../../bucket/catalog.ts";
 import type { Codec } from "../../codec/native.ts";
 import type { Locks } from "../../core/locks.ts";
 import type { Store } from "../../erasure/store.ts";
+import type { SpanSink } from "../../observe/live/trace.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { Rng } from "../../sys/rng.ts";
 import type { CommitHooks } from "./commit-hooks.ts";
@@ -39,6 +40,8 @@ export interface ObjectContext {
   readonly defaultChecksum: ChecksumName | null;
   /** Only in the context of one request: checks its permissions inside a change of a bucket's settings. */
   readonly confirm?: SettingsTarget["confirm"];
+  /** Receives traces of this work. Default: none are made. */
+  readonly spans?: SpanSink | undefined;
 }
 
 /** Returns a bucket as the target of a change that is made for the request of this context. */

@@ -48,6 +48,8 @@ export interface FeedSpec<Item, Filter> {
   render(item: Item): string;
   /** Earlier lines of this node, with which a new subscription begins. */
   backlog?(filter: Filter): readonly string[];
+  /** Receives the filters of all nodes' subscriptions after one was added or removed. */
+  filtersChanged?(filters: readonly Filter[]): void;
 }
 
 export interface StreamOptions {
@@ -289,5 +291,6 @@ export class Feed<Item, Filter> {
 
   private updateActive(): void {
     this.isActive = this.local.size + this.remote.size > 0;
+    this.spec.filtersChanged?.([...this.local, ...this.remote.values()].map(({ filter }) => filter));
   }
 }

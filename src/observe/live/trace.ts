@@ -1,10 +1,11 @@
-/** Tracer publishes the records that `mc admin trace` shows. Their fields are MinIO's. Source: docs/admin.md §3.10. */
+/** The records that `mc admin trace` shows. Their fields are MinIO's. Source: docs/admin.md §3.10. */
 import { z } from "zod";
 import { formatRfc3339 } from "../../core/formats/go-time.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { FinishedRequest } from "../served-request.ts";
 import type { Feed, Feeds } from "./feed.ts";
 import { decodeLeniently, redactHeaders, redactQuery } from "./redact.ts";
+import type { NodeIdentity } from "./server-log.ts";
 
 /** The kinds of records that sherd produces: query parameter → bit. */
 export const TRACE_TYPES = {
@@ -15,7 +16,6 @@ export const TRACE_TYPES = {
   decommission: 32,
   healing: 64,
   rebalance: 1024,
-  "replication-resync": 2048,
   ilm: 16384,
 } as const;
 export type TraceType = keyof typeof TRACE_TYPES;
@@ -34,23 +34,32 @@ export interface Span {
   /** Undefined if the call succeeded. */
   readonly error?: string | undefined;
   readonly request?: FinishedRequest;
+  /** The object that background work has handled. */
+  readonly object?: { readonly bucket: string; readonly key: string };
+  readonly bytes?: number;
+  readonly details?: Readonly<Record<string, string>>;
 }
 
 /** What a part of the server needs to trace its work. */
 export interface SpanSink {
-  /** False while nobody traces. Check it before building a span. */
-  readonly isActive: boolean;
+  /** False while nobody listens to this type. Check it before building a span. */
+  wants(type: TraceType): boolean;
   publish(span: Span): void;
 }
 
-/** `node` returns this node's host and port. */
-export function openTraceFeed(feeds: Feeds, node: () => string): Feed<Span, TraceFilter> {
+/** `onTypes` receives the bits that any subscriber wants, whenever they may have changed. */
+export function openTraceFeed(
+  feeds: Feeds,
+  identity: NodeIdentity,
+  onTypes: (types: number) => void,
+): Feed<Span, TraceFilter> {
   return feeds.open<Span, TraceFilter>({
     name: "trace",
     filter: FILTER,
     accepts: ({ types, onlyErrors, thresholdMs }, { type, error, durationMs }) =>
       (types & TRACE_TYPES[type]) !== 0 && durationMs >= thresholdMs && (!onlyErrors || error !== undefined),
-    render: (span) => JSON.stringify(recordOf(span, node(), feeds.clock)),
+    render: (span) => JSON.stringify(recordOf(span, identity.node, feeds.clock)),
+    filtersChanged: (filters) => onTypes(filters.reduce((all, { types }) => all | types, 0)),
   });
 }
 
@@ -71,12 +80,13 @@ export function nanoseconds(ms: number): number {
   return Number.isFinite(ms) ? Math.round(ms * 1e6) : 0;
 }
 
-function recordOf({ type, name, path, durationMs, error, request }: Span, node: string, clock: Clock): object {
+function recordOf(span: Span, node: string, clock: Clock): object {
+  const { type, name, path, durationMs, error, request, bytes, details } = span;
   const dur = nanoseconds(durationMs);
   const endNs = BigInt(Math.floor(clock.nowMs())) * 1_000_000n;
   const time = formatRfc3339(endNs - BigInt(dur));
   const record = { type: TRACE_TYPES[type], nodename: node, funcname: name, time, path, dur };
-  if (request === undefined) return { ...record, error };
+  if (request === undefined) return { ...record, error, bytes, custom: details };
   const { request: sent, response, receivedBytes } = request.exchange;
   const http = {
     request: {

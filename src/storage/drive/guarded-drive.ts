@@ -6,9 +6,11 @@
  * uses the caller's buffers, `DriveError.buffersFreed` resolves when it releases them. A drive that hangs or keeps
  * failing is taken offline: calls fail fast with "Faulty" until a probe succeeds.
  */
+
 import { assert } from "../../core/assert.ts";
 import { DeadlineWatch, type Watched } from "../../core/deadline-watch.ts";
 import { bad, good, isFulfilled } from "../../core/fan-out.ts";
+import type { SpanSink } from "../../observe/live/trace.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { CallTimes } from "./call-times.ts";
 import type { DriveMaintenance } from "./drive.ts";
@@ -56,6 +58,8 @@ function markIncomplete(outcome: DriveOutcome<unknown>): DriveOutcome<unknown> {
   );
 }
 
+function ignoreRejection(): void {}
+
 const NO_HOLD: KeyHold = { release: () => Promise.resolve() };
 
 type GuardedResult = Promise<DriveOutcome<unknown>>;
@@ -70,6 +74,8 @@ export interface GuardOptions {
   readonly isIncomplete?: () => boolean;
   /** The id and endpoint of the drive that belongs here, used while none is attached. */
   readonly place?: { readonly id: string; readonly endpoint: string };
+  /** Receives traces of this work. Default: none are made. */
+  readonly spans?: SpanSink | undefined;
 }
 
 /** Has the calls of DRIVE_CALLS, each with the deadline rule of the table. */
@@ -158,7 +164,26 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   // ---- calls
 
   override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): GuardedResult {
-    return this.pass(this.drive, name, policy, a, b, c, d);
+    if (this.options.spans?.wants("storage") !== true) return this.pass(this.drive, name, policy, a, b, c, d);
+    const startedMs = this.options.clock.elapsedMs();
+    const result = this.pass(this.drive, name, policy, a, b, c, d);
+    // A rejection is handled by the caller, who gets the same promise.
+    result.then((outcome) => this.trace(name, a, startedMs, outcome), ignoreRejection);
+    return result;
+  }
+
+  /** Publishes a call for `mc admin trace`. `subject` is its first argument, which is a key for most calls. */
+  trace(name: string, subject: unknown, startedMs: number, outcome: DriveOutcome<unknown>): void {
+    const { spans, clock } = this.options;
+    if (spans?.wants("storage") !== true) return;
+    const { bucket, path } = (subject ?? {}) as Partial<ObjectPath>;
+    spans.publish({
+      type: "storage",
+      name: `storage.${name}`,
+      path: [this.endpoint, bucket, path].filter((part) => typeof part === "string").join(" "),
+      durationMs: clock.elapsedMs() - startedMs,
+      error: outcome.ok ? undefined : outcome.error.message,
+    });
   }
 
   /** Called by GuardedMaintenance. */
@@ -256,7 +281,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   }
   commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean {
     if (this.refusal() !== null) return false;
-    const call = new GuardedCommit(this, waiter, this.options.clock.elapsedMs());
+    const call = new GuardedCommit(this, key, waiter, this.options.clock.elapsedMs());
     if (this.drive?.local?.commitNow(key, change, terms, call) !== true) return false;
     this.inFlight++;
     this.watch.watch(call);
@@ -472,12 +497,14 @@ class GuardedCommit implements CommitWaiter, Watched {
 
   constructor(
     private readonly guard: GuardedDrive,
+    private readonly key: ObjectPath,
     private readonly waiter: CommitWaiter,
     readonly startedMs: number,
   ) {}
 
   onResponded(outcome: DriveOutcome<CommitResponse>): void {
     this.guard.ended(this, outcome, this);
+    this.guard.trace(this.what, this.key, this.startedMs, outcome);
     if (!this.isLate) this.waiter.onResponded(outcome);
   }
 

@@ -90,6 +90,7 @@ export class DriveSlot implements OpenedDrive {
     this.guard = new GuardedDrive(place.drive, {
       clock,
       onState,
+      spans: this.remote === null ? deps.spans : undefined,
       isIncomplete: () => this.isIncomplete,
       ...(deadlineMs === undefined ? {} : { deadlineMs }),
       place: { id: driveId, endpoint: place.endpoint },

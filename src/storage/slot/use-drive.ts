@@ -2,7 +2,9 @@
  * Opens the drive found at a path. A formatted drive is opened as is, an empty one is formatted and marked for rebuild,
  * and anything else is left untouched with a reason. Used at startup and by a running server (drive-slot.ts).
  */
+
 import { assert } from "../../core/assert.ts";
+import type { SpanSink } from "../../observe/live/trace.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { Ignore, type Step, step } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
@@ -36,6 +38,8 @@ export interface DriveDeps {
   readonly index?: IndexOptions | null;
   /** Absent: all drives are local. */
   readonly others?: OtherNodes;
+  /** Receives traces of this work. Default: none are made. */
+  readonly spans?: SpanSink | undefined;
 }
 
 /** The peers that hold the cluster's other drives. */

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { exitCodeOf, statusText } from "../../../src/node/commands/status.ts";
 import type { StatusFacts, StatusSummary } from "../../../src/observe/status-summary.ts";
-import { judgeStatus } from "../../../src/observe/status-verdict.ts";
+import { evaluateStatus } from "../../../src/observe/status-verdict.ts";
 
 const SET = { pool: 0, set: 0, drives: 8, parity: 4, online: 8, rebuilding: 0, writeTolerance: 3, readTolerance: 4 };
 const DRIVE: StatusFacts["drives"][number] = {
@@ -20,7 +20,7 @@ function summaryOf(facts: Partial<StatusFacts>): StatusSummary {
     ...{ belowFullRedundancy: 0, secondsLeft: 0, lostVersions: 0, usedBytes: 2 ** 30, usableBytes: 2 ** 32 },
     ...facts,
   };
-  return { ...all, ...judgeStatus(all) };
+  return { ...all, ...evaluateStatus(all) };
 }
 
 /** A second set that lacks `count` drives. */

@@ -1,9 +1,9 @@
 /** The operands of `sherd status` and `sherd inspect`. */
-import type { Environment, ReadSettingFile } from "./environment-files.ts";
-import { reachableHost } from "./option-values.ts";
-import type { ServerOptions } from "./options.ts";
+import type { Environment, ReadSettingFile } from "../environment-files.ts";
+import { reachableHost } from "../option-values.ts";
+import type { ServerOptions } from "../options.ts";
+import { UsageError } from "../usage-error.ts";
 import { type RemoteOperand, remoteOperandOf, UnknownAlias } from "./remote-operand.ts";
-import { UsageError } from "./usage-error.ts";
 
 export interface StatusCommand {
   readonly name: "status";

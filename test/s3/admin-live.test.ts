@@ -1,13 +1,14 @@
-/** `mc admin trace`: records, filters, secrets, permissions. */
+/** The live streams of the admin API: trace, log, and samples of scanner, drives and network. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { renameSync, rmSync } from "node:fs";
 import { AdminClient } from "./admin-client.ts";
 import { AdminStream } from "./admin-stream.ts";
-import { KEYS, type S3Server, startServer } from "./server.ts";
+import { KEYS, md5Header, type S3Server, startServer } from "./server.ts";
 
 let s3: S3Server;
 let root: AdminClient;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await startServer({ SHERD_SCANNER_INTERVAL: "100ms" });
   root = new AdminClient(s3);
   await s3.call("PUT", "/bucket");
 });
@@ -80,4 +81,61 @@ test("a trace needs its permission, and ends when the user loses it", async () =
   await root.call("DELETE", "remove-user", { query: "accessKey=tracer" });
   await s3.call("GET", "/bucket/after");
   expect(await trace.next(({ path }) => path === "/bucket/after")).toBeNull();
+});
+
+test("drive calls, scans, heals and lifecycle removals are traced", async () => {
+  await using storage = await AdminStream.open(s3, "trace?storage=true");
+  await using scanner = await AdminStream.open(s3, "trace?scanner=true");
+  await using repairs = await AdminStream.open(s3, "trace?healing=true&ilm=true");
+  await s3.call("PUT", "/bucket/large", { body: new Uint8Array(600_000) });
+  const commit = await storage.next(({ funcname, path }) => funcname === "storage.commit" && path.endsWith(" large"));
+  expect(commit).toMatchObject({ type: 2, path: expect.stringMatching(/d[1-4] bucket large$/) });
+  expect(await scanner.next(({ path }) => path === "bucket/large")).toMatchObject({
+    type: 16,
+    funcname: "scanner.ScanObject",
+  });
+
+  const [part] = new Bun.Glob("d*/bucket/large/*/part.1").scanSync({ cwd: s3.root, absolute: true });
+  rmSync(part as string);
+  const heal = await repairs.next(({ path, bytes }) => path === "bucket/large" && bytes > 0);
+  expect(heal).toMatchObject({ type: 64, funcname: "heal.Object" });
+
+  const rule =
+    "<ID>all</ID><Status>Enabled</Status><Filter/><Expiration><Date>2020-01-01T00:00:00Z</Date></Expiration>";
+  const body = `<LifecycleConfiguration><Rule>${rule}</Rule></LifecycleConfiguration>`;
+  await s3.call("PUT", "/bucket", { query: "lifecycle", body, headers: md5Header(body) });
+  const expiry = await repairs.next(({ type, path }) => type === 16384 && path === "bucket/large");
+  expect(expiry).toMatchObject({ funcname: "ilm:expiry", custom: { "ilm-rule-id": "all" } });
+});
+
+test("samples of scanner, drives and network have MinIO's fields", async () => {
+  const query = "types=35&n=1&by-host=true&by-disk=true";
+  const { hosts, aggregated, by_host, by_disk, final } = (await root.call("GET", "metrics", { query })).json;
+  expect({ hosts, final, drives: Object.keys(by_disk).length }).toEqual({
+    hosts: [`127.0.0.1:${s3.port}`],
+    final: true,
+    drives: 4,
+  });
+  expect(aggregated.disk).toMatchObject({ n_disks: 4, offline: 0 });
+  expect(aggregated.scanner.life_time_ops.ScanObject).toBeGreaterThan(0);
+  expect(by_host[hosts[0]].net.netstats.rx_bytes).toBeNumber();
+});
+
+test("the log begins with earlier entries, and continues with new ones", async () => {
+  await using live = await AdminStream.open(s3, "log?limit=0&logType=all&node=");
+  renameSync(`${s3.root}/d4`, `${s3.root}/gone`);
+  const isWarning = ({ level, message }: Record<string, string>) =>
+    level === "WARNING" && /d4 is not used/.test(`${message}`);
+  const entry = await live.next(isWarning);
+  expect(entry).toMatchObject({ node: `127.0.0.1:${s3.port}`, ConsoleMsg: expect.stringContaining("WARN drive") });
+  await using later = await AdminStream.open(s3, `log?node=${encodeURIComponent(entry.node)}`);
+  expect(await later.next(isWarning)).toEqual(entry);
+});
+
+test("a shutdown does not wait for streams", async () => {
+  const server = await startServer({ SHERD_SHUTDOWN_TIMEOUT: "1h" });
+  await using log = await AdminStream.open(server, "log");
+  await using samples = await AdminStream.open(server, "metrics?types=1&interval=1h");
+  await server.stop();
+  expect([await log.next(() => false), await samples.next(() => false)]).toEqual([null, null]);
 });

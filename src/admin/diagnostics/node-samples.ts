@@ -1,0 +1,58 @@
+/** NodeSamples collects what only each node knows about itself: its drives, its network interface and its scanner. */
+import { z } from "zod";
+import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
+import { RpcTopic } from "../../core/rpc-topic.ts";
+import type { Clock } from "../../sys/clock.ts";
+
+const [count, text] = [z.number(), z.string()];
+const COUNTERS = z.record(text, count);
+const TIMED = z.object({ count, ms: count });
+
+const PARTS = {
+  /** Why drives are not in use. */
+  faults: z.array(z.object({ driveId: text, reason: text })),
+  drives: z.array(z.object({ driveId: text, iostats: COUNTERS.nullable() })),
+  net: z.object({ name: text, counters: COUNTERS }).nullable(),
+  scanner: z.object({
+    /** Since the start of the node. */
+    totals: z.object({ objects: count, directories: count, versions: count, buckets: count, rounds: count }),
+    lastMinute: z.object({ objects: TIMED, versions: TIMED }),
+    /** The sets that this node scans. `position` is the last key visited, or "" between two passes. */
+    sets: z.array(z.object({ round: count, startedMs: count, endedMs: z.array(count), position: text.nullable() })),
+  }),
+};
+const SAMPLE = z.object(PARTS).partial();
+export type NodeSample = z.infer<typeof SAMPLE>;
+export type SamplePart = keyof typeof PARTS;
+/** Measures each part on this node. */
+export type Samplers = { readonly [Part in SamplePart]: () => Promise<NodeSample[Part]> | NodeSample[Part] };
+
+const SAMPLE_RPC = new RpcTopic(PEER_TOPIC.sampleNode, {
+  request: z.object({ parts: z.array(text) }),
+  response: SAMPLE,
+});
+
+export class NodeSamples {
+  constructor(
+    private readonly peers: Peers,
+    private readonly clock: Clock,
+    private readonly samplers: Samplers,
+  ) {
+    SAMPLE_RPC.handle(peers, ({ parts }) => this.own(parts));
+  }
+
+  /** Returns the samples by node name, this node's first. Null stands for a node that did not respond in a second. */
+  async collect(ownName: string, parts: readonly SamplePart[]): Promise<ReadonlyMap<string, NodeSample | null>> {
+    const { others } = this.peers;
+    const [own, responses] = await Promise.all([
+      this.own(parts),
+      SAMPLE_RPC.broadcast(others, { parts: [...parts] }, this.clock),
+    ]);
+    return new Map([[ownName, own], ...others.map(({ name }, i) => [name, responses[i] ?? null] as const)]);
+  }
+
+  private async own(parts: readonly string[]): Promise<NodeSample> {
+    const wanted = Object.entries(this.samplers).filter(([part]) => parts.includes(part));
+    return Object.fromEntries(await Promise.all(wanted.map(async ([part, sample]) => [part, await sample()])));
+  }
+}

@@ -1,0 +1,78 @@
+/**
+ * ServerLog keeps the recent log entries of a node and publishes new ones, for `mc admin logs`. Entries have MinIO's
+ * fields. Source: docs/admin.md §3.10.
+ */
+import { z } from "zod";
+import { type LogFields, plainLine } from "../log.ts";
+import type { Feed, Feeds } from "./feed.ts";
+
+export const KEPT_ENTRIES_MAX = 1_000;
+/** Longer values of fields are cut. A client can choose some of them, such as the key. */
+const VALUE_LENGTH_MAX = 2_048;
+const LEVELS = { info: "INFO", warn: "WARNING", error: "ERROR" } as const;
+
+const FILTER = z.object({ node: z.string(), last: z.number() });
+/** `node`: "" = all. `last`: how many earlier entries of each node to send first. */
+export type LogFilter = z.infer<typeof FILTER>;
+
+export interface LogEntry {
+  readonly timeMs: number;
+  readonly level: keyof typeof LEVELS;
+  readonly event: string;
+  readonly fields: LogFields;
+}
+
+/** Identifies the source of records. Both are "" during startup. */
+export interface NodeIdentity {
+  /** host:port */
+  readonly node: string;
+  readonly deploymentId: string;
+}
+
+export class ServerLog {
+  readonly feed: Feed<LogEntry, LogFilter>;
+  private readonly kept: LogEntry[] = [];
+
+  constructor(feeds: Feeds, identity: NodeIdentity) {
+    const isWanted = ({ node }: LogFilter): boolean =>
+      node === "" || node.toLowerCase() === identity.node.toLowerCase();
+    const render = (entry: LogEntry): string => {
+      // If ConsoleMsg is set, `mc` prints only that.
+      const ConsoleMsg = plainLine(entry.timeMs, entry.level, entry.event, entry.fields);
+      return JSON.stringify({ ...logRecordOf(entry, identity), ConsoleMsg });
+    };
+    const backlog = (filter: LogFilter): string[] =>
+      isWanted(filter) ? this.kept.slice(-filter.last).map(render) : [];
+    this.feed = feeds.open({ name: "log", filter: FILTER, accepts: isWanted, render, backlog });
+  }
+
+  /** Keeps and publishes an entry, and returns it with its values cut to size. */
+  add(given: LogEntry): LogEntry {
+    const cut = Object.entries(given.fields).map(([name, value]) => [
+      name,
+      typeof value === "string" && value.length > VALUE_LENGTH_MAX ? `${value.slice(0, VALUE_LENGTH_MAX)}…` : value,
+    ]);
+    const entry = { ...given, fields: Object.fromEntries(cut) as LogFields };
+    if (this.kept.push(entry) > KEPT_ENTRIES_MAX) this.kept.shift();
+    if (this.feed.isActive) this.feed.publish(entry);
+    return entry;
+  }
+}
+
+/** Returns the entry as `logger_webhook` targets receive it. */
+export function logRecordOf({ timeMs, level, event, fields }: LogEntry, { node, deploymentId }: NodeIdentity): object {
+  const { requestId, api, bucket, key, message: detail } = fields;
+  const message = detail === undefined ? event : `${event}: ${detail}`;
+  return {
+    deploymentid: deploymentId,
+    level: LEVELS[level],
+    time: new Date(timeMs).toISOString(),
+    api: { name: String(api ?? "SYSTEM"), args: { bucket: bucket || undefined, object: key || undefined } },
+    requestID: requestId,
+    message,
+    error: level === "info" ? undefined : { message, source: [], variables: fields },
+    node,
+    event,
+    fields: level === "info" ? fields : undefined,
+  };
+}
