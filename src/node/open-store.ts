@@ -123,13 +123,12 @@ async function openOwned(
   {
     codec,
     native,
-    spans,
     owners,
     peerNodes,
   }: Pick<OpenedStore, "codec" | "native" | "owners"> & {
     readonly peerNodes: PeerNodes | null;
   },
-  { clock, rng, log, absolute, work, refusesNew, memoryLimitBytes = Number.POSITIVE_INFINITY }: Runtime,
+  { clock, rng, log, spans, absolute, work, refusesNew, memoryLimitBytes = Number.POSITIVE_INFINITY }: Runtime,
 ): Promise<OpenedStore> {
   const classes = storageClassesOf(
     layouts.map((l) => l.setSize),

@@ -89,6 +89,14 @@ async function masterKeysOf(
   return { kms: withCache(counted, clock), counted };
 }
 
+/** Returns a runtime whose log, traces and event loop stalls can be observed. */
+function instrument(given: Runtime) {
+  const observers = new Observers(given.clock);
+  const log = observers.logTo(given.log);
+  const turns = new LongTurns(given.clock, log, threadCpuMs);
+  return { observers, turns, runtime: { ...given, log, work: turns.watch, spans: observers } };
+}
+
 /** Opens what depends only on the settings, so that they are checked before a drive is touched. */
 async function prepare(options: ServerOptions, runtime: Runtime) {
   const { clock, rng } = runtime;
@@ -124,13 +132,8 @@ export async function startServer(
   endpoints: readonly string[],
   given: Runtime,
 ): Promise<RunningSherd> {
-  const { clock } = given;
-  const observers = new Observers(clock);
-  const log = observers.logTo(given.log);
-  const turns = new LongTurns(clock, log, threadCpuMs);
-  const { watch: work } = turns;
-  const runtime: Runtime = { ...given, log, work, spans: observers };
-
+  const { runtime, observers, turns } = instrument(given);
+  const { clock, log, work } = runtime;
   const { certificates, trust, codec, native, kms, counted } = await prepare(options, runtime);
 
   const slowClients = new SlowClients([]);
@@ -144,10 +147,9 @@ export async function startServer(
   });
   const store = await openStore(options, endpoints, runtime, { codec, native }, peerNodes);
   returns.listen(() => store.returns.emit());
-  observers.feeds.connect(store.peers);
-  observers.deploymentId = store.pools.options.deploymentId;
+  observers.connect(store.peers, store.pools.options.deploymentId);
   const standby = startStandby(store, { clock, log });
-  const objects = await objectContext(options, store, kms, { ...runtime, work });
+  const objects = await objectContext(options, store, kms, runtime);
   await makeInitialBuckets(objects, options.initialBuckets, log);
   const { pools, register } = store;
   const { derivations } = memoryBudget(given.memoryLimitBytes);

@@ -48,18 +48,17 @@ export function createLog(options: LogOptions): Log {
 const PLAIN = { debug: "DEBUG ", info: "", warn: "WARN ", error: "ERROR " };
 const COLOURED = { debug: "DEBUG ", info: "", warn: "\u001b[33mWARN\u001b[0m ", error: "\u001b[31mERROR\u001b[0m " };
 
-/** Returns an entry as one line of text, with its date and without colours. */
-export function plainLine(timeMs: number, level: LogLevel, event: string, fields: LogFields): string {
-  const time = new Date(timeMs).toISOString();
-  return `${time.slice(0, 10)} ${human(time, PLAIN[level], event, fields)}`;
+function human(time: string, mark: string, event: string, fields: LogFields): string {
+  return `${time.slice(11, 19)} ${mark}${entryText(event, fields)}`;
 }
 
-function human(time: string, mark: string, event: string, fields: LogFields): string {
+/** Returns an event with its fields as one line. */
+export function entryText(event: string, fields: LogFields): string {
   const rest = Object.entries(fields).filter(([, value]) => value !== undefined);
   const words = rest
     .map(([name, value]) => (name === "message" ? onOneLine(String(value)) : `${name}=${printable(String(value))}`))
     .join(" ");
-  return `${time.slice(11, 19)} ${mark}${event}${words === "" ? "" : ` ${words}`}`;
+  return `${event}${words === "" ? "" : ` ${words}`}`;
 }
 
 /** Returns the text, in quotes if it has spaces or quotes. */

@@ -124,10 +124,9 @@ test("samples of scanner, drives and network have MinIO's fields", async () => {
 test("the log begins with earlier entries, and continues with new ones", async () => {
   await using live = await AdminStream.open(s3, "log?limit=0&logType=all&node=");
   renameSync(`${s3.root}/d4`, `${s3.root}/gone`);
-  const isWarning = ({ level, message }: Record<string, string>) =>
-    level === "WARNING" && /d4 is not used/.test(`${message}`);
+  const isWarning = ({ error }: { error?: { message: string } }) => /d4 is not used/.test(error?.message ?? "");
   const entry = await live.next(isWarning);
-  expect(entry).toMatchObject({ node: `127.0.0.1:${s3.port}`, ConsoleMsg: expect.stringContaining("WARN drive") });
+  expect(entry).toMatchObject({ node: `127.0.0.1:${s3.port}`, level: "WARNING", event: "drive" });
   await using later = await AdminStream.open(s3, `log?node=${encodeURIComponent(entry.node)}`);
   expect(await later.next(isWarning)).toEqual(entry);
 });

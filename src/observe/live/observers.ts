@@ -1,4 +1,5 @@
 /** Observers holds what lets an operator watch a running node. `node/server.ts` builds it before anything else. */
+import type { Peers } from "../../core/peers.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { Log, LogFields } from "../log.ts";
 import type { FinishedRequest, RequestObserver } from "../served-request.ts";
@@ -29,6 +30,12 @@ export class Observers implements RequestObserver, SpanSink, NodeIdentity {
       this.tracedTypes = types;
     });
     this.serverLog = new ServerLog(this.feeds, this);
+  }
+
+  /** Called once the store is open. */
+  connect(peers: Peers, deploymentId: string): void {
+    this.feeds.connect(peers);
+    this.deploymentId = deploymentId;
   }
 
   /** Returns a Log that writes to `output` and also passes each entry to the observers, even with `--quiet`. */

@@ -3,7 +3,7 @@
  * fields. Source: docs/admin.md §3.10.
  */
 import { z } from "zod";
-import { type LogFields, plainLine } from "../log.ts";
+import { entryText, type LogFields } from "../log.ts";
 import type { Feed, Feeds } from "./feed.ts";
 
 export const KEPT_ENTRIES_MAX = 1_000;
@@ -36,11 +36,7 @@ export class ServerLog {
   constructor(feeds: Feeds, identity: NodeIdentity) {
     const isWanted = ({ node }: LogFilter): boolean =>
       node === "" || node.toLowerCase() === identity.node.toLowerCase();
-    const render = (entry: LogEntry): string => {
-      // If ConsoleMsg is set, `mc` prints only that.
-      const ConsoleMsg = plainLine(entry.timeMs, entry.level, entry.event, entry.fields);
-      return JSON.stringify({ ...logRecordOf(entry, identity), ConsoleMsg });
-    };
+    const render = (entry: LogEntry): string => JSON.stringify(logRecordOf(entry, identity));
     const backlog = (filter: LogFilter): string[] =>
       isWanted(filter) ? this.kept.slice(-filter.last).map(render) : [];
     this.feed = feeds.open({ name: "log", filter: FILTER, accepts: isWanted, render, backlog });
@@ -59,20 +55,17 @@ export class ServerLog {
   }
 }
 
-/** Returns the entry as `logger_webhook` targets receive it. */
+/** Returns the entry as clients and `logger_webhook` targets receive it. `event` and `fields` exist only in sherd. */
 export function logRecordOf({ timeMs, level, event, fields }: LogEntry, { node, deploymentId }: NodeIdentity): object {
-  const { requestId, api, bucket, key, message: detail } = fields;
-  const message = detail === undefined ? event : `${event}: ${detail}`;
+  const { requestId, api, bucket, key } = fields;
+  const message = entryText(event, fields);
   return {
     deploymentid: deploymentId,
     level: LEVELS[level],
     time: new Date(timeMs).toISOString(),
     api: { name: String(api ?? "SYSTEM"), args: { bucket: bucket || undefined, object: key || undefined } },
     requestID: requestId,
-    message,
-    error: level === "info" ? undefined : { message, source: [], variables: fields },
-    node,
-    event,
-    fields: level === "info" ? fields : undefined,
+    ...(level === "info" ? { message } : { error: { message, source: [] } }),
+    ...{ node, event, fields },
   };
 }
