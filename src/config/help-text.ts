@@ -30,10 +30,7 @@ export function shortHelp(): string {
     "Commands:",
     table(commandRows()),
     "",
-    "Run sherd COMMAND --help for a command's flags, or sherd server --help for all settings.",
-    "",
-    "Exit codes:",
-    exitCodes(),
+    "Run sherd COMMAND --help for a command's flags and exit codes, or sherd server --help for all settings.",
     "",
   ].join("\n");
 }
@@ -109,7 +106,7 @@ function flagRows(rows: readonly OptionRow[]): [string, string][] {
   });
 }
 
-function exitCodes(other: Readonly<Record<number, string>> = {}): string {
+function exitCodes(other: Readonly<Record<number, string>>): string {
   const rows = Object.entries(EXIT_CODES).map(
     ([code, explanation]) => [code, other[Number(code)] ?? explanation] as const,
   );

@@ -7,9 +7,8 @@ import { isOnline } from "../../erasure/set/health.ts";
 import type { Counters } from "../../observe/kernel-counters.ts";
 import type { TimedCount } from "../../observe/last-minute.ts";
 import { nanoseconds } from "../../observe/live/trace.ts";
-import type { AdminCall, AdminReply } from "../call.ts";
+import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
 import type { AdminContext } from "../context.ts";
-import { AdminError } from "../errors.ts";
 import { durationMsOf, streamReply } from "../live-operations.ts";
 import type { NodeSample, SamplePart } from "./node-samples.ts";
 
@@ -20,8 +19,11 @@ const INTERVAL_MS_MIN = 1_000;
 export function realtimeMetrics(call: AdminCall): Promise<AdminReply> {
   const types = Number(call.optional("types")) || -1;
   const parts = (Object.keys(TYPES) as (keyof typeof TYPES)[]).filter((part) => (types & TYPES[part]) !== 0);
-  if (parts.length === 0)
-    throw new AdminError("NotImplemented", "sherd samples the scanner, drives and network. Prometheus has the rest.");
+  if (parts.length === 0) {
+    // `mc` discards the body of an error response to this call, but shows the errors of a sample.
+    const errors = ["sherd samples only the scanner, drives and network. The Prometheus metrics have the rest."];
+    return Promise.resolve(jsonReply({ errors, hosts: [call.context.server.endpoint], aggregated: {}, final: true }));
+  }
   const intervalMs = Math.max(INTERVAL_MS_MIN, durationMsOf(call, "interval", 0));
   return Promise.resolve(streamReply(lines(call, parts, intervalMs)));
 }
@@ -64,10 +66,11 @@ async function snapshot(call: AdminCall, parts: readonly SamplePart[]): Promise<
   const everything = samples.map(({ sample }) => sample);
   const byHost = samples.map(({ host, sample }) => [host, metricsOf([sample])]);
   const byDisk = drivesIn(everything).map((drive) => [drive.endpoint, { collected, ...diskOf([drive]) }]);
-  const errors = all.flatMap(([host, sample]) => (sample === null ? [`${host}: the node did not respond`] : []));
+  const offline = all.flatMap(([host, sample]) => (sample === null ? [host] : []));
   return {
-    errors: errors.length === 0 ? undefined : errors,
-    hosts: samples.map(({ host }) => host),
+    errors: offline.length === 0 ? undefined : offline.map((host) => `${host}: the node did not respond`),
+    // `mc` attributes the first error to the first host.
+    hosts: [...offline, ...samples.map(({ host }) => host)],
     aggregated: metricsOf(everything),
     by_host: call.optional("by-host") === "true" ? Object.fromEntries(byHost) : undefined,
     by_disk: call.optional("by-disk") === "true" ? Object.fromEntries(byDisk) : undefined,
@@ -136,12 +139,11 @@ function scannerOf(nodes: readonly NonNullable<NodeSample["scanner"]>[]): object
       ScanBucketDrive: totals["buckets"],
       ScanCycle: totals["rounds"],
     },
-    // `mc` shows the count of "ILM" as the versions scanned.
     last_minute: {
       actions: {
         ScanObject: timed(nodes.map(({ lastMinute }) => lastMinute.objects)),
         HealCheck: versions,
-        ILM: versions,
+        ApplyVersion: versions,
       },
     },
     active,
