@@ -52,10 +52,8 @@ const READS_AT_ONCE = 16;
 const WARN_EVERY_MS = 60_000;
 /** The sherd-specific documents that affect authorization. */
 const ACCESS_DOCUMENTS = ["acl", "publicAccessBlock", "ownershipControls"] as const;
-/** Attempts for a bucket deletion that conflicts with other requests. */
-const REMOVE_ATTEMPTS = 4;
-/** A cluster needs more, because drives may first have to replay deletes that they missed. */
-const REMOVE_ATTEMPTS_SHARED = 8;
+/** Attempts for a bucket deletion that conflicts with other requests, or with deletes that drives have yet to replay. */
+const REMOVE_ATTEMPTS = 8;
 /** Initial backoff, doubled on each attempt. */
 const REMOVE_PAUSE_MS = 25;
 
@@ -295,8 +293,7 @@ export class BucketCatalog {
   async remove(name: string): Promise<"gone" | "missing" | "not-empty"> {
     using _ = await this.removing.acquire(name);
     if (await this.isDamaged(name)) return await this.removeDamaged(name);
-    const attempts = this.store.isShared ? REMOVE_ATTEMPTS_SHARED : REMOVE_ATTEMPTS;
-    for (let attempt = 1; attempt <= attempts; attempt++) {
+    for (let attempt = 1; attempt <= REMOVE_ATTEMPTS; attempt++) {
       if (attempt > 1) await this.clock.sleep(REMOVE_PAUSE_MS * 2 ** (attempt - 2));
       const renewed = await this.renew(name);
       if (renewed === null) return "missing";

@@ -160,7 +160,8 @@ test("drives whose logs cannot be synced reject writes until they are reopened",
   await putBytes(store.pools, "k", OLD);
   await store.pools.background.idle();
   await leaveInDoubt(store, { effect: Errno.EIO, op: Op.fdatasync });
-  expect(store.drives.map((drive) => drive?.state)).toEqual(["ok", "ok", "suspect", "suspect"]);
+  // Two drives failed to sync the commit, and the other two the writer's fence.
+  expect(store.drives.map((drive) => drive?.state)).toEqual(["suspect", "suspect", "suspect", "suspect"]);
   expect(await outcomeOf(putBytes(store.pools, "other", OLD))).toBe("WriteQuorum");
   for (const order of ["ordered", "any"] as const) {
     const again = await open(store.disk.afterCrash(3, order));

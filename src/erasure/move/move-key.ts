@@ -99,7 +99,7 @@ class KeyMove implements AsyncDisposable {
     using _ = await pools.locks.acquire(name);
     const sets = pools.setsOf(key);
     const read = (): Promise<LocatedKey> => whenDecided(pools, name, () => readPools(sets, key, true));
-    return await writeOnRead(pools.isShared ? sets : [], name, async () => await this.step(await read()));
+    return await writeOnRead(sets, name, async () => await this.step(await read()));
   }
 
   private async step(located: LocatedKey): Promise<Next> {

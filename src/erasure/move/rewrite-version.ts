@@ -83,7 +83,7 @@ async function underLock<T>(
   const name = nameOf(key);
   using _ = await pools.locks.acquire(name);
   const sets = pools.setsOf(key);
-  return await writeOnRead(pools.isShared ? sets : [], name, async () => {
+  return await writeOnRead(sets, name, async () => {
     const located = await whenDecided(pools, name, () => readPools(sets, key, true));
     return await step({ key, located, above: highestOf(located), background: pools.background }, located);
   });

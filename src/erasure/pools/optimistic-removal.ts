@@ -1,5 +1,5 @@
 /**
- * Removes a version in a cluster without a read round. One local drive's state of the key serves as a guess for all
+ * Removes a version without a read round. One local drive's state of the key serves as a guess for all
  * drives. The commit names the guessed stamp as `prior`, so a drive with any other state refuses it. If the guess is
  * wrong, the key is read (docs/protocol.md §3.6, ADR 0054).
  */
@@ -44,9 +44,10 @@ export async function removeWithoutRead(
   return await ways.onReading(request);
 }
 
-/** Null if the key is contended, a drive of the set is impaired, or the local drive has no cached state. */
+/** Null if the key is contended or being settled, a drive of the set is impaired, or the local drive has no cached state. */
 function guessKey(set: ErasureSet, key: ObjectPath): KeyReading | null {
-  if (set.contended?.wantsLock(nameOf(key)) === true || !isWhole(set, key)) return null;
+  const name = nameOf(key);
+  if (set.contended?.wantsLock(name) === true || set.unsettled.has(name) || !isWhole(set, key)) return null;
   const state = set.drives[set.byNode[0] as number]?.local?.readNow(key) ?? null;
   const reading = state === null ? null : agreeing(set, key, new Array<KeyState>(set.size).fill(state), set.size);
   return reading === null ? null : { ...reading, isGuess: true };

@@ -3,7 +3,6 @@
  * and ties together this layer's read, write, list and repair code. A bucket is a directory on every drive of every
  * pool.
  */
-
 import { present } from "../../core/assert.ts";
 import { Emitter } from "../../core/emitter.ts";
 import { processLocks } from "../../core/process-locks.ts";
@@ -310,7 +309,6 @@ export class Pools implements Store {
   /** Reads a key for a reader: in all pools, or in the one that has its mark. `isLocked`: the caller has its lock. */
   locate(path: ObjectPath, isLocked = false): Promise<LocatedKey> {
     const sets = this.setsOf(path);
-    if (!this.isShared && !this.hasSeveralPools) return locateKey(sets, path);
     const read = (): Promise<LocatedKey> =>
       sets.length === 1 ? locateKey(sets, path) : this.locator.locate(sets, path);
     return this.tracked(whenDecided(this, isLocked ? nameOf(path) : null, read));
@@ -352,7 +350,7 @@ export class Pools implements Store {
     if (quick !== null) return new PinnedVersion(quick.version, quick.data, NOTHING_TO_KEEP);
     const pin = new ReadPin(sets, path); // before reading, so that what is found stays
     try {
-      const located = await this.locate(path, this.isShared && tries >= REPLACED_UNLOCKED);
+      const located = await this.locate(path, tries >= REPLACED_UNLOCKED);
       const found = findVersion(located, versionId);
       if (found === undefined) {
         if (located.versions.length === 0) await recheckAfterMiss(sets, bucket, key);
@@ -368,7 +366,7 @@ export class Pools implements Store {
       if (data !== null && (isHeld || tries === REPLACED_MAX)) return new PinnedVersion(version, data, pin);
       pin[Symbol.dispose]();
       const again = (): Promise<VersionReader | null> => this.open(readable, tries + 1);
-      return await (this.isShared && tries + 1 === REPLACED_UNLOCKED ? readLocked(this, path, null, again) : again());
+      return await (tries + 1 === REPLACED_UNLOCKED ? readLocked(this, path, null, again) : again());
     } catch (error) {
       pin[Symbol.dispose]();
       throw error;
@@ -439,7 +437,7 @@ export class Pools implements Store {
     const path = place instanceof Promise ? await place : place;
     const name = nameOf(path);
     using _ = this.locks.take(name) ?? (await this.locks.acquire(name));
-    const sets = this.isShared ? this.setsOf(path) : NO_SETS;
+    const sets = this.setsOf(path);
     const onReading = (readable: CommitRequest): Promise<Committed | null> =>
       writeOnRead(sets, name, () => this.commitLocked(readable, path, null));
     if (request.isPlainRemoval === true && sets.length === 1)

@@ -35,12 +35,12 @@ export async function stageUpload(place: UploadPlace, parts: readonly UploadPart
     return new StagedShards(set, content, { op: "", dataDir, parity: place.parity, holders: set.positions, inline });
   }
   const [parity = place.parity, ...others] = new Set(parts.map((part) => parityOf(place, part)));
-  const { held, hasSeveral } = await readHeld(place, parts);
+  const held = await readHeld(place, parts);
   const responding = [...set.positions].filter((position) => held[position] !== null);
   const holders = new Set(others.length > 0 ? responding : await completeHolders(place, parts, held));
   const byNumber = new Map(parts.map((part) => [part.number, part]));
   // Another node may upload a part until the drive commits the upload.
-  const attempts = hasSeveral || set.isShared ? { attempts: parts.map((part) => part.modTimeNs) } : {};
+  const attempts = parts.map((part) => part.modTimeNs);
   // Every drive that a part is read from must confirm its attempt afterwards, so drives that dropped out are not read.
   const readFrom = new Map<number, readonly number[]>();
   const elsewhere: Elsewhere = {
@@ -53,18 +53,15 @@ export async function stageUpload(place: UploadPlace, parts: readonly UploadPart
       return layoutOf(place, part, sources);
     },
     verify: () => verifyUnchanged(place, parts, ({ number }) => readFrom.get(number) ?? []),
-    ...(others.length > 0 ? {} : { source: { kind: "upload", path, keepParts: [...byNumber.keys()], ...attempts } }),
+    ...(others.length > 0 ? {} : { source: { kind: "upload", path, keepParts: [...byNumber.keys()], attempts } }),
   };
   return await ensureRedundancy(
     new StagedShards(set, content, { op: "", dataDir, parity, holders, inline: null }, elsewhere),
   );
 }
 
-/** The parts that each drive has, by position. `hasSeveral`: some drive also has another attempt of a part. */
-async function readHeld(
-  place: UploadPlace,
-  parts: readonly UploadPart[],
-): Promise<{ readonly held: readonly (Held | null)[]; readonly hasSeveral: boolean }> {
+/** The parts that each drive has, by position. */
+async function readHeld(place: UploadPlace, parts: readonly UploadPart[]): Promise<readonly (Held | null)[]> {
   const { set } = place;
   const wanted = new Map(parts.map((part) => [part.number, part]));
   const only = { first: Math.min(...wanted.keys()), last: Math.max(...wanted.keys()) };
@@ -76,10 +73,7 @@ async function readHeld(
   const responses = await writeToDrives(set, { positions, needed, wanted: place.k + spareOf(set, place.parity), call });
   const held = new Array<Held | null>(set.size).fill(null);
   for (const [i, read] of responses.entries()) held[positions[i] as number] = heldOf(read, wanted);
-  const hasSeveral = responses.some(
-    (read) => read.ok && [...read.value.values()].some(({ aside }) => aside.length > 0),
-  );
-  return { held, hasSeveral };
+  return held;
 }
 
 /** Positions of the drives that have all parts, after rebuilding the missing ones. */

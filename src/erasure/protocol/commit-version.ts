@@ -68,7 +68,7 @@ export class Superseded extends QuorumError {
     super(code, message, detail);
   }
 }
-/** Retries without backoff after a conflict. Later retries back off, and only in a cluster. */
+/** Retries without backoff after a conflict. Later retries back off. */
 const SUPERSEDED_MAX = 50;
 
 /**
@@ -106,7 +106,7 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
   const { key, reading } = plan;
   let contention: Contention | null = null;
   let floor = later(reading?.highest ?? 0n, plan.above ?? 0n);
-  if (set.isShared && reading !== null && reading.merged.differing.length > 0) await demandLevel(set, reading, floor);
+  if (reading !== null && reading.merged.differing.length > 0) await demandLevel(set, reading, floor);
   try {
     for (;;) {
       const stamp = set.resources.stamps.above(floor);
@@ -148,7 +148,7 @@ async function attempt(
   const settles = committedStamps(plan.reading, known?.stamp);
   const named = fastQuorum > quorum ? fastQuorum : 0;
   const terms: CommitTerms = { stamp, prior: null, settles, overDamage: false, fastQuorum: named };
-  const proposal = { plan, changes: plan.changesAt(stamp), terms, sentMs: set.isShared ? set.clock.elapsedMs() : 0 };
+  const proposal = { plan, changes: plan.changesAt(stamp), terms, sentMs: set.clock.elapsedMs() };
   const round = broadcast(set, proposal, known);
   const first = await round.over;
   const replacedDamaged = damagedNeeded(plan, first);
@@ -180,17 +180,14 @@ async function attempt(
 /** Decides a write that missed its fast quorum, as far as the drives allow. A committed one is being settled. */
 async function finishOrRollBack(
   set: ErasureSet,
-  { proposal, outcomes, votes, verdict, replacedDamaged }: FailedRound,
+  { proposal, votes, verdict, replacedDamaged }: FailedRound,
   contention: Contention,
   background: BackgroundWork,
 ): Promise<WriteOutcome> {
   const { plan, changes } = proposal;
-  const { key, quorum, fastQuorum = quorum } = plan;
+  const { key } = plan;
   const { stamp } = proposal.terms;
   if (verdict === "refused" && (await rollBack(set, key, stamp, votes))) return "gone";
-  // On a single node there is no other resolver, so a fence reveals nothing new about a plain write to which all drives
-  // responded.
-  if (!set.isShared && fastQuorum === quorum && !outcomes.includes(null)) return "unknown";
   const writeOutcome = await outcomeOf(set, proposal, votes, contention);
   if (writeOutcome !== "committed") return writeOutcome;
   addHintsForMissed(set, { plan, name: nameOf(key), stamp, votes, changes, isFirstTry: false }, replacedDamaged);
@@ -330,44 +327,45 @@ function broadcast(set: ErasureSet, proposal: Attempt, known: Unsettled | undefi
   const enough = Math.max(fastQuorum, wanted);
   const fewest = Math.max(quorum, Math.min(fastQuorum, ackFloor(set, set.standardParity)));
   const round = new CommitRound(set, key, { enough, quorum: fewest, removes, waitsForAll });
-  // In a cluster, another node may have written since the last write that this node knows of.
-  const own = set.isShared ? undefined : known;
-  for (let i = 0; i < set.size; i++) send(round, set, proposal, i, priorOf(proposal.plan.reading, i, own));
+  for (let i = 0; i < set.size; i++) send(round, set, proposal, i, known);
   return round;
 }
 
-function send(round: CommitRound, set: ErasureSet, proposal: Attempt, position: number, prior: Stamp | null): void {
-  const { changes, terms } = proposal;
+function send(round: CommitRound, set: ErasureSet, proposal: Attempt, position: number, known?: Unsettled): void {
   const drive = set.drives[position] ?? null;
-  const change = changes[position] ?? null;
+  const change = proposal.changes[position] ?? null;
+  const terms = termsFor(set, proposal, position, known);
   if (drive === null) round.onResponded(position, bad(set.noDrive(position)));
-  else if (change === null || isUnread(set, proposal.plan.reading, position)) round.onResponded(position, NOT_SENT);
+  else if (change === null || terms === null) round.onResponded(position, NOT_SENT);
   else if (set.lateness.isFull(position)) round.onResponded(position, bad(tooLate(drive)));
-  else
-    round.send(
-      drive,
-      position,
-      change,
-      prior === null ? terms : { ...terms, prior, promised: promisedAt(set, proposal, position) },
-    );
+  else round.send(drive, position, change, terms);
 }
 
-/** The drive's promise when it was read. Null: it was not read, or no other node writes, so the stamp suffices. */
-function promisedAt(set: ErasureSet, { plan }: Attempt, position: number): Stamp | null {
-  const isKnown = set.isShared && plan.reading?.isGuess !== true;
-  return isKnown ? (plan.reading?.states[position]?.promised ?? null) : null;
-}
-
-/** True if the change depends on a read to which this drive did not respond. In a cluster it may have newer state. */
-function isUnread(set: ErasureSet, reading: KeyReading | null, position: number): boolean {
-  return reading !== null && reading.states[position] === undefined && set.isShared;
+/**
+ * The conditions under which a drive may apply the change to what was read. Null: the drive must be left out.
+ * `known`: this node's last write of the key, if it is not settled everywhere.
+ */
+function termsFor(set: ErasureSet, { plan, terms }: Attempt, position: number, known?: Unsettled): CommitTerms | null {
+  const { reading } = plan;
+  if (reading === null) return terms;
+  const state = reading.states[position];
+  // Only this differs on a single node: nobody else has written since, so a slow drive need not miss the change and be
+  // healed (ADR 0076).
+  if (!set.isShared && known?.isLate(position) === true) return { ...terms, prior: known.stamp };
+  if (state === undefined) return set.isShared ? null : terms;
+  // An operation that can never commit is replaced together with the state before it.
+  const prior = state.prev !== null && reading.rolledBack.has(state.stamp) ? state.prev.stamp : state.stamp;
+  return { ...terms, prior, promised: reading.isGuess === true ? null : state.promised };
 }
 
 /** True if a drive was left out only because it responded to the read too late. */
 function hasSlowDrive(set: ErasureSet, reading: KeyReading | null): boolean {
   const isSlow = (drive: Drive | null, i: number): boolean =>
-    drive?.state === "ok" && drive.isUnresponsive !== true && !set.rebuilding.has(i) && isUnread(set, reading, i);
-  return set.drives.some(isSlow);
+    drive?.state === "ok" &&
+    drive.isUnresponsive !== true &&
+    !set.rebuilding.has(i) &&
+    reading?.states[i] === undefined;
+  return reading !== null && set.drives.some(isSlow);
 }
 
 /** The error for a drive whose late writes have reached its memory limit. */
@@ -389,7 +387,7 @@ function sendOverDamage(
   const again = { ...proposal, terms: { ...proposal.terms, overDamage: true } };
   const round = new CommitRound(set, plan.key, { enough: set.size, removes: plan.removes });
   for (const [i, response] of first.entries())
-    if (replacedDamaged.has(i)) send(round, set, again, i, priorOf(plan.reading, i, undefined));
+    if (replacedDamaged.has(i)) send(round, set, again, i);
     else round.onResponded(i, response ?? NOT_SENT);
   return round.over;
 }
@@ -430,18 +428,6 @@ function committedStamps(reading: KeyReading | null, known: Stamp | undefined): 
   for (const state of reading.states)
     if (state !== undefined && state.prev !== null && !reading.rolledBack.has(state.stamp)) stamps.push(state.stamp);
   return stamps;
-}
-
-/**
- * The stamp that the drive must have for the change to apply to what was read. For an operation that can never commit,
- * that is the stamp before it. For a drive that is late with an acknowledged write, it is that write's stamp. Null = no
- * condition, for drives that did not respond.
- */
-function priorOf(reading: KeyReading | null, position: number, known: Unsettled | undefined): Stamp | null {
-  if (reading !== null && known?.isLate(position) === true) return known.stamp;
-  const state = reading?.states[position];
-  if (state === undefined) return null;
-  return state.prev !== null && reading?.rolledBack.has(state.stamp) === true ? state.prev.stamp : state.stamp;
 }
 
 /**

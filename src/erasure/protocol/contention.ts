@@ -10,8 +10,6 @@ import { deleteQuorum } from "../set/quorum.ts";
 import { callDrives, isSkipped } from "../set/write-to-drives.ts";
 import { decideDoubt } from "./settle-write.ts";
 
-/** Attempts on a single node, where a conflict is with this node's own leftovers and more would not help. */
-const TRIES = 4;
 /** Retries of a resolver while drives are offline, which may be what keeps it from deciding. */
 const DEGRADED_TRIES = 5;
 /** How long a request retries against writes of other nodes, in ms. */
@@ -37,11 +35,6 @@ export class Contention {
     this.sinceMs = set.clock.elapsedMs();
   }
 
-  /** Whether other nodes write to this set. */
-  get isShared(): boolean {
-    return this.set.isShared;
-  }
-
   /** Waits for the key's cluster lock, if the key is contended. `leave` releases it. */
   async queue(): Promise<void> {
     const { contended } = this.set;
@@ -55,7 +48,6 @@ export class Contention {
   /** Whether to retry. Backs off first, so that others can finish. */
   async mayTryAgain(): Promise<boolean> {
     this.tries++;
-    if (!this.isShared) return this.tries < TRIES;
     if (this.isOver) return false;
     await this.pause(BACK_OFF_MS_MAX);
     return true;
@@ -75,7 +67,6 @@ export class Contention {
    * time before it is resolved here. False: it cannot be resolved now.
    */
   async clear(background: BackgroundWork): Promise<boolean> {
-    if (!this.isShared) return await decideDoubt(this.set, this.key, background);
     const { clock, stamps } = this.set.resources;
     let seen: Stamp = 0n;
     let seenMs = 0;

@@ -186,13 +186,12 @@ export type DoubtVerdict =
  * If drives that did not respond could complete either quorum, the verdict is "unknown". `quorumOf`: W of the
  * operation.
  *
- * `isShared`: other nodes write. A drive that lacks a version may then still accept a write that depends on it, so it
- * counts for a removal only under a resolver's fence.
+ * A drive that lacks a version may still accept another node's write that depends on it, so it counts for a removal
+ * only under a resolver's fence.
  */
 export function evaluateDoubts(
   states: readonly (KeyState | undefined)[],
   quorumOf: (state: KeyState) => number,
-  isShared = false,
 ): DoubtVerdict {
   let known = states.filter((s) => s !== undefined);
   const unresponsive = states.length - known.length;
@@ -201,14 +200,11 @@ export function evaluateDoubts(
   for (const [stamp, doubt] of [...doubtful].sort(([a], [b]) => (a > b ? -1 : 1))) {
     const evidence = known.map((state) => evidenceOf(state, doubt));
     const holders = known.filter((_, i) => evidence[i] === "taken");
-    const absent = isShared ? 0 : evidence.filter((found) => found === "absent").length;
-    const inconclusive = evidence.filter(
-      (found) => found === "inconclusive" || (found === "absent" && isShared),
-    ).length;
+    const inconclusive = evidence.filter((found) => found === "inconclusive" || found === "absent").length;
     const quorum = quorumOf(doubt);
-    const { isCommitted, fastQuorum, precommitted } = roundsOf(holders, quorum, absent);
+    const { isCommitted, fastQuorum, precommitted } = roundsOf(holders, quorum);
     if (isCommitted || evidence.includes("settled")) continue;
-    if (holders.length + absent + inconclusive + unresponsive >= fastQuorum) return { kind: "unknown", stamp };
+    if (holders.length + inconclusive + unresponsive >= fastQuorum) return { kind: "unknown", stamp };
     if (precommitted + inconclusive + unresponsive >= quorum) return { kind: "unknown", stamp };
     rollBack.add(stamp);
     known = known.map((s) => (s.stamp === stamp && s.prev !== null ? { ...s, ...s.prev, prev: null } : s));

@@ -47,7 +47,7 @@ export async function keepUnchanged(pool: PoolReading, stamp: Stamp, background:
     throw new QuorumError("WriteQuorum", `${where}${explanation}`, detail);
   }
   await new Contention(set, key).clear(background); // if that fails, the next read reports why
-  if (set.isShared) await set.clock.sleep(set.resources.rng.next() * PAUSE_MS);
+  await set.clock.sleep(set.resources.rng.next() * PAUSE_MS);
   return false;
 }
 

@@ -13,7 +13,6 @@ import { agreeing, InDoubt, type KeyReading, reconcileKey, UnstableKey } from ".
 import { addVanished } from "./vanished-copies.ts";
 
 const REREADS_MAX = 16;
-const POLL_MS = 5;
 const NO_POSITIONS: ReadonlySet<number> = new Set();
 
 /** How a drive's state of a key is fetched: by `read`, or by a call that also returns more about the key. */
@@ -30,9 +29,9 @@ export function readKeyInTime(set: ErasureSet, key: ObjectPath): Promise<KeyRead
   return readAll(set, key, plainRead, 0);
 }
 
-/** In a cluster, a change that depends on a read is sent only to the drives that responded to that read. */
-function responsesToWrite({ size, standardParity: m, isShared }: ErasureSet): number {
-  return isShared ? Math.max(deleteQuorum(size), writeQuorum(size - m, m)) : 0;
+/** A change that depends on a read is sent only to the drives that responded to that read. */
+function responsesToWrite({ size, standardParity: m }: ErasureSet): number {
+  return Math.max(deleteQuorum(size), writeQuorum(size - m, m));
 }
 
 /** Reads a key from every drive, and waits for each however long it takes. */
@@ -132,9 +131,8 @@ async function verdict(set: ErasureSet, pending: ReadState): Promise<KeyReading>
 }
 
 /**
- * The verdict without the slow drives, rereading the others while the key is changing. Null: a slow drive is needed. In
- * a cluster it throws InDoubt for a write that stays in doubt, because a resolver can decide it without the slow
- * drives.
+ * The verdict without the slow drives, rereading the others while the key is changing. Null: a slow drive is needed.
+ * Throws InDoubt for a write that stays in doubt, because a resolver can decide it without the slow drives.
  */
 async function withoutSlow(set: ErasureSet, { key, states: first, how }: ReadState): Promise<KeyReading | null> {
   const responding = [...first.keys()].filter((position) => first[position] !== undefined);
@@ -143,12 +141,10 @@ async function withoutSlow(set: ErasureSet, { key, states: first, how }: ReadSta
     await addVanished(set, key, states);
     const found = tryReconcile(set, key, states);
     const isStable = before?.every((state, i) => isUnchanged(state, states[i])) === true;
-    if (found instanceof InDoubt && set.isShared && responding.length >= deleteQuorum(set.size)) throw found;
-    if (found instanceof QuorumError) {
-      if (!(found instanceof InDoubt) || set.isShared) return null;
-      await set.clock.sleep(reread * POLL_MS); // this node's write is about to finish
-    } else if (found.merged.undecided.length === 0 && (isStable || !mayBeChanging(set, found))) return found;
-    else if (isStable) return null;
+    if (found instanceof InDoubt && responding.length >= deleteQuorum(set.size)) throw found;
+    if (found instanceof QuorumError) return null;
+    if (found.merged.undecided.length === 0 && (isStable || !mayBeChanging(set, found))) return found;
+    if (isStable) return null;
     [before, states] = [states, noStates(set)];
     await query(set, key, responding, { into: states, how });
   }
@@ -178,13 +174,13 @@ function settled(
 }
 
 /**
- * True if the responses may straddle a change. In a cluster that is the case if the newest change is on too few drives
+ * True if the responses may straddle a change. That is the case if the newest change is on too few drives
  * to overlap every write quorum: a response without it may also predate the change before it. It is also the case if at
  * most half of the drives show a version with its metadata. The others may have removed it, or the write was refused
  * and then settled after a newer one that these responses do not show.
  */
 function mayBeChanging(set: ErasureSet, { merged, states }: KeyReading): boolean {
-  if (merged.hasTraces || !set.isShared) return merged.hasTraces;
+  if (merged.hasTraces) return true;
   let newest = 0n;
   let shown = 0;
   for (const state of states) {
@@ -278,7 +274,7 @@ function behindOf(set: ErasureSet, key: ObjectPath): ReadonlySet<number> | null 
 }
 
 /**
- * Positions of the drives whose responses decide nothing alone. In a cluster, concurrent writes make any drive refuse
+ * Positions of the drives whose responses decide nothing alone. Concurrent writes make any drive refuse
  * some, and a node knows only which drives missed its own. So if all drives respond, a missed write does not count
  * against a drive: all copies are seen, and no drive is known to be better.
  */
@@ -288,7 +284,7 @@ function distrusted(
   states: readonly (KeyState | undefined)[],
 ): ReadonlySet<number> | null {
   const behind = behindOf(set, key);
-  if (behind === null || !set.isShared) return behind;
+  if (behind === null) return null;
   const isAllSeen = states.every((state) => state !== undefined && isReadable(state.meta));
   return isAllSeen ? (set.hints?.unaccounted() ?? null) : behind;
 }

@@ -44,8 +44,6 @@ export interface SetShape {
   readonly dataShards: number;
   /** Positions of replaced drives that are being rebuilt. What such a drive lacks proves nothing. */
   readonly rebuilding: ReadonlySet<number>;
-  /** Whether other nodes write to the set. */
-  readonly isShared?: boolean;
 }
 /** An operation is in doubt, and the responding drives cannot determine whether it committed. */
 export class InDoubt extends QuorumError {
@@ -146,7 +144,7 @@ export function reconcileKey(
   states: readonly (ReadState | undefined)[],
   behind: ReadonlySet<number> | null,
 ): Reconciled {
-  const verdict = evaluateDoubts(states, (state) => doubtQuorum(state, set.size, set.dataShards), set.isShared);
+  const verdict = evaluateDoubts(states, (state) => doubtQuorum(state, set.size, set.dataShards));
   if (verdict.kind === "unknown") throw new InDoubt(key, verdict.stamp);
   const metas: (XlMeta | null | undefined)[] = [];
   const views: View[] = [];

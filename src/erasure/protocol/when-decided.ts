@@ -18,18 +18,10 @@ export interface Deciding {
   readonly background: BackgroundWork;
   readonly allSets: readonly ErasureSet[];
   setsOf(key: ObjectPath): readonly ErasureSet[];
-  /** Whether other nodes write to these sets. */
-  readonly isShared: boolean;
-  /** Readings of several pools are compared, so a write of this node can invalidate them too. */
-  readonly hasSeveralPools: boolean;
 }
 
 /** `locked`: the name of the key whose lock the caller has; null = none. */
-export function whenDecided<T>(by: Deciding, locked: string | null, read: () => Promise<T>): Promise<T> {
-  return by.isShared || by.hasSeveralPools ? readAgain(by, locked, read) : read();
-}
-
-async function readAgain<T>(by: Deciding, locked: string | null, read: () => Promise<T>): Promise<T> {
+export async function whenDecided<T>(by: Deciding, locked: string | null, read: () => Promise<T>): Promise<T> {
   const { clock } = by.allSets[0] as ErasureSet;
   const untilMs = clock.elapsedMs() + DECIDING_MS;
   let unstable: ObjectPath | null = null;

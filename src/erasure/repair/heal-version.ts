@@ -299,10 +299,10 @@ async function healDrives(heal: Heal, targets: readonly Target[]): Promise<void>
     for (const { meta, gone } of stagings) for (const id of gone) meta.removeVersion(id);
     const improvable = stagings.filter((staging) => canImprove(heal, staging));
     if (improvable.length === 0) return;
-    using lease = withTimeLimit(set, await heal.locks.acquire(nameOf(key)));
+    using _ = withTimeLimit(set, await heal.locks.acquire(nameOf(key)));
     const states = await unchanged(set, reading, improvable);
-    // In a cluster the commit's conditions protect it, with or without the lock.
-    if (states === null || (lease.isOver && !set.isShared)) {
+    // The commit's conditions protect it, with or without the lock.
+    if (states === null) {
       set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" }); // to be healed again later
       return;
     }
@@ -321,7 +321,7 @@ async function healDrives(heal: Heal, targets: readonly Target[]): Promise<void>
  * Releases the key's lock after `WAIT_MS.commit` at the latest, so that a drive that hangs during a heal blocks no
  * client. A commit still in flight stays safe: the drive refuses it if a write of the key arrives first.
  */
-function withTimeLimit(set: ErasureSet, lease: Lease): Disposable & { readonly isOver: boolean } {
+function withTimeLimit(set: ErasureSet, lease: Lease): Disposable {
   let isReleased = false;
   const release = (): void => {
     if (!isReleased) lease[Symbol.dispose]();
@@ -329,9 +329,6 @@ function withTimeLimit(set: ErasureSet, lease: Lease): Disposable & { readonly i
   };
   const cancel = set.clock.after(WAIT_MS.commit, release);
   return {
-    get isOver() {
-      return isReleased || lease.lost.aborted;
-    },
     [Symbol.dispose]() {
       cancel();
       release();
@@ -400,7 +397,7 @@ async function commitHealed(set: ErasureSet, key: ObjectPath, staging: Staging, 
   const { drive, op, dataDirs } = staging;
   const { stamps } = set.resources;
   const stamp = stamps.above(later(now.promised, now.stamp));
-  const terms = { stamp, prior: now.stamp, promised: stamps.isShared ? now.promised : null, settles: [] };
+  const terms = { stamp, prior: now.stamp, promised: now.promised, settles: [] };
   const change = { kind: "replace", op, dataDirs, meta: staging.meta.encode() } as const;
   let response = await drive.commit(key, change, terms);
   if (!response.ok && response.error.code === "NotFound") {
@@ -431,7 +428,7 @@ async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly 
     // Another node's removal leaves only a promise where it finds nothing. Other drives may be about to accept it.
     const promised = now.reduce((most, state) => later(most, state.promised), 0n);
     const isBalanced = after.states.every((state) => state === undefined || state.promised >= promised);
-    if (isBalanced || !set.isShared) return now;
+    if (isBalanced) return now;
     const fence = set.resources.stamps.above(later(after.highest, promised));
     await callDrives(set, (one) => one.fence(key, fence));
   }

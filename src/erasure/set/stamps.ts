@@ -76,7 +76,7 @@ export class Stamps {
   above(floor: Stamp): Stamp {
     const now = (this.clock.nowNs() & this.mask) + this.offset;
     const next = now > this.last ? now : this.last + this.step;
-    if (next > floor || (this.isShared && !isInRange(floor, this.clock))) {
+    if (next > floor || !isInRange(floor, this.clock)) {
       this.last = next;
       return next;
     }

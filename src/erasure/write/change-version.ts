@@ -60,7 +60,7 @@ export async function putVersion({ key, located, above, background }: LockedKey,
   const staged = change.staged as StagedShards;
   const { set } = staged;
   const reading = readingOf(located, set);
-  if (set.isShared && reading?.states.includes(undefined) === true) await waitForUnread(staged, reading);
+  if (reading?.states.includes(undefined) === true) await waitForUnread(staged, reading);
   const fastQuorum = staged.drivesWanted() ?? (await staged.makeRedundant());
   let missed: readonly number[] | null = null;
   const plan: CommitPlan = {

@@ -55,7 +55,7 @@ describe("evaluateDoubts", () => {
     const verdict = (other: KeyState): unknown => evaluateDoubts([deleted, holds(found, 20n), other], () => 2);
     expect(verdict({ ...holds(stale, 10n), promised: 30n })).toEqual({ kind: "clear", rollBack: new Set([30n]) });
     expect(verdict(holds(found, 20n))).toEqual({ kind: "clear", rollBack: new Set([30n]) });
-    expect(verdict({ ...holds(null, 0n), promised: 30n })).toEqual({ kind: "clear", rollBack: new Set() });
+    expect(verdict({ ...holds(null, 0n), promised: 30n })).toEqual({ kind: "unknown", stamp: 30n });
   });
 });
 
