@@ -13,6 +13,8 @@ import { nameOf, type ObjectPath, type Stamp } from "../storage/drive/drive.ts";
 import type { Clock } from "../sys/clock.ts";
 
 const EVERY_MS = 5_000;
+/** The pause before the second poll after a drive has returned. */
+const AFTER_RETURN_MS = 500;
 
 export interface DoubtSweepOptions {
   /** Each set has a sweep of its own, so that one that hangs delays no other. */
@@ -27,10 +29,18 @@ export class DoubtSweep {
   private readonly worker: RoundWorker;
   /** The operations that were in doubt at the last poll. Only those still in doubt are resolved. */
   private seen: ReadonlyMap<string, Stamp> = new Map();
+  private pauseMs = EVERY_MS;
+  private hasReturned = false;
 
   constructor(private readonly options: DoubtSweepOptions) {
     const { clock, log } = options;
-    this.worker = new RoundWorker({ name: "doubts", clock, log, everyMs: EVERY_MS, round: (end) => this.round(end) });
+    this.worker = new RoundWorker({
+      name: "doubts",
+      clock,
+      log,
+      everyMs: () => this.pauseMs,
+      round: (end) => this.round(end),
+    });
   }
 
   start(): void {
@@ -40,7 +50,15 @@ export class DoubtSweep {
     return this.worker.stop();
   }
 
+  /** Called when a drive is back online. What its outage left in doubt must be resolved before the next outage. */
+  driveReturned(): void {
+    this.hasReturned = true;
+    this.worker.wake();
+  }
+
   private async round(end: AbortSignal): Promise<void> {
+    this.pauseMs = this.hasReturned ? AFTER_RETURN_MS : EVERY_MS;
+    this.hasReturned = false;
     const { set, locks, background } = this.options;
     const now = new Map<string, Stamp>();
     for (const [name, { key, stamp }] of await doubtsOf(set)) {

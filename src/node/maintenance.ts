@@ -93,6 +93,7 @@ export class Maintenance {
     });
     const shared = pools.isShared ? pools.everySet : [];
     this.doubts = shared.map((set) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), log }));
+    for (const sweep of this.doubts) returns.listen(() => sweep.driveReturned());
   }
 
   start(): void {

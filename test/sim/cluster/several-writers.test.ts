@@ -135,6 +135,24 @@ test("a drive that missed the settle of a write gets it without any read of the 
   expect(await all.store(4).drives()[0]?.doubts(null)).toEqual({ ok: true, value: [] });
 });
 
+test.each([1_000, 5_000])("what a partition at %d ms left in doubt is resolved a second after it", async (ms) => {
+  const at = await scene({ hasCare: true });
+  const { all, clients } = at;
+  all.network.hasLateCalls = false;
+  const [drive] = all.store(1).drives();
+  const routes = [2, 3, 4].flatMap((other) => [[1, other] as const, [other, 1] as const]);
+  await all.time.pass(ms);
+  for (const [from, to] of routes) all.network.cut(from, to);
+  await all.time.finish(clients.put({ node: 1, key }, SMALL));
+  await all.time.pass(1_000); // the heal fails, and backs off
+  expect(await drive?.doubts(null)).toMatchObject({ value: [{ path: key }] });
+  for (const [from, to] of routes) all.network.mend(from, to);
+  await all.time.run(() => all.store(1).pools.allSets[0]?.drives.every((one) => one?.state === "ok") === true, 5_000);
+  all.store(1).returns.emit(); // as the listener does when a node connects
+  await all.time.pass(1_000);
+  expect(await drive?.doubts(null)).toEqual({ ok: true, value: [] });
+});
+
 test("a bucket that one node removed is gone on all others", async () => {
   const at = await scene();
   const steps = [
