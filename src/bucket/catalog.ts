@@ -52,7 +52,7 @@ const READS_AT_ONCE = 16;
 const WARN_EVERY_MS = 60_000;
 /** The sherd-specific documents that affect authorization. */
 const ACCESS_DOCUMENTS = ["acl", "publicAccessBlock", "ownershipControls"] as const;
-/** Attempts for a bucket deletion that conflicts with other requests, or with deletes that drives have yet to replay. */
+/** Attempts for a bucket deletion that conflicts with other requests, or with deletes awaiting replay. */
 const REMOVE_ATTEMPTS = 8;
 /** Initial backoff, doubled on each attempt. */
 const REMOVE_PAUSE_MS = 25;

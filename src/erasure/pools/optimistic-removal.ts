@@ -44,7 +44,7 @@ export async function removeWithoutRead(
   return await ways.onReading(request);
 }
 
-/** Null if the key is contended or being settled, a drive of the set is impaired, or the local drive has no cached state. */
+/** Null if the key is contended or being settled, a drive is impaired, or the local drive has no cached state. */
 function guessKey(set: ErasureSet, key: ObjectPath): KeyReading | null {
   const name = nameOf(key);
   if (set.contended?.wantsLock(name) === true || set.unsettled.has(name) || !isWhole(set, key)) return null;
