@@ -308,9 +308,9 @@ for (const maker of DRIVE_MAKERS) {
       expect(must(await drive.rollForward(KEY, 40n, 20n, put(20n, "new")))).toBe(true); // it has it
     });
 
-    on("the fast quorum and a precommit under the newest fence survive a restart", async (first, reopen) => {
+    on("the fast quorum, the basis and a precommit under the newest fence survive a restart", async (first, reopen) => {
       await settled(first, 10n, "old");
-      must(await first.commit(KEY, put(20n, "new"), { ...terms(20n), fastQuorum: 13 }));
+      must(await first.commit(KEY, put(20n, "new"), { ...terms(20n), fastQuorum: 13, basis: 0xfedc_ba98 }));
       const drive = await reopen();
       must(await drive.fence(KEY, 30n));
       must(await drive.fence(KEY, 40n));
@@ -319,7 +319,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(must(await drive.read(KEY)).fastQuorum).toBe(13);
       expect(must(await drive.precommit(KEY, 40n, 20n))).toBe(true);
       const again = await reopen();
-      expect(must(await again.read(KEY)).fastQuorum).toBe(PRECOMMITTED);
+      expect(must(await again.read(KEY))).toMatchObject({ fastQuorum: PRECOMMITTED, basis: 0xfedc_ba98 });
       expect(await shown(again)).toEqual({ tags: ["new"], stamp: 20n, prev: ["old"] });
     });
 

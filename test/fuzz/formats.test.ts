@@ -265,6 +265,7 @@ function logSample(image: Uint8Array | null, kind: "file" | "before" = "file"): 
       prev,
       heals: false,
       fastQuorum: 0,
+      basis: 0,
       newDirs: [{ name: "n", from: "f", keepParts: [1] }],
       oldDirs: ["o"],
     },

@@ -46,12 +46,15 @@ export interface State extends Held {
   readonly promised: Stamp;
   /** For the operation in doubt: the fast quorum that its writer named, 0 if it named none, or PRECOMMITTED. */
   readonly fastQuorum: number;
+  /** Of the operation in doubt: what its writer read in the other pool. Undefined after a roll-forward. */
+  readonly basis: Versions | undefined;
 }
 export const PRECOMMITTED = 255;
 
 export interface Terms {
   readonly stamp: Stamp;
   readonly fastQuorum?: number;
+  readonly basis?: Versions | undefined;
   /** The stamp and the promise that the drive must still have. Null = no condition. */
   readonly prior: Stamp | null;
   readonly promised: Stamp | null;
@@ -89,6 +92,7 @@ export class Drive {
   private cur: Held = { stamp: 0, versions: [] };
   private prev: Held | null = null;
   private fastQuorum = 0;
+  private basis: Versions | undefined;
   private promised: Stamp = 0;
   private fenced: Stamp = 0;
   private last: Stamp = 0;
@@ -99,8 +103,8 @@ export class Drive {
   constructor(private readonly plant: Plant | null) {}
 
   read(): State {
-    const { cur, prev, promised, fastQuorum } = this;
-    return { stamp: cur.stamp, versions: cur.versions, prev, promised, fastQuorum };
+    const { cur, prev, promised, fastQuorum, basis } = this;
+    return { stamp: cur.stamp, versions: cur.versions, prev, promised, fastQuorum, basis };
   }
 
   commit(change: Change, terms: Terms): CommitResponse {
@@ -110,7 +114,7 @@ export class Drive {
     if (terms.settles.includes(this.cur.stamp)) this.prev = null;
     const refusal = this.refusal(terms, highest) ?? (this.hasOnlySome(change) ? "prior" : null);
     const versions = refusal === null ? applied(this.cur.versions, change) : null;
-    if (versions !== null) this.accept({ stamp: terms.stamp, versions }, terms.fastQuorum);
+    if (versions !== null) this.accept({ stamp: terms.stamp, versions }, terms);
     else if (this.plant !== "refusal-not-kept") this.promised = Math.max(this.promised, terms.stamp);
     return { vote: refusal ?? (versions === null ? "missing" : "accepted"), highest };
   }
@@ -132,8 +136,9 @@ export class Drive {
     return held > 0 && held < change.ids.length;
   }
 
-  private accept(next: Held, fastQuorum = 0): void {
+  private accept(next: Held, { fastQuorum = 0, basis }: Pick<Terms, "fastQuorum" | "basis"> = {}): void {
     this.fastQuorum = fastQuorum;
+    this.basis = basis;
     this.prev = this.cur;
     this.cur = next;
     this.accepted.push(next.stamp);

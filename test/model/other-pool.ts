@@ -10,7 +10,7 @@ import { fenceAll } from "./resolve.ts";
 import type { Coordinator, Steps } from "./world.ts";
 
 /** True if the key is as it was read, and only changes above `stamp` can follow. */
-function* keepUnchanged(
+export function* keepUnchanged(
   by: Coordinator,
   { states, views, versions, rolledBack }: Reading,
   stamp: Stamp,

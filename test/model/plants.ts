@@ -9,6 +9,8 @@ export const CAUGHT_BY = {
   "doubt-as-settled": 14_587,
   "fence-without-version": 1_001_525,
   "few-are-helped": 1_002_238,
+  "few-pass-removal": 5_000_543,
+  "few-without-basis": 5_000_280,
   "few-without-fence": 1_008_757,
   "few-copies-suffice": 62_669,
   "forgotten-is-gone": 124,

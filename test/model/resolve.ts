@@ -14,6 +14,7 @@ import {
   half,
   hasRival,
   highestOf,
+  majority,
 } from "./judge.ts";
 import type { Answers, Coordinator, Steps } from "./world.ts";
 
@@ -74,8 +75,11 @@ function* decide(by: Coordinator, doubt: State, fence: Stamp): Steps<Stamp | "op
   // Drives that lack the version are no source for a roll-forward: the writer may have rolled its removal back.
   const sources = world.plant === "help-without-holder" ? [doubt] : takers;
   const mayFinish = !isCommitted && holders >= doubtCopies(world, doubt);
-  if (mayFinish && (holders >= half(answers.length) || isNewestOfAllPools(by, fence, doubt.stamp))) {
-    const able = without.filter((position) => sources.some((holder) => mayRollForward(by, answers[position], holder)));
+  const areFew = holders < half(answers.length);
+  if (mayFinish && (!areFew || (yield* isBasisIntact(by, fence, doubt.stamp, takers)))) {
+    const isAble = (answer: Fenced | undefined, holder: State): boolean =>
+      mayRollForward(by, answer, holder) && (!areFew || hasAllBefore(by, answer as Fenced, holder));
+    const able = without.filter((position) => sources.some((holder) => isAble(answers[position], holder)));
     const changeFor = (position: number): Change | null =>
       derivedChange(by, doubt, (answers[position] as Fenced).state);
     isCommitted = yield* rollForward(by, { fence, stamp: doubt.stamp, able, wanted: quorum - holders, changeFor });
@@ -88,9 +92,21 @@ function* decide(by: Coordinator, doubt: State, fence: Stamp): Steps<Stamp | "op
 }
 
 /**
- * A write to another pool may have fenced a majority of this set without seeing an operation that few drives have, and
- * depends on its absence. True: no such write has been committed, and the fence stops those that are in flight.
+ * An operation that few drives have may be invisible to the fence of a change in another pool. True: that pool is as
+ * its writer read it, and the fence stops changes that are in flight. Stamps alone do not show that: a resolver
+ * may since have rolled an older change forward there, and drives forget the stamps of removals.
  */
+function* isBasisIntact(by: Coordinator, fence: Stamp, stamp: Stamp, takers: readonly State[]): Steps<boolean> {
+  if (by.other === null) return isNewestOfAllPools(by, fence, stamp);
+  const basis = takers.find((state) => state.basis !== undefined)?.basis;
+  const states = (yield* fenceAll(by.other, fence)).flatMap((answer) => answer?.state ?? []);
+  const isAsRead = ({ prev, versions }: State): boolean =>
+    by.world.plant === "few-without-basis" || (prev === null && basis !== undefined && areSame(versions, basis));
+  const intact = count(states, (state) => state.promised >= fence && isAsRead(state));
+  return intact >= majority(by.world.shape.size) && states.every((state) => state.stamp < stamp);
+}
+
+/** `isBasisIntact` where the other pool is one register. */
 function isNewestOfAllPools({ world }: Coordinator, fence: Stamp, stamp: Stamp): boolean {
   const { otherPool, plant } = world;
   if (plant !== "few-without-fence") otherPool.promised = Math.max(otherPool.promised, fence);
@@ -113,6 +129,12 @@ export function mayRollForward({ world }: Coordinator, answer: Fenced | undefine
   const before = holder.prev as Held;
   const isAlike = before.versions.length > 0 && areSame(answer.state.versions, before.versions);
   return world.plant === "help-any" || isAlike || lastChange(answer.state) <= lastChange(before);
+}
+
+/** A removal can commit without the few holders, and a drive that has forgotten its stamp seems merely behind. */
+function hasAllBefore({ world }: Coordinator, { state }: Fenced, { prev }: State): boolean {
+  const isHeld = ({ born }: Version): boolean => state.versions.some((held) => held.born === born);
+  return world.plant === "few-pass-removal" || (prev as Held).versions.every(isHeld);
 }
 
 interface RollForward {

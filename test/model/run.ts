@@ -5,6 +5,7 @@ import { count } from "./judge.ts";
 import { FencedSet } from "./other-pool.ts";
 import type { Plant } from "./plants.ts";
 import { perform, rewrite } from "./requests.ts";
+import { runTwoSets } from "./two-sets.ts";
 import { Coordinator, type Shape, type Steps, World } from "./world.ts";
 
 const SHAPES: readonly Shape[] = [
@@ -30,8 +31,14 @@ const SPARE_SHAPES: readonly Shape[] = [
 ];
 const KINDS = ["get", "get", "put", "put on a condition", "tag", "remove", "remove plainly", "mark", "heal"] as const;
 type Kind = (typeof KINDS)[number] | "fence" | "rewrite";
-/** Runs from these seeds on have several pools, removals of several versions, spare shards, and given times. */
-export const FIRST_SEED = { pools: 1_000_001, batches: 2_000_001, spare: 3_000_001, times: 4_000_001 } as const;
+/** Runs from these seeds on have several pools, batched removals, spare shards, given times, and two sets. */
+export const FIRST_SEED = {
+  pools: 1_000_001,
+  batches: 2_000_001,
+  spare: 3_000_001,
+  times: 4_000_001,
+  twoSets: 5_000_001,
+} as const;
 /** Writes whose outcome is not known. With more, the search for an order can take minutes. */
 const OPEN_WRITES_MAX = 5;
 
@@ -209,6 +216,7 @@ function* then(steps: Steps<void>, next: () => void): Steps<void> {
 }
 
 export function runModel(seed: number, plant: Plant | null = null, isTold = false): Verdict {
+  if (seed >= FIRST_SEED.twoSets) return { ...runTwoSets(seed, plant, isTold), history: [] };
   const hasBatches = seed >= FIRST_SEED.batches && seed < FIRST_SEED.spare;
   const hasOtherPools = seed >= FIRST_SEED.batches ? seed % 4 === 0 : seed >= FIRST_SEED.pools;
   const hasGivenTimes = seed >= FIRST_SEED.times;

@@ -107,11 +107,14 @@ export class Coordinator {
   readonly cutOff = new Set<number>();
   /** The probability that a call to several drives is delayed. */
   stalling = 0;
+  /** The same request, as it calls the key's set in another pool. Null: that pool is `World.otherPool`. */
+  other: Coordinator | null = null;
 
   constructor(
     readonly world: World,
     readonly name: string,
     private readonly aheadMs = 0,
+    private readonly drives = world.drives,
   ) {}
 
   start(steps: Steps<void>): void {
@@ -157,7 +160,7 @@ export class Coordinator {
     const { loss, doubling } = world.network;
     const stallMs = world.chance(this.stalling) ? 10 * 25 ** world.next() : 0;
     let asked = 0;
-    for (const [position, drive] of world.drives.entries()) {
+    for (const [position, drive] of this.drives.entries()) {
       const step = call(position);
       if (step === null) continue;
       asked++;

@@ -2,7 +2,7 @@
  * How a coordinator commits one change (docs/protocol.md §3.1, §3.6). The code is
  * src/erasure/protocol/commit-version.ts and src/erasure/protocol/write-outcome.ts.
  */
-import type { Change, CommitResponse, Fenced, Stamp, State, Terms, Version } from "./drive.ts";
+import type { Change, CommitResponse, Fenced, Stamp, State, Terms, Version, Versions } from "./drive.ts";
 import { allOf, count, fastRule, half, hasCopy, highestOf, holdersMin, isLevel, type Reading } from "./judge.ts";
 import { look } from "./read.ts";
 import { fenceAll, mayRollForward, precommit, resolve, settleAll } from "./resolve.ts";
@@ -21,6 +21,8 @@ export interface Plan {
   readonly isPlain: boolean;
   /** What the change depends on; null = nothing. */
   readonly reading: Reading | null;
+  /** What was read in another pool, and the fence that keeps it so. */
+  readonly elsewhere?: { readonly basis: Versions; keep(stamp: Stamp): Steps<boolean> };
   changeAt(stamp: Stamp, position: number): Change;
 }
 
@@ -51,6 +53,7 @@ export function* commitChange(by: Coordinator, plan: Plan): Steps<Ending> {
   }
   for (let tries = 0; tries < TRIES; tries++) {
     const stamp = by.stampAbove(floor);
+    if (plan.elsewhere !== undefined && !(yield* plan.elsewhere.keep(stamp))) return "overtaken";
     const { votes, answers } = yield* broadcast(by, plan, stamp, [...settles]);
     const writeOutcome = yield* endOf(by, { plan, stamp, votes });
     if (writeOutcome === "committed") settleAll(by, stamp, plan.removes ?? []);
@@ -91,7 +94,7 @@ function* broadcast(
     (position) => {
       const condition = conditions[position] ?? null;
       const fastQuorum = plan.fastQuorum > plan.quorum ? plan.fastQuorum : 0;
-      const terms = condition && { stamp, settles, fastQuorum, ...condition };
+      const terms = condition && { stamp, settles, fastQuorum, basis: plan.elsewhere?.basis, ...condition };
       return terms && ((drive) => drive.commit(plan.changeAt(stamp, position), terms));
     },
     (some) => count(some.map(voteOf), isDone) >= plan.fastQuorum,

@@ -1,17 +1,18 @@
 /** Hand-written shapes for the calls that dominate small requests: a generic `record` costs several times as much. */
 import { FormatError } from "../../core/format-error.ts";
 import type { MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
-import type {
-  Change,
-  CommitResponse,
-  CommitTerms,
-  DataSource,
-  FenceResponse,
-  KeyState,
-  PutChange,
-  Stamp,
+import {
+  type Change,
+  type CommitResponse,
+  type CommitTerms,
+  type DataSource,
+  type FenceResponse,
+  type KeyState,
+  PRECOMMITTED,
+  type PutChange,
+  type Stamp,
+  withDoubtTerms,
 } from "../../storage/drive/drive.ts";
-import { PRECOMMITTED } from "../../storage/drive/drive.ts";
 import { ReceivedPuts } from "../../storage/drive/put-template.ts";
 import { XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { decodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
@@ -132,6 +133,12 @@ function readFastQuorum(from: MsgpackReader): number {
   return quorum;
 }
 
+function readBasis(from: MsgpackReader): number {
+  const basis = from.uint();
+  if (basis > 0xffff_ffff) throw new FormatError(`invalid basis ${basis}`);
+  return basis;
+}
+
 export const terms: Shape<CommitTerms> = shape(
   (to, value) => {
     to.int64(value.stamp);
@@ -139,6 +146,7 @@ export const terms: Shape<CommitTerms> = shape(
     stampOrNull.write(to, value.promised ?? null);
     to.bool(value.overDamage === true);
     to.uint(value.fastQuorum ?? 0);
+    to.uint(value.basis ?? 0);
     to.arrayHeader(value.settles.length);
     for (const stamp of value.settles) to.int64(stamp);
   },
@@ -148,9 +156,10 @@ export const terms: Shape<CommitTerms> = shape(
     const promised = stampOrNull.read(from);
     const overDamage = from.bool();
     const fastQuorum = readFastQuorum(from);
+    const basis = readBasis(from);
     const settled = from.arrayHeader();
     const settles = settled === 0 ? NO_STAMPS : Array.from({ length: settled }, () => from.int64());
-    return { stamp, prior, promised, settles, overDamage, fastQuorum };
+    return { stamp, prior, promised, settles, overDamage, fastQuorum, basis };
   },
 );
 
@@ -179,7 +188,7 @@ export const commitResponse: Shape<CommitResponse> = shape(
 const metaOrNull = nullable(bytes);
 
 export const keyState: Shape<KeyState> = shape(
-  (to, { meta, stamp, prev, promised, isIncomplete = false, fastQuorum = 0 }) => {
+  (to, { meta, stamp, prev, promised, isIncomplete = false, fastQuorum = 0, basis = 0 }) => {
     metaOrNull.write(to, meta);
     to.int64(stamp);
     to.int64(promised);
@@ -189,6 +198,7 @@ export const keyState: Shape<KeyState> = shape(
     metaOrNull.write(to, prev.meta);
     to.int64(prev.stamp);
     to.uint(fastQuorum);
+    to.uint(basis);
   },
   (from) => {
     const meta = metaOrNull.read(from);
@@ -197,8 +207,7 @@ export const keyState: Shape<KeyState> = shape(
     const isIncomplete = from.bool();
     const prev = from.bool() ? { meta: metaOrNull.read(from), stamp: from.int64() } : null;
     const state = isIncomplete ? { meta, stamp, prev, promised, isIncomplete } : { meta, stamp, prev, promised };
-    const fastQuorum = prev === null ? 0 : readFastQuorum(from);
-    return fastQuorum === 0 ? state : { ...state, fastQuorum };
+    return prev === null ? state : withDoubtTerms(state, readFastQuorum(from), readBasis(from));
   },
 );
 

@@ -26,6 +26,7 @@ import type { ErasureSet, Unsettled } from "../set/erasure-set.ts";
 import { readQuorum } from "../set/quorum.ts";
 import { ackFloor } from "../set/redundancy.ts";
 import { callDrives } from "../set/write-to-drives.ts";
+import { basisOf } from "./basis.ts";
 import {
   CommitRound,
   type CommitVerdict,
@@ -37,7 +38,7 @@ import {
 import { Contention } from "./contention.ts";
 import type { MergedVersion } from "./merge-versions.ts";
 import { type NextStep, nextStep } from "./next-step.ts";
-import { keepUnchanged } from "./other-pools.ts";
+import { headersIn, keepUnchanged } from "./other-pools.ts";
 import { unmarkPlan } from "./pool-mark.ts";
 import type { PoolReading } from "./read-version.ts";
 import type { KeyReading } from "./reconcile-key.ts";
@@ -147,7 +148,8 @@ async function attempt(
   const known = set.unsettled.get(name);
   const settles = committedStamps(plan.reading, known?.stamp);
   const named = fastQuorum > quorum ? fastQuorum : 0;
-  const terms: CommitTerms = { stamp, prior: null, settles, overDamage: false, fastQuorum: named };
+  const basis = plan.elsewhere === undefined ? 0 : basisOf(headersIn(plan.elsewhere));
+  const terms: CommitTerms = { stamp, prior: null, settles, overDamage: false, fastQuorum: named, basis };
   const proposal = { plan, changes: plan.changesAt(stamp), terms, sentMs: set.clock.elapsedMs() };
   const round = broadcast(set, proposal, known);
   const first = await round.over;

@@ -135,6 +135,15 @@ export function mayRollForward(state: KeyState, { prev }: KeyState): boolean {
   return (own !== "" && own === before) || lastChange(state) <= lastChange(prev);
 }
 
+/**
+ * True if the drive has every version that `holder` had before its in-doubt operation. A removal can commit without
+ * fewer than half of the drives, and a drive that has forgotten its stamp seems merely behind to `mayRollForward`.
+ */
+export function hasAllBefore(state: KeyState, { prev }: KeyState): boolean {
+  const held = new Set(versionsOf(state.meta).map(({ header }) => versionName(header)));
+  return versionsOf(prev?.meta ?? null).every(({ header }) => held.has(versionName(header)));
+}
+
 /** A drive that has forgotten the stamp of a change of metadata still has it in the version. */
 export function lastChange({ stamp, meta }: Pick<KeyState, "stamp" | "meta">): Stamp {
   return versionsOf(meta).reduce((most, version) => later(most, changedAt(version)), stamp);

@@ -12,6 +12,7 @@ import {
   nameOf,
   type Stamp,
 } from "../../storage/drive/drive.ts";
+import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -30,6 +31,11 @@ export function otherPools(
 ): readonly PoolReading[] | undefined {
   if (located === null || located.pools.length === 1) return undefined;
   return located.pools.filter((pool) => pool.set !== set);
+}
+
+/** The committed versions of these pools, shadowed ones included. */
+export function headersIn(pools: readonly PoolReading[]): readonly XlHeader[] {
+  return pools.flatMap(({ reading }) => reading.merged.versions.map(({ header }) => header));
 }
 
 /**

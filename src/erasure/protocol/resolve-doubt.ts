@@ -18,14 +18,15 @@ import {
 import { later } from "../../storage/drive/key-memory.ts";
 import type { Committed } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { deleteQuorum, readQuorum } from "../set/quorum.ts";
+import { readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
+import { isBasisIntact } from "./basis.ts";
 import {
   doubtCopies,
   doubtQuorum,
   evidenceOf,
+  hasAllBefore,
   hasRival,
-  lastChange,
   mayRollForward,
   removedBy,
   roundsOf,
@@ -163,31 +164,19 @@ async function rollForward(set: ErasureSet, completion: RollForward, votes: Vote
   const { key, fence, responses, doubt } = completion;
   const { holders, quorum, acceptors, without } = votes;
   if (holders < doubtCopies(doubt, set.size, set.dataShards)) return false;
-  // Only takers are sources: drives that lack a version count for its removal even after its writer rolled that back.
+  // Only acceptors are sources: drives that lack a version count for its removal even after a rollback.
   const isAble = (response: DriveOutcome<FenceResponse> | undefined): boolean =>
     response?.ok === true && acceptors.some((holder) => mayRollForward(response.value.state, holder));
-  const able = without.filter((position) => isAble(responses[position]));
+  const areFew = holders < readQuorum(set.size);
+  const missedNoRemoval = (response: DriveOutcome<FenceResponse> | undefined): boolean =>
+    !areFew || (response?.ok === true && acceptors.some((holder) => hasAllBefore(response.value.state, holder)));
+  const able = without.filter((position) => isAble(responses[position]) && missedNoRemoval(responses[position]));
   const wanted = quorum - holders;
   if (able.length < wanted) return false;
-  if (holders < readQuorum(set.size) && !(await isNewestOfAllPools(set, completion))) return false;
+  if (areFew && !(await isBasisIntact(set, key, fence, acceptors))) return false;
   if (wanted > 0 && (await rollForwardDrives(set, completion, able, wanted)) < wanted) return false;
   if (!roundsOf(acceptors, quorum).needsPrecommit) return true;
   return await precommit(set, key, { fence, stamp: doubt.stamp, quorum });
-}
-
-/**
- * A write to another pool may have fenced a majority of this set without seeing an operation that few drives have, and
- * depends on its absence. True: no other pool has such a write, and none that is in flight can commit any more.
- */
-async function isNewestOfAllPools(set: ErasureSet, { key, fence, doubt }: RollForward): Promise<boolean> {
-  for (const other of set.otherPoolsOf(key)) {
-    const responses = await callDrives(other, (drive) => drive.fence(key, fence));
-    const states = responses.flatMap((response) => (response.ok ? [response.value.state] : []));
-    const fenced = states.filter(({ promised, isIncomplete }) => promised >= fence && isIncomplete !== true);
-    if (fenced.length < deleteQuorum(other.size) || states.some((state) => lastChange(state) > doubt.stamp))
-      return false;
-  }
-  return true;
 }
 
 /**

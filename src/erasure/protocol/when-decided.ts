@@ -36,8 +36,18 @@ export async function whenDecided<T>(by: Deciding, locked: string | null, read: 
       const name = nameOf(key);
       // A write of this node holds the lock until it is decided.
       using _ = name === locked ? null : await by.locks.acquire(name);
-      for (const set of by.setsOf(key)) if (!(await new Contention(set, key).clear(by.background))) throw error;
+      if (!(await clearDoubts(by, key))) throw error;
     }
+}
+
+/** A doubt in one pool may have to be resolved before that of another, so pools that fail get a second attempt. */
+async function clearDoubts(by: Deciding, key: ObjectPath): Promise<boolean> {
+  const sets = by.setsOf(key);
+  const blocked: ErasureSet[] = [];
+  for (const set of sets) if (!(await new Contention(set, key).clear(by.background))) blocked.push(set);
+  if (blocked.length === sets.length) return false;
+  for (const set of blocked) if (!(await new Contention(set, key).clear(by.background))) return false;
+  return true;
 }
 
 /** Reads while the key's writers queue. Those of other nodes queue only briefly. */

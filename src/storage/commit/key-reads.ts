@@ -17,6 +17,7 @@ import {
   type ObjectPath,
   type ShardFile,
   type Stamp,
+  withDoubtTerms,
 } from "../drive/drive.ts";
 import { errnoText } from "../drive/errno-text.ts";
 import { type KeyMemory, later } from "../drive/key-memory.ts";
@@ -51,7 +52,7 @@ export function stateShown(
   const { stamp, doubt } = entry;
   if (doubt === null) return { meta, stamp, prev: null, promised };
   const state = { meta, stamp, prev: { meta: before, stamp: doubt.prev.stamp }, promised };
-  return doubt.fastQuorum === 0 ? state : { ...state, fastQuorum: doubt.fastQuorum };
+  return withDoubtTerms(state, doubt.fastQuorum, doubt.basis);
 }
 
 export class KeyReads {

@@ -23,6 +23,7 @@ import {
   type ObjectPath,
   PRECOMMITTED,
   type Stamp,
+  UNKNOWN_BASIS,
 } from "../drive/drive.ts";
 import { later } from "../drive/key-memory.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
@@ -54,7 +55,6 @@ import {
   QuickCommit,
 } from "./pending-commit.ts";
 import { RecentRemovals } from "./recent-removals.ts";
-
 import { RecordImages } from "./record-images.ts";
 import { addsData, BACKLOG_MAX, type SpaceReserve } from "./space-reserve.ts";
 
@@ -401,7 +401,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
       const applied = decideRollForward(state, this.parts.memory.of(name), { fence, stamp, change });
       if (applied === "damaged") return bad(this.damaged(key));
       if (typeof applied === "string") return good(applied === "there");
-      const response = await this.accept(key, change, { state, terms: { stamp }, applied });
+      const response = await this.accept(key, change, { state, terms: { stamp, basis: UNKNOWN_BASIS }, applied });
       return response.ok ? good(true) : response;
     });
   }
@@ -453,6 +453,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
       prevStamp: doubt.prev.stamp,
       heals: false,
       fastQuorum: doubt.fastQuorum,
+      basis: doubt.basis,
       newDirs: doubt.newDirs,
       oldDirs: doubt.oldDirs,
     };

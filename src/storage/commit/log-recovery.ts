@@ -101,6 +101,7 @@ export class LogRecovery {
       oldDirs: record.oldDirs,
       replaces: record.heals,
       fastQuorum: record.fastQuorum,
+      basis: record.basis,
     };
     const { sequence, segment, offset } = found;
     const entry: Entry = {

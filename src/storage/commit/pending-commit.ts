@@ -70,6 +70,7 @@ export class PendingCommit {
         oldDirs: record.oldDirs,
         replaces: record.heals,
         fastQuorum: record.fastQuorum,
+        basis: record.basis,
       },
       isNew: known?.isNew ?? wasAbsent,
       arriving,
@@ -104,7 +105,7 @@ export class QuickCommit extends PendingCommit implements Recorded {
 /** A change that the drive has decided to accept. */
 export interface Acceptance {
   readonly state: KeyState;
-  readonly terms: Pick<CommitTerms, "stamp" | "fastQuorum">;
+  readonly terms: Pick<CommitTerms, "stamp" | "fastQuorum" | "basis">;
   readonly stored: Pick<CommitRecord, "image" | "prev">;
   readonly applied: Applied;
   readonly newDirs: readonly NewDirectory[];
@@ -125,6 +126,7 @@ export function commitRecord(key: ObjectPath, change: Change, at: Acceptance): C
     // a write that missed its quorum, and roll it back.
     heals: change.kind === "replace",
     fastQuorum: at.terms.fastQuorum ?? 0,
+    basis: at.terms.basis ?? 0,
     newDirs: at.newDirs,
     oldDirs: at.applied.freedDirs,
   };

@@ -63,12 +63,22 @@ export interface KeyState {
   readonly promised: Stamp;
   /** For the in-doubt operation: the `fastQuorum` of its terms, or PRECOMMITTED. Absent: its writer set none. */
   readonly fastQuorum?: number;
+  /** For the in-doubt operation: the `basis` of its terms, or UNKNOWN_BASIS. Absent: it is 0. */
+  readonly basis?: number;
   /** True if the absence of a key or version proves nothing: the drive is being rebuilt, or its log has a gap. */
   readonly isIncomplete?: boolean;
 }
 
 /** In `KeyState.fastQuorum`: the drive has accepted a `precommit` of the operation. */
 export const PRECOMMITTED = 255;
+/** In `KeyState.basis`: the drive got the operation from a resolver, not from its writer. */
+export const UNKNOWN_BASIS = 1;
+
+/** Adds the stored terms of the in-doubt operation to a state. Those that are 0 are left out. */
+export function withDoubtTerms(state: KeyState, fastQuorum: number, basis: number): KeyState {
+  const withQuorum = fastQuorum === 0 ? state : { ...state, fastQuorum };
+  return basis === 0 ? withQuorum : { ...withQuorum, basis };
+}
 
 /** Where the data directory of a new version comes from. */
 export type DataSource =
@@ -154,6 +164,11 @@ export interface CommitTerms {
    * drive stores the number for resolving the operation while it is in doubt (docs/protocol.md §3.1).
    */
   readonly fastQuorum?: number;
+  /**
+   * A u32 fingerprint of what the writer read in the other pools; 0 = they held nothing. The drive stores it while the
+   * operation is in doubt (docs/protocol.md §3.7).
+   */
+  readonly basis?: number;
 }
 export type CommitResponse =
   | { readonly accepted: true }

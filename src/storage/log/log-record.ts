@@ -21,6 +21,7 @@ const HAS_PREV = 4;
 const PREV_IN_FILE = 8;
 const HEALS = 16;
 const PREV_IN_LOG = 32;
+const HAS_BASIS = 64;
 /** The second byte of the flags is the fast quorum. */
 const FAST_QUORUM_SHIFT = 8;
 /** The most bytes that an escaped key needs beside its bucket and path. */
@@ -50,6 +51,7 @@ export interface CommitRecord {
   readonly heals: boolean;
   /** As in KeyState; 0 = none. */
   readonly fastQuorum: number;
+  readonly basis: number;
   readonly newDirs: readonly NewDirectory[];
   /** Data directories that no version refers to after the change. */
   readonly oldDirs: readonly string[];
@@ -185,8 +187,10 @@ export class RecordWriter {
         (prev?.kind === "file" ? PREV_IN_FILE : 0) |
         (prev?.kind === "before" ? PREV_IN_LOG : 0) |
         (record.heals ? HEALS : 0) |
+        (record.basis === 0 ? 0 : HAS_BASIS) |
         (record.fastQuorum << FAST_QUORUM_SHIFT),
     );
+    if (record.basis !== 0) this.u32(record.basis);
     this.u16(record.newDirs.length);
     this.u16(record.oldDirs.length);
     const lengths = this.at; // the place for the lengths of the two images
@@ -379,6 +383,7 @@ class RecordReader {
     const stamp = this.stamp();
     const prevStamp = this.stamp();
     const flags = this.u32();
+    const basis = (flags & HAS_BASIS) === 0 ? 0 : this.u32();
     const newCount = this.u16();
     const oldCount = this.u16();
     const imageLength = this.u32();
@@ -398,7 +403,7 @@ class RecordReader {
     const heals = (flags & HEALS) !== 0;
     const fastQuorum = (flags >>> FAST_QUORUM_SHIFT) & 255;
     return {
-      record: { type: "commit", key, stamp, prevStamp, image, prev, heals, fastQuorum, newDirs, oldDirs },
+      record: { type: "commit", key, stamp, prevStamp, image, prev, heals, fastQuorum, basis, newDirs, oldDirs },
       images,
     };
   }

@@ -35,6 +35,7 @@ export interface Doubt {
   readonly replaces: boolean;
   /** As in KeyState; 0 = none. */
   readonly fastQuorum: number;
+  readonly basis: number;
 }
 export interface Entry {
   readonly name: string;

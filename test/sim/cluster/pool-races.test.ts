@@ -2,8 +2,12 @@
 import { expect, test } from "bun:test";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
 import { listRequest, putBytes } from "../simulated-store.ts";
-import { DELAYED, key, LOST, PATH, REFUSED, UNANSWERED } from "./race.ts";
+import { DELAYED, key, LOST, PATH, Race, REFUSED, UNANSWERED } from "./race.ts";
 import { ALL, TwoPools } from "./two-pools.ts";
+
+/** The drives of a node in each pool, with three nodes. */
+const NODE_1 = [1, 2];
+const NODE_2 = [3, 4];
 
 test("a slow PUT to another pool does not return after a DELETE that did not see it", async () => {
   const at = await TwoPools.open();
@@ -92,6 +96,50 @@ test("a removal that few drives accepted is finished only after it has fenced ou
   await commit();
   await at.get(4);
   at.expect("ok unknown refused 0 0");
+});
+
+test.each([
+  ["the older one was rolled forward", true],
+  ["the older one never arrived", false],
+])("of two changes in doubt in two pools, one takes effect if %s", async (_, arrives) => {
+  const at = await TwoPools.open(3, 4);
+  const resolve = async (pool: number, offline: readonly (readonly number[])[]): Promise<void> => {
+    const ends = offline.map((drives, one) => at.in(one).disturb(3, "all", drives, REFUSED));
+    await at.run(resolveDoubt(at.in(pool).set(3), PATH));
+    for (const end of ends) await end();
+  };
+  at.aim(1, 0);
+  at.aim(2, 1);
+  await at.put(1);
+  // The DELETE reaches node 1 after a delete marker for pool 1, which depends on the version, has fenced the others.
+  const removal = at.in(0).disturb(1, "commit", [1, 2], DELAYED);
+  at.disturb(1, "commit", [3, 4, 5, 6], LOST);
+  await at.run(at.clients.remove({ node: 1, key }));
+  at.disturb(2, "fence", [1, 2], LOST);
+  at.in(1).disturb(2, "commit", [1, 2, 5, 6], LOST);
+  await at.run(at.clients.mark({ node: 2, key }));
+  for (const pool of [0, 1]) for (const node of [1, 2]) at.in(pool).disturb(node, "fence", [1, 2, 3, 4, 5, 6], LOST);
+  if (arrives) {
+    await removal();
+    await resolve(0, [NODE_2, NODE_2]);
+  }
+  await resolve(1, [[], NODE_1]);
+  await resolve(1, []);
+  expect(await at.versionsByPool(3)).toEqual(arrives ? [0, 0] : [1, 1]);
+});
+
+test("a marker that one drive took is not rolled forward after the removal of the version that it read", async () => {
+  const at = await Race.start({ nodes: 3, parity: 1 });
+  const { all } = at;
+  at.disturb(1, "commit", [2, 3], LOST);
+  await at.run(at.clients.mark({ node: 1, key }));
+  all.node(1).kill();
+  await all.time.finish(at.clients.remove({ node: 2, key }));
+  await at.restart(2);
+  all.node(3).kill();
+  await all.time.finish(all.node(1).start());
+  await all.time.pass(2_000);
+  expect(await all.time.finish(resolveDoubt(at.set(2), PATH))).toBe("waiting");
 });
 
 test.each(["a patch", "a delete marker", "a Complete"] as const)("%s fences the other pool", async (what) => {

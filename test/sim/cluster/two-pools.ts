@@ -44,8 +44,8 @@ export class TwoPools extends Race {
     expect(await this.versionsByPool()).toEqual([1, 1]);
   }
 
-  async versionsByPool(): Promise<number[]> {
-    const { pools } = await this.all.time.finish(readPools(this.all.store(1).pools.setsOf(PATH), PATH, true));
+  async versionsByPool(node = 1): Promise<number[]> {
+    const { pools } = await this.all.time.finish(readPools(this.all.store(node).pools.setsOf(PATH), PATH, true));
     return pools.map(({ reading }) => reading.merged.versions.length);
   }
 }

@@ -483,10 +483,26 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: pools: help from few drives",
     file: "src/erasure/protocol/resolve-doubt.ts",
-    find: "holders < readQuorum(set.size) && !(await isNewestOfAllPools(set, completion))",
+    find: "areFew && !(await isBasisIntact(set, key, fence, acceptors))",
     replace: "false",
     by: POOLS,
     test: "a removal that few",
+  },
+  {
+    name: "nodes: pools: a roll-forward that ignores the basis",
+    file: "src/erasure/protocol/basis.ts",
+    find: "basisOf(headers) === (written.basis ?? 0)",
+    replace: "true",
+    by: POOLS,
+    test: "of two changes in doubt",
+  },
+  {
+    name: "nodes: a roll-forward from few drives over a forgotten removal",
+    file: "src/erasure/protocol/resolve-doubt.ts",
+    find: " && missedNoRemoval(responses[position])",
+    replace: "",
+    by: POOLS,
+    test: "a marker that one drive took",
   },
   {
     name: "nodes: pools: a removal that uncovers a shadowed copy",

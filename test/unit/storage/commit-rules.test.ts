@@ -136,6 +136,7 @@ describe("READ", () => {
             oldDirs: [],
             replaces: false,
             fastQuorum: 0,
+            basis: 0,
           },
   });
   test("without a log entry, the newer of memory and file counts", () => {

@@ -31,6 +31,7 @@ const RECORDS: readonly LogRecord[] = [
     prevStamp: 9n,
     heals: false,
     fastQuorum: 0,
+    basis: 0,
     newDirs: [
       { name: "d1", from: ".minio.sys/tmp/op.d1", keepParts: null },
       { name: "d2", from: ".minio.sys/multipart/x/d2", keepParts: [1, 2, 10_000] },
@@ -46,6 +47,7 @@ const RECORDS: readonly LogRecord[] = [
     prevStamp: 0n,
     heals: true,
     fastQuorum: 13,
+    basis: 0xfedc_ba98,
     newDirs: [],
     oldDirs: [],
   },
@@ -58,6 +60,7 @@ const RECORDS: readonly LogRecord[] = [
     prevStamp: 1n,
     heals: false,
     fastQuorum: 255,
+    basis: 0,
     newDirs: [],
     oldDirs: ["old"],
   },
